@@ -1,6 +1,6 @@
 // Fake health responses for a three-node cluster.
 import { logIndex, nodeId, revision, term } from '../../src/base/index.ts';
-import type { ClockOffset, NodeResponse } from '../../src/cli/operators/survey.ts';
+import { type ClockOffset, type NodeResponse, toSurvey } from '../../src/cli/operators/survey.ts';
 import type { Health } from '../../src/client/index.ts';
 
 export const idA = nodeId('AAAAAAAAAAAAAAAA');
@@ -65,6 +65,6 @@ export const createSurvey = (...healths: (Health | string)[]) => {
         : { kind: 'health', health: it, clock: clocks[i] ?? null },
     ]),
   );
-  const known = healths.filter((it) => typeof it !== 'string');
-  return { best: known.find(({ role }) => role === 'leader') ?? known[0] ?? health(0), answers };
+  const first = healths.find((it) => typeof it !== 'string') ?? health(0);
+  return toSurvey(first, answers, [...answers.keys()]);
 };

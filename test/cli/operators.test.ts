@@ -2,11 +2,12 @@
 // process.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { formatByteSize, logIndex } from '../../src/base/index.ts';
+import { formatByteSize, logIndex, term } from '../../src/base/index.ts';
 import { summariseBackup } from '../../src/cli/backup/status.ts';
 import { doozer } from '../../src/cli/doozer.ts';
 import { summariseCluster } from '../../src/cli/operators/cluster-status.ts';
 import { checkQuorum, findMember, isUnresponsive } from '../../src/cli/operators/members.ts';
+import { toSurvey } from '../../src/cli/operators/survey.ts';
 import { formatElapsed, formatTable } from '../../src/cli/operators/table.ts';
 import { wrapText } from '../../src/cli/operators/wrap-text.ts';
 import type { Health } from '../../src/client/index.ts';
@@ -249,6 +250,78 @@ test('status is degraded if two clusters have the same name', () => {
   const found = summariseCluster(createSurvey(best, other));
   expect(found).toMatchObject({ verdict: 'degraded', commitIndex: 100 });
   expect(found.problems[0]?.cause).toContain('another one called "t" responds at n1:1');
+});
+
+test('status blames the leader if its clock differs from the others', () => {
+  const blamed = (...offsets: number[]) => {
+    clocks.push(...offsets.map((aheadMs) => ({ aheadMs, withinMs: 100 })));
+    const members = three.slice(0, offsets.length);
+    const found = summariseCluster(createSurvey(...offsets.map((_, i) => health(i, { members }))));
+    clocks.length = 0;
+    return found.problems.filter(({ name }) => name === 'clock-differs').map(({ at }) => at);
+  };
+  expect(blamed(3_600_000, 0, 50)).toEqual(['n0:1']);
+  // This machine's clock only breaks ties.
+  expect(blamed(0, -3_600_000, -3_600_000)).toEqual(['n0:1']);
+  expect(blamed(3_600_000, 0)).toEqual(['n0:1']);
+  expect(blamed(3_600_000, 0, -3_600_000)).toEqual(['n0:1', 'n2:1']);
+});
+
+describe.each([
+  ['staging', 'other-cluster'],
+  ['t', 'two-clusters'],
+])("a node of another cluster called %s at a member's address", (clusterName, name) => {
+  const stranger = health(2, {
+    ...{ clusterName, nodeId: idD, role: 'leader', term: term(99), members: [member(idD, 2)] },
+    replicas: [{ address: 'theirs:1', index: logIndex(1) }],
+  });
+
+  test.each([0, 9000])('is reported after %i ms, with advice that spares it', (silentMs) => {
+    const members = [...three.slice(0, 2), member(idC, 2, { silentMs })];
+    const found = summariseCluster(createSurvey(health(0, { members }), health(1), stranger));
+    expect(found).toMatchObject({ cluster: 't', verdict: 'degraded', leader: idA, replicas: [] });
+    expect(found.problems).toMatchObject([
+      { name, next: expect.stringMatching(/leave (it|that cluster) running/) },
+      { next: expect.stringMatching(`^start ${idC} .* another address; .*doozer kick ${idC}`) },
+    ]);
+  });
+
+  test('is not mistaken for the cluster if it responds first', () => {
+    const responses = new Map(
+      [stranger, health(0), health(1)].map((it) => [it.address, { kind: 'health', health: it }]),
+    );
+    expect(toSurvey(stranger, responses, ['n0:1', 'n1:1', 'n2:1'])).toMatchObject({
+      best: { nodeId: idA },
+      isConnectedElsewhere: true,
+    });
+  });
+});
+
+test('status names every node that an upgrade is waiting for', () => {
+  const readers = (...is: number[]) => is.map((i) => ({ address: `n${i}:1`, index: logIndex(9) }));
+  const replica = (i: number, protocol: number, replicas = readers()) =>
+    health(i, { nodeId: idD, protocol, replicas, replica: { source: 'n0:1', ageMs: 0 } });
+  const summarise = (upgradeWaits: boolean, protocolOfC: number) =>
+    summariseCluster(
+      createSurvey(
+        health(0, { upgradeWaits }),
+        health(1, { replicas: readers(3) }),
+        health(2, { protocol: protocolOfC }),
+        replica(3, 3, readers(4, 5)),
+        replica(4, 2),
+        'no response',
+      ),
+    );
+  const replicas = [
+    'the replica at n4:1 runs the older release 0.1.0',
+    'the release of the replica at n5:1 is unknown (no response)',
+  ];
+  expect(summarise(true, 3)).toMatchObject({ upgradeWaits: false, upgradeBlockers: replicas });
+  expect(summarise(false, 2).upgradeBlockers).toEqual([
+    `${idC} at n2:1 runs the older release 0.1.0`,
+    ...replicas,
+  ]);
+  expect(summarise(false, 3).upgradeBlockers).toEqual([]);
 });
 
 test('status is unhealthy for a cluster that a newer epoch has superseded', () => {

@@ -1,7 +1,11 @@
 import { ClusterError, decodeUtf8 } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { nodeFile } from '../../core/paths/index.ts';
-import type { Subcommand } from '../subcommand.ts';
+import { getLeaderView } from '../operators/members.ts';
+import { survey } from '../operators/survey.ts';
+import { listBlockingReplicas } from '../operators/upgrade-blockers.ts';
+import { forceFlag } from '../shared-flags.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 /** Orders releases by their major and minor version. It is NaN for any other text. */
 function toReleaseNumber(version: string): number {
@@ -9,35 +13,80 @@ function toReleaseNumber(version: string): number {
   return Number(major) * 1_000_000 + Number(minor);
 }
 
+const refusal = (reasons: readonly string[], advice: string): ClusterError =>
+  new ClusterError(
+    'ERR_MEMBERSHIP_REFUSED',
+    `Cannot finish the upgrade: ${reasons.join(', ')}; ${advice}`,
+  );
+
 /** A node of an older release knows no later behaviour version, so it would report success. */
 async function checkRelease(client: Client): Promise<void> {
-  const { nodeId, members, version } = await client.admin.health();
-  for (const { id } of members) {
-    const file = await client.get(nodeFile(id, 'version'));
-    if (file === null) continue;
-    if (toReleaseNumber(decodeUtf8(file.body)) > toReleaseNumber(version)) {
-      throw new ClusterError(
-        'ERR_MEMBERSHIP_REFUSED',
-        `Cannot finish the upgrade: ${nodeId} runs the older release ${version}; upgrade or remove it, then retry`,
-      );
-    }
+  const { members, nodeId, address, version } = await client.admin.health();
+  const nodes = [{ id: nodeId, address, version }];
+  for (const member of members.filter(({ id }) => id !== nodeId)) {
+    const file = await client.get(nodeFile(member.id, 'version'));
+    if (file !== null) nodes.push({ ...member, version: decodeUtf8(file.body) });
   }
+  const isOlder = (release: string): boolean =>
+    nodes.some((other) => toReleaseNumber(other.version) > toReleaseNumber(release));
+  if (!isOlder(version)) return;
+  const reasons = nodes
+    .filter((node) => isOlder(node.version))
+    .map((node) => `${node.id} at ${node.address} runs the older release ${node.version}`);
+  throw refusal(reasons, 'upgrade or remove it, then retry');
 }
+
+/** Returns the replicas that are in the way, and warns of members whose replicas cannot be listed. */
+async function checkReplicas(context: CommandContext): Promise<string[]> {
+  const found = await survey(context);
+  if (found.isConnectedElsewhere === true) {
+    const message =
+      'Cannot finish the upgrade: the addresses lead to more than one cluster; "doozer status" lists them';
+    throw new ClusterError('ERR_WRONG_CLUSTER', message);
+  }
+  for (const { address } of found.best.members) {
+    const answer = found.answers.get(address);
+    if (answer?.kind !== 'none') continue;
+    context.note(`doozer: cannot check the replicas of ${address}: ${answer.reason}`);
+  }
+  return listBlockingReplicas(found);
+}
+
+/** Returns true if a request to finish the upgrade would change the behaviour version. */
+async function wouldTakeEffect(context: CommandContext, client: Client): Promise<boolean> {
+  // A replica forwards the request to the leader.
+  const health = await client.health();
+  return (health.replica ? await getLeaderView(context) : health).upgradeWaits === true;
+}
+
+const replicaAdvice = 'upgrade or stop each such replica, or use --force to let it stop serving';
 
 export const finishUpgrade: Subcommand = {
   name: 'finish-upgrade',
   args: [],
+  flags: [{ ...forceFlag, text: 'proceed even if replicas may stop serving' }],
   summary: "enable a new release's behaviour once all nodes run it",
   help: `After an upgrade, the cluster keeps the previous release's behaviour until you run this command, so that nodes can be
 downgraded. Afterwards they cannot, and nodes of the previous release are rejected. A new cluster does not need this
 command. "doozer status" shows when to run it, and it is safe to repeat.
 
-If a node runs an older release or is unreachable, the command names it and exits with status 2.
+If members or connected replicas run an older release or are unreachable, the command names them and exits with status 2.
+--force skips the check of the replicas; an older one then stops serving until it is upgraded.
 With --json: {"finished": true}.`,
-  run: async ({ connect, print }) => {
-    const client = await connect();
-    await client.admin.finishUpgrade();
-    await checkRelease(client);
-    await print('the upgrade is finished\n', { finished: true });
+  run: async (context) => {
+    const client = await context.connect();
+    const replicas = context.isForced ? [] : await checkReplicas(context);
+    if (replicas.length > 0 && (await wouldTakeEffect(context, client))) {
+      throw refusal(replicas, replicaAdvice);
+    }
+    try {
+      await client.admin.finishUpgrade();
+      await checkRelease(client);
+    } catch (error) {
+      const isRefusal = error instanceof ClusterError && error.code === 'ERR_MEMBERSHIP_REFUSED';
+      if (!isRefusal || replicas.length === 0) throw error;
+      throw new ClusterError(error.code, `${error.message}. Also, ${replicas.join(', ')}`);
+    }
+    await context.print('the upgrade is finished\n', { finished: true });
   },
 };

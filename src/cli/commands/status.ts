@@ -30,23 +30,28 @@ The last line shows how much of the memory quota the data uses. During a secret 
 clients that still use the old secret.
 
 Exit status 0: healthy. 1: working, but needs attention, because a member is unresponsive or lagging, a slot is empty,
-there are too few voters, a disk is slow, an alarm is raised, or an access or route file is invalid. 2: writes fail,
-because there is no leader, too few voters keep up, no node responds, or the memory quota is reached.
+there are too few voters, a disk is slow, an alarm is raised, a member or replica is not ready, or an access or route
+file is invalid. 2: writes fail, because no leader can serve, too few voters keep up, no node responds, or the memory quota
+is reached.
 
+  STATE   "ready", or the reason that the member's /readyz gives
   LAG     the number of committed entries that the member is behind
   HEARD   the time since the leader last heard from the member
   FREE    the free space on its disk
   DATA    the size of its data directory
   SYNC    the recent time to sync its log to disk
-  CLOCK   how far its clock is ahead of the leader's
+  CLOCK   how far its clock is ahead of most members' clocks
   BEHIND  the maximum age of a replica's state; each replica is listed below its source
 
 With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommitMs", "failureTolerance", "problems", "leader",
-"term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "members", "replicas", "oldSecrets" and "memory".`,
+"term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "upgradeBlockers", "members", "replicas",
+"oldSecrets" and "memory".`,
   run: async (context) => {
-    const nodes = summariseCluster(await survey(context));
+    const surveyed = await survey(context);
+    const nodes = summariseCluster(surveyed);
     // Files cannot be read without a leader.
-    const found = nodes.writes ? addFileProblems(nodes, await checkFiles(context)) : nodes;
+    const canRead = nodes.writes && surveyed.isConnectedElsewhere !== true;
+    const found = canRead ? addFileProblems(nodes, await checkFiles(context)) : nodes;
     await context.print(formatStatus(found), found);
     return exitStatuses[found.verdict];
   },
@@ -80,8 +85,17 @@ function formatStatus(status: ClusterStatus): string {
       ],
     ),
   ];
-  if (status.problems.length === 0) {
-    const next = status.upgradeWaits
+  const { problems, upgradeBlockers, upgradeWaits } = status;
+  if (upgradeBlockers.length > 0) {
+    rows.push(
+      [
+        problems.length === 0 ? 'next' : 'then',
+        'upgrade the remaining nodes before you finish the upgrade',
+      ],
+      ['because', upgradeBlockers.join('; ')],
+    );
+  } else if (problems.length === 0) {
+    const next = upgradeWaits
       ? 'nothing; once you are sure that you will not downgrade, run `doozer finish-upgrade`'
       : 'nothing';
     rows.push(['next', next]);

@@ -12,10 +12,13 @@ import {
   formatRestartAdvice,
   votersNamedBy,
 } from '../../core/health/index.ts';
+import { getClockAheadMs, selectReferenceClock } from './clocks.ts';
 import { type OldSecretStatus, oldSecretsOfNodes } from './old-secrets.ts';
 import { listReplicas, type ReplicaStatus } from './replicas.ts';
-import type { NodeResponse, Survey } from './survey.ts';
+import { explainStrangers, listStrangers, type Stranger, strangerProblems } from './strangers.ts';
+import type { ClockOffset, NodeResponse, Survey } from './survey.ts';
 import { collectHealth } from './survey.ts';
+import { listBlockingReplicas, listOlderMembers } from './upgrade-blockers.ts';
 
 /** `unhealthy` means that writes fail; `degraded` that the cluster works but needs attention. */
 export type ClusterVerdict = 'healthy' | 'degraded' | 'unhealthy';
@@ -44,8 +47,8 @@ export type MemberStatus = {
   /** The recent mean time to sync the log. */
   readonly syncMs: number | null;
   /**
-   * How far the member's clock is ahead of the leader's, or 0 if that is within the measurement
-   * error.
+   * How far the member's clock is ahead of most members' clocks, or 0 if that is within the
+   * measurement error.
    */
   readonly clockAheadMs: number | null;
   readonly uptimeMs: number | null;
@@ -79,6 +82,8 @@ export type ClusterStatus = {
   readonly emptySlots: readonly string[];
   /** True if all nodes run a new release and the cluster is waiting for `doozer finish-upgrade`. */
   readonly upgradeWaits: boolean;
+  /** Describes each node that an upgrade in progress is waiting for. */
+  readonly upgradeBlockers: readonly string[];
   readonly members: readonly MemberStatus[];
   readonly replicas: readonly ReplicaStatus[];
   readonly oldSecrets: readonly OldSecretStatus[];
@@ -87,13 +92,22 @@ export type ClusterStatus = {
 };
 
 /** Combines the responses of all nodes into the status of the cluster. */
-export function summariseCluster({ best, answers }: Survey): ClusterStatus {
-  const others = collectHealth(answers).filter((health) => belongsToOtherCluster(best, health));
-  const healths = collectHealth(answers).filter((health) => !others.includes(health));
+export function summariseCluster(survey: Survey): ClusterStatus {
+  const { best, answers } = survey;
+  const healths = collectHealth(answers);
+  const strangers = listStrangers(answers);
+  const clock = selectReferenceClock(
+    [
+      { id: best.nodeId, address: best.address },
+      ...best.members.filter(({ id }) => id !== best.nodeId),
+    ]
+      .map((member) => getMemberResponse(answers, member))
+      .flatMap((answer) => (answer.kind === 'health' && answer.clock) || []),
+  );
   const commitIndex = Math.max(...healths.map((health) => health.commitIndex));
   const hasLeader = best.role === 'leader';
   const members = best.members
-    .map((member) => memberStatus(member, { best, answers, commitIndex }))
+    .map((member) => memberStatus(member, { best, answers, commitIndex, clock }))
     .sort(bySlot);
   const view: ClusterView = {
     ...best,
@@ -112,13 +126,16 @@ export function summariseCluster({ best, answers }: Survey): ClusterStatus {
   const { writes, failureTolerance } = evaluation;
   const alarms = evaluation.alarms.map((alarm) => ({
     ...alarm,
-    next: adviceForAlarm(alarm, members, view),
+    next: adviceForAlarm(alarm, members, view, strangers),
   }));
   const replicas = listReplicas(answers, commitIndex);
+  const olderMembers = listOlderMembers(survey);
+  const isUpgrading = best.upgradeWaits === true || olderMembers.length > 0;
+  const upgradeBlockers = isUpgrading ? [...olderMembers, ...listBlockingReplicas(survey)] : [];
   const problems = [
-    ...twoClustersProblem(best, others),
+    ...strangerProblems(best, strangers),
     ...alarms.map((alarm): StatusProblem => ({ ...alarm, at: null })),
-    ...unresponsiveMemberProblems(members, reported),
+    ...unresponsiveMemberProblems(members, reported, strangers),
     ...catchingUpProblems(hasLeader, members, reported),
     ...members.flatMap((one) => alarmProblems(one.address, listOwnAlarms(one, hasLeader))),
     ...unresponsiveReplicaProblems(replicas),
@@ -126,7 +143,7 @@ export function summariseCluster({ best, answers }: Survey): ClusterStatus {
     ...clockSkewProblems(members),
   ];
   const reason = [
-    ...(others.length === 0 ? [] : ['there are two clusters with this name']),
+    ...explainStrangers(best, strangers),
     ...summaryReasons(hasLeader, members, best.emptySlots, alarms),
     ...catchingUpProblems(hasLeader, members, reported).map(({ cause }) => cause),
     ...replicas.flatMap(explainUnreadyReplica),
@@ -145,7 +162,8 @@ export function summariseCluster({ best, answers }: Survey): ClusterStatus {
     revision: Math.max(...healths.map((health) => health.revision)),
     changePending: best.changePending,
     emptySlots: best.emptySlots,
-    upgradeWaits: best.upgradeWaits === true,
+    upgradeWaits: best.upgradeWaits === true && upgradeBlockers.length === 0,
+    upgradeBlockers,
     members,
     replicas,
     memory: [best, ...healths].find(({ memory, replica }) => memory && !replica)?.memory ?? null,
@@ -156,30 +174,14 @@ export function summariseCluster({ best, answers }: Survey): ClusterStatus {
   };
 }
 
-/**
- * Returns true if the node shares no member with the node `best`. That means that two separate
- * clusters were bootstrapped, and clients may reach either.
- */
-const belongsToOtherCluster = (best: Health, { members }: Health): boolean =>
-  members.length > 0 && !members.some(({ id }) => best.members.some((one) => one.id === id));
-
-function twoClustersProblem(best: Health, others: readonly Health[]): readonly StatusProblem[] {
-  if (others.length === 0) return [];
-  const addresses = [...new Set(others.map(({ address }) => address))].join(', ');
-  return [
-    {
-      name: 'two-clusters',
-      cause: `this cluster is at ${best.address}, and another one called "${best.clusterName}" responds at ${addresses}, so clients may write to either`,
-      next: 'decide which one to keep; stop the nodes of the other, and start them with empty data directories and --join',
-      forMs: null,
-      at: null,
-    },
-  ];
-}
-
 function memberStatus(
   member: Health['members'][number],
-  { best, answers, commitIndex }: Survey & { readonly commitIndex: number },
+  {
+    best,
+    answers,
+    commitIndex,
+    clock,
+  }: Survey & { readonly commitIndex: number; readonly clock: ClockOffset | null },
 ): MemberStatus {
   const answer = getMemberResponse(answers, member);
   const own = answer.kind === 'health' ? answer.health : null;
@@ -198,7 +200,10 @@ function memberStatus(
     diskFreeBytes: own?.diskFreeBytes ?? null,
     dataBytes: own?.dataBytes ?? null,
     syncMs: own?.syncMs ?? null,
-    clockAheadMs: clockAheadMs(answer, answers.get(best.address)),
+    clockAheadMs:
+      answer.kind === 'health' && answer.clock && clock
+        ? getClockAheadMs(answer.clock, clock)
+        : null,
     uptimeMs: own?.uptimeMs ?? null,
     logLevel: own?.logLevel ?? null,
     alarms: own?.alarms ?? [],
@@ -220,16 +225,6 @@ function getMemberResponse(
   return { kind: 'none', reason: `${answer.health.nodeId} responds at that address` };
 }
 
-/** Returns the clock offset between two nodes, less the uncertainty caused by network delay. */
-function clockAheadMs(one: NodeResponse, other: NodeResponse | undefined): number | null {
-  if (one.kind === 'none' || other === undefined || other.kind === 'none') return null;
-  if (one.clock === null || other.clock === null) return null;
-  const differenceMs = one.clock.aheadMs - other.clock.aheadMs;
-  const withinMs = one.clock.withinMs + other.clock.withinMs;
-  if (Math.abs(differenceMs) <= withinMs) return 0;
-  return Math.round(differenceMs - Math.sign(differenceMs) * withinMs);
-}
-
 /** Returns a member's alarms, without those that the evaluation of the cluster already explains. */
 function listOwnAlarms({ alarms }: MemberStatus, hasLeader: boolean): readonly Alarm[] {
   const explained: readonly string[] = hasLeader
@@ -239,14 +234,22 @@ function listOwnAlarms({ alarms }: MemberStatus, hasLeader: boolean): readonly A
 }
 
 /**
- * Returns true if a new node with an empty data directory responds at the member's address, so a
- * restart cannot bring the member back.
+ * Returns advice if another node responds at the member's address, because a restart there cannot
+ * bring the member back. Otherwise returns `null`.
  */
-const isReplaced = (one: MemberStatus, members: readonly MemberStatus[]): boolean =>
-  one.reason !== null &&
-  members.some(
+function adviceIfReplaced(
+  one: MemberStatus,
+  members: readonly MemberStatus[],
+  strangers: readonly Stranger[],
+): string | null {
+  if (strangers.some(({ address }) => address === one.address)) {
+    return `start ${one.node} with its data directory at another address; ${kickAdvice(one)}`;
+  }
+  const hasSuccessor = members.some(
     ({ address, node, reason }) => reason === null && address === one.address && node !== one.node,
   );
+  return hasSuccessor ? kickAdvice(one) : null;
+}
 
 const kickAdvice = ({ node }: MemberStatus): string =>
   `if it is permanently lost, run \`doozer kick ${node}\``;
@@ -255,15 +258,16 @@ function adviceForAlarm(
   { name, next }: ClusterAlarm,
   members: readonly MemberStatus[],
   view: ClusterView,
+  strangers: readonly Stranger[],
 ): string {
   if (name !== 'voter-silent') return next;
   const named = votersNamedBy(name, view);
   const silent = members.filter(({ node, reason }) => reason !== null && named.includes(node));
-  const replaced = silent.filter((one) => isReplaced(one, members));
+  const replaced = silent.flatMap((one) => adviceIfReplaced(one, members, strangers) ?? []);
   // Keep the alarm's own advice unless all unresponsive voters were replaced. Both lists are empty
   // if the voter responds to this command and only the leader cannot reach it.
   const others = replaced.length === 0 || replaced.length < silent.length ? [next] : [];
-  return [...replaced.map(kickAdvice), ...others].join('; ');
+  return [...replaced, ...others].join('; ');
 }
 
 /**
@@ -273,12 +277,13 @@ function adviceForAlarm(
 function unresponsiveMemberProblems(
   members: readonly MemberStatus[],
   reported: readonly string[],
+  strangers: readonly Stranger[],
 ): readonly StatusProblem[] {
   const silent = members.filter(({ node, reason }) => reason !== null && !reported.includes(node));
   return silent.map((one) => ({
     name: 'no-answer',
     cause: `${one.node} at ${one.address} does not respond: ${one.reason}`,
-    next: isReplaced(one, members) ? kickAdvice(one) : adviceForMember(one),
+    next: adviceIfReplaced(one, members, strangers) ?? adviceForMember(one),
     forMs: null,
     at: null,
   }));
@@ -349,7 +354,7 @@ const hasClockSkew = ({ clockAheadMs: ms }: MemberStatus): boolean =>
 const clockSkewProblems = (members: readonly MemberStatus[]): readonly StatusProblem[] =>
   members.filter(hasClockSkew).map(({ address, clockAheadMs: ms }) => ({
     name: 'clock-differs',
-    cause: `its clock is ${Math.round(Math.abs(ms ?? 0) / 1000)} s ${(ms ?? 0) > 0 ? 'ahead of' : 'behind'} the leader's, so its log timestamps and certificate expiry checks are off`,
+    cause: `its clock is ${Math.round(Math.abs(ms ?? 0) / 1000)} s ${(ms ?? 0) > 0 ? 'ahead of' : 'behind'} the other members', so its log timestamps and certificate expiry checks are off`,
     next: `at ${address}: \`timedatectl status\``,
     forMs: null,
     at: address,
@@ -393,7 +398,7 @@ function summaryReasons(
     ...own.map(({ node, names }) => `${node} has ${names.map(({ name }) => name).join(', ')}`),
     ...members
       .filter(hasClockSkew)
-      .map(({ node }) => `the clock of ${node} differs from the leader's`),
+      .map(({ node }) => `the clock of ${node} differs from the others`),
   ];
 }
 

@@ -9,7 +9,12 @@ const queryTimeoutMs = 2000;
 /** A node's response, or the reason why there was none. */
 export type NodeResponse =
   | { readonly kind: 'health'; readonly health: Health; readonly clock: ClockOffset | null }
-  | { readonly kind: 'none'; readonly reason: string };
+  | {
+      readonly kind: 'none';
+      readonly reason: string;
+      /** The node of another cluster that responded instead. */
+      readonly stranger?: Health;
+    };
 
 /**
  * How far the node's clock is ahead of the local one, and the uncertainty caused by network delay.
@@ -24,6 +29,8 @@ export type Survey = {
    */
   readonly best: Health;
   readonly answers: ReadonlyMap<string, NodeResponse>;
+  /** True if the command's own connection leads to a node of another cluster. */
+  readonly isConnectedElsewhere?: boolean;
 };
 
 /** Runs `work` with a client that connects only to the node at `address`. */
@@ -56,27 +63,70 @@ const roundsMax = 8;
 export async function survey(context: CommandContext): Promise<Survey> {
   const answer = await queryHealth(await context.connect(), {});
   const { health: first } = answer;
-  const answers = new Map<string, NodeResponse>([[first.address, answer]]);
-  for (let round = 0; round < roundsMax; round++) {
-    const named = collectHealth(answers).flatMap(({ members, replicas }) => [
-      ...members,
-      ...(replicas ?? []),
-    ]);
-    const known = [...named.map(({ address }) => address), ...uriAddresses(context.uri)];
-    const unqueried = new Set(known.filter((address) => !answers.has(address)));
-    if (unqueried.size === 0) break;
+  const responses = new Map<string, NodeResponse>([[first.address, answer]]);
+  const uri = parseUri(context.uri);
+  const { addresses: given = [], clusterName = null } = uri.kind === 'uri' ? uri : {};
+  const query = async (addresses: readonly string[]): Promise<boolean> => {
+    const unqueried = new Set(addresses.filter((address) => !responses.has(address)));
     const queries = [...unqueried].map(
       async (address) => [address, await queryNode(context, address)] as const,
     );
-    for (const [address, answer] of await Promise.all(queries)) answers.set(address, answer);
+    for (const [address, answer] of await Promise.all(queries)) responses.set(address, answer);
+    return unqueried.size > 0;
+  };
+  for (let round = 0; round < roundsMax; round++) {
+    const named = collectHealth(toSurvey(first, responses, given, clusterName).answers).flatMap(
+      ({ members, replicas }) => [...members, ...(replicas ?? [])],
+    );
+    if (!(await query([...named.map(({ address }) => address), ...given]))) break;
   }
-  const members = collectHealth(answers).filter(({ replica }) => !replica);
-  return { best: mostUpToDate(members, first), answers };
+  return toSurvey(first, responses, given, clusterName);
 }
 
-function uriAddresses(text: string): readonly string[] {
-  const uri = parseUri(text);
-  return uri.kind === 'uri' ? uri.addresses : [];
+/** Two clusters can have the same name, but never a common member. */
+const isSameCluster = (a: Health, b: Health): boolean =>
+  a.clusterName === b.clusterName &&
+  (a.members.length === 0 ||
+    b.members.length === 0 ||
+    a.members.some(({ id }) => b.members.some((other) => other.id === id)));
+
+/**
+ * Separates the responses of one cluster from those of others, which may have taken over an
+ * address. It selects the cluster that has the most of the `given` addresses among its members,
+ * then the one that responds at the most, and then that of the `first` response.
+ */
+export function toSurvey(
+  first: Health,
+  responses: ReadonlyMap<string, NodeResponse>,
+  given: readonly string[],
+  clusterName: string | null = null,
+): Survey {
+  const healths = collectHealth(responses);
+  const respondents = collectHealth(new Map([...responses].filter(([at]) => given.includes(at))));
+  const countListed = ({ members }: Health): number =>
+    given.filter((at) => members.some(({ address }) => address === at)).length;
+  const countResponding = (health: Health): number =>
+    respondents.filter((other) => isSameCluster(health, other)).length;
+  const [anchor = first] = [first, ...healths]
+    .filter((one) => one.members.length > 0 && (clusterName ?? one.clusterName) === one.clusterName)
+    .sort((a, b) => countListed(b) - countListed(a) || countResponding(b) - countResponding(a));
+  // The anchor may have an outdated list of members, so also accept nodes that a peer of it lists.
+  const peers = healths.filter((one) => one.members.length > 0 && isSameCluster(anchor, one));
+  const isOwn = (health: Health) => [anchor, ...peers].some((peer) => isSameCluster(peer, health));
+  const answers = new Map(
+    [...responses].map(([address, answer]): [string, NodeResponse] => {
+      if (answer.kind === 'none' || isOwn(answer.health)) return [address, answer];
+      const { health: stranger } = answer;
+      const reason = `a node of another cluster, "${stranger.clusterName}", responds at that address`;
+      return [address, { kind: 'none', reason, stranger }];
+    }),
+  );
+  const members = collectHealth(answers).filter(({ replica }) => !replica);
+  return {
+    best: mostUpToDate(members, isOwn(first) ? first : anchor),
+    answers,
+    isConnectedElsewhere: !isOwn(first),
+  };
 }
 
 export const collectHealth = (answers: ReadonlyMap<string, NodeResponse>): Health[] =>

@@ -117,7 +117,7 @@ test.each(states.map((state) => ({ voters: 'ABC', verdict: 'degraded', ...state 
     const answers = new Map(
       healths.map((health) => [health.address, { kind: 'health', health, clock: null } as const]),
     );
-    const status = summariseCluster({ best: healths[0], answers, strangers: [] });
+    const status = summariseCluster({ best: healths[0], answers });
     // The response also shows that the client has received the end of the stream.
     const unary = await client.call('status').then(
       () => 'ok',
