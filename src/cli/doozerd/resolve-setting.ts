@@ -29,7 +29,7 @@ export function resolveSetting(
   const label = describeSetting(setting);
   if (existsSync(literal)) {
     printError(
-      `doozerd: warning: ${label} is taken literally, because "${resolve(literal)}" exists; move that elsewhere, or write its full path`,
+      `doozerd: warning: ${label} is taken literally, because "${resolve(literal)}" exists; write that full path to keep using it`,
     );
     return withPath(literal);
   }
