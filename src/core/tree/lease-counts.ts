@@ -2,8 +2,7 @@
 import { fileLeaseWindow } from '../../base/index.ts';
 import { KeyTree } from './etcd/key-tree.ts';
 import type { Lease } from './lease.ts';
-import type { TreeState } from './state.ts';
-import { leaseReserveVersion } from './types.ts';
+import { leaseReserveVersion, type TreeLimits } from './types.ts';
 
 /** The client that requested a lease. Programs on one machine differ only if they authenticate under different names. */
 export type LeaseHolder = Pick<Lease, 'owner' | 'address'>;
@@ -56,7 +55,11 @@ export class LeaseCounts {
   }
 }
 
-type CountedState = Pick<TreeState, 'behaviourVersion' | 'leaseCounts' | 'limits'>;
+type CountedState = {
+  readonly behaviourVersion: number;
+  readonly leaseCounts: LeaseCounts;
+  readonly limits: TreeLimits;
+};
 
 /** Returns the number that `leasesMax` limits for a grant in `pool`. */
 export const countTowardsLimit = (

@@ -2,7 +2,13 @@ import type { LogLevel } from '../../base/index.ts';
 import type { Alarms } from '../../core/health/index.ts';
 import type { BackupHealth } from '../../protocol/native/index.ts';
 
-type Usage = { readonly used: number; readonly max: number };
+/** How much of a limit is in use. */
+type Usage = {
+  /** The current count. */
+  readonly used: number;
+  /** The count at which further ones are rejected. */
+  readonly max: number;
+};
 
 /**
  * Status and operator controls of the process and machine that a node runs in. Shared by all node

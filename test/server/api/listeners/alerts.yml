@@ -68,14 +68,26 @@ tests:
       - { series: 'doozer_alarm{job="doozer",instance="a",alarm="memory-low"}', values: 1x5 stale }
       - { series: 'doozer_alarm{job="doozer",instance="a",alarm="disk-low"}', values: 1x5 stale }
       - { series: 'doozer_alarm{job="doozer",instance="a",alarm="leases-low"}', values: 1x5 stale }
-      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="sessions-low"}', values: 1x5 stale }
-      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="key-spaces-low"}', values: 1x5 stale }
+      - {
+          series: 'doozer_alarm{job="doozer",instance="a",alarm="sessions-low"}',
+          values: 1x5 stale,
+        }
+      - {
+          series: 'doozer_alarm{job="doozer",instance="a",alarm="key-spaces-low"}',
+          values: 1x5 stale,
+        }
       - { series: 'doozer_alarm{job="doozer",instance="a",alarm="members-low"}', values: 1x5 stale }
       - { series: 'doozer_alarm{job="doozer",instance="a",alarm="slots-low"}', values: 1x5 stale }
-      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="instances-low"}', values: 1x5 stale }
+      - {
+          series: 'doozer_alarm{job="doozer",instance="a",alarm="instances-low"}',
+          values: 1x5 stale,
+        }
       - { series: 'doozer_alarm{job="doozer",instance="a",alarm="routes-low"}', values: 1x5 stale }
       - { series: 'doozer_alarm{job="doozer",instance="a",alarm="watches-low"}', values: 1x5 stale }
-      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="connections-low"}', values: 1x5 stale }
+      - {
+          series: 'doozer_alarm{job="doozer",instance="a",alarm="connections-low"}',
+          values: 1x5 stale,
+        }
     promql_expr_test:
       - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
         eval_time: 2m
@@ -86,13 +98,31 @@ tests:
     interval: 1m
     input_series:
       - { series: 'doozer_alarm{job="doozer",instance="a",alarm="leases-full"}', values: 1x5 stale }
-      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="sessions-full"}', values: 1x5 stale }
-      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="key-spaces-full"}', values: 1x5 stale }
-      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="members-full"}', values: 1x5 stale }
+      - {
+          series: 'doozer_alarm{job="doozer",instance="a",alarm="sessions-full"}',
+          values: 1x5 stale,
+        }
+      - {
+          series: 'doozer_alarm{job="doozer",instance="a",alarm="key-spaces-full"}',
+          values: 1x5 stale,
+        }
+      - {
+          series: 'doozer_alarm{job="doozer",instance="a",alarm="members-full"}',
+          values: 1x5 stale,
+        }
       - { series: 'doozer_alarm{job="doozer",instance="a",alarm="slots-full"}', values: 1x5 stale }
-      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="instances-full"}', values: 1x5 stale }
-      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="watches-full"}', values: 1x5 stale }
-      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="connections-full"}', values: 1x5 stale }
+      - {
+          series: 'doozer_alarm{job="doozer",instance="a",alarm="instances-full"}',
+          values: 1x5 stale,
+        }
+      - {
+          series: 'doozer_alarm{job="doozer",instance="a",alarm="watches-full"}',
+          values: 1x5 stale,
+        }
+      - {
+          series: 'doozer_alarm{job="doozer",instance="a",alarm="connections-full"}',
+          values: 1x5 stale,
+        }
     promql_expr_test:
       - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
         eval_time: 2m

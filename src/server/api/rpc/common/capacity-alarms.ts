@@ -59,10 +59,11 @@ function toAlarms({ low, full, used, max, scope, items, effect, next }: Capacity
   return [{ name: low, cause, next }];
 }
 
-const findLeak =
-  'find the client that holds them: `doozer lease list --summary`; stop it, then end them with the command that the summary prints';
+const formatLeakAdvice = (options: string): string =>
+  `find the client that holds them: \`doozer lease list ${options}\`; stop it, then end them with the command that the summary prints`;
 
 function listLeaseCapacities(state: TreeState): Capacity[] {
+  const findLeak = formatLeakAdvice('--summary');
   const common = { scope: 'the cluster', max: state.limits.leasesMax, next: findLeak } as const;
   const used = countTowardsLimit(state, 'leases');
   const leases = { ...common, low: 'leases-low', full: 'leases-full', used } as const;
@@ -80,6 +81,7 @@ function listLeaseCapacities(state: TreeState): Capacity[] {
       used: countTowardsLimit(state, 'sessions'),
       items: 'sessions',
       effect: 'clients with many sessions cannot open another one to write',
+      next: formatLeakAdvice('--summary --kind session'),
     },
   ];
 }
