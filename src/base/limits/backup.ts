@@ -105,10 +105,15 @@ export const backupLimits = {
   backupMergedGraceMs: 7_200_000,
   /**
    * How often a backup copier checks whether another node has claimed the cluster's next epoch, and
-   * how long the claiming node waits for the running cluster to object.
+   * how long `doozerd restore --replace` waits for the running cluster to object.
    */
   backupCheckMs: 1000,
   backupObjectionWaitMs: 2500,
+  /**
+   * The default of `--restore-wait`: how long an automatic restore waits for an objection. It
+   * covers a restart of all members, and is as long as a cluster waits for a member by default.
+   */
+  backupRestoreWaitMs: 60_000,
   /**
    * How often a backup copier verifies the store's marker object, the epoch and the last uploaded
    * object, as long as no request fails.

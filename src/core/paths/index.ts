@@ -32,6 +32,7 @@ export {
 } from './path.ts';
 export {
   accessDirectory,
+  awaitsSeedsName,
   bootDirectory,
   bootFile,
   clusterNameFile,

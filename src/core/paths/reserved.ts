@@ -18,7 +18,8 @@ import { baseName, isBelow, joinPath, type Path, parentPath, path } from './path
  * - /ctl/err: why the last operation was rejected
  *
  * Writes to slots are validated, and only key requests can write below /ctl/keys. As in the
- * original doozerd, clients may write the other files, of which only /ctl/epoch affects behaviour.
+ * original doozerd, clients may write the other files, of which only /ctl/epoch and
+ * `awaits-seeds` affect behaviour.
  */
 
 export const controlDirectory: Path = path('/ctl');
@@ -43,6 +44,9 @@ export const isInKeys = (file: Path): boolean =>
   file === keysDirectory || isBelow(file, keysDirectory);
 /** `space` must be a single path segment. */
 export const keySpaceFile = (space: string): Path => joinPath(keysDirectory, space);
+
+/** The file in /ctl/node/ID with which the first voter of an epoch waits for the other seeds. */
+export const awaitsSeedsName = 'awaits-seeds';
 
 /** The files that a node publishes in /ctl/node/ID. */
 export const nodeFileNames = [

@@ -1,5 +1,5 @@
 import { isVoter, type MemoryBudget, noLease, sameBytes, utf8 } from '../../base/index.ts';
-import { nameServiceFile, nodeFile } from '../../core/paths/index.ts';
+import { awaitsSeedsName, nameServiceFile, nodeFile } from '../../core/paths/index.ts';
 import { type Command, fileAt } from '../../core/tree/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../node/index.ts';
@@ -89,10 +89,11 @@ export class NodeFilePublisher {
   }
 
   /**
-   * Deletes `writable` after a demotion, and `etcd` after a restart without that API. Returns false
-   * if there is nothing to delete.
+   * Deletes `writable` after a demotion, `etcd` after a restart without that API, and
+   * `awaits-seeds` once the seeds have joined. Returns false if there is nothing to delete.
    */
-  #retract({ id, raft }: NodeStatus): boolean {
+  #retract({ id, missingVoters, raft }: NodeStatus): boolean {
+    if (missingVoters === 0 && this.#deleteFile(id, awaitsSeedsName)) return true;
     if (!isVoter(raft.membership, id) && this.#deleteFile(id, 'writable')) return true;
     return this.#deps.etcdUrl === undefined && this.#deleteFile(id, 'etcd');
   }

@@ -8,6 +8,7 @@ import {
   lineForShell,
   sameLineage,
 } from '../../base/index.ts';
+import type { Logger } from '../../io/interfaces/index.ts';
 import {
   decodeEpochClaim,
   type EpochClaim,
@@ -16,6 +17,7 @@ import {
 } from '../../protocol/index.ts';
 import { type BackupStore, concurrentReadsMax, readEpochState, readObject } from './catalogue.ts';
 import { claimName, outcomeName } from './names.ts';
+import { recordObjection } from './objections.ts';
 import { seal } from './seal.ts';
 import type { CopyReport } from './types.ts';
 
@@ -88,13 +90,15 @@ const keyOption = (key: BackupStore['key']): string[] =>
  */
 export type SettledEpochs = { epoch: number };
 
+type MemberDeps = BackupStore & { readonly logger: Logger };
+
 /**
  * Returns the claim of the latest started epoch after `past`, or `null` if there is none. The
  * caller is a running member, so this also abandons undecided claims that were not forced: the
  * nodes that made them wrongly assumed that the cluster was dead.
  */
 export async function findSuccessor(
-  backupStore: BackupStore,
+  backupStore: MemberDeps,
   { clusterId }: Lineage,
   past: SettledEpochs,
 ): Promise<EpochClaim | null> {
@@ -110,12 +114,28 @@ export async function findSuccessor(
       const { claim } = found;
       // Once a successor cluster is found, any later claims are left for that cluster to decide.
       const isOpen = successor === null && found.state === 'claimed' && !claim.isForced;
-      const state = isOpen ? await settleEpoch(backupStore, claim.lineage, false) : found.state;
+      const state = isOpen ? await objectTo(backupStore, claim) : found.state;
       if (state === 'begun') successor = claim;
       if (state === 'given up' && epoch === past.epoch + 1) past.epoch = epoch;
       epoch++;
     }
   }
+}
+
+async function objectTo(
+  deps: MemberDeps,
+  { address, lineage }: EpochClaim,
+): Promise<'begun' | 'given up'> {
+  // The record comes first, so that a claimant which restarts cannot miss it.
+  await recordObjection(deps, lineage);
+  const outcome = await settleEpoch(deps, lineage, false);
+  if (outcome === 'given up') {
+    deps.logger.error(
+      { claimant: address, store: deps.store.name },
+      'objected to an attempt to restore this running cluster; find the other nodes that use its backup store, and give them their own',
+    );
+  }
+  return outcome;
 }
 
 async function readEpoch(backupStore: BackupStore, clusterId: ClusterId, epoch: number) {
@@ -125,7 +145,7 @@ async function readEpoch(backupStore: BackupStore, clusterId: ClusterId, epoch: 
 
 /** Like `findSuccessor`, with an explanation for the operator. */
 export async function describeSuccessor(
-  backupStore: BackupStore,
+  backupStore: MemberDeps,
   clusterName: string,
   lineage: Lineage,
   past: SettledEpochs = { epoch: lineage.epoch },

@@ -42,10 +42,16 @@ export {
   lostMarkerText,
   type StoreMarker,
 } from './marker.ts';
+export { hasObjection } from './objections.ts';
 export { formatWallTime, type RestoredState, type RestoreTarget, restore } from './restore.ts';
 export type { RetentionPolicy } from './retention.ts';
 export { seal, unseal } from './seal.ts';
 export { isStoredEnd, readStoredEnd } from './stored-end.ts';
-export { readHighWaterMark, type Succession, startNextEpoch } from './successor.ts';
+export {
+  readHighWaterMark,
+  type Succession,
+  startNextEpoch,
+  startNextEpochUnattended,
+} from './successor.ts';
 export type { CopierReport, CopyReport, NodeLog, VerificationReport } from './types.ts';
 export { knowsSuccessor } from './types.ts';

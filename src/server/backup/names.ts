@@ -4,6 +4,8 @@
  * - `doozer-backup`: the marker that `doozer backup init` writes.
  * - `CLUSTER/epochs/EPOCH/claim` and `outcome`: the node that claimed the epoch, and whether the
  *   epoch started.
+ * - `CLUSTER/epochs/EPOCH/nodes-ID` and `objection`: the nodes behind an automatic restore, and
+ *   whether a running member objected to the claim.
  * - `CLUSTER/EPOCH-ID/log/FIRST-LAST-TIME-SUM[-final]`: an increment. A final one is not merged any
  *   further.
  * - `CLUSTER/EPOCH-ID/full/INDEX-TIME-DIGEST/CHUNK` and `end`: a full copy.
@@ -28,6 +30,10 @@ export const claimName = (cluster: ClusterId, epoch: number): string =>
   `${epochPrefix(cluster, epoch)}/claim`;
 export const outcomeName = (cluster: ClusterId, epoch: number): string =>
   `${epochPrefix(cluster, epoch)}/outcome`;
+export const objectionName = (cluster: ClusterId, epoch: number): string =>
+  `${epochPrefix(cluster, epoch)}/objection`;
+export const claimantsName = ({ clusterId, epoch, epochId }: Lineage): string =>
+  `${epochPrefix(clusterId, epoch)}/nodes-${epochId}`;
 
 const dataPrefix = ({ clusterId, epoch, epochId }: Lineage): string =>
   `${clusterId}/${padded(epoch, epochDigits)}-${epochId || 'first'}`;

@@ -5,8 +5,10 @@ import {
   type Lineage,
   type LogIndex,
   limits,
+  type NodeId,
 } from '../../base/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
+import { pause } from '../../io/async/index.ts';
 import type { EpochClaim } from '../../protocol/index.ts';
 import { type BackupStore, listFullCopies, readEpochState, type StoredEpoch } from './catalogue.ts';
 import { readExtent, readFullCopyRevision, type StoredCluster } from './clusters.ts';
@@ -14,6 +16,7 @@ import { noHash } from './entries.ts';
 import { type EpochEnds, readEpochEnds } from './epoch-ends.ts';
 import { claimEpoch, settleEpoch } from './epochs.ts';
 import { storeFullCopy } from './full-copy.ts';
+import { hasObjection, recordClaimants, recordObjection } from './objections.ts';
 import type { RestoreDeps, RestoredState } from './restore.ts';
 
 /** The node that wants to continue the cluster. */
@@ -29,6 +32,22 @@ export type Claimant = {
   readonly wallMs?: number;
 };
 
+/** An empty node that wants to continue the cluster without an operator. */
+export type UnattendedClaimant = Pick<Claimant, 'epochId' | 'address'> & {
+  /** The empty nodes that take part. An objection stops all of them. */
+  readonly nodes: readonly NodeId[];
+  /** How long a running member has to object. */
+  readonly waitMs: number;
+  /** Returns the wall time. Defaults to the store's clock. */
+  readonly wallMs?: () => number;
+};
+
+export type UnattendedOutcome =
+  | { readonly kind: 'started'; readonly state: TreeState }
+  | { readonly kind: 'objected' }
+  /** Another node has claimed the epoch. */
+  | { readonly kind: 'contested'; readonly reason: string };
+
 /** An exclusively claimed epoch, and what was issued before it. */
 export type Succession = EpochEnds & { readonly claim: EpochClaim };
 
@@ -43,9 +62,11 @@ async function claimNextEpoch(
   { clusterName, epochs }: StoredCluster,
   state: TreeState,
   { epochId, address, isForced }: Claimant,
+  unattended: Pick<UnattendedClaimant, 'nodes' | 'waitMs'> | null = null,
 ): Promise<Succession> {
   const last = epochs.at(-1) as StoredEpoch;
-  await abandonOpenClaim(deps, last, isForced || last.claim.address === address);
+  const isGone = isForced || last.claim.address === address;
+  await abandonOpenClaim(deps, last, isGone ? 0 : limits.backupClaimMs + (unattended?.waitMs ?? 0));
   const { clusterId, epoch } = last.claim.lineage;
   const known = await readHighWaterMark(deps, epochs);
   const ends = await readEpochEnds(deps, epochs, state);
@@ -58,6 +79,7 @@ async function claimNextEpoch(
     address,
     isForced,
   };
+  if (unattended !== null) await recordClaimants(deps, lineage, unattended.nodes);
   const owner = await claimEpoch(deps, claim);
   if (owner.lineage.epochId === epochId) return { ...ends, claim };
   throw restoreInProgressError(owner);
@@ -95,17 +117,17 @@ export async function readHighWaterMark(
 }
 
 /**
- * Abandons an undecided claim, which would block the next epoch. A recent claim is respected unless
- * `isGone` says that its author is dead, as when this process now has its address.
+ * Abandons an undecided claim, which would block the next epoch, unless it is younger than
+ * `validMs`. That is 0 if its author is gone, as when this process now has its address.
  */
 async function abandonOpenClaim(
   backupStore: BackupStore,
   last: StoredEpoch,
-  isGone: boolean,
+  validMs: number,
 ): Promise<void> {
   if (last.state !== 'claimed') return;
   const ageMs = (await backupStore.store.nowMs()) - last.storedMs;
-  if (ageMs < limits.backupClaimMs && !isGone) throw restoreInProgressError(last.claim);
+  if (validMs > 0 && ageMs < validMs) throw restoreInProgressError(last.claim);
   if ((await settleEpoch(backupStore, last.claim.lineage, false)) === 'begun')
     throw restoreInProgressError(last.claim);
 }
@@ -131,23 +153,94 @@ export async function startNextEpoch(
   claimant: Claimant,
   firstState: (succession: Succession) => TreeState,
 ): Promise<TreeState> {
-  const { clock, ...backupStore } = deps;
   const succession = await claimNextEpoch(deps, cluster, before, claimant);
   const { lineage } = succession.claim;
   if (!claimant.isForced)
-    await new Promise<void>((resolve) => clock.after(limits.backupObjectionWaitMs, resolve));
+    await new Promise<void>((resolve) => deps.clock.after(limits.backupObjectionWaitMs, resolve));
   // Do not upload a full copy for an abandoned claim.
-  if ((await readEpochState(backupStore, lineage)) !== 'given up') {
+  if ((await readEpochState(deps, lineage)) !== 'given up') {
     const state = firstState(succession);
-    // Date the new epoch from now, so that times after the restored state still select the previous
-    // epoch.
-    const startMs = Math.max(wallMs, claimant.wallMs ?? (await backupStore.store.nowMs()));
-    const origin = { wallMs: startMs, entryHash: noHash, isRestored: false };
-    await storeFullCopy(backupStore, lineage, state, origin);
-    if ((await settleEpoch(backupStore, lineage, true)) === 'begun') return state;
+    if (await beginEpoch(deps, lineage, state, wallMs, claimant.wallMs)) return state;
   }
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
     `Cannot replace cluster "${cluster.clusterName}": it is still running, and one of its copiers objected; add --force to replace it anyway`,
   );
+}
+
+/**
+ * Like `startNextEpoch`, for a restore that no operator has confirmed. It waits much longer, since
+ * the cluster may only be restarting, and an objection is final for the nodes that take part.
+ *
+ * @throws ERR_CANCELLED if the signal aborts; the errors of the store.
+ */
+export async function startNextEpochUnattended(
+  deps: RestoreDeps & { readonly signal: AbortSignal },
+  cluster: StoredCluster,
+  { state: before, wallMs }: Pick<RestoredState, 'state' | 'wallMs'>,
+  claimant: UnattendedClaimant,
+  firstState: (succession: Succession) => TreeState,
+): Promise<UnattendedOutcome> {
+  const { address, epochId, nodes, waitMs } = claimant;
+  let succession: Succession;
+  try {
+    const own = { address, epochId, isForced: false };
+    succession = await claimNextEpoch(deps, cluster, before, own, claimant);
+  } catch (error) {
+    if (!(error instanceof ClusterError) || error.code !== 'ERR_BAD_ARGUMENT') throw error;
+    return { kind: 'contested', reason: error.message };
+  }
+  const { claim } = succession;
+  const { lineage } = claim;
+  const isUnopposed =
+    (await staysUndecided(deps, lineage, waitMs)) &&
+    // A member may have lost the store between recording its objection and abandoning the claim,
+    // or may have objected to an earlier claim while this one was being made.
+    !(await hasObjection(deps, [...cluster.epochs, { claim, state: 'claimed' }], nodes));
+  if (isUnopposed) {
+    const state = firstState(succession);
+    if (await beginEpoch(deps, lineage, state, wallMs, claimant.wallMs?.())) {
+      return { kind: 'started', state };
+    }
+  }
+  // Members of earlier releases abandon the claim without leaving a record.
+  await recordObjection(deps, lineage);
+  await settleEpoch(deps, lineage, false);
+  return { kind: 'objected' };
+}
+
+/**
+ * Returns true if no member abandons the claim within `waitMs`. It counts checks instead of reading
+ * the clock, because a member cannot object either while the store is unresponsive.
+ */
+async function staysUndecided(
+  deps: RestoreDeps & { readonly signal: AbortSignal },
+  lineage: Lineage,
+  waitMs: number,
+): Promise<boolean> {
+  const { clock, progress, signal } = deps;
+  for (let leftMs = waitMs; leftMs > 0; leftMs -= limits.backupCheckMs) {
+    progress?.(
+      `waiting ${Math.ceil(leftMs / 1000)} s in case the cluster is still running and objects`,
+    );
+    await pause(clock, Math.min(leftMs, limits.backupCheckMs), signal);
+    if (signal.aborted) throw new ClusterError('ERR_CANCELLED', 'Cannot restore: cancelled');
+    if ((await readEpochState(deps, lineage)) === 'given up') return false;
+  }
+  return true;
+}
+
+/** Uploads the epoch's first state and starts the epoch. Returns false if it was abandoned. */
+async function beginEpoch(
+  deps: RestoreDeps,
+  lineage: Lineage,
+  state: TreeState,
+  restoredMs: number,
+  nowMs: number | undefined,
+): Promise<boolean> {
+  // Date the new epoch from now, so that times after the restored state still select the previous
+  // epoch.
+  const wallMs = Math.max(restoredMs, nowMs ?? (await deps.store.nowMs()));
+  await storeFullCopy(deps, lineage, state, { wallMs, entryHash: noHash, isRestored: false });
+  return (await settleEpoch(deps, lineage, true)) === 'begun';
 }

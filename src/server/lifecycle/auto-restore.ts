@@ -6,46 +6,63 @@ import {
   encodeBase32,
   type Lineage,
   limits,
+  type NodeId,
   sameLineage,
-  soleMembership,
 } from '../../base/index.ts';
-import { pause } from '../../io/async/index.ts';
-import type { Clock, Logger, Recovered } from '../../io/interfaces/index.ts';
+import type { TreeState } from '../../core/tree/index.ts';
+import type { Clock, Logger } from '../../io/interfaces/index.ts';
 import {
+  type BackupStore,
   checkNoData,
   checkStore,
   findCluster,
   findEpoch,
+  hasObjection,
   isStoredEnd,
   type NameCache,
+  type RestoredState,
   restore,
   restoreCommand,
-  type Succession,
-  startNextEpoch,
+  type StoredCluster,
+  startNextEpochUnattended,
 } from '../backup/index.ts';
 import {
   type DiscoveryContext,
   type DiscoveryDecision,
   queryHomes,
+  throwIfAborted,
   waitDecision,
 } from './discovery.ts';
-import { nextEpoch, saveState } from './epoch.ts';
-import type { NodeStore } from './node-store.ts';
-import type { InstanceDeps, RestorableCluster } from './types.ts';
+import { successorState } from './epoch.ts';
 
 const idBytes = 10;
-const retryDelayMs = 1000;
 
-/**
- * Searches the backup store for the cluster before a new one is bootstrapped. Can be polled
- * repeatedly.
- */
+/** A cluster's backup, before any of its data is downloaded. */
+type FoundBackup = {
+  readonly backupStore: BackupStore;
+  /** True if the store guarantees that only one of several concurrent restores succeeds. */
+  readonly holdsClaims: boolean;
+  readonly cluster: StoredCluster;
+  /** The latest epoch with data. */
+  readonly lineage: Lineage;
+};
+
+/** A backup whose former voters have all been replaced by empty nodes. */
+type RestorableBackup = {
+  readonly restored: RestoredState;
+  /** This node and the empty nodes at the other voters' addresses. */
+  readonly nodes: readonly NodeId[];
+};
+
+/** Looks for an empty node's cluster in the backup store. Its methods can be polled. */
 export class BackupSearch {
   readonly #context: Pick<DiscoveryContext, 'deps' | 'nodeId'>;
   readonly #signal: AbortSignal;
   readonly #names: NameCache = new Map();
   /** The state last read from the backup. It is reused until more data is added to the backup. */
-  #cached: { readonly lineage: Lineage; readonly back: RestorableCluster } | null = null;
+  #cached: { readonly lineage: Lineage; readonly restored: RestoredState } | null = null;
+  /** Set once an objection is known. It is final, so the store is not read again. */
+  #objection: DiscoveryDecision | null = null;
 
   constructor(context: Pick<DiscoveryContext, 'deps' | 'nodeId'>, signal: AbortSignal) {
     this.#context = context;
@@ -53,47 +70,61 @@ export class BackupSearch {
   }
 
   /**
-   * Returns `null` if no backup is configured or it has no record of this cluster. If members
-   * respond, the cluster is alive and the node attaches. An automatic restore requires an empty
-   * node at the address of every former voter, because an unresponsive node may still have the
-   * data.
+   * Restores the cluster, for a node that would otherwise bootstrap it. Returns the first state of
+   * the new epoch, which is in effect in the store, or `null` if no backup is configured or it has
+   * no record of this cluster.
+   *
+   * @throws ERR_CANCELLED if the signal aborts.
    */
-  async poll(): Promise<RestorableCluster | DiscoveryDecision | null> {
-    const { clusterName } = this.#context.deps.options;
-    try {
-      const back = await this.#readBackup();
-      if (back === null) return null;
-      const command = restoreCommand(back.backupStore, clusterName);
-      if (!back.holdsClaims) {
-        return waitDecision(
-          `for an operator to restore cluster "${clusterName}" from its backup, because this store cannot prevent two concurrent restores: ${command}`,
-          true,
-        );
-      }
-      const { missing, through } = await this.#probeVoters(back);
+  restore(): Promise<TreeState | DiscoveryDecision | null> {
+    return this.#withBackup(async (found) => {
+      const result = await this.#evaluate(found);
+      return 'kind' in result ? result : this.#startEpoch(found, result);
+    });
+  }
+
+  /**
+   * Explains or ends the wait of a node whose seeds are unresponsive. The backup is downloaded only
+   * if the wait `isOverdue`, because the seeds are usually just starting or busy with the restore.
+   */
+  locate(reason: string, isOverdue: boolean): Promise<DiscoveryDecision | null> {
+    return this.#withBackup(async (found) => {
+      const { backupStore, cluster } = found;
+      const { clusterName } = this.#context.deps.options;
+      const latest = cluster.epochs.findLast(({ state }) => state !== 'given up');
+      const address = latest?.claim.address ?? '';
+      const { through } = await this.#probe(address === '' ? [] : [address]);
       if (through.length > 0) return { kind: 'attach', through };
-      if (missing.length > 0) {
-        return waitDecision(
-          `for ${missing.join(', ')}: the backup of cluster "${clusterName}" lists a voter at each of these addresses; if the cluster is permanently gone: ${command}`,
-          true,
-        );
+      if (isOverdue) {
+        const result = await this.#evaluate(found);
+        return 'kind' in result ? result : null;
       }
-      if (!(await wasRecentlyRejected(back))) return back;
+      if (latest?.state === 'claimed') {
+        return waitDecision(`for ${address} to restore cluster "${clusterName}" from its backup`);
+      }
       return waitDecision(
-        `for cluster "${clusterName}" to stop: a running member objected to the restore; give these nodes another --backup, or, to replace that cluster: ${command} --force`,
-        true,
+        `${reason}; cluster "${clusterName}" is restored from its backup once all seeds respond; if they are permanently gone: ${restoreCommand(backupStore, clusterName)}`,
       );
+    });
+  }
+
+  async #withBackup<T>(
+    action: (found: FoundBackup) => Promise<T>,
+  ): Promise<T | DiscoveryDecision | null> {
+    if (this.#objection !== null) return this.#objection;
+    try {
+      const found = await this.#findBackup();
+      return found && (await action(found));
     } catch (error) {
+      throwIfAborted(this.#signal);
       if (!(error instanceof ClusterError)) throw error;
-      return waitDecision(
-        `for the backup: ${error.message}`,
-        error.code !== 'ERR_STORE_UNREACHABLE',
-      );
+      const isTransient = ['ERR_STORE_UNREACHABLE', 'ERR_OUTCOME_UNKNOWN'].includes(error.code);
+      return waitDecision(`for the backup: ${error.message}`, !isTransient);
     }
   }
 
-  async #readBackup(): Promise<RestorableCluster | null> {
-    const { logger, options, env } = this.#context.deps;
+  async #findBackup(): Promise<FoundBackup | null> {
+    const { options, env } = this.#context.deps;
     if (env.backup === undefined) return null;
     const backupStore = await env.backup.backupStore();
     const { holdsClaims } = await checkStore(backupStore);
@@ -107,36 +138,110 @@ export class BackupSearch {
       await checkNoData(backupStore, options.clusterName, this.#names);
       return null;
     }
-    const { lineage } = epoch.claim;
-    const found = this.#cached;
-    const isSame = found !== null && sameLineage(found.lineage, lineage);
-    if (isSame && (await isStoredEnd(backupStore, lineage, found.back.restored.place))) {
-      return { ...found.back, cluster };
+    return { backupStore, holdsClaims, cluster, lineage: epoch.claim.lineage };
+  }
+
+  /**
+   * Decides whether the backup may be restored. If members respond, the cluster is alive and the
+   * node attaches. A restore requires an empty node at the address of every former voter, because
+   * an unresponsive node may still have the data.
+   */
+  async #evaluate(found: FoundBackup): Promise<RestorableBackup | DiscoveryDecision> {
+    const { backupStore, cluster, holdsClaims } = found;
+    const { deps, nodeId } = this.#context;
+    const { clusterName, dataDirectory } = deps.options;
+    const restored = await this.#download(found);
+    const { voters, addresses } = restored.state.membership;
+    const probed = await this.#probe(voters.flatMap((id) => addresses.get(id) ?? []));
+    if (probed.through.length > 0) return { kind: 'attach', through: probed.through };
+    const command = restoreCommand(backupStore, clusterName);
+    if (!holdsClaims) {
+      return waitDecision(
+        `for an operator to restore cluster "${clusterName}" from its backup, because this store cannot prevent two concurrent restores: ${command}`,
+        true,
+      );
+    }
+    if (probed.missing.length > 0) {
+      return waitDecision(
+        `for ${probed.missing.join(', ')}: the backup of cluster "${clusterName}" lists a voter at each of these addresses; if the cluster is permanently gone: ${command}`,
+        true,
+      );
+    }
+    const nodes = [nodeId, ...probed.empty];
+    if (await hasObjection(backupStore, cluster.epochs, dataDirectory === null ? null : nodes)) {
+      return this.#stopAfterObjection(backupStore);
+    }
+    return { restored, nodes };
+  }
+
+  async #download({ backupStore, lineage }: FoundBackup): Promise<RestoredState> {
+    const { logger, options, env } = this.#context.deps;
+    const cached = this.#cached;
+    const isSame = cached !== null && sameLineage(cached.lineage, lineage);
+    if (isSame && (await isStoredEnd(backupStore, lineage, cached.restored.place))) {
+      return cached.restored;
     }
     const { clock } = env;
     const restored = await withProgressLog(clock, logger, 'reading the backup', (progress) =>
       restore({ ...backupStore, clock, progress }, lineage, { kind: 'newest' }),
     ).catch(withCommand('ERR_BACKUP_CORRUPT', restoreCommand(backupStore, options.clusterName)));
-    this.#cached = { lineage, back: { backupStore, holdsClaims, cluster, restored } };
-    return this.#cached.back;
+    this.#cached = { lineage, restored };
+    return restored;
   }
 
-  /**
-   * Probes the former voters' addresses. `through` lists those that are members now, and `missing`
-   * those that did not respond.
-   */
-  async #probeVoters({
-    restored,
-  }: RestorableCluster): Promise<{ missing: string[]; through: string[] }> {
-    const { address } = this.#context.deps;
-    const { voters, addresses } = restored.state.membership;
-    const others = voters.flatMap((id) => addresses.get(id) ?? []).filter((at) => at !== address);
-    const responses = await queryHomes(this.#context, others, this.#signal);
-    const through = others.filter((at) => {
-      const response = responses.get(at);
-      return response?.kind === 'home' && response.belongs;
-    });
-    return { missing: others.filter((at) => responses.get(at)?.kind !== 'home'), through };
+  /** Queries the other nodes at `addresses`. `through` lists the addresses of members. */
+  async #probe(
+    addresses: readonly string[],
+  ): Promise<{ missing: string[]; through: string[]; empty: NodeId[] }> {
+    const others = addresses.filter((address) => address !== this.#context.deps.address);
+    const probed = { missing: [] as string[], through: [] as string[], empty: [] as NodeId[] };
+    for (const [address, response] of await queryHomes(this.#context, others, this.#signal)) {
+      if (response.kind === 'failed') probed.missing.push(address);
+      else if (response.belongs) probed.through.push(address);
+      else probed.empty.push(response.nodeId);
+    }
+    return probed;
+  }
+
+  async #startEpoch(
+    { backupStore, cluster }: FoundBackup,
+    { restored, nodes }: RestorableBackup,
+  ): Promise<TreeState | DiscoveryDecision> {
+    const { deps, nodeId } = this.#context;
+    const { address, logger, options } = deps;
+    const { clock, host, random } = deps.env;
+    const claimant = {
+      epochId: encodeBase32(random.bytes(idBytes)),
+      address,
+      nodes,
+      waitMs: options.restoreWaitMs ?? limits.backupRestoreWaitMs,
+      ...(host && { wallMs: host.clockMs }),
+    };
+    const outcome = await withProgressLog(clock, logger, 'claiming the next epoch', (progress) =>
+      startNextEpochUnattended(
+        { ...backupStore, clock, progress, signal: this.#signal },
+        cluster,
+        restored,
+        claimant,
+        (succession) => successorState(restored.state, nodeId, address, succession),
+      ),
+    );
+    if (outcome.kind === 'objected') return this.#stopAfterObjection(backupStore);
+    if (outcome.kind === 'contested') return waitDecision(`for another restore: ${outcome.reason}`);
+    this.#cached = null;
+    const { revision, files } = restored.state;
+    logger.info({ revision, files: files.size }, 'cluster restored from its backup');
+    return outcome.state;
+  }
+
+  #stopAfterObjection(backupStore: BackupStore): DiscoveryDecision {
+    const { clusterName } = this.#context.deps.options;
+    this.#cached = null;
+    this.#objection = waitDecision(
+      `for an operator: cluster "${clusterName}" runs elsewhere and has objected to a restore, so these nodes will not restore it by themselves; give them another --backup, or, if that cluster is permanently gone, stop this node, empty its data directory and run: ${restoreCommand(backupStore, clusterName)}`,
+      true,
+    );
+    return this.#objection;
   }
 }
 
@@ -147,62 +252,6 @@ const withCommand =
     if (!(error instanceof ClusterError) || error.code !== code) throw error;
     throw new ClusterError(code, `${error.message}: ${command}`);
   };
-
-/**
- * Returns true if a claim to the next epoch was recently abandoned, which is how a running member
- * objects to a restore. The delay before the next attempt grows with each abandoned claim, because
- * claims stay in the store.
- */
-async function wasRecentlyRejected({
-  backupStore,
-  cluster: { epochs },
-}: RestorableCluster): Promise<boolean> {
-  const abandoned = epochs.slice(epochs.findLastIndex(({ state }) => state === 'begun') + 1);
-  const last = abandoned.at(-1);
-  if (last?.state !== 'given up') return false;
-  const pauseMs = Math.min(limits.backupFreshMs, abandoned.length * retryDelayMs);
-  return (await backupStore.store.nowMs()) < last.storedMs + pauseMs;
-}
-
-/**
- * Claims the cluster's next epoch and saves its first state in `store`. Returns `null` after a
- * delay if another node was faster, the cluster is alive, or the backup store rejects writes. The
- * caller then searches again.
- *
- * @throws ERR_DISK_FAILED
- */
-export async function restoreCluster(
-  { backupStore, cluster, restored }: RestorableCluster,
-  { address, logger, stopping, env }: InstanceDeps,
-  store: NodeStore,
-): Promise<Recovered | null> {
-  const epochId = encodeBase32(env.random.bytes(idBytes));
-  const { clock, host } = env;
-  const claimant = { epochId, address, isForced: false, ...(host && { wallMs: host.clockMs() }) };
-  const firstState = ({ claim, ...ends }: Succession) =>
-    nextEpoch(restored.state, {
-      term: restored.state.appliedTerm,
-      membership: soleMembership(store.nodeId, address),
-      lineage: claim.lineage,
-      after: claim,
-      ...ends,
-    });
-  const state = await withProgressLog(clock, logger, 'claiming the next epoch', (progress) =>
-    startNextEpoch({ ...backupStore, clock, progress }, cluster, restored, claimant, firstState),
-  ).catch((error: unknown) => {
-    if (!(error instanceof ClusterError)) throw error;
-    logger.info({ why: error.message }, 'failed to restore the cluster, will retry');
-    return null;
-  });
-  if (state === null) {
-    await pause(clock, retryDelayMs, stopping);
-    return null;
-  }
-  const saved = await saveState(store, state);
-  const { revision, files } = restored.state;
-  logger.info({ revision, files: files.size }, 'cluster restored from its backup');
-  return { ...store.recovered, ...saved, entries: [] };
-}
 
 const logEveryMs = 5000;
 

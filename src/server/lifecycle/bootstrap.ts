@@ -8,20 +8,33 @@ import {
   logIndex,
   type Membership,
   type NodeId,
+  noBytes,
   noTime,
   soleMembership,
   term,
   utf8,
 } from '../../base/index.ts';
-import { clusterNameFile, nameServiceFile, nodeFile, slotPath } from '../../core/paths/index.ts';
-import { type Command, defaultTreeLimits, newestVersion } from '../../core/tree/index.ts';
+import {
+  awaitsSeedsName,
+  clusterNameFile,
+  nameServiceFile,
+  nodeFile,
+  slotPath,
+} from '../../core/paths/index.ts';
+import {
+  type Command,
+  defaultTreeLimits,
+  newestVersion,
+  type TreeState,
+} from '../../core/tree/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Recovered } from '../../io/interfaces/index.ts';
 import type { NodeHandle } from '../node/index.ts';
-import { BackupSearch, restoreCluster } from './auto-restore.ts';
+import { BackupSearch } from './auto-restore.ts';
 import { type BootstrapPermission, throwIfAborted } from './discovery.ts';
+import { saveState } from './epoch.ts';
 import type { NodeStore } from './node-store.ts';
-import { configuredAddresses, type InstanceDeps, type RestorableCluster } from './types.ts';
+import { configuredAddresses, type InstanceDeps } from './types.ts';
 import { WaitLogger } from './wait-logger.ts';
 
 /** The behaviour version of clusters that this release bootstraps. */
@@ -51,33 +64,27 @@ export async function bootstrapIfAlone(deps: InstanceDeps, store: NodeStore): Pr
       `Cannot start from "${options.dataDirectory}": the node started to join cluster "${options.clusterName}" but has no data yet; start it with --join and the address of a member`,
     );
   }
-  for (;;) {
-    const back = await waitForBackup(deps, store);
-    if (back === null) return saveFirstEntry(soleMembership(store.nodeId, deps.address), store);
-    const restored = await restoreCluster(back, deps, store);
-    if (restored !== null) return restored;
-  }
+  const restored = await restoreAlone(deps, store);
+  if (restored !== null) return saveRestored(restored, store);
+  return saveFirstEntry(soleMembership(store.nodeId, deps.address), store);
 }
 
 /**
- * Polls the backup store when there are no other nodes to query. Returns `null` if the store has no
- * record of this cluster.
+ * Restores the cluster from its backup when there are no other nodes to query. Returns `null` if
+ * the store has no record of this cluster.
  */
-async function waitForBackup(
-  deps: InstanceDeps,
-  { nodeId }: NodeStore,
-): Promise<RestorableCluster | null> {
+async function restoreAlone(deps: InstanceDeps, { nodeId }: NodeStore): Promise<TreeState | null> {
   const { clock } = deps.env;
   const waitLogger = new WaitLogger(clock, deps.logger);
   const backup = new BackupSearch({ deps, nodeId }, deps.stopping);
   for (;;) {
-    const back = await backup.poll();
-    if (back === null || 'restored' in back) return back;
+    const result = await backup.restore();
+    if (result === null || !('kind' in result)) return result;
     throwIfAborted(deps.stopping);
-    if (back.kind === 'wait') waitLogger.report(back.why, back.isWrong);
+    if (result.kind === 'wait') waitLogger.report(result.why, result.isWrong);
     else
       waitLogger.report(
-        `to be started with --join ${back.through[0]}, where its cluster is running`,
+        `to be started with --join ${result.through[0]}, where its cluster is running`,
         true,
       );
     await pause(clock, limits.backupStandbyPollMs, deps.stopping);
@@ -103,18 +110,22 @@ export async function saveFirstEntry(
   return { ...recovered, hardState, entries };
 }
 
+async function saveRestored(state: TreeState, store: NodeStore): Promise<Recovered> {
+  return { ...store.recovered, ...(await saveState(store, state)), entries: [] };
+}
+
 /**
- * Restores the cluster from its backup, or bootstraps a new one if this node's permission to
- * bootstrap is still valid.
+ * Saves the restored cluster, or bootstraps a new one if this node's permission to bootstrap is
+ * still valid.
  */
 export async function bootstrapOrRestore(
-  { isGood, back }: BootstrapPermission,
+  { isGood, restored }: BootstrapPermission,
   deps: InstanceDeps,
   store: NodeStore,
 ): Promise<Recovered | null> {
-  // The backup store decides which node restores, because the permission to bootstrap may expire
-  // during a long restore.
-  if (back !== undefined) return restoreCluster(back, deps, store);
+  // The backup store has decided which node restores, because the permission to bootstrap may
+  // expire during a long restore.
+  if (restored !== undefined) return saveRestored(restored, store);
   const membership = soleMembership(store.nodeId, deps.address);
   return isGood() ? saveFirstEntry(membership, store) : null;
 }
@@ -153,6 +164,7 @@ function createBootstrapCommand(id: NodeId, { env, options, address }: InstanceD
   for (const [slot, holder] of holders.entries()) {
     if (slot > 0) files.push({ path: slotPath(String(slot)), body: utf8(holder) });
   }
+  if (seeds.length > 1) files.push({ path: nodeFile(id, awaitsSeedsName), body: noBytes });
   // With a separate boot cluster, the cluster is not announced in its own tree.
   if (bootUri === null) files.push({ path: nameServiceFile(name, id), body: utf8(address) });
   return {

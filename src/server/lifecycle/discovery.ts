@@ -1,9 +1,10 @@
 // The discovery loop: an empty node searches for its cluster until it has joined one or may
 // bootstrap one.
 import { ClusterError, limits, type NodeId } from '../../base/index.ts';
+import type { TreeState } from '../../core/tree/index.ts';
 import { pause } from '../../io/async/index.ts';
 import { queryNode } from './query.ts';
-import type { BootClaim, InstanceDeps, RestorableCluster } from './types.ts';
+import type { BootClaim, InstanceDeps } from './types.ts';
 import { WaitLogger } from './wait-logger.ts';
 
 export type BootstrapPermission = {
@@ -14,8 +15,8 @@ export type BootstrapPermission = {
   readonly isGood: () => boolean;
   /** The boot cluster that granted the permission. The receiver must close the client. */
   readonly boot?: BootClaim;
-  /** Set if the cluster exists in the backup store. It is then restored instead of bootstrapped. */
-  readonly back?: RestorableCluster;
+  /** Set if the cluster was restored from its backup: the first state of the new epoch. */
+  readonly restored?: TreeState;
 };
 
 export type DiscoveryContext = {
@@ -29,10 +30,11 @@ export type DiscoveryContext = {
    */
   readonly belongs: () => boolean;
   readonly mayBootstrap: () => boolean;
-  /**
-   * Searches the backup store for the cluster. Resolves to `null` if the store has no record of it.
-   */
-  readonly findBackup: () => Promise<RestorableCluster | DiscoveryDecision | null>;
+  /** Both methods resolve to `null` if the backup store has no record of the cluster. */
+  readonly backup: {
+    readonly restore: () => Promise<TreeState | DiscoveryDecision | null>;
+    readonly locate: (reason: string, isOverdue: boolean) => Promise<DiscoveryDecision | null>;
+  };
 };
 
 /** The result of querying one address. */
@@ -78,6 +80,8 @@ const queryTimeoutMs = 1500;
 const pollIntervalMs = 250;
 /** Grace period for nodes that are merely slow to start. */
 const startupGraceMs = 10_000;
+/** Seeds that are unresponsive for this long are probably not being started. */
+const overdueMs = 300_000;
 
 /**
  * Polls until the node may bootstrap a cluster, or has joined one (returns `null`).
@@ -86,27 +90,31 @@ const startupGraceMs = 10_000;
  * signal aborts.
  */
 export async function discover(
-  { deps, attach, findBackup }: DiscoveryContext,
+  { deps, attach, backup }: DiscoveryContext,
   poll: () => Promise<DiscoveryResult>,
   signal: AbortSignal,
 ): Promise<BootstrapPermission | null> {
   const { clock } = deps.env;
   const waitLogger = new WaitLogger(clock, deps.logger);
-  let backupAtMs = clock.now() + startupGraceMs;
+  let respondedAtMs = clock.now();
+  let backupAtMs = 0;
   for (;;) {
     let result = await poll();
     let pauseMs = pollIntervalMs;
+    if (result.kind !== 'wait' || !result.isSilent) respondedAtMs = clock.now();
+    const silentMs = clock.now() - respondedAtMs;
     if (result.kind === 'found') {
-      const fromBackup = await findBackup();
+      // The node keeps listening during the restore, so that the other seeds simply wait for it.
+      const fromBackup = await backup.restore();
       if (fromBackup === null) return result.permission;
-      if ('restored' in fromBackup) return { ...result.permission, back: fromBackup };
+      if (!('kind' in fromBackup)) return { ...result.permission, restored: fromBackup };
       result = fromBackup;
       pauseMs = limits.backupStandbyPollMs;
-    } else if (result.kind === 'wait' && result.isSilent && clock.now() >= backupAtMs) {
+    } else if (result.kind === 'wait' && silentMs >= startupGraceMs && clock.now() >= backupAtMs) {
       // The backup store also records the cluster's current address, and can tell the operator how
       // to restore it.
-      const fromBackup = await findBackup();
-      if (fromBackup !== null && !('restored' in fromBackup)) {
+      const fromBackup = await backup.locate(result.why, silentMs >= overdueMs);
+      if (fromBackup !== null) {
         result = fromBackup;
         pauseMs = limits.backupStandbyPollMs;
       } else backupAtMs = clock.now() + limits.backupStandbyPollMs;

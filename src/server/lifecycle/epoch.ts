@@ -21,7 +21,13 @@ import {
   term,
   utf8,
 } from '../../base/index.ts';
-import { epochFile, nameServiceFile, rootPath } from '../../core/paths/index.ts';
+import {
+  awaitsSeedsName,
+  epochFile,
+  nameServiceFile,
+  nodeFile,
+  rootPath,
+} from '../../core/paths/index.ts';
 import type { Position, SnapshotMeta } from '../../core/raft/index.ts';
 import {
   apply,
@@ -40,7 +46,7 @@ import {
 } from '../../core/tree/index.ts';
 import type { Disk, Logger, Random, Recovered } from '../../io/interfaces/index.ts';
 import { type EpochClaim, nilOrigin, toChange } from '../../protocol/index.ts';
-import type { EpochEnds } from '../backup/index.ts';
+import type { EpochEnds, Succession } from '../backup/index.ts';
 import { openWal, type Wal } from '../wal/index.ts';
 import type { NodeStore } from './node-store.ts';
 import { loadState } from './recovery.ts';
@@ -255,7 +261,25 @@ export type NextEpochOptions = Partial<EpochEnds> & {
    * keys or may still do so.
    */
   readonly keys: readonly KeySpaceState[] | null;
+  /** True if the epoch accepts no writes until a majority of its seeds are voters. */
+  readonly awaitsSeeds?: boolean;
 };
+
+/** Returns the first state of the epoch that replaces a lost cluster, with one voter. */
+export const successorState = (
+  restored: TreeState,
+  nodeId: NodeId,
+  address: string,
+  { claim, ...ends }: Succession,
+): TreeState =>
+  nextEpoch(restored, {
+    term: restored.appliedTerm,
+    membership: soleMembership(nodeId, address),
+    lineage: claim.lineage,
+    after: claim,
+    awaitsSeeds: true,
+    ...ends,
+  });
 
 /**
  * Returns the first state of the next epoch. Old members are dropped as in a normal removal, with
@@ -288,6 +312,10 @@ export function nextEpoch(before: TreeState, next: NextEpochOptions): TreeState 
   }
   const body = utf8(String(index));
   state = command(state, { kind: 'set', path: epochFile, body, guard: -1 });
+  for (const id of next.awaitsSeeds === true ? membership.voters : []) {
+    const path = nodeFile(id, awaitsSeedsName);
+    state = command(state, { kind: 'set', path, body: noBytes, guard: -1 });
+  }
   const { etcdRevision = 0, isComplete = true } = next;
   // The API was enabled after the restored state. Enabling it again later would repeat revisions.
   if (etcdRevision > 0 && state.etcd === null) {

@@ -12,7 +12,13 @@ export type { Announcement } from './announcer.ts';
 export { Announcer } from './announcer.ts';
 export type { Candidate, Claim } from './claim.ts';
 export { claimBootstrap } from './claim.ts';
-export { type EpochPlan, type KnownEpochs, nextEpoch, startEpoch } from './epoch.ts';
+export {
+  type EpochPlan,
+  type KnownEpochs,
+  nextEpoch,
+  startEpoch,
+  successorState,
+} from './epoch.ts';
 export { NodeInstance } from './node-instance.ts';
 export { generateNodeId } from './removal.ts';
 export { ReplicaInstance } from './replica-instance.ts';

@@ -63,7 +63,6 @@ export class Joiner {
     const hasSeeds = (options.seeds ?? []).length > 0;
     const isKnown = store.lineage !== null;
     const boot = parseBootCluster(options);
-    const backup = new BackupSearch({ deps, nodeId: node.id }, over);
     const context = {
       deps,
       nodeId: node.id,
@@ -72,7 +71,7 @@ export class Joiner {
       // A non-zero term means that another node treats this one as a member and will replicate to
       // it.
       mayBootstrap: () => node.status().raft.term === 0,
-      findBackup: () => backup.poll(),
+      backup: new BackupSearch({ deps, nodeId: node.id }, over),
     };
     if (mustAttach || store.note !== null || (hasSeeds && isKnown)) {
       await this.#attach(Number.POSITIVE_INFINITY);

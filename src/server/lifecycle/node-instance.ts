@@ -23,7 +23,7 @@ import { type NodeStore, openStore } from './node-store.ts';
 import { resolveOlderCopy } from './older-copy.ts';
 import { loadState } from './recovery.ts';
 import { confirmRemoved, createRejoinNote } from './removal.ts';
-import { checkForSuccessor } from './replaced.ts';
+import { checkForSuccessor, objectEarly } from './replaced.ts';
 import { checkSameCluster } from './same-cluster.ts';
 import {
   configuredAddresses,
@@ -173,6 +173,7 @@ export class NodeInstance {
     const store = await openStore(deps);
     let instance: NodeInstance | null = null;
     try {
+      objectEarly(deps, store);
       let recovered = await bootstrapIfAlone(deps, store);
       let state = await loadState({ ...store, recovered });
       // Tag log lines with the node id, because the logs of several nodes are often read together.
@@ -196,7 +197,9 @@ export class NodeInstance {
         if (bootstrapped === null) await permission.boot?.client.close();
         recovered = bootstrapped ?? recovered;
         state = await loadState({ ...store, recovered });
-        own = { ...own, permission: bootstrapped && permission };
+        // Do not retain the restored state, which the node has now loaded from its own disk.
+        const { restored: _, ...granted } = permission;
+        own = { ...own, permission: bootstrapped && granted };
       }
     } catch (error) {
       if (instance !== null) await instance.#closeAllButStore();
@@ -223,7 +226,13 @@ export class NodeInstance {
     const isNewCluster = this.#lineage === null || this.#deps.permission !== null;
     const hasPeerAddresses = !isNewCluster && hasHints;
     return new Node(
-      { ...defaultNodeOptions, ...options, id: nodeId, hasPeerAddresses },
+      {
+        ...defaultNodeOptions,
+        ...options,
+        id: nodeId,
+        hasPeerAddresses,
+        seedCount: options.seeds?.length ?? 0,
+      },
       {
         clock: env.clock,
         random: env.random,
@@ -293,6 +302,13 @@ export class NodeInstance {
     if (options.founders !== undefined) await this.#bootstrapTogether(options.founders);
     const permission = this.#isNew ? await this.#joiner.join() : null;
     if (permission !== null) return permission;
+    const { missingVoters } = this.#node.status();
+    if (missingVoters > 0) {
+      logger.info(
+        { missingVoters },
+        'accepting no writes until a majority of the seeds are voters',
+      );
+    }
     this.#joiner.scheduleLeaderCheck();
     this.#controller.start();
     this.#publisher.start();
@@ -300,7 +316,8 @@ export class NodeInstance {
     this.#announcer?.start();
     const enabling = this.#etcdEnabler?.start();
     // A new cluster serves etcd clients as soon as it has started. Other nodes may lack a quorum.
-    if (enabling !== undefined && (options.founders !== undefined || voters.length === 1)) {
+    const isAlone = voters.length === 1 && missingVoters === 0;
+    if (enabling !== undefined && (options.founders !== undefined || isAlone)) {
       await enabling;
     }
     return null;

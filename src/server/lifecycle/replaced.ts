@@ -1,6 +1,7 @@
 import { ClusterError, type Lineage } from '../../base/index.ts';
 import { describeSuccessor } from '../backup/index.ts';
 import type { Node } from '../node/index.ts';
+import type { NodeStore } from './node-store.ts';
 import type { InstanceDeps } from './types.ts';
 
 /**
@@ -16,7 +17,7 @@ export async function checkForSuccessor(
   if (env.backup === undefined) return;
   try {
     const successor = await describeSuccessor(
-      await env.backup.backupStore(),
+      { ...(await env.backup.backupStore()), logger },
       options.clusterName,
       lineage,
     );
@@ -25,4 +26,14 @@ export async function checkForSuccessor(
     if (!(error instanceof ClusterError)) throw error;
     logger.debug({ error: error.message }, 'failed to check the backup store for a successor');
   }
+}
+
+/**
+ * Objects to a restore in progress before the snapshot is loaded, which can take longer than the
+ * restoring node waits. The result is ignored, because the identity file may name an earlier epoch
+ * than the snapshot. `checkForSuccessor` runs again once the state is known, and reports any error.
+ */
+export function objectEarly(deps: InstanceDeps, { lineage, recovered }: NodeStore): void {
+  if (lineage === null || recovered.snapshot.index === 0) return;
+  checkForSuccessor(deps, { superseded: () => {} }, lineage).catch(() => {});
 }

@@ -17,6 +17,7 @@ type SeedPlan = {
   readonly address: string;
   /** Sorted, without duplicates. */
   readonly seeds: readonly string[];
+  readonly hasBackup: boolean;
 };
 
 /**
@@ -35,13 +36,14 @@ export function discoverBySeeds(
   const { deps, nodeId, belongs, mayBootstrap } = context;
   const { env, address, options } = deps;
   const { seeds = [] } = options;
+  const hasBackup = env.backup !== undefined;
   const others = seeds.filter((seed) => seed !== address.toLowerCase());
   const poll = async () => {
     const startMs = env.clock.now();
     const responses = await queryHomes(context, others, signal);
     throwIfAborted(signal);
     if (belongs()) return { kind: 'belongs' } as const;
-    const decision = evaluateSeeds({ nodeId, address, seeds }, responses);
+    const decision = evaluateSeeds({ nodeId, address, seeds, hasBackup }, responses);
     if (decision.kind !== 'found') return decision;
     if (!mayBootstrap())
       return waitDecision('for the cluster that has already contacted this node');
@@ -81,16 +83,18 @@ export function evaluateSeeds(
     return { kind: 'wait', why: `for ${missing.join(', ')}`, isWrong: false, isSilent: true };
   }
   if (own === null) {
-    const list = seeds.join(',');
+    // The seeds form the cluster without this node, so no operator is needed.
     return waitDecision(
-      `for a cluster to attach to: ${plan.address} is not in its own seed list ${list}`,
-      true,
+      `for a cluster to attach to: ${plan.address} is not in its own seed list ${seeds.join(',')}`,
     );
   }
   // All seeds responded, are empty and have the same list.
-  return own === seeds[0]
-    ? { kind: 'found' }
-    : waitDecision(`for ${seeds[0]} to bootstrap the cluster`);
+  if (own === seeds[0]) return { kind: 'found' };
+  return waitDecision(
+    plan.hasBackup
+      ? `for ${seeds[0]} to restore the cluster from its backup, or to bootstrap it if there is none; see that node's log`
+      : `for ${seeds[0]} to bootstrap the cluster`,
+  );
 }
 
 const belongs = (response: DiscoveryResponse | undefined, self: NodeId): boolean =>

@@ -12,7 +12,7 @@ import type {
 } from '../../io/interfaces/index.ts';
 import type { Secrets, Server, ServerLimits } from '../api/rpc/index.ts';
 import type { ControllerOptions } from '../autopilot/index.ts';
-import type { BackupStore, RestoredState, StoredCluster } from '../backup/index.ts';
+import type { BackupStore } from '../backup/index.ts';
 import type { LocalCopier, NodeOptions } from '../node/index.ts';
 import type { WalOptions } from '../wal/index.ts';
 
@@ -51,6 +51,8 @@ export type InstanceOptions = ComponentOptions & {
    * time.
    */
   readonly founders?: ReadonlyMap<NodeId, string>;
+  /** How long an automatic restore waits for an objection. Default: `limits.backupRestoreWaitMs`. */
+  readonly restoreWaitMs?: number;
   /** Overrides for the simulator. */
   readonly serverLimits?: Partial<ServerLimits>;
   /**
@@ -121,15 +123,6 @@ export type InstanceBackup = {
   /** Resolves when everything that the node has committed is copied, or after a timeout. */
   readonly lastCopy: () => Promise<void>;
   readonly copier: LocalCopier;
-};
-
-/** A lost cluster as read from its backup, to be restored instead of bootstrapping a new one. */
-export type RestorableCluster = {
-  readonly backupStore: BackupStore;
-  /** True if the store guarantees that only one of several concurrent restores succeeds. */
-  readonly holdsClaims: boolean;
-  readonly cluster: StoredCluster;
-  readonly restored: RestoredState;
 };
 
 /** The node's environment, real or simulated. */

@@ -57,6 +57,8 @@ export type NodeOptions = {
   readonly requestTimeoutMs: number;
   /** Default: `unlimitedBudget`. */
   readonly memory?: MemoryBudget;
+  /** The length of the node's seed list. A new or restored cluster waits for a majority of it. */
+  readonly seedCount?: number;
   /** True if the node was started with addresses of other nodes. */
   readonly hasPeerAddresses?: boolean;
   /**

@@ -30,6 +30,13 @@ const noLeaderReasons = {
     'This node has no cluster data yet: it has just joined, or is waiting for a reason given in its log output',
 } as const;
 
+/** Creates the error for a write that timed out while a new cluster had too few voters. */
+export const awaitingSeeds = (missingVoters: number): ClusterError =>
+  new ClusterError(
+    'ERR_NO_LEADER',
+    `No quorum: this new or restored cluster accepts no writes until ${missingVoters} more of its seeds have joined; start them, or restart this node without --seed`,
+  );
+
 /** Creates the error for a node whose state has diverged. The client should use another node. */
 export const diverged = (): ClusterError =>
   new ClusterError(

@@ -48,6 +48,7 @@ export function createNodeStatus(
     keysAtRisk: components.backup.hasBackup ? components.keyGuard.atRisk : null,
     isSnapshotTooLarge: components.snapshotReceiver.isTooLarge,
     isLogFull: components.snapshotWriter.isLogFull,
+    missingVoters: components.writes.missingVoters,
     waitsFor: starts.waitsFor,
     isOlderCopy: starts.isOlderCopy,
     replica: null,

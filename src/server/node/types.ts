@@ -113,6 +113,8 @@ export type NodeStatus = {
   readonly isSnapshotTooLarge: boolean;
   /** True if the node rejects large writes until its running snapshot is finished. */
   readonly isLogFull: boolean;
+  /** How many more seeds must become voters before a new or restored cluster accepts writes. */
+  readonly missingVoters: number;
   /**
    * The members that have yet to confirm that this node's data directory is current. `null` once
    * the node participates.

@@ -1,5 +1,6 @@
 import {
   type BootNumber,
+  type ClusterError,
   isMember,
   limits,
   type NodeId,
@@ -18,11 +19,13 @@ import {
 } from '../../core/tree/index.ts';
 import { decodeEnvelope, encodeEnvelope } from '../../protocol/index.ts';
 import type { CommonDeps } from './common.ts';
+import { countMissingVoters } from './first-voters.ts';
 import { type Forward, ForwardTracker, type PendingForward } from './forward-tracker.ts';
 import { GroupCommit } from './group-commit.ts';
 import { type ProposalBatch, Proposals } from './proposals.ts';
 import { mayGrow, type Quota } from './quota.ts';
 import {
+  awaitingSeeds,
   checkVersion,
   diskFull,
   diverged,
@@ -120,6 +123,12 @@ export class Writes {
   /** The number of this node's commands that have no outcome yet. */
   get waiting(): number {
     return this.#proposals.size;
+  }
+
+  /** No command is appended while this is above 0. */
+  get missingVoters(): number {
+    const { applier, options } = this.#deps;
+    return options.seedCount ? countMissingVoters(applier.state, options.seedCount) : 0;
   }
 
   propose(
@@ -272,7 +281,11 @@ export class Writes {
     this.#deps.quota.refresh();
     const { requestTimeoutMs } = this.#deps.options;
     const isTransferring = nowMs - progressAtMs < requestTimeoutMs;
-    this.#proposals.expire(nowMs, (sent) => outcomeError(sent, requestTimeoutMs), isTransferring);
+    const toError = (sent: boolean): ClusterError =>
+      !sent && this.missingVoters > 0
+        ? awaitingSeeds(this.missingVoters)
+        : outcomeError(sent, requestTimeoutMs);
+    this.#proposals.expire(nowMs, toError, isTransferring);
     if (this.#forwarded.length === 0) return;
     this.#forwarded = this.#forwarded.filter((forwarded) => this.#proposals.isOpen(forwarded));
     for (const forwarded of this.#forwarded) {
@@ -301,6 +314,10 @@ export class Writes {
     const { id, core } = this.#deps;
     const { term, leader } = core;
     if (leader === null) return;
+    if (this.missingVoters > 0) {
+      this.#retryAtMs = nowMs + retryMs;
+      return;
+    }
     this.#ownBytes = 0;
     // A batch that is rejected synchronously is requeued, so check the retry time on every pass.
     while (this.#proposals.hasUnsent && nowMs >= this.#retryAtMs) {
@@ -349,6 +366,8 @@ export class Writes {
   ): void {
     const { id, core, diskSpace, links, quota, clusterTime } = this.#deps;
     const forward = { from, term, batch };
+    // The sender treats this reason as transient, and submits the batch again.
+    if (this.missingVoters > 0) return this.#refuse(forward, 'transferring', nowMs);
     if (core.role === 'leader' && diskSpace.isFull && commands.some(bytesGrow)) {
       return this.#refuse(forward, diskSpace.refusesGrowth ? 'diskFull' : 'transferring', nowMs);
     }

@@ -14,8 +14,7 @@ import {
   parseBackupKey,
   restoreCluster,
 } from '../../../src/server/backup/index.ts';
-import { BackupSearch } from '../../../src/server/lifecycle/auto-restore.ts';
-import { silentLogger } from '../api/rpc/support/silent.ts';
+import { createSearch } from '../lifecycle/search-support.ts';
 import { createBackupFixture, firstFrom, incrementNames } from './fixture.ts';
 
 const origin = { wallMs: 1, entryHash: new Uint8Array(32), isRestored: true };
@@ -54,11 +53,8 @@ async function backedUp(options = {}) {
     return { state, keys };
   };
   /** Returns an empty node's decision. `null` means that it bootstraps an empty cluster. */
-  const look = (clusterName = 'prod') => {
-    const env = { clock, backup: { backupStore: async () => backupStore } };
-    const deps = { address: 'a:1', logger: silentLogger, options: { clusterName }, env };
-    return settled(new BackupSearch({ deps, nodeId: 'N' }, new AbortController().signal).poll());
-  };
+  const look = (clusterName = 'prod') =>
+    settled(createSearch({ clock, backupStore }, { clusterName, restoreWaitMs: 1000 }).restore());
   const addFull = (state = fakeCluster.state) =>
     storeFullCopy(backupStore, state.lineage, state, origin);
   return { ...staged, newest, expire, archive, replace, look, addFull };
@@ -82,11 +78,10 @@ describe('after objects expired', () => {
     ]);
     expect(formatStateDigest((await newest()).state)).toBe(formatStateDigest(fakeCluster.state));
     await initStore(backupStore, true);
-    expect(formatStateDigest((await look()).restored.state)).toBe(
-      formatStateDigest(fakeCluster.state),
-    );
     expect(await look('other')).toBe(null);
-    expect((await replace('E2')).state.lineage.epoch).toBe(2);
+    const { files, lineage } = await look();
+    expect(lineage.epoch).toBe(2);
+    expect(files.get('/f/8').body).toEqual(fakeCluster.state.files.get('/f/8').body);
   });
 
   test("an empty node waits while the store's marker object is missing, and reports that the store has backups", async () => {

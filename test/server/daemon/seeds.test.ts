@@ -72,6 +72,34 @@ describe('nodes started with the same seed list', () => {
     expect((await client.members()).lineage?.clusterId).toBe(cluster);
   });
 
+  test('accept no write until a majority of them are voters, also after a restart', async () => {
+    const options = { promoteAfterMs: 3_600_000, minVoters: 1 };
+    const [first, second] = await Promise.all([0, 1, 2].map((at) => startAt(at, options)));
+    await first.stop();
+    const founder = await startAt(0, options);
+    const only = { onlyThese: true, sessionLengthMs: null };
+    const client = await nodes.clientWith({ addresses: [founder.address], ...only });
+    const follower = await nodes.clientWith({ addresses: [second.address], ...only });
+    await until(async () => (await follower.status()).leader !== null, 'the spare is connected');
+    const early = [founder, second].map(({ address }) =>
+      fetch(`http://${address}/v1/tree/early`, { method: 'PUT', body: 'x' }),
+    );
+    for (const response of await Promise.all(early)) {
+      expect(await response.text()).toContain('until 1 more of its seeds have joined');
+    }
+
+    const waiting = follower.set('/waiting', 'x', 0);
+    const { nodeId } = await follower.home();
+    await client.changeMembership({ kind: 'promote', id: nodeId }, null);
+    await waiting;
+    expect(await client.get('/early')).toBe(null);
+
+    const marker = `/ctl/node/${(await client.home()).nodeId}/awaits-seeds`;
+    await until(async () => (await client.get(marker)) === null, 'the founder has seen its seeds');
+    await client.changeMembership({ kind: 'remove', id: nodeId }, null);
+    await client.set('/alone-again', 'x', 0);
+  });
+
   test('also form a cluster in memory and with a secret', async () => {
     const options = { secrets: { rw: 'hush', ro: '' }, dataDirectory: null };
     const all = await Promise.all([0, 1, 2].map((position) => startAt(position, options)));

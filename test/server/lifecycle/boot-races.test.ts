@@ -130,7 +130,7 @@ class Candidate {
         machine.data = this.#world.machineAt(address).data;
       },
       belongs: () => machine.data !== null,
-      findBackup: async () => null,
+      backup: { restore: async () => null, locate: async () => null },
       mayBootstrap: () => true,
     };
     const boot = { addresses: ['boot'], secret: '' };

@@ -100,7 +100,7 @@ describe('an empty node with a seed list', () => {
   test('never bootstraps if it is not in its own list', () => {
     const all = { 'a:1': empty('a:1'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };
     expect(evaluate('x:9', all)).toMatchObject({
-      isWrong: true,
+      isWrong: false,
       why: 'for a cluster to attach to: x:9 is not in its own seed list a:1,b:1,c:1',
     });
   });
@@ -136,7 +136,7 @@ test('attaches at the address from the backup if its seeds stay unresponsive', a
     },
     belongs: () => false,
     mayBootstrap: () => true,
-    findBackup: async () => ({ kind: 'attach', through: ['z:1'] }),
+    backup: { locate: async () => ({ kind: 'attach', through: ['z:1'] }) },
   };
   const found = discoverBySeeds(context as never, new AbortController().signal);
   await clock.advance(9000);
@@ -149,11 +149,11 @@ test('attaches at the address from the backup if its seeds stay unresponsive', a
 test('notices a late seed promptly if the backup has no record of the cluster', async () => {
   const clock = new FakeClock();
   let [hasBackup, queryCount] = [false, 0];
-  const findBackup = async () => {
+  const locate = async () => {
     queryCount++;
     return null;
   };
-  const context = { deps: { env: { clock }, logger: silentLogger }, findBackup };
+  const context = { deps: { env: { clock }, logger: silentLogger }, backup: { locate } };
   const poll = async () =>
     hasBackup
       ? ({ kind: 'belongs' } as const)
@@ -168,4 +168,22 @@ test('notices a late seed promptly if the backup has no record of the cluster', 
   await clock.advance(300);
   expect(isOver).toBe(true);
   await found;
+});
+
+test('does not consult the backup when a seed that has been responding is briefly silent', async () => {
+  const clock = new FakeClock();
+  const overdue = [];
+  const locate = async (_, isOverdue) => overdue.push(isOverdue) && null;
+  const context = { deps: { env: { clock }, logger: silentLogger }, backup: { locate } };
+  let result = { kind: 'wait', why: 'for a:1', isWrong: false };
+  const found = discover(context, async () => result, new AbortController().signal);
+  await clock.advance(600_000);
+  result = { ...result, isSilent: true };
+  await clock.advance(9000);
+  expect(overdue).toEqual([]);
+  await clock.advance(300_000);
+  expect([overdue.at(0), overdue.at(-1)]).toEqual([false, true]);
+  result = { kind: 'belongs' };
+  await clock.advance(300);
+  expect(await found).toBe(null);
 });

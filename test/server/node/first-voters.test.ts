@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest';
+import { soleMembership } from '../../../src/base/index.ts';
+import { nextEpoch } from '../../../src/server/lifecycle/index.ts';
+import { countMissingVoters } from '../../../src/server/node/first-voters.ts';
+import { idOf } from '../../support/cluster.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { FakeLogCluster } from '../backup/fake-log-cluster.ts';
+
+test.each([
+  { seeds: 3, slots: 3, awaitsSeeds: true, missing: 1 },
+  { seeds: 5, slots: 5, awaitsSeeds: true, missing: 2 },
+  { seeds: 5, slots: 2, awaitsSeeds: true, missing: 1 },
+  { seeds: 3, slots: 1, awaitsSeeds: true, missing: 0 },
+  { seeds: 1, slots: 3, awaitsSeeds: true, missing: 0 },
+  { seeds: 3, slots: 3, awaitsSeeds: false, missing: 0 },
+])(
+  'a new epoch with $seeds seeds and $slots slots lacks $missing voters (awaitsSeeds: $awaitsSeeds)',
+  ({ seeds, slots, awaitsSeeds, missing }) => {
+    const lost = new FakeLogCluster(new FakeClock());
+    for (let slot = 0; slot < slots; slot++) lost.set(`/ctl/cal/${slot}`, '');
+    const state = nextEpoch(lost.state, {
+      term: lost.state.appliedTerm,
+      membership: soleMembership(idOf('B'), 'b:1'),
+      lineage: { ...lost.lineage, epoch: 2 },
+      keys: [],
+      awaitsSeeds,
+    });
+    expect(countMissingVoters(state, seeds)).toBe(missing);
+  },
+);
