@@ -95,6 +95,8 @@ export class SimCluster {
     'returns',
     /** Restores in which an operator chose an older state. */
     'oldRestores',
+    /** Running clusters that objected to a restore, and were not replaced when they fell silent. */
+    'objections',
     /** Acknowledged writes that were too recent to be in the backup. */
     'writesLost',
     /** Watches that were notified that they missed events because of a restore from backup. */

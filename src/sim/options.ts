@@ -26,6 +26,9 @@ const readLimits = [
   {},
 ];
 
+/** How long an automatic restore waits. It covers the restart of a simulated machine. */
+export const restoreWaitMs = 8000;
+
 /**
  * Returns the node options for a plan. With a backup, every node gets the addresses of the first
  * voters as seeds.
@@ -53,6 +56,6 @@ export function getNodeOptions({ seed, shape, steps, loss, etcd }: Plan): Instan
     serverLimits: readLimits[seed % readLimits.length] ?? {},
     ...(shape.smallLogs && { snapshotEveryBytes: 4000, logKeptBytes: 400 }),
     ...(etcd && { etcdUrl: 'http://sim' }),
-    ...(loss && { seeds: firstAddresses.slice(0, shape.voters) }),
+    ...(loss && { seeds: firstAddresses.slice(0, shape.voters), restoreWaitMs }),
   };
 }

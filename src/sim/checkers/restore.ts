@@ -74,6 +74,8 @@ export class RestoreChecker implements Witness {
   #etcdRevision = 0;
   /** The initial state of the first restored node, or `null` if none has started. */
   first: TreeState | null = null;
+  /** The largest number of voters that the restored cluster has had. */
+  votersMax = 0;
 
   readonly started = ({ node }: InstanceId, _: NodeStatus, view: TreeState): void => {
     const log = new NodeLog(node, 0, root);
@@ -105,6 +107,7 @@ export class RestoreChecker implements Witness {
   #recordView(view: TreeState): void {
     if (view.lineage === null) return;
     this.first ??= view;
+    this.votersMax = Math.max(this.votersMax, view.membership.voters.length);
     this.#etcdRevision = Math.max(this.#etcdRevision, view.etcd?.revision ?? 0);
     this.#revisions.set(view.appliedIndex, view.revision);
   }

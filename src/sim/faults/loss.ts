@@ -29,6 +29,8 @@ export type LossPlan = {
   readonly oldPercent: number | null;
   /** Whether the new machines are lost too, a little later. */
   readonly isTwice: boolean;
+  /** With `inSight`, whether the old machines are restarting when the new ones start. */
+  readonly isRestarting: boolean;
   /** Selects the surviving machine. */
   readonly who: number;
   /** When to kill and immediately restart a new machine, and which one. */
@@ -70,5 +72,6 @@ export function drawLoss(
     after: drawStoreFaults(2000),
     isTwice: below(3) === 0,
     oldPercent: below(3) === 0 ? below(101) : null,
+    isRestarting: below(2) === 0,
   };
 }

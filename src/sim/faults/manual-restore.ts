@@ -1,10 +1,10 @@
 // Simulates an operator who restores an older state of a lost cluster, as `doozerd restore --replace
 // --at` does.
 
-import { ClusterError, encodeBase32, soleMembership } from '../../base/index.ts';
+import { ClusterError, encodeBase32 } from '../../base/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
 import { restoreCluster, startNextEpoch } from '../../server/backup/index.ts';
-import { nextEpoch, restoreDataDirectory } from '../../server/lifecycle/index.ts';
+import { restoreDataDirectory, successorState } from '../../server/lifecycle/index.ts';
 import type { SimCluster } from '../cluster.ts';
 import { MountedDisk } from '../disk/mounted.ts';
 import type { Machine } from '../machine.ts';
@@ -40,19 +40,8 @@ export async function restoreManually(
     const directoryDeps = { disk: new MountedDisk(disk, process), random, logger: silentLogger };
     const successor = { epochId: encodeBase32(random.bytes(10)), address, isForced: true };
     await restoreDataDirectory(directoryDeps, async (nodeId) => ({
-      state: await startNextEpoch(
-        deps,
-        found.cluster,
-        found.restored,
-        successor,
-        ({ claim, ...ends }) =>
-          nextEpoch(state, {
-            term: state.appliedTerm,
-            membership: soleMembership(nodeId, address),
-            lineage: claim.lineage,
-            after: claim,
-            ...ends,
-          }),
+      state: await startNextEpoch(deps, found.cluster, found.restored, successor, (succession) =>
+        successorState(state, nodeId, address, succession),
       ),
     }));
     world.say(() => `-- revision ${revision} of ${restored.state.revision} was restored`);

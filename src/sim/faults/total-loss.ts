@@ -1,8 +1,9 @@
 // The scenario in which all machines are lost at once and the cluster is restored from backup on
 // new ones.
 
-import { ClusterError, keyForms, type Lineage, must, utf8 } from '../../base/index.ts';
+import { ClusterError, keyForms, type Lineage, majority, must, utf8 } from '../../base/index.ts';
 import type { Lock } from '../../client/index.ts';
+import { slotsDirectory } from '../../core/paths/index.ts';
 import { initStore } from '../../server/backup/index.ts';
 import { type LostCluster, RestoreChecker, toLostCluster } from '../checkers/restore.ts';
 import type { BackupProgress, SimCluster } from '../cluster.ts';
@@ -10,6 +11,7 @@ import { checkIssuesKeys, takeKeys } from '../key-taker.ts';
 import type { Machine } from '../machine.ts';
 import { SimNet } from '../net/net.ts';
 import { calmSettings } from '../net/network.ts';
+import { restoreWaitMs } from '../options.ts';
 import { listedAfterMs, type ScheduledStoreFault, type SimStore, slowMs } from '../store.ts';
 import { sleep, until } from '../until.ts';
 import { createVisitor } from '../visitor.ts';
@@ -17,6 +19,7 @@ import { Violation } from '../witness.ts';
 import { writeUntilAcknowledged } from '../write-until-acknowledged.ts';
 import type { LossPlan } from './loss.ts';
 import { restoreManually } from './manual-restore.ts';
+import { checkObjectionIsFinal, replaceObjectedMachines, wasObjectedTo } from './second-cluster.ts';
 
 /** Allows for a copier's backoff after many failures, and for another copier taking over. */
 const copiedWithinMs = 60_000;
@@ -35,7 +38,9 @@ const lockedWithinMs = 15_000;
 const restartedMs = 3000;
 const startedWithinMs = 4000;
 /** How long a surviving machine stays up. */
-const survivorUptimeMs = 8000;
+const survivorUptimeMs = restoreWaitMs + 6000;
+/** How long a restarting cluster is down after the first new machine has started. */
+const restartingMs = 3000;
 /** The maximum age of a lost write. An upload takes a few calls of up to 40 ms each. */
 const lossMsMax = 1300;
 
@@ -113,6 +118,9 @@ export class TotalLoss {
     const storedIndex = this.#storedIndex();
     this.#stored = [];
     this.#scheduleStoreFaults(this.#loss.after);
+    if (how === 'inSight' && this.#loss.isRestarting) {
+      for (const machine of machines) this.#cluster.restart(machine, 'kill', restartingMs);
+    }
     await this.#replace(lost, net, how !== 'inSight' && how !== 'oneLeft');
     this.#crash();
     if (how === 'inSight') await this.#loseSurvivors(machines, isAlive);
@@ -350,9 +358,14 @@ export class TotalLoss {
         );
       }
       if (how === 'inSight' && !this.#isNewCluster) await this.#checkSuperseded();
+    } else if (how === 'inSight' && (await wasObjectedTo(this.#cluster, this.#store))) {
+      const isRestored = (): boolean => this.#restoreChecker.first !== null;
+      await checkObjectionIsFinal(this.#cluster, this.#store, isRestored);
     }
     for (const machine of survivors) machine.retire();
-    await sleep(world, 100);
+    // The requests of the survivors may still reach the store.
+    await sleep(world, slowMs);
+    if (await wasObjectedTo(this.#cluster, this.#store)) replaceObjectedMachines(this.#cluster);
   }
 
   async #awaitRestore(net: SimNet): Promise<void> {
@@ -361,9 +374,12 @@ export class TotalLoss {
     const { client, process } = createVisitor(this.#cluster, net);
     let isBack = false;
     const done = (): void => {
+      this.#checkEnoughVoters();
       isBack = true;
     };
-    writeUntilAcknowledged(client, process, () => isBack).then(done, this.#cluster.failed);
+    writeUntilAcknowledged(client, process, () => isBack)
+      .then(done)
+      .catch(this.#cluster.failed);
     await until(world, () => isBack, 'the restored cluster accepts a write', backWithinMs);
     world.say(() => '-- back');
     const areEqual = (): boolean => {
@@ -389,6 +405,16 @@ export class TotalLoss {
     await until(world, isStored, 'the new epoch is in the backup', copiedWithinMs);
     const first = must(this.#restoreChecker.first, 'a node must have been restored');
     await checkIssuesKeys(this.#cluster, net, first, this.#isNewCluster);
+  }
+
+  /** Checks that the restored cluster had a majority of its seeds as voters at its first write. */
+  #checkEnoughVoters(): void {
+    const { plan } = this.#cluster;
+    const slots = this.#restoreChecker.first?.directories.get(slotsDirectory) ?? 0;
+    const required = Math.min(majority(plan.shape.voters), slots);
+    const voters = this.#restoreChecker.votersMax;
+    if (voters >= required) return;
+    throw new Violation('return', `a restored cluster acknowledged a write with ${voters} voters`);
   }
 
   /** True if the backup held nothing of the lost cluster, so a new cluster was bootstrapped. */

@@ -80,4 +80,18 @@ export const life = [
       },
     ],
   },
+  {
+    id: 'objection-forgotten',
+    bug: 'empty nodes try again to restore a cluster that has objected',
+    wanted: { backup: true },
+    file: 'src/server/backup/objections.js',
+    edits: [['if (results.includes(true))', 'if (false)']],
+  },
+  {
+    id: 'restored-voter-alone',
+    bug: 'the node that restores a cluster acknowledges writes before its seeds have joined',
+    wanted: { backup: true },
+    file: 'src/server/node/first-voters.js',
+    edits: [['if (missing <= 0)', 'if (true)']],
+  },
 ];

@@ -1,0 +1,59 @@
+// Empty machines that have the addresses and the backup store of a cluster which still runs, as
+// when a staging environment is started with production's options.
+
+import { listClusters } from '../../server/backup/index.ts';
+import type { SimCluster } from '../cluster.ts';
+import { restoreWaitMs } from '../options.ts';
+import type { SimStore } from '../store.ts';
+import { sleep } from '../until.ts';
+import { Violation } from '../witness.ts';
+
+/** Long enough for a restart of the new machines and two attempts to restore. */
+const silenceMs = 2 * restoreWaitMs + 5000;
+
+/** Returns true if the store records an objection, and the claim in question was abandoned. */
+export async function wasObjectedTo({ world }: SimCluster, { memory }: SimStore): Promise<boolean> {
+  const check = async (): Promise<boolean> => {
+    const [cluster] = await listClusters({ store: memory, key: null });
+    if (cluster?.epochs.at(-1)?.state !== 'given up') return false;
+    for await (const { name } of memory.list(`${cluster.clusterId}/epochs/`)) {
+      if (name.endsWith('/objection')) return true;
+    }
+    return false;
+  };
+  const [result] = await Promise.all([check(), sleep(world, 1)]);
+  return result;
+}
+
+/**
+ * Cuts the running cluster off from its store after it has objected, restarts the new machines, and
+ * checks that they do not take the silence for its death.
+ */
+export async function checkObjectionIsFinal(
+  cluster: SimCluster,
+  store: SimStore,
+  isRestored: () => boolean,
+): Promise<void> {
+  const { happened, heirs, machines, world } = cluster;
+  world.say(() => '-- the running cluster loses its store');
+  for (const { name } of machines) store.cutOff.add(name);
+  for (const [i, machine] of heirs.entries()) {
+    machine.kill();
+    world.after(100 * i, () => machine.start([]));
+  }
+  await sleep(world, silenceMs);
+  if (isRestored()) {
+    throw new Violation('return', 'a running cluster was replaced although it had objected');
+  }
+  happened.objections++;
+}
+
+/** Replaces the machines that met an objection with empty ones, which may restore the cluster. */
+export function replaceObjectedMachines({ heirs, world }: SimCluster): void {
+  world.say(() => '-- the new machines get empty disks');
+  for (const machine of heirs) {
+    machine.kill();
+    machine.loseDataDirectory();
+  }
+  for (const machine of heirs) machine.start([]);
+}
