@@ -115,6 +115,7 @@ function toValues(options: StartNodeOptions): OptionValues {
       'backup.everyMs': backup.everyMs,
       'backup.keepMs': backup.keepMs,
       'backup.keepDailyMs': backup.keepDailyMs,
+      'backup.restoreWaitMs': backup.restoreWaitMs,
     }),
   };
 }

@@ -141,6 +141,11 @@ export type NodeBackup = {
    * `--backup-keep`, where a single duration sets both periods.
    */
   readonly keepDailyMs?: number;
+  /**
+   * How long empty nodes wait before they restore the cluster, in case it is only restarting.
+   * Defaults to 60,000. (--restore-wait)
+   */
+  readonly restoreWaitMs?: number;
 };
 
 /**

@@ -67,7 +67,7 @@ describe('after objects expired', () => {
     ['the marker, the claim and the outcome', /^doozer-backup$|\/epochs\//],
     ['everything but a full copy', /^doozer-backup$|\/epochs\/|\/log\//],
   ])('a backup without %s is listed and restored', async (what, pattern) => {
-    const { fakeCluster, backupStore, expire, newest, look, addFull, replace } = await backedUp();
+    const { fakeCluster, backupStore, expire, newest, look, addFull } = await backedUp();
     if (what.includes('full')) await addFull();
     expire(pattern);
     expect(await listClusters(backupStore)).toMatchObject([

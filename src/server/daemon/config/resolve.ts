@@ -19,6 +19,7 @@ export function resolveConfig(
   const values = validate(given, frontEnd);
   const { advertise, audit = [], listen, quotaBytes, seed = [] } = values;
   const { flagDefault, default: libraryDefault } = nodeOptions.listen;
+  const restoreWaitMs = values['backup.restoreWaitMs'];
   const backup = resolveBackup(values, frontEnd, backupProgram);
   return {
     clusterName: values.clusterName ?? nodeOptions.clusterName.default,
@@ -45,6 +46,7 @@ export function resolveConfig(
     secrets: resolveSecrets(values),
     tls: resolveTls(values),
     ...(backup !== null && { backup }),
+    ...(restoreWaitMs !== undefined && { restoreWaitMs }),
     ...(audit.length > 0 && { audit }),
     logLevel: (values.logLevel ?? nodeOptions.logLevel.default) as LogLevel,
   };

@@ -373,6 +373,14 @@ export const nodeOptions = {
   // The default is raised to `keepMs` if that is longer. A single time in `--backup-keep` sets both options, so
   // `--backup-keep 2d` retains daily copies for 2 days, whereas a `keepMs` of 2 days retains them for 30.
   'backup.keepDailyMs': { ...retention, flag: 'backup-keep', default: 30 * dayMs },
+  'backup.restoreWaitMs': {
+    ...interval,
+    flag: 'restore-wait',
+    placeholder: 'time',
+    help: 'how long empty nodes wait before they restore the cluster, in case it is only restarting',
+    min: limits.backupObjectionWaitMs,
+    default: limits.backupRestoreWaitMs,
+  },
   audit: {
     type: 'list',
     flag: 'audit',
