@@ -21,6 +21,7 @@ const secret = randomBytes(24).toString('hex');
 const storeUrl = `http://${hubIp}:9000`;
 const backupSecret = {
   DOOZERD_BACKUP: 's3://bucket/doozer',
+  DOOZERD_RESTORE_WAIT: '3s',
   AWS_ENDPOINT_URL: storeUrl,
   AWS_REGION: 'us-east-1',
   AWS_ACCESS_KEY_ID: 'drill',

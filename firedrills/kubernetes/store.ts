@@ -60,6 +60,7 @@ export class Store {
     const argv = [
       ...['-c', clusterName, '-l', address, '-seed', addresses.join(), '-w', 'false'],
       ...['-etcd', `${hosts[nodeIndex]}:${etcdPort}`, '-backup', this.#backupDirectory],
+      ...['--restore-wait', '3s'],
       ...['-tlscert', certFile, '-tlskey', keyFile, '-tlsca', caFile, '-tlsclients'],
     ];
     this.#nodes.set(nodeIndex, this.#scratch.doozerd(address, argv, this.#network.via(nodeIndex)));

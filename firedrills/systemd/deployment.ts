@@ -51,6 +51,7 @@ export class Deployment {
         useradd --system --uid 850 doozerd
         (umask 077; echo ${this.#backupKey} >/etc/doozer/backup.key)
         echo DOOZERD_BACKUP=${store} >>${envFile}
+        echo DOOZERD_RESTORE_WAIT=3s >>${envFile}
         sed -i '/backup.key/s/^#//' /etc/systemd/system/doozerd.service
         mkdir /etc/systemd/system/doozerd.service.d
         printf '[Service]\\nReadWritePaths=/mnt/nas\\n' >/etc/systemd/system/doozerd.service.d/override.conf`);

@@ -53,7 +53,7 @@ export async function drill(
 async function planCluster(scratch: Scratch, given: string | null): Promise<DrillCluster> {
   const store = given ?? join(scratch.folder, 'store');
   const seeds = (await DrillCluster.plan(scratch, nodeIndexes.length)).addresses;
-  const more = ['-c', 'prod', '-seed', seeds.join(), '-backup', store];
+  const more = ['-c', 'prod', '-seed', seeds.join(), '-backup', store, '--restore-wait', '3s'];
   const cluster = DrillCluster.at(scratch, seeds, ...more);
   if (given === null) mkdirSync(store);
   const { status, stderr } = await cluster.doozer([0], ['backup', 'init', store]);

@@ -7,6 +7,8 @@ export type NodeFacts = {
   readonly isDiverged: boolean;
   readonly isSuperseded: boolean;
   readonly hasLeader: boolean;
+  /** True while a new or restored cluster has too few voters to accept writes. */
+  readonly isAwaitingSeeds: boolean;
   /** How stale the node's state may be, or `null` if the node cannot tell. */
   readonly ageMs: number | null;
   /** How long the current log write has taken, or 0 if there is none. */
@@ -96,6 +98,13 @@ const conditions: readonly Condition[] = [
     holds: ({ hasLeader }) => !hasLeader,
     cause: 'this node knows no leader',
     next: 'wait for the election; if this persists, check that the node can reach the voters',
+  },
+  {
+    name: 'awaiting-seeds',
+    blocks: 'cluster',
+    holds: ({ isAwaitingSeeds }) => isAwaitingSeeds,
+    cause: 'this new or restored cluster accepts no writes until a majority of its seeds are voters',
+    next: 'start the other seeds; if they are gone for good, restart this node without --seed',
   },
   {
     name: 'catching-up',

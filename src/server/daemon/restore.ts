@@ -22,7 +22,7 @@ import {
   type StoredCluster,
   startNextEpoch,
 } from '../backup/index.ts';
-import { nextEpoch, restoreDataDirectory } from '../lifecycle/index.ts';
+import { nextEpoch, restoreDataDirectory, successorState } from '../lifecycle/index.ts';
 import { readBackupState, type StateRequest } from './backup-store.ts';
 import { explainSuspiciousName, requireDirectoryOwner } from './data-directory.ts';
 import { probeMember } from './new-epoch.ts';
@@ -74,10 +74,10 @@ export async function restoreInto(
   const createState = async (nodeId: NodeId) => {
     const { backupStore, cluster, restored } = await readBackupState(request, process.env);
     if (request.replaces) await checkClusterStopped(backupStore, cluster, restored.state, request);
-    const membership = soleMembership(nodeId, request.address);
     const id = encodeBase32(random.bytes(idBytes));
-    const next = { term: restored.state.appliedTerm, membership };
     if (!request.replaces) {
+      const membership = soleMembership(nodeId, request.address);
+      const next = { term: restored.state.appliedTerm, membership };
       const lineage = { clusterId: clusterId(id), epoch: 1, epochId: '' };
       return { restored, state: nextEpoch(restored.state, { ...next, lineage, keys: null }) };
     }
@@ -88,8 +88,8 @@ export async function restoreInto(
     const { address, isForced } = request;
     const claimant = { epochId: id, address, isForced, wallMs: Date.now() };
     const deps = { ...backupStore, clock: systemClock(), progress: request.progress };
-    const state = await startNextEpoch(deps, cluster, restored, claimant, ({ claim, ...ends }) =>
-      nextEpoch(restored.state, { ...next, ...ends, lineage: claim.lineage, after: claim }),
+    const state = await startNextEpoch(deps, cluster, restored, claimant, (succession) =>
+      successorState(restored.state, nodeId, address, succession),
     );
     return { restored, state };
   };

@@ -69,6 +69,7 @@ const states: readonly State[] = [
   { name: 'disk-stalled', blocks: 'cluster', enter: hangDisk('C') },
   { name: 'disk-stalled', blocks: 'cluster', voters: 'A', verdict: 'unhealthy', enter: hangDisk('A') },
   { name: 'no-leader', blocks: 'cluster', enter: ({ cluster }) => { cluster.isolate('C'); return cluster.run(3000); } },
+  { name: 'awaiting-seeds', blocks: 'cluster', voters: 'A', verdict: 'unhealthy', enter: ({ node }) => overrideStatus(node, { missingVoters: 1 }) },
   { name: 'catching-up', blocks: 'freshness', enter: ({ node }) => vi.spyOn(node, 'ageMs').mockReturnValue(null) },
   { name: 'behind', blocks: 'cluster', enter: ({ node }) => vi.spyOn(node, 'ageMs').mockReturnValue(limits.memberUnresponsiveMs) },
   { name: 'etcd-importing', blocks: 'etcd', enter: ({ cluster }) => commit(cluster, { kind: 'etcd', action: { kind: 'importBegin' } }) },

@@ -21,6 +21,7 @@ export function listObstacles(
     isDiverged: !node.serves(),
     isSuperseded: status.isSuperseded,
     hasLeader: status.raft.leader !== null,
+    isAwaitingSeeds: status.missingVoters > 0,
     ageMs: node.ageMs(),
     diskWaitMs: status.diskWaitMs,
     isCertificateExpired: alarms.some(({ name }) => name === 'certificate-expired'),
