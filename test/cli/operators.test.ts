@@ -332,6 +332,13 @@ test('status is unhealthy for a cluster that a newer epoch has superseded', () =
   expect(found).toMatchObject({ verdict: 'unhealthy', writes: false, problems: [superseded] });
 });
 
+test("status does not advise stopping a superseded cluster's successor", () => {
+  const alarms = [{ name: 'superseded', cause: 'c', next: 'n' }];
+  const successor = health(1, { nodeId: idD, members: [member(idD, 1)] });
+  const old = health(0, { alarms, members: [member(idA, 0)] });
+  expect(summariseCluster(createSurvey(old, successor)).problems).toMatchObject(alarms);
+});
+
 test('status is unhealthy if the leader cannot commit its entries', () => {
   const stuck = health(0, { uncommittedMs: 12_000 });
   const found = summariseCluster(createSurvey(stuck, health(1), health(2)));

@@ -2,8 +2,8 @@ import { ClusterError, decodeUtf8 } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { nodeFile } from '../../core/paths/index.ts';
 import { getLeaderView } from '../operators/members.ts';
-import { survey } from '../operators/survey.ts';
-import { listBlockingReplicas } from '../operators/upgrade-blockers.ts';
+import { type Survey, survey } from '../operators/survey.ts';
+import { listBlockingReplicas, listOlderMembers } from '../operators/upgrade-blockers.ts';
 import { forceFlag } from '../shared-flags.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
@@ -36,8 +36,8 @@ async function checkRelease(client: Client): Promise<void> {
   throw refusal(reasons, 'upgrade or remove it, then retry');
 }
 
-/** Returns the replicas that are in the way, and warns of members whose replicas cannot be listed. */
-async function checkReplicas(context: CommandContext): Promise<string[]> {
+/** Queries all nodes, and warns of members whose replicas cannot be listed. */
+async function surveyNodes(context: CommandContext): Promise<Survey> {
   const found = await survey(context);
   if (found.isConnectedElsewhere === true) {
     const message =
@@ -49,7 +49,7 @@ async function checkReplicas(context: CommandContext): Promise<string[]> {
     if (answer?.kind !== 'none') continue;
     context.note(`doozer: cannot check the replicas of ${address}: ${answer.reason}`);
   }
-  return listBlockingReplicas(found);
+  return found;
 }
 
 /** Returns true if a request to finish the upgrade would change the behaviour version. */
@@ -59,7 +59,8 @@ async function wouldTakeEffect(context: CommandContext, client: Client): Promise
   return (health.replica ? await getLeaderView(context) : health).upgradeWaits === true;
 }
 
-const replicaAdvice = 'upgrade or stop each such replica, or use --force to let it stop serving';
+const replicaAdvice =
+  'upgrade or stop these nodes, or use --force to let the replicas stop serving';
 
 export const finishUpgrade: Subcommand = {
   name: 'finish-upgrade',
@@ -75,9 +76,10 @@ If members or connected replicas run an older release or are unreachable, the co
 With --json: {"finished": true}.`,
   run: async (context) => {
     const client = await context.connect();
-    const replicas = context.isForced ? [] : await checkReplicas(context);
-    if (replicas.length > 0 && (await wouldTakeEffect(context, client))) {
-      throw refusal(replicas, replicaAdvice);
+    const found = context.isForced ? null : await surveyNodes(context);
+    const replicas = found === null ? [] : listBlockingReplicas(found);
+    if (found !== null && replicas.length > 0 && (await wouldTakeEffect(context, client))) {
+      throw refusal([...listOlderMembers(found), ...replicas], replicaAdvice);
     }
     try {
       await client.admin.finishUpgrade();

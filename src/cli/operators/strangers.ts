@@ -28,7 +28,10 @@ export function strangerProblems(
   best: Health,
   strangers: readonly Stranger[],
 ): readonly (ClusterAlarm & { readonly at: null })[] {
-  return [...new Set(strangers.map(({ clusterName }) => clusterName))].map((name) => {
+  const names = new Set(strangers.map(({ clusterName }) => clusterName));
+  // That cluster is probably the successor, and the alarm says how to choose between the two.
+  if (best.alarms.some(({ name }) => name === 'superseded')) names.delete(best.clusterName);
+  return [...names].map((name) => {
     const addresses = strangers
       .filter(({ clusterName }) => clusterName === name)
       .map(({ address }) => address)
