@@ -280,7 +280,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await waitForBanner('This node cannot reach the leader');
     expect(await textAt(page, '.age')).toMatch(/^4\.\d s old$/);
     node.age = null;
-    await waitForBanner('This node is catching up');
+    await waitForBanner('This node is not ready: catching up');
     node.age = 0;
     await page.waitForSelector('.banner.none', { state: 'attached' });
     node.diverge();
