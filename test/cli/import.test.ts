@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { parseEnv } from 'node:util';
 import { parse as parseDotenv } from 'dotenv';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -91,7 +92,8 @@ describe('reading a document', () => {
     const text = `{"header":{"cluster_id":14841639068965178418,"revision":4,"raft_term":2},"kvs":[
       {"key":"L2EvYg==","version":1,"value":"b25l"},{"key":"Yw==","version":1},
       {"key":"L2Q=","value":"eA==","lease":7587869753155676165}],"count":3}`;
-    expect(await parse(text)).toEqual({ 'a/b': 'one', c: '' });
+    for (const input of [text, text.replace(/:(\d+)/g, ':"$1"')])
+      expect(await parse(input)).toEqual({ 'a/b': 'one', c: '' });
     expect(await parse(text, null, { prefix: '/etcd/' })).toEqual({
       'etcd/a/b=': 'one',
       'etcd/~c=': '',
@@ -225,13 +227,15 @@ describe('doozer export and import', () => {
     const { errors, output } = await run('export /shell --format env');
     const script = `${output}printf '%s|' "$A" "$B" "$C" "$D"`;
     expect(execFileSync('sh', ['-c', script]).toString()).toBe(`${Object.values(text).join('|')}|`);
+    expect(parseDotenv(output).C).toBe(text.C);
     expect(errors).toMatch(/dotenv.*: A, B, C, D\n.*base64.*: E\n$/);
   });
 
   it('prints .env markers that other readers ignore, even if they split it into words', async () => {
     await fill('/words', { A: '1', B: 'two' });
     const { output } = await run('export /words --format env');
-    expect(parseDotenv(output)).toEqual({ A: '1', B: 'two' });
+    for (const parseOther of [parseDotenv, parseEnv])
+      expect(parseOther(output)).toEqual({ A: '1', B: 'two' });
     const script = 'eval $1; echo $A $B; printf %s "$1" | xargs';
     expect(execFileSync('sh', ['-c', script, 'sh', output]).toString()).toBe('1 two\nA=1 B=two\n');
   });

@@ -20,6 +20,12 @@ import {
 /** The comment after a binary value. A prefix such as "base64:" occurs in real values. */
 const base64Comment = '# doozer:base64';
 
+/**
+ * The comment after a quoted value that ends with a backslash. A dotenv library that takes the closing
+ * quote for an escaped one stops at this apostrophe, instead of swallowing the next variable.
+ */
+const backslashComment = "# the value's last character is a backslash";
+
 function endOfLine(text: string, from: number): number {
   const end = text.indexOf('\n', from);
   return end < 0 ? text.length : end;
@@ -39,10 +45,10 @@ export function parseEnv(text: string, collector: Collector): void {
     }
     const name = collector.toName(toRelativePath(variable), start);
     const valueAt = start + head.length;
-    const spliced = readSplicedValue(text, valueAt);
-    if (spliced !== null) {
-      end = spliced.end;
-      collector.add({ name, body: encodeText(spliced.value, start) }, start);
+    const shell = readShellValue(text, valueAt);
+    if (shell !== null) {
+      end = shell.end;
+      collector.add({ name, body: encodeText(shell.value, start) }, start);
       continue;
     }
     if (/^["'`]/.test(text.charAt(valueAt))) end = endOfQuotedValue(text, valueAt);
@@ -55,19 +61,21 @@ export function parseEnv(text: string, collector: Collector): void {
 }
 
 /**
- * Reads a value in which a shell's `'\''` stands for an apostrophe, and returns it with the end of its
- * last line. Returns `null` for any other value.
+ * Reads a value in which a shell's `'\''` stands for an apostrophe, or which has `backslashComment`,
+ * and returns it with the end of its last line. Returns `null` for any other value.
  */
-function readSplicedValue(text: string, open: number): { value: string; end: number } | null {
+function readShellValue(text: string, open: number): { value: string; end: number } | null {
   if (text[open] !== "'") return null;
   const splice = "'\\''";
   const first = text.indexOf("'", open + 1);
   let close = first;
   while (close >= 0 && text.startsWith(splice, close))
     close = text.indexOf("'", close + splice.length);
-  if (close === first || close < 0) return null;
+  if (close < 0) return null;
   const end = endOfLine(text, close);
-  if (!/^(?:\s*$|\s+#)/.test(text.slice(close + 1, end))) return null;
+  const rest = text.slice(close + 1, end);
+  const isShell = close === first ? rest.trim() === backslashComment : /^(?:\s*$|\s+#)/.test(rest);
+  if (!isShell) return null;
   return { value: text.slice(open + 1, close).replaceAll(splice, "'"), end };
 }
 
@@ -126,7 +134,10 @@ function formatValue(body: Uint8Array): readonly [text: string, caveat: Caveat |
     if (!/["$`\\]/.test(text)) return [`"${text}"`, null];
     // dotenv may end such a value after its first line, and take a later one for another variable.
     if (!/\n[^\S\n]*(?:export\s+)?[\w.-]+(?:\s*=|:\s)/.test(text))
-      return [quoteForShell(text), 'shellOnly'];
+      return [
+        `${quoteForShell(text)}${text.endsWith('\\') ? ` ${backslashComment}` : ''}`,
+        'shellOnly',
+      ];
   }
   return [`${encodeBase64(body)} ${base64Comment}`, 'base64'];
 }

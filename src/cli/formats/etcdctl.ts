@@ -6,13 +6,15 @@ import type { Collector } from './collector.ts';
 import { decodeBase64, InputError, toText } from './format.ts';
 import { findProperty } from './json-tree.ts';
 
-/** An export of files with the same names does not match, because its values are strings. */
+/**
+ * An export of files with the same names does not match, because it has neither numbers nor lists.
+ * etcd's JSON gateway prints the same fields, with the numbers as strings.
+ */
 export function isEtcdctlOutput(root: Node): boolean {
   const header = findProperty(root, 'header');
-  return (
-    header !== undefined &&
-    ['revision', 'raft_term'].every((name) => findProperty(header, name)?.type === 'number')
-  );
+  const term = header && findProperty(header, 'raft_term');
+  if (term === undefined) return false;
+  return term.type === 'number' || findProperty(root, 'kvs')?.type === 'array';
 }
 
 export function readEtcdctlOutput(root: Node, collector: Collector): void {
@@ -25,7 +27,7 @@ export function readEtcdctlOutput(root: Node, collector: Collector): void {
         item.offset,
         'expected a "key" and a "value" in base64, as etcdctl prints',
       );
-    if (lease !== undefined && lease.value !== 0) {
+    if (lease !== undefined && Number(lease.value) !== 0) {
       leased++;
       continue;
     }

@@ -10,16 +10,21 @@ export const yamlMarkers: Markers = {
 };
 
 /**
- * These are patterns of blanks, because a comment would break the scripts that split an export into
- * words, as `eval $(doozer export ...)` and `xargs` do.
+ * These lines contain only spaces, more than any editor leaves. A comment would break the scripts that
+ * split an export into words, as `eval $(doozer export ...)` and `xargs` do, and a tab would break
+ * `--env-file` in Node 20.
  */
-export const envMarkers: Markers = { start: ' \t\t \t   \t \t\t ', end: ' \t \t\t\t  \t\t \t ' };
+export const envMarkers: Markers = { start: ' '.repeat(131), end: ' '.repeat(139) };
 
 const allMarkers = [yamlMarkers, envMarkers];
 
 /** A marker may start in the middle of a line, if another export follows one that was cut off. */
-const countMarkers = (text: string, marker: string): number =>
-  text.match(new RegExp(marker, 'gi'))?.length ?? 0;
+function countMarkers(text: string, marker: string): number {
+  const pattern = marker.startsWith(' ')
+    ? new RegExp(`(?<! )${marker}$`, 'gm')
+    : new RegExp(marker, 'gi');
+  return text.match(pattern)?.length ?? 0;
+}
 
 /** Returns true if the text contains the start of an export without its end. */
 export const isIncompleteExport = (text: string): boolean =>
