@@ -55,6 +55,7 @@ export class NativeReadQueue {
             latest: this.#latest,
             acceptsEmptyPages,
             bounds: client.limits,
+            entriesMax: client.limits.pageEntriesMax,
             ...context,
           }),
         pageOf: getNativePage,

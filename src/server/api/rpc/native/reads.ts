@@ -48,6 +48,7 @@ export type NativeReadContext = ReadContext & {
   /** Returns the latest state, which may be newer than `view`. */
   readonly latest: () => View;
   readonly bounds: ServerLimits;
+  readonly entriesMax: number;
   /** Older clients treat an empty page as the end of the listing. */
   readonly acceptsEmptyPages: boolean;
 };
@@ -225,10 +226,10 @@ function* readPage<T>(
   source: ListingSource<T>,
   { offset, limit }: OfKind<'list' | 'walk'>,
   after: Path | null,
-  { acceptsEmptyPages, bounds, cursors, isLate }: NativeReadContext,
+  { acceptsEmptyPages, cursors, entriesMax, isLate }: NativeReadContext,
   sizeOf: (item: T) => number,
 ): Scan<{ readonly items: T[]; readonly more: boolean }> {
-  const itemsMax = Math.min(limit, bounds.pageEntriesMax);
+  const itemsMax = Math.min(limit, entriesMax);
   const items: T[] = [];
   let bytes = 0;
   const take = (item: T): boolean => {
