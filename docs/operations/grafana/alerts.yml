@@ -41,6 +41,13 @@ groups:
           {
             summary: "{{ $labels.instance }} is the leader but cannot complete writes. Next: doozer status",
           }
+      - alert: DoozerCannotServe
+        expr: doozer_alarm{job="doozer",alarm=~"certificate-expired|superseded"} == 1
+        labels: { severity: critical }
+        annotations:
+          {
+            summary: "{{ $labels.instance }} cannot serve clients ({{ $labels.alarm }}). Next: doozer status",
+          }
       - alert: DoozerLimitNear
         expr: doozer_alarm{job="doozer",alarm=~".+-low"} == 1
         labels: { severity: warning }
@@ -57,7 +64,7 @@ groups:
           }
       - alert: DoozerAlarm
         expr: |
-          doozer_alarm{job="doozer",alarm!~"no-leader|no-commit|.+-low|(leases|sessions|key-spaces|members|slots|instances|watches|connections)-full"} == 1
+          doozer_alarm{job="doozer",alarm!~"no-leader|no-commit|certificate-expired|superseded|.+-low|(leases|sessions|key-spaces|members|slots|instances|watches|connections)-full"} == 1
         labels: { severity: warning }
         annotations:
           {

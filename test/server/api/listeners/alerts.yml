@@ -129,6 +129,17 @@ tests:
         exp_samples: [{ labels: '{alertname="DoozerLimitReached",severity="critical"}', value: 8 }]
       - { expr: 'ALERTS{alertstate="firing"}', eval_time: 7m, exp_samples: [] }
 
+  - name: a node cannot serve
+    interval: 15s
+    input_series:
+      - { series: 'up{job="doozer",instance="a",cluster="prod"}', values: 1x20 }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="superseded"}', values: 1x20 }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="certificate-expired"}', values: 1x20 }
+    promql_expr_test:
+      - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing",alarm!=""})'
+        eval_time: 2m
+        exp_samples: [{ labels: '{alertname="DoozerCannotServe",severity="critical"}', value: 2 }]
+
   - name: all nodes have been down since before the first scrape
     interval: 15s
     input_series:

@@ -2,8 +2,9 @@ import { anyIndex, formatByteSize, limits } from '../../../../base/index.ts';
 import { type Alarm, clusterAlarmNames } from '../../../../core/health/index.ts';
 import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
-import { capacityAlarmNames, checkCapacities, fullPercent } from './capacity-alarms.ts';
+import { capacityAlarmNames, checkCapacities } from './capacity-alarms.ts';
 import { evaluateClusterHealth, getPeerError } from './health.ts';
+import { isMemoryFull } from './obstacles.ts';
 import { ServiceFileCounter } from './service-file-counter.ts';
 
 const memoryAlarmNames = ['memory-full', 'memory-low', 'memory-too-small'] as const;
@@ -245,10 +246,6 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
       : []),
   ];
 }
-
-/** Returns true if the data has reached the quota, so that writes that add data are rejected. */
-export const isMemoryFull = (memory: NonNullable<NodeStatus['memory']>): boolean =>
-  100 * memory.usedBytes >= fullPercent * memory.quotaBytes;
 
 const enlarge =
   'restart this node with more memory (`NODE_OPTIONS=--max-old-space-size=MIB`) or a larger --quota';

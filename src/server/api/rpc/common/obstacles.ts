@@ -1,15 +1,10 @@
 import { evaluateNode, type Obstacle } from '../../../../core/health/index.ts';
 import type { Host } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
-
-/**
- * The share of the quota from which memory counts as full. It is below 100 so that the result does
- * not flap when usage varies slightly as sessions open and close.
- */
-const fullPercent = 99;
+import { fullPercent } from './capacity-alarms.ts';
 
 /** Returns true if the data has reached the quota, so that writes that add data are rejected. */
-const isMemoryFull = (memory: NonNullable<NodeStatus['memory']>): boolean =>
+export const isMemoryFull = (memory: NonNullable<NodeStatus['memory']>): boolean =>
   100 * memory.usedBytes >= fullPercent * memory.quotaBytes;
 
 /** Returns the memory quota that limits the writes of this node's clients. */
