@@ -133,10 +133,8 @@ describe.each(
   it(`prints what the commands of ${version} printed`, async () => {
     for (const [line, status, expected, input] of commands[version]) {
       const { code, err, out } = await doozer(line, input);
-      // Readers of .env files ignore blank lines, which mark the start and end of an export.
-      const printed = line.endsWith('--format env') ? out.replace(/^[ \t]+\n/gm, '') : out;
       // Human-readable notes on standard error may be reworded.
-      expect([line, code, (code === 0 ? printed : err).replace(/\d+/g, 'N')]).toEqual([
+      expect([line, code, (code === 0 ? out : err).replace(/\d+/g, 'N')]).toEqual([
         line,
         status,
         expected,

@@ -142,7 +142,33 @@ function formatValue(body: Uint8Array): readonly [text: string, caveat: Caveat |
   return [`${encodeBase64(body)} ${base64Comment}`, 'base64'];
 }
 
+/**
+ * An export up to this size has no markers, because scripts that read one variable per line would
+ * trip over them. It is complete before its first byte is printed, and fits into a pipe in one write.
+ */
+const unmarkedBytesMax = 32 * 1024;
+
 export async function* printEnv(
+  entries: AsyncIterable<Entry>,
+  warn: (warning: string) => void,
+): AsyncGenerator<string> {
+  let held: string | null = '';
+  let bytes = 0;
+  for await (const line of formatLines(entries, warn)) {
+    if (held === null) {
+      yield line;
+      continue;
+    }
+    held += line;
+    bytes += Buffer.byteLength(line);
+    if (bytes <= unmarkedBytesMax) continue;
+    yield `${envMarkers.start}\n${held}`;
+    held = null;
+  }
+  yield held ?? `${envMarkers.end}\n`;
+}
+
+async function* formatLines(
   entries: AsyncIterable<Entry>,
   warn: (warning: string) => void,
 ): AsyncGenerator<string> {
@@ -152,7 +178,6 @@ export async function* printEnv(
     if (++found.count <= reportedNamesMax) found.names.push(variable);
     affected.set(caveat, found);
   };
-  yield `${envMarkers.start}\n`;
   for await (const { body, name } of entries) {
     const variable = toVariableName(name);
     if (variable === null) {
@@ -165,7 +190,6 @@ export async function* printEnv(
     if (!/^[A-Za-z_]\w*$/.test(variable)) record('name', variable);
     yield `${variable}=${value}\n`;
   }
-  yield `${envMarkers.end}\n`;
   for (const [caveat, { count, names }] of affected) {
     const more = count > names.length ? ` and ${count - names.length} more` : '';
     warn(`${caveats[caveat]}: ${names.join(', ')}${more}`);

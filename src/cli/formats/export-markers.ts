@@ -1,6 +1,7 @@
 // A YAML or .env export that is cut off is still a valid document, so these exports start and end
 // with a marker. The start marker comes before any data and is not a document on its own, so no
-// part of an export can pass for a hand-written file. JSON needs none, because it ends with a bracket.
+// part of an export can pass for a hand-written file. JSON needs none, because it ends with a bracket,
+// and neither does a small .env export, which is printed in one write.
 
 type Markers = { readonly start: string; readonly end: string };
 
