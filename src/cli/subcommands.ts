@@ -4,6 +4,7 @@ import { clients } from './commands/clients.ts';
 import { completion } from './commands/completion.ts';
 import { cp, mv } from './commands/copy.ts';
 import { demote } from './commands/demote.ts';
+import { du } from './commands/du.ts';
 import { edit } from './commands/edit.ts';
 import { elect } from './commands/elect.ts';
 import { etcd } from './commands/etcd.ts';
@@ -47,7 +48,7 @@ export const commandGroups: readonly CommandGroup[] = [
   { title: 'Follow changes', commands: [watch, wait, history, rev] },
   { title: 'Coordinate programs', commands: [lock, locks, elect, lease, keys] },
   { title: 'Run and find services', commands: [run, register, services, route, gateway] },
-  { title: 'Inspect the cluster', commands: [clusterStatus, members, clients, logLevel, self] },
+  { title: 'Inspect the cluster', commands: [clusterStatus, members, clients, du, logLevel, self] },
   {
     title: 'Change the cluster',
     commands: [access, promote, demote, kick, transfer, finishUpgrade],

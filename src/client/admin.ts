@@ -1,10 +1,12 @@
 import { type LeaseId, type LogLevel, limits, type NodeId } from '../base/index.ts';
 import type {
   ConnectionReport,
+  LeaseEntry,
   LogPosition,
   MemberChange,
   NodeHome,
   NodeReport,
+  UsageEntry,
 } from '../protocol/native/index.ts';
 import { copyBody } from './arguments.ts';
 import { bindMethods } from './bind-methods.ts';
@@ -24,6 +26,7 @@ import type {
   LogState,
   Members,
 } from './types.ts';
+import { UsageTotals } from './usage-totals.ts';
 
 /** Administrative requests for operators and their tools: node status, membership and the log. */
 export class Admin {
@@ -80,6 +83,49 @@ export class Admin {
     const { port = null, ...callOptions } = captureOptions(options, disconnectRules);
     const request = { kind: 'disconnect', address, port } as const;
     return (await this.#send('Cannot close connections', request, callOptions)).connections;
+  }
+
+  /**
+   * Lists the leases and sessions that this client may see, oldest first. They are read in pages, to each of which
+   * `timeoutMs` applies, so a lease that is granted or ends meanwhile may or may not be listed.
+   *
+   * @throws ERR_ACCESS_DENIED without read permission; ERR_UNKNOWN_VERB if the node is too old.
+   */
+  async leases(options: CallOptions = {}): Promise<readonly LeaseEntry[]> {
+    const callOptions = captureOptions(options, callRules);
+    const leases: LeaseEntry[] = [];
+    let after: LeaseId | null = null;
+    do {
+      const request: RequestFields<'leaseList'> = { kind: 'leaseList', after };
+      const page = await this.#send('Cannot list the leases', request, callOptions);
+      leases.push(...page.leases);
+      after = page.next;
+    } while (after !== null);
+    return leases.sort((a, b) => a.id - b.id);
+  }
+
+  /**
+   * Returns the memory usage of `path`, followed by that of each file and directory up to `depth` levels below it, in
+   * walk order. A directory includes all readable files below it. The result is empty if `path` does not exist. It is
+   * read in pages, like that of `leases`.
+   *
+   * @throws ERR_BAD_PATH; ERR_ACCESS_DENIED; ERR_UNKNOWN_VERB if the node is too old.
+   */
+  async usage(
+    path: string,
+    depth: number,
+    options: CallOptions = {},
+  ): Promise<readonly UsageEntry[]> {
+    const callOptions = captureOptions(options, callRules);
+    const totals = new UsageTotals(path);
+    let after: string | null = null;
+    do {
+      const request: RequestFields<'usage'> = { kind: 'usage', path, depth, after };
+      const page = await this.#send('Cannot get the memory usage', request, callOptions);
+      for (const entry of page.entries) totals.add(entry);
+      after = page.next;
+    } while (after !== null);
+    return totals.entries;
   }
 
   /**

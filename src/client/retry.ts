@@ -32,6 +32,8 @@ const requests = {
   walk: { retry: 'read', reply: 'files' },
   rev: { retry: 'read', reply: 'revision' },
   lease: { retry: 'read', reply: 'leaseFiles' },
+  leaseList: { retry: 'read', reply: 'leaseList' },
+  usage: { retry: 'read', reply: 'usage', isChecked: true },
   self: { retry: 'read', reply: 'self' },
   status: { retry: 'read', reply: 'status' },
   health: { retry: 'read', reply: 'health' },

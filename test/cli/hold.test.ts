@@ -377,7 +377,7 @@ describe('doozer lease', () => {
     [
       ['lease', 'extend', '1'],
       127,
-      'unknown lease action "extend"; use grant, keep, revoke or show',
+      'unknown lease action "extend"; use grant, keep, list, revoke or show',
     ],
     [['add', '-lease', 'x', '/a'], 2, 'invalid value "x" for --lease'],
   ])('rejects %j', async (words, status, errors) => {

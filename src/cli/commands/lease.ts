@@ -4,6 +4,11 @@ import type { Client } from '../../client/index.ts';
 import { statusOfSignal } from '../child.ts';
 import { CliError, status } from '../cli-error.ts';
 import { parseLeaseLength } from '../durations.ts';
+import { type Flag, spellFlag } from '../flag-table.ts';
+import { lastGiven } from '../go-flags.ts';
+import { filterFlags } from '../leases/filter.ts';
+import { listLeases } from '../leases/list.ts';
+import { revokeOne, revokeSelected } from '../leases/revoke.ts';
 import { parseLease } from '../numbers.ts';
 import type { TerminatingSignal } from '../signals.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
@@ -26,11 +31,9 @@ const actions: Readonly<Record<string, LeaseAction>> = {
     await print(`${id}\n`, { lease: id, lengthMs });
   },
   keep: (context, [, word = '']) => keepAlive(context, parseLeaseArgument(word)),
-  revoke: async ({ connect }, [, word = '']) => {
-    const id = parseLeaseArgument(word);
-    const client = await connect();
-    await client.revoke(id).catch(rethrowMissingLease);
-  },
+  list: listLeases,
+  revoke: (context, [, word]) =>
+    word === undefined ? revokeSelected(context) : revokeOne(context, parseLeaseArgument(word)),
   show: async ({ connect, print }, [, word = '']) => {
     const id = parseLeaseArgument(word);
     const client = await connect();
@@ -49,38 +52,69 @@ const etcdActions: ReadonlyMap<string, string> = new Map([
   ['timetolive', 'show'],
 ]);
 
+const flags: readonly Flag[] = [
+  ...filterFlags,
+  { name: 'summary', value: null, text: 'list: print only the number of leases per client' },
+  { name: 'yes', value: null, text: 'revoke: do not ask for confirmation' },
+];
+
+const usage = 'grant <length> | keep <id> | list | revoke [id] | show <id>';
+
 export const lease: Subcommand = {
   name: 'lease',
-  args: ['act', 'word'],
+  args: ['act', '[word]'],
   words: { act: Object.keys(actions) },
-  usage: 'grant <length> | keep <id> | revoke <id> | show <id>',
-  summary: 'grant, keep alive, revoke or show a lease',
+  usage,
+  flags,
+  summary: 'grant, keep alive, list, revoke or show leases',
   help: `Files that were written with a lease (with put --lease, or in a transaction) are deleted when the lease ends,
 either because it was revoked or because no keep-alive arrived within its length.
 
   grant <length>  grants a lease that expires <length> (1s to 24h) after its last keep-alive, and prints its id
   keep <id>       sends keep-alives until interrupted, then lets the lease expire; exit status 1 if the lease
                   ends first
+  list            lists the leases and sessions that you may see, oldest first, and then counts them per client
   revoke <id>     ends the lease and deletes its files
+  revoke          ends all leases that match every given option, after asking for confirmation
   show <id>       prints the length, the remaining time and the paths of the lease's files, one per line
 
-A <length> without a unit is in seconds.
+A <length> without a unit is in seconds. In a list:
+
+  KIND   lease; session, which a library client opens in order to write; or etcd, followed by the id that etcdctl uses
+  OWNER  the secret that the client used: operator, or a name from "doozer access"; * for a lease imported from etcd
+  FROM   the client's address; "doozer clients ADDRESS" lists the programs there
+  EMPTY  the number of leases without files
 
 The exit status is 1 if the lease does not exist. With --json, grant prints {"lease": ID, "lengthMs": MS}, and show adds
-"leftMs" and "paths".
+"leftMs" and "paths". Each line of list is {"id", "kind", "owner", "address", "lengthMs", "leftMs", "files", "firstPath",
+"etcdId"}, or with --summary {"count", "kind", "owner", "address", "empty", "usualLengthMs", "usualLengthCount",
+"examplePath"}. revoke without an id prints {"revoked": COUNT}.
 
   id=$(doozer lease grant 30s)
   doozer put /workers/a 10.0.0.1 --lease $id
-  doozer lease keep $id`,
+  doozer lease keep $id
+  doozer lease list --summary
+  doozer lease revoke --from 10.0.0.7 --empty`,
   run: async (context, words) => {
     const [given = ''] = words;
     const act = etcdActions.get(given) ?? given;
     const run = Object.hasOwn(actions, act) ? actions[act] : undefined;
-    if (run !== undefined) return run(context, words);
-    throw new CliError(
-      `doozer: unknown lease action "${act}"; use grant, keep, revoke or show`,
-      status.usage,
-    );
+    if (run === undefined) {
+      throw new CliError(
+        `doozer: unknown lease action "${act}"; use grant, keep, list, revoke or show`,
+        status.usage,
+      );
+    }
+    const hasWord = words.length > 1;
+    if (act !== 'revoke' && hasWord === (act === 'list')) {
+      const use = `doozer lease [options] ${usage}`;
+      throw new CliError(`doozer: wrong number of arguments; use: ${use}`, status.usage);
+    }
+    for (const { name } of hasWord ? flags : []) {
+      if (lastGiven(context.flags, name) === null) continue;
+      context.note(`doozer: ${spellFlag(name)} has no effect on lease ${act} with an argument`);
+    }
+    return run(context, words);
   },
 };
 
@@ -131,10 +165,3 @@ function parseLeaseArgument(text: string): number {
 
 const noSuchLease = (id: number): CliError =>
   new CliError(`Error: lease ${id} does not exist: it has ended or was never granted`, status.not);
-
-function rethrowMissingLease(error: unknown): never {
-  if (error instanceof ClusterError && error.code === 'ERR_NO_LEASE') {
-    throw new CliError(`Error: ${error.message}`, status.not);
-  }
-  throw error;
-}

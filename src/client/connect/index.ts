@@ -30,6 +30,7 @@ export type {
   BackupHealth,
   ClockPair,
   ConnectionReport,
+  LeaseEntry,
   LogDigest,
   LogPosition,
   MemberChange,
@@ -40,6 +41,7 @@ export type {
   NodeReport,
   ReplicaHealth,
   ReplicaReader,
+  UsageEntry,
   WrittenBy,
 } from '../../protocol/native/index.ts';
 export type { ClusterUri, InvalidUri } from '../discovery/index.ts';

@@ -34,6 +34,7 @@ test('the smallest member sets the quota, and every interface reports it', async
     message: expect.stringContaining(`the node at ${spare.address} allows 3.0 MiB`),
   });
   await until(hasAlarm(client, 'memory-full'), 'the alarm');
+  expect(await client.admin.usage('/data', 0)).toMatchObject([{ files: 6, valueBytes: 3 * mib }]);
   const put = await fetch(`http://${large.address}/v1/tree/more`, { method: 'PUT', body: 'x' });
   expect([put.status, await put.text()]).toEqual([507, expect.stringContaining('-quota')]);
   const metrics = await (await fetch(`http://${large.address}/metrics`)).text();
@@ -101,6 +102,7 @@ test('the total number of watches across all connections is limited', async () =
     expect.stringContaining('this node has 2048'),
   ]);
   await second.set('/still', 'served');
+  await until(hasAlarm(second, 'watches-full'), 'the alarm');
 });
 
 test.each([

@@ -1,0 +1,81 @@
+import { compareText, formatByteSize } from '../../base/index.ts';
+import type { MemoryHealth, UsageEntry } from '../../protocol/native/index.ts';
+import { status } from '../cli-error.ts';
+import { writeBuffered } from '../files/buffered-output.ts';
+import { getNumberFlag, numberValidator } from '../numbers.ts';
+import { explainOlderNode } from '../operators/older-node.ts';
+import { jsonLine } from '../output.ts';
+import { missingPathLine, parsePathArgument } from '../path-argument.ts';
+import type { Subcommand } from '../subcommand.ts';
+
+export const du: Subcommand = {
+  name: 'du',
+  args: ['[path]'],
+  flags: [
+    {
+      name: 'depth',
+      aliases: ['d'],
+      value: 'count',
+      text: 'list this many levels below <path>; 0 prints only the total',
+      byDefault: '1',
+      validate: numberValidator('depth'),
+    },
+  ],
+  summary: 'show which files and directories use the memory quota',
+  help: `Prints how much memory <path> (default /) and each of its entries use, largest first. A directory includes everything
+below it, and its name ends with a slash. Only files that you may read are counted. The keys of the etcd API are below
+/etcd. Their history has its own limit and is not counted; see "doozer etcd history-limit".
+
+  SIZE    the bytes that count towards the memory quota: values, paths and a fixed overhead per file
+  QUOTA   that size as a share of the quota
+  VALUES  the size of the values alone
+
+The node does the counting, in pages that each read the latest state. Exit status 1 if <path> does not exist.
+
+With --json, each line is {"path", "kind", "bytes", "valueBytes", "files"}, where "kind" is "file" or "directory".`,
+  examples: ['doozer du', 'doozer du /etcd/registry', 'doozer du --depth 3 | head'],
+  run: async ({ connect, flags, isJson, note, terminal }, [given = '/']) => {
+    const path = parsePathArgument(given);
+    const client = await connect();
+    const depth = getNumberFlag(flags, 'depth') ?? 1;
+    const found = await client.admin
+      .usage(path, depth)
+      .catch(explainOlderNode('get the memory usage'));
+    const [total] = found;
+    if (total === undefined) {
+      note(missingPathLine(path));
+      return status.not;
+    }
+    const entries = found.toSorted((a, b) => b.bytes - a.bytes || compareText(a.path, b.path));
+    if (isJson) await writeBuffered(terminal, entries.map(formatJson));
+    else {
+      const { memory = null } = await client.admin.health();
+      await writeBuffered(terminal, formatLines(entries, total, memory));
+    }
+    return status.done;
+  },
+};
+
+const formatJson = ({ path, isDirectory, bytes, valueBytes, files }: UsageEntry): string =>
+  jsonLine({ path, kind: isDirectory ? 'directory' : 'file', bytes, valueBytes, files });
+
+const formatRow = (numbers: readonly string[], path: string): string =>
+  `${numbers.map((cell) => cell.padStart(8)).join('  ')}  ${path}\n`;
+
+function* formatLines(
+  entries: readonly UsageEntry[],
+  total: UsageEntry,
+  memory: MemoryHealth | null,
+): Generator<string> {
+  yield formatRow(['SIZE', 'QUOTA', 'VALUES', 'FILES'], 'PATH');
+  for (const { path, isDirectory, bytes, valueBytes, files } of entries) {
+    const share = memory === null ? '-' : `${((100 * bytes) / memory.quotaBytes).toFixed(1)} %`;
+    const numbers = [formatByteSize(bytes), share, formatByteSize(valueBytes), String(files)];
+    yield formatRow(numbers, isDirectory && path !== '/' ? `${path}/` : path);
+  }
+  if (memory === null) return;
+  const { usedBytes, quotaBytes } = memory;
+  yield `\nThe data uses ${formatByteSize(usedBytes)} of the ${formatByteSize(quotaBytes)} quota.\n`;
+  if (total.path !== '/' || usedBytes <= total.bytes) return;
+  yield `Leases and sessions ("doozer lease list"), and any files that you may not read, use ${formatByteSize(usedBytes - total.bytes)} of it.\n`;
+}

@@ -1,0 +1,90 @@
+// The options that select leases for `doozer lease list` and `doozer lease revoke`.
+import { isIP, SocketAddress } from 'node:net';
+import { plainAddress, truncateForMessage } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import type { LeaseEntry } from '../../protocol/native/index.ts';
+import { CliError } from '../cli-error.ts';
+import type { Flag } from '../flag-table.ts';
+import { isFlagOn, lastGiven } from '../go-flags.ts';
+import { explainOlderNode } from '../operators/older-node.ts';
+import type { CommandContext } from '../subcommand.ts';
+
+export const filterFlags: readonly Flag[] = [
+  {
+    name: 'owner',
+    value: 'name',
+    text: 'select the leases of this client name, or of none with "-"',
+  },
+  {
+    name: 'from',
+    value: 'ip',
+    text: 'select the leases from this address, or from an unknown one with "-"',
+  },
+  { name: 'kind', value: 'kind', text: 'select one kind: lease, session or etcd' },
+  { name: 'length', value: 'duration', text: 'select the leases of this length' },
+  { name: 'empty', value: null, text: 'select the leases without files' },
+];
+
+/** A field that is `null` matches every lease. */
+export type LeaseFilter = {
+  readonly owner: string | null;
+  readonly address: string | null;
+  readonly kind: string | null;
+  readonly lengthMs: number | null;
+  readonly files: 0 | null;
+};
+
+/** Stands for an empty owner or address, in tables and in options. */
+const none = '-';
+export const orNone = (text: string | null): string => text || none;
+
+/** @throws CliError */
+export function parseFilter({ flags, lengthMs }: CommandContext): LeaseFilter {
+  const owner = lastGiven(flags, 'owner');
+  const from = lastGiven(flags, 'from');
+  const kind = lastGiven(flags, 'kind');
+  // An unset variable in a script must not select the leases of all anonymous clients.
+  if (owner === '') throw invalid('owner', owner, `a client's name, or "${none}"`);
+  if (kind !== null && !['lease', 'session', 'etcd'].includes(kind)) {
+    throw invalid('kind', kind, 'lease, session or etcd');
+  }
+  return {
+    owner: owner === none ? '' : owner,
+    address: from === null ? null : parseAddress(from),
+    kind,
+    lengthMs,
+    files: isFlagOn(flags, 'empty') ? 0 : null,
+  };
+}
+
+function parseAddress(text: string): string {
+  if (text === none) return '';
+  const family = isIP(text);
+  if (family === 0) throw invalid('from', text, `an IP address without a port, or "${none}"`);
+  // An IPv6 address has many spellings, so convert it to the one that the nodes use.
+  const { address } = new SocketAddress({ address: text, family: family === 6 ? 'ipv6' : 'ipv4' });
+  return plainAddress(address);
+}
+
+const invalid = (flag: string, text: string, expected: string): CliError =>
+  new CliError(
+    `doozer: invalid value "${truncateForMessage(text)}" for --${flag}: expected ${expected}`,
+  );
+
+/** Returns the options that `parseFilter` turns into `filter`. */
+export const formatFilter = ({ owner, address, kind, lengthMs, files }: LeaseFilter): string[] => [
+  ...(owner === null ? [] : ['--owner', orNone(owner)]),
+  ...(address === null ? [] : ['--from', orNone(address)]),
+  ...(kind === null ? [] : ['--kind', kind]),
+  ...(lengthMs === null ? [] : ['--length', `${lengthMs / 1000}s`]),
+  ...(files === null ? [] : ['--empty']),
+];
+
+/** Returns the matching leases, oldest first. */
+export async function findLeases(client: Client, filter: LeaseFilter): Promise<LeaseEntry[]> {
+  const all = await client.admin.leases().catch(explainOlderNode('list the leases'));
+  const fields = Object.keys(filter) as (keyof LeaseFilter)[];
+  return all.filter((lease) =>
+    fields.every((name) => (filter[name] ?? lease[name]) === lease[name]),
+  );
+}
