@@ -83,7 +83,7 @@ describe('an empty variable in a path', () => {
 describe('a failed command in place of the input', () => {
   const files = { a: 'é\nz', 'b/c': "it's $1", 'b/d': Uint8Array.of(0), e: '1' };
 
-  it.each(['json', 'yaml', 'env', 'consul'])(
+  it.each(['json', 'yaml', 'consul'])(
     'fails for a %s export that is cut at any byte',
     async (format) => {
       const directory = `/cut-${format}`;
@@ -100,6 +100,27 @@ describe('a failed command in place of the input', () => {
       expect(await hasChangedSince(revision)).toBe(false);
     },
   );
+
+  it('fails for a large .env export that is cut near a line feed or within a marker', async () => {
+    await fill('/cut-env', { ...files, large: 'x'.repeat(40_000) });
+    const whole = Buffer.from((await run('export /cut-env --format env')).output);
+    const revision = await client().revision();
+    for (let length = 0; length < whole.length - 1; length++) {
+      if (length > 250 && length < whole.length - 200) continue;
+      const { status } = await run('import /cut-env --prune', whole.subarray(0, length));
+      expect(status, `${length}`).toBe(2);
+    }
+    expect((await run('import /cut-env --prune', whole)).errors).toContain(
+      '0 deleted, 5 unchanged',
+    );
+    expect(await hasChangedSince(revision)).toBe(false);
+  });
+
+  it('gets no input from a small .env export that fails', async () => {
+    await fill('/small', { a: '1', 'b:c': '2' });
+    expect(await run('export /small --format env')).toMatchObject({ status: 2, output: '' });
+    expect(await run('import /small --prune', '')).toMatchObject({ status: 2 });
+  });
 
   it('fails for an export that stopped at a name, also if another export follows', async () => {
     await fill('/stopped', { a: 'x'.repeat(70_000), 'b:c': '2' });

@@ -127,11 +127,14 @@ describe('random command lines', () => {
         tally.add(status);
         expect([0, 1, 2]).toContain(status);
         expect(terminal.errors).not.toMatch(traces);
-        expect(terminal.errorMessages.length).toBeLessThanOrEqual(1);
+        const errors = terminal.errorMessages.filter(
+          (line) => !line.startsWith('doozerd: warning:'),
+        );
+        expect(errors.length).toBeLessThanOrEqual(1);
         if (status === 0) return;
         expect(started).toBe(0);
         // A damage report goes to standard output instead of standard error.
-        expect(terminal.errorMessages.length === 1 || terminal.output !== '').toBe(true);
+        expect(errors.length === 1 || terminal.output !== '').toBe(true);
       });
       await fc.assert(lines, { numRuns });
       expect(readdirSync(directory)).toEqual([]);

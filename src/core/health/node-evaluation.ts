@@ -103,7 +103,8 @@ const conditions: readonly Condition[] = [
     name: 'awaiting-seeds',
     blocks: 'cluster',
     holds: ({ isAwaitingSeeds }) => isAwaitingSeeds,
-    cause: 'this new or restored cluster accepts no writes until a majority of its seeds are voters',
+    cause:
+      'this new or restored cluster accepts no writes until a majority of its seeds are voters',
     next: 'start the other seeds; if they are gone for good, restart this node without --seed',
   },
   {

@@ -121,7 +121,14 @@ function openTls(
 ): ListenerTls | null {
   if (tls === null) return null;
   const { clientsCertified, ...files } = tls;
-  const certificates = new Certificates({ files, address, clientsCertified, clock: systemClock(), logger, alarms });
+  const certificates = new Certificates({
+    files,
+    address,
+    clientsCertified,
+    clock: systemClock(),
+    logger,
+    alarms,
+  });
   return { certificates, clientsCertified };
 }
 

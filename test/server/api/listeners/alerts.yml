@@ -134,7 +134,10 @@ tests:
     input_series:
       - { series: 'up{job="doozer",instance="a",cluster="prod"}', values: 1x20 }
       - { series: 'doozer_alarm{job="doozer",instance="a",alarm="superseded"}', values: 1x20 }
-      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="certificate-expired"}', values: 1x20 }
+      - {
+          series: 'doozer_alarm{job="doozer",instance="a",alarm="certificate-expired"}',
+          values: 1x20,
+        }
     promql_expr_test:
       - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing",alarm!=""})'
         eval_time: 2m
