@@ -139,7 +139,9 @@ function checkMessages() {
   const first = (part) =>
     allMatches(part, /^(?:\| |- )(`[^|:]+)/gm).flatMap((cell) => allMatches(cell, /`([^`]+)`/g));
   for (const message of [...first(alarms), ...first(lines)]) {
-    if (!sourceText.includes(message))
+    // Probes print the name of an obstacle with spaces.
+    const asName = `'${message.replaceAll(' ', '-')}'`;
+    if (!sourceText.includes(message) && !sourceText.includes(asName))
       fault(page, `the message "${message}" does not occur in src`);
   }
   const names = allMatches(sourceText, /(?:nodeAlarmNames|judgedNames) = \[(.*?)\]/gs).join();

@@ -269,6 +269,13 @@ describe('the undo command', () => {
     const { errors } = await run(`rm -r /named -a ${address()}`);
     expect(errors).toContain(`| doozer -a ${address()} backup put`);
   });
+
+  it('masks the secret in the address, because the command ends up in logs', async () => {
+    await fill('/masked', { a: '1' });
+    const { errors } = await run(`rm -r /masked -a doozer:?ca=${address()}&sk=hush`);
+    expect(errors).toContain('&sk=***');
+    expect(errors).not.toContain('hush');
+  });
 });
 
 it('does not copy a held lock with its directory', async () => {

@@ -1,6 +1,7 @@
 // Prints the command that undoes a change to many files. It reads the old values from the history.
 import { ClusterError, lineForShell } from '../../base/index.ts';
 import { lastGiven } from '../go-flags.ts';
+import { maskSecrets } from '../process-name.ts';
 import { findOldestRevision } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { directoryPrefix } from './listing.ts';
@@ -58,7 +59,7 @@ function formatUndo(
 ): string {
   const cluster = ['a', 'b'].flatMap((name) => {
     const value = lastGiven(flags, name);
-    return value === null ? [] : [`-${name}`, value];
+    return value === null ? [] : [`-${name}`, maskSecrets(value)];
   });
   const doozer = (...words: string[]): string => lineForShell(['doozer', ...cluster, ...words]);
   if (moved) return `to undo this, run: ${doozer('mv', '-T', moved.target, moved.source)}`;

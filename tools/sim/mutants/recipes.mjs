@@ -113,8 +113,8 @@ export const recipes = [
     file: 'src/client/queue.js',
     edits: [
       [
-        'await waitForEvent(this.#client, blocker.glob, ',
-        'return void await waitForEvent(this.#client, blocker.glob, ',
+        'await waitForBlocker(this.#client, blocker, ',
+        'return void await waitForBlocker(this.#client, blocker, ',
       ],
     ],
   },
