@@ -4,7 +4,9 @@ import { once } from 'node:events';
 import { type AddressInfo, createConnection, createServer } from 'node:net';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { limits, lineForShell } from '../../src/base/index.ts';
+import { ClusterError, limits, lineForShell } from '../../src/base/index.ts';
+import { readPastFiles } from '../../src/cli/commands/history-at.ts';
+import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { launcher, startProgram } from './program.ts';
 import { numbered, useRealNode } from './real-node.ts';
 
@@ -271,8 +273,15 @@ describe('the undo command', () => {
   });
 
   it('masks the secret in the address, because the command ends up in logs', async () => {
-    await fill('/masked', { a: '1' });
-    const { errors } = await run(`rm -r /masked -a doozer:?ca=${address()}&sk=hush`);
+    const nodes = new TestNodes();
+    onTestFinished(() => nodes.end());
+    const node = await nodes.start('node', {
+      dataDirectory: null,
+      secrets: { rw: 'hush', ro: '' },
+    });
+    const uri = `doozer:?ca=${node.address}&sk=hush`;
+    await run(`put /masked/a 1 -a ${uri}`);
+    const { errors } = await run(`rm -r /masked -a ${uri}`);
     expect(errors).toContain('&sk=***');
     expect(errors).not.toContain('hush');
   });
@@ -288,4 +297,26 @@ it('does not copy a held lock with its directory', async () => {
   expect(await read('/jobs2')).toEqual({ script: 'x' });
   expect((await run(`cp ${lock.path} /jobs2/one`)).errors).toContain('will not expire');
   await lock.release();
+});
+
+it('reads past files although the history drops older changes meanwhile', async () => {
+  await fill('/past', { a: 'old' });
+  const revision = await client().revision();
+  await fill('/past', { a: 'new' });
+  /** Returns a client whose history starts at `oldest` as soon as it is read. */
+  const compactedAt = (oldest: number) => ({
+    walk: (glob) => client().walk(glob),
+    wait: async () => {},
+    watch: (glob, options) => {
+      if (options.from >= oldest) return client().watch(glob, options);
+      throw Object.assign(new ClusterError('ERR_COMPACTED', 'compacted'), {
+        oldestRevision: oldest,
+      });
+    },
+  });
+  const { files } = await readPastFiles(compactedAt(revision + 1), '/past/*', `${revision}`);
+  expect(files.map(([path, { body }]) => `${path} ${Buffer.from(body)}`)).toEqual(['/past/a old']);
+  await expect(readPastFiles(compactedAt(revision + 2), '/past/*', `${revision}`)).rejects.toThrow(
+    'compacted',
+  );
 });

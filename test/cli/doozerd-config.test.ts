@@ -55,6 +55,7 @@ describe('the sources of options', () => {
       'backup-key': '/b',
       'backup-every': '5',
       'backup-keep': '1d,2d',
+      'restore-wait': '5m',
       audit: '/a/**',
       'log-level': 'debug',
       'secret-file': file('1', 'a'),

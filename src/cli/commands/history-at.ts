@@ -1,7 +1,7 @@
 // `history --at`: reconstructs past files from the changes since then, so it reaches back as far as
 // the change history.
 import { ClusterError } from '../../base/index.ts';
-import type { Client, WalkedFile } from '../../client/index.ts';
+import { type Client, type Event, oldestRevision, type WalkedFile } from '../../client/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { bytesField, jsonLine } from '../output.ts';
 import { findOldestRevision, revisionAt } from '../retained-history.ts';
@@ -10,6 +10,8 @@ import { expectedTimeFormats, parseWhen } from '../when.ts';
 
 /** A past version of a file. `lease` is 0 if the file had none or the lease is unknown. */
 type PastFile = { readonly body: Uint8Array; readonly lease: number };
+
+type RevisionRange = { readonly from: number; readonly to: number };
 
 /**
  * Prints the file at `path`, or the paths that match it as a glob. With --json, prints whole files
@@ -62,16 +64,37 @@ function parseAtTime(text: string): number {
   throw new CliError(`Error: invalid --at "${text}": expected a revision, ${expectedTimeFormats}`);
 }
 
+/**
+ * Yields the changes in the range. A full history drops its oldest changes while they are being
+ * read, which is an error only for those after `revision`.
+ */
+async function* watchRetained(
+  client: Client,
+  glob: string,
+  revision: number,
+  { from: first, to }: RevisionRange,
+): AsyncGenerator<Event> {
+  for (let from = first; from <= to; ) {
+    try {
+      return yield* client.watch(glob, { from, to, previous: true });
+    } catch (error) {
+      const oldest = error instanceof ClusterError ? oldestRevision(error) : null;
+      if (oldest === null || oldest <= from || oldest > revision + 1) throw error;
+      from = oldest;
+    }
+  }
+}
+
 async function reconstructFiles(
   client: Client,
   path: string,
   revision: number,
-  { from, to }: { readonly from: number; readonly to: number },
+  known: RevisionRange,
   current: AsyncIterable<WalkedFile>,
 ): Promise<readonly (readonly [path: string, file: PastFile])[]> {
   const leases = new Map<string, number>();
   const files = new Map<string, PastFile | null>();
-  for await (const event of client.watch(path, { from, to, previous: true })) {
+  for await (const event of watchRetained(client, path, revision, known)) {
     const { kind, lease, path: at, previous } = event;
     if (kind === 'nop') continue;
     if (event.revision <= revision) leases.set(at, kind === 'set' ? Number(lease ?? 0) : 0);

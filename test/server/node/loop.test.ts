@@ -47,6 +47,7 @@ class LoopHarness {
     const harness = this;
     const parts = {
       clock: this.clock,
+      liveness: { awakeMs: (nowMs: number) => nowMs },
       reads: this.reads,
       core: {
         role: 'leader',
