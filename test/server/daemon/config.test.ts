@@ -65,7 +65,7 @@ const accepted: [string, object][] = [
   ['audit=/config/** audit=/a', { audit: ['/config/**', '/a'] }],
   ['backup=/b', { backup: { store: '/b' } }],
   [
-    'backup=/b backup-key=/k backup-every=5 backup-keep=1d12h,1w',
+    'backup=/b backup-key=/k backup-every=5 backup-keep=1d12h,1w restore-wait=5m',
     {
       backup: {
         store: '/b',
@@ -73,6 +73,7 @@ const accepted: [string, object][] = [
         everyMs: 5000,
         keepMs: 36 * hourMs,
         keepDailyMs: 7 * dayMs,
+        restoreWaitMs: 300_000,
       },
     },
   ],

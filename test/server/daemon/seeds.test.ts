@@ -80,7 +80,10 @@ describe('nodes started with the same seed list', () => {
     const only = { onlyThese: true, sessionLengthMs: null };
     const client = await nodes.clientWith({ addresses: [founder.address], ...only });
     const follower = await nodes.clientWith({ addresses: [second.address], ...only });
-    await until(async () => (await follower.status()).leader !== null, 'the spare is connected');
+    for (const { address } of [founder, second]) {
+      const readiness = async () => (await fetch(`http://${address}/readyz`)).text();
+      await until(async () => (await readiness()).includes('awaiting seeds'), 'it awaits seeds');
+    }
     const early = [founder, second].map(({ address }) =>
       fetch(`http://${address}/v1/tree/early`, { method: 'PUT', body: 'x' }),
     );
