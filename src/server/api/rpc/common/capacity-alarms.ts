@@ -40,7 +40,7 @@ type Capacity = {
   readonly max: number;
   readonly scope: 'the cluster' | 'this node';
   readonly items: string;
-  /** What happens at the limit. */
+  /** The consequence of reaching the limit, as the alarm states it. */
   readonly effect: string;
   readonly next: string;
 };
