@@ -1,5 +1,5 @@
 // The services of the etcd v3 API, independent of the transport. Start at `EtcdServer`: a transport
-// connects to it and opens calls, `EtcdConnection` admits them, and the handlers in `services.ts`
+// connects to it and opens calls, `EtcdConnection` admits them, and the handlers in the services
 // respond through `Call`. Authentication, permissions, audit and limits are those of `server/api/rpc`.
 //
 // A call that may have taken effect fails only with `request timed out`. An unexpected exception

@@ -2,15 +2,33 @@ import type { Obstacle } from '../../../core/health/index.ts';
 import type { Method } from '../../../protocol/etcd/index.ts';
 import type { Cancel } from '../../node/index.ts';
 import type { Server } from '../rpc/index.ts';
+import { authService } from './auth.ts';
 import type { BacklogDeps } from './backlog.ts';
 import type { Handler } from './call.ts';
+import { clusterService } from './cluster.ts';
+import { electionService, lockService } from './concurrency/services.ts';
 import { EtcdConnection, type EtcdConnectionDeps } from './connection.ts';
 import { ServiceContext } from './context.ts';
 import { divergedError } from './errors.ts';
+import type { Service } from './handler.ts';
+import { kvService } from './kv/service.ts';
 import { LeaderMonitor } from './leader-monitor.ts';
-import { services } from './services.ts';
+import { leaseService } from './lease/service.ts';
+import { snapshotService } from './snapshot.ts';
 import type { StartupGate } from './startup-gate.ts';
 import type { EtcdPeer } from './transport.ts';
+import { watchService } from './watch/service.ts';
+
+const services: readonly Service[] = [
+  kvService,
+  watchService,
+  leaseService,
+  lockService,
+  electionService,
+  clusterService,
+  authService,
+  snapshotService,
+];
 
 /** Serves the etcd API of one node, over any transport. */
 export class EtcdServer {

@@ -7,6 +7,7 @@ import type { BrowserRules, ConnectionRejection } from '../../http/index.ts';
 import {
   authenticateRequest,
   type ConnectionLimiter,
+  closeGracefully,
   createHttpServer,
   type EtcdCounts,
   ListenerPort,
@@ -19,12 +20,11 @@ import {
   type Server,
   type UnsentBudget,
 } from '../../rpc/index.ts';
-import { GrpcAdapter } from '../grpc/index.ts';
+import { GrpcAdapter, type GrpcWire } from '../grpc/index.ts';
 import { type EtcdConnection, EtcdServer } from '../index.ts';
 import { JsonConnection } from './json-connection.ts';
 import { JsonGateway } from './json-gateway.ts';
 import { createProbes, explainUnready } from './probes.ts';
-import { SocketWire } from './socket-wire.ts';
 
 export type EtcdListenerDeps = {
   /** host:port. Port 0 selects a free port. */
@@ -201,4 +201,36 @@ export class EtcdListener {
     this.#track(socket, connection);
     return connection;
   };
+}
+
+class SocketWire implements GrpcWire {
+  readonly address: string | undefined;
+  readonly #socket: Socket;
+
+  constructor(socket: Socket) {
+    this.address = socket.remoteAddress;
+    this.#socket = socket;
+  }
+
+  get unsentBytes(): number {
+    return this.#socket.writableLength;
+  }
+
+  get isFull(): boolean {
+    return this.#socket.writableNeedDrain;
+  }
+
+  write(chunks: readonly Uint8Array[]): void {
+    const socket = this.#socket;
+    if (!socket.writable) return;
+    if (chunks.length === 1) return void socket.write(chunks[0] as Uint8Array);
+    socket.cork();
+    for (const chunk of chunks) socket.write(chunk);
+    socket.uncork();
+  }
+
+  readonly pause = (): void => void this.#socket.pause();
+  readonly resume = (): void => void this.#socket.resume();
+  readonly close = (): void => closeGracefully(this.#socket);
+  readonly cut = (): void => void this.#socket.destroy();
 }

@@ -1,8 +1,212 @@
-import { methods } from '../../../../protocol/etcd/index.ts';
+import { limits } from '../../../../base/index.ts';
+import {
+  type EtcdError,
+  etcdErrors,
+  methods,
+  type WatchCreateRequest,
+  type WatchEvent,
+  type WatchRequest,
+} from '../../../../protocol/etcd/index.ts';
+import type { Receiver } from '../call.ts';
+import type { ServiceContext } from '../context.ts';
 import { type Service, stream } from '../handler.ts';
-import { WatchStream } from './stream.ts';
+import { EventOption } from './changes.ts';
+import { fitsOneResponse, Outbox, type WatchCall } from './outbox.ts';
+import { noWatchId, ProgressReporter, type TrackedWatch } from './progress.ts';
+import { WatchSet } from './watch-set.ts';
+
+type StreamWatch = TrackedWatch & {
+  readonly allowsFragments: boolean;
+  /** The client's permissions when the range was last checked against them. */
+  scope: unknown;
+  readonly abandon: () => void;
+};
+
+/** Some clients never cancel a compacted watch, so a stream remembers only the latest ones. */
+const compactedIdsMax = 256;
+
+const tooLargeReason = `the events of one revision exceed ${limits.etcdResponseBytesMax} bytes; watch with fragment`;
 
 /** The Watch service. */
 export const watchService: Service = (context) => [
   stream(methods.watch, (call) => new WatchStream(context, call)),
 ];
+
+/** Handles the requests of one Watch call. */
+class WatchStream implements Receiver<WatchRequest> {
+  readonly #context: ServiceContext;
+  readonly #call: WatchCall;
+  readonly #outbox: Outbox;
+  readonly #watches: WatchSet;
+  readonly #progress: ProgressReporter;
+  readonly #byId = new Map<bigint, StreamWatch>();
+  /** As in etcd, the id of a compacted watch stays in use until the client cancels it. */
+  readonly #compactedIds = new Set<bigint>();
+  #nextId = 0n;
+
+  constructor(context: ServiceContext, call: WatchCall) {
+    const outbox = new Outbox(call, context.longReads);
+    const watches = new WatchSet({
+      context,
+      call,
+      hasCapacity: () => outbox.hasCapacity(),
+      onCaughtUp: () => this.#progress.check(),
+    });
+    this.#context = context;
+    this.#call = call;
+    this.#outbox = outbox;
+    this.#watches = watches;
+    this.#progress = new ProgressReporter({ context, call, outbox, watches });
+    call.onDrain = () => {
+      outbox.flush();
+      watches.resume();
+      this.#progress.check();
+    };
+    call.onPermissionsChanged = () => {
+      for (const entry of this.#byId.values()) this.#cancelIfDenied(entry);
+    };
+    call.onEnd(() => {
+      for (const entry of this.#byId.values()) call.client.release(entry);
+    });
+  }
+
+  message({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
+    if (createRequest !== null) {
+      // An empty key means the lowest one.
+      this.#create({ ...createRequest, key: createRequest.key || '\0' });
+    } else if (cancelRequest !== null) {
+      this.#cancel(cancelRequest.watchId);
+    } else if (progressRequest !== null) {
+      this.#progress.request();
+    }
+  }
+
+  /** The watches continue. The JSON gateway half-closes every stream after its request body. */
+  halfClose(): void {}
+
+  #create(request: WatchCreateRequest): void {
+    const { client } = this.#call;
+    const { key, rangeEnd, startRevision } = request;
+    const header = this.#context.header();
+    const reject = (cancelReason: string) =>
+      this.#outbox.send({
+        header,
+        watchId: noWatchId,
+        created: true,
+        canceled: true,
+        cancelReason,
+      });
+    const reason = this.#check(request);
+    if (reason !== null) return reject(reason);
+
+    const id = request.watchId === 0n ? this.#findFreeId() : request.watchId;
+    const entry: StreamWatch = {
+      id,
+      watch: this.#watches.add({
+        key,
+        rangeEnd,
+        from: startRevision === 0 ? header.revision + 1 : startRevision,
+        options: toEventOptions(request),
+        onEvents: (events, through) => this.#sendEvents(entry, events, through),
+        onCompacted: (compactRevision) => this.#endCompacted(entry, compactRevision),
+      }),
+      revisionMin: startRevision === 0 ? header.revision : startRevision,
+      isIdle: true,
+      allowsFragments: request.fragment,
+      scope: client.scope,
+      // The connection cancels the call before it closes the client.
+      abandon: () => {},
+    };
+    if (!client.registerWait(entry)) {
+      this.#watches.delete(entry.watch);
+      const { watchersPerConnectionMax, watchersMax } = client.limits;
+      return reject(
+        `${etcdErrors.tooManyRequests.message}: a connection may have ${watchersPerConnectionMax} watches, and this node ${watchersMax}`,
+      );
+    }
+    this.#byId.set(id, entry);
+    this.#progress.add(entry, request.progressNotify);
+    this.#outbox.send({ header, watchId: id, created: true });
+  }
+
+  /** Returns the reason why the watch cannot be created, or `null`. */
+  #check({ key, rangeEnd, watchId }: WatchCreateRequest): string | null {
+    if (Math.max(key.length, rangeEnd.length) > limits.pathBytesMax) {
+      return `${etcdErrors.requestTooLarge.message}: a watched key may have ${limits.pathBytesMax} bytes`;
+    }
+    if (!this.#call.mayRead(key, rangeEnd)) return formatDenial(this.#call.denial);
+    if (rangeEnd !== '' && rangeEnd !== '\0' && key >= rangeEnd) {
+      return 'mvcc: watcher range is empty';
+    }
+    const isTaken = watchId === noWatchId || (watchId !== 0n && this.#isInUse(watchId));
+    return isTaken ? 'mvcc: duplicate watch ID provided on the WatchStream' : null;
+  }
+
+  #isInUse(id: bigint): boolean {
+    return this.#byId.has(id) || this.#compactedIds.has(id);
+  }
+
+  #findFreeId(): bigint {
+    while (this.#isInUse(this.#nextId)) this.#nextId++;
+    return this.#nextId++;
+  }
+
+  #sendEvents(entry: StreamWatch, events: readonly WatchEvent[], through: number): void {
+    if (this.#cancelIfDenied(entry)) return;
+    const header = this.#context.header(through);
+    entry.isIdle = false;
+    if (entry.allowsFragments) this.#outbox.sendInFragments(header, entry.id, events);
+    else if (fitsOneResponse(events)) this.#outbox.send({ header, watchId: entry.id, events });
+    // A compaction is the only result after which every client reloads instead of resuming.
+    else this.#endCompacted(entry, through + 1, tooLargeReason);
+  }
+
+  #cancel(watchId: bigint): void {
+    const entry = this.#byId.get(watchId);
+    const header = this.#context.header();
+    if (entry !== undefined) this.#end(entry, { header });
+    else if (this.#compactedIds.delete(watchId))
+      this.#outbox.send({ header, watchId, canceled: true });
+  }
+
+  #endCompacted(entry: StreamWatch, compactRevision: number, cancelReason = ''): void {
+    const ids = this.#compactedIds.add(entry.id);
+    const [oldest = entry.id] = ids;
+    if (ids.size > compactedIdsMax) ids.delete(oldest);
+    this.#end(entry, { compactRevision, cancelReason });
+  }
+
+  /** Returns true if the client has lost the permission to read the range. */
+  #cancelIfDenied(entry: StreamWatch): boolean {
+    const call = this.#call;
+    const { scope } = call.client;
+    if (scope === entry.scope) return false;
+    entry.scope = scope;
+    const { key, rangeEnd } = entry.watch.request;
+    if (call.mayRead(key, rangeEnd)) return false;
+    this.#end(entry, { cancelReason: formatDenial(call.denial) });
+    return true;
+  }
+
+  /** By default the response has no revision, so that no client resumes after missed events. */
+  #end(entry: StreamWatch, fields: Parameters<Outbox['send']>[0]): void {
+    this.#byId.delete(entry.id);
+    this.#watches.delete(entry.watch);
+    this.#progress.delete(entry);
+    this.#call.client.release(entry);
+    const header = this.#context.header(0);
+    this.#outbox.send({ header, watchId: entry.id, canceled: true, ...fields });
+    this.#progress.check();
+  }
+}
+
+const toEventOptions = ({ filters, prevKv }: WatchCreateRequest): number =>
+  (filters.includes('NOPUT') ? EventOption.noPut : 0) |
+  (filters.includes('NODELETE') ? EventOption.noDelete : 0) |
+  (prevKv ? EventOption.prevKv : 0);
+
+/** Clients compare the reason with the text of a gRPC error in Go. */
+function formatDenial(denial: EtcdError): string {
+  const code = denial === etcdErrors.permissionDenied ? 'PermissionDenied' : 'InvalidArgument';
+  return `rpc error: code = ${code} desc = ${denial.message}`;
+}
