@@ -1,6 +1,6 @@
 import { ClusterError, concatBytes, limits } from '../../base/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
-import { GrpcAdapter, type GrpcWire } from '../../server/api/etcd/grpc/index.ts';
+import { GrpcTransport, type GrpcWire } from '../../server/api/etcd/grpc/index.ts';
 import { EtcdServer } from '../../server/api/etcd/index.ts';
 import {
   type Connection,
@@ -93,7 +93,7 @@ export class SimListener implements Listener {
     return true;
   }
 
-  #createConnection(end: Endpoint): NativeConnection | LegacyConnection | GrpcAdapter {
+  #createConnection(end: Endpoint): NativeConnection | LegacyConnection | GrpcTransport {
     const { logger, net, process, server } = this.#deps;
     const deps = { logger, clock: process, unsent: this.#unsent, unfinished: this.#unfinished };
     if (end.kind === 'native') {
@@ -101,8 +101,8 @@ export class SimListener implements Listener {
     }
     if (end.kind === 'doozer') return new LegacyConnection({ ...deps, server }, end);
     this.#etcd ??= new EtcdServer({ server, unsent: this.#unsent, closeSlowest: () => {} });
-    const etcd = this.#etcd.connect({ address: '', commonName: null });
-    return new GrpcAdapter({ ...deps, errors: server.errors }, toGrpcWire(end), etcd);
+    const dispatcher = this.#etcd.createDispatcher({ address: '', commonName: null });
+    return new GrpcTransport({ ...deps, errors: server.errors }, toGrpcWire(end), dispatcher);
   }
 }
 

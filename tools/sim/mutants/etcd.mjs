@@ -6,7 +6,7 @@ const bugs = [
     id: 'etcd-range-is-local',
     bug: 'a linearizable range skips the read barrier',
     file: `${api}/kv/service.js`,
-    edits: [['toRange(request), request.serializable,', 'toRange(request), true,']],
+    edits: [['toRange(request), request.serializable)', 'toRange(request), true)']],
   },
   {
     id: 'etcd-compaction-drops-its-revision',

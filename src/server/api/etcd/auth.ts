@@ -10,7 +10,7 @@ export const authService: Service = (context) => {
       methods.authenticate,
       (call, { name, password }) =>
         // The barrier makes a secret usable on every node as soon as it has been created.
-        call.read(() => {
+        call.afterReadBarrier(() => {
           if (!server.guarded) return call.fail(etcdErrors.authNotEnabled);
           const { address } = call.client.author;
           const result = server.credentials.login(name, password, address, etcdProgram);
@@ -19,7 +19,7 @@ export const authService: Service = (context) => {
           }
           const { error, afterMs } = toRejection(result, etcdErrors.authFailed);
           if (afterMs === 0) call.fail(error);
-          else clock.after(afterMs, () => call.guard(() => call.fail(error)));
+          else clock.after(afterMs, () => call.runGuarded(() => call.fail(error)));
         }),
       { isPublic: true },
     ),

@@ -1,5 +1,5 @@
-import { ClusterError, errorCodes, internalError } from '../../../base/index.ts';
-import type { Command, Reply, Scan } from '../../../core/tree/index.ts';
+import { assert, ClusterError, errorCodes, internalError } from '../../../base/index.ts';
+import type { EtcdAction, EtcdOutcome, EtcdReason, Reply, Scan } from '../../../core/tree/index.ts';
 import {
   type EtcdError,
   etcdErrors,
@@ -8,14 +8,12 @@ import {
 } from '../../../protocol/etcd/index.ts';
 import { runScan } from '../../node/index.ts';
 import { type ClientConnection, submit } from '../rpc/index.ts';
-import { cancelledError, missingRequestError, toEtcdError } from './errors.ts';
-import type { CallInput, CallTransport } from './transport.ts';
-
-const isRejected = (reply: Reply): boolean =>
-  reply.kind === 'refused' || (reply.kind === 'etcd' && reply.outcome.kind === 'rejected');
+import { cancelledError, toEtcdError } from './errors.ts';
+import type { CallInput, MessageStream } from './message-stream.ts';
+import { describeLimit, errorsByReason, type LimitLog } from './rejections.ts';
 
 /** Receives the requests of one call. */
-export type Receiver<Request> = {
+export type RequestReceiver<Request> = {
   readonly message: (request: Request) => void;
   readonly halfClose: () => void;
 };
@@ -25,53 +23,61 @@ export type HandlerOptions = {
    * The call may last indefinitely. It does not delay a shutdown, and it ends when its deadline
    * passes, its permissions are revoked, or the node can no longer serve it.
    */
-  readonly isLong?: boolean;
+  readonly isLongLived?: boolean;
   /** The call needs no credentials, and its token is ignored. */
   readonly isPublic?: boolean;
 };
 
 /** The implementation of one method. */
-export type Handler = Required<HandlerOptions> & { readonly method: Method } & (
-    | { readonly kind: 'unary'; readonly handle: (call: Call<unknown>, request: unknown) => void }
-    | { readonly kind: 'stream'; readonly open: (call: Call<unknown>) => Receiver<unknown> }
+export type MethodHandler = Required<HandlerOptions> & { readonly method: Method } & (
+    | {
+        readonly kind: 'unary';
+        readonly handle: (call: EtcdCall<unknown>, request: unknown) => void;
+      }
+    | {
+        readonly kind: 'stream';
+        readonly open: (call: EtcdCall<unknown>) => RequestReceiver<unknown>;
+      }
   );
 
-/** The connection that a call belongs to. */
-export type CallOwner = { readonly release: (call: Call<unknown>) => void };
+/** The dispatcher that opened a call. */
+export type CallOwner = {
+  readonly limitLog: LimitLog;
+  readonly release: (call: EtcdCall<unknown>) => void;
+};
 
 /**
  * One call of any method: the interface through which a handler reaches the node and responds.
  * After the call has ended, its methods do nothing and its callbacks are skipped. An exception in
  * a callback fails only this call.
  */
-export class Call<Response> implements CallInput {
+export class EtcdCall<Response> implements CallInput {
   readonly client: ClientConnection;
-  readonly handler: Handler;
+  readonly handler: MethodHandler;
   /** Called when the send buffer has space again. */
   onDrain: (() => void) | null = null;
   /** Called soon after the paths that the client may access have changed. */
   onPermissionsChanged: (() => void) | null = null;
   /** Set before `respond` if the response is too large to encode at once. */
   respondsInSlices = false;
-  readonly #transport: CallTransport;
+  readonly #stream: MessageStream;
   readonly #owner: CallOwner;
-  #receiver: Receiver<unknown> | null = null;
+  #receiver: RequestReceiver<unknown> | null = null;
   #cleanups: (() => void)[] | null = null;
-  #hasRequest = false;
   #isEnded = false;
   #isReleased = false;
   /** The proposals and read barriers that the node has yet to complete. */
-  #pending = 0;
+  #pendingNodeRequests = 0;
   /** The proposals that have taken effect or still may. */
-  #effects = 0;
+  #possibleWrites = 0;
 
   constructor(
-    transport: CallTransport,
-    handler: Handler,
+    stream: MessageStream,
+    handler: MethodHandler,
     client: ClientConnection,
     owner: CallOwner,
   ) {
-    this.#transport = transport;
+    this.#stream = stream;
     this.handler = handler;
     this.client = client;
     this.#owner = owner;
@@ -82,11 +88,11 @@ export class Call<Response> implements CallInput {
   }
 
   get requiresLeader(): boolean {
-    return this.#transport.requiresLeader;
+    return this.#stream.requiresLeader;
   }
 
   /** The error for a missing permission. Clients log in when they receive `user name is empty`. */
-  get denial(): EtcdError {
+  get permissionError(): EtcdError {
     return this.client.author.name === '' ? etcdErrors.userNameEmpty : etcdErrors.permissionDenied;
   }
 
@@ -94,19 +100,126 @@ export class Call<Response> implements CallInput {
     return this.client.scope?.mayAccessRange('read', { key, rangeEnd }) ?? true;
   }
 
+  // Events from the dispatcher and the transport
+
+  start(): void {
+    const { handler } = this;
+    if (handler.kind !== 'stream') return;
+    this.runGuarded(() => {
+      this.#receiver = handler.open(this);
+    });
+  }
+
+  message(request: unknown): void {
+    if (this.#isEnded) return;
+    const { handler } = this;
+    try {
+      if (handler.kind === 'unary') handler.handle(this, request);
+      else this.#receiver?.message(request);
+    } catch (error) {
+      this.onException(error);
+    }
+  }
+
+  halfClose(): void {
+    if (this.handler.kind === 'stream') this.runGuarded(() => this.#receiver?.halfClose());
+  }
+
+  drain(): void {
+    if (this.onDrain !== null) this.runGuarded(this.onDrain);
+  }
+
+  /** Ends the call. It counts towards the limits until the node has completed its requests. */
+  cancel(): void {
+    if (this.#markEnded() && this.#pendingNodeRequests === 0) this.#release(cancelledError);
+  }
+
+  // The node
+
+  /**
+   * Proposes `action` with the client's permissions, and calls `applied` with its outcome and the
+   * resulting revision. A failure, a refusal or a rejection fails the call instead.
+   */
+  propose(action: EtcdAction, applied: (outcome: EtcdOutcome, revision: number) => void): void {
+    if (this.#isEnded) return;
+    this.#pendingNodeRequests += 1;
+    this.#possibleWrites += 1;
+    const command = { kind: 'etcd', action } as const;
+    submit(this.client, command, {
+      applied: (reply) => this.#onProposalApplied(reply, applied),
+      failed: (error) => this.#onProposalFailed(error),
+      threw: (error) => this.onException(error),
+    });
+  }
+
+  #onProposalApplied(
+    reply: Reply,
+    applied: (outcome: EtcdOutcome, revision: number) => void,
+  ): void {
+    if (!this.#completeNodeRequest()) return;
+    try {
+      if (reply.kind === 'refused') {
+        this.#possibleWrites -= 1;
+        const { code, detail: message } = reply;
+        return this.fail(this.#toClientError({ code, message, effect: errorCodes[code].effect }));
+      }
+      assert(reply.kind === 'etcd', 'an etcd command has an etcd reply');
+      const { outcome } = reply;
+      if (outcome.kind !== 'rejected') return applied(outcome, reply.etcdRevision);
+      this.#possibleWrites -= 1;
+      this.reject(outcome.reason);
+    } catch (error) {
+      this.onException(error);
+    }
+  }
+
+  #onProposalFailed(error: ClusterError): void {
+    if (error.effect === 'none') this.#possibleWrites -= 1;
+    if (this.#completeNodeRequest()) this.runGuarded(() => this.fail(error));
+  }
+
+  /** Calls `ready` once this node has every write that was acknowledged before now. */
+  afterReadBarrier(ready: () => void): void {
+    if (this.#isEnded) return;
+    this.#pendingNodeRequests += 1;
+    this.client.node.read({
+      ready: () => {
+        if (this.#completeNodeRequest()) this.runGuarded(ready);
+      },
+      failed: (error) => {
+        if (this.#completeNodeRequest()) this.runGuarded(() => this.fail(error));
+      },
+    });
+  }
+
+  /** Runs `scan` in time slices, taking turns with the other reads of the connection. */
+  scan<T>(scan: Scan<T>, done: (result: T) => void): void {
+    if (this.#isEnded) return;
+    // A long call runs many scans, and a cleanup would retain the state that each has read.
+    let cancel: (() => void) | null = null;
+    let isDone = false;
+    const finish = (result: T): void => {
+      isDone = true;
+      if (cancel !== null) this.offEnd(cancel);
+      done(result);
+    };
+    cancel = runScan(this.client.lane, scan, finish, (error) => this.onException(error));
+    if (!isDone) this.onEnd(cancel);
+  }
+
   // Responses
 
   hasCapacity(): boolean {
-    return this.#transport.hasCapacity();
+    return this.#stream.hasCapacity();
   }
 
   send(message: Response): void {
-    if (!this.#isEnded) this.#transport.send(message);
+    if (!this.#isEnded) this.#stream.send(message);
   }
 
   /** Sends a response that is too large to encode at once. Nothing else may be sent before `sent`. */
   sendInSlices(message: Response, sent: () => void): void {
-    this.scan(this.#transport.sendInSlices(message), sent);
+    this.scan(this.#stream.sendInSlices(message), sent);
   }
 
   /** Sends the last response. */
@@ -117,7 +230,7 @@ export class Call<Response> implements CallInput {
   }
 
   finish(): void {
-    if (this.#stop()) this.#release(null);
+    if (this.#markEnded()) this.#release(null);
   }
 
   /**
@@ -125,12 +238,23 @@ export class Call<Response> implements CallInput {
    * reported as `request timed out`, because clients take other errors to mean that it has not.
    */
   fail(error: EtcdError | ClusterError): void {
-    if (!this.#stop()) return;
+    if (!this.#markEnded()) return;
     const isNodeError = error instanceof ClusterError;
-    if (this.#effects > 0 && (isNodeError || error.code === grpcCodes.unavailable)) {
+    if (this.#possibleWrites > 0 && (isNodeError || error.code === grpcCodes.unavailable)) {
       return this.#release(etcdErrors.timedOut);
     }
-    this.#release(isNodeError ? this.#translate(error) : error);
+    this.#release(isNodeError ? this.#toClientError(error) : error);
+  }
+
+  /** Fails a call whose request the state machine has rejected or would reject. */
+  reject(reason: EtcdReason): void {
+    const error = errorsByReason[reason];
+    if (error === undefined) this.logLimit(describeLimit(reason));
+    this.fail(error ?? etcdErrors.requestTooLarge);
+  }
+
+  logLimit(description: string): void {
+    this.#owner.limitLog.log(this.client, this.handler.method, description);
   }
 
   /** Registers work to do when the call ends, for whatever reason. */
@@ -147,126 +271,35 @@ export class Call<Response> implements CallInput {
 
   // Error boundary
 
-  guard(task: () => void): void {
+  runGuarded(task: () => void): void {
     if (this.#isEnded) return;
     try {
       task();
     } catch (error) {
-      this.threw(error);
+      this.onException(error);
     }
   }
 
-  threw(error: unknown): void {
+  onException(error: unknown): void {
     this.client.errors.report('etcd', error, this.handler.method.name);
     this.fail(internalError('none'));
   }
 
-  // The node
+  // Ending
 
-  /** Proposes a command with the client's permissions. A failure or a refusal fails the call. */
-  propose(command: Command, applied: (reply: Reply) => void): void {
-    if (this.#isEnded) return;
-    this.#pending += 1;
-    this.#effects += 1;
-    submit(this.client, command, {
-      applied: (reply) => {
-        if (!this.#settle()) return;
-        try {
-          if (isRejected(reply)) this.#effects -= 1;
-          if (reply.kind !== 'refused') return applied(reply);
-          const { code, detail: message } = reply;
-          this.fail(this.#translate({ code, message, effect: errorCodes[code].effect }));
-        } catch (error) {
-          this.threw(error);
-        }
-      },
-      failed: (error) => {
-        if (error.effect === 'none') this.#effects -= 1;
-        if (this.#settle()) this.guard(() => this.fail(error));
-      },
-      threw: (error) => this.threw(error),
-    });
-  }
-
-  /** Calls `ready` once this node has every write that was acknowledged before now. */
-  read(ready: () => void): void {
-    if (this.#isEnded) return;
-    this.#pending += 1;
-    this.client.node.read({
-      ready: () => {
-        if (this.#settle()) this.guard(ready);
-      },
-      failed: (error) => {
-        if (this.#settle()) this.guard(() => this.fail(error));
-      },
-    });
-  }
-
-  /** Runs `scan` in time slices, taking turns with the other reads of the connection. */
-  scan<T>(scan: Scan<T>, done: (result: T) => void): void {
-    if (this.#isEnded) return;
-    // A long call runs many scans, and a cleanup would retain the state that each has read.
-    let cancel: (() => void) | null = null;
-    let isDone = false;
-    const finish = (result: T): void => {
-      isDone = true;
-      if (cancel !== null) this.offEnd(cancel);
-      done(result);
-    };
-    cancel = runScan(this.client.lane, scan, finish, (error) => this.threw(error));
-    if (!isDone) this.onEnd(cancel);
-  }
-
-  // Events from the connection and the transport
-
-  start(): void {
-    const { handler } = this;
-    if (handler.kind !== 'stream') return;
-    this.guard(() => {
-      this.#receiver = handler.open(this);
-    });
-  }
-
-  message(request: unknown): void {
-    if (this.#isEnded) return;
-    const { handler } = this;
-    try {
-      if (handler.kind === 'stream') return this.#receiver?.message(request);
-      if (this.#hasRequest) return;
-      this.#hasRequest = true;
-      handler.handle(this, request);
-    } catch (error) {
-      this.threw(error);
-    }
-  }
-
-  halfClose(): void {
-    if (this.handler.kind === 'stream') this.guard(() => this.#receiver?.halfClose());
-    else if (!this.#hasRequest) this.fail(missingRequestError);
-  }
-
-  drain(): void {
-    if (this.onDrain !== null) this.guard(this.onDrain);
-  }
-
-  /** Ends the call. It counts towards the limits until the node has completed its requests. */
-  cancel(): void {
-    if (this.#stop() && this.#pending === 0) this.#release(cancelledError);
-  }
-
-  #translate(error: Parameters<typeof toEtcdError>[0]): EtcdError {
-    return error.code === 'ERR_ACCESS_DENIED' ? this.denial : toEtcdError(error);
+  #toClientError(error: Parameters<typeof toEtcdError>[0]): EtcdError {
+    return error.code === 'ERR_ACCESS_DENIED' ? this.permissionError : toEtcdError(error);
   }
 
   /** Records that the node has completed a request. Returns false if the call has ended. */
-  #settle(): boolean {
-    this.#pending -= 1;
-    if (this.#isEnded && this.#pending === 0) this.#release(cancelledError);
+  #completeNodeRequest(): boolean {
+    this.#pendingNodeRequests -= 1;
+    if (this.#isEnded && this.#pendingNodeRequests === 0) this.#release(cancelledError);
     return !this.#isEnded;
   }
 
   /** Returns false if the call had already ended. */
-  #stop(): boolean {
+  #markEnded(): boolean {
     if (this.#isEnded) return false;
     this.#isEnded = true;
     if (this.#cleanups === null) return true;
@@ -280,6 +313,6 @@ export class Call<Response> implements CallInput {
     if (this.#isReleased) return;
     this.#isReleased = true;
     this.#owner.release(this);
-    this.#transport.end(error);
+    this.#stream.end(error);
   }
 }

@@ -34,7 +34,7 @@ export const clusterService: Service = (context) => [
     (call, { linearizable }) => {
       const respond = () =>
         call.respond({ header: context.header(), members: listEtcdMembers(context.node) });
-      if (linearizable) call.read(respond);
+      if (linearizable) call.afterReadBarrier(respond);
       else respond();
     },
     { isPublic: true },

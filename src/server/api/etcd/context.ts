@@ -1,15 +1,15 @@
-import { type Lineage, limits, must } from '../../../base/index.ts';
+import { type Lineage, must } from '../../../base/index.ts';
 import type { Obstacle } from '../../../core/health/index.ts';
 import type { EtcdState } from '../../../core/tree/index.ts';
-import type { Clock, Logger, Random } from '../../../io/interfaces/index.ts';
+import type { Clock } from '../../../io/interfaces/index.ts';
 import type { EtcdError, ResponseHeader } from '../../../protocol/etcd/index.ts';
 import type { NodeHandle } from '../../node/index.ts';
 import type { Server } from '../rpc/index.ts';
 import { Backlog, type BacklogDeps } from './backlog.ts';
-import type { Call } from './call.ts';
 import { divergedError, importingError, notEnabledError, startingError } from './errors.ts';
 import { toEtcdId } from './ids.ts';
 import { LongReads } from './kv/long-reads.ts';
+import { LimitLog } from './rejections.ts';
 import { StartupGate } from './startup-gate.ts';
 import { WatchHub } from './watch/hub.ts';
 
@@ -19,8 +19,7 @@ export class ServiceContext {
   /** The unrestricted node. Check the client's permissions before passing on anything from it. */
   readonly node: NodeHandle;
   readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
+  readonly limitLog: LimitLog;
   readonly watchHub: WatchHub;
   readonly startup: StartupGate;
   readonly backlog: Backlog;
@@ -28,15 +27,13 @@ export class ServiceContext {
   readonly #memberId: bigint;
   #lineage: Lineage | null = null;
   #clusterId = 0n;
-  readonly #nextLogMs = new Map<string, number>();
 
   constructor(server: Server, output: BacklogDeps) {
-    const { clock, random, logger } = server.environment;
+    const { clock, logger } = server.environment;
     this.server = server;
     this.node = server.node;
     this.clock = clock;
-    this.random = random;
-    this.logger = logger;
+    this.limitLog = new LimitLog(clock, logger);
     this.backlog = new Backlog(output, clock);
     this.longReads = new LongReads(this.backlog);
     this.watchHub = new WatchHub(server);
@@ -57,16 +54,6 @@ export class ServiceContext {
     }
     const raftTerm = this.node.feed.committed.term;
     return { clusterId: this.#clusterId, memberId: this.#memberId, revision, raftTerm };
-  }
-
-  /** Logs the limit that a request exceeded, which etcd's error text cannot name. */
-  logLimit({ client, handler }: Call<never>, limit: string): void {
-    const nowMs = this.clock.now();
-    if (nowMs < (this.#nextLogMs.get(limit) ?? nowMs)) return;
-    this.#nextLogMs.set(limit, nowMs + limits.etcdLimitLogMs);
-    const { name, address } = client.author;
-    const fields = { client: name, from: address, method: handler.method.name, limit };
-    this.logger.info(fields, 'etcd request exceeds a limit');
   }
 
   /** Returns the reasons why this node cannot serve, including those of the etcd port. */

@@ -2,7 +2,7 @@ import { limits } from '../../../base/index.ts';
 import { type EtcdError, etcdErrors } from '../../../protocol/etcd/index.ts';
 import type { AuthResult, ClientPermissions, Server } from '../rpc/index.ts';
 import { toEtcdError } from './errors.ts';
-import type { EtcdPeer } from './transport.ts';
+import type { EtcdPeer } from './message-stream.ts';
 
 /** The name under which etcd clients appear among the users of an old secret. */
 export const etcdProgram = 'etcd client';

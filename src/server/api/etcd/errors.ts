@@ -1,4 +1,4 @@
-import type { ClusterError } from '../../../base/index.ts';
+import { type ClusterError, limits } from '../../../base/index.ts';
 import { type EtcdError, etcdErrors, grpcCodes } from '../../../protocol/etcd/index.ts';
 
 /** Creates the error for a call that had no effect and may succeed later or on another node. */
@@ -30,9 +30,9 @@ export const deadlineError: EtcdError = {
 
 export const cancelledError: EtcdError = { code: grpcCodes.canceled, message: 'context canceled' };
 
-export const missingRequestError: EtcdError = {
-  code: grpcCodes.internal,
-  message: 'the call ended without a request message',
+export const responseTooLargeError: EtcdError = {
+  code: grpcCodes.resourceExhausted,
+  message: `etcdserver: the response would exceed ${limits.etcdResponseBytesMax} bytes; read the range in pages, with a limit`,
 };
 
 /** Returns the etcd error that tells a client the same as `error`. */

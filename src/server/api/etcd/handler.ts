@@ -1,20 +1,28 @@
 import type { Init, Method, MethodName } from '../../../protocol/etcd/index.ts';
-import type { Call, Handler, HandlerOptions, Receiver } from './call.ts';
+import type { EtcdCall, HandlerOptions, MethodHandler, RequestReceiver } from './call.ts';
 import type { ServiceContext } from './context.ts';
 
 /** Creates the handlers of one service, once per server. */
-export type Service = (context: ServiceContext) => readonly Handler[];
+export type Service = (context: ServiceContext) => readonly MethodHandler[];
 
 /** Implements a method that takes one request. It may send any number of responses. */
 export const unary = <Request, Response>(
   method: Method<MethodName, Request, Response>,
-  handle: (call: Call<Init<Response>>, request: Request) => void,
+  handle: (call: EtcdCall<Init<Response>>, request: Request) => void,
   options: HandlerOptions = {},
-): Handler =>
-  ({ kind: 'unary', method, handle, isLong: false, isPublic: false, ...options }) as Handler;
+): MethodHandler =>
+  ({
+    kind: 'unary',
+    method,
+    handle,
+    isLongLived: false,
+    isPublic: false,
+    ...options,
+  }) as MethodHandler;
 
 /** Implements a method that takes a stream of requests. */
 export const stream = <Request, Response>(
   method: Method<MethodName, Request, Response>,
-  open: (call: Call<Init<Response>>) => Receiver<Request>,
-): Handler => ({ kind: 'stream', method, open, isLong: true, isPublic: false }) as Handler;
+  open: (call: EtcdCall<Init<Response>>) => RequestReceiver<Request>,
+): MethodHandler =>
+  ({ kind: 'stream', method, open, isLongLived: true, isPublic: false }) as MethodHandler;

@@ -1,10 +1,21 @@
-// The services of the etcd v3 API, independent of the transport. Start at `EtcdServer`: a transport
-// connects to it and opens calls, `EtcdConnection` admits them, and the handlers in the services
-// respond through `Call`. Authentication, permissions, audit and limits are those of `server/api/rpc`.
+// The services of the etcd v3 API, independent of the transport. `EtcdServer` lists the services
+// and creates a `CallDispatcher` for each connection. Authentication, permissions, audit and limits
+// are those of `server/api/rpc`.
+//
+// A transaction over gRPC takes these steps. The JSON gateway replaces the first two and the last.
+//
+//   grpc/transport.ts       `GrpcTransport` parses the bytes of a socket into HTTP/2 streams.
+//   grpc/message-stream.ts  `GrpcMessageStream` opens the call of one stream, and decodes its request.
+//   dispatcher.ts           `CallDispatcher.openCall` checks the node's state, the credentials and
+//                           the limits, and creates an `EtcdCall` with the method's handler.
+//   kv/service.ts           The handler receives the request, and starts a `TxnExecution`.
+//   kv/txn.ts               `TxnExecution` proposes the transaction with `EtcdCall.propose`. Once it
+//                           is applied, it reads the results and passes them to `EtcdCall.respond`.
+//   grpc/writer.ts          The message stream encodes the response, and `GrpcWriter` sends it.
 //
 // A call that may have taken effect fails only with `request timed out`. An unexpected exception
 // fails one call, never the node.
 export { etcdApiVersion } from './cluster.ts';
-export type { EtcdConnection } from './connection.ts';
+export type { CallDispatcher } from './dispatcher.ts';
+export type { CallInput, EtcdPeer, MessageStream } from './message-stream.ts';
 export { EtcdServer } from './server.ts';
-export type { CallInput, CallTransport, EtcdPeer } from './transport.ts';

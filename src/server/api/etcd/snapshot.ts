@@ -20,7 +20,7 @@ import {
   type SnapshotResponse,
 } from '../../../protocol/etcd/index.ts';
 import { type Cancel, runScan } from '../../node/index.ts';
-import type { Call } from './call.ts';
+import type { EtcdCall } from './call.ts';
 import type { ServiceContext } from './context.ts';
 import { type Service, unary } from './handler.ts';
 
@@ -36,14 +36,14 @@ const stalledError = {
 /** Maintenance.Snapshot: streams the live keys and leases as a database that etcd can restore. */
 export const snapshotService: Service = (context) => {
   let running = 0;
-  const handle = (call: Call<Init<SnapshotResponse>>): void => {
-    if (call.client.getRefusal('operate') !== null) return call.fail(call.denial);
+  const handle = (call: EtcdCall<Init<SnapshotResponse>>): void => {
+    if (call.client.getRefusal('operate') !== null) return call.fail(call.permissionError);
     if (running >= limits.etcdSnapshotsMax) return call.fail(etcdErrors.tooManyRequests);
     running += 1;
     call.onEnd(() => {
       running -= 1;
     });
-    call.read(() => {
+    call.afterReadBarrier(() => {
       // An import may have begun during the read barrier.
       const unavailable = context.checkAvailable();
       if (unavailable !== null) return call.fail(unavailable);
@@ -53,7 +53,7 @@ export const snapshotService: Service = (context) => {
       );
     });
   };
-  return [unary(methods.snapshot, handle, { isLong: true })];
+  return [unary(methods.snapshot, handle, { isLongLived: true })];
 };
 
 /** The result refers to the stored values instead of copying them. */
@@ -80,7 +80,7 @@ function* scanLayout(state: TreeState, etcd: NonNullable<TreeState['etcd']>): Sc
 /** Sends pages while the client keeps up, and finally their SHA-256. */
 function stream(
   context: ServiceContext,
-  call: Call<Init<SnapshotResponse>>,
+  call: EtcdCall<Init<SnapshotResponse>>,
   file: BoltFile,
   revision: number,
 ): void {
@@ -111,7 +111,7 @@ function stream(
       call.client.lane,
       scanPages(),
       () => {},
-      (error) => call.threw(error),
+      (error) => call.onException(error),
     );
   }
 

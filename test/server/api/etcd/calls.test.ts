@@ -41,15 +41,15 @@ test('lets calls finish while the node stops, and then reports pending writes as
   const fake = new FakeEtcd();
   const { node, connection } = fake;
   const stream = fake.call('watch', watch);
-  expect(connection.idle).toBe(true);
+  expect(connection.isIdle).toBe(true);
   node.holdsWrites = true;
   const first = fake.call('put', { key });
-  connection.quiesce();
+  connection.rejectNewCalls();
   expect(fake.call('put', { key }).status).toBe('server stopped');
-  expect(connection.idle).toBe(false);
+  expect(connection.isIdle).toBe(false);
   node.releaseWrites();
-  expect([first.status, connection.idle, stream.status]).toEqual(['ok', true, 'open']);
-  connection.end();
+  expect([first.status, connection.isIdle, stream.status]).toEqual(['ok', true, 'open']);
+  connection.endAllCalls();
   expect(stream.status).toBe('server stopped');
 
   const other = { connection: fake.connect() };

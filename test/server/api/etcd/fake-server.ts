@@ -13,9 +13,9 @@ import {
   type ResponseOf,
 } from '../../../../src/protocol/etcd/index.ts';
 import {
-  type CallTransport,
-  type EtcdConnection,
+  type CallDispatcher,
   EtcdServer,
+  type MessageStream,
 } from '../../../../src/server/api/etcd/index.ts';
 import { Server, type ServerDeps, UnsentBudget } from '../../../../src/server/api/rpc/index.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
@@ -24,9 +24,9 @@ import { accessFile, type Patterns, sha256 } from '../rpc/support/accounts.ts';
 import { FakeNode } from '../rpc/support/fake-node.ts';
 
 type CallOptions = Partial<
-  Pick<CallTransport, 'token' | 'requiresLeader' | 'timeoutMs' | 'send'>
+  Pick<MessageStream, 'token' | 'requiresLeader' | 'timeoutMs' | 'send'>
 > & {
-  readonly connection?: EtcdConnection;
+  readonly connection?: CallDispatcher;
 };
 
 const roundTrip = (type: Method['request'], message: unknown) =>
@@ -47,7 +47,7 @@ export class FakeEtcd {
   readonly node: FakeNode;
   readonly server: Server;
   readonly etcd: EtcdServer;
-  readonly connection: EtcdConnection;
+  readonly connection: CallDispatcher;
 
   constructor(deps: Partial<ServerDeps> = {}, node = createEnabledNode()) {
     this.node = node;
@@ -70,8 +70,8 @@ export class FakeEtcd {
     this.connection = this.connect();
   }
 
-  connect(commonName: string | null = null): EtcdConnection {
-    return this.etcd.connect({ address: '127.0.0.1', commonName });
+  connect(commonName: string | null = null): CallDispatcher {
+    return this.etcd.createDispatcher({ address: '127.0.0.1', commonName });
   }
 
   /** Opens a call and sends one request. `status` is `open`, `ok` or the error's text. */
@@ -92,7 +92,7 @@ export class FakeEtcd {
       call.status = error?.message.replace('etcdserver: ', '') ?? 'ok';
       call.code = error?.code ?? 0;
     };
-    const input = (options.connection ?? this.connection).open({
+    const input = (options.connection ?? this.connection).openCall({
       ...{ method, token: '', requiresLeader: false, timeoutMs: null, send, end },
       hasCapacity: () => capacity > 0,
       *sendInSlices(message) {

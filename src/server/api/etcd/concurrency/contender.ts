@@ -7,8 +7,7 @@ import {
 } from '../../../../core/tree/index.ts';
 import { type EtcdError, etcdErrors, grpcCodes } from '../../../../protocol/etcd/index.ts';
 import { submit } from '../../rpc/index.ts';
-import type { Call } from '../call.ts';
-import { proposeAction, reject } from '../commands.ts';
+import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { EventOption } from '../watch/changes.ts';
 import { WatchSet } from '../watch/watch-set.ts';
@@ -33,7 +32,7 @@ const removalRetryMs = 1000;
 export const unknownError = (message: string): EtcdError => ({ code: grpcCodes.unknown, message });
 
 /** Counts a waiting call as a watch. Returns false after failing the call if there are too many. */
-export function registerWait(call: Call<never>): boolean {
+export function registerWait(call: EtcdCall<never>): boolean {
   const wait = { abandon: () => {} };
   if (call.client.registerWait(wait)) call.onEnd(() => call.client.release(wait));
   else call.fail(etcdErrors.tooManyRequests);
@@ -41,15 +40,19 @@ export function registerWait(call: Call<never>): boolean {
 }
 
 /** Adds the caller's key to the queue of a lock or election, and waits until it is the oldest. */
-export function contend(context: ServiceContext, call: Call<never>, candidacy: Candidacy): void {
+export function contend(
+  context: ServiceContext,
+  call: EtcdCall<never>,
+  candidacy: Candidacy,
+): void {
   const { key, rangeEnd } = toQueueRange(candidacy.name);
-  const check = () => (call.mayRead(key, rangeEnd) ? undefined : call.fail(call.denial));
+  const check = () => (call.mayRead(key, rangeEnd) ? undefined : call.fail(call.permissionError));
   call.onPermissionsChanged = check;
   check();
   if (call.isEnded || !registerWait(call)) return;
   if (candidacy.lease !== 0n) return new Contender(context, call, candidacy).enqueue();
   const grant = { kind: 'grant', id: 0n, ttlSeconds: defaultTtlSeconds } as const;
-  proposeAction(context, call, grant, (outcome) => {
+  call.propose(grant, (outcome) => {
     assert(outcome.kind === 'granted', 'a grant has the outcome of a grant');
     new Contender(context, call, { ...candidacy, lease: outcome.id }).enqueue();
   });
@@ -57,7 +60,7 @@ export function contend(context: ServiceContext, call: Call<never>, candidacy: C
 
 class Contender {
   readonly #context: ServiceContext;
-  readonly #call: Call<never>;
+  readonly #call: EtcdCall<never>;
   readonly #candidacy: Candidacy;
   readonly #key: string;
   readonly #watches: WatchSet;
@@ -66,7 +69,7 @@ class Contender {
   /** False while the client may consider itself the owner, after this call or an earlier one. */
   #mayRemoveKey = false;
 
-  constructor(context: ServiceContext, call: Call<never>, candidacy: Candidacy) {
+  constructor(context: ServiceContext, call: EtcdCall<never>, candidacy: Candidacy) {
     this.#context = context;
     this.#call = call;
     this.#candidacy = candidacy;
@@ -83,12 +86,12 @@ class Contender {
     const write = put(this.#key, this.#candidacy.lease, this.#candidacy.value);
     const txn = ifRevision('create', this.#key, 0, write, write);
     const reason = checkEtcdTxn(txn);
-    if (reason !== null) return reject(this.#context, call, reason);
+    if (reason !== null) return call.reject(reason);
     // `call.propose` would not report a key that is created after the call was cancelled.
     this.#submit(
       txn,
       (reply) => this.#onEnqueued(reply),
-      (error) => call.fail(error.code === 'ERR_ACCESS_DENIED' ? call.denial : error),
+      (error) => call.fail(error.code === 'ERR_ACCESS_DENIED' ? call.permissionError : error),
     );
   }
 
@@ -96,7 +99,7 @@ class Contender {
     const call = this.#call;
     assert(reply.kind === 'etcd', 'an etcd command has an etcd reply');
     const { outcome } = reply;
-    if (outcome.kind === 'rejected') return reject(this.#context, call, outcome.reason);
+    if (outcome.kind === 'rejected') return call.reject(outcome.reason);
     this.#putRevision = reply.etcdRevision;
     this.#mayRemoveKey = outcome.kind === 'decided' && outcome.branches[0] === true;
     call.onEnd(() => {
@@ -121,7 +124,7 @@ class Contender {
   #waitForDeletion(keys: readonly string[], from: number): void {
     const wake = () => {
       this.#watches.clear();
-      this.#call.read(() => this.#checkPosition());
+      this.#call.afterReadBarrier(() => this.#checkPosition());
     };
     const options = EventOption.noPut;
     for (const key of keys) {
@@ -144,7 +147,7 @@ class Contender {
     applied: (reply: Reply) => void,
     failed: (error: ClusterError) => void,
   ): void {
-    const threw = (error: unknown) => this.#call.threw(error);
+    const threw = (error: unknown) => this.#call.onException(error);
     const guarded =
       <T>(callback: (value: T) => void) =>
       (value: T) => {

@@ -4,11 +4,11 @@ import {
   type LeaderResponse,
   methods,
 } from '../../../../protocol/etcd/index.ts';
-import type { Call } from '../call.ts';
+import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { type Service, unary } from '../handler.ts';
-import { proposeTxn } from '../kv/execute.ts';
 import { toSingleTxn } from '../kv/requests.ts';
+import { proposeTxn } from '../kv/txn.ts';
 import { EventOption } from '../watch/changes.ts';
 import { type WatchRequest, WatchSet } from '../watch/watch-set.ts';
 import { contend, registerWait, unknownError } from './contender.ts';
@@ -20,7 +20,7 @@ const notLeader = unknownError('election: not leader');
 const noLeader = unknownError('election: no leader');
 const missingLeader = unknownError('"leader" field must be provided');
 
-const long = { isLong: true };
+const long = { isLongLived: true };
 
 /** The Lock service. */
 export const lockService: Service = (context) => [
@@ -36,7 +36,7 @@ export const lockService: Service = (context) => [
   ),
 
   unary(methods.unlock, (call, { key }) =>
-    proposeTxn(context, call, toSingleTxn(remove(key)), (_, revision) =>
+    proposeTxn(call, toSingleTxn(remove(key)), (_, revision) =>
       call.respond({ header: context.header(revision) }),
     ),
   ),
@@ -65,7 +65,7 @@ export const electionService: Service = (context) => [
     // With revision 0, the compare would hold for a missing key.
     if (rev === 0) return call.fail(notLeader);
     const txn = ifRevision('create', key, rev, put(key, lease, value));
-    proposeTxn(context, call, txn, ({ branches: [isLeader] }, revision) =>
+    proposeTxn(call, txn, ({ branches: [isLeader] }, revision) =>
       isLeader ? call.respond({ header: context.header(revision) }) : call.fail(notLeader),
     );
   }),
@@ -73,7 +73,7 @@ export const electionService: Service = (context) => [
   unary(methods.resign, (call, { leader }) => {
     if (leader === null) return call.fail(missingLeader);
     const { key, rev } = leader;
-    proposeTxn(context, call, ifRevision('create', key, rev, remove(key)), (_, revision) =>
+    proposeTxn(call, ifRevision('create', key, rev, remove(key)), (_, revision) =>
       call.respond({ header: context.header(revision) }),
     );
   }),
@@ -100,20 +100,20 @@ export const electionService: Service = (context) => [
 ];
 
 /** Calls `ready` after the permission check and a read barrier. */
-function readQueue(call: Call<never>, name: string, ready: () => void): void {
+function readQueue(call: EtcdCall<never>, name: string, ready: () => void): void {
   const { key, rangeEnd } = toQueueRange(name);
-  if (call.mayRead(key, rangeEnd)) call.read(ready);
-  else call.fail(call.denial);
+  if (call.mayRead(key, rangeEnd)) call.afterReadBarrier(ready);
+  else call.fail(call.permissionError);
 }
 
 /** Streams the leader of an election, and each value that it proclaims. */
 class Observer {
   readonly #context: ServiceContext;
-  readonly #call: Call<Init<LeaderResponse>>;
+  readonly #call: EtcdCall<Init<LeaderResponse>>;
   readonly #name: string;
   readonly #watches: WatchSet;
 
-  constructor(context: ServiceContext, call: Call<Init<LeaderResponse>>, name: string) {
+  constructor(context: ServiceContext, call: EtcdCall<Init<LeaderResponse>>, name: string) {
     this.#context = context;
     this.#call = call;
     this.#name = name;
@@ -162,6 +162,6 @@ class Observer {
 
   #checkPermission(): void {
     const { key, rangeEnd } = toQueueRange(this.#name);
-    if (!this.#call.mayRead(key, rangeEnd)) this.#call.fail(this.#call.denial);
+    if (!this.#call.mayRead(key, rangeEnd)) this.#call.fail(this.#call.permissionError);
   }
 }

@@ -1,7 +1,7 @@
 import { limits } from '../../../../base/index.ts';
 import type { Scan } from '../../../../core/tree/index.ts';
 import type { Backlog } from '../backlog.ts';
-import type { Call } from '../call.ts';
+import type { EtcdCall } from '../call.ts';
 
 /** The result of a read, and an upper bound on the size of its keys and values. */
 export type Measured<T> = { readonly result: T; readonly bytes: number };
@@ -27,7 +27,7 @@ export class LongReads {
 
   /** @param start Returns a scan that has the same result each time. */
   run<T>(
-    call: Call<never>,
+    call: EtcdCall<never>,
     start: () => Scan<Measured<T>>,
     done: (read: Measured<T>) => void,
   ): void {
@@ -41,7 +41,7 @@ export class LongReads {
    * Calls `begin` once it is the turn of a long piece of work. The turn ends when the function that
    * `begin` receives is called, or with the call.
    */
-  acquire(call: Call<never>, begin: (release: () => void) => void): void {
+  acquire(call: EtcdCall<never>, begin: (release: () => void) => void): void {
     let isRunning = false;
     const release = (): void => {
       call.offEnd(release);
@@ -54,7 +54,7 @@ export class LongReads {
     const start = (): void => {
       isRunning = true;
       this.#running += 1;
-      call.guard(() => begin(release));
+      call.runGuarded(() => begin(release));
     };
     this.#waiting.add(start);
     call.onEnd(release);
@@ -62,14 +62,14 @@ export class LongReads {
   }
 
   #runLong<T>(
-    call: Call<never>,
+    call: EtcdCall<never>,
     start: () => Scan<Measured<T>>,
     done: (read: Measured<T>) => void,
   ): void {
     this.acquire(call, (release) =>
       call.scan(start(), (read) => {
         // A call that goes on waiting, such as Lock, does not send what it has read.
-        if (call.handler.isLong) release();
+        if (call.handler.isLongLived) release();
         else call.respondsInSlices = true;
         done(read);
       }),

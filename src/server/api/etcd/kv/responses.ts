@@ -1,13 +1,57 @@
 // Converts the results of the state machine to KV responses.
-import { unreachable } from '../../../../base/index.ts';
-import type { EtcdKeyValue, EtcdResult, Scan } from '../../../../core/tree/index.ts';
-import type { Init, ResponseOp } from '../../../../protocol/etcd/index.ts';
+import { assert, unreachable } from '../../../../base/index.ts';
+import type {
+  EtcdKeyValue,
+  EtcdRangeResult,
+  EtcdResult,
+  EtcdTxnResult,
+  Scan,
+} from '../../../../core/tree/index.ts';
+import type {
+  DeleteRangeResponse,
+  Init,
+  PutResponse,
+  RangeResponse,
+  ResponseHeader,
+  ResponseOp,
+  TxnResponse,
+} from '../../../../protocol/etcd/index.ts';
 
 /** The most that a key's numbers and framing add to a response. */
 const keyOverheadBytes = 48;
 const keysPerStep = 1024;
 
-export function toResponseOp(result: EtcdResult): Init<ResponseOp> {
+export function toRangeResponse(
+  header: ResponseHeader,
+  { kvs, count, more }: EtcdRangeResult,
+): Init<RangeResponse> {
+  return { header, kvs, count, more };
+}
+
+export function toPutResponse(
+  header: ResponseHeader,
+  { results: [result] }: EtcdTxnResult,
+): Init<PutResponse> {
+  assert(result?.kind === 'put', 'a put has the result of a put');
+  return { header, prevKv: result.previous };
+}
+
+export function toDeleteRangeResponse(
+  header: ResponseHeader,
+  { results: [result] }: EtcdTxnResult,
+): Init<DeleteRangeResponse> {
+  assert(result?.kind === 'deleteRange', 'a delete has the result of a delete');
+  return { header, deleted: result.deleted, prevKvs: result.previous };
+}
+
+export function toTxnResponse(
+  header: ResponseHeader,
+  { succeeded, results }: EtcdTxnResult,
+): Init<TxnResponse> {
+  return { header, succeeded, responses: results.map(toResponseOp) };
+}
+
+function toResponseOp(result: EtcdResult): Init<ResponseOp> {
   // As in etcd, the headers inside a transaction have only a revision, and a nested one has none.
   if (result.kind === 'txn') {
     const { succeeded, results } = result;

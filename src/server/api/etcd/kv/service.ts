@@ -1,4 +1,3 @@
-import { assert } from '../../../../base/index.ts';
 import { checkEtcdTxn, type EtcdTxn } from '../../../../core/tree/index.ts';
 import {
   etcdErrors,
@@ -6,22 +5,19 @@ import {
   methods,
   type PutResponse,
 } from '../../../../protocol/etcd/index.ts';
-import type { Call } from '../call.ts';
-import { proposeAction } from '../commands.ts';
+import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { type Service, unary } from '../handler.ts';
 import { findLease } from '../lease/lookup.ts';
-import { executeRange, executeTxn, proposeTxn } from './execute.ts';
+import { executeRange } from './range.ts';
 import { isSerializable, toDeleteRange, toPut, toRange, toSingleTxn, toTxn } from './requests.ts';
-import { toResponseOp } from './responses.ts';
+import { toDeleteRangeResponse, toPutResponse, toTxnResponse } from './responses.ts';
+import { proposeTxn, TxnExecution } from './txn.ts';
 
 /** The KV service. */
 export const kvService: Service = (context) => [
   unary(methods.range, (call, request) =>
-    executeRange(context, call, toRange(request), request.serializable, (result, revision) => {
-      const { kvs, count, more } = result;
-      call.respond({ header: context.header(revision), kvs, count, more });
-    }),
+    executeRange(context, call, toRange(request), request.serializable),
   ),
 
   unary(methods.put, (call, request) => {
@@ -30,41 +26,24 @@ export const kvService: Service = (context) => [
     if (!ignoreValue || lease === 0n || checkEtcdTxn(txn) !== null)
       return put(context, call, txn, prevKv);
     // If both the lease and the key are missing, etcd's Put reports the lease, and its Txn the key.
-    call.read(() => {
+    call.afterReadBarrier(() => {
       if (findLease(context, call, lease) === null) call.fail(etcdErrors.leaseNotFound);
       else put(context, call, txn, prevKv);
     });
   }),
 
-  unary(methods.deleteRange, (call, request) =>
-    executeTxn(
-      context,
-      call,
-      toSingleTxn(toDeleteRange(request)),
-      ({ results: [result] }, revision) => {
-        assert(result?.kind === 'deleteRange', 'a delete has the result of a delete');
-        const { deleted, previous: prevKvs } = result;
-        call.respond({ header: context.header(revision), deleted, prevKvs });
-      },
-    ),
-  ),
+  unary(methods.deleteRange, (call, request) => {
+    const txn = toSingleTxn(toDeleteRange(request));
+    new TxnExecution(context, call, txn, toDeleteRangeResponse).start();
+  }),
 
   unary(methods.txn, (call, request) =>
-    executeTxn(
-      context,
-      call,
-      toTxn(request),
-      ({ succeeded, results }, revision) => {
-        const responses = results.map(toResponseOp);
-        call.respond({ header: context.header(revision), succeeded, responses });
-      },
-      isSerializable(request),
-    ),
+    new TxnExecution(context, call, toTxn(request), toTxnResponse).start(isSerializable(request)),
   ),
 
   // `physical` makes no difference, because a compaction is complete once it is applied.
   unary(methods.compact, (call, { revision }) =>
-    proposeAction(context, call, { kind: 'compact', revision }, (_, latest) =>
+    call.propose({ kind: 'compact', revision }, (_, latest) =>
       call.respond({ header: context.header(latest) }),
     ),
   ),
@@ -72,17 +51,10 @@ export const kvService: Service = (context) => [
 
 function put(
   context: ServiceContext,
-  call: Call<Init<PutResponse>>,
+  call: EtcdCall<Init<PutResponse>>,
   txn: EtcdTxn,
   prevKv: boolean,
 ): void {
-  if (!prevKv) {
-    return proposeTxn(context, call, txn, (_, revision) =>
-      call.respond({ header: context.header(revision) }),
-    );
-  }
-  executeTxn(context, call, txn, ({ results: [result] }, revision) => {
-    assert(result?.kind === 'put', 'a put has the result of a put');
-    call.respond({ header: context.header(revision), prevKv: result.previous });
-  });
+  if (prevKv) return new TxnExecution(context, call, txn, toPutResponse).start();
+  proposeTxn(call, txn, (_, revision) => call.respond({ header: context.header(revision) }));
 }

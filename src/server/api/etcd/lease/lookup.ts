@@ -4,7 +4,7 @@ import {
   type Lease,
   leaseKey,
 } from '../../../../core/tree/index.ts';
-import type { Call } from '../call.ts';
+import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import type { KeepAliveBatcher } from './batcher.ts';
 
@@ -12,11 +12,15 @@ import type { KeepAliveBatcher } from './batcher.ts';
 export type LiveLease = { readonly lease: Lease; readonly leftMs: number };
 
 /** Leases of other names appear not to exist. */
-export const seesLease = ({ client }: Call<never>, lease: Lease): boolean =>
+export const seesLease = ({ client }: EtcdCall<never>, lease: Lease): boolean =>
   lease.owner === importedLeaseOwner || client.scope?.seesLease(lease) !== false;
 
 /** Returns the lease in this node's state, if the client may see it. */
-export function findLease(context: ServiceContext, call: Call<never>, id: bigint): Lease | null {
+export function findLease(
+  context: ServiceContext,
+  call: EtcdCall<never>,
+  id: bigint,
+): Lease | null {
   const treeId = findEtcdLease(context.etcd(), id);
   const lease = treeId === undefined ? undefined : context.node.view().leases.get(leaseKey(treeId));
   return lease !== undefined && seesLease(call, lease) ? lease : null;
@@ -31,7 +35,7 @@ export function findLease(context: ServiceContext, call: Call<never>, id: bigint
  */
 export function confirmLeases(
   context: ServiceContext,
-  call: Call<never>,
+  call: EtcdCall<never>,
   batcher: KeepAliveBatcher,
   ids: readonly bigint[],
   done: (leases: readonly (LiveLease | null)[]) => void,
@@ -46,19 +50,19 @@ export function confirmLeases(
       found.map(({ lease }) => lease.id),
       {
         left: (times) =>
-          call.guard(() => {
+          call.runGuarded(() => {
             for (const [i, { index, lease }] of found.entries()) {
               const leftMs = times[i] ?? 0;
               if (leftMs > 0) results[index] = { lease, leftMs };
             }
             then();
           }),
-        failed: (error) => call.guard(() => call.fail(error)),
+        failed: (error) => call.runGuarded(() => call.fail(error)),
       },
     );
   };
   queryMissing(() => {
-    if (results.includes(null)) call.read(() => queryMissing(() => done(results)));
+    if (results.includes(null)) call.afterReadBarrier(() => queryMissing(() => done(results)));
     else done(results);
   });
 }

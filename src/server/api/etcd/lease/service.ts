@@ -15,8 +15,7 @@ import {
   type LeaseReference,
   methods,
 } from '../../../../protocol/etcd/index.ts';
-import type { Call, Receiver } from '../call.ts';
-import { proposeAction } from '../commands.ts';
+import type { EtcdCall, RequestReceiver } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { type Service, stream, unary } from '../handler.ts';
 import { KeepAliveBatcher } from './batcher.ts';
@@ -28,7 +27,7 @@ export const leaseService: Service = (context) => {
   const queries = new KeepAliveBatcher(context, false);
   return [
     unary(methods.leaseGrant, (call, { id, ttl }) =>
-      proposeAction(context, call, { kind: 'grant', id, ttlSeconds: ttl }, (outcome, revision) => {
+      call.propose({ kind: 'grant', id, ttlSeconds: ttl }, (outcome, revision) => {
         assert(outcome.kind === 'granted', 'a grant has the outcome of a grant');
         call.respond({ header: context.header(revision), id: outcome.id, ttl: outcome.ttlSeconds });
       }),
@@ -36,18 +35,18 @@ export const leaseService: Service = (context) => {
 
     unary(methods.leaseRevoke, (call, { id }) => {
       const revoke = () =>
-        proposeAction(context, call, { kind: 'revoke', id }, (_, revision) =>
+        call.propose({ kind: 'revoke', id }, (_, revision) =>
           call.respond({ header: context.header(revision) }),
         );
       if (call.client.scope === null) return revoke();
       const refusal = call.client.getRefusal('write');
       if (refusal !== null) return call.fail(refusal);
-      call.read(() => {
+      call.afterReadBarrier(() => {
         const lease = findLease(context, call, id);
         if (lease === null) return call.fail(etcdErrors.leaseNotFound);
         if (lease.owner !== importedLeaseOwner) return revoke();
         call.scan(scanMayDelete(call, lease), (isAllowed) =>
-          isAllowed ? revoke() : call.fail(call.denial),
+          isAllowed ? revoke() : call.fail(call.permissionError),
         );
       });
     }),
@@ -67,17 +66,17 @@ export const leaseService: Service = (context) => {
           const response = { header, id, ttl, grantedTtl: lease.lengthMs / 1000 };
           if (!wantsKeys) return call.respond(response);
           call.scan(scanKeys(call, lease), (keys) =>
-            keys === null ? call.fail(call.denial) : call.respond({ ...response, keys }),
+            keys === null ? call.fail(call.permissionError) : call.respond({ ...response, keys }),
           );
         });
-      if (wantsKeys) call.read(query);
+      if (wantsKeys) call.afterReadBarrier(query);
       else query();
     }),
 
     unary(methods.leaseLeases, (call) => {
       const refusal = call.client.getRefusal('read');
       if (refusal !== null) return call.fail(refusal);
-      call.read(() => {
+      call.afterReadBarrier(() => {
         const header = context.header();
         call.scan(scanLeases(call, context.node.view()), (leases) =>
           call.respond({ header, leases }),
@@ -88,7 +87,7 @@ export const leaseService: Service = (context) => {
 };
 
 /** Returns the keys of a lease, or `null` if the client may not read one of them. */
-function* scanKeys(call: Call<never>, { files }: Lease): Scan<string[] | null> {
+function* scanKeys(call: EtcdCall<never>, { files }: Lease): Scan<string[] | null> {
   const keys: string[] = [];
   for (const [path] of files.entries()) {
     const key = etcdPathToKey(path);
@@ -100,7 +99,7 @@ function* scanKeys(call: Call<never>, { files }: Lease): Scan<string[] | null> {
 }
 
 /** Returns true if the client may write all files of the lease. */
-function* scanMayDelete({ client }: Call<never>, { files }: Lease): Scan<boolean> {
+function* scanMayDelete({ client }: EtcdCall<never>, { files }: Lease): Scan<boolean> {
   for (const [path] of files.entries()) {
     if (client.scope?.checkCommand({ kind: 'delete', path, guard: -1 })) return false;
     yield 1;
@@ -108,7 +107,7 @@ function* scanMayDelete({ client }: Call<never>, { files }: Lease): Scan<boolean
   return true;
 }
 
-function* scanLeases(call: Call<never>, { etcd, leases }: TreeState): Scan<LeaseReference[]> {
+function* scanLeases(call: EtcdCall<never>, { etcd, leases }: TreeState): Scan<LeaseReference[]> {
   const visible: LeaseReference[] = [];
   for (const link of etcd?.leases ?? []) {
     const lease = leases.get(leaseKey(link.lease));
@@ -122,9 +121,9 @@ function* scanLeases(call: Call<never>, { etcd, leases }: TreeState): Scan<Lease
  * Handles the requests of one LeaseKeepAlive call, and responds in their order. One batch is in
  * flight at a time, and the requests that arrive meanwhile form the next.
  */
-class KeepAliveStream implements Receiver<LeaseReference> {
+class KeepAliveStream implements RequestReceiver<LeaseReference> {
   readonly #context: ServiceContext;
-  readonly #call: Call<Init<LeaseKeepAliveResponse>>;
+  readonly #call: EtcdCall<Init<LeaseKeepAliveResponse>>;
   readonly #batcher: KeepAliveBatcher;
   readonly #waiting: bigint[] = [];
   #isBusy = false;
@@ -132,7 +131,7 @@ class KeepAliveStream implements Receiver<LeaseReference> {
 
   constructor(
     context: ServiceContext,
-    call: Call<Init<LeaseKeepAliveResponse>>,
+    call: EtcdCall<Init<LeaseKeepAliveResponse>>,
     batcher: KeepAliveBatcher,
   ) {
     this.#context = context;

@@ -20,10 +20,10 @@ import {
   type Server,
   type UnsentBudget,
 } from '../../rpc/index.ts';
-import { GrpcAdapter, type GrpcWire } from '../grpc/index.ts';
-import { type EtcdConnection, EtcdServer } from '../index.ts';
-import { JsonConnection } from './json-connection.ts';
+import { GrpcTransport, type GrpcWire } from '../grpc/index.ts';
+import { type CallDispatcher, EtcdServer } from '../index.ts';
 import { JsonGateway } from './json-gateway.ts';
+import { JsonTransport } from './json-transport.ts';
 import { createProbes, explainUnready } from './probes.ts';
 
 export type EtcdListenerDeps = {
@@ -62,9 +62,8 @@ export class EtcdListener {
   readonly #deps: EtcdListenerDeps;
   readonly #etcd: EtcdServer;
   readonly #port: ListenerPort;
-  readonly #connections = new Map<Socket, GrpcAdapter | JsonConnection>();
-  /** The gRPC connections that wait for the node to start. */
-  readonly #delayed = new Set<Socket>();
+  readonly #transports = new Map<Socket, GrpcTransport | JsonTransport>();
+  readonly #socketsAwaitingStartup = new Set<Socket>();
   #stopped: Promise<void> | null = null;
 
   constructor(deps: EtcdListenerDeps) {
@@ -73,7 +72,7 @@ export class EtcdListener {
     const { errors } = server;
     this.#etcd = new EtcdServer({ server, unsent, closeSlowest: () => this.#closeSlowest() });
     const probes = createProbes(() => this.#etcd.obstacles());
-    const gateway = new JsonGateway({ server, browsers, admit: this.#admitJson });
+    const gateway = new JsonGateway({ server, browsers, admitSocket: this.#admitJson });
     const http = createHttpServer({
       errors,
       upgrades: new Map(),
@@ -94,7 +93,7 @@ export class EtcdListener {
         // gRPC clients offer only h2. All others get HTTP/1.1, which the JSON gateway needs.
         alpn: ['http/1.1', 'h2'],
       },
-      use: (socket) => this.#connections.get(socket)?.use ?? null,
+      use: (socket) => this.#transports.get(socket)?.use ?? null,
     });
     server.ports.add(this.#port);
   }
@@ -111,7 +110,7 @@ export class EtcdListener {
   }
 
   counts(): EtcdCounts {
-    const requests = [...this.#etcd.requests].map(([{ name }, count]) => [name, count] as const);
+    const requests = [...this.#etcd.callCounts].map(([{ name }, count]) => [name, count] as const);
     return { ...this.#port.stats(), requests };
   }
 
@@ -123,9 +122,9 @@ export class EtcdListener {
 
   async #stop(): Promise<void> {
     this.#port.close();
-    for (const socket of this.#delayed) socket.destroy();
+    for (const socket of this.#socketsAwaitingStartup) socket.destroy();
     const isClosed = () => this.#port.connections === 0;
-    await drainAndClose(() => this.#connections.values(), this.#deps.clock, isClosed);
+    await drainAndClose(() => this.#transports.values(), this.#deps.clock, isClosed);
     this.#port.destroyAll();
     this.#etcd.close();
   }
@@ -133,7 +132,7 @@ export class EtcdListener {
   #closeSlowest(): void {
     let slowest: Socket | null = null;
     let unsentBytes: number = limits.http2StreamUnsentBytes;
-    for (const [socket, { use }] of this.#connections) {
+    for (const [socket, { use }] of this.#transports) {
       if (use.unsentBytes > unsentBytes) [slowest, unsentBytes] = [socket, use.unsentBytes];
     }
     if (slowest === null) return;
@@ -142,18 +141,18 @@ export class EtcdListener {
     slowest.destroy();
   }
 
-  #connect(socket: Socket): EtcdConnection {
+  #createDispatcher(socket: Socket): CallDispatcher {
     // Without --tls-client-auth, a certificate from the CA grants nothing.
     const commonName = this.#deps.tls?.clientsCertified === true ? certifiedName(socket) : null;
-    return this.#etcd.connect({ address: socket.remoteAddress ?? '', commonName });
+    return this.#etcd.createDispatcher({ address: socket.remoteAddress ?? '', commonName });
   }
 
-  #track(socket: Socket, connection: GrpcAdapter | JsonConnection): void {
-    this.#connections.set(socket, connection);
-    socket.on('drain', () => connection.drained());
+  #track(socket: Socket, transport: GrpcTransport | JsonTransport): void {
+    this.#transports.set(socket, transport);
+    socket.on('drain', () => transport.drained());
     socket.once('close', () => {
-      this.#connections.delete(socket);
-      connection.closed();
+      this.#transports.delete(socket);
+      transport.closed();
     });
   }
 
@@ -177,29 +176,34 @@ export class EtcdListener {
     const release = () => {
       timeout.cancel();
       cancel();
-      this.#delayed.delete(socket);
+      this.#socketsAwaitingStartup.delete(socket);
     };
-    this.#delayed.add(socket.pause().once('close', release));
+    this.#socketsAwaitingStartup.add(socket.pause().once('close', release));
   };
 
   #serveGrpc(socket: Socket, first: Buffer, rejection: ConnectionRejection | null): void {
     const deps = { ...this.#deps, errors: this.#deps.server.errors };
     const refusal = rejection && toRefusal(rejection);
-    const adapter = new GrpcAdapter(deps, new SocketWire(socket), this.#connect(socket), refusal);
-    this.#track(socket, adapter);
-    socket.on('data', (chunk: Buffer) => adapter.received(chunk));
-    adapter.received(first);
+    const transport = new GrpcTransport(
+      deps,
+      new SocketWire(socket),
+      this.#createDispatcher(socket),
+      refusal,
+    );
+    this.#track(socket, transport);
+    socket.on('data', (chunk: Buffer) => transport.received(chunk));
+    transport.received(first);
   }
 
-  readonly #admitJson = (socket: Socket): JsonConnection | EtcdError => {
-    const known = this.#connections.get(socket);
-    if (known instanceof JsonConnection) return known;
+  readonly #admitJson = (socket: Socket): JsonTransport | EtcdError => {
+    const known = this.#transports.get(socket);
+    if (known instanceof JsonTransport) return known;
     const rejection = this.#port.admitClient(socket);
     if (rejection !== null) return toRefusal(rejection);
     const deps = { ...this.#deps, errors: this.#deps.server.errors };
-    const connection = new JsonConnection(deps, socket, this.#connect(socket));
-    this.#track(socket, connection);
-    return connection;
+    const transport = new JsonTransport(deps, socket, this.#createDispatcher(socket));
+    this.#track(socket, transport);
+    return transport;
   };
 }
 

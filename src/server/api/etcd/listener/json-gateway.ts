@@ -16,14 +16,14 @@ import {
   parseTarget,
 } from '../../http/index.ts';
 import type { Server } from '../../rpc/index.ts';
-import { extractToken, sendError } from './json-call.ts';
-import { JsonConnection } from './json-connection.ts';
+import { extractToken, sendError } from './json-message-stream.ts';
+import { JsonTransport } from './json-transport.ts';
 
 export type JsonGatewayDeps = {
   readonly server: Pick<Server, 'guarded'>;
   readonly browsers: BrowserRules;
-  /** Returns the client connection of a socket, or the reason to reject the socket. */
-  readonly admit: (socket: Socket) => JsonConnection | EtcdError;
+  /** Returns the transport of a socket, or the reason to reject the socket. */
+  readonly admitSocket: (socket: Socket) => JsonTransport | EtcdError;
 };
 
 const allow = 'POST, OPTIONS';
@@ -39,10 +39,10 @@ export class JsonGateway {
   }
 
   readonly onRequest = (request: IncomingMessage, response: ServerResponse): void => {
-    const connection = this.#deps.admit(request.socket);
-    if (!(connection instanceof JsonConnection)) {
+    const transport = this.#deps.admitSocket(request.socket);
+    if (!(transport instanceof JsonTransport)) {
       response.shouldKeepAlive = false;
-      return sendError(response, connection);
+      return sendError(response, transport);
     }
     const { host, path } = parseTarget(request);
     try {
@@ -62,7 +62,7 @@ export class JsonGateway {
       : hostRefusal(host, this.#deps.browsers.hosts);
     if (refusal !== null) return sendError(response, denied(refusal));
     const coding = request.headers['content-encoding'] ?? 'identity';
-    if (coding.toLowerCase() === 'identity') return connection.enqueue(found, response);
+    if (coding.toLowerCase() === 'identity') return transport.enqueue(found, response);
     const message = `Content-Encoding "${truncateForMessage(coding)}" is not supported: send the body uncompressed`;
     sendError(response, { code: grpcCodes.unimplemented, message });
   };

@@ -7,10 +7,10 @@ import {
   type WatchEvent,
   type WatchResponse,
 } from '../../../../protocol/etcd/index.ts';
-import type { Call } from '../call.ts';
+import type { EtcdCall } from '../call.ts';
 import { type LongReads, shortBytesMax } from '../kv/long-reads.ts';
 
-export type WatchCall = Call<Init<WatchResponse>>;
+export type WatchCall = EtcdCall<Init<WatchResponse>>;
 
 /** Room for the header and the other fields of a fragment. */
 const responseOverheadBytes = 128;

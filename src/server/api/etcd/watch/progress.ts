@@ -73,7 +73,7 @@ export class ProgressReporter {
   readonly check = (): void => {
     const { context, call, outbox } = this.#deps;
     const hub = context.watchHub;
-    call.guard(() => {
+    call.runGuarded(() => {
       if (hub.isSettled && outbox.hasCapacity()) {
         if (this.#isIntervalOver) this.#notifyIdleWatches(hub.revision);
         this.#answerRequest(hub.revision);

@@ -7,7 +7,7 @@ import {
   type WatchEvent,
   type WatchRequest,
 } from '../../../../protocol/etcd/index.ts';
-import type { Receiver } from '../call.ts';
+import type { RequestReceiver } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { type Service, stream } from '../handler.ts';
 import { EventOption } from './changes.ts';
@@ -33,7 +33,7 @@ export const watchService: Service = (context) => [
 ];
 
 /** Handles the requests of one Watch call. */
-class WatchStream implements Receiver<WatchRequest> {
+class WatchStream implements RequestReceiver<WatchRequest> {
   readonly #context: ServiceContext;
   readonly #call: WatchCall;
   readonly #outbox: Outbox;
@@ -134,7 +134,7 @@ class WatchStream implements Receiver<WatchRequest> {
     if (Math.max(key.length, rangeEnd.length) > limits.pathBytesMax) {
       return `${etcdErrors.requestTooLarge.message}: a watched key may have ${limits.pathBytesMax} bytes`;
     }
-    if (!this.#call.mayRead(key, rangeEnd)) return formatDenial(this.#call.denial);
+    if (!this.#call.mayRead(key, rangeEnd)) return formatDenial(this.#call.permissionError);
     if (rangeEnd !== '' && rangeEnd !== '\0' && key >= rangeEnd) {
       return 'mvcc: watcher range is empty';
     }
@@ -184,7 +184,7 @@ class WatchStream implements Receiver<WatchRequest> {
     entry.scope = scope;
     const { key, rangeEnd } = entry.watch.request;
     if (call.mayRead(key, rangeEnd)) return false;
-    this.#end(entry, { cancelReason: formatDenial(call.denial) });
+    this.#end(entry, { cancelReason: formatDenial(call.permissionError) });
     return true;
   }
 

@@ -2,7 +2,7 @@ import { limits } from '../../../../base/index.ts';
 import type { EtcdKeyRange } from '../../../../core/tree/index.ts';
 import { eventBytes, type WatchEvent } from '../../../../protocol/etcd/index.ts';
 import type { Slice } from '../../../node/index.ts';
-import type { Call } from '../call.ts';
+import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { readBatch, SharedChange, toEvents } from './changes.ts';
 import { responseSteps, type Subscriber } from './hub.ts';
@@ -23,7 +23,7 @@ export type Watch = Subscriber & { next: number; readonly request: WatchRequest 
 
 export type WatchSetDeps = {
   readonly context: ServiceContext;
-  readonly call: Pick<Call<unknown>, 'client' | 'onEnd' | 'threw'>;
+  readonly call: Pick<EtcdCall<unknown>, 'client' | 'onEnd' | 'onException'>;
   /** Events are delivered only while this returns true. Call `resume` once it does again. */
   readonly hasCapacity: () => boolean;
   /** Called when no watch is behind any more. */
@@ -107,7 +107,7 @@ export class WatchSet {
       }
       this.#deps.onCaughtUp?.();
     } catch (error) {
-      this.#deps.call.threw(error);
+      this.#deps.call.onException(error);
     }
     return false;
   }
@@ -118,7 +118,7 @@ export class WatchSet {
         watch.request.onEvents(events, through);
       else this.#fallBehind(watch, from);
     } catch (error) {
-      this.#deps.call.threw(error);
+      this.#deps.call.onException(error);
     }
   }
 

@@ -14,18 +14,18 @@ export type GrpcWire = Pick<
   readonly close: () => void;
 };
 
-export type OutputDeps = {
+export type GrpcWriterDeps = {
   readonly http2: GrpcConnection;
   readonly wire: GrpcWire;
   readonly clock: Clock;
   readonly unsent: UnsentBudget;
   /** Closes the connection at once, and logs the reason. */
-  readonly drop: (reason: string) => void;
-  readonly threw: (error: unknown) => void;
+  readonly disconnect: (reason: string) => void;
+  readonly onException: (error: unknown) => void;
 };
 
 /** Schedules microtasks without the async context that `queueMicrotask` creates for each call. */
-const settled = Promise.resolve();
+const resolvedPromise = Promise.resolve();
 
 /** How long the acknowledgement of a PING is delayed. Clients allow at least a second. */
 const pingAckDelayMs = 250;
@@ -36,11 +36,11 @@ const pingAckDelayMs = 250;
 const pingAckDelayBytes = 32 * 1024;
 
 /** Writes a connection's output in batches, and counts its backlog in the node's budget. */
-export class Output {
-  readonly threw: (error: unknown) => void;
-  /** The calls that wait for the congestion to end. */
-  readonly starved = new Set<{ readonly drain: () => void }>();
-  readonly #deps: OutputDeps;
+export class GrpcWriter {
+  readonly onException: (error: unknown) => void;
+  /** The streams that wait for the congestion to end. */
+  readonly blockedStreams = new Set<{ readonly drain: () => void }>();
+  readonly #deps: GrpcWriterDeps;
   /** This connection's share of the budget. It is 0 unless the client is behind. */
   #countedBytes = 0;
   /** Runs while the acknowledgement of a PING is delayed. */
@@ -50,9 +50,9 @@ export class Output {
   #isFlushing = false;
   #isClosed = false;
 
-  constructor(deps: OutputDeps) {
+  constructor(deps: GrpcWriterDeps) {
     this.#deps = deps;
-    this.threw = deps.threw;
+    this.onException = deps.onException;
   }
 
   get unsentBytes(): number {
@@ -66,16 +66,16 @@ export class Output {
   }
 
   /** Returns whether another message may be queued. Closes the connection at twice the budget. */
-  admit(): boolean {
+  mayQueueMessage(): boolean {
     const { unsent } = this.#deps;
     if (this.#countedBytes > 0 && unsent.bytes > 2 * unsent.bytesMax) {
-      this.#deps.drop(`the client has not read ${this.#countedBytes} bytes of responses`);
+      this.#deps.disconnect(`the client has not read ${this.#countedBytes} bytes of responses`);
     }
     return !this.#isClosed;
   }
 
   /** Updates the budget. Call it whenever the backlog may have changed. */
-  count(): void {
+  updateBudget(): void {
     const { http2, wire, unsent } = this.#deps;
     // No event reports when a transport that is not full has sent its last bytes.
     const backlog = this.#isClosed ? 0 : http2.unsentBytes + (wire.isFull ? wire.unsentBytes : 0);
@@ -85,12 +85,12 @@ export class Output {
   }
 
   /** Schedules one write for all the responses that the current task produces. */
-  schedule(): void {
+  scheduleWrite(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     // A chain of microtasks would hold the event loop for as long as a fast client keeps reading.
     if (this.#isFlushing) this.#deps.clock.soon(this.#flush);
-    else void settled.then(this.#flush);
+    else void resolvedPromise.then(this.#flush);
   }
 
   /** Schedules a later write for the acknowledgement of a PING. */
@@ -98,15 +98,15 @@ export class Output {
     this.#pingTimer ??= this.#deps.clock.after(pingAckDelayMs, () => {
       this.#pingTimer = null;
       this.#bytesSincePing = 0;
-      this.schedule();
+      this.scheduleWrite();
     });
   }
 
   close(): void {
     this.#isClosed = true;
     this.#pingTimer?.cancel();
-    this.starved.clear();
-    this.count();
+    this.blockedStreams.clear();
+    this.updateBudget();
   }
 
   readonly #flush = (): void => {
@@ -116,7 +116,7 @@ export class Output {
     try {
       this.#write();
     } catch (error) {
-      this.threw(error);
+      this.onException(error);
     }
     this.#isFlushing = false;
   };
@@ -138,13 +138,13 @@ export class Output {
         this.close();
         return wire.close();
       }
-      if (http2.hasOutput && !http2.hasOnlyPingAck && !wire.isFull) this.schedule();
+      if (http2.hasOutput && !http2.hasOnlyPingAck && !wire.isFull) this.scheduleWrite();
     }
-    this.count();
-    for (const call of this.starved) {
+    this.updateBudget();
+    for (const stream of this.blockedStreams) {
       if (this.isCongested) break;
-      this.starved.delete(call);
-      call.drain();
+      this.blockedStreams.delete(stream);
+      stream.drain();
     }
   }
 }

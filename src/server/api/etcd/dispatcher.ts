@@ -1,19 +1,25 @@
 import { type ClusterError, internalError } from '../../../base/index.ts';
-import { type EtcdError, etcdErrors, grpcCodes } from '../../../protocol/etcd/index.ts';
+import {
+  type EtcdError,
+  etcdErrors,
+  grpcCodes,
+  type Method,
+} from '../../../protocol/etcd/index.ts';
 import type { ClientConnection, ClientPermissions } from '../rpc/index.ts';
-import { Call, type CallOwner, type Handler } from './call.ts';
+import { type CallOwner, EtcdCall, type MethodHandler } from './call.ts';
 import type { ServiceContext } from './context.ts';
 import { Credentials, etcdProgram, Rejection } from './credentials.ts';
 import { deadlineError, toEtcdError } from './errors.ts';
 import type { LeaderMonitor } from './leader-monitor.ts';
-import type { CallInput, CallTransport, EtcdPeer } from './transport.ts';
+import type { CallInput, EtcdPeer, MessageStream } from './message-stream.ts';
+import type { LimitLog } from './rejections.ts';
 
-export type EtcdConnectionDeps = {
+export type CallDispatcherDeps = {
   readonly context: ServiceContext;
-  readonly leader: LeaderMonitor;
-  /** Counts the call and returns its handler. */
-  readonly dispatch: (transport: CallTransport) => Handler | undefined;
-  readonly onClosed: (connection: EtcdConnection) => void;
+  readonly leaderMonitor: LeaderMonitor;
+  readonly handlers: ReadonlyMap<Method, MethodHandler>;
+  readonly callCounts: Map<Method, number>;
+  readonly onClosed: (dispatcher: CallDispatcher) => void;
 };
 
 const ignore = (): void => {};
@@ -24,114 +30,119 @@ const ignoredInput: CallInput = {
   drain: ignore,
 };
 
-/** Admits the calls of one client connection, and ends them when they can no longer be served. */
-export class EtcdConnection implements CallOwner {
+/** Admits and starts the calls of one connection, and ends them when they can no longer be served. */
+export class CallDispatcher implements CallOwner {
   /** The identity of the latest call, or `null` before the first. */
-  client: ClientConnection | null = null;
-  readonly #deps: EtcdConnectionDeps;
+  latestClient: ClientConnection | null = null;
+  readonly limitLog: LimitLog;
+  readonly #deps: CallDispatcherDeps;
   readonly #peer: EtcdPeer;
   readonly #credentials: Credentials;
   /** Each call has its own token, so a connection can have several identities. */
   readonly #clients = new Map<ClientPermissions, ClientConnection>();
-  readonly #calls = new Set<Call<unknown>>();
-  #shortCalls = 0;
+  readonly #calls = new Set<EtcdCall<unknown>>();
+  #shortLivedCallCount = 0;
   #isStopping = false;
 
-  constructor(deps: EtcdConnectionDeps, peer: EtcdPeer) {
+  constructor(deps: CallDispatcherDeps, peer: EtcdPeer) {
     this.#deps = deps;
+    this.limitLog = deps.context.limitLog;
     this.#peer = peer;
     this.#credentials = new Credentials(deps.context.server, peer);
   }
 
-  /** The number of calls in flight, excluding streams and waits. */
-  get requests(): number {
-    return this.#shortCalls;
+  /** True if only long-lived calls are open. */
+  get isIdle(): boolean {
+    return this.#shortLivedCallCount === 0;
   }
 
-  get idle(): boolean {
-    return this.#shortCalls === 0;
-  }
-
-  open(transport: CallTransport): CallInput {
-    let call: Call<unknown> | Rejection;
+  openCall(stream: MessageStream): CallInput {
+    let call: EtcdCall<unknown> | Rejection;
     try {
-      call = this.#admit(transport);
+      call = this.#admit(stream);
     } catch (error) {
-      this.#deps.context.server.errors.report('etcd', error, transport.method.name);
+      this.#deps.context.server.errors.report('etcd', error, stream.method.name);
       call = new Rejection(toEtcdError(internalError('none')));
     }
     if (call instanceof Rejection) {
       const { error, afterMs } = call;
-      if (afterMs === 0) transport.end(error);
-      else this.#deps.context.clock.after(afterMs, () => transport.end(error));
+      if (afterMs === 0) stream.end(error);
+      else this.#deps.context.clock.after(afterMs, () => stream.end(error));
       return ignoredInput;
     }
     this.#calls.add(call);
-    if (call.handler.isLong) this.#supervise(call, transport.timeoutMs);
-    else this.#shortCalls += 1;
+    if (call.handler.isLongLived) this.#endOnDeadlineOrLeaderLoss(call, stream.timeoutMs);
+    else this.#shortLivedCallCount += 1;
     call.start();
     return call;
   }
 
-  release(call: Call<unknown>): void {
-    if (this.#calls.delete(call) && !call.handler.isLong) this.#shortCalls -= 1;
+  release(call: EtcdCall<unknown>): void {
+    if (this.#calls.delete(call) && !call.handler.isLongLived) this.#shortLivedCallCount -= 1;
   }
 
-  /** Rejects new calls, because the node is stopping. */
-  quiesce(): void {
+  rejectNewCalls(): void {
     this.#isStopping = true;
   }
 
   /** Ends all calls, because the node is stopping. */
-  end(): void {
-    this.quiesce();
-    this.failAll(etcdErrors.stopped);
+  endAllCalls(): void {
+    this.rejectNewCalls();
+    this.failAllCalls(etcdErrors.stopped);
   }
 
-  failAll(error: EtcdError): void {
+  failAllCalls(error: EtcdError): void {
     for (const call of [...this.#calls]) call.fail(error);
   }
 
   /** Cancels all calls after the transport has closed. Proposed writes continue. */
-  closed(): void {
-    this.quiesce();
+  close(): void {
+    this.rejectNewCalls();
     for (const call of [...this.#calls]) call.cancel();
     for (const client of this.#clients.values()) client.close();
     this.#clients.clear();
     this.#deps.onClosed(this);
   }
 
-  #admit(transport: CallTransport): Call<unknown> | Rejection {
-    const { context, leader, dispatch } = this.#deps;
-    const handler = dispatch(transport);
+  #admit(stream: MessageStream): EtcdCall<unknown> | Rejection {
+    const { context, leaderMonitor, handlers, callCounts } = this.#deps;
+    const { method } = stream;
+    callCounts.set(method, (callCounts.get(method) ?? 0) + 1);
+    const handler = handlers.get(method);
     if (handler === undefined) {
-      const message = `unknown method ${transport.method.path}`;
+      const message = `unknown method ${method.path}`;
       return new Rejection({ code: grpcCodes.unimplemented, message });
     }
     if (this.#isStopping) return new Rejection(etcdErrors.stopped);
     // Clients resume their watches here during the election that follows the loss of the leader's
     // node. An error would end them, and Kubernetes would drop its caches.
-    if (transport.requiresLeader && (handler.isLong ? leader.isLost() : !leader.hasLeader())) {
+    if (
+      stream.requiresLeader &&
+      (handler.isLongLived ? leaderMonitor.isLost() : !leaderMonitor.hasLeader())
+    ) {
       return new Rejection(etcdErrors.noLeader);
     }
     const unavailable = context.checkAvailable();
     if (unavailable !== null) return new Rejection(unavailable);
     const permissions = handler.isPublic
       ? context.server.anonymous
-      : this.#credentials.authenticate(transport.token);
+      : this.#credentials.authenticate(stream.token);
     if (permissions instanceof Rejection) return permissions;
     const client = this.#clients.get(permissions) ?? this.#addClient(permissions);
-    if (!handler.isLong && this.#shortCalls >= client.limits.requestsPerConnectionMax) {
+    if (
+      !handler.isLongLived &&
+      this.#shortLivedCallCount >= client.limits.requestsPerConnectionMax
+    ) {
       return new Rejection(etcdErrors.tooManyRequests);
     }
-    if (!handler.isPublic || this.client === null) this.client = client;
+    if (!handler.isPublic || this.latestClient === null) this.latestClient = client;
     client.requestCount += 1;
-    return new Call(transport, handler, client, this);
+    return new EtcdCall(stream, handler, client, this);
   }
 
-  #supervise(call: Call<unknown>, timeoutMs: number | null): void {
-    const { context, leader } = this.#deps;
-    if (call.requiresLeader) call.onEnd(leader.onLost(() => call.fail(etcdErrors.noLeader)));
+  #endOnDeadlineOrLeaderLoss(call: EtcdCall<unknown>, timeoutMs: number | null): void {
+    const { context, leaderMonitor } = this.#deps;
+    if (call.requiresLeader) call.onEnd(leaderMonitor.onLost(() => call.fail(etcdErrors.noLeader)));
     if (timeoutMs === null || timeoutMs > timerMsMax) return;
     const timer = context.clock.after(timeoutMs, () => call.fail(deadlineError));
     call.onEnd(() => timer.cancel());
@@ -141,13 +152,13 @@ export class EtcdConnection implements CallOwner {
     this.#closeUnusedClients();
     const { server } = this.#deps.context;
     const client = server.createClient(permissions, ignore, this.#peer.address, etcdProgram);
-    const longCalls = () =>
-      [...this.#calls].filter((call) => call.client === client && call.handler.isLong);
+    const longLivedCalls = () =>
+      [...this.#calls].filter((call) => call.client === client && call.handler.isLongLived);
     client.onRevoked = (reason) => {
-      for (const call of longCalls()) call.fail(toRevocationError(permissions, reason));
+      for (const call of longLivedCalls()) call.fail(toRevocationError(permissions, reason));
     };
     client.onScopeChanged = () => {
-      for (const call of longCalls()) call.guard(() => call.onPermissionsChanged?.());
+      for (const call of longLivedCalls()) call.runGuarded(() => call.onPermissionsChanged?.());
     };
     this.#clients.set(permissions, client);
     return client;
@@ -156,7 +167,7 @@ export class EtcdConnection implements CallOwner {
   #closeUnusedClients(): void {
     const used = new Set([...this.#calls].map(({ client }) => client));
     for (const [permissions, client] of this.#clients) {
-      if (used.has(client) || client === this.client) continue;
+      if (used.has(client) || client === this.latestClient) continue;
       client.close();
       this.#clients.delete(permissions);
     }

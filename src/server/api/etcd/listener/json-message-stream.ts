@@ -19,17 +19,17 @@ import {
 import { parseTimeoutMs } from '../../../../protocol/http2/index.ts';
 import { discardBody } from '../../http/index.ts';
 import type { PartialFrame } from '../../rpc/index.ts';
-import type { CallInput, CallTransport, EtcdConnection } from '../index.ts';
+import type { CallDispatcher, CallInput, MessageStream } from '../index.ts';
 
-export type JsonCallDeps = {
-  readonly etcd: EtcdConnection;
+export type JsonMessageStreamDeps = {
+  readonly dispatcher: CallDispatcher;
   /** Tracks the request message that is being received. */
-  readonly partial: PartialFrame;
+  readonly partialFrame: PartialFrame;
   /** These two enforce the budget for unsent bytes. */
   readonly beforeWrite: () => void;
   readonly afterWrite: () => void;
   /** Runs a task, and closes the connection if it throws. */
-  readonly guard: (task: () => void) => void;
+  readonly runGuarded: (task: () => void) => void;
 };
 
 const json = 'application/json';
@@ -55,22 +55,22 @@ export function sendError(
   sendText(response, status, encodeJsonError(error), json);
 }
 
-/** Translates between one HTTP request and its call. */
-export class JsonCall implements CallTransport {
+/** Opens the call of one HTTP request, decodes its body and encodes its responses. */
+export class JsonMessageStream implements MessageStream {
   readonly method: Method;
   readonly token: string;
   readonly requiresLeader: boolean;
   readonly timeoutMs: number | null;
-  readonly #deps: JsonCallDeps;
+  readonly #deps: JsonMessageStreamDeps;
   readonly #response: ServerResponse;
   /** `null` if the body is a single message. */
   readonly #splitter: JsonSplitter | null;
   #chunks: Buffer[] = [];
   #bodyBytes = 0;
-  #input: CallInput | null = null;
+  #call: CallInput | null = null;
   #isEnded = false;
 
-  constructor(deps: JsonCallDeps, method: Method, response: ServerResponse) {
+  constructor(deps: JsonMessageStreamDeps, method: Method, response: ServerResponse) {
     const request = response.req;
     this.method = method;
     this.token = extractToken(request);
@@ -89,16 +89,16 @@ export class JsonCall implements CallTransport {
       return this.#reject(etcdErrors.requestTooLarge);
     }
     // The call is authorised before its body is read.
-    const input = this.#deps.etcd.open(this);
-    this.#input = input;
+    const call = this.#deps.dispatcher.openCall(this);
+    this.#call = call;
     if (this.#isEnded) return;
     if (request.headers.expect !== undefined) response.writeContinue();
-    request.on('data', (chunk: Buffer) => this.#parse(() => this.#onData(input, chunk)));
-    request.once('end', () => this.#parse(() => this.#onEnd(input)));
+    request.on('data', (chunk: Buffer) => this.#parse(() => this.#onData(call, chunk)));
+    request.once('end', () => this.#parse(() => this.#onEnd(call)));
     if (!this.method.streamsResponses) return;
     response.on('drain', () => {
       request.resume();
-      input.drain();
+      call.drain();
     });
   }
 
@@ -133,7 +133,7 @@ export class JsonCall implements CallTransport {
 
   end(error: EtcdError | null): void {
     const response = this.#response;
-    if (!this.#finish() || response.writableEnded) return;
+    if (!this.#markEnded() || response.writableEnded) return;
     this.#write(() => {
       if (error !== null && !this.method.streamsResponses) return sendError(response, error);
       discardBody(response.req);
@@ -142,42 +142,42 @@ export class JsonCall implements CallTransport {
     });
   }
 
-  #onData(input: CallInput, chunk: Buffer): void {
+  #onData(call: CallInput, chunk: Buffer): void {
     const splitter = this.#splitter;
     if (splitter === null) {
       this.#bodyBytes += chunk.length;
       if (this.#bodyBytes > limits.etcdJsonBytesMax)
         return this.#reject(etcdErrors.requestTooLarge);
       this.#chunks.push(chunk);
-      return this.#deps.partial.update(this.#bodyBytes, false);
+      return this.#deps.partialFrame.update(this.#bodyBytes, false);
     }
     const objects = splitter.push(chunk);
-    this.#deps.partial.update(splitter.pendingBytes, objects.length > 0);
-    for (const object of objects) this.#deliver(input, object);
+    this.#deps.partialFrame.update(splitter.pendingBytes, objects.length > 0);
+    for (const object of objects) this.#deliver(call, object);
     if (!this.#isEnded && !this.hasCapacity()) this.#response.req.pause();
   }
 
-  #onEnd(input: CallInput): void {
+  #onEnd(call: CallInput): void {
     if (this.#splitter === null) {
       const body = Buffer.concat(this.#chunks);
       this.#releaseBody();
-      this.#deliver(input, body);
+      this.#deliver(call, body);
     } else if (this.#splitter.pendingBytes > 0) {
       return this.#reject(truncated);
     }
-    input.halfClose();
+    call.halfClose();
   }
 
-  #deliver(input: CallInput, bytes: Uint8Array): void {
+  #deliver(call: CallInput, bytes: Uint8Array): void {
     if (this.#isEnded) return;
     // A watch or a lock may wait indefinitely. Node restores the idle timeout after the response.
     this.#response.req.socket.setTimeout(0);
-    input.message(decodeJson(this.method.request, bytes));
+    call.message(decodeJson(this.method.request, bytes));
   }
 
   #parse(task: () => void): void {
     if (this.#isEnded || this.#response.req.socket.destroyed) return;
-    this.#deps.guard(() => {
+    this.#deps.runGuarded(() => {
       try {
         task();
       } catch (error) {
@@ -190,12 +190,12 @@ export class JsonCall implements CallTransport {
   /** Fails the call because of an invalid body. */
   #reject(error: EtcdError): void {
     if (this.#response.headersSent) this.end(error);
-    else if (this.#finish()) sendError(this.#response, error);
-    this.#input?.cancel();
+    else if (this.#markEnded()) sendError(this.#response, error);
+    this.#call?.cancel();
   }
 
   /** Marks the call as ended. Returns false if it had ended before. */
-  #finish(): boolean {
+  #markEnded(): boolean {
     if (this.#isEnded) return false;
     this.#isEnded = true;
     this.#releaseBody();
@@ -205,7 +205,7 @@ export class JsonCall implements CallTransport {
 
   #releaseBody(): void {
     this.#chunks = [];
-    this.#deps.partial.update(0, false);
+    this.#deps.partialFrame.update(0, false);
   }
 
   #startStream(status: number): void {
@@ -216,7 +216,7 @@ export class JsonCall implements CallTransport {
   #write(task: () => void): void {
     this.#deps.beforeWrite();
     if (this.#response.req.socket.destroyed) return;
-    this.#deps.guard(task);
+    this.#deps.runGuarded(task);
     this.#deps.afterWrite();
   }
 }

@@ -9,8 +9,11 @@ export type EtcdPeer = {
   readonly commonName: string | null;
 };
 
-/** One call as its transport provides it. `send` and `end` must not re-enter the call. */
-export type CallTransport = {
+/**
+ * The metadata and the responses of one call, as a transport provides them: an HTTP/2 stream for
+ * gRPC, or an HTTP request for JSON. `send` and `end` must not re-enter the call.
+ */
+export type MessageStream = {
   readonly method: Method;
   /** An empty string if the client sent none. */
   readonly token: string;
@@ -23,13 +26,16 @@ export type CallTransport = {
   /** Returns false while the send buffer is full. Call `drain` once it has space again. */
   readonly hasCapacity: () => boolean;
   /**
-   * Called exactly once, possibly before `open` returns. After `cancel`, it is called when the
+   * Called exactly once, possibly before `openCall` returns. After `cancel`, it is called when the
    * node has finished the call's work.
    */
   readonly end: (error: EtcdError | null) => void;
 };
 
-/** Receives the transport's events for one call. Events after the end of the call are ignored. */
+/**
+ * Receives the transport's events for one call. Events after the end of the call are ignored.
+ * Unless the method streams requests, the transport delivers exactly one message or cancels.
+ */
 export type CallInput = {
   readonly message: (request: unknown) => void;
   readonly halfClose: () => void;

@@ -1,16 +1,12 @@
+// Explains the state machine's rejections: to the client as an error, and to the operator in the log.
 import { assert, limits } from '../../../base/index.ts';
-import {
-  type EtcdAction,
-  type EtcdOutcome,
-  type EtcdReason,
-  etcdLimitReasons,
-} from '../../../core/tree/index.ts';
-import { type EtcdError, etcdErrors } from '../../../protocol/etcd/index.ts';
-import type { Call } from './call.ts';
-import type { ServiceContext } from './context.ts';
+import { type EtcdReason, etcdLimitReasons } from '../../../core/tree/index.ts';
+import type { Clock, Logger } from '../../../io/interfaces/index.ts';
+import { type EtcdError, etcdErrors, type Method } from '../../../protocol/etcd/index.ts';
+import type { ClientConnection } from '../rpc/index.ts';
 import { importingError, notEnabledError } from './errors.ts';
 
-const errorsByReason: { readonly [Reason in EtcdReason]?: EtcdError } = {
+export const errorsByReason: { readonly [Reason in EtcdReason]?: EtcdError } = {
   emptyKey: etcdErrors.emptyKey,
   keyNotFound: etcdErrors.keyNotFound,
   valueProvided: etcdErrors.valueProvided,
@@ -37,27 +33,30 @@ const limitDescriptions: Record<(typeof etcdLimitReasons)[number], string> = {
   tooManyLeaseKeys: `a lease may have ${limits.etcdDeleteKeysMax} keys, or fewer if they are long`,
 };
 
-/** Fails a call whose request the state machine has rejected or would reject. */
-export function reject(context: ServiceContext, call: Call<never>, reason: EtcdReason): void {
-  const error = errorsByReason[reason];
-  if (error !== undefined) return call.fail(error);
+/** Describes the limit behind a reason that has no error of its own. */
+export function describeLimit(reason: EtcdReason): string {
   const limit = etcdLimitReasons.find((each) => each === reason);
   assert(limit !== undefined, `a client's request cannot be rejected as ${reason}`);
-  context.logLimit(call, limitDescriptions[limit]);
-  call.fail(etcdErrors.requestTooLarge);
+  return limitDescriptions[limit];
 }
 
-/** Proposes `action` and passes on its outcome with the resulting revision. A rejection fails the call. */
-export function proposeAction(
-  context: ServiceContext,
-  call: Call<never>,
-  action: EtcdAction,
-  applied: (outcome: EtcdOutcome, revision: number) => void,
-): void {
-  call.propose({ kind: 'etcd', action }, (reply) => {
-    assert(reply.kind === 'etcd', 'an etcd command has an etcd reply');
-    const { outcome } = reply;
-    if (outcome.kind === 'rejected') reject(context, call, outcome.reason);
-    else applied(outcome, reply.etcdRevision);
-  });
+/** Logs the limits that requests exceed, which etcd's error texts cannot name. Repeats are throttled. */
+export class LimitLog {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #nextLogMs = new Map<string, number>();
+
+  constructor(clock: Clock, logger: Logger) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  log(client: ClientConnection, method: Method, limit: string): void {
+    const nowMs = this.#clock.now();
+    if (nowMs < (this.#nextLogMs.get(limit) ?? nowMs)) return;
+    this.#nextLogMs.set(limit, nowMs + limits.etcdLimitLogMs);
+    const { name, address } = client.author;
+    const fields = { client: name, from: address, method: method.name, limit };
+    this.#logger.info(fields, 'etcd request exceeds a limit');
+  }
 }

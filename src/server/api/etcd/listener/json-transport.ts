@@ -8,63 +8,63 @@ import {
   type PartialFrameBudget,
   type UnsentBudget,
 } from '../../rpc/index.ts';
-import type { EtcdConnection } from '../index.ts';
-import { JsonCall, type JsonCallDeps } from './json-call.ts';
+import type { CallDispatcher } from '../index.ts';
+import { JsonMessageStream, type JsonMessageStreamDeps } from './json-message-stream.ts';
 
-export type JsonConnectionDeps = {
+export type JsonTransportDeps = {
   readonly errors: InternalErrors;
   readonly unsent: UnsentBudget;
   readonly unfinished: PartialFrameBudget;
 };
 
-/** A connection of the JSON gateway. Pipelined requests run one at a time, in order. */
-export class JsonConnection {
-  readonly #deps: JsonConnectionDeps;
+/** Serves the JSON gateway on one socket. Pipelined requests run one at a time, in order. */
+export class JsonTransport {
+  readonly #deps: JsonTransportDeps;
   readonly #socket: Socket;
-  readonly #callDeps: JsonCallDeps;
-  /** The first call is running. */
-  readonly #queue: JsonCall[] = [];
+  readonly #streamDeps: JsonMessageStreamDeps;
+  /** The call of the first stream is running. */
+  readonly #queue: JsonMessageStream[] = [];
   /** This connection's share of `unsent.bytes`. */
   #unsentBytes = 0;
   #program = '';
   #requestCount = 0;
   #isEnding = false;
 
-  constructor(deps: JsonConnectionDeps, socket: Socket, etcd: EtcdConnection) {
+  constructor(deps: JsonTransportDeps, socket: Socket, dispatcher: CallDispatcher) {
     this.#deps = deps;
     this.#socket = socket;
     const drop = () => void socket.destroy();
-    this.#callDeps = {
-      etcd,
-      partial: new PartialFrame(deps.unfinished, { paused: () => socket.isPaused(), drop }),
+    this.#streamDeps = {
+      dispatcher,
+      partialFrame: new PartialFrame(deps.unfinished, { paused: () => socket.isPaused(), drop }),
       beforeWrite: () => {
         const { unsent } = deps;
         if (this.#unsentBytes > 0 && unsent.bytes > 2 * unsent.bytesMax) drop();
       },
       afterWrite: () => this.#countUnsent(),
-      guard: (task) => deps.errors.guard('etcd', 'JSON gateway', task, drop),
+      runGuarded: (task) => deps.errors.guard('etcd', 'JSON gateway', task, drop),
     };
   }
 
   get use(): ConnectionUsage {
-    const { client } = this.#callDeps.etcd;
+    const client = this.#streamDeps.dispatcher.latestClient;
     const requests = this.#requestCount;
     const unsentBytes = this.#socket.writableLength;
     return { protocol: 'etcd-json', client, program: this.#program, requests, unsentBytes };
   }
 
   get idle(): boolean {
-    return this.#callDeps.etcd.idle && this.#socket.writableLength === 0;
+    return this.#streamDeps.dispatcher.isIdle && this.#socket.writableLength === 0;
   }
 
   enqueue(method: Method, response: ServerResponse): void {
     if (this.#queue.length >= limits.httpPipelinedMax) return void this.#socket.destroy();
     this.#requestCount += 1;
     this.#program ||= programName(response.req.headers['user-agent'] ?? '');
-    const call = new JsonCall(this.#callDeps, method, response);
-    this.#queue.push(call);
+    const stream = new JsonMessageStream(this.#streamDeps, method, response);
+    this.#queue.push(stream);
     response.once('finish', () => this.#startNext());
-    if (this.#queue.length === 1) call.start();
+    if (this.#queue.length === 1) stream.start();
   }
 
   drained(): void {
@@ -72,19 +72,19 @@ export class JsonConnection {
   }
 
   quiesce(): void {
-    this.#callDeps.etcd.quiesce();
+    this.#streamDeps.dispatcher.rejectNewCalls();
   }
 
   end(): void {
     this.#isEnding = true;
-    this.#callDeps.etcd.end();
+    this.#streamDeps.dispatcher.endAllCalls();
     if (this.#queue.length === 0) this.#socket.end();
   }
 
   closed(): void {
     this.#queue.length = 0;
-    this.#callDeps.etcd.closed();
-    this.#callDeps.partial.close();
+    this.#streamDeps.dispatcher.close();
+    this.#streamDeps.partialFrame.close();
     this.#countUnsent();
   }
 
@@ -92,7 +92,7 @@ export class JsonConnection {
     this.#queue.shift();
     this.#countUnsent();
     const [next] = this.#queue;
-    if (next !== undefined) this.#callDeps.guard(() => next.start());
+    if (next !== undefined) this.#streamDeps.runGuarded(() => next.start());
     else if (this.#isEnding) this.#socket.end();
   }
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { InternalErrors, limits } from '../../../../../src/base/index.ts';
 import { encodeProtobuf, methods } from '../../../../../src/protocol/etcd/index.ts';
-import { GrpcAdapter } from '../../../../../src/server/api/etcd/grpc/index.ts';
+import { GrpcTransport } from '../../../../../src/server/api/etcd/grpc/index.ts';
 import { PartialFrameBudget, UnsentBudget } from '../../../../../src/server/api/rpc/index.ts';
 import {
   data,
@@ -28,7 +28,7 @@ const request = (id, flags = END) =>
   data(id, message(encodeProtobuf(methods.range.request, { key: 'a' })), flags);
 const large = { kvs: [{ key: 'a', value: new Uint8Array(mib) }] };
 
-/** An adapter between a recording transport and calls that the test answers itself. */
+/** A transport between a recording socket and calls that the test answers itself. */
 function connect({ first = handshake, unsent = new UnsentBudget(), refusal = null } = {}) {
   const clock = new FakeClock();
   const logger = { debug: () => {}, error: () => {} };
@@ -49,28 +49,28 @@ function connect({ first = handshake, unsent = new UnsentBudget(), refusal = nul
       wire.isCut = true;
     },
   };
-  const etcd = {
-    closed: () => {},
-    open: (transport) => {
+  const dispatcher = {
+    close: () => {},
+    openCall: (stream) => {
       const events = [];
-      calls.push({ transport, events });
+      calls.push({ stream, events });
       const record = (name) => () => events.push(name);
       const names = ['message', 'halfClose', 'cancel', 'drain'];
       return Object.fromEntries(names.map((name) => [name, record(name)]));
     },
   };
-  const adapter = new GrpcAdapter(
+  const transport = new GrpcTransport(
     { clock, logger, errors, unsent, unfinished },
     wire,
-    etcd,
+    dispatcher,
     refusal,
   );
   const send = async (...parts) => {
-    adapter.received(join(...parts));
+    transport.received(join(...parts));
     await clock.quiet();
   };
-  adapter.received(first);
-  return { adapter, calls, clock, errors, send, unfinished, wire, writes };
+  transport.received(first);
+  return { transport, calls, clock, errors, send, unfinished, wire, writes };
 }
 
 describe('the acknowledgement of a ping', () => {
@@ -84,7 +84,7 @@ describe('the acknowledgement of a ping', () => {
 
   test('follows small responses after a delay', async () => {
     const { acks, calls, clock, writes } = await pinged();
-    calls[0].transport.end(null);
+    calls[0].stream.end(null);
     await clock.advance(249);
     expect(writes).toEqual([expect.stringContaining('grpc-status')]);
     expect(acks()).toBe(0);
@@ -95,7 +95,7 @@ describe('the acknowledgement of a ping', () => {
   test('is sent once the responses could fill half of the initial window', async () => {
     const { acks, calls, clock } = await pinged();
     for (const expected of [0, 1]) {
-      calls[0].transport.send({ kvs: [{ key: 'a', value: new Uint8Array(16 * 1024) }] });
+      calls[0].stream.send({ kvs: [{ key: 'a', value: new Uint8Array(16 * 1024) }] });
       await clock.quiet();
       expect(acks()).toBe(expected);
     }
@@ -112,7 +112,7 @@ test('passes the token, the leader requirement and the timeout to the call', asy
   const { calls, send } = connect();
   await send(open(1, 'watch', { token: 't', hasleader: 'true', 'grpc-timeout': '3S' }));
   await send(open(3, 'range', { authorization: 'u' }), request(3));
-  expect(calls.map(({ transport }) => transport)).toMatchObject([
+  expect(calls.map(({ stream }) => stream)).toMatchObject([
     { method: methods.watch, token: 't', requiresLeader: true, timeoutMs: 3000 },
     { method: methods.range, token: 'u', requiresLeader: false, timeoutMs: null },
   ]);
@@ -124,9 +124,9 @@ test('sends the responses of one task in one write', async () => {
   const { calls, clock, send, writes } = connect();
   await send(repeat(50, (i) => join(open(2 * i + 1), request(2 * i + 1))));
   writes.length = 0;
-  for (const { transport } of calls) {
-    transport.send({});
-    transport.end(null);
+  for (const { stream } of calls) {
+    stream.send({});
+    stream.end(null);
   }
   await clock.quiet();
   expect([calls.length, writes.length]).toEqual([50, 1]);
@@ -142,8 +142,8 @@ test('runs a unary call once, and fails it if it has no request', async () => {
 test('stops reading a stream whose responses are not read, and resumes it later', async () => {
   const { calls, send } = connect();
   await send(open(1, 'watch'));
-  const [{ events, transport }] = calls;
-  transport.send({ events: [{ kv: large.kvs[0] }] });
+  const [{ events, stream }] = calls;
+  stream.send({ events: [{ kv: large.kvs[0] }] });
   await send(repeat(3, () => data(1, message(new Uint8Array(0)))));
   expect(events).toEqual(['message']);
   await send(openWindows);
@@ -152,28 +152,28 @@ test('stops reading a stream whose responses are not read, and resumes it later'
 
 test('refuses calls above the unsent budget, and closes the connection at twice the budget', async () => {
   const unsent = new UnsentBudget(1.5 * mib);
-  const { adapter, calls, send, wire, writes } = connect({ unsent });
+  const { transport, calls, send, wire, writes } = connect({ unsent });
   await send(repeat(5, (i) => join(open(2 * i + 1), request(2 * i + 1))));
-  for (const { transport } of calls.slice(0, 2)) transport.send(large);
+  for (const { stream } of calls.slice(0, 2)) stream.send(large);
   await send(open(11));
   expect(writes.join()).toContain('too many requests');
-  expect([calls.length, calls[4].transport.hasCapacity(), wire.isCut]).toEqual([5, false, false]);
+  expect([calls.length, calls[4].stream.hasCapacity(), wire.isCut]).toEqual([5, false, false]);
 
   const other = connect({ unsent });
   await other.send(openWindows, open(1), request(1));
-  expect(other.calls[0].transport.hasCapacity()).toBe(true);
+  expect(other.calls[0].stream.hasCapacity()).toBe(true);
 
-  for (const { transport } of calls.slice(2)) transport.send(large);
+  for (const { stream } of calls.slice(2)) stream.send(large);
   expect(wire.isCut).toBe(true);
-  adapter.closed();
+  transport.closed();
   expect(unsent.bytes).toBe(0);
 });
 
 test('wakes the calls that waited for the unsent budget', async () => {
   const { calls, send } = connect({ unsent: new UnsentBudget(mib / 2) });
   await send(open(1), request(1), open(3, 'watch'));
-  calls[0].transport.send(large);
-  expect(calls[1].transport.hasCapacity()).toBe(false);
+  calls[0].stream.send(large);
+  expect(calls[1].stream.hasCapacity()).toBe(false);
   await send(openWindows);
   expect(calls[1].events).toEqual(['drain']);
 });
@@ -198,6 +198,6 @@ test('tells a rejected client the reason, and then closes', async () => {
 test('an exception while encoding closes only the connection', async () => {
   const { calls, errors, send, wire } = connect();
   await send(open(1), request(1));
-  calls[0].transport.send({ kvs: [{ key: 'a', lease: Symbol() }] });
+  calls[0].stream.send({ kvs: [{ key: 'a', lease: Symbol() }] });
   expect([wire.isCut, errors.counts]).toEqual([true, [['etcd', 1]]]);
 });

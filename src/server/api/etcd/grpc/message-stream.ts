@@ -11,39 +11,39 @@ import {
   scanProtobufParts,
 } from '../../../../protocol/etcd/index.ts';
 import type { CallHead, GrpcStream, StreamHandler } from '../../../../protocol/http2/index.ts';
-import type { CallInput, CallTransport, EtcdConnection } from '../index.ts';
-import type { Output } from './output.ts';
+import type { CallDispatcher, CallInput, MessageStream } from '../index.ts';
+import type { GrpcWriter } from './writer.ts';
 
-const noRequest: EtcdError = {
+const missingRequestError: EtcdError = {
   code: grpcCodes.internal,
   message: 'the call ended without a request message',
 };
 
-/** Translates between one HTTP/2 stream and its call. */
-export class GrpcCall implements StreamHandler, CallTransport {
+/** Opens the call of one HTTP/2 stream, decodes its requests and encodes its responses. */
+export class GrpcMessageStream implements StreamHandler, MessageStream {
   readonly method: Method;
   readonly token: string;
   readonly requiresLeader: boolean;
   readonly timeoutMs: number | null;
   readonly #stream: GrpcStream;
-  readonly #output: Output;
-  readonly #input: CallInput;
+  readonly #writer: GrpcWriter;
+  readonly #call: CallInput;
   #hasRequest = false;
 
   constructor(
     method: Method,
     head: CallHead,
     stream: GrpcStream,
-    output: Output,
-    connection: EtcdConnection,
+    writer: GrpcWriter,
+    dispatcher: CallDispatcher,
   ) {
     this.method = method;
     this.token = head.header('token') ?? head.header('authorization') ?? '';
     this.requiresLeader = head.header('hasleader') === 'true';
     this.timeoutMs = head.timeoutMs;
     this.#stream = stream;
-    this.#output = output;
-    this.#input = connection.open(this);
+    this.#writer = writer;
+    this.#call = dispatcher.openCall(this);
   }
 
   message(bytes: Uint8Array): void {
@@ -57,34 +57,34 @@ export class GrpcCall implements StreamHandler, CallTransport {
       if (!(error instanceof MessageError)) throw error;
       return this.#reject(error);
     }
-    this.#input.message(request);
+    this.#call.message(request);
     // Otherwise a client that sends without reading could queue responses without limit.
     if (streamsRequests && !this.hasCapacity()) this.#stream.pause();
   }
 
   halfClose(): void {
-    if (this.#hasRequest || this.method.streamsRequests) this.#input.halfClose();
-    else this.#reject(noRequest);
+    if (this.#hasRequest || this.method.streamsRequests) this.#call.halfClose();
+    else this.#reject(missingRequestError);
   }
 
   cancel(): void {
-    this.#input.cancel();
+    this.#call.cancel();
   }
 
   drain(): void {
     this.#stream.resume();
-    this.#input.drain();
+    this.#call.drain();
   }
 
   hasCapacity(): boolean {
-    if (!this.#output.isCongested) return this.#stream.hasCapacity;
-    this.#output.starved.add(this);
+    if (!this.#writer.isCongested) return this.#stream.hasCapacity;
+    this.#writer.blockedStreams.add(this);
     return false;
   }
 
   send(message: unknown): void {
-    const output = this.#output;
-    if (!output.admit()) return;
+    const writer = this.#writer;
+    if (!writer.mayQueueMessage()) return;
     try {
       const { response } = this.method;
       this.#stream.send(
@@ -92,26 +92,26 @@ export class GrpcCall implements StreamHandler, CallTransport {
           ? encodeWatchParts(message as never)
           : encodeProtobuf(response, message as never),
       );
-      output.count();
+      writer.updateBudget();
     } catch (error) {
-      output.threw(error);
+      writer.onException(error);
     }
   }
 
   *sendInSlices(message: unknown): Scan<void> {
     const parts = yield* scanProtobufParts(this.method.response, message);
-    if (!this.#output.admit()) return;
+    if (!this.#writer.mayQueueMessage()) return;
     this.#stream.send(parts);
-    this.#output.count();
+    this.#writer.updateBudget();
   }
 
   end(error: EtcdError | null): void {
-    if (this.#output.starved.size > 0) this.#output.starved.delete(this);
+    if (this.#writer.blockedStreams.size > 0) this.#writer.blockedStreams.delete(this);
     this.#stream.end(error?.code ?? 0, error?.message);
   }
 
   #reject(error: EtcdError): void {
     this.end(error);
-    this.#input.cancel();
+    this.#call.cancel();
   }
 }

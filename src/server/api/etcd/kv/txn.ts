@@ -1,0 +1,121 @@
+// Runs a transaction for a call, with its permissions. A failure ends the call.
+import { assert, limits } from '../../../../base/index.ts';
+import {
+  checkEtcdTxn,
+  decideEtcdTxn,
+  type EtcdDecision,
+  type EtcdOutcome,
+  type EtcdTxn,
+  type EtcdTxnResult,
+  isReadOnlyEtcdTxn,
+  type Scan,
+  scanEtcdResults,
+} from '../../../../core/tree/index.ts';
+import { etcdErrors, type ResponseHeader } from '../../../../protocol/etcd/index.ts';
+import type { EtcdCall } from '../call.ts';
+import type { ServiceContext } from '../context.ts';
+import { responseTooLargeError } from '../errors.ts';
+import type { Measured } from './long-reads.ts';
+import { scanResultBytes } from './responses.ts';
+
+/**
+ * One transaction, from its validation to its response. The methods run in the order in which they
+ * are written: the compares decide which operations run, and the results of those are then read
+ * from the history.
+ */
+export class TxnExecution<Response> {
+  readonly #context: ServiceContext;
+  readonly #call: EtcdCall<Response>;
+  readonly #txn: EtcdTxn;
+  readonly #toResponse: (header: ResponseHeader, result: EtcdTxnResult) => Response;
+  #wasApplied = false;
+
+  constructor(
+    context: ServiceContext,
+    call: EtcdCall<Response>,
+    txn: EtcdTxn,
+    toResponse: (header: ResponseHeader, result: EtcdTxnResult) => Response,
+  ) {
+    this.#context = context;
+    this.#call = call;
+    this.#txn = txn;
+    this.#toResponse = toResponse;
+  }
+
+  /** @param isSerializable Lets a read-only transaction skip the read barrier. */
+  start(isSerializable = false): void {
+    const call = this.#call;
+    const reason = checkEtcdTxn(this.#txn);
+    if (reason !== null) return call.reject(reason);
+    if (!isReadOnlyEtcdTxn(this.#txn)) {
+      return call.propose(this.#txn, (outcome, revision) => this.#onApplied(outcome, revision));
+    }
+    if (isSerializable) this.#decideLocally();
+    else call.afterReadBarrier(() => this.#decideLocally());
+  }
+
+  /** The state machine decides a transaction that may write. */
+  #onApplied(outcome: EtcdOutcome, revision: number): void {
+    assert(outcome.kind === 'decided', 'a transaction ends with a decision');
+    this.#wasApplied = true;
+    this.#readResults(outcome, revision);
+  }
+
+  /** A read-only transaction is not proposed, so its permissions are checked here. */
+  #decideLocally(): void {
+    const call = this.#call;
+    const { scope } = call.client;
+    if (scope !== null && scope.checkCommand({ kind: 'etcd', action: this.#txn }) !== null) {
+      return call.fail(call.permissionError);
+    }
+    const etcd = this.#context.etcd();
+    if (etcd.importId !== 0) return call.reject('importing');
+    const decision = decideEtcdTxn(etcd, this.#txn);
+    if (typeof decision === 'string') return call.reject(decision);
+    this.#readResults(decision, etcd.revision);
+  }
+
+  #readResults(decision: EtcdDecision, revision: number): void {
+    const etcd = this.#context.etcd();
+    this.#context.longReads.run(
+      this.#call,
+      () => scanResults(etcd, this.#txn, decision, revision),
+      (read) => this.#respond(read, revision),
+    );
+  }
+
+  /** `result` is `null` if a revision that it needs has been compacted. */
+  #respond({ result, bytes }: Measured<EtcdTxnResult | null>, revision: number): void {
+    const call = this.#call;
+    if (result !== null && bytes <= limits.etcdResponseBytesMax) {
+      return call.respond(this.#toResponse(this.#context.header(revision), result));
+    }
+    if (!this.#wasApplied) {
+      return call.fail(result === null ? etcdErrors.compacted : responseTooLargeError);
+    }
+    if (result !== null) call.logLimit(`a response may have ${limits.etcdResponseBytesMax} bytes`);
+    // Any other error would deny that the transaction was applied.
+    call.fail(etcdErrors.timedOut);
+  }
+}
+
+/** Proposes a transaction whose results are not needed, which is cheaper than a `TxnExecution`. */
+export function proposeTxn(
+  call: EtcdCall<never>,
+  txn: EtcdTxn,
+  done: (decision: EtcdDecision, revision: number) => void,
+): void {
+  const reason = checkEtcdTxn(txn);
+  if (reason !== null) return call.reject(reason);
+  call.propose(txn, (outcome, revision) => {
+    assert(outcome.kind === 'decided', 'a transaction ends with a decision');
+    done(outcome, revision);
+  });
+}
+
+function* scanResults(
+  ...args: Parameters<typeof scanEtcdResults>
+): Scan<Measured<EtcdTxnResult | null>> {
+  const result = yield* scanEtcdResults(...args);
+  return { result, bytes: result === null ? 0 : yield* scanResultBytes(result) };
+}
