@@ -17,7 +17,7 @@ import { connect } from '../net/dial.ts';
 import type { SimProcess } from '../process.ts';
 import { Violation } from '../witness.ts';
 import { formatDone, formatResponse } from './format.ts';
-import { GrpcConnection } from './grpc-connection.ts';
+import { GrpcClientConnection } from './grpc-connection.ts';
 import type { EtcdRequest, KvRequest, RequestRecord, Txn } from './records.ts';
 
 /** Longer than a node's request timeout, even on a slow clock. */
@@ -42,7 +42,7 @@ export class EtcdClient {
   revision = 1;
   /** The client drops a connection that does not respond within this time. */
   readonly #timeoutMs: number;
-  #connection: GrpcConnection | null = null;
+  #connection: GrpcClientConnection | null = null;
 
   constructor(cluster: SimCluster, name: string, process: SimProcess) {
     this.cluster = cluster;
@@ -54,7 +54,7 @@ export class EtcdClient {
   }
 
   /** Returns `null`, after a delay, if the chosen node cannot be reached. */
-  async connection(): Promise<GrpcConnection | null> {
+  async connection(): Promise<GrpcClientConnection | null> {
     if (this.#connection?.isUsable === true) return this.#connection;
     this.hangUp();
     const { checkers, machines, net, readers } = this.cluster;
@@ -64,7 +64,7 @@ export class EtcdClient {
       const address = hosts[at]?.address ?? '';
       const socket = await connect(net, this.process, 'etcd', address, dialTimeoutMs);
       if (at >= machines.length) checkers.etcd.counts.replicaConnections++;
-      this.#connection = new GrpcConnection(socket, this.prng.below(4) === 0 ? 200 : 65_535);
+      this.#connection = new GrpcClientConnection(socket, this.prng.below(4) === 0 ? 200 : 65_535);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       await this.process.sleep(redialMs);
@@ -112,7 +112,7 @@ export class EtcdClient {
 
   /** Makes a call with one request and one response. Returns `null` if the connection failed. */
   call<Name extends MethodName>(
-    connection: GrpcConnection,
+    connection: GrpcClientConnection,
     name: Name,
     request: Init<RequestOf<Name>>,
   ): Promise<ResponseOf<Name> | EtcdError | null> {

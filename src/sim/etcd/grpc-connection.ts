@@ -25,7 +25,11 @@ export type ClientCall<Name extends MethodName> = {
   readonly send: (request: Init<RequestOf<Name>>, isLast?: boolean) => void;
 };
 
-type OpenCall = { readonly method: Method; readonly events: CallEvents<never>; rest: Uint8Array };
+type OpenCall = {
+  readonly method: Method;
+  readonly events: CallEvents<never>;
+  unparsedBytes: Uint8Array;
+};
 
 const preface = utf8('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
 const initialWindowSetting = 4;
@@ -40,14 +44,14 @@ const encodeFrame = (type: number, flags: number, id: number, payload: Uint8Arra
   concatBytes([uint32(payload.length * 256 + type), Uint8Array.of(flags), uint32(id), payload]);
 
 /** Ignores the server's windows, which the few small requests of a run never fill. */
-export class GrpcConnection {
+export class GrpcClientConnection {
   /** False once the connection has closed or the server has sent GOAWAY. */
   isUsable = true;
   readonly #socket: Socket;
   readonly #hpack = new HpackDecoder();
   readonly #calls = new Map<number, OpenCall>();
-  #rest: Uint8Array = noBytes;
-  #nextId = 1;
+  #unparsedBytes: Uint8Array = noBytes;
+  #nextStreamId = 1;
 
   /** @param windowBytes  the window of each stream. A small one makes the server wait mid-message. */
   constructor(socket: Socket, windowBytes: number) {
@@ -64,9 +68,9 @@ export class GrpcConnection {
     events: CallEvents<Name>,
   ): ClientCall<Name> {
     const method: Method = methods[name];
-    const id = this.#nextId;
-    this.#nextId += 2;
-    this.#calls.set(id, { method, events, rest: noBytes });
+    const id = this.#nextStreamId;
+    this.#nextStreamId += 2;
+    this.#calls.set(id, { method, events, unparsedBytes: noBytes });
     const fields = Object.entries({
       ...{ ':method': 'POST', ':scheme': 'http', ':path': method.path },
       ...{ 'content-type': 'application/grpc', ...(requiresLeader && { hasleader: 'true' }) },
@@ -91,7 +95,7 @@ export class GrpcConnection {
   }
 
   #receive(chunk: Uint8Array): void {
-    let bytes = concatBytes([this.#rest, chunk]);
+    let bytes = concatBytes([this.#unparsedBytes, chunk]);
     while (bytes.length >= frameHeaderBytes) {
       const end = frameHeaderBytes + (readUint32(bytes, 0) >>> 8);
       if (bytes.length < end) break;
@@ -103,7 +107,7 @@ export class GrpcConnection {
       );
       bytes = bytes.subarray(end);
     }
-    this.#rest = bytes;
+    this.#unparsedBytes = bytes;
   }
 
   #onFrame(type = 0, flags = 0, id: number, payload: Uint8Array): void {
@@ -137,12 +141,12 @@ export class GrpcConnection {
     this.#socket.send(concatBytes([update(0), update(id)]));
     const call = this.#calls.get(id);
     if (call === undefined) return;
-    call.rest = concatBytes([call.rest, payload]);
-    while (call.rest.length >= prefixBytes && this.#calls.has(id)) {
-      const end = prefixBytes + readUint32(call.rest, 1);
-      if (call.rest.length < end) break;
-      const message = call.rest.subarray(prefixBytes, end);
-      call.rest = call.rest.subarray(end);
+    call.unparsedBytes = concatBytes([call.unparsedBytes, payload]);
+    while (call.unparsedBytes.length >= prefixBytes && this.#calls.has(id)) {
+      const end = prefixBytes + readUint32(call.unparsedBytes, 1);
+      if (call.unparsedBytes.length < end) break;
+      const message = call.unparsedBytes.subarray(prefixBytes, end);
+      call.unparsedBytes = call.unparsedBytes.subarray(end);
       call.events.message(decodeProtobuf(call.method.response, message) as never);
     }
   }

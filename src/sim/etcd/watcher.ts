@@ -2,7 +2,7 @@
 // after the last event or progress response, on any node.
 import type { WatchResponse } from '../../protocol/etcd/index.ts';
 import { classifyError, type EtcdClient } from './client.ts';
-import type { ClientCall, GrpcConnection } from './grpc-connection.ts';
+import type { ClientCall, GrpcClientConnection } from './grpc-connection.ts';
 import type { WatchRecord } from './records.ts';
 import { createRequestSource } from './workloads.ts';
 
@@ -44,7 +44,7 @@ class WatchStream {
   #heardAtMs: number;
   #isEnded = false;
 
-  constructor(client: EtcdClient, connection: GrpcConnection, cursors: readonly Cursor[]) {
+  constructor(client: EtcdClient, connection: GrpcClientConnection, cursors: readonly Cursor[]) {
     this.#client = client;
     this.#heardAtMs = client.cluster.world.nowMs;
     this.#call = connection.open('watch', client.prng.below(2) === 0, {

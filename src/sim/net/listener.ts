@@ -100,7 +100,11 @@ export class SimListener implements Listener {
       return new NativeConnection({ ...deps, server: tapped(server, net.tap) }, end);
     }
     if (end.kind === 'doozer') return new LegacyConnection({ ...deps, server }, end);
-    this.#etcd ??= new EtcdServer({ server, unsent: this.#unsent, closeSlowest: () => {} });
+    this.#etcd ??= new EtcdServer({
+      server,
+      unsent: this.#unsent,
+      closeSlowestConnection: () => {},
+    });
     const dispatcher = this.#etcd.createDispatcher({ address: '', commonName: null });
     return new GrpcTransport({ ...deps, errors: server.errors }, toGrpcWire(end), dispatcher);
   }

@@ -19,7 +19,9 @@ const bugs = [
     id: 'etcd-compacted-is-silent',
     bug: 'a watch skips compacted revisions without being cancelled',
     file: `${api}/watch/watch-set.js`,
-    edits: [['if (etcd.compactRevision > 0 && next < etcd.compactRevision) {', 'if (false) {']],
+    edits: [
+      ['if (etcd.compactRevision > 0 && nextRevision < etcd.compactRevision) {', 'if (false) {'],
+    ],
   },
   {
     id: 'etcd-progress-overtakes',
@@ -31,7 +33,7 @@ const bugs = [
     id: 'etcd-progress-below-start',
     bug: "a lagging node sends a progress response below a watch's start revision",
     file: `${api}/watch/progress.js`,
-    edits: [['if (revision < tracked.revisionMin)', 'if (false)']],
+    edits: [['if (revision < tracked.progressRevisionMin)', 'if (false)']],
   },
   {
     id: 'etcd-lagging-lease-is-gone',
@@ -58,7 +60,7 @@ const bugs = [
     edits: [
       [
         'const from = this.#revision + 1;',
-        'const from = Math.max(this.#revision + 1, (this.#states[0]?.revision ?? 0) - 5);',
+        'const from = Math.max(this.#revision + 1, (this.#undeliveredStates[0]?.revision ?? 0) - 5);',
       ],
     ],
   },

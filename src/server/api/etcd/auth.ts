@@ -1,9 +1,9 @@
 import { etcdErrors, methods } from '../../../protocol/etcd/index.ts';
-import { etcdProgram, toRejection } from './credentials.ts';
-import { type Service, unary } from './handler.ts';
+import { etcdClientProgram, toCallRejection } from './authenticator.ts';
+import { type ServiceFactory, unary } from './handler.ts';
 
 /** The Auth service. Users and roles are managed with `doozer access`. */
-export const authService: Service = (context) => {
+export const authService: ServiceFactory = (context) => {
   const { server, clock } = context;
   return [
     unary(
@@ -13,13 +13,13 @@ export const authService: Service = (context) => {
         call.afterReadBarrier(() => {
           if (!server.guarded) return call.fail(etcdErrors.authNotEnabled);
           const { address } = call.client.author;
-          const result = server.credentials.login(name, password, address, etcdProgram);
+          const result = server.credentials.login(name, password, address, etcdClientProgram);
           if (result.kind === 'right') {
             return call.respond({ header: context.header(), token: result.token });
           }
-          const { error, afterMs } = toRejection(result, etcdErrors.authFailed);
-          if (afterMs === 0) call.fail(error);
-          else clock.after(afterMs, () => call.runGuarded(() => call.fail(error)));
+          const { error, delayMs } = toCallRejection(result, etcdErrors.authFailed);
+          if (delayMs === 0) call.fail(error);
+          else clock.after(delayMs, () => call.runGuarded(() => call.fail(error)));
         }),
       { isPublic: true },
     ),

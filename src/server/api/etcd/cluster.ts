@@ -13,7 +13,7 @@ import {
 import type { NodeHandle } from '../../node/index.ts';
 import { getClusterMemory } from '../rpc/index.ts';
 import type { ServiceContext } from './context.ts';
-import { type Service, unary } from './handler.ts';
+import { type ServiceFactory, unary } from './handler.ts';
 import { toEtcdId } from './ids.ts';
 
 /**
@@ -28,7 +28,7 @@ const alarmActivationError: EtcdError = {
 };
 
 /** The Cluster service, and the Maintenance service apart from Snapshot. */
-export const clusterService: Service = (context) => [
+export const clusterService: ServiceFactory = (context) => [
   unary(
     methods.memberList,
     (call, { linearizable }) => {

@@ -5,13 +5,13 @@ import type { Clock } from '../../../io/interfaces/index.ts';
 import type { EtcdError, ResponseHeader } from '../../../protocol/etcd/index.ts';
 import type { NodeHandle } from '../../node/index.ts';
 import type { Server } from '../rpc/index.ts';
-import { Backlog, type BacklogDeps } from './backlog.ts';
+import { BacklogGate, type BacklogGateDeps } from './backlog-gate.ts';
 import { divergedError, importingError, notEnabledError, startingError } from './errors.ts';
 import { toEtcdId } from './ids.ts';
-import { LongReads } from './kv/long-reads.ts';
+import { LongReadLimiter } from './kv/long-read-limiter.ts';
 import { LimitLog } from './rejections.ts';
 import { StartupGate } from './startup-gate.ts';
-import { WatchHub } from './watch/hub.ts';
+import { EtcdWatchHub } from './watch/hub.ts';
 
 /** What all services of one node share. */
 export class ServiceContext {
@@ -20,33 +20,33 @@ export class ServiceContext {
   readonly node: NodeHandle;
   readonly clock: Clock;
   readonly limitLog: LimitLog;
-  readonly watchHub: WatchHub;
-  readonly startup: StartupGate;
-  readonly backlog: Backlog;
-  readonly longReads: LongReads;
+  readonly watchHub: EtcdWatchHub;
+  readonly startupGate: StartupGate;
+  readonly backlogGate: BacklogGate;
+  readonly longReadLimiter: LongReadLimiter;
   readonly #memberId: bigint;
   #lineage: Lineage | null = null;
   #clusterId = 0n;
 
-  constructor(server: Server, output: BacklogDeps) {
+  constructor(server: Server, backlogDeps: BacklogGateDeps) {
     const { clock, logger } = server.environment;
     this.server = server;
     this.node = server.node;
     this.clock = clock;
     this.limitLog = new LimitLog(clock, logger);
-    this.backlog = new Backlog(output, clock);
-    this.longReads = new LongReads(this.backlog);
-    this.watchHub = new WatchHub(server);
-    this.startup = new StartupGate(this.node, clock);
+    this.backlogGate = new BacklogGate(backlogDeps, clock);
+    this.longReadLimiter = new LongReadLimiter(this.backlogGate);
+    this.watchHub = new EtcdWatchHub(server);
+    this.startupGate = new StartupGate(this.node, clock);
     this.#memberId = toEtcdId(this.node.id);
   }
 
   /** Returns this node's latest etcd state. */
-  etcd(): EtcdState {
+  etcdState(): EtcdState {
     return must(this.node.view().etcd, 'calls are admitted only once the etcd API is enabled');
   }
 
-  header(revision: number = this.etcd().revision): ResponseHeader {
+  header(revision: number = this.etcdState().revision): ResponseHeader {
     const { lineage } = this.node.view();
     if (lineage !== this.#lineage) {
       this.#lineage = lineage;
@@ -58,13 +58,13 @@ export class ServiceContext {
 
   /** Returns the reasons why this node cannot serve, including those of the etcd port. */
   obstacles(): readonly Obstacle[] {
-    return this.server.obstacles(!this.startup.isOpen || this.node.view().etcd === null);
+    return this.server.obstacles(!this.startupGate.isOpen || this.node.view().etcd === null);
   }
 
   /** Returns the error with which this node rejects all calls at the moment, or `null`. */
   checkAvailable(): EtcdError | null {
     if (!this.node.serves()) return divergedError;
-    if (!this.startup.isOpen) return startingError;
+    if (!this.startupGate.isOpen) return startingError;
     const { etcd } = this.node.view();
     if (etcd === null) return notEnabledError;
     return etcd.importId === 0 ? null : importingError;

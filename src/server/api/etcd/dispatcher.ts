@@ -6,9 +6,9 @@ import {
   type Method,
 } from '../../../protocol/etcd/index.ts';
 import type { ClientConnection, ClientPermissions } from '../rpc/index.ts';
+import { CallAuthenticator, CallRejection, etcdClientProgram } from './authenticator.ts';
 import { type CallOwner, EtcdCall, type MethodHandler } from './call.ts';
 import type { ServiceContext } from './context.ts';
-import { Credentials, etcdProgram, Rejection } from './credentials.ts';
 import { deadlineError, toEtcdError } from './errors.ts';
 import type { LeaderMonitor } from './leader-monitor.ts';
 import type { CallInput, EtcdPeer, MessageStream } from './message-stream.ts';
@@ -37,7 +37,7 @@ export class CallDispatcher implements CallOwner {
   readonly limitLog: LimitLog;
   readonly #deps: CallDispatcherDeps;
   readonly #peer: EtcdPeer;
-  readonly #credentials: Credentials;
+  readonly #authenticator: CallAuthenticator;
   /** Each call has its own token, so a connection can have several identities. */
   readonly #clients = new Map<ClientPermissions, ClientConnection>();
   readonly #calls = new Set<EtcdCall<unknown>>();
@@ -48,7 +48,7 @@ export class CallDispatcher implements CallOwner {
     this.#deps = deps;
     this.limitLog = deps.context.limitLog;
     this.#peer = peer;
-    this.#credentials = new Credentials(deps.context.server, peer);
+    this.#authenticator = new CallAuthenticator(deps.context.server, peer);
   }
 
   /** True if only long-lived calls are open. */
@@ -57,17 +57,17 @@ export class CallDispatcher implements CallOwner {
   }
 
   openCall(stream: MessageStream): CallInput {
-    let call: EtcdCall<unknown> | Rejection;
+    let call: EtcdCall<unknown> | CallRejection;
     try {
       call = this.#admit(stream);
     } catch (error) {
       this.#deps.context.server.errors.report('etcd', error, stream.method.name);
-      call = new Rejection(toEtcdError(internalError('none')));
+      call = new CallRejection(toEtcdError(internalError('none')));
     }
-    if (call instanceof Rejection) {
-      const { error, afterMs } = call;
-      if (afterMs === 0) stream.end(error);
-      else this.#deps.context.clock.after(afterMs, () => stream.end(error));
+    if (call instanceof CallRejection) {
+      const { error, delayMs } = call;
+      if (delayMs === 0) stream.end(error);
+      else this.#deps.context.clock.after(delayMs, () => stream.end(error));
       return ignoredInput;
     }
     this.#calls.add(call);
@@ -104,36 +104,36 @@ export class CallDispatcher implements CallOwner {
     this.#deps.onClosed(this);
   }
 
-  #admit(stream: MessageStream): EtcdCall<unknown> | Rejection {
+  #admit(stream: MessageStream): EtcdCall<unknown> | CallRejection {
     const { context, leaderMonitor, handlers, callCounts } = this.#deps;
     const { method } = stream;
     callCounts.set(method, (callCounts.get(method) ?? 0) + 1);
     const handler = handlers.get(method);
     if (handler === undefined) {
       const message = `unknown method ${method.path}`;
-      return new Rejection({ code: grpcCodes.unimplemented, message });
+      return new CallRejection({ code: grpcCodes.unimplemented, message });
     }
-    if (this.#isStopping) return new Rejection(etcdErrors.stopped);
+    if (this.#isStopping) return new CallRejection(etcdErrors.stopped);
     // Clients resume their watches here during the election that follows the loss of the leader's
     // node. An error would end them, and Kubernetes would drop its caches.
     if (
       stream.requiresLeader &&
       (handler.isLongLived ? leaderMonitor.isLost() : !leaderMonitor.hasLeader())
     ) {
-      return new Rejection(etcdErrors.noLeader);
+      return new CallRejection(etcdErrors.noLeader);
     }
     const unavailable = context.checkAvailable();
-    if (unavailable !== null) return new Rejection(unavailable);
+    if (unavailable !== null) return new CallRejection(unavailable);
     const permissions = handler.isPublic
       ? context.server.anonymous
-      : this.#credentials.authenticate(stream.token);
-    if (permissions instanceof Rejection) return permissions;
+      : this.#authenticator.authenticate(stream.token);
+    if (permissions instanceof CallRejection) return permissions;
     const client = this.#clients.get(permissions) ?? this.#addClient(permissions);
     if (
       !handler.isLongLived &&
       this.#shortLivedCallCount >= client.limits.requestsPerConnectionMax
     ) {
-      return new Rejection(etcdErrors.tooManyRequests);
+      return new CallRejection(etcdErrors.tooManyRequests);
     }
     if (!handler.isPublic || this.latestClient === null) this.latestClient = client;
     client.requestCount += 1;
@@ -151,7 +151,7 @@ export class CallDispatcher implements CallOwner {
   #addClient(permissions: ClientPermissions): ClientConnection {
     this.#closeUnusedClients();
     const { server } = this.#deps.context;
-    const client = server.createClient(permissions, ignore, this.#peer.address, etcdProgram);
+    const client = server.createClient(permissions, ignore, this.#peer.address, etcdClientProgram);
     const longLivedCalls = () =>
       [...this.#calls].filter((call) => call.client === client && call.handler.isLongLived);
     client.onRevoked = (reason) => {

@@ -3,7 +3,7 @@ import type { EtcdCall, HandlerOptions, MethodHandler, RequestReceiver } from '.
 import type { ServiceContext } from './context.ts';
 
 /** Creates the handlers of one service, once per server. */
-export type Service = (context: ServiceContext) => readonly MethodHandler[];
+export type ServiceFactory = (context: ServiceContext) => readonly MethodHandler[];
 
 /** Implements a method that takes one request. It may send any number of responses. */
 export const unary = <Request, Response>(

@@ -12,7 +12,7 @@ const pollMs = 250;
  */
 export class LeaderMonitor {
   readonly #context: ServiceContext;
-  readonly #listeners = new Set<() => void>();
+  readonly #lossListeners = new Set<() => void>();
   #timer: Timer | null = null;
   /** Counting polls instead of time keeps a stall of this process from closing streams. */
   #failedPolls = 0;
@@ -33,12 +33,12 @@ export class LeaderMonitor {
 
   /** Calls `listener` when `isLost` becomes true. */
   onLost(listener: () => void): Cancel {
-    this.#listeners.add(listener);
+    this.#lossListeners.add(listener);
     this.#timer ??= this.#context.clock.after(pollMs, this.#poll);
     return () => {
-      this.#listeners.delete(listener);
+      this.#lossListeners.delete(listener);
       // After a failed poll, polling continues so that `isLost` stays current.
-      if (this.#listeners.size === 0 && this.#failedPolls === 0) this.stop();
+      if (this.#lossListeners.size === 0 && this.#failedPolls === 0) this.stop();
     };
   }
 
@@ -54,8 +54,8 @@ export class LeaderMonitor {
   readonly #poll = (): void => {
     this.#timer = this.#context.clock.after(pollMs, this.#poll);
     this.#failedPolls = this.#isFollowing() ? 0 : this.#failedPolls + 1;
-    if (this.#listeners.size === 0 && this.#failedPolls === 0) this.stop();
+    if (this.#lossListeners.size === 0 && this.#failedPolls === 0) this.stop();
     if (!this.isLost()) return;
-    for (const listener of [...this.#listeners]) listener();
+    for (const listener of [...this.#lossListeners]) listener();
   };
 }

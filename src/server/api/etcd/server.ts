@@ -3,14 +3,14 @@ import type { Method } from '../../../protocol/etcd/index.ts';
 import type { Cancel } from '../../node/index.ts';
 import type { Server } from '../rpc/index.ts';
 import { authService } from './auth.ts';
-import type { BacklogDeps } from './backlog.ts';
+import type { BacklogGateDeps } from './backlog-gate.ts';
 import type { MethodHandler } from './call.ts';
 import { clusterService } from './cluster.ts';
 import { electionService, lockService } from './concurrency/services.ts';
 import { ServiceContext } from './context.ts';
 import { CallDispatcher, type CallDispatcherDeps } from './dispatcher.ts';
 import { divergedError } from './errors.ts';
-import type { Service } from './handler.ts';
+import type { ServiceFactory } from './handler.ts';
 import { kvService } from './kv/service.ts';
 import { LeaderMonitor } from './leader-monitor.ts';
 import { leaseService } from './lease/service.ts';
@@ -19,7 +19,7 @@ import { snapshotService } from './snapshot.ts';
 import type { StartupGate } from './startup-gate.ts';
 import { watchService } from './watch/service.ts';
 
-const services: readonly Service[] = [
+const services: readonly ServiceFactory[] = [
   kvService,
   watchService,
   leaseService,
@@ -35,10 +35,10 @@ export class EtcdServer {
   readonly callCounts = new Map<Method, number>();
   readonly #dispatcherDeps: CallDispatcherDeps;
   readonly #dispatchers = new Set<CallDispatcher>();
-  readonly #cancelDiverged: Cancel;
+  readonly #unsubscribeFromDivergence: Cancel;
 
-  constructor({ server, ...output }: BacklogDeps & { readonly server: Server }) {
-    const context = new ServiceContext(server, output);
+  constructor({ server, ...backlogDeps }: BacklogGateDeps & { readonly server: Server }) {
+    const context = new ServiceContext(server, backlogDeps);
     const handlers = new Map<Method, MethodHandler>(
       services.flatMap((service) => service(context)).map((handler) => [handler.method, handler]),
     );
@@ -49,13 +49,13 @@ export class EtcdServer {
       callCounts: this.callCounts,
       onClosed: (dispatcher) => this.#dispatchers.delete(dispatcher),
     };
-    this.#cancelDiverged = context.node.onDiverged(() => {
+    this.#unsubscribeFromDivergence = context.node.onDiverged(() => {
       for (const dispatcher of this.#dispatchers) dispatcher.failAllCalls(divergedError);
     });
   }
 
-  get startup(): StartupGate {
-    return this.#dispatcherDeps.context.startup;
+  get startupGate(): StartupGate {
+    return this.#dispatcherDeps.context.startupGate;
   }
 
   /** Creates the dispatcher of a new connection. Its transport must close it. */
@@ -71,8 +71,8 @@ export class EtcdServer {
 
   /** Ends all calls and releases the node. */
   close(): void {
-    this.#cancelDiverged();
-    this.startup.stop();
+    this.#unsubscribeFromDivergence();
+    this.startupGate.stop();
     for (const dispatcher of [...this.#dispatchers]) {
       dispatcher.endAllCalls();
       dispatcher.close();

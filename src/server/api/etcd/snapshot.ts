@@ -22,7 +22,7 @@ import {
 import { type Cancel, runScan } from '../../node/index.ts';
 import type { EtcdCall } from './call.ts';
 import type { ServiceContext } from './context.ts';
-import { type Service, unary } from './handler.ts';
+import { type ServiceFactory, unary } from './handler.ts';
 
 /** The cost of building one page of up to 32 KiB, in examined files. */
 const pageCost = 256;
@@ -34,7 +34,7 @@ const stalledError = {
 };
 
 /** Maintenance.Snapshot: streams the live keys and leases as a database that etcd can restore. */
-export const snapshotService: Service = (context) => {
+export const snapshotService: ServiceFactory = (context) => {
   let running = 0;
   const handle = (call: EtcdCall<Init<SnapshotResponse>>): void => {
     if (call.client.getRefusal('operate') !== null) return call.fail(call.permissionError);
@@ -47,8 +47,8 @@ export const snapshotService: Service = (context) => {
       // An import may have begun during the read barrier.
       const unavailable = context.checkAvailable();
       if (unavailable !== null) return call.fail(unavailable);
-      const { revision } = context.etcd();
-      call.scan(scanLayout(context.node.view(), context.etcd()), (file) =>
+      const { revision } = context.etcdState();
+      call.scan(scanLayout(context.node.view(), context.etcdState()), (file) =>
         stream(context, call, file, revision),
       );
     });

@@ -43,7 +43,7 @@ export class FakeEtcd {
   readonly clock = new FakeClock();
   readonly log: string[] = [];
   readonly unsent = new UnsentBudget();
-  closeSlowest = (): void => {};
+  closeSlowestConnection = (): void => {};
   readonly node: FakeNode;
   readonly server: Server;
   readonly etcd: EtcdServer;
@@ -65,7 +65,7 @@ export class FakeEtcd {
     this.etcd = new EtcdServer({
       server: this.server,
       unsent: this.unsent,
-      closeSlowest: () => this.closeSlowest(),
+      closeSlowestConnection: () => this.closeSlowestConnection(),
     });
     this.connection = this.connect();
   }

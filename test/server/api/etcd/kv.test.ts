@@ -90,7 +90,7 @@ describe('long reads', () => {
   test('wait while the node has too many unsent bytes, and displace a client that reads nothing', () => {
     const fake = createFilled(5);
     fake.unsent.bytes = fake.unsent.bytesMax + 1;
-    fake.closeSlowest = () => (fake.unsent.bytes = 0);
+    fake.closeSlowestConnection = () => (fake.unsent.bytes = 0);
     const read = fake.call('range', all);
     expect(fake.call('range', { key: '/0' }).status).toBe('ok');
     fake.clock.pass(limits.etcdBacklogStallMs - 100);

@@ -5,7 +5,7 @@ test('serves nothing from a partly replayed state, but stale reads after losing 
   const etcd = new FakeEtcd({}, Object.assign(createEnabledNode(), { age: null }));
   const read = () => etcd.call('range', { key: 'a', serializable: true }).status;
   const opened = vi.fn();
-  etcd.etcd.startup.onOpen(opened);
+  etcd.etcd.startupGate.onOpen(opened);
   etcd.clock.pass(1000);
   expect(read()).toContain('has not caught up');
   expect(opened).not.toHaveBeenCalled();

@@ -18,9 +18,9 @@ export type Candidacy = {
   readonly lease: bigint;
   readonly value?: Uint8Array;
   /** The error if the key disappears during the wait. */
-  readonly lostError: EtcdError;
+  readonly keyLostError: EtcdError;
   /** Receives the key once it is the oldest, and the revision at which that was verified. */
-  readonly acquired: (kv: EtcdKeyValue, revision: number) => void;
+  readonly onAcquired: (kv: EtcdKeyValue, revision: number) => void;
 };
 
 /** The TTL of the lease that a request without one gets, as in etcd. */
@@ -32,7 +32,7 @@ const removalRetryMs = 1000;
 export const unknownError = (message: string): EtcdError => ({ code: grpcCodes.unknown, message });
 
 /** Counts a waiting call as a watch. Returns false after failing the call if there are too many. */
-export function registerWait(call: EtcdCall<never>): boolean {
+export function countAsWatch(call: EtcdCall<never>): boolean {
   const wait = { abandon: () => {} };
   if (call.client.registerWait(wait)) call.onEnd(() => call.client.release(wait));
   else call.fail(etcdErrors.tooManyRequests);
@@ -49,7 +49,7 @@ export function contend(
   const check = () => (call.mayRead(key, rangeEnd) ? undefined : call.fail(call.permissionError));
   call.onPermissionsChanged = check;
   check();
-  if (call.isEnded || !registerWait(call)) return;
+  if (call.isEnded || !countAsWatch(call)) return;
   if (candidacy.lease !== 0n) return new Contender(context, call, candidacy).enqueue();
   const grant = { kind: 'grant', id: 0n, ttlSeconds: defaultTtlSeconds } as const;
   call.propose(grant, (outcome) => {
@@ -110,25 +110,32 @@ class Contender {
 
   /** Must run on a current state: right after the put, or after a read barrier. */
   #checkPosition(): void {
-    const { name, lostError, acquired } = this.#candidacy;
-    const etcd = this.#context.etcd();
+    const { name, keyLostError, onAcquired } = this.#candidacy;
+    const etcd = this.#context.etcdState();
     const own = etcd.keys.get(this.#key);
-    if (own === undefined) return this.#call.fail(lostError);
+    if (own === undefined) return this.#call.fail(keyLostError);
     this.#call.scan(scanQueue(etcd, name, own.createRevision), (predecessor) => {
       this.#mayRemoveKey = predecessor !== null;
-      if (predecessor === null) acquired(own, etcd.revision);
+      if (predecessor === null) onAcquired(own, etcd.revision);
       else this.#waitForDeletion([predecessor.key, own.key], etcd.revision + 1);
     });
   }
 
-  #waitForDeletion(keys: readonly string[], from: number): void {
+  #waitForDeletion(keys: readonly string[], startRevision: number): void {
     const wake = () => {
       this.#watches.clear();
       this.#call.afterReadBarrier(() => this.#checkPosition());
     };
-    const options = EventOption.noPut;
+    const eventOptions = EventOption.noPut;
     for (const key of keys) {
-      this.#watches.add({ key, rangeEnd: '', from, options, onEvents: wake, onCompacted: wake });
+      this.#watches.add({
+        key,
+        rangeEnd: '',
+        startRevision,
+        eventOptions,
+        onEvents: wake,
+        onCompacted: wake,
+      });
     }
   }
 

@@ -6,12 +6,12 @@ import {
 } from '../../../../protocol/etcd/index.ts';
 import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
-import { type Service, unary } from '../handler.ts';
+import { type ServiceFactory, unary } from '../handler.ts';
 import { toSingleTxn } from '../kv/requests.ts';
 import { proposeTxn } from '../kv/txn.ts';
 import { EventOption } from '../watch/changes.ts';
-import { type WatchRequest, WatchSet } from '../watch/watch-set.ts';
-import { contend, registerWait, unknownError } from './contender.ts';
+import { WatchSet, type WatchSpec } from '../watch/watch-set.ts';
+import { contend, countAsWatch, unknownError } from './contender.ts';
 import { ifRevision, put, remove, scanQueue, toQueueRange } from './operations.ts';
 
 // These are etcd's texts, which clients match on.
@@ -20,19 +20,19 @@ const notLeader = unknownError('election: not leader');
 const noLeader = unknownError('election: no leader');
 const missingLeader = unknownError('"leader" field must be provided');
 
-const long = { isLongLived: true };
+const longLived = { isLongLived: true };
 
 /** The Lock service. */
-export const lockService: Service = (context) => [
+export const lockService: ServiceFactory = (context) => [
   unary(
     methods.lock,
     (call, request) =>
       contend(context, call, {
         ...request,
-        lostError: sessionExpired,
-        acquired: ({ key }, revision) => call.respond({ header: context.header(revision), key }),
+        keyLostError: sessionExpired,
+        onAcquired: ({ key }, revision) => call.respond({ header: context.header(revision), key }),
       }),
-    long,
+    longLived,
   ),
 
   unary(methods.unlock, (call, { key }) =>
@@ -43,20 +43,20 @@ export const lockService: Service = (context) => [
 ];
 
 /** The Election service. */
-export const electionService: Service = (context) => [
+export const electionService: ServiceFactory = (context) => [
   unary(
     methods.campaign,
     (call, request) =>
       contend(context, call, {
         ...request,
-        lostError: notLeader,
-        acquired: ({ key, createRevision: rev, lease }, revision) =>
+        keyLostError: notLeader,
+        onAcquired: ({ key, createRevision: rev, lease }, revision) =>
           call.respond({
             header: context.header(revision),
             leader: { name: request.name, key, rev, lease },
           }),
       }),
-    long,
+    longLived,
   ),
 
   unary(methods.proclaim, (call, { leader, value }) => {
@@ -80,7 +80,7 @@ export const electionService: Service = (context) => [
 
   unary(methods.leader, (call, { name }) =>
     readQueue(call, name, () => {
-      const etcd = context.etcd();
+      const etcd = context.etcdState();
       call.scan(scanQueue(etcd, name), (kv) =>
         kv === null
           ? call.fail(noLeader)
@@ -92,10 +92,10 @@ export const electionService: Service = (context) => [
   unary(
     methods.observe,
     (call, { name }) => {
-      if (!registerWait(call)) return;
-      readQueue(call, name, () => new Observer(context, call, name).findLeader());
+      if (!countAsWatch(call)) return;
+      readQueue(call, name, () => new LeaderObserver(context, call, name).findLeader());
     },
-    long,
+    longLived,
   ),
 ];
 
@@ -107,7 +107,7 @@ function readQueue(call: EtcdCall<never>, name: string, ready: () => void): void
 }
 
 /** Streams the leader of an election, and each value that it proclaims. */
-class Observer {
+class LeaderObserver {
   readonly #context: ServiceContext;
   readonly #call: EtcdCall<Init<LeaderResponse>>;
   readonly #name: string;
@@ -123,12 +123,12 @@ class Observer {
   }
 
   findLeader(): void {
-    const etcd = this.#context.etcd();
+    const etcd = this.#context.etcdState();
     this.#watches.clear();
     this.#call.scan(scanQueue(etcd, this.#name), (leader) => {
       if (leader !== null) return this.#follow(leader, etcd.revision);
       const range = toQueueRange(this.#name);
-      this.#watch({ ...range, options: EventOption.noDelete }, etcd.revision, ([first]) => {
+      this.#watch({ ...range, eventOptions: EventOption.noDelete }, etcd.revision, ([first]) => {
         if (first?.kv) this.#follow(first.kv, first.kv.modRevision);
       });
     });
@@ -136,7 +136,7 @@ class Observer {
 
   #follow(leader: KeyValue, revision: number): void {
     this.#send(leader, revision);
-    this.#watch({ key: leader.key, rangeEnd: '', options: 0 }, revision, (events) => {
+    this.#watch({ key: leader.key, rangeEnd: '', eventOptions: 0 }, revision, (events) => {
       for (const { type, kv } of events) {
         if (type === 'DELETE' || kv === null) return this.findLeader();
         this.#send(kv, kv.modRevision);
@@ -145,14 +145,14 @@ class Observer {
   }
 
   #watch(
-    request: Pick<WatchRequest, 'key' | 'rangeEnd' | 'options'>,
-    after: number,
-    onEvents: WatchRequest['onEvents'],
+    spec: Pick<WatchSpec, 'key' | 'rangeEnd' | 'eventOptions'>,
+    afterRevision: number,
+    onEvents: WatchSpec['onEvents'],
   ): void {
     this.#watches.clear();
     if (this.#call.isEnded) return;
     const onCompacted = () => this.findLeader();
-    this.#watches.add({ ...request, from: after + 1, onEvents, onCompacted });
+    this.#watches.add({ ...spec, startRevision: afterRevision + 1, onEvents, onCompacted });
   }
 
   #send(kv: KeyValue, revision: number): void {

@@ -13,7 +13,7 @@ import { etcdErrors, type Init, type RangeResponse } from '../../../../protocol/
 import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { responseTooLargeError } from '../errors.ts';
-import type { Measured } from './long-reads.ts';
+import type { SizedResult } from './long-read-limiter.ts';
 import { scanKeysBytes, toRangeResponse } from './responses.ts';
 
 type RangeCall = EtcdCall<Init<RangeResponse>>;
@@ -34,7 +34,7 @@ export function executeRange(
 
 function readRange(context: ServiceContext, call: RangeCall, range: EtcdRange): void {
   if (!call.mayRead(range.key, range.rangeEnd)) return call.fail(call.permissionError);
-  const etcd = context.etcd();
+  const etcd = context.etcdState();
   if (etcd.importId !== 0) return call.reject('importing');
   const reason = checkEtcdRevision(etcd, range.revision);
   if (reason !== null) return call.reject(reason);
@@ -43,7 +43,7 @@ function readRange(context: ServiceContext, call: RangeCall, range: EtcdRange): 
   if (single !== null && (single.kvs[0]?.valueLength ?? 0) <= immediateValueBytesMax) {
     return call.respond(toRangeResponse(context.header(revision), single));
   }
-  context.longReads.run(
+  context.longReadLimiter.run(
     call,
     () => scanRange(etcd, range),
     ({ result, bytes }) => {
@@ -53,7 +53,7 @@ function readRange(context: ServiceContext, call: RangeCall, range: EtcdRange): 
   );
 }
 
-function* scanRange(etcd: EtcdState, range: EtcdRange): Scan<Measured<EtcdRangeResult>> {
+function* scanRange(etcd: EtcdState, range: EtcdRange): Scan<SizedResult<EtcdRangeResult>> {
   const result = yield* scanEtcdRange(etcd, range);
   return { result, bytes: result.kvs.length <= 1 ? 0 : yield* scanKeysBytes(result.kvs) };
 }

@@ -7,7 +7,7 @@ import {
 } from '../../../../protocol/etcd/index.ts';
 import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
-import { type Service, unary } from '../handler.ts';
+import { type ServiceFactory, unary } from '../handler.ts';
 import { findLease } from '../lease/lookup.ts';
 import { executeRange } from './range.ts';
 import { isSerializable, toDeleteRange, toPut, toRange, toSingleTxn, toTxn } from './requests.ts';
@@ -15,7 +15,7 @@ import { toDeleteRangeResponse, toPutResponse, toTxnResponse } from './responses
 import { proposeTxn, TxnExecution } from './txn.ts';
 
 /** The KV service. */
-export const kvService: Service = (context) => [
+export const kvService: ServiceFactory = (context) => [
   unary(methods.range, (call, request) =>
     executeRange(context, call, toRange(request), request.serializable),
   ),

@@ -15,7 +15,7 @@ import { etcdErrors, type ResponseHeader } from '../../../../protocol/etcd/index
 import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { responseTooLargeError } from '../errors.ts';
-import type { Measured } from './long-reads.ts';
+import type { SizedResult } from './long-read-limiter.ts';
 import { scanResultBytes } from './responses.ts';
 
 /**
@@ -68,7 +68,7 @@ export class TxnExecution<Response> {
     if (scope !== null && scope.checkCommand({ kind: 'etcd', action: this.#txn }) !== null) {
       return call.fail(call.permissionError);
     }
-    const etcd = this.#context.etcd();
+    const etcd = this.#context.etcdState();
     if (etcd.importId !== 0) return call.reject('importing');
     const decision = decideEtcdTxn(etcd, this.#txn);
     if (typeof decision === 'string') return call.reject(decision);
@@ -76,8 +76,8 @@ export class TxnExecution<Response> {
   }
 
   #readResults(decision: EtcdDecision, revision: number): void {
-    const etcd = this.#context.etcd();
-    this.#context.longReads.run(
+    const etcd = this.#context.etcdState();
+    this.#context.longReadLimiter.run(
       this.#call,
       () => scanResults(etcd, this.#txn, decision, revision),
       (read) => this.#respond(read, revision),
@@ -85,7 +85,7 @@ export class TxnExecution<Response> {
   }
 
   /** `result` is `null` if a revision that it needs has been compacted. */
-  #respond({ result, bytes }: Measured<EtcdTxnResult | null>, revision: number): void {
+  #respond({ result, bytes }: SizedResult<EtcdTxnResult | null>, revision: number): void {
     const call = this.#call;
     if (result !== null && bytes <= limits.etcdResponseBytesMax) {
       return call.respond(this.#toResponse(this.#context.header(revision), result));
@@ -115,7 +115,7 @@ export function proposeTxn(
 
 function* scanResults(
   ...args: Parameters<typeof scanEtcdResults>
-): Scan<Measured<EtcdTxnResult | null>> {
+): Scan<SizedResult<EtcdTxnResult | null>> {
   const result = yield* scanEtcdResults(...args);
   return { result, bytes: result === null ? 0 : yield* scanResultBytes(result) };
 }

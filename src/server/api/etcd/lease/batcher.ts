@@ -2,7 +2,7 @@ import { type ClusterError, type LeaseId, limits } from '../../../../base/index.
 import type { LeaseWaiter } from '../../../node/index.ts';
 import type { ServiceContext } from '../context.ts';
 
-type Request = { readonly leases: readonly LeaseId[]; readonly waiter: LeaseWaiter };
+type QueuedKeepAlive = { readonly leases: readonly LeaseId[]; readonly waiter: LeaseWaiter };
 
 /**
  * Combines the renewals, or the queries, of all clients in one event loop iteration into few
@@ -10,31 +10,31 @@ type Request = { readonly leases: readonly LeaseId[]; readonly waiter: LeaseWait
  */
 export class KeepAliveBatcher {
   readonly #context: ServiceContext;
-  readonly #renews: boolean;
-  #requests: Request[] = [];
-  #leases = 0;
+  readonly #isRenewal: boolean;
+  #requests: QueuedKeepAlive[] = [];
+  #leaseCount = 0;
 
-  constructor(context: ServiceContext, renews: boolean) {
+  constructor(context: ServiceContext, isRenewal: boolean) {
     this.#context = context;
-    this.#renews = renews;
+    this.#isRenewal = isRenewal;
   }
 
   /** Takes at most `limits.keepAliveLeasesMax` leases. The waiter must not throw. */
   add(leases: readonly LeaseId[], waiter: LeaseWaiter): void {
     if (leases.length === 0) return waiter.left([]);
-    if (this.#leases + leases.length > limits.keepAliveLeasesMax) this.#flush();
-    if (this.#leases === 0) this.#context.clock.soon(() => this.#flush());
+    if (this.#leaseCount + leases.length > limits.keepAliveLeasesMax) this.#flush();
+    if (this.#leaseCount === 0) this.#context.clock.soon(() => this.#flush());
     this.#requests.push({ leases, waiter });
-    this.#leases += leases.length;
+    this.#leaseCount += leases.length;
   }
 
   #flush(): void {
     const requests = this.#requests;
     if (requests.length === 0) return;
     this.#requests = [];
-    this.#leases = 0;
+    this.#leaseCount = 0;
     const all = requests.flatMap(({ leases }) => leases);
-    this.#context.node.keepAlive(all, this.#renews, {
+    this.#context.node.keepAlive(all, this.#isRenewal, {
       left: (leftMs) => {
         let at = 0;
         for (const { leases, waiter } of requests) {

@@ -9,10 +9,10 @@ import type { ServiceContext } from '../context.ts';
 import type { KeepAliveBatcher } from './batcher.ts';
 
 /** A lease that the leader has confirmed, with the time that it is certain to last. */
-export type LiveLease = { readonly lease: Lease; readonly leftMs: number };
+export type ConfirmedLease = { readonly lease: Lease; readonly leftMs: number };
 
 /** Leases of other names appear not to exist. */
-export const seesLease = ({ client }: EtcdCall<never>, lease: Lease): boolean =>
+export const maySeeLease = ({ client }: EtcdCall<never>, lease: Lease): boolean =>
   lease.owner === importedLeaseOwner || client.scope?.seesLease(lease) !== false;
 
 /** Returns the lease in this node's state, if the client may see it. */
@@ -21,9 +21,9 @@ export function findLease(
   call: EtcdCall<never>,
   id: bigint,
 ): Lease | null {
-  const treeId = findEtcdLease(context.etcd(), id);
+  const treeId = findEtcdLease(context.etcdState(), id);
   const lease = treeId === undefined ? undefined : context.node.view().leases.get(leaseKey(treeId));
-  return lease !== undefined && seesLease(call, lease) ? lease : null;
+  return lease !== undefined && maySeeLease(call, lease) ? lease : null;
 }
 
 /**
@@ -38,9 +38,9 @@ export function confirmLeases(
   call: EtcdCall<never>,
   batcher: KeepAliveBatcher,
   ids: readonly bigint[],
-  done: (leases: readonly (LiveLease | null)[]) => void,
+  done: (leases: readonly (ConfirmedLease | null)[]) => void,
 ): void {
-  const results: (LiveLease | null)[] = ids.map(() => null);
+  const results: (ConfirmedLease | null)[] = ids.map(() => null);
   const queryMissing = (then: () => void): void => {
     const found = ids.flatMap((id, index) => {
       const lease = results[index] === null ? findLease(context, call, id) : null;

@@ -17,12 +17,12 @@ import {
 } from '../../../../protocol/etcd/index.ts';
 import type { EtcdCall, RequestReceiver } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
-import { type Service, stream, unary } from '../handler.ts';
+import { type ServiceFactory, stream, unary } from '../handler.ts';
 import { KeepAliveBatcher } from './batcher.ts';
-import { confirmLeases, findLease, type LiveLease, seesLease } from './lookup.ts';
+import { type ConfirmedLease, confirmLeases, findLease, maySeeLease } from './lookup.ts';
 
 /** The Lease service. */
-export const leaseService: Service = (context) => {
+export const leaseService: ServiceFactory = (context) => {
   const renewals = new KeepAliveBatcher(context, true);
   const queries = new KeepAliveBatcher(context, false);
   return [
@@ -57,12 +57,12 @@ export const leaseService: Service = (context) => {
       const refusal = call.client.getRefusal('read');
       if (refusal !== null) return call.fail(refusal);
       const query = () =>
-        confirmLeases(context, call, queries, [id], ([live]) => {
+        confirmLeases(context, call, queries, [id], ([confirmed]) => {
           const header = context.header();
           // Look it up again, so that its keys are those of the header's revision.
           const lease = findLease(context, call, id);
-          if (!live || lease === null) return call.respond({ header, id, ttl: -1 });
-          const ttl = Math.floor(live.leftMs / 1000);
+          if (!confirmed || lease === null) return call.respond({ header, id, ttl: -1 });
+          const ttl = Math.floor(confirmed.leftMs / 1000);
           const response = { header, id, ttl, grantedTtl: lease.lengthMs / 1000 };
           if (!wantsKeys) return call.respond(response);
           call.scan(scanKeys(call, lease), (keys) =>
@@ -111,7 +111,7 @@ function* scanLeases(call: EtcdCall<never>, { etcd, leases }: TreeState): Scan<L
   const visible: LeaseReference[] = [];
   for (const link of etcd?.leases ?? []) {
     const lease = leases.get(leaseKey(link.lease));
-    if (lease !== undefined && seesLease(call, lease)) visible.push(link);
+    if (lease !== undefined && maySeeLease(call, lease)) visible.push(link);
     yield 1;
   }
   return visible;
@@ -125,8 +125,8 @@ class KeepAliveStream implements RequestReceiver<LeaseReference> {
   readonly #context: ServiceContext;
   readonly #call: EtcdCall<Init<LeaseKeepAliveResponse>>;
   readonly #batcher: KeepAliveBatcher;
-  readonly #waiting: bigint[] = [];
-  #isBusy = false;
+  readonly #waitingIds: bigint[] = [];
+  #isBatchInFlight = false;
   #isHalfClosed = false;
 
   constructor(
@@ -137,41 +137,41 @@ class KeepAliveStream implements RequestReceiver<LeaseReference> {
     this.#context = context;
     this.#call = call;
     this.#batcher = batcher;
-    call.onDrain = () => this.#continue();
+    call.onDrain = () => this.#sendNextBatch();
   }
 
   message({ id }: LeaseReference): void {
     // A client may renew every lease of the cluster at once, but has no reason to send more.
-    if (this.#waiting.push(id) > limits.leasesMax) this.#call.fail(etcdErrors.tooManyRequests);
-    else this.#continue();
+    if (this.#waitingIds.push(id) > limits.leasesMax) this.#call.fail(etcdErrors.tooManyRequests);
+    else this.#sendNextBatch();
   }
 
   halfClose(): void {
     this.#isHalfClosed = true;
-    this.#continue();
+    this.#sendNextBatch();
   }
 
-  #continue(): void {
+  #sendNextBatch(): void {
     const call = this.#call;
-    if (this.#isBusy) return;
-    if (this.#waiting.length === 0) return this.#isHalfClosed ? call.finish() : undefined;
+    if (this.#isBatchInFlight) return;
+    if (this.#waitingIds.length === 0) return this.#isHalfClosed ? call.finish() : undefined;
     if (!call.hasCapacity()) return;
     const refusal = call.client.getRefusal('write');
     if (refusal !== null) return call.fail(refusal);
-    const ids = this.#waiting.splice(0, limits.keepAliveLeasesMax);
+    const ids = this.#waitingIds.splice(0, limits.keepAliveLeasesMax);
     // The revision is taken first. A client may assume that the lease was alive at that revision.
     const header = this.#context.header();
-    this.#isBusy = true;
+    this.#isBatchInFlight = true;
     confirmLeases(this.#context, call, this.#batcher, ids, (leases) => {
       for (const [i, id] of ids.entries()) call.send({ header, id, ttl: this.#toTtl(leases[i]) });
-      this.#isBusy = false;
-      this.#continue();
+      this.#isBatchInFlight = false;
+      this.#sendNextBatch();
     });
   }
 
-  #toTtl(live: LiveLease | null | undefined): number {
-    if (!live) return 0;
-    const { lease, leftMs } = live;
+  #toTtl(confirmed: ConfirmedLease | null | undefined): number {
+    if (!confirmed) return 0;
+    const { lease, leftMs } = confirmed;
     // A lease of an earlier epoch is not renewed, and the client must be able to tell.
     if (isFromEarlierEpoch(this.#context.node.view(), lease.id)) {
       return Math.floor(Math.min(leftMs, lease.lengthMs - 1) / 1000);

@@ -70,7 +70,11 @@ export class EtcdListener {
     this.#deps = deps;
     const { browsers, clock, limiter, logger, metrics, server, tls, unsent } = deps;
     const { errors } = server;
-    this.#etcd = new EtcdServer({ server, unsent, closeSlowest: () => this.#closeSlowest() });
+    this.#etcd = new EtcdServer({
+      server,
+      unsent,
+      closeSlowestConnection: () => this.#closeSlowestConnection(),
+    });
     const probes = createProbes(() => this.#etcd.obstacles());
     const gateway = new JsonGateway({ server, browsers, admitSocket: this.#admitJson });
     const http = createHttpServer({
@@ -129,7 +133,7 @@ export class EtcdListener {
     this.#etcd.close();
   }
 
-  #closeSlowest(): void {
+  #closeSlowestConnection(): void {
     let slowest: Socket | null = null;
     let unsentBytes: number = limits.http2StreamUnsentBytes;
     for (const [socket, { use }] of this.#transports) {
@@ -162,13 +166,13 @@ export class EtcdListener {
    */
   readonly #acceptGrpc = (socket: Socket, first: Buffer, rejection: ConnectionRejection | null) => {
     const { clock, server } = this.#deps;
-    const { startup } = this.#etcd;
+    const { startupGate } = this.#etcd;
     const serve = () => this.#serveGrpc(socket, first, rejection);
-    if (rejection !== null || startup.isOpen) return serve();
+    if (rejection !== null || startupGate.isOpen) return serve();
     const destroy = () => void socket.destroy();
     // A paused socket does not notice that the client has gone.
     const timeout = clock.after(limits.httpIdleTimeoutMs, destroy);
-    const cancel = startup.onOpen(() => {
+    const cancel = startupGate.onOpen(() => {
       release();
       if (!socket.destroyed) server.errors.guard('etcd', 'connection', serve, destroy);
       socket.resume();

@@ -7,7 +7,7 @@ import type { WatchEvent } from '../../../../protocol/etcd/index.ts';
 export const EventOption = { noPut: 1, noDelete: 2, prevKv: 4 } as const;
 
 /** All changes of consecutive revisions, up to and including `through`. */
-export type Batch = { readonly changes: readonly EtcdChange[]; readonly through: number };
+export type ChangeBatch = { readonly changes: readonly EtcdChange[]; readonly through: number };
 
 const changeBytes = ({ kv, previous }: EtcdChange): number =>
   2 * kv.key.length + kv.valueLength + (previous?.valueLength ?? 0);
@@ -16,7 +16,7 @@ const changeBytes = ({ kv, previous }: EtcdChange): number =>
  * Reads the revisions from `from` to at most `to`, which must not be compacted. A revision is never
  * split, so a batch exceeds its limits if its first revision does.
  */
-export function readBatch({ history }: EtcdState, from: number, to: number): Batch {
+export function readBatch({ history }: EtcdState, from: number, to: number): ChangeBatch {
   const start = history.positionOf(from);
   const end = history.positionOf(to + 1);
   const changes = history.slice(start, Math.min(end, start + limits.etcdWatchBatchEvents + 1));

@@ -3,18 +3,18 @@ import type { EtcdState, Scan } from '../../../../core/tree/index.ts';
 import type { WatchEvent } from '../../../../protocol/etcd/index.ts';
 import type { Cancel, Lane, NodeHandle, Slice } from '../../../node/index.ts';
 import type { Server } from '../../rpc/index.ts';
-import { type Batch, readBatch, SharedChange, toEvents } from './changes.ts';
+import { type ChangeBatch, readBatch, SharedChange, toEvents } from './changes.ts';
 import { RangeIndex } from './range-index.ts';
 
 /** A watch that keeps up with the hub. Its callbacks must not throw. */
-export type Subscriber = {
+export type HubSubscriber = {
   readonly key: string;
   /** The exclusive end of the range, or `null` for a single key. */
-  readonly end: string | null;
+  readonly endKey: string | null;
   /** `EventOption` flags. */
-  readonly options: number;
+  readonly eventOptions: number;
   /** Earlier revisions are not delivered. */
-  readonly next: number;
+  readonly nextRevision: number;
   /** Receives all events of the revisions `from` to `through`. */
   readonly deliver: (events: readonly WatchEvent[], from: number, through: number) => void;
   /** The hub cannot deliver the revisions from `from` on. The subscriber must leave it. */
@@ -22,7 +22,7 @@ export type Subscriber = {
 };
 
 /** The subscribers of one key or range. */
-type Group = Set<Subscriber>;
+type SubscriberGroup = Set<HubSubscriber>;
 
 /** The cost of sending one response, in scan steps. */
 export const responseSteps = 2;
@@ -34,17 +34,17 @@ const statesMax = 4;
  * revisions, looks up the watches of each changed key, and gives each watch its events at once.
  * Rounds run in the scheduler, so the apply loop does no work per watch.
  */
-export class WatchHub {
+export class EtcdWatchHub {
   readonly #node: NodeHandle;
   readonly #lane: Lane;
-  readonly #index: RangeIndex<Group>;
-  readonly #groups = new Set<Group>();
-  readonly #listeners = new Set<() => void>();
+  readonly #index: RangeIndex<SubscriberGroup>;
+  readonly #groups = new Set<SubscriberGroup>();
+  readonly #roundListeners = new Set<() => void>();
   /** The latest state, preceded by the last one before each compaction that came too early. */
-  #states: EtcdState[] = [];
+  #undeliveredStates: EtcdState[] = [];
   #round: Scan<void> | null = null;
   #revision = 0;
-  #users = 0;
+  #retainCount = 0;
   #unsubscribe: Cancel | null = null;
 
   constructor({ node, scheduler, environment }: Server) {
@@ -60,51 +60,51 @@ export class WatchHub {
   }
 
   /** True between rounds, when every subscriber has exactly the events up to `revision`. */
-  get isSettled(): boolean {
+  get isBetweenRounds(): boolean {
     return this.#round === null;
   }
 
-  /** Keeps the hub running until the result is called. Without users, it costs a write nothing. */
+  /** Keeps the hub running until the result is called. Unless retained, it costs a write nothing. */
   retain(): Cancel {
-    if (this.#users++ === 0) {
+    if (this.#retainCount++ === 0) {
       this.#revision = this.#node.view().etcd?.revision ?? 0;
       this.#unsubscribe = this.#node.onEtcdChange(() => this.#onChange());
     }
     return () => {
-      if (--this.#users > 0) return;
+      if (--this.#retainCount > 0) return;
       this.#unsubscribe?.();
       this.#lane.cancel(this);
-      this.#states = [];
+      this.#undeliveredStates = [];
       this.#round = null;
     };
   }
 
-  add(subscriber: Subscriber): void {
-    const { key, end } = subscriber;
-    let group = this.#index.get(key, end);
+  add(subscriber: HubSubscriber): void {
+    const { key, endKey } = subscriber;
+    let group = this.#index.get(key, endKey);
     if (group === undefined) {
       group = new Set();
-      this.#index.add(key, end, group);
+      this.#index.add(key, endKey, group);
       this.#groups.add(group);
     }
     group.add(subscriber);
   }
 
-  delete(subscriber: Subscriber): void {
-    const { key, end } = subscriber;
-    const group = this.#index.get(key, end);
+  delete(subscriber: HubSubscriber): void {
+    const { key, endKey } = subscriber;
+    const group = this.#index.get(key, endKey);
     if (group === undefined || !group.delete(subscriber) || group.size > 0) return;
-    this.#index.delete(key, end);
+    this.#index.delete(key, endKey);
     this.#groups.delete(group);
   }
 
-  /** Calls `listener`, which must not throw, after every round until `offSettled`. */
-  onSettled(listener: () => void): void {
-    this.#listeners.add(listener);
+  /** Calls `listener`, which must not throw, after every round until `offRoundEnd`. */
+  onRoundEnd(listener: () => void): void {
+    this.#roundListeners.add(listener);
   }
 
-  offSettled(listener: () => void): void {
-    this.#listeners.delete(listener);
+  offRoundEnd(listener: () => void): void {
+    this.#roundListeners.delete(listener);
   }
 
   /** Runs rounds for one time slice of the scheduler. */
@@ -114,7 +114,7 @@ export class WatchHub {
       if (this.#round === null) return false;
       if (slice.run(this.#round).done !== true) break;
       this.#round = null;
-      for (const listener of this.#listeners) listener();
+      for (const listener of this.#roundListeners) listener();
     }
     return true;
   }
@@ -122,7 +122,7 @@ export class WatchHub {
   #onChange(): void {
     const { etcd } = this.#node.view();
     if (etcd === null || etcd.revision <= this.#revision) return;
-    const states = this.#states;
+    const states = this.#undeliveredStates;
     if (states.at(-1)?.compactRevision === etcd.compactRevision || states.length === statesMax) {
       states.pop();
     }
@@ -132,8 +132,8 @@ export class WatchHub {
 
   #startRound(): Scan<void> | null {
     const from = this.#revision + 1;
-    this.#states = this.#states.filter(({ revision }) => revision >= from);
-    const [etcd] = this.#states;
+    this.#undeliveredStates = this.#undeliveredStates.filter(({ revision }) => revision >= from);
+    const [etcd] = this.#undeliveredStates;
     if (etcd === undefined) return null;
     if (from < etcd.compactRevision) {
       this.#revision = etcd.compactRevision - 1;
@@ -144,8 +144,8 @@ export class WatchHub {
     return this.#deliver(batch, from);
   }
 
-  *#deliver({ changes, through }: Batch, from: number): Scan<void> {
-    const matches = new Map<Group, SharedChange[]>();
+  *#deliver({ changes, through }: ChangeBatch, from: number): Scan<void> {
+    const matches = new Map<SubscriberGroup, SharedChange[]>();
     let count = 0;
     for (const change of changes) {
       const groups = this.#index.find(change.kv.key);
@@ -161,9 +161,12 @@ export class WatchHub {
     for (const [group, matched] of matches) {
       const byOptions: (WatchEvent[] | undefined)[] = [];
       for (const subscriber of group) {
-        const { options, next } = subscriber;
-        byOptions[options] ??= toEvents(matched, options, from);
-        const events = next <= from ? byOptions[options] : toEvents(matched, options, next);
+        const { eventOptions, nextRevision } = subscriber;
+        byOptions[eventOptions] ??= toEvents(matched, eventOptions, from);
+        const events =
+          nextRevision <= from
+            ? byOptions[eventOptions]
+            : toEvents(matched, eventOptions, nextRevision);
         if (events.length > 0) subscriber.deliver(events, from, through);
         yield responseSteps + (matched.length >>> 3);
       }
@@ -174,7 +177,7 @@ export class WatchHub {
   *#dropSubscribers(from: number, through: number): Scan<void> {
     for (const group of this.#groups) {
       for (const subscriber of group) {
-        if (subscriber.next <= through) subscriber.fallBehind(from);
+        if (subscriber.nextRevision <= through) subscriber.fallBehind(from);
         yield 1;
       }
     }

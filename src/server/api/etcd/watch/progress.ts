@@ -1,17 +1,17 @@
 import { limits } from '../../../../base/index.ts';
 import type { Timer } from '../../../../io/interfaces/index.ts';
 import type { ServiceContext } from '../context.ts';
-import type { Outbox, WatchCall } from './outbox.ts';
-import type { Watch, WatchSet } from './watch-set.ts';
+import type { WatchCall, WatchResponseQueue } from './response-queue.ts';
+import type { RangeWatch, WatchSet } from './watch-set.ts';
 
 /** The id in a response that concerns all watches of a stream, or one that was not created. */
 export const noWatchId = -1n;
 
 export type TrackedWatch = {
   readonly id: bigint;
-  readonly watch: Watch;
+  readonly watch: RangeWatch;
   /** The lowest revision that a progress response may carry. */
-  readonly revisionMin: number;
+  readonly progressRevisionMin: number;
   /** True if the watch has had no event since the last interval ended. */
   isIdle: boolean;
 };
@@ -19,7 +19,7 @@ export type TrackedWatch = {
 export type ProgressDeps = {
   readonly context: ServiceContext;
   readonly call: WatchCall;
-  readonly outbox: Outbox;
+  readonly responses: WatchResponseQueue;
   readonly watches: WatchSet;
 };
 
@@ -30,13 +30,12 @@ export type ProgressDeps = {
  */
 export class ProgressReporter {
   readonly #deps: ProgressDeps;
-  /** The watches whose `revisionMin` the hub had not reached when they were last checked. */
-  readonly #early = new Set<TrackedWatch>();
-  /** The watches with `progress_notify`. */
-  readonly #notified = new Set<TrackedWatch>();
-  #count = 0;
+  /** The watches whose `progressRevisionMin` the hub had not reached when they were last checked. */
+  readonly #aheadOfHub = new Set<TrackedWatch>();
+  readonly #withProgressNotify = new Set<TrackedWatch>();
+  #watchCount = 0;
   /** The node's revision at the latest progress request that has no response yet. */
-  #requestedAt: number | null = null;
+  #requestedAtRevision: number | null = null;
   #isIntervalOver = false;
   #timer: Timer | null = null;
 
@@ -44,75 +43,80 @@ export class ProgressReporter {
     this.#deps = deps;
     deps.call.onEnd(() => {
       this.#timer?.cancel();
-      deps.context.watchHub.offSettled(this.check);
+      deps.context.watchHub.offRoundEnd(this.sendDue);
     });
   }
 
-  add(tracked: TrackedWatch, isNotified: boolean): void {
-    this.#count++;
-    this.#early.add(tracked);
-    if (!isNotified) return;
-    this.#notified.add(tracked);
+  add(tracked: TrackedWatch, wantsProgressNotify: boolean): void {
+    this.#watchCount++;
+    this.#aheadOfHub.add(tracked);
+    if (!wantsProgressNotify) return;
+    this.#withProgressNotify.add(tracked);
     this.#timer ??= this.#startInterval();
   }
 
   delete(tracked: TrackedWatch): void {
-    this.#early.delete(tracked);
-    this.#notified.delete(tracked);
-    if (--this.#count === 0) this.#requestedAt = null;
+    this.#aheadOfHub.delete(tracked);
+    this.#withProgressNotify.delete(tracked);
+    if (--this.#watchCount === 0) this.#requestedAtRevision = null;
   }
 
   /** Handles a progress request. Requests that have to wait share one response. */
   request(): void {
-    if (this.#count === 0) return;
-    this.#requestedAt = this.#deps.context.etcd().revision;
-    this.check();
+    if (this.#watchCount === 0) return;
+    this.#requestedAtRevision = this.#deps.context.etcdState().revision;
+    this.sendDue();
   }
 
   /** Sends the responses that are due, if that is safe now. Otherwise tries again after each round. */
-  readonly check = (): void => {
-    const { context, call, outbox } = this.#deps;
+  readonly sendDue = (): void => {
+    const { context, call, responses } = this.#deps;
     const hub = context.watchHub;
     call.runGuarded(() => {
-      if (hub.isSettled && outbox.hasCapacity()) {
+      if (hub.isBetweenRounds && responses.hasCapacity()) {
         if (this.#isIntervalOver) this.#notifyIdleWatches(hub.revision);
         this.#answerRequest(hub.revision);
       }
-      const isWaiting = this.#isIntervalOver || this.#requestedAt !== null;
-      if (isWaiting && !call.isEnded) hub.onSettled(this.check);
-      else hub.offSettled(this.check);
+      const isWaiting = this.#isIntervalOver || this.#requestedAtRevision !== null;
+      if (isWaiting && !call.isEnded) hub.onRoundEnd(this.sendDue);
+      else hub.offRoundEnd(this.sendDue);
     });
   };
 
   #answerRequest(revision: number): void {
-    const { context, outbox, watches } = this.#deps;
-    if (this.#requestedAt === null || revision < this.#requestedAt || !watches.isCaughtUp) return;
-    for (const tracked of this.#early) {
-      if (revision < tracked.revisionMin) return;
-      this.#early.delete(tracked);
+    const { context, responses, watches } = this.#deps;
+    if (
+      this.#requestedAtRevision === null ||
+      revision < this.#requestedAtRevision ||
+      !watches.isCaughtUp
+    )
+      return;
+    for (const tracked of this.#aheadOfHub) {
+      if (revision < tracked.progressRevisionMin) return;
+      this.#aheadOfHub.delete(tracked);
     }
-    this.#requestedAt = null;
-    outbox.send({ header: context.header(revision), watchId: noWatchId });
+    this.#requestedAtRevision = null;
+    responses.send({ header: context.header(revision), watchId: noWatchId });
   }
 
   #notifyIdleWatches(revision: number): void {
-    const { context, outbox, watches } = this.#deps;
+    const { context, responses, watches } = this.#deps;
     const header = context.header(revision);
     this.#isIntervalOver = false;
-    for (const tracked of this.#notified) {
-      const { id, watch, revisionMin, isIdle } = tracked;
+    for (const tracked of this.#withProgressNotify) {
+      const { id, watch, progressRevisionMin, isIdle } = tracked;
       tracked.isIdle = true;
-      if (isIdle && revision >= revisionMin && !watches.isBehind(watch)) {
-        outbox.send({ header, watchId: id });
+      if (isIdle && revision >= progressRevisionMin && !watches.isBehind(watch)) {
+        responses.send({ header, watchId: id });
       }
     }
   }
 
   #startInterval(): Timer {
     return this.#deps.context.clock.after(limits.etcdWatchProgressMs, () => {
-      this.#timer = this.#notified.size > 0 ? this.#startInterval() : null;
+      this.#timer = this.#withProgressNotify.size > 0 ? this.#startInterval() : null;
       this.#isIntervalOver = true;
-      this.check();
+      this.sendDue();
     });
   }
 }

@@ -9,16 +9,16 @@ import {
 } from '../../../../protocol/etcd/index.ts';
 import type { RequestReceiver } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
-import { type Service, stream } from '../handler.ts';
+import { type ServiceFactory, stream } from '../handler.ts';
 import { EventOption } from './changes.ts';
-import { fitsOneResponse, Outbox, type WatchCall } from './outbox.ts';
 import { noWatchId, ProgressReporter, type TrackedWatch } from './progress.ts';
+import { fitsOneResponse, type WatchCall, WatchResponseQueue } from './response-queue.ts';
 import { WatchSet } from './watch-set.ts';
 
 type StreamWatch = TrackedWatch & {
   readonly allowsFragments: boolean;
   /** The client's permissions when the range was last checked against them. */
-  scope: unknown;
+  checkedScope: unknown;
   readonly abandon: () => void;
 };
 
@@ -28,45 +28,45 @@ const compactedIdsMax = 256;
 const tooLargeReason = `the events of one revision exceed ${limits.etcdResponseBytesMax} bytes; watch with fragment`;
 
 /** The Watch service. */
-export const watchService: Service = (context) => [
-  stream(methods.watch, (call) => new WatchStream(context, call)),
+export const watchService: ServiceFactory = (context) => [
+  stream(methods.watch, (call) => new EtcdWatchStream(context, call)),
 ];
 
 /** Handles the requests of one Watch call. */
-class WatchStream implements RequestReceiver<WatchRequest> {
+class EtcdWatchStream implements RequestReceiver<WatchRequest> {
   readonly #context: ServiceContext;
   readonly #call: WatchCall;
-  readonly #outbox: Outbox;
+  readonly #responses: WatchResponseQueue;
   readonly #watches: WatchSet;
   readonly #progress: ProgressReporter;
-  readonly #byId = new Map<bigint, StreamWatch>();
+  readonly #watchesById = new Map<bigint, StreamWatch>();
   /** As in etcd, the id of a compacted watch stays in use until the client cancels it. */
   readonly #compactedIds = new Set<bigint>();
   #nextId = 0n;
 
   constructor(context: ServiceContext, call: WatchCall) {
-    const outbox = new Outbox(call, context.longReads);
+    const responses = new WatchResponseQueue(call, context.longReadLimiter);
     const watches = new WatchSet({
       context,
       call,
-      hasCapacity: () => outbox.hasCapacity(),
-      onCaughtUp: () => this.#progress.check(),
+      hasCapacity: () => responses.hasCapacity(),
+      onCaughtUp: () => this.#progress.sendDue(),
     });
     this.#context = context;
     this.#call = call;
-    this.#outbox = outbox;
+    this.#responses = responses;
     this.#watches = watches;
-    this.#progress = new ProgressReporter({ context, call, outbox, watches });
+    this.#progress = new ProgressReporter({ context, call, responses, watches });
     call.onDrain = () => {
-      outbox.flush();
+      responses.flush();
       watches.resume();
-      this.#progress.check();
+      this.#progress.sendDue();
     };
     call.onPermissionsChanged = () => {
-      for (const entry of this.#byId.values()) this.#cancelIfDenied(entry);
+      for (const entry of this.#watchesById.values()) this.#cancelIfDenied(entry);
     };
     call.onEnd(() => {
-      for (const entry of this.#byId.values()) call.client.release(entry);
+      for (const entry of this.#watchesById.values()) call.client.release(entry);
     });
   }
 
@@ -89,7 +89,7 @@ class WatchStream implements RequestReceiver<WatchRequest> {
     const { key, rangeEnd, startRevision } = request;
     const header = this.#context.header();
     const reject = (cancelReason: string) =>
-      this.#outbox.send({
+      this.#responses.send({
         header,
         watchId: noWatchId,
         created: true,
@@ -105,15 +105,15 @@ class WatchStream implements RequestReceiver<WatchRequest> {
       watch: this.#watches.add({
         key,
         rangeEnd,
-        from: startRevision === 0 ? header.revision + 1 : startRevision,
-        options: toEventOptions(request),
+        startRevision: startRevision === 0 ? header.revision + 1 : startRevision,
+        eventOptions: toEventOptions(request),
         onEvents: (events, through) => this.#sendEvents(entry, events, through),
         onCompacted: (compactRevision) => this.#endCompacted(entry, compactRevision),
       }),
-      revisionMin: startRevision === 0 ? header.revision : startRevision,
+      progressRevisionMin: startRevision === 0 ? header.revision : startRevision,
       isIdle: true,
       allowsFragments: request.fragment,
-      scope: client.scope,
+      checkedScope: client.scope,
       // The connection cancels the call before it closes the client.
       abandon: () => {},
     };
@@ -124,9 +124,9 @@ class WatchStream implements RequestReceiver<WatchRequest> {
         `${etcdErrors.tooManyRequests.message}: a connection may have ${watchersPerConnectionMax} watches, and this node ${watchersMax}`,
       );
     }
-    this.#byId.set(id, entry);
+    this.#watchesById.set(id, entry);
     this.#progress.add(entry, request.progressNotify);
-    this.#outbox.send({ header, watchId: id, created: true });
+    this.#responses.send({ header, watchId: id, created: true });
   }
 
   /** Returns the reason why the watch cannot be created, or `null`. */
@@ -143,7 +143,7 @@ class WatchStream implements RequestReceiver<WatchRequest> {
   }
 
   #isInUse(id: bigint): boolean {
-    return this.#byId.has(id) || this.#compactedIds.has(id);
+    return this.#watchesById.has(id) || this.#compactedIds.has(id);
   }
 
   #findFreeId(): bigint {
@@ -155,18 +155,18 @@ class WatchStream implements RequestReceiver<WatchRequest> {
     if (this.#cancelIfDenied(entry)) return;
     const header = this.#context.header(through);
     entry.isIdle = false;
-    if (entry.allowsFragments) this.#outbox.sendInFragments(header, entry.id, events);
-    else if (fitsOneResponse(events)) this.#outbox.send({ header, watchId: entry.id, events });
+    if (entry.allowsFragments) this.#responses.sendInFragments(header, entry.id, events);
+    else if (fitsOneResponse(events)) this.#responses.send({ header, watchId: entry.id, events });
     // A compaction is the only result after which every client reloads instead of resuming.
     else this.#endCompacted(entry, through + 1, tooLargeReason);
   }
 
   #cancel(watchId: bigint): void {
-    const entry = this.#byId.get(watchId);
+    const entry = this.#watchesById.get(watchId);
     const header = this.#context.header();
     if (entry !== undefined) this.#end(entry, { header });
     else if (this.#compactedIds.delete(watchId))
-      this.#outbox.send({ header, watchId, canceled: true });
+      this.#responses.send({ header, watchId, canceled: true });
   }
 
   #endCompacted(entry: StreamWatch, compactRevision: number, cancelReason = ''): void {
@@ -180,23 +180,23 @@ class WatchStream implements RequestReceiver<WatchRequest> {
   #cancelIfDenied(entry: StreamWatch): boolean {
     const call = this.#call;
     const { scope } = call.client;
-    if (scope === entry.scope) return false;
-    entry.scope = scope;
-    const { key, rangeEnd } = entry.watch.request;
+    if (scope === entry.checkedScope) return false;
+    entry.checkedScope = scope;
+    const { key, rangeEnd } = entry.watch.spec;
     if (call.mayRead(key, rangeEnd)) return false;
     this.#end(entry, { cancelReason: formatDenial(call.permissionError) });
     return true;
   }
 
   /** By default the response has no revision, so that no client resumes after missed events. */
-  #end(entry: StreamWatch, fields: Parameters<Outbox['send']>[0]): void {
-    this.#byId.delete(entry.id);
+  #end(entry: StreamWatch, fields: Parameters<WatchResponseQueue['send']>[0]): void {
+    this.#watchesById.delete(entry.id);
     this.#watches.delete(entry.watch);
     this.#progress.delete(entry);
     this.#call.client.release(entry);
     const header = this.#context.header(0);
-    this.#outbox.send({ header, watchId: entry.id, canceled: true, ...fields });
-    this.#progress.check();
+    this.#responses.send({ header, watchId: entry.id, canceled: true, ...fields });
+    this.#progress.sendDue();
   }
 }
 

@@ -5,21 +5,21 @@ import type { Slice } from '../../../node/index.ts';
 import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { readBatch, SharedChange, toEvents } from './changes.ts';
-import { responseSteps, type Subscriber } from './hub.ts';
+import { type HubSubscriber, responseSteps } from './hub.ts';
 import { afterAllKeys } from './range-index.ts';
 
-export type WatchRequest = EtcdKeyRange & {
+export type WatchSpec = EtcdKeyRange & {
   /** The first revision to deliver. */
-  readonly from: number;
+  readonly startRevision: number;
   /** `EventOption` flags. */
-  readonly options: number;
+  readonly eventOptions: number;
   /** Receives events in order. No other event of this watch has a revision up to `through`. */
   readonly onEvents: (events: readonly WatchEvent[], through: number) => void;
   /** The watch has ended, because its next revision was compacted. */
   readonly onCompacted: (compactRevision: number) => void;
 };
 
-export type Watch = Subscriber & { next: number; readonly request: WatchRequest };
+export type RangeWatch = HubSubscriber & { nextRevision: number; readonly spec: WatchSpec };
 
 export type WatchSetDeps = {
   readonly context: ServiceContext;
@@ -36,9 +36,9 @@ export type WatchSetDeps = {
  */
 export class WatchSet {
   readonly #deps: WatchSetDeps;
-  readonly #watches = new Set<Watch>();
+  readonly #watches = new Set<RangeWatch>();
   /** In the order in which they read next. */
-  readonly #behind = new Set<Watch>();
+  readonly #watchesBehind = new Set<RangeWatch>();
 
   constructor(deps: WatchSetDeps) {
     this.#deps = deps;
@@ -46,42 +46,43 @@ export class WatchSet {
     deps.call.onEnd(() => {
       this.clear();
       deps.call.client.lane.cancel(this);
-      deps.context.backlog.cancel(this.resume);
+      deps.context.backlogGate.cancel(this.resume);
       release();
     });
   }
 
   get isCaughtUp(): boolean {
-    return this.#behind.size === 0;
+    return this.#watchesBehind.size === 0;
   }
 
-  isBehind(watch: Watch): boolean {
-    return this.#behind.has(watch);
+  isBehind(watch: RangeWatch): boolean {
+    return this.#watchesBehind.has(watch);
   }
 
   /** Starts a watch. Its callbacks are never called before this returns. */
-  add(request: WatchRequest): Watch {
+  add(spec: WatchSpec): RangeWatch {
     const { context } = this.#deps;
     const hub = context.watchHub;
-    const { key, rangeEnd, from, options } = request;
-    const watch: Watch = {
+    const { key, rangeEnd, startRevision, eventOptions } = spec;
+    const watch: RangeWatch = {
       key,
-      end: rangeEnd === '' ? null : rangeEnd === '\0' ? afterAllKeys : rangeEnd,
-      options,
-      next: from,
-      request,
+      endKey: rangeEnd === '' ? null : rangeEnd === '\0' ? afterAllKeys : rangeEnd,
+      eventOptions,
+      nextRevision: startRevision,
+      spec,
       deliver: (events, first, through) => this.#deliver(watch, events, first, through),
       fallBehind: (first) => this.#fallBehind(watch, first),
     };
     this.#watches.add(watch);
-    if (from > hub.revision && from >= context.etcd().compactRevision) hub.add(watch);
-    else this.#fallBehind(watch, from);
+    if (startRevision > hub.revision && startRevision >= context.etcdState().compactRevision)
+      hub.add(watch);
+    else this.#fallBehind(watch, startRevision);
     return watch;
   }
 
-  delete(watch: Watch): void {
+  delete(watch: RangeWatch): void {
     this.#watches.delete(watch);
-    if (!this.#behind.delete(watch)) this.#deps.context.watchHub.delete(watch);
+    if (!this.#watchesBehind.delete(watch)) this.#deps.context.watchHub.delete(watch);
   }
 
   clear(): void {
@@ -89,21 +90,21 @@ export class WatchSet {
   }
 
   readonly resume = (): void => {
-    if (this.#behind.size > 0) this.#deps.call.client.lane.enqueue(this);
+    if (this.#watchesBehind.size > 0) this.#deps.call.client.lane.enqueue(this);
   };
 
   /** Lets the watches that are behind read the history in turn, for one time slice. */
   slice(slice: Slice): boolean {
     try {
-      for (const watch of this.#behind) {
+      for (const watch of this.#watchesBehind) {
         if (!this.#deps.hasCapacity()) return false;
         const steps = this.#catchUp(watch);
         if (steps === null) {
-          this.#deps.context.backlog.wait(this.resume);
+          this.#deps.context.backlogGate.wait(this.resume);
           return false;
         }
         slice.spend(steps);
-        if (slice.isOver && this.#behind.size > 0) return true;
+        if (slice.isOver && this.#watchesBehind.size > 0) return true;
       }
       this.#deps.onCaughtUp?.();
     } catch (error) {
@@ -112,26 +113,26 @@ export class WatchSet {
     return false;
   }
 
-  #deliver(watch: Watch, events: readonly WatchEvent[], from: number, through: number): void {
+  #deliver(watch: RangeWatch, events: readonly WatchEvent[], from: number, through: number): void {
     try {
-      if (this.#deps.hasCapacity() && !this.#mustWait(events))
-        watch.request.onEvents(events, through);
+      if (this.#deps.hasCapacity() && !this.#mustWaitForBacklog(events))
+        watch.spec.onEvents(events, through);
       else this.#fallBehind(watch, from);
     } catch (error) {
       this.#deps.call.onException(error);
     }
   }
 
-  #mustWait(events: readonly WatchEvent[]): boolean {
-    if (!this.#deps.context.backlog.isFull) return false;
+  #mustWaitForBacklog(events: readonly WatchEvent[]): boolean {
+    if (!this.#deps.context.backlogGate.isFull) return false;
     const bytes = events.reduce((sum, event) => sum + eventBytes(event), 0);
     return bytes > limits.http2StreamUnsentBytes;
   }
 
-  #fallBehind(watch: Watch, from: number): void {
+  #fallBehind(watch: RangeWatch, from: number): void {
     this.#deps.context.watchHub.delete(watch);
-    watch.next = Math.max(watch.next, from);
-    this.#behind.add(watch);
+    watch.nextRevision = Math.max(watch.nextRevision, from);
+    this.#watchesBehind.add(watch);
     this.resume();
   }
 
@@ -141,27 +142,31 @@ export class WatchSet {
    *
    * Returns `null` if the batch must wait for the backlog.
    */
-  #catchUp(watch: Watch): number | null {
+  #catchUp(watch: RangeWatch): number | null {
     const { context } = this.#deps;
     const hub = context.watchHub;
-    const { key, end, options, next, request } = watch;
-    const etcd = context.etcd();
-    if (etcd.compactRevision > 0 && next < etcd.compactRevision) {
+    const { key, endKey, eventOptions, nextRevision, spec } = watch;
+    const etcd = context.etcdState();
+    if (etcd.compactRevision > 0 && nextRevision < etcd.compactRevision) {
       this.delete(watch);
-      request.onCompacted(etcd.compactRevision);
+      spec.onCompacted(etcd.compactRevision);
       return responseSteps;
     }
-    const { changes, through } = readBatch(etcd, next, Math.max(hub.revision, next - 1));
+    const { changes, through } = readBatch(
+      etcd,
+      nextRevision,
+      Math.max(hub.revision, nextRevision - 1),
+    );
     const matched = changes
-      .filter(({ kv }) => (end === null ? kv.key === key : kv.key >= key && kv.key < end))
+      .filter(({ kv }) => (endKey === null ? kv.key === key : kv.key >= key && kv.key < endKey))
       .map((change) => new SharedChange(change));
-    const events = toEvents(matched, options, next);
-    if (this.#mustWait(events)) return null;
-    watch.next = through + 1;
-    this.#behind.delete(watch);
-    if (watch.next > hub.revision) hub.add(watch);
-    else this.#behind.add(watch);
-    if (events.length > 0) request.onEvents(events, through);
+    const events = toEvents(matched, eventOptions, nextRevision);
+    if (this.#mustWaitForBacklog(events)) return null;
+    watch.nextRevision = through + 1;
+    this.#watchesBehind.delete(watch);
+    if (watch.nextRevision > hub.revision) hub.add(watch);
+    else this.#watchesBehind.add(watch);
+    if (events.length > 0) spec.onEvents(events, through);
     return responseSteps + events.length + (changes.length >>> 3);
   }
 }

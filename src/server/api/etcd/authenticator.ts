@@ -5,63 +5,62 @@ import { toEtcdError } from './errors.ts';
 import type { EtcdPeer } from './message-stream.ts';
 
 /** The name under which etcd clients appear among the users of an old secret. */
-export const etcdProgram = 'etcd client';
+export const etcdClientProgram = 'etcd client';
 
-/** A failed authentication. The error must be sent only after `afterMs`, to slow down guessing. */
-export class Rejection {
+/** The reason not to admit a call. The error must be sent only after `delayMs`, to slow down guessing. */
+export class CallRejection {
   readonly error: EtcdError;
-  readonly afterMs: number;
+  readonly delayMs: number;
 
-  constructor(error: EtcdError, afterMs = 0) {
+  constructor(error: EtcdError, delayMs = 0) {
     this.error = error;
-    this.afterMs = afterMs;
+    this.delayMs = delayMs;
   }
 }
 
-/** @param wrong The error for a wrong credential. */
-export function toRejection(
+export function toCallRejection(
   result: Exclude<AuthResult, { kind: 'right' }>,
-  wrong: EtcdError,
-): Rejection {
-  if (result.kind === 'wrong') return new Rejection(wrong, result.afterMs);
-  return new Rejection(
+  wrongCredentialError: EtcdError,
+): CallRejection {
+  if (result.kind === 'wrong') return new CallRejection(wrongCredentialError, result.afterMs);
+  return new CallRejection(
     result.kind === 'unheard' ? etcdErrors.tooManyRequests : toEtcdError(result.why),
   );
 }
 
 /** Finds the permissions for each call of one connection. A token overrides a certificate. */
-export class Credentials {
+export class CallAuthenticator {
   readonly #server: Server;
   readonly #peer: EtcdPeer;
   /** The latest valid token, or an empty string for the certificate, and its permissions. */
-  #verified: { readonly token: string; readonly permissions: ClientPermissions } | null = null;
+  #lastVerified: { readonly token: string; readonly permissions: ClientPermissions } | null = null;
   /**
    * The latest wrong token. Repeating it is not another guess, so the concurrent calls of a client
    * with an outdated token do not lock out its address. It is verified again after the longest
    * delay, because this node may have lagged behind the one that issued it.
    */
-  #rejected: { readonly token: string; readonly untilMs: number } | null = null;
+  #lastRejected: { readonly token: string; readonly untilMs: number } | null = null;
 
   constructor(server: Server, peer: EtcdPeer) {
     this.#server = server;
     this.#peer = peer;
   }
 
-  authenticate(token: string): ClientPermissions | Rejection {
+  authenticate(token: string): ClientPermissions | CallRejection {
     const server = this.#server;
     if (!server.guarded) return server.anonymous;
-    const verified = this.#verified;
+    const verified = this.#lastVerified;
     if (verified?.token === token && verified.permissions.refusal() === null) {
       return verified.permissions;
     }
     const permissions = token === '' ? this.#checkCertificate() : this.#checkToken(token);
-    if (permissions instanceof Rejection) return permissions;
+    if (permissions instanceof CallRejection) return permissions;
     const refusal = permissions.refusal();
     if (permissions === server.anonymous) {
-      return refusal === null ? permissions : new Rejection(etcdErrors.userNameEmpty);
+      return refusal === null ? permissions : new CallRejection(etcdErrors.userNameEmpty);
     }
-    if (refusal !== null) return new Rejection(toEtcdError(refusal));
-    this.#verified = { token, permissions };
+    if (refusal !== null) return new CallRejection(toEtcdError(refusal));
+    this.#lastVerified = { token, permissions };
     return permissions;
   }
 
@@ -73,16 +72,16 @@ export class Credentials {
       : (credentials.authenticateCertificate(commonName) ?? anonymous);
   }
 
-  #checkToken(token: string): ClientPermissions | Rejection {
+  #checkToken(token: string): ClientPermissions | CallRejection {
     const { credentials, environment } = this.#server;
     const nowMs = environment.clock.now();
-    if (this.#rejected?.token === token && nowMs < this.#rejected.untilMs) {
-      return new Rejection(etcdErrors.invalidToken);
+    if (this.#lastRejected?.token === token && nowMs < this.#lastRejected.untilMs) {
+      return new CallRejection(etcdErrors.invalidToken);
     }
-    const result = credentials.authenticateToken(token, this.#peer.address, etcdProgram);
+    const result = credentials.authenticateToken(token, this.#peer.address, etcdClientProgram);
     if (result.kind === 'right') return result.rights;
     if (result.kind === 'wrong')
-      this.#rejected = { token, untilMs: nowMs + limits.wrongSecretMsMax };
-    return toRejection(result, etcdErrors.invalidToken);
+      this.#lastRejected = { token, untilMs: nowMs + limits.wrongSecretMsMax };
+    return toCallRejection(result, etcdErrors.invalidToken);
   }
 }

@@ -8,7 +8,7 @@ import {
   type WatchResponse,
 } from '../../../../protocol/etcd/index.ts';
 import type { EtcdCall } from '../call.ts';
-import { type LongReads, shortBytesMax } from '../kv/long-reads.ts';
+import { type LongReadLimiter, shortResponseBytesMax } from '../kv/long-read-limiter.ts';
 
 export type WatchCall = EtcdCall<Init<WatchResponse>>;
 
@@ -28,7 +28,7 @@ export const fitsOneResponse = (events: readonly WatchEvent[]): boolean =>
 function isLarge({ events = [] }: Init<WatchResponse>): boolean {
   if (events.length < 2 || events[0]?.kv?.modRevision !== events.at(-1)?.kv?.modRevision)
     return false;
-  return events.reduce((sum, event) => sum + eventBytes(event), 0) > shortBytesMax;
+  return events.reduce((sum, event) => sum + eventBytes(event), 0) > shortResponseBytesMax;
 }
 
 /**
@@ -36,15 +36,15 @@ function isLarge({ events = [] }: Init<WatchResponse>): boolean {
  * and other responses wait behind them, because clients expect a watch's fragments in a row. They
  * also wait while a large response is encoded in slices.
  */
-export class Outbox {
+export class WatchResponseQueue {
   readonly #call: WatchCall;
-  readonly #longReads: LongReads;
+  readonly #longReadLimiter: LongReadLimiter;
   readonly #waiting: Init<WatchResponse>[] = [];
   #isSendingLarge = false;
 
-  constructor(call: WatchCall, longReads: LongReads) {
+  constructor(call: WatchCall, longReadLimiter: LongReadLimiter) {
     this.#call = call;
-    this.#longReads = longReads;
+    this.#longReadLimiter = longReadLimiter;
   }
 
   hasCapacity(): boolean {
@@ -88,7 +88,7 @@ export class Outbox {
     const call = this.#call;
     if (!isLarge(response)) return call.send(response);
     this.#isSendingLarge = true;
-    this.#longReads.acquire(call, (release) =>
+    this.#longReadLimiter.acquire(call, (release) =>
       call.sendInSlices(response, () => {
         this.#isSendingLarge = false;
         release();

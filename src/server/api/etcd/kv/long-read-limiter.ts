@@ -1,39 +1,39 @@
 import { limits } from '../../../../base/index.ts';
 import type { Scan } from '../../../../core/tree/index.ts';
-import type { Backlog } from '../backlog.ts';
+import type { BacklogGate } from '../backlog-gate.ts';
 import type { EtcdCall } from '../call.ts';
 
 /** The result of a read, and an upper bound on the size of its keys and values. */
-export type Measured<T> = { readonly result: T; readonly bytes: number };
+export type SizedResult<T> = { readonly result: T; readonly bytes: number };
 
 /** A read that takes more steps than this, which is about 10,000 keys, is long. */
-const shortStepsMax = 1024;
+const shortReadStepsMax = 1024;
 /** A response with more bytes than this is encoded in slices. */
-export const shortBytesMax = 4 * 1024 * 1024;
+export const shortResponseBytesMax = 4 * 1024 * 1024;
 
 /**
  * Bounds the memory that the reads of a node use. A read starts immediately. If it turns out to be
  * long, it discards its work and starts again once fewer than `limits.etcdLongReadsMax` are running
  * and the backlog has space.
  */
-export class LongReads {
+export class LongReadLimiter {
   readonly #waiting = new Set<() => void>();
-  readonly #backlog: Backlog;
-  #running = 0;
+  readonly #backlogGate: BacklogGate;
+  #runningCount = 0;
 
-  constructor(backlog: Backlog) {
-    this.#backlog = backlog;
+  constructor(backlogGate: BacklogGate) {
+    this.#backlogGate = backlogGate;
   }
 
-  /** @param start Returns a scan that has the same result each time. */
+  /** @param createScan Returns a scan that has the same result each time. */
   run<T>(
     call: EtcdCall<never>,
-    start: () => Scan<Measured<T>>,
-    done: (read: Measured<T>) => void,
+    createScan: () => Scan<SizedResult<T>>,
+    done: (read: SizedResult<T>) => void,
   ): void {
-    call.scan(scanIfShort(start()), (read) => {
+    call.scan(scanIfShort(createScan()), (read) => {
       if (read !== null) done(read);
-      else this.#runLong(call, start, done);
+      else this.#runLong(call, createScan, done);
     });
   }
 
@@ -48,12 +48,12 @@ export class LongReads {
       this.#waiting.delete(start);
       if (!isRunning) return;
       isRunning = false;
-      this.#running -= 1;
+      this.#runningCount -= 1;
       this.#startWaiting();
     };
     const start = (): void => {
       isRunning = true;
-      this.#running += 1;
+      this.#runningCount += 1;
       call.runGuarded(() => begin(release));
     };
     this.#waiting.add(start);
@@ -63,11 +63,11 @@ export class LongReads {
 
   #runLong<T>(
     call: EtcdCall<never>,
-    start: () => Scan<Measured<T>>,
-    done: (read: Measured<T>) => void,
+    createScan: () => Scan<SizedResult<T>>,
+    done: (read: SizedResult<T>) => void,
   ): void {
     this.acquire(call, (release) =>
-      call.scan(start(), (read) => {
+      call.scan(createScan(), (read) => {
         // A call that goes on waiting, such as Lock, does not send what it has read.
         if (call.handler.isLongLived) release();
         else call.respondsInSlices = true;
@@ -77,10 +77,10 @@ export class LongReads {
   }
 
   readonly #startWaiting = (): void => {
-    if (this.#waiting.size === 0) this.#backlog.cancel(this.#startWaiting);
+    if (this.#waiting.size === 0) this.#backlogGate.cancel(this.#startWaiting);
     for (const begin of this.#waiting) {
-      if (this.#backlog.isFull) return this.#backlog.wait(this.#startWaiting);
-      if (this.#running >= limits.etcdLongReadsMax) return;
+      if (this.#backlogGate.isFull) return this.#backlogGate.wait(this.#startWaiting);
+      if (this.#runningCount >= limits.etcdLongReadsMax) return;
       this.#waiting.delete(begin);
       begin();
     }
@@ -88,10 +88,10 @@ export class LongReads {
 }
 
 /** Returns `null` as soon as the read turns out to be long. */
-function* scanIfShort<T>(scan: Scan<Measured<T>>): Scan<Measured<T> | null> {
-  for (let steps = 0; steps <= shortStepsMax; ) {
+function* scanIfShort<T>(scan: Scan<SizedResult<T>>): Scan<SizedResult<T> | null> {
+  for (let steps = 0; steps <= shortReadStepsMax; ) {
     const step = scan.next();
-    if (step.done === true) return step.value.bytes <= shortBytesMax ? step.value : null;
+    if (step.done === true) return step.value.bytes <= shortResponseBytesMax ? step.value : null;
     steps += step.value;
     yield step.value;
   }

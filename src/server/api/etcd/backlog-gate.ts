@@ -2,10 +2,10 @@ import { limits } from '../../../base/index.ts';
 import type { Clock, Timer } from '../../../io/interfaces/index.ts';
 import type { UnsentBudget } from '../rpc/index.ts';
 
-export type BacklogDeps = {
+export type BacklogGateDeps = {
   readonly unsent: UnsentBudget;
   /** Closes the connection with the most unsent bytes. */
-  readonly closeSlowest: () => void;
+  readonly closeSlowestConnection: () => void;
 };
 
 const pollMs = 20;
@@ -14,15 +14,15 @@ const pollMs = 20;
  * Delays large responses while the node has too many unsent bytes. A transport accepts one response
  * of any size from each connection, so many clients together could otherwise exhaust the memory.
  */
-export class Backlog {
-  readonly #deps: BacklogDeps;
+export class BacklogGate {
+  readonly #deps: BacklogGateDeps;
   readonly #clock: Clock;
   readonly #waiters = new Set<() => void>();
   #timer: Timer | null = null;
   #lastBytes = 0;
   #stalledPolls = 0;
 
-  constructor(deps: BacklogDeps, clock: Clock) {
+  constructor(deps: BacklogGateDeps, clock: Clock) {
     this.#deps = deps;
     this.#clock = clock;
   }
@@ -62,6 +62,6 @@ export class Backlog {
     this.#lastBytes = bytes;
     if (this.#stalledPolls * pollMs < limits.etcdBacklogStallMs) return;
     this.#stalledPolls = 0;
-    this.#deps.closeSlowest();
+    this.#deps.closeSlowestConnection();
   }
 }
