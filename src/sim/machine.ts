@@ -16,8 +16,9 @@ import {
   type InstanceDeps,
   type InstanceEnd,
   type InstanceOptions,
-  NodeInstance,
+  type NodeInstance,
   ReplicaInstance,
+  startNodeInstance,
 } from '../server/lifecycle/index.ts';
 import type { NodeHandle } from '../server/node/index.ts';
 import { createSimCopier } from './copier.ts';
@@ -265,7 +266,7 @@ export class Machine {
           stopping: new AbortController().signal,
         };
         const isReplica = this.#deps.options.isReplica === true;
-        const instance = await (isReplica ? ReplicaInstance.start(deps) : NodeInstance.start(deps));
+        const instance = await (isReplica ? ReplicaInstance.start(deps) : startNodeInstance(deps));
         if (this.#process !== process) return;
         this.#instance = instance;
         sidecar?.copier.start();

@@ -27,6 +27,7 @@ import {
   type InstanceDeps,
   NodeInstance,
   ReplicaInstance,
+  startNodeInstance,
 } from '../lifecycle/index.ts';
 import {
   advertisedAddress,
@@ -352,7 +353,7 @@ class RunningDaemon implements Daemon {
     const { began, isReplica } = this.#options;
     const instance = await (isReplica === true
       ? ReplicaInstance.start(deps)
-      : NodeInstance.start(deps));
+      : startNodeInstance(deps));
     began?.(instance.node.id);
     return instance;
   }

@@ -34,7 +34,7 @@ import { BackupSearch } from './auto-restore.ts';
 import { type BootstrapPermission, throwIfAborted } from './discovery.ts';
 import { saveState } from './epoch.ts';
 import type { NodeStore } from './node-store.ts';
-import { configuredAddresses, type InstanceDeps } from './types.ts';
+import type { InstanceDeps } from './types.ts';
 import { WaitLogger } from './wait-logger.ts';
 
 /** The behaviour version of clusters that this release bootstraps. */
@@ -47,26 +47,36 @@ export const isLogEmpty = ({ snapshot, entries }: Recovered): boolean =>
   snapshot.index === 0 && entries.length === 0;
 
 /**
- * Bootstraps a cluster immediately if the log is empty and no other nodes are configured. Returns
- * the resulting log contents.
+ * Fills the empty log of a node that knows no other nodes: from its cluster's backup if there is
+ * one, and otherwise with the first entry of a new cluster. Like the next two functions, it returns
+ * the store with the new contents of the log.
  */
-export async function bootstrapIfAlone(deps: InstanceDeps, store: NodeStore): Promise<Recovered> {
-  const { options, mustAttach, through } = deps;
-  const { recovered, note } = store;
-  if (!isLogEmpty(recovered)) return recovered;
-  const { founders } = options;
-  if (founders !== undefined) return saveFirstEntry(firstMembership(founders), store);
-  const knowsOtherNodes = configuredAddresses(options).length > 0 || options.bootUri !== null;
-  if (mustAttach || note !== null || knowsOtherNodes || through.length > 0) return recovered;
-  if (store.lineage !== null) {
-    throw new ClusterError(
-      'ERR_BAD_ARGUMENT',
-      `Cannot start from "${options.dataDirectory}": the node started to join cluster "${options.clusterName}" but has no data yet; start it with --join and the address of a member`,
-    );
-  }
+export async function bootstrapAlone(deps: InstanceDeps, store: NodeStore): Promise<NodeStore> {
   const restored = await restoreAlone(deps, store);
   if (restored !== null) return saveRestored(restored, store);
   return saveFirstEntry(soleMembership(store.nodeId, deps.address), store);
+}
+
+/** Writes the first entry of a cluster in which all `founders` are voters from the start. */
+export const bootstrapWithFounders = (
+  founders: ReadonlyMap<NodeId, string>,
+  store: NodeStore,
+): Promise<NodeStore> => saveFirstEntry(firstMembership(founders), store);
+
+/**
+ * Saves the cluster that discovery restored, or writes the first entry of a new one. Returns `null`
+ * if the permission to bootstrap has expired.
+ */
+export async function bootstrapIfPermitted(
+  { isGood, restored }: BootstrapPermission,
+  deps: InstanceDeps,
+  store: NodeStore,
+): Promise<NodeStore | null> {
+  // The backup store has decided which node restores, because the permission to bootstrap may
+  // expire during a long restore.
+  if (restored !== undefined) return saveRestored(restored, store);
+  const membership = soleMembership(store.nodeId, deps.address);
+  return isGood() ? saveFirstEntry(membership, store) : null;
 }
 
 /**
@@ -98,36 +108,19 @@ async function restoreAlone(deps: InstanceDeps, { nodeId }: NodeStore): Promise<
  *
  * @throws ERR_DISK_FAILED
  */
-export async function saveFirstEntry(
-  membership: Membership,
-  { log, recovered }: NodeStore,
-): Promise<Recovered> {
+export async function saveFirstEntry(membership: Membership, store: NodeStore): Promise<NodeStore> {
+  const { log, recovered } = store;
   assert(isLogEmpty(recovered), 'E1: a cluster is bootstrapped only on an empty log');
   const through = { index: logIndex(1), term: term(1) };
   const hardState = { term: through.term, votedFor: membership.voters[0] ?? null };
   const entries = [{ ...through, time: noTime, kind: 'membership' as const, membership }];
   await log.save({ snapshot: null, hardState, truncateFrom: null, entries, through });
-  return { ...recovered, hardState, entries };
+  return { ...store, recovered: { ...recovered, hardState, entries } };
 }
 
-async function saveRestored(state: TreeState, store: NodeStore): Promise<Recovered> {
-  return { ...store.recovered, ...(await saveState(store, state)), entries: [] };
-}
-
-/**
- * Saves the restored cluster, or bootstraps a new one if this node's permission to bootstrap is
- * still valid.
- */
-export async function bootstrapOrRestore(
-  { isGood, restored }: BootstrapPermission,
-  deps: InstanceDeps,
-  store: NodeStore,
-): Promise<Recovered | null> {
-  // The backup store has decided which node restores, because the permission to bootstrap may
-  // expire during a long restore.
-  if (restored !== undefined) return saveRestored(restored, store);
-  const membership = soleMembership(store.nodeId, deps.address);
-  return isGood() ? saveFirstEntry(membership, store) : null;
+async function saveRestored(state: TreeState, store: NodeStore): Promise<NodeStore> {
+  const saved = await saveState(store, state);
+  return { ...store, recovered: { ...store.recovered, ...saved, entries: [] } };
 }
 
 /** Proposes the command that initialises the tree, and retries until it is applied. */

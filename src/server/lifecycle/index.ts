@@ -2,8 +2,22 @@
 // a cluster, and finally shuts down. All I/O goes through an `Environment`, so the daemon and the
 // simulator run the same code.
 //
-// Start at `NodeInstance.start` for a member and `ReplicaInstance` for a replica. `startEpoch`
+// Start at `startNodeInstance` for a member and `ReplicaInstance` for a replica. `startEpoch`
 // recovers from permanent loss of quorum.
+//
+// A member starts in three steps (startup.ts):
+// 1. `openStore` recovers the data directory. After a removal or a loss of data, it sets the old
+//    files aside and continues with an empty log, a new id and a rejoin note.
+// 2. `planStart` chooses one of these from the store and the options:
+//      restart                  resume
+//      no other node is known   bootstrapAlone, which restores the backup if there is one
+//      in-memory cluster        bootstrapWithFounders
+//      removal or data loss     rejoin
+//      --join                   attach
+//      --seed, --boot-uri       discoverBySeeds, discoverByBootCluster
+// 3. A `NodeInstance` is built. The first three plans have a log by now and use `startFromLog`. The
+//    others use `startEmpty`, in which the `Joiner` attaches the node. If discovery finds no cluster,
+//    one node closes its empty instance, bootstraps or restores, and continues with `startFromLog`.
 //
 // A cluster is bootstrapped only on an empty log (invariant E1), and an epoch starts with exactly
 // one voter (E3). A node that was removed or lost acknowledged data rejoins under a new id.
@@ -23,6 +37,7 @@ export { NodeInstance } from './node-instance.ts';
 export { generateNodeId } from './removal.ts';
 export { ReplicaInstance } from './replica-instance.ts';
 export { restoreDataDirectory } from './restore-directory.ts';
+export { startNodeInstance } from './startup.ts';
 export type {
   Environment,
   InstanceBackup,

@@ -2,10 +2,11 @@ import { isVoter, type Lineage } from '../../base/index.ts';
 import type { Node } from '../node/index.ts';
 import { attach } from './attach.ts';
 import { BackupSearch } from './auto-restore.ts';
-import { discoverByBootCluster, parseBootCluster } from './boot-cluster.ts';
-import { type BootstrapPermission, tryAttach } from './discovery.ts';
+import { discoverByBootCluster } from './boot-cluster.ts';
+import { type BootstrapPermission, type DiscoveryContext, tryAttach } from './discovery.ts';
 import type { NodeStore } from './node-store.ts';
 import { discoverBySeeds } from './seeds.ts';
+import type { JoinPlan } from './start-plan.ts';
 import { configuredAddresses, type InstanceDeps } from './types.ts';
 
 /** How long an attached node waits to hear from a leader before it attaches again. */
@@ -51,41 +52,29 @@ export class Joiner {
   }
 
   /**
-   * Joins an empty node to its cluster according to the options. Returns `null` once joined, or a
-   * permission to bootstrap.
+   * Joins an empty node to its cluster. Returns `null` once joined, or a permission to bootstrap.
    *
    * @throws ERR_UNREACHABLE if only attach addresses were given and none responded;
    * ERR_WRONG_CLUSTER; ERR_ACCESS_DENIED; ERR_CANCELLED if the signal aborts.
    */
-  async join(): Promise<BootstrapPermission | null> {
-    const { deps, store, node, belongs, over } = this.#deps;
-    const { options, mustAttach } = deps;
-    const hasSeeds = (options.seeds ?? []).length > 0;
-    const isKnown = store.lineage !== null;
-    const boot = parseBootCluster(options);
-    const context = {
-      deps,
-      nodeId: node.id,
-      attach: (through: readonly string[]) => this.#attach(attachAttemptMs, through),
-      belongs,
-      // A non-zero term means that another node treats this one as a member and will replicate to
-      // it.
-      mayBootstrap: () => node.status().raft.term === 0,
-      backup: new BackupSearch({ deps, nodeId: node.id }, over),
-    };
-    if (mustAttach || store.note !== null || (hasSeeds && isKnown)) {
-      await this.#attach(Number.POSITIVE_INFINITY);
-      return null;
+  async join(plan: JoinPlan): Promise<BootstrapPermission | null> {
+    const { store, over } = this.#deps;
+    switch (plan.kind) {
+      case 'rejoin':
+        await this.#attach(Number.POSITIVE_INFINITY);
+        return null;
+      case 'attach':
+        await this.#attach(attachTimeoutMs);
+        return null;
+      case 'discoverBySeeds':
+        return discoverBySeeds(this.#createDiscoveryContext(), over);
+      case 'discoverByBootCluster': {
+        if (await this.#tryAttachAddresses()) return null;
+        const attachOnly = store.lineage !== null;
+        const context = this.#createDiscoveryContext();
+        return discoverByBootCluster(context, plan.bootCluster, attachOnly, over);
+      }
     }
-    if (hasSeeds) return discoverBySeeds(context, over);
-    if (boot === null) {
-      await this.#attach(attachTimeoutMs);
-      return null;
-    }
-    const isAttached =
-      options.attach.length > 0 &&
-      (await tryAttach(() => this.#attach(attachTimeoutMs), over)) === null;
-    return isAttached ? null : discoverByBootCluster(context, boot, isKnown, over);
   }
 
   /**
@@ -115,6 +104,27 @@ export class Joiner {
         },
       );
     });
+  }
+
+  /** Returns true if attach addresses were given and the node attached through one of them. */
+  async #tryAttachAddresses(): Promise<boolean> {
+    const { deps, over } = this.#deps;
+    if (deps.options.attach.length === 0) return false;
+    return (await tryAttach(() => this.#attach(attachTimeoutMs), over)) === null;
+  }
+
+  #createDiscoveryContext(): DiscoveryContext {
+    const { deps, node, belongs, over } = this.#deps;
+    return {
+      deps,
+      nodeId: node.id,
+      attach: (through) => this.#attach(attachAttemptMs, through),
+      belongs,
+      // A non-zero term means that another node treats this one as a member and will replicate to
+      // it.
+      mayBootstrap: () => node.status().raft.term === 0,
+      backup: new BackupSearch({ deps, nodeId: node.id }, over),
+    };
   }
 
   /** Returns how long a node that lost contact with its cluster keeps trying to attach. */

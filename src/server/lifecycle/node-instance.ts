@@ -1,57 +1,45 @@
-import { type Lineage, limits, type NodeId } from '../../base/index.ts';
+import { type Lineage, limits, type Membership, type NodeId } from '../../base/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
 import { forwardAbort, pause } from '../../io/async/index.ts';
-import type { LogStore, PeerLinks } from '../../io/interfaces/index.ts';
+import type { LogStore, PeerLinks, Recovered } from '../../io/interfaces/index.ts';
 import { AlarmMonitor, type Server } from '../api/rpc/index.ts';
 import { EtcdEnabler, MembershipController, NodeFilePublisher } from '../autopilot/index.ts';
 import { defaultNodeOptions, Node } from '../node/index.ts';
 import { keepAddressCurrent } from './address-update.ts';
 import type { Announcer } from './announcer.ts';
 import { createAnnouncer } from './boot-announcement.ts';
-import {
-  bootstrapIfAlone,
-  bootstrapOrRestore,
-  checkPermissionValid,
-  isLogEmpty,
-  proposeBootstrap,
-} from './bootstrap.ts';
+import { checkPermissionValid, proposeBootstrap } from './bootstrap.ts';
 import { createServer } from './create-server.ts';
 import type { BootstrapPermission } from './discovery.ts';
 import { handOver } from './hand-over.ts';
 import { Joiner } from './joiner.ts';
-import { type NodeStore, openStore } from './node-store.ts';
+import type { NodeStore } from './node-store.ts';
 import { resolveOlderCopy } from './older-copy.ts';
-import { loadState } from './recovery.ts';
 import { confirmRemoved, createRejoinNote } from './removal.ts';
-import { checkForSuccessor, objectEarly } from './replaced.ts';
+import { checkForSuccessor } from './replaced.ts';
 import { checkSameCluster } from './same-cluster.ts';
+import type { JoinPlan } from './start-plan.ts';
 import {
   configuredAddresses,
   type InstanceDeps,
   type InstanceEnd,
+  type LinkIdentity,
   type Listener,
 } from './types.ts';
 
 const bootstrapPollMs = 5;
 
 /**
- * `permission` is set if the boot cluster or the seed nodes allowed this node to bootstrap the
- * cluster.
- */
-type OwnDeps = InstanceDeps & { readonly permission: BootstrapPermission | null };
-
-/**
  * One node under one id, from recovery to shutdown. A removed node starts a new instance under a
  * new id in the same process.
- * `start` opens the data directory, then bootstraps, joins or resumes a cluster. The instance ends
- * when `stop` is called, when the node is removed, when its data directory turns out to be an
- * outdated copy, or on a fatal error.
+ * `startNodeInstance` creates and starts it. It ends when `stop` is called, when the node is
+ * removed, when its data directory turns out to be an outdated copy, or on a fatal error.
  */
 export class NodeInstance {
-  readonly #deps: OwnDeps;
+  readonly #deps: InstanceDeps;
   readonly #store: NodeStore;
-  /** True if the log was empty at startup. */
-  readonly #isNew: boolean;
+  /** Set if the boot cluster or the seeds allowed this node to bootstrap the cluster. */
+  readonly #permission: BootstrapPermission | null;
   readonly #node: Node;
   readonly #joiner: Joiner;
   readonly #links: PeerLinks;
@@ -65,9 +53,6 @@ export class NodeInstance {
   #lineage: Lineage | null;
   /** Addresses of this cluster's nodes, as listed in the boot cluster. */
   #announcedAddresses: readonly string[] = [];
-  readonly #onAnnouncedAddresses = (addresses: readonly string[]): void => {
-    this.#announcedAddresses = addresses;
-  };
   #onLineageKnown: () => void = () => {};
   #saved: Promise<void> = Promise.resolve();
   #confirming = false;
@@ -80,10 +65,19 @@ export class NodeInstance {
   /** Resolves once this instance has ended and closed its resources. Rejects on a fatal error. */
   readonly ended: Promise<InstanceEnd>;
 
-  private constructor(deps: OwnDeps, store: NodeStore, state: TreeState) {
-    this.#deps = deps;
-    this.#store = store;
-    this.#isNew = isLogEmpty(store.recovered);
+  /** Connects the components. None of them runs until `startFromLog` or `startEmpty` is called. */
+  constructor(
+    deps: InstanceDeps,
+    store: NodeStore,
+    state: TreeState,
+    permission: BootstrapPermission | null,
+  ) {
+    // Tag log lines with the node id, because the logs of several nodes are often read together.
+    const logger = deps.logger.child({ node: store.nodeId });
+    this.#deps = { ...deps, logger };
+    // Only the node retains the recovered entries, so that they can be garbage-collected.
+    this.#store = { ...store, recovered: { ...store.recovered, entries: [] } };
+    this.#permission = permission;
     this.#lineage = state.lineage ?? store.lineage;
     this.ended = new Promise((resolve, reject) => {
       this.#end = resolve;
@@ -91,45 +85,19 @@ export class NodeInstance {
     });
     this.ended.catch(() => {});
     forwardAbort(this.#lifetime, deps.stopping);
-    const { env, options, address, logger } = deps;
+    const { env, options, address } = deps;
     const { clock } = env;
-    const linkOptions = {
-      nodeId: store.nodeId,
-      boot: store.recovered.boot,
-      address,
-      elsewhere: () => [
-        ...configuredAddresses(options),
-        ...deps.through,
-        ...this.#announcedAddresses,
-      ],
-      clusterName: options.clusterName,
-      lineage: () => this.#lineage,
-      behaviourVersion: () => this.#node.view().behaviourVersion,
-      secret: options.secrets.rw,
-      oldSecret: options.secrets.oldRw ?? '',
-      logger,
-    };
-    this.#links = env.links(linkOptions);
-    const log = env.observeLog?.(store.log, linkOptions) ?? store.log;
-    this.#node = this.#createNode(state, log);
-    // The node now owns the recovered entries. Drop this reference so that they can be
-    // garbage-collected.
-    this.#store = { ...store, recovered: { ...store.recovered, entries: [] } };
-    const node = this.#node;
-    this.#joiner = new Joiner({
-      deps,
-      store: this.#store,
-      node,
-      belongs: () => this.#belongsToCluster(),
-      // A node that does not know its cluster's id and epoch cannot tell whether it is querying its
-      // own cluster.
-      checkIfRemoved: () => void (this.#lineage !== null && this.#checkRemoved()),
-      attached: (lineage) => this.#attached(lineage),
-      over: this.#lifetime.signal,
-    });
-    const { version } = options;
-    this.server = createServer(deps, node, () => this.#home(), this.#links);
+    const { etcdUrl, memory, pulseMs, version } = options;
+
+    const identity = this.#createLinkIdentity();
+    this.#links = env.links(identity);
+    const log = env.observeLog?.(store.log, identity) ?? store.log;
+    const node = this.#createNode(state, log, store.recovered);
+    this.#node = node;
+    this.#joiner = this.#createJoiner();
+    this.server = createServer(this.#deps, node, () => this.#home(), this.#links);
     this.#listener = env.entrance({ server: this.server, logger });
+
     this.#controller = new MembershipController(
       { node, clock, logger },
       { promoteAfterMs: limits.promoteAfterMs, ...options },
@@ -138,23 +106,23 @@ export class NodeInstance {
     this.#publisher = new NodeFilePublisher({
       node,
       clock,
-      pulseMs: options.pulseMs,
+      pulseMs,
       address,
       hostname: env.hostname,
       version,
-      memory: options.memory,
-      etcdUrl: options.etcdUrl,
+      memory,
+      etcdUrl,
     });
-    const { etcdUrl, memory } = options;
     this.#etcdEnabler =
       etcdUrl === undefined ? null : new EtcdEnabler({ node, clock, logger, memory });
-    const claim = deps.permission?.boot ?? null;
     this.#announcer = createAnnouncer(
-      deps,
+      this.#deps,
       node,
       () => this.#lineage,
-      claim,
-      this.#onAnnouncedAddresses,
+      permission?.boot ?? null,
+      (addresses) => {
+        this.#announcedAddresses = addresses;
+      },
     );
   }
 
@@ -162,50 +130,39 @@ export class NodeInstance {
     return this.#node;
   }
 
-  /**
-   * Recovers the data directory and starts listening. Then bootstraps, attaches or resumes,
-   * depending on the stored state and the options.
-   *
-   * @throws if the data directory or the address is unusable, or the cluster rejects the node.
-   * Nothing is left running.
-   */
-  static async start(deps: InstanceDeps): Promise<NodeInstance> {
-    const store = await openStore(deps);
-    let instance: NodeInstance | null = null;
-    try {
-      objectEarly(deps, store);
-      let recovered = await bootstrapIfAlone(deps, store);
-      let state = await loadState({ ...store, recovered });
-      // Tag log lines with the node id, because the logs of several nodes are often read together.
-      let own: OwnDeps = {
-        ...deps,
-        logger: deps.logger.child({ node: store.nodeId }),
-        permission: null,
-      };
-      for (;;) {
-        instance = new NodeInstance(own, { ...store, recovered }, state);
-        // If the disk fails during the attach, the start must fail too. Callers and peers that need
-        // this node for a quorum would otherwise wait forever.
-        const started = instance.#startOrEnd();
-        started.catch(() => {});
-        const permission = await Promise.race([started, instance.ended.then(() => null)]);
-        if (permission === null) return instance;
-        // Restart on the same store to bootstrap the cluster. If the permission expired while the
-        // process was paused, discovery runs again.
-        await instance.#closeAllButStore();
-        const bootstrapped = await bootstrapOrRestore(permission, deps, store);
-        if (bootstrapped === null) await permission.boot?.client.close();
-        recovered = bootstrapped ?? recovered;
-        state = await loadState({ ...store, recovered });
-        // Do not retain the restored state, which the node has now loaded from its own disk.
-        const { restored: _, ...granted } = permission;
-        own = { ...own, permission: bootstrapped && granted };
+  /** Starts a node whose log names the members: after a restart, a bootstrap or a restore. */
+  async startFromLog(): Promise<void> {
+    await this.#runStartup(async () => {
+      const deps = this.#deps;
+      const node = this.#node;
+      const { founders } = deps.options;
+      const { signal } = this.#lifetime;
+      // `null` if the log was only just bootstrapped, so that there is nothing to check.
+      const storedLineage = this.#lineage;
+      if (storedLineage !== null) this.#inBackground(checkForSuccessor(deps, node, storedLineage));
+      const { voters } = await this.#startAndListen();
+      void keepAddressCurrent(node, deps, () => signal.aborted);
+      // The other nodes may be down, and the cluster may need this node to start, so do not wait.
+      if (storedLineage !== null) {
+        this.#inBackground(checkSameCluster(deps, node, storedLineage, signal));
       }
-    } catch (error) {
-      if (instance !== null) await instance.#closeAllButStore();
-      await store.stop();
-      throw error;
-    }
+      if (founders !== undefined) await this.#initialiseTreeWithFounders(founders);
+      await this.#startMemberTasks(voters);
+    });
+  }
+
+  /**
+   * Starts a node with an empty log. Resolves to `null` once it is in a cluster, or to a permission
+   * to bootstrap one.
+   */
+  startEmpty(plan: JoinPlan): Promise<BootstrapPermission | null> {
+    return this.#runStartup(async () => {
+      const { voters } = await this.#startAndListen();
+      void keepAddressCurrent(this.#node, this.#deps, () => this.#lifetime.signal.aborted);
+      const permission = await this.#joiner.join(plan);
+      if (permission === null) await this.#startMemberTasks(voters);
+      return permission;
+    });
   }
 
   /**
@@ -218,12 +175,41 @@ export class NodeInstance {
     return this.#stopping;
   }
 
-  #createNode(state: TreeState, log: LogStore): Node {
+  /** Stops everything except the store, in reverse order of startup. */
+  async closeAllButStore(): Promise<void> {
+    this.#etcdEnabler?.stop();
+    this.#publisher.stop();
+    this.#alarmWatch?.stop();
+    this.#controller.stop();
+    await this.#announcer?.stop();
+    await this.#listener.stop();
+    await this.#node.stop();
+    await this.#links.stop();
+    await this.#saved.catch(() => {});
+  }
+
+  #createLinkIdentity(): LinkIdentity {
+    const { options, address, logger, through } = this.#deps;
+    return {
+      nodeId: this.#store.nodeId,
+      boot: this.#store.recovered.boot,
+      address,
+      elsewhere: () => [...configuredAddresses(options), ...through, ...this.#announcedAddresses],
+      clusterName: options.clusterName,
+      lineage: () => this.#lineage,
+      behaviourVersion: () => this.#node.view().behaviourVersion,
+      secret: options.secrets.rw,
+      oldSecret: options.secrets.oldRw ?? '',
+      logger,
+    };
+  }
+
+  #createNode(state: TreeState, log: LogStore, recovered: Recovered): Node {
     const { env, options, logger } = this.#deps;
-    const { nodeId, recovered, snapshots, starts } = this.#store;
+    const { nodeId, snapshots, starts } = this.#store;
     const hasHints = configuredAddresses(options).some((other) => other !== this.#deps.address);
     // A cluster or epoch that is only starting now has no other members yet.
-    const isNewCluster = this.#lineage === null || this.#deps.permission !== null;
+    const isNewCluster = this.#lineage === null || this.#permission !== null;
     const hasPeerAddresses = !isNewCluster && hasHints;
     return new Node(
       {
@@ -256,52 +242,66 @@ export class NodeInstance {
     );
   }
 
-  /**
-   * Like `#start`, but a node that is removed during startup stops cleanly and reports that through
-   * `ended`.
-   */
-  async #startOrEnd(): Promise<BootstrapPermission | null> {
-    try {
-      return await this.#start();
-    } catch (error) {
-      if (this.#stopping === null) throw error;
-      await this.#stopping;
-      return null;
-    }
+  #createJoiner(): Joiner {
+    return new Joiner({
+      deps: this.#deps,
+      store: this.#store,
+      node: this.#node,
+      belongs: () => this.#belongsToCluster(),
+      // A node that does not know its cluster's id and epoch cannot tell whether it is querying its
+      // own cluster.
+      checkIfRemoved: () => void (this.#lineage !== null && this.#checkRemoved()),
+      attached: (lineage) => this.#attached(lineage),
+      over: this.#lifetime.signal,
+    });
   }
 
   /**
-   * Resolves to `null` once the node is in a cluster, or to a permission that the next instance
-   * uses to bootstrap one.
+   * Runs the steps of a start, and closes this instance if they fail. Resolves to `null` if the
+   * instance ends first, for example because the node is removed; `ended` then gives the reason.
    */
-  async #start(): Promise<BootstrapPermission | null> {
-    const { options, logger, address } = this.#deps;
-    const home = this.#isNew ? null : this.#lineage;
-    if (home !== null) {
-      checkForSuccessor(this.#deps, this.#node, home).catch((error) => this.#fatal(error));
+  async #runStartup<T>(steps: () => Promise<T>): Promise<T | null> {
+    const started = steps().catch(async (error: unknown) => {
+      if (this.#stopping === null) throw error;
+      await this.#stopping;
+      return null;
+    });
+    try {
+      // If the disk fails during an attach, the start must fail too. Callers and peers that need
+      // this node for a quorum would otherwise wait forever.
+      return await Promise.race([started, this.ended.then(() => null)]);
+    } catch (error) {
+      await this.closeAllButStore();
+      throw error;
     }
-    // Bootstrap before listening, so that no client reads the tree or writes to it before its first
-    // files exist.
-    if (this.#isBootstrapping()) await this.#bootstrap();
+  }
+
+  /** Lets `task` run without waiting for it. Its failure is fatal. */
+  #inBackground(task: Promise<void>): void {
+    task.catch((error) => this.#fatal(error));
+  }
+
+  /** Starts the node and accepts connections. Returns the membership at that moment. */
+  async #startAndListen(): Promise<Membership> {
+    const { options, logger, address } = this.#deps;
+    // Initialise the tree before listening, so that no client reads it or writes to it before its
+    // first files exist.
+    if (this.#isBootstrapping()) await this.#startAndInitialiseTree();
     else this.#node.start();
-    checkPermissionValid(this.#deps.permission);
+    checkPermissionValid(this.#permission);
     await this.#listener.start();
-    const { voters, learners } = this.#node.status().raft.membership;
+    const { membership } = this.#node.status().raft;
+    const { voters, learners } = membership;
     const data = options.dataDirectory ?? 'none';
     const clusterId = this.#lineage?.clusterId ?? null;
     const cluster = { cluster: options.clusterName, clusterId };
     logger.info({ address, ...cluster, data, voters, learners }, 'listening');
-    void keepAddressCurrent(this.#node, this.#deps, () => this.#lifetime.signal.aborted);
-    if (home !== null) {
-      // Run in the background: the other nodes may be down, and the cluster may need this node to
-      // start.
-      checkSameCluster(this.#deps, this.#node, home, this.#lifetime.signal).catch((error) =>
-        this.#fatal(error),
-      );
-    }
-    if (options.founders !== undefined) await this.#bootstrapTogether(options.founders);
-    const permission = this.#isNew ? await this.#joiner.join() : null;
-    if (permission !== null) return permission;
+    return membership;
+  }
+
+  /** Starts the periodic work of a node that is in a cluster. */
+  async #startMemberTasks(votersAtStart: readonly NodeId[]): Promise<void> {
+    const { options, logger } = this.#deps;
     const { missingVoters } = this.#node.status();
     if (missingVoters > 0) {
       logger.info(
@@ -314,13 +314,10 @@ export class NodeInstance {
     this.#publisher.start();
     this.#alarmWatch?.start();
     this.#announcer?.start();
-    const enabling = this.#etcdEnabler?.start();
+    const etcdEnabled = this.#etcdEnabler?.start();
     // A new cluster serves etcd clients as soon as it has started. Other nodes may lack a quorum.
-    const isAlone = voters.length === 1 && missingVoters === 0;
-    if (enabling !== undefined && (options.founders !== undefined || isAlone)) {
-      await enabling;
-    }
-    return null;
+    const isAlone = votersAtStart.length === 1 && missingVoters === 0;
+    if (options.founders !== undefined || isAlone) await etcdEnabled;
   }
 
   #home() {
@@ -351,7 +348,7 @@ export class NodeInstance {
    * Resolves when the tree's first command is applied. Also completes a bootstrap that a crash
    * interrupted.
    */
-  async #bootstrap(): Promise<void> {
+  async #startAndInitialiseTree(): Promise<void> {
     const { options, logger } = this.#deps;
     const applied = new Promise<void>((resolve) => {
       this.#onLineageKnown = resolve;
@@ -364,10 +361,10 @@ export class NodeInstance {
   }
 
   /**
-   * Bootstraps with several initial voters. The first campaigns as soon as the others are reachable
-   * and initialises the tree.
+   * The first of several initial voters campaigns as soon as the others are reachable, and proposes
+   * the tree's first command. All of them wait until it is applied.
    */
-  async #bootstrapTogether(initialVoters: ReadonlyMap<NodeId, string>): Promise<void> {
+  async #initialiseTreeWithFounders(initialVoters: ReadonlyMap<NodeId, string>): Promise<void> {
     const [first] = initialVoters.keys();
     const isFirst = first === this.#node.id;
     if (isFirst) proposeBootstrap(this.#node, this.#deps, () => this.#stopping !== null);
@@ -388,7 +385,7 @@ export class NodeInstance {
   #lineageKnown(lineage: Lineage): void {
     this.#lineage = lineage;
     this.#onLineageKnown();
-    this.#saveLineage(lineage).catch((error) => this.#fatal(error));
+    this.#inBackground(this.#saveLineage(lineage));
   }
 
   #saveLineage(lineage: Lineage): Promise<void> {
@@ -486,26 +483,13 @@ export class NodeInstance {
         this.#publisher.stop();
         if (!this.#skipsHandOver) await handOver(this.#node, this.#deps);
       }
-      await this.#closeAllButStore();
+      await this.closeAllButStore();
       await prepareNext();
       await this.#store.stop();
       this.#end(end);
     } catch (error) {
       this.#fail(error);
     }
-  }
-
-  /** Stops everything except the store, in reverse order of startup. */
-  async #closeAllButStore(): Promise<void> {
-    this.#etcdEnabler?.stop();
-    this.#publisher.stop();
-    this.#alarmWatch?.stop();
-    this.#controller.stop();
-    await this.#announcer?.stop();
-    await this.#listener.stop();
-    await this.#node.stop();
-    await this.#links.stop();
-    await this.#saved.catch(() => {});
   }
 
   /**

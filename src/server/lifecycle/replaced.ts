@@ -33,7 +33,7 @@ export async function checkForSuccessor(
  * restoring node waits. The result is ignored, because the identity file may name an earlier epoch
  * than the snapshot. `checkForSuccessor` runs again once the state is known, and reports any error.
  */
-export function objectEarly(deps: InstanceDeps, { lineage, recovered }: NodeStore): void {
+export function objectToRestoreEarly(deps: InstanceDeps, { lineage, recovered }: NodeStore): void {
   if (lineage === null || recovered.snapshot.index === 0) return;
   checkForSuccessor(deps, { superseded: () => {} }, lineage).catch(() => {});
 }

@@ -25,8 +25,8 @@ async function withStore(use) {
 test('E1: a log that has entries is not bootstrapped again', () =>
   withStore(async (store) => {
     const membership = soleMembership(store.nodeId, 'a:1');
-    const recovered = await saveFirstEntry(membership, store);
-    await expect(saveFirstEntry(membership, { ...store, recovered })).rejects.toThrow('E1: ');
+    const bootstrapped = await saveFirstEntry(membership, store);
+    await expect(saveFirstEntry(membership, bootstrapped)).rejects.toThrow('E1: ');
   }));
 
 test('E2: a removed node cannot rejoin under its old id', () =>

@@ -16,9 +16,12 @@ export const life = [
     id: 'rejoin-founds',
     bug: 'a node that should rejoin bootstraps a new cluster',
     source: 'etcd#12578',
-    file: 'src/server/lifecycle/bootstrap.js',
+    file: 'src/server/lifecycle/start-plan.js',
     edits: [
-      ['if (mustAttach || note !== null || knowsOtherNodes || through.length > 0)', 'if (false)'],
+      [
+        'if (deps.mustAttach || store.note !== null)',
+        "if (store.lineage === null) return { kind: 'bootstrapAlone' };\nif (deps.mustAttach || store.note !== null)",
+      ],
     ],
   },
   {

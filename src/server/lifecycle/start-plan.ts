@@ -1,0 +1,48 @@
+import { ClusterError, type NodeId } from '../../base/index.ts';
+import { type BootCluster, parseBootCluster } from './boot-cluster.ts';
+import { isLogEmpty } from './bootstrap.ts';
+import type { NodeStore } from './node-store.ts';
+import type { InstanceDeps } from './types.ts';
+
+/** How an empty node finds its cluster. Only the two kinds of discovery can end in a bootstrap. */
+export type JoinPlan =
+  /** The node knows that its cluster exists, so it retries the attach without a time limit. */
+  | { readonly kind: 'rejoin' }
+  /** The node attaches through the given addresses, and fails if none responds in time. */
+  | { readonly kind: 'attach' }
+  | { readonly kind: 'discoverBySeeds' }
+  | { readonly kind: 'discoverByBootCluster'; readonly bootCluster: BootCluster };
+
+export type StartPlan =
+  | { readonly kind: 'resume' }
+  | { readonly kind: 'bootstrapAlone' }
+  | { readonly kind: 'bootstrapWithFounders'; readonly founders: ReadonlyMap<NodeId, string> }
+  | JoinPlan;
+
+/**
+ * Decides how a node starts, from its options and its store. Pure. The first rule that applies wins.
+ *
+ * @throws ERR_BAD_ARGUMENT if the boot URI is invalid, or an interrupted join has no address to
+ * continue with.
+ */
+export function planStart(deps: InstanceDeps, store: NodeStore): StartPlan {
+  const { options } = deps;
+  const { founders, seeds = [] } = options;
+  if (!isLogEmpty(store.recovered)) return { kind: 'resume' };
+  if (founders !== undefined) return { kind: 'bootstrapWithFounders', founders };
+  // The node was removed or lost its data.
+  if (deps.mustAttach || store.note !== null) return { kind: 'rejoin' };
+  // A cluster added the node in an earlier run, which ended before any entry arrived.
+  const wasAdded = store.lineage !== null;
+  if (seeds.length > 0) return wasAdded ? { kind: 'rejoin' } : { kind: 'discoverBySeeds' };
+  const bootCluster = parseBootCluster(options);
+  if (bootCluster !== null) return { kind: 'discoverByBootCluster', bootCluster };
+  if (options.attach.length > 0 || deps.through.length > 0) return { kind: 'attach' };
+  if (wasAdded) {
+    throw new ClusterError(
+      'ERR_BAD_ARGUMENT',
+      `Cannot start from "${options.dataDirectory}": the node started to join cluster "${options.clusterName}" but has no data yet; start it with --join and the address of a member`,
+    );
+  }
+  return { kind: 'bootstrapAlone' };
+}
