@@ -1,13 +1,14 @@
 // A running node publishes its address in the boot cluster.
 
-import type { NodeId } from '../../base/index.ts';
-import { ClusterError } from '../../base/index.ts';
+import { ClusterError, isVoter, type Lineage, type NodeId } from '../../base/index.ts';
 import { type BootRecords, readBootRecords } from '../../client/discovery/index.ts';
-import type { Client, Lease, Operation } from '../../client/index.ts';
-import { del, put, when } from '../../client/index.ts';
+import { type Client, del, type Lease, type Operation, put, when } from '../../client/index.ts';
 import { dataHolderFile, nameServiceFile } from '../../core/paths/index.ts';
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
+import type { Node } from '../node/index.ts';
+import { parseBootCluster } from './boot-cluster.ts';
 import { nameLeaseMs } from './claim.ts';
+import type { BootClaim, InstanceDeps } from './types.ts';
 
 /** The data that a node currently publishes about itself. */
 export type Announcement = {
@@ -200,4 +201,34 @@ function planUpdates(
     operations.push(put(dataHolderFile(name, id), body, keepsData ? {} : { lease }));
   }
   return operations;
+}
+
+/** Creates the announcer of a running node. Returns `null` if no boot cluster is configured. */
+export function createAnnouncer(
+  { options, env, address, logger }: InstanceDeps,
+  node: Node,
+  lineage: () => Lineage | null,
+  claim: BootClaim | null,
+  onAddresses: (addresses: readonly string[]) => void,
+): Announcer | null {
+  const boot = parseBootCluster(options);
+  if (boot === null) return null;
+  const connect = (signal: AbortSignal) =>
+    env.connect({ ...boot, signal, client: `doozerd ${node.id}` });
+  const own = () => {
+    const { members, raft } = node.status();
+    const clusterId = lineage()?.clusterId;
+    if (clusterId === undefined) return null;
+    return {
+      name: options.clusterName,
+      id: node.id,
+      address,
+      clusterId,
+      isVoter: isVoter(raft.membership, node.id),
+      knowsLeader: raft.leader !== null,
+      keepsData: options.dataDirectory !== null,
+      members: raft.established ? new Set<string>(members.addresses.keys()) : null,
+    };
+  };
+  return new Announcer({ connect, clock: env.clock, logger, own, found: onAddresses }, claim);
 }

@@ -6,9 +6,9 @@ import { AlarmMonitor, type Server } from '../api/rpc/index.ts';
 import { EtcdEnabler, MembershipController, NodeFilePublisher } from '../autopilot/index.ts';
 import { defaultNodeOptions, Node } from '../node/index.ts';
 import { keepAddressCurrent } from './address-update.ts';
-import type { Announcer } from './announcer.ts';
-import { createAnnouncer } from './boot-announcement.ts';
+import { type Announcer, createAnnouncer } from './announcer.ts';
 import { checkPermissionValid, proposeBootstrap } from './bootstrap.ts';
+import { checkForSuccessor, checkSameCluster } from './cluster-checks.ts';
 import { createServer } from './create-server.ts';
 import type { BootstrapPermission } from './discovery.ts';
 import { handOver } from './hand-over.ts';
@@ -16,8 +16,6 @@ import { Joiner } from './joiner.ts';
 import type { NodeStore } from './node-store.ts';
 import { resolveOlderCopy } from './older-copy.ts';
 import { confirmRemoved, createRejoinNote } from './removal.ts';
-import { checkForSuccessor } from './replaced.ts';
-import { checkSameCluster } from './same-cluster.ts';
 import type { JoinPlan } from './start-plan.ts';
 import {
   configuredAddresses,

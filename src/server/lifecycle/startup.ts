@@ -1,10 +1,10 @@
 // The start of a member, from opening its data directory to serving clients.
 import { bootstrapAlone, bootstrapIfPermitted, bootstrapWithFounders } from './bootstrap.ts';
+import { objectToRestoreEarly } from './cluster-checks.ts';
 import type { BootstrapPermission } from './discovery.ts';
 import { NodeInstance } from './node-instance.ts';
 import { type NodeStore, openStore } from './node-store.ts';
 import { loadState } from './recovery.ts';
-import { objectToRestoreEarly } from './replaced.ts';
 import { type JoinPlan, planStart } from './start-plan.ts';
 import type { InstanceDeps } from './types.ts';
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { clusterId } from '../../../src/base/index.ts';
 import { claimEpoch, settleEpoch } from '../../../src/server/backup/epochs.ts';
 import { initStore } from '../../../src/server/backup/index.ts';
-import { checkForSuccessor } from '../../../src/server/lifecycle/replaced.ts';
+import { checkForSuccessor } from '../../../src/server/lifecycle/cluster-checks.ts';
 import { memoryStore } from '../../io/object-store/support/memory-store.ts';
 import { idOf } from '../../support/cluster.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';

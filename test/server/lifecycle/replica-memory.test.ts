@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { checkReplicaMemory } from '../../../src/server/lifecycle/replica-memory.ts';
+import { checkReplicaMemory } from '../../../src/server/lifecycle/replica-feed.ts';
 import { EtcdDriver, put, txn } from '../../core/tree/etcd/support.ts';
 
 const replicaBytes = 1_000_000;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { nodeId } from '../../../src/base/index.ts';
-import { checkSameCluster } from '../../../src/server/lifecycle/same-cluster.ts';
+import { checkSameCluster } from '../../../src/server/lifecycle/cluster-checks.ts';
 import { lineLogger } from '../../support/line-logger.ts';
 
 const lineage = (letter) => ({ clusterId: letter.repeat(16), epoch: 0 });

@@ -1,16 +1,19 @@
-// A node that was once started without --join has bootstrapped its own cluster. When it is later
-// started with --join, it must not silently continue in that cluster.
+// Checks that a restarted node's data still belongs to the right cluster: the one that the operator
+// named, and not one that a restore has replaced.
 import { ClusterError, type Lineage, quoteForShell } from '../../base/index.ts';
+import { describeSuccessor } from '../backup/index.ts';
 import type { Node } from '../node/index.ts';
+import type { NodeStore } from './node-store.ts';
 import { queryNode } from './query.ts';
 import { configuredAddresses, type InstanceDeps } from './types.ts';
 
 const queryTimeoutMs = 2000;
 
 /**
- * Checks that the nodes named by the operator belong to the same cluster as the data directory. One
- * match is enough. The node also continues if any of them is unreachable, or if its own cluster has
- * other members.
+ * Checks that the nodes named by the operator belong to the same cluster as the data directory. A
+ * node that was once started without --join has bootstrapped its own cluster, and must not silently
+ * continue in it. One match is enough. The node also continues if any of them is unreachable, or if
+ * its own cluster has other members.
  *
  * @throws ERR_WRONG_CLUSTER if all of them belong to other clusters and this node is the only
  * member of its own.
@@ -67,4 +70,38 @@ export async function checkSameCluster(
     `Cannot continue: data directory "${dataDirectory}" belongs to cluster "${clusterName}" with the id ${lineage.clusterId}, but ${other.message}. To join that cluster, move this directory away and start again: ${move}. To keep this cluster, start without --join and --seed`,
     { cause: other },
   );
+}
+
+/**
+ * Checks the backup store at startup for a cluster that replaced this one while the node was down.
+ * The members then find out before they elect a leader, and do not accept writes that would be
+ * lost. The backup copier repeats the check later.
+ */
+export async function checkForSuccessor(
+  { logger, options, env }: InstanceDeps,
+  node: Pick<Node, 'superseded'>,
+  lineage: Lineage,
+): Promise<void> {
+  if (env.backup === undefined) return;
+  try {
+    const successor = await describeSuccessor(
+      { ...(await env.backup.backupStore()), logger },
+      options.clusterName,
+      lineage,
+    );
+    if (successor !== null) node.superseded(successor.why);
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    logger.debug({ error: error.message }, 'failed to check the backup store for a successor');
+  }
+}
+
+/**
+ * Objects to a restore in progress before the snapshot is loaded, which can take longer than the
+ * restoring node waits. The result is ignored, because the identity file may name an earlier epoch
+ * than the snapshot. `checkForSuccessor` runs again once the state is known, and reports any error.
+ */
+export function objectToRestoreEarly(deps: InstanceDeps, { lineage, recovered }: NodeStore): void {
+  if (lineage === null || recovered.snapshot.index === 0) return;
+  checkForSuccessor(deps, { superseded: () => {} }, lineage).catch(() => {});
 }
