@@ -27,7 +27,7 @@ const bugs = [
     id: 'etcd-progress-overtakes',
     bug: 'a progress response is sent while a watch of the stream is behind',
     file: `${api}/watch/progress.js`,
-    edits: [[' || !watches.isCaughtUp)', ')']],
+    edits: [['!watches.isCaughtUp)', 'false)']],
   },
   {
     id: 'etcd-progress-below-start',

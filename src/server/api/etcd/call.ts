@@ -195,7 +195,7 @@ export class EtcdCall<Response> implements CallInput {
   /** Runs `scan` in time slices, taking turns with the other reads of the connection. */
   scan<T>(scan: Scan<T>, done: (result: T) => void): void {
     if (this.#isEnded) return;
-    // A long call runs many scans, and a cleanup would retain the state that each has read.
+    // A long-lived call runs many scans, and a cleanup would retain the state that each has read.
     let cancel: (() => void) | null = null;
     let isDone = false;
     const finish = (result: T): void => {
@@ -264,7 +264,7 @@ export class EtcdCall<Response> implements CallInput {
     this.#cleanups.push(cleanup);
   }
 
-  /** Removes a cleanup, so that a long call does not accumulate them. */
+  /** Removes a cleanup, so that a long-lived call does not accumulate them. */
   offEnd(cleanup: () => void): void {
     this.#cleanups = this.#cleanups?.filter((each) => each !== cleanup) ?? null;
   }
