@@ -1,12 +1,11 @@
 // Rules that need type information or depend on the module kind. Biome handles formatting, general
 // lint rules, tests and tools.
-import { modules, modulesOfKind, nestedModules } from './tools/architecture.mjs';
+import { moduleOf, modules } from './tools/architecture.mjs';
+import { filesUnder } from './tools/files.mjs';
 
-// A module that contains modules of another kind has no subdirectories of its own.
-const containsOtherKind = (name) =>
-  nestedModules(name).some((other) => modules[other].kind !== modules[name].kind);
+// Files are listed one by one, because a glob cannot tell a subdirectory from a nested module.
 const filesOfKind = (...kinds) =>
-  modulesOfKind(...kinds).map((name) => `src/${name}/${containsOtherKind(name) ? '' : '**/'}*.ts`);
+  filesUnder('src', '.ts').filter((file) => kinds.includes(modules[moduleOf(file)].kind));
 
 const globalsOfTheSystem = [
   ['Date', 'Use ticks, ClusterTime or the Clock interface.'],
