@@ -1,5 +1,4 @@
 import { AssertionError, assert } from './assert.ts';
-import type { Brand } from './brand.ts';
 
 /** Position of an entry in the replicated log. The first entry is 1; 0 is "before the log". */
 export type LogIndex = Brand<number, 'LogIndex'>;
@@ -93,3 +92,8 @@ export const formatEpoch = ({ epoch, epochId }: Pick<Lineage, 'epoch' | 'epochId
 
 export const sameLineage = (a: Lineage, b: Lineage): boolean =>
   a.clusterId === b.clusterId && a.epoch === b.epoch && a.epochId === b.epochId;
+
+declare const brand: unique symbol;
+
+/** A nominal subtype of `T`, with no runtime cost. */
+export type Brand<T, Name extends string> = T & { readonly [brand]: Name };

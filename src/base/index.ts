@@ -6,7 +6,6 @@ export { isAbortSignal } from './abort-signal.ts';
 export { AssertionError, assert, must, unreachable } from './assert.ts';
 export { AuthThrottle, plainAddress } from './auth-throttle.ts';
 export { backoffMs } from './backoff.ts';
-export type { Brand } from './brand.ts';
 export {
   compareText,
   concatBytes,
@@ -23,14 +22,21 @@ export {
   utf8,
 } from './bytes.ts';
 export { parseDuration } from './durations.ts';
-export { editDistance } from './edit-distance.ts';
 export type { Effect, ErrorCode, Retry } from './errors.ts';
-export { ClusterError, errorCodes, isDiskFull, isErrorCode } from './errors.ts';
+export {
+  ClusterError,
+  errorCodeOf,
+  errorCodes,
+  errorMessage,
+  isDiskFull,
+  isErrorCode,
+} from './errors.ts';
 export type { HistogramView } from './histogram.ts';
 export { Histogram, secondsBounds } from './histogram.ts';
 export { isLocalHostName } from './hosts.ts';
 export type {
   BootNumber,
+  Brand,
   ClusterId,
   ClusterTime,
   LeaseId,
@@ -103,20 +109,22 @@ export {
   parseRevisionMismatch,
 } from './refusal-details.ts';
 export { Ring } from './ring.ts';
-export { lineForShell, quoteForShell } from './shell-line.ts';
-export { formatByteSize, parseByteSize } from './sizes.ts';
 export { createSuspendAwareClock } from './suspend-aware-clock.ts';
 export {
   blanks,
   decodeText,
   diagnoseSecret,
+  editDistance,
   escapeControls,
+  formatByteSize,
+  lineForShell,
+  parseByteSize,
   programName,
+  quoteForShell,
   trimBlanks,
   truncateForMessage,
 } from './text.ts';
 export { decodeTextFile } from './text-file.ts';
-export { errorCodeOf, errorMessage } from './thrown.ts';
 export type { Direction } from './transfer-meter.ts';
 export { slowTransferMs, TransferMeter } from './transfer-meter.ts';
 export { observeProgress } from './web-socket-progress.ts';

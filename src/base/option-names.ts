@@ -1,5 +1,5 @@
 // Finds properties of an options object that were meant as an option but would be ignored.
-import { editDistance } from './edit-distance.ts';
+import { editDistance } from './text.ts';
 
 /** Longer names are not typos, and would be slow to compare. */
 const nameLengthMax = 40;

@@ -80,3 +80,54 @@ export const escapeControls = (text: string, kept = ''): string =>
   text.replace(controls, (char) =>
     kept.includes(char) ? char : `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
+
+/** Counts the insertions, deletions, replacements and swaps of adjacent characters that turn `a` into `b`. */
+export function editDistance(a: string, b: string): number {
+  const row = (length: number, first: number) => [first, ...new Array<number>(length).fill(0)];
+  let before = row(b.length, 0);
+  let last = Array.from({ length: b.length + 1 }, (_, j) => j);
+  for (let i = 1; i <= a.length; i++) {
+    const now = row(b.length, i);
+    for (let j = 1; j <= b.length; j++) {
+      const other = a[i - 1] === b[j - 1] ? 0 : 1;
+      const isSwapped = i > 1 && j > 1 && a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1];
+      now[j] = Math.min(
+        (last[j] ?? 0) + 1,
+        (now[j - 1] ?? 0) + 1,
+        (last[j - 1] ?? 0) + other,
+        isSwapped ? (before[j - 2] ?? 0) + 1 : Number.POSITIVE_INFINITY,
+      );
+    }
+    [before, last] = [last, now];
+  }
+  return last[b.length] ?? 0;
+}
+
+/** Quotes a word so that a POSIX shell reads it literally. */
+export const quoteForShell = (word: string): string => `'${word.replaceAll("'", `'\\''`)}'`;
+
+/** Joins words into a shell command line, quoting only the words that need it. */
+export const lineForShell = (words: readonly string[]): string =>
+  words.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : quoteForShell(word))).join(' ');
+
+const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const;
+
+/** Formats a size with three digits and a unit; an unknown size is `-`. */
+export function formatByteSize(bytes: number | null): string {
+  if (bytes === null) return '-';
+  let value = bytes;
+  let unit = 0;
+  while (value >= 1024 && unit < units.length - 1) {
+    value /= 1024;
+    unit++;
+  }
+  const digits = unit === 0 || value >= 100 ? 0 : 1;
+  return `${value.toFixed(digits)} ${units[unit] ?? ''}`;
+}
+
+/** Parses a size such as `512M`, or returns `null`. Units are powers of 1024, with or without "i" and "B". */
+export function parseByteSize(text: string): number | null {
+  const [, number, unit = ''] = /^([0-9]+(?:\.[0-9]+)?) ?(?:([KMGT])i?)?B?$/i.exec(text) ?? [];
+  if (number === undefined) return null;
+  return Math.round(Number(number) * 1024 ** ' KMGT'.indexOf(unit.toUpperCase() || ' '));
+}

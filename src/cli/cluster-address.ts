@@ -2,7 +2,7 @@
 import { ClusterError, trimBlanks } from '../base/index.ts';
 import { cleanUri } from '../client/discovery/index.ts';
 import { CliError } from './cli-error.ts';
-import { lastGiven, type ParsedFlags } from './go-flags.ts';
+import { lastGiven, type ParsedFlags } from './flag-table.ts';
 import { defaultUri } from './shared-flags.ts';
 import type { Terminal } from './terminal.ts';
 import { readEnvVariable } from './variables.ts';

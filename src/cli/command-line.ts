@@ -1,7 +1,8 @@
 // Splits a `doozer` command line into the command, its options and its arguments.
+
+import type { ParsedFlags } from './flag-table.ts';
 import { type Flag, flagNames } from './flag-table.ts';
 import { type BadGnuFlag, type FlagPlacement, parseGnuFlags } from './gnu-flags.ts';
-import type { ParsedFlags } from './go-flags.ts';
 import { globalFlags } from './shared-flags.ts';
 import type { Subcommand } from './subcommand.ts';
 

@@ -1,4 +1,5 @@
 import { limits, parseDuration } from '../base/index.ts';
+import { parseTimestamp } from './backup/timestamp.ts';
 import { CliError } from './cli-error.ts';
 
 const hourMs = 3_600_000;
@@ -36,3 +37,15 @@ export function parseLeaseLength(text: string, name: string): number {
     `Error: invalid ${name} "${text}": expected a duration from ${durationText(min)} to ${durationText(max)}, such as 30s`,
   );
 }
+
+/**
+ * Parses a time ago, such as `1h` or `2d`, or a timestamp, such as `2026-12-01 10:00`. Returns Unix
+ * time in ms, or `null` if invalid.
+ */
+export function parseWhen(text: string): number | null {
+  const span = parseSpan(text);
+  return span === null ? (parseTimestamp(text)?.ms ?? null) : Date.now() - span;
+}
+
+export const expectedTimeFormats =
+  'a time ago such as 1h or 2d, or a timestamp such as "2026-12-01 10:00"';

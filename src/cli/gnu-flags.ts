@@ -1,8 +1,14 @@
 // Parses the options of `doozer` by the GNU conventions: options may follow arguments, `--` ends
 // them, and one-letter switches can be combined. As in Go's `flag` package, a long option may also
 // have a single dash.
-import { type Flag, flagNames, spellFlag } from './flag-table.ts';
-import { type BadFlag, type ParsedFlags, parseGoBoolean } from './go-flags.ts';
+import {
+  type BadFlag,
+  type Flag,
+  flagNames,
+  type ParsedFlags,
+  parseGoBoolean,
+  spellFlag,
+} from './flag-table.ts';
 import { suggestName } from './suggest-name.ts';
 
 /** Which words can be options. */

@@ -2,7 +2,7 @@ import { limits, truncateForMessage } from '../base/index.ts';
 import { validateInstance } from '../client/index.ts';
 import { toServiceName } from '../core/services/index.ts';
 import { CliError } from './cli-error.ts';
-import { allGiven, lastGiven } from './go-flags.ts';
+import { allGiven, lastGiven } from './flag-table.ts';
 import { validateLeaseLength } from './hold.ts';
 import type { CommandContext } from './subcommand.ts';
 

@@ -1,8 +1,7 @@
 // Parses numeric arguments and flag values.
 import { parseDuration } from '../base/index.ts';
 import { CliError } from './cli-error.ts';
-import { spellFlag } from './flag-table.ts';
-import { lastGiven, type ParsedFlags } from './go-flags.ts';
+import { lastGiven, type ParsedFlags, spellFlag } from './flag-table.ts';
 
 /** Parses a decimal integer with an optional sign. */
 export function parseRevision(text: string): number | null {

@@ -1,8 +1,7 @@
 import type { ClusterError } from '../base/index.ts';
 import type { ConnectOptions } from '../client/connect/index.ts';
 import type { Client } from '../client/index.ts';
-import type { Flag } from './flag-table.ts';
-import type { ParsedFlags } from './go-flags.ts';
+import type { Flag, ParsedFlags } from './flag-table.ts';
 import type { Json } from './output.ts';
 import type { Terminal } from './terminal.ts';
 

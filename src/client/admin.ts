@@ -10,8 +10,7 @@ import type {
 } from '../protocol/native/index.ts';
 import { copyBody } from './arguments.ts';
 import { bindMethods } from './bind-methods.ts';
-import { callRules, disconnectRules, entriesRules, loopRules } from './option-rules.ts';
-import { captureOptions } from './options.ts';
+import { callRules, captureOptions, disconnectRules, entriesRules, loopRules } from './options.ts';
 import type { Requests } from './requests.ts';
 import type { ReplyTo, RequestFields } from './retry.ts';
 import { SnapshotDownload } from './snapshot-download.ts';

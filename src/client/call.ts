@@ -12,7 +12,6 @@ import type { Clock, Timer } from '../io/interfaces/index.ts';
 import type { NativeReply, NativeRequest } from '../protocol/native/index.ts';
 import type { Connection, PendingRequest } from './connection.ts';
 import type { ConnectionManager } from './connection-manager.ts';
-import { deadline } from './deadline.ts';
 import { isDecided, toClusterError } from './reply-errors.ts';
 import {
   type CallRejection,
@@ -31,6 +30,7 @@ import {
   type RequestNumbering,
   sessionless,
 } from './session.ts';
+import { deadline } from './with-timeout.ts';
 
 export type CallPlan<Kind extends RequestKind> = {
   /** The prefix of error messages, such as `Cannot set "/x"`. May be empty. */

@@ -9,8 +9,14 @@ import {
 } from '../base/index.ts';
 import { transactionBytes } from '../protocol/native/index.ts';
 import { frameOverheadBytes, tooLarge } from './arguments.ts';
-import { asksForExpiry, callRules, isCondition, useCompare } from './option-rules.ts';
-import { captureOptions, type OptionRules } from './options.ts';
+import {
+  asksForExpiry,
+  callRules,
+  captureOptions,
+  isCondition,
+  type OptionRules,
+  useCompare,
+} from './options.ts';
 import type { Branches, Compare, Operation, Transaction } from './transaction.ts';
 import type { CallOptions } from './types.ts';
 import { warn } from './warnings.ts';

@@ -6,12 +6,19 @@ import { Admin } from './admin.ts';
 import { checkDuration, checkFunction, checkString } from './arguments.ts';
 import { type ClientComponents, createComponents } from './components.ts';
 import type { ClientEvents, ClientListener } from './events.ts';
-import { KeySpaces } from './key-spaces.ts';
 import type { KeyOf, Keys, KeysOptions } from './keys.ts';
+import { KeySpaces } from './keys.ts';
 import type { Lease } from './lease.ts';
 import { Namespace } from './namespace.ts';
-import { callRules, closeRules, drainRules, instanceRules, serviceRules } from './option-rules.ts';
-import { captureOptions, checkOptionNames } from './options.ts';
+import {
+  callRules,
+  captureOptions,
+  checkOptionNames,
+  closeRules,
+  drainRules,
+  instanceRules,
+  serviceRules,
+} from './options.ts';
 import { PathPrefix } from './path-prefix.ts';
 import {
   ActiveRegistration,

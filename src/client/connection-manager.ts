@@ -3,7 +3,6 @@ import type { Clock, Dial, Logger, Timer } from '../io/interfaces/index.ts';
 import { type NativeReply, type NativeRequest, nativeProtocol } from '../protocol/native/index.ts';
 import { AddressBook } from './address-book.ts';
 import { type Connection, openConnection, type PendingRequest } from './connection.ts';
-import { type DialOutcome, dialFirst } from './dial-first.ts';
 import type { ConnectionEvents } from './events.ts';
 import { retryDelayMs } from './retry-delay.ts';
 
@@ -418,3 +417,60 @@ const overloaded = (): ClusterError =>
   );
 
 const closed = (): ClusterError => new ClusterError('ERR_STOPPED', 'This client is closed');
+
+/** The first address that connected, or the error for each address. */
+export type DialOutcome<T> =
+  | { readonly kind: 'won'; readonly address: string; readonly value: T }
+  | { readonly kind: 'lost'; readonly failures: ReadonlyMap<string, Error> };
+
+type DialFirstDeps<T> = {
+  readonly clock: Clock;
+  /** Must settle within a bounded time. */
+  readonly attempt: (address: string) => Promise<T>;
+  /** Receives each connection that is established after the first one. */
+  readonly discard: (late: T) => void;
+  readonly failed: (address: string, error: Error) => void;
+};
+
+/**
+ * Dials `addresses` in order, starting the next as soon as one fails or has been silent for
+ * `headStartMs`. Slow attempts continue in parallel. A suspended node, which accepts connections
+ * but never responds, therefore costs `headStartMs` rather than a full timeout.
+ */
+function dialFirst<T>(
+  addresses: readonly string[],
+  headStartMs: number,
+  { attempt, clock, discard, failed }: DialFirstDeps<T>,
+): Promise<DialOutcome<T>> {
+  return new Promise((settle) => {
+    const failures = new Map<string, Error>();
+    let started = 0;
+    let isSettled = false;
+    const startNext = (): void => {
+      const address = addresses[started];
+      if (isSettled || address === undefined) return;
+      started++;
+      const headStart = clock.after(headStartMs, startNext);
+      attempt(address).then(
+        (value) => {
+          headStart.cancel();
+          if (isSettled) return discard(value);
+          isSettled = true;
+          settle({ kind: 'won', address, value });
+        },
+        (error: Error) => {
+          headStart.cancel();
+          failures.set(address, error);
+          failed(address, error);
+          if (isSettled) return;
+          if (failures.size === addresses.length) {
+            isSettled = true;
+            settle({ kind: 'lost', failures });
+          } else startNext();
+        },
+      );
+    };
+    if (addresses.length === 0) settle({ kind: 'lost', failures });
+    else startNext();
+  });
+}

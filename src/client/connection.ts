@@ -10,7 +10,7 @@ import {
   type NativeRequest,
   type ServerHello,
 } from '../protocol/native/index.ts';
-import { deadline } from './deadline.ts';
+import { deadline } from './with-timeout.ts';
 
 type Welcome = Extract<ServerHello, { kind: 'welcome' }>;
 

@@ -1,10 +1,18 @@
 // Unique keys of one space, reserved in batches and handed out one at a time.
-import { ClusterError, createKeyGetter, type KeyForm, type KeySet, limits } from '../base/index.ts';
+import {
+  ClusterError,
+  createKeyGetter,
+  type KeyForm,
+  type KeySet,
+  keyForms,
+  limits,
+} from '../base/index.ts';
 import { offAbort, onAbort } from '../io/async/index.ts';
 import type { Clock } from '../io/interfaces/index.ts';
+import { checkString } from './arguments.ts';
 import { bindMethods } from './bind-methods.ts';
-import { callRules } from './option-rules.ts';
-import { captureOptions } from './options.ts';
+import { callRules, captureOptions, keysRules } from './options.ts';
+import type { Requests } from './requests.ts';
 import type { CallOptions, WaitOptions } from './types.ts';
 import { withTimeout } from './with-timeout.ts';
 
@@ -198,5 +206,41 @@ export class Keys<Key extends string | number = string | number> {
     this.#refilledAtMs = nowMs;
     if (this.#form === null || this.#form === 'short') return 0;
     return Math.min(limits.keysPerSetMax, Math.max(prefetchMin, Math.ceil(perMs * prefetchMs)));
+  }
+}
+
+/** The key generators of one client. */
+export class KeySpaces {
+  readonly #requests: Requests;
+  /**
+   * Cached by options and space, so that repeated calls of `Client.keys` do not each reserve a
+   * batch.
+   */
+  readonly #keys = new Map<string, Keys>();
+
+  constructor(requests: Requests) {
+    this.#requests = requests;
+  }
+
+  /** Implements `Client.keys`. */
+  of<Form extends KeyForm>(space: string, options: KeysOptions<Form>): Keys<KeyOf<Form>> {
+    const { form = null, skip = null, start = null } = captureOptions(options, keysRules);
+    const action = `Cannot get keys from ${checkString(space, 'space')}`;
+    if (form !== null && !keyForms.includes(form)) {
+      throw new TypeError(`The form must be one of ${keyForms.join(', ')}, not ${String(form)}`);
+    }
+    const name = `${form} ${start} ${skip} ${space}`;
+    let keys = this.#keys.get(name);
+    if (keys === undefined) {
+      const of = { kind: 'keys', space, form, start, skip } as const;
+      keys = new Keys(this.#requests.deps.clock, (count, begin, bounds = {}) =>
+        this.#requests.ask(action, { ...of, count, begin }, bounds),
+      );
+      // Bounds the cache. A cluster cannot have more spaces, so some of these names must be
+      // invalid.
+      if (this.#keys.size === limits.keySpacesMax) this.#keys.clear();
+      this.#keys.set(name, keys);
+    }
+    return keys as unknown as Keys<KeyOf<Form>>;
   }
 }

@@ -3,8 +3,7 @@ import type { Clock, Timer } from '../io/interfaces/index.ts';
 import type { Added } from './added.ts';
 import { bindMethods } from './bind-methods.ts';
 import type { RenewableLease } from './keep-alives.ts';
-import { callRules } from './option-rules.ts';
-import { captureOptions } from './options.ts';
+import { callRules, captureOptions } from './options.ts';
 import type { CallOptions } from './types.ts';
 
 type LeaseDeps = {

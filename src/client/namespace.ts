@@ -11,18 +11,19 @@ import { type Event, FileContent, WalkedFile } from './bodies.ts';
 import { cancellableIterator } from './cancellable-iterator.ts';
 import { captureTransaction } from './capture-transaction.ts';
 import type { ClientComponents } from './components.ts';
-import { deleteTree } from './delete-tree.ts';
 import {
   type CampaignOptions,
   campaign,
   getLeader,
   type Leader,
   type Leadership,
+  type LeaderTask,
+  type LeadOptions,
+  lead,
   observe,
 } from './election.ts';
+import { JoinLimiter } from './enqueuer.ts';
 import { type FollowedFiles, followFiles } from './follow.ts';
-import { JoinLimiter } from './join-limiter.ts';
-import { type LeaderTask, type LeadOptions, lead } from './lead.ts';
 import {
   type Lease,
   type LeaseOptions,
@@ -32,10 +33,19 @@ import {
 } from './lease.ts';
 import type { Leases } from './leases.ts';
 import type { Listing } from './listing.ts';
-import { acquireLock, type LockOptions, runWithLock, tryLock } from './lock.ts';
+import {
+  acquireLock,
+  acquirePermit,
+  acquireReadWriteLock,
+  checkPermits,
+  type LockOptions,
+  runWithLock,
+  tryLock,
+} from './lock.ts';
 import {
   callRules,
   campaignRules,
+  captureOptions,
   countRules,
   createRules,
   deleteTreeRules,
@@ -44,18 +54,16 @@ import {
   listRules,
   lockRules,
   loopRules,
+  type OptionRules,
   readRules,
   tryLockRules,
   waitRules,
   watchRules,
-} from './option-rules.ts';
-import { captureOptions, type OptionRules } from './options.ts';
+} from './options.ts';
 import type { PathPrefix } from './path-prefix.ts';
 import { type Lock, type QueueClient, QueueEntry } from './queue.ts';
 import { readFirstPage } from './queue-search.ts';
-import { acquireReadWriteLock } from './read-write-lock.ts';
 import type { Requests } from './requests.ts';
-import { acquirePermit, checkPermits } from './semaphore.ts';
 import {
   type Decision,
   del,
@@ -66,6 +74,7 @@ import {
   toDecision,
   when,
 } from './transaction.ts';
+import { deleteTree } from './tree-deletion.ts';
 import type {
   CallOptions,
   Counted,
@@ -82,7 +91,7 @@ import type {
   WatchOptions,
 } from './types.ts';
 import { type Updater, updateFile } from './update.ts';
-import { Watches } from './watches.ts';
+import { Watches } from './watch.ts';
 import { withTimeout } from './with-timeout.ts';
 import { type DeleteOptions, parseWriteArguments, type SetOptions } from './write-arguments.ts';
 

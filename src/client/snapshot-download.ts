@@ -4,9 +4,9 @@ import type { Clock, Timer } from '../io/interfaces/index.ts';
 import type { NativeReply, NativeRequest } from '../protocol/native/index.ts';
 import type { Connection, PendingRequest } from './connection.ts';
 import type { ConnectionManager } from './connection-manager.ts';
-import { deadline } from './deadline.ts';
 import { toClusterError } from './reply-errors.ts';
 import type { LogState } from './types.ts';
+import { deadline } from './with-timeout.ts';
 
 type ChunkReply = Extract<NativeReply, { readonly kind: 'piece' }>;
 

@@ -12,8 +12,13 @@ import { checkInteger, checkString, copyBody } from './arguments.ts';
 import { isArrayCallback } from './bind-methods.ts';
 import { FileContent } from './bodies.ts';
 import { type Lease, toLeaseId, toLiveLeaseId } from './lease.ts';
-import { counterAdvice, creationAdvice, otherConditions } from './option-rules.ts';
-import { captureOptions, type OptionRules } from './options.ts';
+import {
+  captureOptions,
+  counterAdvice,
+  creationAdvice,
+  type OptionRules,
+  otherConditions,
+} from './options.ts';
 import type { Counted, Created } from './types.ts';
 
 /** A condition on a file, for the `compares` of a transaction. Create one with `when`. */

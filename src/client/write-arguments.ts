@@ -1,7 +1,6 @@
 import { checkInteger } from './arguments.ts';
 import type { LeaseOptions } from './lease.ts';
-import { createRules, isCondition, writeRules } from './option-rules.ts';
-import { captureOptions } from './options.ts';
+import { captureOptions, createRules, isCondition, writeRules } from './options.ts';
 import type { CallOptions } from './types.ts';
 
 /** The condition of a write. Pass at most one; by default the write is unconditional. */

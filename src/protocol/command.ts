@@ -1,6 +1,7 @@
 import {
   AssertionError,
   bootNumber,
+  decodeAsciiRange,
   keyForms,
   type NodeId,
   noLease,
@@ -8,10 +9,12 @@ import {
 } from '../base/index.ts';
 import type { Path } from '../core/paths/index.ts';
 import {
+  type Author,
   type Command,
   type CommandEnvelope,
   type Compare,
   defaultTreeLimits,
+  internAuthor,
   laterLimits,
   type Operation,
   type Origin,
@@ -19,7 +22,6 @@ import {
   type TreeLimits,
   type Write,
 } from '../core/tree/index.ts';
-import { putAuthor, readAuthor } from './author.ts';
 import {
   type BinaryCodec,
   byKind,
@@ -42,7 +44,7 @@ import {
   whole,
 } from './binary.ts';
 import { etcdAction } from './etcd-action.ts';
-import { nodeIdAt, Reader, wholeAt } from './reader.ts';
+import { isAsciiAt, nodeIdAt, Reader, wholeAt } from './reader.ts';
 import type { OneOf } from './table.ts';
 import { encode, type Writer } from './writer.ts';
 
@@ -309,4 +311,47 @@ function readEnvelope(bytes: Uint8Array, origin: Origin): CommandEnvelope {
   from.end();
   const command: Command = it.kind === 'leasedSet' ? { ...it, kind: 'set' } : it;
   return { origin, session, seq, ackedBelow, by, wallSeconds, command };
+}
+
+/* An author is encoded as its name and address, each as ASCII with a u8 length prefix. */
+
+/** Longer than any client name or host address. */
+const lengthMax = 255;
+
+function putAuthor(to: Writer, { name, address }: Author): void {
+  putShort(to, name);
+  putShort(to, address);
+}
+
+function putShort(to: Writer, text: string): void {
+  const short = text.length > lengthMax ? text.slice(0, lengthMax) : text;
+  to.u8(short.length);
+  to.ascii(short);
+}
+
+/**
+ * Caches decoded authors by a hash of their last bytes, so that repeated writes by one client
+ * allocate no strings.
+ */
+const authorCache: Author[] = new Array(256).fill({ name: '', address: '' });
+
+function readAuthor(from: Reader): Author {
+  const { bytes } = from;
+  const nameLength = from.u8();
+  const nameAt = from.skip(nameLength);
+  const addressLength = from.u8();
+  const addressAt = from.skip(addressLength);
+  const end = addressAt + addressLength;
+  const slot = ((bytes[end - 1] ?? 0) * 31 + (bytes[end - 2] ?? 0) * 7 + nameLength) & 255;
+  const last = authorCache[slot] as Author;
+  const isLast =
+    isAsciiAt(bytes, addressAt, addressLength, last.address) &&
+    isAsciiAt(bytes, nameAt, nameLength, last.name);
+  if (isLast) return last;
+  const author = internAuthor(
+    decodeAsciiRange(bytes, nameAt, nameLength),
+    decodeAsciiRange(bytes, addressAt, addressLength),
+  );
+  authorCache[slot] = author;
+  return author;
 }

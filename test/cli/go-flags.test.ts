@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { isFlagOn, lastGiven, parseGoBoolean } from '../../src/cli/go-flags.ts';
+import { isFlagOn, lastGiven, parseGoBoolean } from '../../src/cli/flag-table.ts';
 
 describe('parsed flags', () => {
   it('uses the last value of a repeated flag', () => {

@@ -10,7 +10,7 @@ import {
 } from '../../core/paths/index.ts';
 import { isAccessName, operatorName } from '../../protocol/index.ts';
 import { CliError } from '../cli-error.ts';
-import { allGiven } from '../go-flags.ts';
+import { allGiven } from '../flag-table.ts';
 import { typographicQuotes } from '../quoted.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { ClientPermissions } from './clients.ts';

@@ -13,7 +13,7 @@ import {
 import type { RestoredState, StoredFile } from '../../server/backup/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { withErrorPath } from '../errors.ts';
-import { lastGiven } from '../go-flags.ts';
+import { lastGiven } from '../flag-table.ts';
 import { bytesField, type Json, jsonLine } from '../output.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { BackupAction } from './action.ts';

@@ -1,7 +1,7 @@
 import { isIP, SocketAddress } from 'node:net';
 import { formatByteSize, plainAddress, truncateForMessage } from '../../base/index.ts';
 import { CliError, status } from '../cli-error.ts';
-import { isFlagOn } from '../go-flags.ts';
+import { isFlagOn } from '../flag-table.ts';
 import {
   type ClientConnection,
   type ClientGroup,

@@ -17,7 +17,7 @@ import {
 import { applySteps, type Step } from '../files/steps.ts';
 import { type BulkChange, withUndo } from '../files/undo.ts';
 import type { Flag } from '../flag-table.ts';
-import { isFlagOn } from '../go-flags.ts';
+import { isFlagOn } from '../flag-table.ts';
 import { missingPathLine, parsePathArgument } from '../path-argument.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 

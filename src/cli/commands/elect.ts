@@ -1,5 +1,5 @@
 import { status } from '../cli-error.ts';
-import { lastGiven } from '../go-flags.ts';
+import { lastGiven } from '../flag-table.ts';
 import { describeThisProcess, holdHelp, resolveHoldDirectory, runWithHold } from '../hold.ts';
 import { bytesField } from '../output.ts';
 import { graceFlag, lengthFlag, timeoutFlag } from '../shared-flags.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { ClusterError, limits } from '../../base/index.ts';
 import { checkServiceName } from '../../core/services/index.ts';
 import { CliError, status } from '../cli-error.ts';
-import { allGiven, lastGiven } from '../go-flags.ts';
+import { allGiven, lastGiven } from '../flag-table.ts';
 import { adminFlag } from '../shared-flags.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 import type { Terminal } from '../terminal.ts';

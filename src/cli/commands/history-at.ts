@@ -3,10 +3,10 @@
 import { ClusterError } from '../../base/index.ts';
 import { type Client, type Event, oldestRevision, type WalkedFile } from '../../client/index.ts';
 import { CliError, status } from '../cli-error.ts';
+import { expectedTimeFormats, parseWhen } from '../durations.ts';
 import { bytesField, jsonLine } from '../output.ts';
 import { findOldestRevision, revisionAt } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { expectedTimeFormats, parseWhen } from '../when.ts';
 
 /** A past version of a file. `lease` is 0 if the file had none or the lease is unknown. */
 type PastFile = { readonly body: Uint8Array; readonly lease: number };

@@ -1,14 +1,14 @@
 import type { Event } from '../../client/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
 import { CliError, status } from '../cli-error.ts';
-import { allGiven, lastGiven } from '../go-flags.ts';
+import { expectedTimeFormats, parseWhen } from '../durations.ts';
+import { allGiven, lastGiven } from '../flag-table.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { checkPathArgument } from '../path-argument.ts';
 import { byHelp, recordJson } from '../records.ts';
 import { findOldestRevision, timeAt } from '../retained-history.ts';
 import { atFlag } from '../shared-flags.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
-import { expectedTimeFormats, parseWhen } from '../when.ts';
 import { printPastFiles } from './history-at.ts';
 
 export const history: Subcommand = {

@@ -7,6 +7,7 @@ import { readLocalFile } from '../files/input.ts';
 import { directoryPrefix, formatFileCount, rejectClusterPath } from '../files/listing.ts';
 import { applySteps, isAtomic, notAtomicReason, type Step } from '../files/steps.ts';
 import { withUndo } from '../files/undo.ts';
+import { isFlagOn, lastGiven } from '../flag-table.ts';
 import type { Contents } from '../formats/collector.ts';
 import {
   type Document,
@@ -17,7 +18,6 @@ import {
 } from '../formats/document.ts';
 import { isErrorResponse } from '../formats/error-response.ts';
 import { quoteText, toText } from '../formats/format.ts';
-import { isFlagOn, lastGiven } from '../go-flags.ts';
 import { bytesField, jsonLine } from '../output.ts';
 import { parsePathArgument } from '../path-argument.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';

@@ -3,7 +3,7 @@ import type { Client, WalkedFile } from '../../client/index.ts';
 import { heldKeysFile, keysDirectory } from '../../core/paths/index.ts';
 import { parseKeySpace, peekNextKey, remainingKeys } from '../../protocol/index.ts';
 import { CliError, status } from '../cli-error.ts';
-import { isFlagOn, lastGiven } from '../go-flags.ts';
+import { isFlagOn, lastGiven } from '../flag-table.ts';
 import { getNumberFlag, numberValidator } from '../numbers.ts';
 import { formatTable } from '../operators/table.ts';
 import { type Json, jsonLine } from '../output.ts';

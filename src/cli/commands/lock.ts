@@ -1,5 +1,5 @@
 import { CliError } from '../cli-error.ts';
-import { isFlagOn } from '../go-flags.ts';
+import { isFlagOn } from '../flag-table.ts';
 import { describeThisProcess, holdHelp, resolveHoldDirectory, runWithHold } from '../hold.ts';
 import { getNumberFlag, numberValidator } from '../numbers.ts';
 import { graceFlag, lengthFlag, timeoutFlag } from '../shared-flags.ts';

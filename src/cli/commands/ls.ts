@@ -4,7 +4,7 @@ import { formatWrittenBy, writtenByField } from '../../protocol/native/index.ts'
 import { status } from '../cli-error.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { directoryPrefix, formatFileCount } from '../files/listing.ts';
-import { isFlagOn } from '../go-flags.ts';
+import { isFlagOn } from '../flag-table.ts';
 import { getNumberFlag, numberValidator } from '../numbers.ts';
 import { jsonLine } from '../output.ts';
 import { missingPathLine, parsePathArgument } from '../path-argument.ts';

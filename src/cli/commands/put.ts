@@ -4,7 +4,7 @@ import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { parseLeaseLength } from '../durations.ts';
 import { readLocalFile } from '../files/input.ts';
-import { isFlagOn, lastGiven } from '../go-flags.ts';
+import { isFlagOn, lastGiven } from '../flag-table.ts';
 import { getNumberFlag, numberValidator } from '../numbers.ts';
 import { parseFileArgument } from '../path-argument.ts';
 import { leaseFlag } from '../shared-flags.ts';

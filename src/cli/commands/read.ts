@@ -6,7 +6,7 @@ import { withErrorPath } from '../errors.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { walkPrefix } from '../files/listing.ts';
 import type { Flag } from '../flag-table.ts';
-import { isFlagOn } from '../go-flags.ts';
+import { isFlagOn } from '../flag-table.ts';
 import { getNumberFlag, numberValidator } from '../numbers.ts';
 import { bytesField, jsonLine } from '../output.ts';
 import {

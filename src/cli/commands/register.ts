@@ -1,6 +1,6 @@
 import { checkFlags, parseChecks } from '../check-options.ts';
 import { status } from '../cli-error.ts';
-import { allGiven, lastGiven } from '../go-flags.ts';
+import { allGiven, lastGiven } from '../flag-table.ts';
 import { parseInstanceFlags, withUsageErrors } from '../instance.ts';
 import { advertiseFlag, idFlag, lengthFlag, metaFlag, portFlag, tagFlag } from '../shared-flags.ts';
 import type { Subcommand } from '../subcommand.ts';

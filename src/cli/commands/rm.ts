@@ -4,7 +4,7 @@ import { rethrowWithUnknownEffect } from '../errors.ts';
 import { deleteFiles, deleteWithoutListing } from '../files/delete-tree.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
 import { listFiles, rejectClusterPath } from '../files/listing.ts';
-import { isFlagOn } from '../go-flags.ts';
+import { isFlagOn } from '../flag-table.ts';
 import { getNumberFlag, numberValidator } from '../numbers.ts';
 import { missingPathLine, parsePathArgument } from '../path-argument.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';

@@ -27,7 +27,7 @@ import {
   wildcardLabel,
 } from '../../core/services/index.ts';
 import { CliError, status } from '../cli-error.ts';
-import { isFlagOn, lastGiven } from '../go-flags.ts';
+import { isFlagOn, lastGiven } from '../flag-table.ts';
 import { formatTable } from '../operators/table.ts';
 import { jsonLine } from '../output.ts';
 import { tagFlag } from '../shared-flags.ts';

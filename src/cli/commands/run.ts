@@ -15,7 +15,7 @@ import { checkServiceName } from '../../core/services/index.ts';
 import { aliveFlags, checkFlags } from '../check-options.ts';
 import { CliError, status } from '../cli-error.ts';
 import { durationText } from '../durations.ts';
-import { allGiven, isFlagOn, lastGiven } from '../go-flags.ts';
+import { allGiven, isFlagOn, lastGiven } from '../flag-table.ts';
 import { formatTable } from '../operators/table.ts';
 import { formatTitledRows } from '../operators/wrap-text.ts';
 import { maskArguments } from '../process-name.ts';

@@ -14,7 +14,7 @@ import {
   weightMax,
 } from '../../core/services/index.ts';
 import { CliError, status } from '../cli-error.ts';
-import { lastGiven } from '../go-flags.ts';
+import { lastGiven } from '../flag-table.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { jsonLine } from '../output.ts';
 import { adminFlag } from '../shared-flags.ts';

@@ -1,15 +1,17 @@
-import { ClusterError, parseDuration, truncateForMessage } from '../../base/index.ts';
+import { ClusterError, limits, parseDuration, truncateForMessage } from '../../base/index.ts';
 import { type Client, type Event, oldestRevision } from '../../client/index.ts';
 import { parsePath } from '../../core/paths/index.ts';
+import { type Child, statusOfSignal } from '../child.ts';
 import { CliError, status } from '../cli-error.ts';
-import { isFlagOn, lastGiven } from '../go-flags.ts';
+import { isFlagOn, lastGiven } from '../flag-table.ts';
+import { toText } from '../formats/format.ts';
 import { parsePrefixArgument, warnIfDirectory, warnIfRelative } from '../path-argument.ts';
 import { reconnectHelp, withReachabilityReports } from '../reachable.ts';
 import { formatRecord, globAndRecordHelp, recordJson } from '../records.ts';
 import { prefixFlag, revisionFlag } from '../shared-flags.ts';
+import type { TerminatingSignal } from '../signals.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 import { burstDelaysMax, lastOfEachBurst } from '../watch-bursts.ts';
-import { runForChange } from '../watch-program.ts';
 
 const debounceMsMax = 3_600_000;
 
@@ -140,5 +142,58 @@ async function* watchFiles(
   for await (const event of client.watch(isPath ? `${glob}**` : glob, options)) {
     const isSibling = isPath && event.path !== glob && !event.path.startsWith(directory);
     if (event.kind !== 'nop' && !isSibling) yield event;
+  }
+}
+
+// Runs the program of `doozer watch GLOB -- PROGRAM`.
+
+type Change = Pick<Event, 'body' | 'kind' | 'path' | 'revision'>;
+
+/** The run of `--initial`, which has no file. */
+type InitialRun = { readonly kind: 'initial'; readonly revision: number };
+
+/**
+ * Runs `program` once, and waits until it exits. Resolves with `null` to continue watching, or with
+ * an exit status if a signal arrived meanwhile.
+ */
+async function runForChange(
+  { bootUri, note, terminal, uri }: CommandContext,
+  program: readonly string[],
+  cause: Change | InitialRun,
+): Promise<number | null> {
+  const { kind, revision } = cause;
+  const path = cause.kind === 'initial' ? undefined : cause.path;
+  const hasValue = cause.kind === 'set' && cause.body.length <= limits.watchVariableBytesMax;
+  const env = {
+    DOOZER_URI: uri,
+    ...(bootUri !== '' && { DOOZER_BOOT_URI: bootUri }),
+    // `undefined` also removes a value that was inherited from an outer watch.
+    DOOZER_WATCH_PATH: path,
+    DOOZER_WATCH_EVENT: kind === 'delete' ? 'del' : kind,
+    DOOZER_WATCH_REVISION: String(revision),
+    DOOZER_WATCH_VALUE: (hasValue ? toText(cause.body) : null) ?? undefined,
+  };
+  const received: TerminatingSignal[] = [];
+  let child: Child | null = null;
+  const forward = (): void => {
+    const [first, second] = received;
+    if (first !== undefined) child?.signal(second === undefined ? first : 'SIGKILL');
+  };
+  const release = terminal.takeSignals((signal) => {
+    received.push(signal);
+    forward();
+  });
+  try {
+    child = await terminal.start(program, env);
+    forward();
+    const exit = await child.ended;
+    if (received[0] !== undefined) return statusOfSignal(received[0]);
+    if (exit !== 0)
+      note(
+        `doozer: warning: ${program[0]} exited with status ${exit} for ${path ?? 'the initial run'} at revision ${revision}`,
+      );
+    return null;
+  } finally {
+    release();
   }
 }

@@ -5,7 +5,7 @@ import type { Client } from '../../client/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { deletePrefix, deleteTree } from '../files/delete-tree.ts';
-import { isFlagOn } from '../go-flags.ts';
+import { isFlagOn } from '../flag-table.ts';
 import { getNumberFlag, parseRevisionArgument } from '../numbers.ts';
 import { checkPathArgument } from '../path-argument.ts';
 import { leaseFlag, prefixFlag, yesFlag } from '../shared-flags.ts';

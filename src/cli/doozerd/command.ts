@@ -3,8 +3,8 @@
 import type { TlsFiles } from '../../io/interfaces/index.ts';
 import { CliError } from '../cli-error.ts';
 import type { Flag } from '../flag-table.ts';
+import { isFlagOn, type ParsedFlags } from '../flag-table.ts';
 import { parseGnuFlags } from '../gnu-flags.ts';
-import { isFlagOn, type ParsedFlags } from '../go-flags.ts';
 import type { Terminal } from '../terminal.ts';
 import { tlsVariables } from '../variables.ts';
 import { formatHelp } from './help.ts';

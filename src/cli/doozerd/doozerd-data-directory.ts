@@ -2,7 +2,7 @@
 import { ClusterError, formatByteSize, formatEpoch, lineForShell } from '../../base/index.ts';
 import type { DataDirReport, EpochPlan, MemberProbe } from '../../server/daemon/index.ts';
 import { CliError } from '../cli-error.ts';
-import { isFlagOn } from '../go-flags.ts';
+import { isFlagOn } from '../flag-table.ts';
 import { describeHeldSpaces } from '../held-keys.ts';
 import { withProgress } from '../progress.ts';
 import type { Terminal } from '../terminal.ts';

@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { dirname } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { decodeTextFile, formatByteSize, limits } from '../../base/index.ts';
-import { allGiven, lastGiven, type ParsedFlags } from '../go-flags.ts';
+import { allGiven, lastGiven, type ParsedFlags } from '../flag-table.ts';
 import type { Terminal } from '../terminal.ts';
 import { readEnvVariable } from '../variables.ts';
 import { nearestSetting, settingSpecs, variableName, variablePrefix } from './names.ts';

@@ -12,7 +12,7 @@ import {
 } from '../../server/daemon/config/index.ts';
 import type { DaemonOptions } from '../../server/daemon/index.ts';
 import { parseSpan } from '../durations.ts';
-import { parseGoBoolean } from '../go-flags.ts';
+import { parseGoBoolean } from '../flag-table.ts';
 import { formatFlagNumber, variableName } from './names.ts';
 import { badUsage, describeSetting, rejected, type Setting, type Settings } from './setting.ts';
 

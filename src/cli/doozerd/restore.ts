@@ -6,7 +6,7 @@ import type { RestoreSummary } from '../../server/daemon/index.ts';
 import { parseRestorePoint, throttleProgress } from '../backup/restore-point.ts';
 import type { CliError } from '../cli-error.ts';
 import type { Flag } from '../flag-table.ts';
-import { isFlagOn, lastGiven } from '../go-flags.ts';
+import { isFlagOn, lastGiven } from '../flag-table.ts';
 import { describeHeldSpaces } from '../held-keys.ts';
 import type { Terminal } from '../terminal.ts';
 import {

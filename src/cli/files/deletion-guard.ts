@@ -2,7 +2,7 @@
 // "/$APP" or "/tenants/$NAME" selects far too much if the variable is empty.
 import { lineForShell } from '../../base/index.ts';
 import { CliError } from '../cli-error.ts';
-import { isFlagOn } from '../go-flags.ts';
+import { isFlagOn } from '../flag-table.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { Terminal } from '../terminal.ts';
 

@@ -1,6 +1,6 @@
 // Prints the command that undoes a change to many files. It reads the old values from the history.
 import { ClusterError, lineForShell } from '../../base/index.ts';
-import { lastGiven } from '../go-flags.ts';
+import { lastGiven } from '../flag-table.ts';
 import { maskSecrets } from '../process-name.ts';
 import { findOldestRevision } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';

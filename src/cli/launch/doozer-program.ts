@@ -1,6 +1,6 @@
 // The entry point of the bundle of `doozer`. launch.ts describes its exports.
 import { readCommandLine } from '../doozer.ts';
-import { isFlagOn } from '../go-flags.ts';
+import { isFlagOn } from '../flag-table.ts';
 
 export { runDoozer as run } from '../doozer.ts';
 

@@ -5,7 +5,7 @@ import type { Client } from '../../client/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
 import { CliError } from '../cli-error.ts';
 import type { Flag } from '../flag-table.ts';
-import { isFlagOn, lastGiven } from '../go-flags.ts';
+import { isFlagOn, lastGiven } from '../flag-table.ts';
 import { explainOlderNode } from '../operators/older-node.ts';
 import type { CommandContext } from '../subcommand.ts';
 

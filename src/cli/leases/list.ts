@@ -3,7 +3,7 @@ import type { Client } from '../../client/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
 import { status } from '../cli-error.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
-import { isFlagOn } from '../go-flags.ts';
+import { isFlagOn } from '../flag-table.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { jsonLine } from '../output.ts';
 import type { CommandContext } from '../subcommand.ts';

@@ -3,7 +3,7 @@ import type { RegisterPlan, SingletonLockOptions } from '../../agent/registratio
 import type { RunCluster, RunDirectory, RunPlan } from '../../agent/supervisor/index.ts';
 import { ClusterError } from '../../base/index.ts';
 import { CliError } from '../cli-error.ts';
-import { allGiven, isFlagOn, lastGiven } from '../go-flags.ts';
+import { allGiven, isFlagOn, lastGiven } from '../flag-table.ts';
 import { describeThisProcess, validateLeaseLength } from '../hold.ts';
 import { parseInstanceFlags, withUsageErrors } from '../instance.ts';
 import type { CommandContext } from '../subcommand.ts';

@@ -10,7 +10,7 @@ import type {
 } from '../../agent/supervisor/index.ts';
 import { type Lineage, truncateForMessage } from '../../base/index.ts';
 import { put, when } from '../../client/index.ts';
-import { allGiven, isFlagOn, lastGiven } from '../go-flags.ts';
+import { allGiven, isFlagOn, lastGiven } from '../flag-table.ts';
 import { describeThisProcess } from '../hold.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { withTemporaryClient } from './cluster-state.ts';

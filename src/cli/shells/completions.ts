@@ -4,9 +4,9 @@ import { servicesDirectory } from '../../core/services/index.ts';
 import { parseCommandLine, usedFlags } from '../command-line.ts';
 import { doozerdCommands } from '../doozerd/commands.ts';
 import { doozerdFlagTable } from '../doozerd/names.ts';
+import type { BadFlag, ParsedFlags } from '../flag-table.ts';
 import { type Flag, shownSpellings } from '../flag-table.ts';
 import { parseGnuFlags } from '../gnu-flags.ts';
-import type { BadFlag, ParsedFlags } from '../go-flags.ts';
 import { globalFlags } from '../shared-flags.ts';
 import type { Subcommand } from '../subcommand.ts';
 

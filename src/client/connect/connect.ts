@@ -1,10 +1,13 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
+import { channel, tracingChannel } from 'node:diagnostics_channel';
+import { uptime } from 'node:os';
 import { performance } from 'node:perf_hooks';
-import { ClusterError, createPrng } from '../../base/index.ts';
-import type { TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
+import { ClusterError, createPrng, createSuspendAwareClock } from '../../base/index.ts';
+import type { Clock, TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
 import { clientTls } from '../../io/tls/index.ts';
 import { locate, NotAnnouncedError, parseAddress, parseUri } from '../discovery/index.ts';
+import type { Diagnostics } from '../index.ts';
 import {
   Client,
   type ClientOptions,
@@ -12,8 +15,6 @@ import {
   type HeldLock,
   setWarningHandler,
 } from '../index.ts';
-import { processClock } from './clock.ts';
-import { channelDiagnostics } from './diagnostics.ts';
 import { webSocketDial } from './dial.ts';
 import {
   type ConnectOptions,
@@ -21,7 +22,7 @@ import {
   checkedTlsTexts,
   mergeArguments,
 } from './options.ts';
-import { clearInterval, setInterval } from './timers.ts';
+import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from './timers.ts';
 
 /** The default time that `connect` spends looking for a node. */
 const openTimeoutMs = 5000;
@@ -202,3 +203,49 @@ function openClient(options: ClientOptions, tls: ResolvedOptions['tls']): Client
   const keepProcessAlive = setInterval(() => undefined, 2 ** 30);
   return client;
 }
+
+const steadyMs = () => performance.now();
+
+/**
+ * A clock that keeps counting while the machine is suspended, which Node's own clock does
+ * everywhere but on Linux. Its timers pause during a suspend and do not keep the process alive.
+ */
+const processClock: Clock = {
+  now:
+    process.platform === 'linux'
+      ? createSuspendAwareClock({ steadyMs, wallMs: Date.now, bootSeconds: uptime })
+      : steadyMs,
+  after: (ms, then) => {
+    const timer = setTimeout(then, ms).unref();
+    return { cancel: () => clearTimeout(timer) };
+  },
+  soon: (then) => {
+    setImmediate(then);
+  },
+};
+
+// Publishes requests and connections on `node:diagnostics_channel`, for tracing and metrics.
+
+const requests = tracingChannel('doozer:request');
+const connections = {
+  connected: channel('doozer:connected'),
+  disconnected: channel('doozer:disconnected'),
+};
+
+const channelDiagnostics: Diagnostics = {
+  request: (request, send) => {
+    if (!hasSubscribers()) return send();
+    // The request itself is not published, because subscribers could modify it.
+    const { glob, kind, path = glob, prefix } = request as Readonly<Record<string, unknown>>;
+    return requests.tracePromise(send, { kind, path: path ?? prefix ?? null });
+  },
+  connected: (address) => connections.connected.publish({ address }),
+  disconnected: (address, error) => connections.disconnected.publish({ address, error }),
+};
+
+const hasSubscribers = (): boolean =>
+  requests.start.hasSubscribers ||
+  requests.end.hasSubscribers ||
+  requests.asyncStart.hasSubscribers ||
+  requests.asyncEnd.hasSubscribers ||
+  requests.error.hasSubscribers;

@@ -2,7 +2,6 @@ import { limits, utf8 } from '../../base/index.ts';
 import { hashBytes, initialHash } from './blocking-index.ts';
 import { agent, toCatalogEntry, toCheck, toHealthEntry } from './consul.ts';
 import { type Entry, isSelected } from './entries.ts';
-import { toTargetGroup } from './prometheus.ts';
 import { CatalogError, datacenter, type Selection } from './query.ts';
 
 const chunkCharacters = 32 * 1024;
@@ -83,4 +82,21 @@ function* renderServices(services: readonly (readonly Entry[])[]): Generator<voi
     if (first !== undefined) body.add(`"${first.service}":${JSON.stringify([...tags].sort())}`);
   }
   return body.end('}');
+}
+
+/** Returns a target group of Prometheus's HTTP service discovery. `port` is a named port. */
+function toTargetGroup({ id, instance, service, weight }: Entry, port: string | null) {
+  const { address, meta, ports, state, tags, version } = instance;
+  const labels: Record<string, string> = {};
+  const add = (name: string, value: string | number): void => {
+    // Prometheus rejects the whole response if one label name is invalid.
+    labels[`__meta_doozer_${name.replace(/[^A-Za-z0-9_]/g, '_')}`] = `${value}`;
+  };
+  // The outer commas let a regular expression match a tag at any position.
+  const fields = { service, id, state, weight, version, tags: `,${tags.join()},` };
+  for (const [name, value] of Object.entries(fields)) add(name, value);
+  for (const [name, value] of Object.entries(meta)) add(`meta_${name}`, value);
+  for (const [name, value] of Object.entries(ports)) add(`port_${name}`, value);
+  const target = port === null ? address : address.replace(/[0-9]+$/, `${ports[port]}`);
+  return { targets: [target], labels };
 }

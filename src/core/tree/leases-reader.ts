@@ -12,8 +12,7 @@ import {
   weighLeasedFile,
 } from './lease.ts';
 import { LeaseCounts } from './lease-counts.ts';
-import { PathMap } from './path-map.ts';
-import { PathMapBuilder } from './path-map-builder.ts';
+import { PathMap, PathMapBuilder } from './path-map.ts';
 import { readReply } from './replies.ts';
 import { SavedReplies, type SavedReply } from './saved-replies.ts';
 import type { TreeState } from './state.ts';

@@ -18,11 +18,11 @@ import { decodePathBytes, isInEtcd, parsePath } from '../paths/index.ts';
 import { AuthorReader } from './authors.ts';
 import { ByteReader } from './bytes.ts';
 import { DigestSum, mixInPlace, zeroDigest } from './digest.ts';
-import { type EtcdHeader, EtcdReader, readEtcdHeader } from './etcd/snapshot-reader.ts';
+import { type EtcdHeader, EtcdReader, readEtcdHeader } from './etcd/snapshot.ts';
 import { readFileRecord } from './file-record.ts';
 import { LeasesReader } from './leases-reader.ts';
 import type { Namespace } from './namespace.ts';
-import { NamespaceBuilder } from './namespace-builder.ts';
+import { NamespaceBuilder } from './namespace.ts';
 import {
   encodeDigest,
   eventKinds,

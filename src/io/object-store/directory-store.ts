@@ -11,13 +11,20 @@ import {
   stat,
   unlink,
 } from 'node:fs/promises';
+import { constants } from 'node:os';
 import { dirname, join } from 'node:path';
-import { assert, ClusterError, compareText, limits, sameBytes } from '../../base/index.ts';
+import {
+  assert,
+  ClusterError,
+  compareText,
+  errorCodeOf,
+  limits,
+  sameBytes,
+} from '../../base/index.ts';
 import { inheritOwner } from '../directories/index.ts';
 import type { ObjectStore, StoredObject } from '../interfaces/index.ts';
-import { getFileErrorCode, toDirectoryError } from './directory-error.ts';
 import { isObjectName } from './names.ts';
-import { callTimeoutMs } from './store-errors.ts';
+import { callTimeoutMs, storeRefused, storeUnreachable } from './store-errors.ts';
 
 const tempPrefix = '.draft-';
 /** The number of concurrent `stat` calls in a listing. */
@@ -363,4 +370,54 @@ async function removeStaleTempFile(path: string): Promise<void> {
   const found = await nullIfMissing(stat(path));
   if (found !== null && found.mtimeMs < Date.now() - limits.storePartialFileAgeMs)
     await rm(path, { force: true }).catch(() => {});
+}
+
+/** Converts a file system error to a store error that tells the operator what to do. */
+export function toDirectoryError(root: string, cause: unknown): unknown {
+  const code = getFileErrorCode(cause);
+  if (cause instanceof ClusterError || code === '') return cause;
+  const subject = `The backup directory "${root}"`;
+  switch (code) {
+    case 'ENOENT':
+    case 'ENOTDIR':
+      return storeRefused(`${subject} does not exist: mount it, or create it first`, cause);
+    case 'EACCES':
+    case 'EPERM':
+      return storeRefused(
+        `${subject} is not accessible to this user: change its owner or mode`,
+        cause,
+      );
+    case 'EROFS':
+      return storeRefused(
+        `${subject} is read-only: mount it read-write, or add it to the service's ReadWritePaths=`,
+        cause,
+      );
+    case 'ENOSPC':
+      return storeRefused(`${subject} is full: free some space`, cause);
+    case 'EDQUOT':
+      return storeRefused(`${subject} has reached this user's quota: raise the quota`, cause);
+    case 'ESTALE':
+    case 'ENOTCONN':
+      return storeUnreachable(
+        `${subject} is disconnected from its file server: remount it if this persists`,
+        cause,
+      );
+    case 'ETIMEDOUT':
+      return storeUnreachable(`${subject} does not respond: check its file server`, cause);
+    default:
+      return storeUnreachable(
+        `${subject} failed with ${code}: check its disk or file server`,
+        cause,
+      );
+  }
+}
+
+/**
+ * Returns the `code` of a system error, or an empty string. Node has no name for EDQUOT, so it is
+ * detected by number.
+ */
+function getFileErrorCode(error: unknown): string {
+  const isQuota =
+    error instanceof Error && 'errno' in error && error.errno === -constants.errno.EDQUOT;
+  return isQuota ? 'EDQUOT' : errorCodeOf(error);
 }

@@ -1,6 +1,8 @@
 import { lookup } from 'node:dns';
+import { readFileSync } from 'node:fs';
 import type { ClientRequestArgs } from 'node:http';
 import type { LookupFunction } from 'node:net';
+import * as tls from 'node:tls';
 import {
   type ConnectionOptions,
   checkServerIdentity,
@@ -9,7 +11,6 @@ import {
 } from 'node:tls';
 import { limits } from '../../base/index.ts';
 import type { TlsTexts } from '../interfaces/index.ts';
-import { publicAuthorities } from './authorities.ts';
 import type { TlsMaterial } from './material.ts';
 
 /** The minimum TLS version for both servers and clients. */
@@ -97,3 +98,25 @@ const lookupRoundRobin: LookupFunction = (name, options, done) => {
     done(null, [...addresses.slice(first), ...addresses.slice(0, first)]);
   });
 };
+
+let cached: readonly string[] | undefined;
+
+/**
+ * Returns the CAs that Node trusts by default, including NODE_EXTRA_CA_CERTS. They are read once,
+ * as Node does.
+ */
+export function publicAuthorities(): readonly string[] {
+  // Available since Node 22.15.
+  const { getCACertificates } = tls as { getCACertificates?: () => string[] };
+  cached ??= getCACertificates?.() ?? [...tls.rootCertificates, readExtraAuthorities()];
+  return cached;
+}
+
+/** An unreadable file is ignored, because Node has already warned about it. */
+function readExtraAuthorities(): string {
+  try {
+    return readFileSync(process.env['NODE_EXTRA_CA_CERTS'] ?? '', 'latin1');
+  } catch {
+    return '';
+  }
+}

@@ -21,7 +21,7 @@ import { History, type PinStep, WatchHub } from '../../core/watch/index.ts';
 import { toChange } from '../../protocol/index.ts';
 import type { CommonDeps } from './common.ts';
 import type { DigestExchange } from './digest-exchange.ts';
-import { digestEveryEntries } from './digest-points.ts';
+import { digestEveryEntries } from './digest-exchange.ts';
 import type { KeyGuard } from './key-guard.ts';
 import type { Leases } from './leases.ts';
 import type { Writes } from './writes.ts';

@@ -10,12 +10,14 @@ import {
   type Term,
   unlimitedBudget,
 } from '../../base/index.ts';
+import type { RaftOptions } from '../../core/raft/index.ts';
 import { Raft } from '../../core/raft/index.ts';
 import type {
   Clock,
   Logger,
   LogStore,
   PeerLinks,
+  Recovered,
   SnapshotStore,
 } from '../../io/interfaces/index.ts';
 import { Applier } from './applier.ts';
@@ -43,7 +45,6 @@ import { Outbox } from './outbox.ts';
 import { Peers } from './peers.ts';
 import { Quarantine } from './quarantine.ts';
 import { Quota } from './quota.ts';
-import { createRaftOptions } from './raft-options.ts';
 import { Reads } from './reads.ts';
 import { RevisionWaiters } from './revision-waiters.ts';
 import { RollbackDetector, startsInMemory } from './rollback-detector.ts';
@@ -161,3 +162,32 @@ export class Components implements CommonDeps {
 
   readonly clusterTime = (): ClusterTime => this.leaderClock.now(this.awakeMs());
 }
+
+/** Builds the Raft core's options from the default limits and the recovered state. */
+export const createRaftOptions = (
+  {
+    id,
+    isLogCommitted = false,
+    memory = unlimitedBudget,
+    packedEntries = limits.packedEntries,
+  }: NodeOptions,
+  prng: Prng,
+  recovered: Recovered,
+  timing: Timing,
+): RaftOptions => ({
+  ...recovered,
+  ...timing,
+  id,
+  prng,
+  isLogCommitted,
+  packedEntries,
+  linkHintTicksMin: limits.linkHintTicksMin,
+  linkHintTicksMax: limits.linkHintTicksMax,
+  appendBytesMax: limits.appendBytesMax,
+  appendEntriesMax: limits.appendEntriesMax,
+  inFlightBytesMax: limits.inFlightBytesMax,
+  inFlightMessagesMax: limits.inFlightMessagesMax,
+  uncommittedBytesMax: memory.uncommittedBytes,
+  membersMax: limits.membersMax,
+  votersMax: limits.votersMax,
+});

@@ -6,7 +6,7 @@ import { comparePaths, path } from '../../../src/core/paths/index.ts';
 import { internAuthor } from '../../../src/core/tree/authors.ts';
 import { ByteWriter } from '../../../src/core/tree/bytes.ts';
 import { hashPath } from '../../../src/core/tree/hash.ts';
-import { PackedFilesBuilder } from '../../../src/core/tree/packed-files-builder.ts';
+import { PackedFilesBuilder } from '../../../src/core/tree/packed-files.ts';
 import { PathMap } from '../../../src/core/tree/path-map.ts';
 import { StoredFile } from '../../../src/core/tree/stored.ts';
 

@@ -15,8 +15,7 @@ import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
-import { toDirectoryError } from '../../../src/io/object-store/directory-error.ts';
-import { DirectoryStore } from '../../../src/io/object-store/directory-store.ts';
+import { DirectoryStore, toDirectoryError } from '../../../src/io/object-store/directory-store.ts';
 import { openStore } from '../../../src/io/object-store/index.ts';
 import { describeStore, listNames } from '../../contracts/store.contract.ts';
 

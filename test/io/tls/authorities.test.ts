@@ -6,7 +6,7 @@ import { pemFile } from '../../support/certificates.ts';
 
 test('trusts NODE_EXTRA_CA_CERTS as well as the public CAs if no CA is given', () => {
   const script = `
-    const { publicAuthorities } = await import('./src/io/tls/authorities.ts');
+    const { publicAuthorities } = await import('./src/io/tls/options.ts');
     process.stdout.write(publicAuthorities().join('\\n'));`;
   const trusted = execFileSync(
     process.execPath,

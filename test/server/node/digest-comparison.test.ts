@@ -13,8 +13,7 @@ import {
   compareDigests,
   type DigestComparison,
 } from '../../../src/server/node/digest-comparison.ts';
-import { DigestExchange } from '../../../src/server/node/digest-exchange.ts';
-import { DigestPoints } from '../../../src/server/node/digest-points.ts';
+import { DigestExchange, DigestPoints } from '../../../src/server/node/digest-exchange.ts';
 import { idOf, letterOf } from '../../support/cluster.ts';
 import { componentsWith } from './support.ts';
 

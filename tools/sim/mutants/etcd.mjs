@@ -44,7 +44,7 @@ const bugs = [
   {
     id: 'etcd-snapshot-forgets-compaction',
     bug: 'a node that loads a snapshot forgets the compacted revision',
-    file: 'src/core/tree/etcd/snapshot-reader.js',
+    file: 'src/core/tree/etcd/snapshot.js',
     edits: [['revision, compactRevision, importId };', 'revision, importId };']],
     also: [
       {

@@ -9,7 +9,7 @@ export const raft = [
     // Limit the append size, or entries of earlier terms are always sent together with the no-op.
     also: [
       {
-        file: 'src/server/node/raft-options.js',
+        file: 'src/server/node/components.js',
         edits: [['appendEntriesMax: limits.appendEntriesMax', 'appendEntriesMax: 1']],
       },
     ],
@@ -323,7 +323,7 @@ export const raft = [
     // Limit the append size, or one append carries all remaining entries.
     also: [
       {
-        file: 'src/server/node/raft-options.js',
+        file: 'src/server/node/components.js',
         edits: [['appendEntriesMax: limits.appendEntriesMax', 'appendEntriesMax: 2']],
       },
     ],
@@ -351,7 +351,7 @@ export const raft = [
     // Limit the append size, or one append carries all remaining entries.
     also: [
       {
-        file: 'src/server/node/raft-options.js',
+        file: 'src/server/node/components.js',
         edits: [['appendEntriesMax: limits.appendEntriesMax', 'appendEntriesMax: 2']],
       },
     ],
@@ -517,7 +517,7 @@ export const raft = [
         ],
       },
       {
-        file: 'src/server/node/raft-options.js',
+        file: 'src/server/node/components.js',
         edits: [['appendEntriesMax: limits.appendEntriesMax', 'appendEntriesMax: 1']],
       },
     ],

@@ -6,7 +6,7 @@ import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { getBoundAddress, listenOn } from '../../../io/system/index.ts';
 import type { CertificateSet } from '../certificates.ts';
 import type { ServiceDirectory } from '../service-directory.ts';
-import type { AccessLog } from './access-log.ts';
+import type { AccessEntry, AccessLog } from './access-log.ts';
 import { RequestCounts, unnamedService } from './counts.ts';
 import { Exchange } from './exchange.ts';
 import {
@@ -17,12 +17,10 @@ import {
 } from './head.ts';
 import { type RequestOrigin, usesHttps } from './headers.ts';
 import { type ImplicitPolicy, implicitPolicy } from './implicit.ts';
-import { type ParserError, rejectMalformed } from './malformed.ts';
-import { type OpenRequest, toAccessEntry } from './open-request.ts';
-import { PipelineQueue } from './pipeline-queue.ts';
 import { endWith, rejectRequest, rejectSocket } from './reject.ts';
 import { httpsRedirect, stripPrefix } from './route-options.ts';
-import { createProxyServer } from './server.ts';
+import { createProxyServer, type ParserError, rejectMalformed } from './server.ts';
+import type { ProxiedService } from './services.ts';
 import { ProxiedServices } from './services.ts';
 import { StickyCookies } from './sticky.ts';
 import { type ProxyTimes, proxyTimes } from './times.ts';
@@ -359,3 +357,77 @@ const internalError = {
 const noTable = { status: 503, text: 'This gateway has not loaded its service table yet.' };
 const lastHop = { status: 200, text: 'Max-Forwards is 0, so the gateway is the final recipient.' };
 const noRoute = { status: 404, text: 'No route matches this host and path.' };
+
+/** A client's request, from its arrival to the end of its response. */
+export type OpenRequest = {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly origin: RequestOrigin;
+  readonly upgrade: Upgrade | null;
+  readonly startMs: number;
+  /** These are `null` until the request has been routed. */
+  service: ProxiedService | null;
+  exchange: Exchange | null;
+};
+
+function toAccessEntry(
+  { exchange, origin, request, response, service, startMs }: OpenRequest,
+  status: number | null,
+  nowMs: number,
+): AccessEntry {
+  const { headers } = request;
+  return {
+    time: new Date().toISOString(),
+    client: origin.address,
+    forwardedFor: (origin.isTrusted && headers['x-forwarded-for']?.toString()) || null,
+    scheme: origin.isSecure ? 'https' : 'http',
+    method: request.method ?? null,
+    host: headers.host ?? null,
+    target: request.url ?? null,
+    status,
+    complete: response.writableEnded || status === 101,
+    bytes: exchange?.responseBytes ?? 0,
+    ms: Math.round((nowMs - startMs) * 10) / 10,
+    service: service?.name ?? null,
+    instance: exchange?.address ?? null,
+    referer: headers.referer ?? null,
+    userAgent: headers['user-agent'] ?? null,
+  };
+}
+
+type ConnectionQueue = { readonly response: ServerResponse; readonly next: (() => void)[] };
+
+/**
+ * Serves pipelined requests one at a time per connection, so that pipelining gives a client no
+ * advantage.
+ */
+class PipelineQueue {
+  readonly #queues = new Map<Duplex, ConnectionQueue>();
+
+  /** Returns the response in progress on the connection. */
+  current(socket: Duplex): ServerResponse | undefined {
+    return this.#queues.get(socket)?.response;
+  }
+
+  /** Calls `handle` when all earlier requests on the connection have finished. */
+  enqueue(socket: Duplex, response: ServerResponse, handle: () => void): void {
+    const queue = this.#queues.get(socket);
+    if (queue === undefined) this.#start(socket, response, [], handle);
+    else if (queue.next.length >= limits.proxyPipelinedMax) socket.destroy();
+    else queue.next.push(() => this.#start(socket, response, queue.next, handle));
+  }
+
+  #start(
+    socket: Duplex,
+    response: ServerResponse,
+    next: ConnectionQueue['next'],
+    handle: () => void,
+  ): void {
+    this.#queues.set(socket, { response, next });
+    response.once('close', () => {
+      this.#queues.delete(socket);
+      if (!socket.destroyed) next.shift()?.();
+    });
+    handle();
+  }
+}

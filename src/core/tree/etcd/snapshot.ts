@@ -1,9 +1,17 @@
 // The etcd index in a snapshot. docs/internals/snapshot-format.md specifies the records.
-import type { ByteWriter } from '../bytes.ts';
-import { type DigestSum, mixBytes } from '../digest.ts';
-import type { EtcdKeyValue } from './key-value.ts';
-import { writeEtcdLeaseId } from './outcomes.ts';
+
+import { leaseId, limits, noLease, noRevision } from '../../../base/index.ts';
+import { etcdKeyToPath } from '../../paths/index.ts';
+import type { ByteReader, ByteWriter } from '../bytes.ts';
+import { DigestSum, mixBytes, zeroDigest } from '../digest.ts';
+import { leaseKey } from '../lease.ts';
+import { Slabs } from '../slabs.ts';
+import type { TreeState } from '../state.ts';
+import { StoredFile } from '../stored.ts';
+import { createTombstone, EtcdKeyValue } from './key-value.ts';
+import { readEtcdLeaseId, writeEtcdLeaseId } from './outcomes.ts';
 import type { EtcdState } from './state.ts';
+import { createEtcdState, etcdLeaseId, withChange, withKey, withLease } from './state.ts';
 
 /** The tag after a version's key and `modRevision`. The value of a live version is stored in its file. */
 export const versionKinds = { tombstone: 0, live: 1, replaced: 2 } as const;
@@ -67,4 +75,138 @@ function writeVersion(writer: ByteWriter, kv: EtcdKeyValue, isLive: boolean): vo
   if (isLive) return;
   writeEtcdLeaseId(writer, kv.lease);
   writer.raw(kv.value);
+}
+
+// Rebuilds the etcd index from the records that `writeEtcdRecords` wrote.
+
+export type EtcdHeader = Pick<
+  EtcdState,
+  'revision' | 'compactRevision' | 'historyBytesMax' | 'importId'
+> & { readonly leases: number; readonly changes: number };
+
+export function readEtcdHeader(reader: ByteReader): EtcdHeader {
+  const [revision, compactRevision] = [reader.number(), reader.number()];
+  if (revision < 1 || compactRevision > revision) reader.fail('etcd revisions out of order');
+  const [historyBytesMax, importId] = [reader.number(), reader.number()];
+  const [leases, changes] = [reader.number(), reader.number()];
+  return { revision, compactRevision, historyBytesMax, importId, leases, changes };
+}
+
+export class EtcdReader {
+  /** The sum of the digests of the versions' records. */
+  readonly checksum = new DigestSum(zeroDigest);
+  readonly #header: EtcdHeader;
+  readonly #tree: Pick<TreeState, 'files' | 'leases'>;
+  readonly #slabs = new Slabs();
+  #etcd: EtcdState;
+  /** The keys from before the first change that are still to come, or `null` before their count. */
+  #baseLeft: number | null = null;
+  #liveCount = 0;
+
+  /** @param tree  the files and leases of the snapshot, which precede the index. */
+  constructor(header: EtcdHeader, tree: Pick<TreeState, 'files' | 'leases'>) {
+    this.#header = header;
+    this.#tree = tree;
+    this.#etcd = createEtcdState(header.historyBytesMax);
+  }
+
+  /** The part of the index that has been read. */
+  get partial(): EtcdState {
+    return this.#etcd;
+  }
+
+  get isComplete(): boolean {
+    return this.#baseLeft === 0 && this.#etcd.history.end === this.#header.changes;
+  }
+
+  /** Reads the next record. `bytes` is the buffer that `reader` reads. */
+  read(reader: ByteReader, bytes: Uint8Array): void {
+    if (this.#etcd.leases.size < this.#header.leases) return this.#readLease(reader);
+    if (this.#baseLeft === null) {
+      this.#baseLeft = reader.number();
+      return;
+    }
+    this.checksum.addDigest(mixBytes(bytes, reader.left, reader.at));
+    const key = readKey(reader, bytes);
+    const previous = this.#etcd.keys.get(key) ?? null;
+    // All versions of a key share one string.
+    const kv = this.#readVersion(reader, previous?.key ?? key);
+    if (this.#baseLeft > 0) {
+      this.#baseLeft--;
+      this.#addBaseKey(reader, kv);
+    } else this.#addChange(reader, kv, previous);
+  }
+
+  /** Returns the index, or the reason why it does not match the files. */
+  finish(etcdFileCount: number): EtcdState | string {
+    const { revision, compactRevision, importId } = this.#header;
+    const { size } = this.#etcd.keys;
+    if (size !== this.#liveCount || size !== etcdFileCount) {
+      return 'the etcd keys do not match the files under /etcd';
+    }
+    return { ...this.#etcd, revision, compactRevision, importId };
+  }
+
+  #readLease(reader: ByteReader): void {
+    const etcd = this.#etcd;
+    const [id, lease] = [readEtcdLeaseId(reader), leaseId(reader.number())];
+    if (id === 0n || etcd.leases.rank(String(id)) < etcd.leases.size) {
+      reader.fail('etcd leases out of order');
+    }
+    if (!this.#tree.leases.has(leaseKey(lease)) || etcdLeaseId(etcd, lease) !== 0n) {
+      reader.fail('an etcd lease refers to a missing or shared lease');
+    }
+    this.#etcd = withLease(etcd, id, lease);
+  }
+
+  #readVersion(reader: ByteReader, key: string): EtcdKeyValue {
+    const modRevision = reader.number();
+    if (modRevision > this.#header.revision) reader.fail('an etcd key has a future revision');
+    const kind = reader.byte();
+    if (kind === versionKinds.tombstone) return createTombstone(key, modRevision);
+    const [created, version] = [reader.number(), reader.number()];
+    if (created < 1 || created > modRevision || version < 1) {
+      reader.fail('etcd key revisions out of order');
+    }
+    if (kind === versionKinds.replaced) {
+      const lease = readEtcdLeaseId(reader);
+      const value = reader.restIn(this.#slabs);
+      const file = new StoredFile(value, noRevision, noRevision, noLease, null, 0);
+      return new EtcdKeyValue(key, created, modRevision, version, lease, file);
+    }
+    if (kind !== versionKinds.live) reader.fail('unknown kind of etcd version');
+    const file = this.#tree.files.get(etcdKeyToPath(key)) ?? reader.fail('an etcd key has no file');
+    const lease = etcdLeaseId(this.#etcd, file.lease);
+    if (lease === 0n && file.lease !== noLease) reader.fail('the lease of an etcd key has no id');
+    this.#liveCount++;
+    return new EtcdKeyValue(key, created, modRevision, version, lease, file);
+  }
+
+  #addBaseKey(reader: ByteReader, kv: EtcdKeyValue): void {
+    const { keys } = this.#etcd;
+    if (kv.version === 0 || keys.rank(kv.key) < keys.size) reader.fail('etcd keys out of order');
+    this.#etcd = withKey(this.#etcd, kv);
+  }
+
+  #addChange(reader: ByteReader, kv: EtcdKeyValue, previous: EtcdKeyValue | null): void {
+    const { modRevision, createRevision, version } = kv;
+    if (modRevision < Math.max(this.#etcd.revision, this.#header.compactRevision)) {
+      reader.fail('etcd changes out of order');
+    }
+    const isSuccessor =
+      version === 0
+        ? previous !== null
+        : version === (previous?.version ?? 0) + 1 &&
+          createRevision === (previous?.createRevision ?? modRevision);
+    const replacesLive = previous !== null && previous.file?.created !== noRevision;
+    if (!isSuccessor || replacesLive) reader.fail('an etcd change does not follow its key');
+    this.#etcd = withChange(this.#etcd, kv, previous);
+  }
+}
+
+function readKey(reader: ByteReader, bytes: Uint8Array): string {
+  const length = reader.number();
+  if (length === 0 || length > limits.pathBytesMax) reader.fail('malformed etcd key');
+  const at = reader.skip(length);
+  return String.fromCharCode.apply(null, bytes.subarray(at, at + length) as unknown as number[]);
 }

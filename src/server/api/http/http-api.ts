@@ -10,8 +10,6 @@ import { getConsulToken, NodeCatalog } from './catalog.ts';
 import { type ConnectionDeps, HttpConnection, type QueuedRequest } from './connection.ts';
 import { removeFileOrTree } from './delete-tree.ts';
 import type { Exchange } from './exchange.ts';
-import { takeKeys } from './keys.ts';
-import { revokeLease } from './leases.ts';
 import { Problem } from './problem.ts';
 import { read } from './read.ts';
 import { send } from './response.ts';
@@ -25,7 +23,7 @@ import {
   selectWatchFormat,
   toEndEvent,
 } from './watch-formats.ts';
-import { put } from './write.ts';
+import { put, revokeLease, takeKeys } from './write.ts';
 
 export type HttpApiDeps = Omit<ConnectionDeps, 'server' | 'texts' | 'errors'> & {
   readonly server: Pick<Server, 'openNative' | 'node' | 'guarded' | 'errors'>;

@@ -1,10 +1,14 @@
 import {
+  createKeyGetter,
   fileLeaseWindow,
+  keyForms,
   type LeaseId,
+  leaseId,
   limits,
   noLease,
   noSession,
   sameBytes,
+  truncateForMessage,
 } from '../../../base/index.ts';
 import { parsePath, valueBytesMaxAt } from '../../../core/paths/index.ts';
 import {
@@ -20,7 +24,7 @@ import type { Exchange } from './exchange.ts';
 import { Preconditions } from './preconditions.ts';
 import { Problem } from './problem.ts';
 import { preconditionFailed } from './read.ts';
-import { mediaTypes, send } from './response.ts';
+import { mediaTypes, StreamedResponse, send } from './response.ts';
 import type { HttpSession } from './session.ts';
 
 /**
@@ -245,4 +249,47 @@ function validateInstance(
     return parseWeight(body) === null ? 'the weight must be from 0 to 1000' : null;
   const instance = parseInstance(body);
   return typeof instance === 'string' ? instance : null;
+}
+
+/** The number of keys per response chunk. */
+const keysPerChunk = 10_000;
+
+/** Handles POST /v1/keys/SPACE. Responds with one key per line, or with JSON. */
+export async function takeKeys(exchange: Exchange, space: string): Promise<void> {
+  const { parameters, request, response, session } = exchange;
+  const { headers } = request;
+  if (Number(headers['content-length'] ?? 0) > 0 || headers['transfer-encoding'] !== undefined) {
+    const detail = 'This request takes no body: pass parameters in the URL, as in "?n=1000"';
+    throw new Problem('ERR_BAD_ARGUMENT', detail);
+  }
+  const set = await session.request({
+    ...{ kind: 'keys', tag: session.nextTag(), space, ...withoutSession },
+    count: parameters.integer('n') ?? 1,
+    form: parameters.choice('form', keyForms),
+    start: parameters.integer('start'),
+    skip: parameters.integer('skip'),
+    begin: null,
+  });
+  const isJson = /\bapplication\/json\b/i.test(headers.accept ?? '');
+  const parts = new StreamedResponse(response, isJson ? mediaTypes.json : mediaTypes.text);
+  const keyAt = createKeyGetter(set);
+  const textAt = (index: number) => (isJson ? JSON.stringify(keyAt(index)) : `${keyAt(index)}\n`);
+  for (let at = 0; at < set.count; at += keysPerChunk) {
+    const length = Math.min(keysPerChunk, set.count - at);
+    const texts = Array.from({ length }, (_, i) => textAt(at + i));
+    const before = isJson ? (at === 0 ? '{"keys":[' : ',') : '';
+    await parts.write(before + texts.join(isJson ? ',' : ''));
+  }
+  parts.end(isJson ? ']}\n' : '');
+}
+
+/** Handles DELETE /v1/leases/ID, which ends the lease and deletes its files. */
+export async function revokeLease({ response, session }: Exchange, id: string): Promise<void> {
+  if (!/^[1-9][0-9]{0,14}$/.test(id)) {
+    const detail = `Invalid lease id "${truncateForMessage(id)}": expected a positive integer of up to 15 digits`;
+    throw new Problem('ERR_BAD_ARGUMENT', detail);
+  }
+  const [tag, lease] = [session.nextTag(), leaseId(Number(id))];
+  const { revision } = await session.request({ kind: 'revoke', tag, lease, ...withoutSession });
+  send(response, 200, mediaTypes.json, `${JSON.stringify({ lease, revision })}\n`);
 }

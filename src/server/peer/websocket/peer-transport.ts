@@ -1,12 +1,26 @@
+import { createHmac, randomBytes, scryptSync, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { WebSocket, WebSocketServer } from 'ws';
-import { AuthThrottle, limits } from '../../../base/index.ts';
-import { checkPeerCertificate, checkPeerName, connectionOptions } from '../../../io/tls/index.ts';
-import { createHello, type LinkEvents, Links, type PeerLink, type SecretProver } from '../index.ts';
-import { createWebSocketLink } from './link.ts';
+import { AuthThrottle, limits, noBytes, observeProgress } from '../../../base/index.ts';
+import {
+  checkPeerCertificate,
+  checkPeerName,
+  connectionOptions,
+  handshakeReason,
+  systemReason,
+} from '../../../io/tls/index.ts';
+import { proofBytes } from '../../../protocol/index.ts';
+import type { Hellos } from '../index.ts';
+import {
+  createHello,
+  type LinkEvents,
+  Links,
+  PeerLink,
+  type PeerLinkDeps,
+  type SecretProver,
+} from '../index.ts';
 import type { PeerTls, PeerTransportOptions } from './options.ts';
-import { createNonce, createProvers } from './proofs.ts';
 
 /** The URL path of peer links. */
 export const peerUrlPath = '/peer';
@@ -116,4 +130,119 @@ function dialSocket(address: string, tls: PeerTls | null): WebSocket | null {
   } catch {
     return null;
   }
+}
+
+/**
+ * Creates a link over a WebSocket and subscribes to the socket's events.
+ *
+ * @param accepted the underlying connection if the peer opened the WebSocket; `null` if this node
+ * dials.
+ */
+function createWebSocketLink(
+  socket: WebSocket,
+  accepted: Duplex | null,
+  deps: Omit<PeerLinkDeps, 'wire'>,
+): PeerLink {
+  const link = new PeerLink({
+    ...deps,
+    wire: {
+      get isOpen() {
+        return socket.readyState === socket.OPEN;
+      },
+      get unsentBytes() {
+        return socket.bufferedAmount;
+      },
+      // Send each frame as one unfragmented write.
+      send: (bytes) => socket.send(bytes, { binary: true, compress: false, fin: true }),
+      ping: () => socket.ping(),
+      close: (code, reason) => socket.close(code, truncateReason(reason)),
+      cut: () => socket.terminate(),
+    },
+  });
+  socket.binaryType = 'nodebuffer';
+  socket.on('message', (data, isBinary) => {
+    const isBytes = isBinary && Buffer.isBuffer(data);
+    // Pass a plain Uint8Array, because `Buffer.slice` shares memory where callers expect a copy.
+    link.received(isBytes ? new Uint8Array(data.buffer, data.byteOffset, data.length) : null);
+  });
+  socket.on('ping', () => link.onHeartbeat());
+  socket.on('pong', () => link.onHeartbeat());
+  socket.on('error', (error: NodeJS.ErrnoException) => {
+    // A host with several addresses fails with an AggregateError that has one error per address.
+    const isUnreachable = error.syscall === 'connect' || error instanceof AggregateError;
+    link.failed(handshakeReason(error) ?? systemReason(error), isUnreachable);
+  });
+  socket.on('unexpected-response', (_request, { statusCode, statusMessage }) => {
+    link.end(`refused: ${statusCode} ${statusMessage}`);
+  });
+  socket.on('close', (code, reason) => link.closed(code, reason.toString()));
+  const observe = (stream: Duplex): void =>
+    observeProgress(socket, stream, {
+      now: () => deps.clock.now(),
+      progress: (direction) => link.progressed(direction),
+    });
+  if (accepted !== null) observe(accepted);
+  socket.once('upgrade', (response) => {
+    socket.once('open', () => {
+      observe(response.socket);
+      link.opened();
+    });
+  });
+  return link;
+}
+
+/** Truncates the reason to 123 bytes, the limit of a close frame. */
+function truncateReason(reason: string): string {
+  let text = reason;
+  while (Buffer.byteLength(text) > 123) text = text.slice(0, -1);
+  return text;
+}
+
+/**
+ * The scrypt cost of each guess for an attacker who recorded a proof. It takes about 50 ms, once
+ * per node instance.
+ */
+const scryptCost = 2 ** 14;
+
+/**
+ * Derives the HMAC key from the secret, or returns `null` without a secret. The same secret gives a
+ * different key in each cluster.
+ */
+function deriveProofKey(secret: string, clusterName: string): Uint8Array | null {
+  if (secret === '') return null;
+  return scryptSync(secret, `doozer peer\n${clusterName}`, proofBytes, { N: scryptCost });
+}
+
+/** Creates a nonce for one link. It is empty if there is no secret. */
+const createNonce = (proofs: readonly SecretProver[]): Uint8Array =>
+  proofs.length === 0 ? noBytes : new Uint8Array(randomBytes(proofBytes));
+
+/** Creates the provers for the current and the old secret, skipping an empty one. */
+function createProvers(
+  secret: string,
+  oldSecret: string,
+  clusterName: string,
+): readonly SecretProver[] {
+  const secrets = [...new Set([secret, oldSecret])];
+  return secrets.flatMap((candidate, i) => {
+    const key = deriveProofKey(candidate, clusterName);
+    return key === null ? [] : [createProver(key, i > 0)];
+  });
+}
+
+const createProver = (key: Uint8Array, isOld: boolean): SecretProver => ({
+  isOld,
+  make: (by, hellos) => computeProof(key, by, hellos),
+  isSame: (a, b) => a.length === b.length && timingSafeEqual(a, b),
+});
+
+/**
+ * Computes one end's proof that it knows the secret. The HMAC covers both hellos, including nonces
+ * and versions, and the sender's role. So a hello cannot be modified in transit, and a proof cannot
+ * be replayed on another link or reflected.
+ */
+function computeProof(key: Uint8Array, by: keyof Hellos, hellos: Hellos): Uint8Array {
+  const lengths = `${by} ${hellos.dialler.length} ${hellos.listener.length}\n`;
+  const hmac = createHmac('sha256', key).update(lengths);
+  return new Uint8Array(hmac.update(hellos.dialler).update(hellos.listener).digest());
 }

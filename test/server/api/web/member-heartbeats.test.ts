@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { revision } from '../../../../src/base/index.ts';
-import { MemberHeartbeats } from '../../../../src/server/api/web/member-heartbeats.ts';
+import { MemberHeartbeats } from '../../../../src/server/api/web/live-view.ts';
 import { idOf } from '../../../support/cluster.ts';
 import { FakeNode } from '../rpc/support/fake-node.ts';
 

@@ -10,7 +10,7 @@ import {
 import { compileGlob } from '../../../../core/paths/index.ts';
 import type { Author, Command } from '../../../../core/tree/index.ts';
 import type { Clock, Logger, Timer } from '../../../../io/interfaces/index.ts';
-import { operatorName } from '../../../../protocol/index.ts';
+import { isAccessName, operatorName } from '../../../../protocol/index.ts';
 import type { OldSecret } from '../../../../protocol/native/index.ts';
 import type { Cancel, NodeHandle } from '../../../node/index.ts';
 import { AuthorizedNode } from './authorized-node.ts';
@@ -18,7 +18,6 @@ import { ClientAccounts, type ClientAccountsDeps } from './client-accounts.ts';
 import { OldSecretUsers } from './old-secret-users.ts';
 import type { ClientPermissions } from './permissions.ts';
 import { emptyScope, permissionDenied, Scope } from './scope.ts';
-import { rootUser, signToken, userInToken } from './tokens.ts';
 
 /**
  * The secrets that a node is configured with. An empty secret counts as unset. The daemon refuses
@@ -369,4 +368,32 @@ function constantTimeEqual(secret: Uint8Array, given: Uint8Array): boolean {
     differs |= (secret[i % Math.max(secret.length, 1)] ?? 0) ^ (given[i] ?? 0);
   }
   return differs === 0;
+}
+
+/** The user name that goes with the read-write secret in protocols that log in by name. */
+const rootUser = 'root';
+
+/**
+ * Returns the token `USER.SIGNATURE`. It needs no stored state, so it is valid on every node, for
+ * as long as the secrets that it is derived from.
+ *
+ * @param nodeSecret The read-write secret. Without it, anyone who can read a backup could derive
+ * tokens from the stored hashes.
+ * @param accountHash The stored hash of the account's secret, or an empty string for the operator.
+ */
+function signToken(
+  sha256: (text: string) => string,
+  nodeSecret: string,
+  user: string,
+  accountHash: string,
+): string {
+  const key = sha256(`doozer token ${nodeSecret}`);
+  // The outer hash prevents length extension, as in HMAC.
+  return `${user}.${sha256(`${key}${sha256(`${key} ${user} ${accountHash}`)}`)}`;
+}
+
+/** Returns the user that a token claims, without verifying it, or `null` if it is malformed. */
+function userInToken(token: string): string | null {
+  const user = token.slice(0, Math.max(token.lastIndexOf('.'), 0));
+  return isAccessName(user) ? user : null;
 }

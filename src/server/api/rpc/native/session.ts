@@ -46,8 +46,7 @@ import {
   type LocalRequestDeps,
 } from './local-requests.ts';
 import { ProgressNotifier } from './progress-notifier.ts';
-import { NativeReadQueue } from './read-queue.ts';
-import { checkReadable } from './reads.ts';
+import { checkReadable, NativeReadQueue } from './reads.ts';
 import { WatchStream } from './watch-stream.ts';
 import { toCommand, type WriteRequest } from './writes.ts';
 
