@@ -131,7 +131,7 @@ const commonRules = [
         '\\.d\\.ts$',
         `^${webUi}/`,
         '^src/server/embed/node-(worker|copier)\\.ts$',
-        '^src/cli/guard-main\\.ts$',
+        '^src/cli/process/guard-main\\.ts$',
         '^src/cli/launch/(launch|doozerd?-program)\\.ts$',
       ],
       numberOfDependentsLessThan: 1,

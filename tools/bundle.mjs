@@ -52,7 +52,7 @@ const bundleModules = () =>
   build({
     ...common,
     entryPoints: {
-      'guard-main': compiled('cli/guard-main.js'),
+      'guard-main': compiled('cli/process/guard-main.js'),
       doozer: compiled(`${library.doozer}/index.js`),
       node: compiled(`${library.node}/index.js`),
       ...Object.fromEntries(

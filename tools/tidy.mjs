@@ -1,7 +1,9 @@
-// Rejects skipped or focused tests, and TODO comments without an owner and an issue.
+// Rejects skipped or focused tests, TODO comments without an owner and an issue, and crowded directories.
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { filesUnder, top } from './files.mjs';
+
+const directoryFilesMax = 35;
 
 const faults = [];
 const code = ['src', 'test', 'firedrills', 'tools'].flatMap((folder) =>
@@ -19,6 +21,16 @@ for (const file of code) {
       faults.push(`${where}: a TODO needs a name and an issue: TODO(name #12)`);
     }
   });
+}
+
+const fileCounts = new Map();
+for (const directory of code.map((file) => dirname(file)))
+  fileCounts.set(directory, (fileCounts.get(directory) ?? 0) + 1);
+for (const [directory, count] of fileCounts) {
+  if (count > directoryFilesMax)
+    faults.push(
+      `${directory}: ${count} files, more than ${directoryFilesMax}; group them by topic`,
+    );
 }
 
 for (const line of faults) console.error(line);

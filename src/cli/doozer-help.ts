@@ -1,6 +1,6 @@
 import { Command } from 'commander';
-import { toCommanderOption } from './flag-table.ts';
-import { globalFlags } from './shared-flags.ts';
+import { toCommanderOption } from './arguments/flags.ts';
+import { globalFlags } from './arguments/shared-flags.ts';
 import {
   type CommandGroup,
   formatArgument,

@@ -1,24 +1,24 @@
 import type { ConnectOptions, TlsFiles } from '../client/connect/index.ts';
 import { uriWithAddress } from '../client/discovery/index.ts';
 import type { Client } from '../client/index.ts';
-import { CliError, status } from './cli-error.ts';
-import { getBootUri, getUri, withDefaultAddressHint } from './cluster-address.ts';
-import { ignoredFlags, parseCommandLine, usedFlags } from './command-line.ts';
-import { ignoreDebugSignal } from './debug-signal.ts';
+import { getBootUri, getUri, withDefaultAddressHint } from './arguments/cluster-address.ts';
+import { ignoredFlags, parseCommandLine, usedFlags } from './arguments/command-line.ts';
+import { isFlagOn, lastGiven, type ParsedFlags, spellFlag } from './arguments/flags.ts';
+import { getNumberFlag } from './arguments/numbers.ts';
+import { adviseOnCommand, adviseOnOption, translateCommandLine } from './arguments/other-tools.ts';
+import { suggestName } from './arguments/suggest-name.ts';
+import { tlsVariables } from './arguments/variables.ts';
 import { subcommandHelp, usageText } from './doozer-help.ts';
-import { errorJson, errorText, exitStatusFor, formatErrorLine } from './errors.ts';
-import { escaping } from './escaping.ts';
-import { isFlagOn, lastGiven, type ParsedFlags, spellFlag } from './flag-table.ts';
-import { getNumberFlag } from './numbers.ts';
-import { adviseOnCommand, adviseOnOption, translateCommandLine } from './other-tools.ts';
-import { jsonLine } from './output.ts';
-import { hideSecrets, nameProcess } from './process-name.ts';
-import { processSignals } from './signals.ts';
+import { CliError, status } from './output/cli-error.ts';
+import { errorJson, errorText, exitStatusFor, formatErrorLine } from './output/errors.ts';
+import { escaping } from './output/escaping.ts';
+import { jsonLine } from './output/output.ts';
+import { ignoreDebugSignal } from './process/debug-signal.ts';
+import { hideSecrets, nameProcess } from './process/process-name.ts';
+import { processSignals } from './process/signals.ts';
 import { type CommandContext, formatArguments, takesArguments } from './subcommand.ts';
 import { commandGroups, verbs } from './subcommands.ts';
-import { suggestName } from './suggest-name.ts';
 import { ClosedOutput, orInterrupted, processTerminal, type Terminal } from './terminal.ts';
-import { tlsVariables } from './variables.ts';
 import { releaseVersion } from './version.ts';
 
 /** How long a command tries to connect, which allows for a cluster that is just starting. */

@@ -5,14 +5,15 @@
 // Commands do their I/O through `Terminal`, so tests can run them in-process. Scripts depend on
 // standard output, exit statuses and the leading code of errors written to a pipe, so these must
 // stay compatible.
+
+export { type Flag, shownSpellings } from './arguments/flags.ts';
+export { globalFlags } from './arguments/shared-flags.ts';
 export { runDoozer } from './doozer.ts';
 export { doozerExamples, doozerNotes } from './doozer-help.ts';
 export { doozerdCommands } from './doozerd/commands.ts';
 export { doozerdExamples, doozerdNotes } from './doozerd/help.ts';
 export { runDoozerd } from './doozerd/main.ts';
 export { doozerdFlagTable } from './doozerd/names.ts';
-export { type Flag, shownSpellings } from './flag-table.ts';
-export { globalFlags } from './shared-flags.ts';
 export { formatArguments, type Subcommand } from './subcommand.ts';
 export { verbs } from './subcommands.ts';
 export { releaseVersion } from './version.ts';

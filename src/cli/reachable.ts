@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
-import { durationText } from './durations.ts';
+import { durationText } from './arguments/durations.ts';
 import type { CommandContext } from './subcommand.ts';
 
 /** The interval and the timeout of the reachability check. */

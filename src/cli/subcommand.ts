@@ -1,8 +1,8 @@
 import type { ClusterError } from '../base/index.ts';
 import type { ConnectOptions } from '../client/connect/index.ts';
 import type { Client } from '../client/index.ts';
-import type { Flag, ParsedFlags } from './flag-table.ts';
-import type { Json } from './output.ts';
+import type { Flag, ParsedFlags } from './arguments/flags.ts';
+import type { Json } from './output/output.ts';
 import type { Terminal } from './terminal.ts';
 
 /** The parsed options and the services that are available to a subcommand. */

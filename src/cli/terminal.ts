@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import { closeSync, fstatSync, openSync, writeSync } from 'node:fs';
 import { isatty, ReadStream } from 'node:tty';
 import { ClusterError, errorMessage } from '../base/index.ts';
-import { type Child, startChild } from './child.ts';
-import { CliError, status } from './cli-error.ts';
 import { runEditor } from './files/editor.ts';
-import { maskSecrets } from './process-name.ts';
-import type { Signals, TerminatingSignal } from './signals.ts';
+import { CliError, status } from './output/cli-error.ts';
+import { type Child, startChild } from './process/child.ts';
+import { maskSecrets } from './process/process-name.ts';
+import type { Signals, TerminatingSignal } from './process/signals.ts';
 
 /**
  * A command's access to its process: streams, environment, signals and child programs. Tests pass a

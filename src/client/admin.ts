@@ -8,12 +8,19 @@ import type {
   NodeReport,
   UsageEntry,
 } from '../protocol/native/index.ts';
-import { copyBody } from './arguments.ts';
+import { copyBody } from './arguments/arguments.ts';
+import {
+  callRules,
+  captureOptions,
+  disconnectRules,
+  entriesRules,
+  loopRules,
+} from './arguments/options.ts';
 import { bindMethods } from './bind-methods.ts';
-import { callRules, captureOptions, disconnectRules, entriesRules, loopRules } from './options.ts';
-import type { Requests } from './requests.ts';
-import type { ReplyTo, RequestFields } from './retry.ts';
-import { SnapshotDownload } from './snapshot-download.ts';
+import { UsageTotals } from './data/usage-totals.ts';
+import type { Requests } from './transport/requests.ts';
+import type { ReplyTo, RequestFields } from './transport/retry.ts';
+import { SnapshotDownload } from './transport/snapshot-download.ts';
 import type {
   CallOptions,
   EntriesOptions,
@@ -25,7 +32,6 @@ import type {
   LogState,
   Members,
 } from './types.ts';
-import { UsageTotals } from './usage-totals.ts';
 
 /** Administrative requests for operators and their tools: node status, membership and the log. */
 export class Admin {

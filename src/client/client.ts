@@ -3,13 +3,7 @@ import { checkServiceName } from '../core/services/index.ts';
 import { onAbort } from '../io/async/index.ts';
 import type { LogPosition, MemberChange, NodeHome, NodeReport } from '../protocol/native/index.ts';
 import { Admin } from './admin.ts';
-import { checkDuration, checkFunction, checkString } from './arguments.ts';
-import { type ClientComponents, createComponents } from './components.ts';
-import type { ClientEvents, ClientListener } from './events.ts';
-import type { KeyOf, Keys, KeysOptions } from './keys.ts';
-import { KeySpaces } from './keys.ts';
-import type { Lease } from './lease.ts';
-import { Namespace } from './namespace.ts';
+import { checkDuration, checkFunction, checkString } from './arguments/arguments.ts';
 import {
   callRules,
   captureOptions,
@@ -18,17 +12,24 @@ import {
   drainRules,
   instanceRules,
   serviceRules,
-} from './options.ts';
-import { PathPrefix } from './path-prefix.ts';
+} from './arguments/options.ts';
+import { PathPrefix } from './arguments/path-prefix.ts';
+import { type ClientComponents, createComponents } from './components.ts';
+import type { KeyOf, Keys, KeysOptions } from './data/keys.ts';
+import { KeySpaces } from './data/keys.ts';
+import type { ClientEvents, ClientListener } from './events.ts';
+import type { Lease } from './leases/lease.ts';
+import { Namespace } from './namespace.ts';
 import {
   ActiveRegistration,
   type InstanceOptions,
   type Registration,
   validateInstance,
-} from './registration.ts';
-import type { Requests } from './requests.ts';
-import { followService, type Service, type ServiceOptions } from './service.ts';
-import { sessionless } from './session.ts';
+} from './services/registration.ts';
+import { followService, type Service, type ServiceOptions } from './services/service.ts';
+import type { Requests } from './transport/requests.ts';
+import { sessionless } from './transport/session.ts';
+import { withTimeout } from './transport/with-timeout.ts';
 import type {
   CallOptions,
   ClientDeps,
@@ -42,7 +43,6 @@ import type {
   WaitOptions,
 } from './types.ts';
 import { warn } from './warnings.ts';
-import { withTimeout } from './with-timeout.ts';
 
 /** The timeout for each of the two requests that remove a registration when the client closes. */
 const deregisterTimeoutMs = 250;

@@ -1,14 +1,14 @@
 import { limits } from '../base/index.ts';
-import { checkDuration, checkLeaseLength, checkString } from './arguments.ts';
-import { Cleanups } from './cleanups.ts';
-import { ConnectionManager } from './connection-manager.ts';
-import { Enqueuer } from './enqueuer.ts';
+import { checkDuration, checkLeaseLength, checkString } from './arguments/arguments.ts';
 import { ConnectionEvents } from './events.ts';
-import { HeldLocks } from './held-locks.ts';
-import { KeepAlives } from './keep-alives.ts';
-import { Leases } from './leases.ts';
-import { Requests } from './requests.ts';
-import { SessionManager } from './session-manager.ts';
+import { KeepAlives } from './leases/keep-alives.ts';
+import { Leases } from './leases/leases.ts';
+import { Enqueuer } from './locks/enqueuer.ts';
+import { HeldLocks } from './locks/held-locks.ts';
+import { Cleanups } from './transport/cleanups.ts';
+import { ConnectionManager } from './transport/connection-manager.ts';
+import { Requests } from './transport/requests.ts';
+import { SessionManager } from './transport/session-manager.ts';
 import type { ClientDeps, ClientOptions } from './types.ts';
 
 /** Longer than the node's own timeout, so that the node's response arrives first. */

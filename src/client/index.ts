@@ -6,29 +6,17 @@
 // linearizable read or write (L4).
 export type { Added } from './added.ts';
 export type { Admin } from './admin.ts';
-export { checkDuration } from './arguments.ts';
-export type { Event, FileContent, WalkedFile } from './bodies.ts';
-export type { Changes } from './changes.ts';
-export { changes } from './changes.ts';
+export { checkDuration } from './arguments/arguments.ts';
+export type { OptionRules } from './arguments/options.ts';
+export { captureOptions, checkOptionNames } from './arguments/options.ts';
+export type { DeleteOptions, SetOptions } from './arguments/write-arguments.ts';
 export { Client } from './client.ts';
-export type { CampaignOptions, Leader, Leadership, LeaderTask, LeadOptions } from './election.ts';
-export type { ClientEvents, ClientListener } from './events.ts';
-export type { FileChange, FollowedFile, FollowedFiles } from './follow.ts';
-export type { HeldLock } from './held-locks.ts';
-export type { KeyOf, Keys, KeysOptions } from './keys.ts';
-export type { Lease, LeaseOptions } from './lease.ts';
-export type { Listing } from './listing.ts';
-export type { LockOptions } from './lock.ts';
-export { decodeName, encodeName } from './names.ts';
-export type { Namespace } from './namespace.ts';
-export type { OptionRules } from './options.ts';
-export { captureOptions, checkOptionNames } from './options.ts';
-export type { Lock, PlaceOptions } from './queue.ts';
-export type { InstanceOptions, Registration } from './registration.ts';
-export { validateInstance } from './registration.ts';
-export { oldestRevision } from './reply-errors.ts';
-export type { Service, ServiceOptions } from './service.ts';
-export { applyServiceChange, pickByWeight } from './service.ts';
+export type { Event, FileContent, WalkedFile } from './data/bodies.ts';
+export type { Changes } from './data/changes.ts';
+export { changes } from './data/changes.ts';
+export type { FileChange, FollowedFile, FollowedFiles } from './data/follow.ts';
+export type { KeyOf, Keys, KeysOptions } from './data/keys.ts';
+export type { Listing } from './data/listing.ts';
 export type {
   Compare,
   Decision,
@@ -38,9 +26,29 @@ export type {
   ResultOf,
   ResultsOf,
   Transaction,
-} from './transaction.ts';
-export { count, create, del, get, put, when } from './transaction.ts';
-export { TreeDeletion, type TreeDeletionDeps } from './tree-deletion.ts';
+} from './data/transaction.ts';
+export { count, create, del, get, put, when } from './data/transaction.ts';
+export { TreeDeletion, type TreeDeletionDeps } from './data/tree-deletion.ts';
+export type { Updater } from './data/update.ts';
+export type { ClientEvents, ClientListener } from './events.ts';
+export type { Lease, LeaseOptions } from './leases/lease.ts';
+export type {
+  CampaignOptions,
+  Leader,
+  Leadership,
+  LeaderTask,
+  LeadOptions,
+} from './locks/election.ts';
+export type { HeldLock } from './locks/held-locks.ts';
+export type { LockOptions } from './locks/lock.ts';
+export type { Lock, PlaceOptions } from './locks/queue.ts';
+export { decodeName, encodeName } from './names.ts';
+export type { Namespace } from './namespace.ts';
+export type { InstanceOptions, Registration } from './services/registration.ts';
+export { validateInstance } from './services/registration.ts';
+export type { Service, ServiceOptions } from './services/service.ts';
+export { applyServiceChange, pickByWeight } from './services/service.ts';
+export { oldestRevision } from './transport/reply-errors.ts';
 export type {
   CallOptions,
   ClientDeps,
@@ -69,6 +77,4 @@ export type {
   WaitOptions,
   WatchOptions,
 } from './types.ts';
-export type { Updater } from './update.ts';
 export { setWarningHandler } from './warnings.ts';
-export type { DeleteOptions, SetOptions } from './write-arguments.ts';

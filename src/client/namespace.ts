@@ -5,43 +5,8 @@ import {
   checkString,
   copyBody,
   estimateWriteSize,
-} from './arguments.ts';
-import { bindMethods } from './bind-methods.ts';
-import { type Event, FileContent, WalkedFile } from './bodies.ts';
-import { cancellableIterator } from './cancellable-iterator.ts';
-import { captureTransaction } from './capture-transaction.ts';
-import type { ClientComponents } from './components.ts';
-import {
-  type CampaignOptions,
-  campaign,
-  getLeader,
-  type Leader,
-  type Leadership,
-  type LeaderTask,
-  type LeadOptions,
-  lead,
-  observe,
-} from './election.ts';
-import { JoinLimiter } from './enqueuer.ts';
-import { type FollowedFiles, followFiles } from './follow.ts';
-import {
-  type Lease,
-  type LeaseOptions,
-  type Releasable,
-  toLeaseId,
-  toLiveLeaseId,
-} from './lease.ts';
-import type { Leases } from './leases.ts';
-import type { Listing } from './listing.ts';
-import {
-  acquireLock,
-  acquirePermit,
-  acquireReadWriteLock,
-  checkPermits,
-  type LockOptions,
-  runWithLock,
-  tryLock,
-} from './lock.ts';
+} from './arguments/arguments.ts';
+import { captureTransaction } from './arguments/capture-transaction.ts';
 import {
   callRules,
   campaignRules,
@@ -59,11 +24,19 @@ import {
   tryLockRules,
   waitRules,
   watchRules,
-} from './options.ts';
-import type { PathPrefix } from './path-prefix.ts';
-import { type Lock, type QueueClient, QueueEntry } from './queue.ts';
-import { readFirstPage } from './queue-search.ts';
-import type { Requests } from './requests.ts';
+} from './arguments/options.ts';
+import type { PathPrefix } from './arguments/path-prefix.ts';
+import {
+  type DeleteOptions,
+  parseWriteArguments,
+  type SetOptions,
+} from './arguments/write-arguments.ts';
+import { bindMethods } from './bind-methods.ts';
+import type { ClientComponents } from './components.ts';
+import { type Event, FileContent, WalkedFile } from './data/bodies.ts';
+import { cancellableIterator } from './data/cancellable-iterator.ts';
+import { type FollowedFiles, followFiles } from './data/follow.ts';
+import type { Listing } from './data/listing.ts';
 import {
   type Decision,
   del,
@@ -73,8 +46,43 @@ import {
   type Transaction,
   toDecision,
   when,
-} from './transaction.ts';
-import { deleteTree } from './tree-deletion.ts';
+} from './data/transaction.ts';
+import { deleteTree } from './data/tree-deletion.ts';
+import { type Updater, updateFile } from './data/update.ts';
+import { Watches } from './data/watch.ts';
+import {
+  type Lease,
+  type LeaseOptions,
+  type Releasable,
+  toLeaseId,
+  toLiveLeaseId,
+} from './leases/lease.ts';
+import type { Leases } from './leases/leases.ts';
+import {
+  type CampaignOptions,
+  campaign,
+  getLeader,
+  type Leader,
+  type Leadership,
+  type LeaderTask,
+  type LeadOptions,
+  lead,
+  observe,
+} from './locks/election.ts';
+import { JoinLimiter } from './locks/enqueuer.ts';
+import {
+  acquireLock,
+  acquirePermit,
+  acquireReadWriteLock,
+  checkPermits,
+  type LockOptions,
+  runWithLock,
+  tryLock,
+} from './locks/lock.ts';
+import { type Lock, type QueueClient, QueueEntry } from './locks/queue.ts';
+import { readFirstPage } from './locks/queue-search.ts';
+import type { Requests } from './transport/requests.ts';
+import { withTimeout } from './transport/with-timeout.ts';
 import type {
   CallOptions,
   Counted,
@@ -90,10 +98,6 @@ import type {
   WaitOptions,
   WatchOptions,
 } from './types.ts';
-import { type Updater, updateFile } from './update.ts';
-import { Watches } from './watch.ts';
-import { withTimeout } from './with-timeout.ts';
-import { type DeleteOptions, parseWriteArguments, type SetOptions } from './write-arguments.ts';
 
 /**
  * The methods that work on paths. A `Client` is the namespace of the whole tree, and `namespace`

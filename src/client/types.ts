@@ -8,8 +8,8 @@ import type {
   NodeReport,
   WrittenBy,
 } from '../protocol/native/index.ts';
-import type { FileContent } from './bodies.ts';
-import type { LockContext } from './held-locks.ts';
+import type { FileContent } from './data/bodies.ts';
+import type { LockContext } from './locks/held-locks.ts';
 
 /** The dependencies of a client: network, clock and randomness. */
 export type ClientDeps = {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { ClusterError } from '../../src/base/index.ts';
-import { errorText } from '../../src/cli/errors.ts';
+import { errorText } from '../../src/cli/output/errors.ts';
 
 it('suggests "doozer status" after a timeout', () => {
   const error = new ClusterError('ERR_TIMEOUT', 'Cannot set "/a": no answer');

@@ -1,5 +1,5 @@
-import type { Child } from '../../src/cli/child.ts';
-import type { TerminatingSignal } from '../../src/cli/signals.ts';
+import type { Child } from '../../src/cli/process/child.ts';
+import type { TerminatingSignal } from '../../src/cli/process/signals.ts';
 import { ClosedOutput, type Terminal } from '../../src/cli/terminal.ts';
 
 /** A fake program that exits when the test calls `end`. */

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
-import { usedFlags } from '../../src/cli/command-line.ts';
+import { usedFlags } from '../../src/cli/arguments/command-line.ts';
+import type { Flag } from '../../src/cli/arguments/flags.ts';
 import { dataDirectoryCommands } from '../../src/cli/doozerd/doozerd-data-directory.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
-import type { Flag } from '../../src/cli/flag-table.ts';
 import type { Subcommand } from '../../src/cli/subcommand.ts';
 import { verbs } from '../../src/cli/subcommands.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { createPrng } from '../../src/base/index.ts';
-import { AddressBook } from '../../src/client/address-book.ts';
+import { AddressBook } from '../../src/client/transport/address-book.ts';
 
 const createBook = (...given: string[]): AddressBook => new AddressBook(given, createPrng(1));
 const sorted = (book: AddressBook): string[] => book.inOrder().sort();

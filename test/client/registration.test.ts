@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { createPrng } from '../../src/base/index.ts';
 import type { InstanceOptions } from '../../src/client/index.ts';
-import { ActiveRegistration, validateInstance } from '../../src/client/registration.ts';
+import { ActiveRegistration, validateInstance } from '../../src/client/services/registration.ts';
 import type { Path } from '../../src/core/paths/index.ts';
 import { codeOf, outcomeOf, World } from './world.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ClusterError, type Effect, type ErrorCode, leaseId } from '../../src/base/index.ts';
-import { decideRetry, type RetryDecision } from '../../src/client/retry.ts';
-import { Session } from '../../src/client/session.ts';
+import { decideRetry, type RetryDecision } from '../../src/client/transport/retry.ts';
+import { Session } from '../../src/client/transport/session.ts';
 
 type Row = readonly [
   code: ErrorCode,

@@ -9,9 +9,9 @@ import {
   seenDirectory,
 } from '../../core/paths/index.ts';
 import { isAccessName, operatorName } from '../../protocol/index.ts';
-import { CliError } from '../cli-error.ts';
-import { allGiven } from '../flag-table.ts';
-import { typographicQuotes } from '../quoted.ts';
+import { allGiven } from '../arguments/flags.ts';
+import { typographicQuotes } from '../arguments/quoted.ts';
+import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { ClientPermissions } from './clients.ts';
 

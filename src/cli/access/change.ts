@@ -2,7 +2,7 @@
 import { decodeText, utf8 } from '../../base/index.ts';
 import { accessDirectory } from '../../core/paths/index.ts';
 import { formatAccess, parseAccess, type SecretHash } from '../../protocol/index.ts';
-import { CliError } from '../cli-error.ts';
+import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { parseClientName, parsePermissions, warnAboutLocalFiles } from './arguments.ts';
 import { formatPermissions, listNamedClients } from './clients.ts';

@@ -10,7 +10,7 @@ import {
   readAccess,
 } from '../../protocol/index.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
-import type { Json } from '../output.ts';
+import type { Json } from '../output/output.ts';
 
 export type ClientPermissions = Pick<AccessEntry, 'read' | 'write'>;
 

@@ -14,8 +14,8 @@ import {
   parseTimestamp,
   type SecretHash,
 } from '../../protocol/index.ts';
-import { CliError, status } from '../cli-error.ts';
 import { formatElapsed } from '../operators/table.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { parseClientName } from './arguments.ts';
 import { closestName, listNamedClients } from './clients.ts';

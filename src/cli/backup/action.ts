@@ -1,5 +1,5 @@
 import type { BackupStore } from '../../server/backup/index.ts';
-import { lastGiven } from '../flag-table.ts';
+import { lastGiven } from '../arguments/flags.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 /** A subcommand of `doozer backup`. */

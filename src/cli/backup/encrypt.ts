@@ -1,6 +1,6 @@
 import type { BackupStore } from '../../server/backup/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { isFlagOn } from '../flag-table.ts';
+import { isFlagOn } from '../arguments/flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import { type BackupAction, openBackupStoreAt } from './action.ts';
 
 /** Lists the unencrypted objects of an encrypted store. With `--yes`, encrypts them. */

@@ -11,10 +11,10 @@ import {
   parsePath,
 } from '../../core/paths/index.ts';
 import type { RestoredState, StoredFile } from '../../server/backup/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { withErrorPath } from '../errors.ts';
-import { lastGiven } from '../flag-table.ts';
-import { bytesField, type Json, jsonLine } from '../output.ts';
+import { lastGiven } from '../arguments/flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { withErrorPath } from '../output/errors.ts';
+import { bytesField, type Json, jsonLine } from '../output/output.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { BackupAction } from './action.ts';
 import type { ExportedFile } from './exported-files.ts';

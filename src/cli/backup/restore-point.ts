@@ -1,6 +1,6 @@
 // The `--at` parser and the progress reporter that `doozerd restore` and `doozer backup get` share.
 import type { RestoreTarget } from '../../server/backup/index.ts';
-import type { CliError } from '../cli-error.ts';
+import type { CliError } from '../output/cli-error.ts';
 import { parseTimestamp } from './timestamp.ts';
 
 /**

@@ -3,7 +3,7 @@
 import { formatByteSize, lineForShell } from '../../base/index.ts';
 import type { BackupStore, StoredCluster, StoredEpoch } from '../../server/backup/index.ts';
 import { formatTable } from '../operators/table.ts';
-import { jsonLine } from '../output.ts';
+import { jsonLine } from '../output/output.ts';
 import { type BackupAction, openBackupStoreAt } from './action.ts';
 
 export const init: BackupAction = {

@@ -15,9 +15,9 @@ import {
   listNamedClients,
 } from '../access/clients.ts';
 import { dropOld, generateSecret, renew, unknownClient } from '../access/renew.ts';
-import { CliError, status } from '../cli-error.ts';
-import { jsonLine } from '../output.ts';
-import { forceFlag } from '../shared-flags.ts';
+import { forceFlag } from '../arguments/shared-flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { jsonLine } from '../output/output.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 const actions: Readonly<Record<string, (context: CommandContext, text: string) => Promise<void>>> =

@@ -1,10 +1,10 @@
+import { atFlag, backupKeyFlag, yesFlag } from '../arguments/shared-flags.ts';
 import type { BackupAction } from '../backup/action.ts';
 import { encrypt } from '../backup/encrypt.ts';
 import { get, put } from '../backup/files.ts';
 import { backupStatus } from '../backup/status.ts';
 import { init, list } from '../backup/store.ts';
-import { CliError, status } from '../cli-error.ts';
-import { atFlag, backupKeyFlag, yesFlag } from '../shared-flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import type { Subcommand } from '../subcommand.ts';
 
 const actions: Readonly<Record<string, BackupAction>> = {

@@ -1,5 +1,5 @@
 import type { Client } from '../../client/index.ts';
-import { CliError, status } from '../cli-error.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import { type Completions, completeDoozer, completeDoozerd } from '../shells/completions.ts';
 import { scripts } from '../shells/scripts.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';

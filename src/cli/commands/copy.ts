@@ -1,8 +1,9 @@
 // Commands that copy and move files within the tree: `cp` and `mv`.
 import { limits } from '../../base/index.ts';
 import type { Client, FileContent } from '../../client/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { rethrowWithUnknownEffect } from '../errors.ts';
+import type { Flag } from '../arguments/flags.ts';
+import { isFlagOn } from '../arguments/flags.ts';
+import { missingPathLine, parsePathArgument } from '../arguments/path-argument.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
 import {
   directoryPrefix,
@@ -16,9 +17,8 @@ import {
 } from '../files/listing.ts';
 import { applySteps, type Step } from '../files/steps.ts';
 import { type BulkChange, withUndo } from '../files/undo.ts';
-import type { Flag } from '../flag-table.ts';
-import { isFlagOn } from '../flag-table.ts';
-import { missingPathLine, parsePathArgument } from '../path-argument.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { rethrowWithUnknownEffect } from '../output/errors.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 const targetFlags: readonly Flag[] = [

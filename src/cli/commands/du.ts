@@ -1,11 +1,11 @@
 import { compareText, formatByteSize } from '../../base/index.ts';
 import type { MemoryHealth, UsageEntry } from '../../protocol/native/index.ts';
-import { status } from '../cli-error.ts';
+import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
+import { missingPathLine, parsePathArgument } from '../arguments/path-argument.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
-import { getNumberFlag, numberValidator } from '../numbers.ts';
 import { explainOlderNode } from '../operators/older-node.ts';
-import { jsonLine } from '../output.ts';
-import { missingPathLine, parsePathArgument } from '../path-argument.ts';
+import { status } from '../output/cli-error.ts';
+import { jsonLine } from '../output/output.ts';
 import type { Subcommand } from '../subcommand.ts';
 
 export const du: Subcommand = {

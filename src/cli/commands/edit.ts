@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { ClusterError, lineForShell } from '../../base/index.ts';
 import type { FileContent } from '../../client/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
-import { CliError, status } from '../cli-error.ts';
+import { parseFileArgument } from '../arguments/path-argument.ts';
+import { readEnvVariable } from '../arguments/variables.ts';
 import { readLocalFile } from '../files/input.ts';
-import { exactText } from '../output.ts';
-import { parseFileArgument } from '../path-argument.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { exactText } from '../output/output.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
-import { readEnvVariable } from '../variables.ts';
 
 export const edit: Subcommand = {
   name: 'edit',

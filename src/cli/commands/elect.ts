@@ -1,8 +1,13 @@
-import { status } from '../cli-error.ts';
-import { lastGiven } from '../flag-table.ts';
-import { describeThisProcess, holdHelp, resolveHoldDirectory, runWithHold } from '../hold.ts';
-import { bytesField } from '../output.ts';
-import { graceFlag, lengthFlag, timeoutFlag } from '../shared-flags.ts';
+import { lastGiven } from '../arguments/flags.ts';
+import { graceFlag, lengthFlag, timeoutFlag } from '../arguments/shared-flags.ts';
+import { status } from '../output/cli-error.ts';
+import { bytesField } from '../output/output.ts';
+import {
+  describeThisProcess,
+  holdHelp,
+  resolveHoldDirectory,
+  runWithHold,
+} from '../process/hold.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 export const elect: Subcommand = {

@@ -1,4 +1,4 @@
-import { CliError, status } from '../cli-error.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import type { Subcommand } from '../subcommand.ts';
 
 export const etcd: Subcommand = {

@@ -1,13 +1,17 @@
 import { limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { CliError, status } from '../cli-error.ts';
+import { isFlagOn, lastGiven } from '../arguments/flags.ts';
+import {
+  missingPathLine,
+  parsePathArgument,
+  parsePrefixArgument,
+} from '../arguments/path-argument.ts';
+import { atFlag, prefixFlag } from '../arguments/shared-flags.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { directoryPrefix, formatFileCount, isClusterPath, walkPrefix } from '../files/listing.ts';
-import { isFlagOn, lastGiven } from '../flag-table.ts';
 import { parseFormatName, printers } from '../formats/document.ts';
 import type { Entry } from '../formats/format.ts';
-import { missingPathLine, parsePathArgument, parsePrefixArgument } from '../path-argument.ts';
-import { atFlag, prefixFlag } from '../shared-flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import type { Subcommand } from '../subcommand.ts';
 import { readPastFiles } from './history-at.ts';
 

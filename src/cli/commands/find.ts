@@ -1,11 +1,11 @@
 import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { writtenByField } from '../../protocol/native/index.ts';
-import { type Json, jsonLine } from '../output.ts';
-import { isAbsolutePath, slashHint } from '../path-argument.ts';
-import { withProgress } from '../progress.ts';
-import { byHelp } from '../records.ts';
-import { revisionFlag } from '../shared-flags.ts';
+import { isAbsolutePath, slashHint } from '../arguments/path-argument.ts';
+import { revisionFlag } from '../arguments/shared-flags.ts';
+import { type Json, jsonLine } from '../output/output.ts';
+import { withProgress } from '../output/progress.ts';
+import { byHelp } from '../output/records.ts';
 import type { Subcommand } from '../subcommand.ts';
 
 /** The number of lines that are buffered for one write. */

@@ -2,9 +2,9 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { ClusterError, limits } from '../../base/index.ts';
 import { checkServiceName } from '../../core/services/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { allGiven, lastGiven } from '../flag-table.ts';
-import { adminFlag } from '../shared-flags.ts';
+import { allGiven, lastGiven } from '../arguments/flags.ts';
+import { adminFlag } from '../arguments/shared-flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 import type { Terminal } from '../terminal.ts';
 

@@ -2,9 +2,9 @@
 // the change history.
 import { ClusterError } from '../../base/index.ts';
 import { type Client, type Event, oldestRevision, type WalkedFile } from '../../client/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { expectedTimeFormats, parseWhen } from '../durations.ts';
-import { bytesField, jsonLine } from '../output.ts';
+import { expectedTimeFormats, parseWhen } from '../arguments/durations.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { bytesField, jsonLine } from '../output/output.ts';
 import { findOldestRevision, revisionAt } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 

@@ -1,13 +1,13 @@
 import type { Event } from '../../client/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { expectedTimeFormats, parseWhen } from '../durations.ts';
-import { allGiven, lastGiven } from '../flag-table.ts';
+import { expectedTimeFormats, parseWhen } from '../arguments/durations.ts';
+import { allGiven, lastGiven } from '../arguments/flags.ts';
+import { checkPathArgument } from '../arguments/path-argument.ts';
+import { atFlag } from '../arguments/shared-flags.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
-import { checkPathArgument } from '../path-argument.ts';
-import { byHelp, recordJson } from '../records.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { byHelp, recordJson } from '../output/records.ts';
 import { findOldestRevision, timeAt } from '../retained-history.ts';
-import { atFlag } from '../shared-flags.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 import { printPastFiles } from './history-at.ts';
 

@@ -1,5 +1,6 @@
 import { limits } from '../../base/index.ts';
-import { CliError, status } from '../cli-error.ts';
+import { isFlagOn, lastGiven } from '../arguments/flags.ts';
+import { parsePathArgument } from '../arguments/path-argument.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
 import { type Change, describeChange, planImport } from '../files/import-plan.ts';
@@ -7,7 +8,6 @@ import { readLocalFile } from '../files/input.ts';
 import { directoryPrefix, formatFileCount, rejectClusterPath } from '../files/listing.ts';
 import { applySteps, isAtomic, notAtomicReason, type Step } from '../files/steps.ts';
 import { withUndo } from '../files/undo.ts';
-import { isFlagOn, lastGiven } from '../flag-table.ts';
 import type { Contents } from '../formats/collector.ts';
 import {
   type Document,
@@ -18,8 +18,8 @@ import {
 } from '../formats/document.ts';
 import { isErrorResponse } from '../formats/error-response.ts';
 import { quoteText, toText } from '../formats/format.ts';
-import { bytesField, jsonLine } from '../output.ts';
-import { parsePathArgument } from '../path-argument.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { bytesField, jsonLine } from '../output/output.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 import type { Terminal } from '../terminal.ts';
 

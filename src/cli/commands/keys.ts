@@ -2,12 +2,12 @@ import { keyForms, limits, truncateForMessage } from '../../base/index.ts';
 import type { Client, WalkedFile } from '../../client/index.ts';
 import { heldKeysFile, keysDirectory } from '../../core/paths/index.ts';
 import { parseKeySpace, peekNextKey, remainingKeys } from '../../protocol/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { isFlagOn, lastGiven } from '../flag-table.ts';
-import { getNumberFlag, numberValidator } from '../numbers.ts';
+import { isFlagOn, lastGiven } from '../arguments/flags.ts';
+import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
+import { startFlag } from '../arguments/shared-flags.ts';
 import { formatTable } from '../operators/table.ts';
-import { type Json, jsonLine } from '../output.ts';
-import { startFlag } from '../shared-flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { type Json, jsonLine } from '../output/output.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 /** The number of keys that are buffered for one write. */

@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { statusOfSignal } from '../child.ts';
-import { CliError, status } from '../cli-error.ts';
-import { parseLeaseLength } from '../durations.ts';
-import { type Flag, lastGiven, spellFlag } from '../flag-table.ts';
+import { parseLeaseLength } from '../arguments/durations.ts';
+import { type Flag, lastGiven, spellFlag } from '../arguments/flags.ts';
+import { parseLease } from '../arguments/numbers.ts';
 import { filterFlags } from '../leases/filter.ts';
 import { listLeases } from '../leases/list.ts';
 import { revokeOne, revokeSelected } from '../leases/revoke.ts';
-import { parseLease } from '../numbers.ts';
-import type { TerminatingSignal } from '../signals.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { statusOfSignal } from '../process/child.ts';
+import type { TerminatingSignal } from '../process/signals.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 /**

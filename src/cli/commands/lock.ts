@@ -1,8 +1,13 @@
-import { CliError } from '../cli-error.ts';
-import { isFlagOn } from '../flag-table.ts';
-import { describeThisProcess, holdHelp, resolveHoldDirectory, runWithHold } from '../hold.ts';
-import { getNumberFlag, numberValidator } from '../numbers.ts';
-import { graceFlag, lengthFlag, timeoutFlag } from '../shared-flags.ts';
+import { isFlagOn } from '../arguments/flags.ts';
+import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
+import { graceFlag, lengthFlag, timeoutFlag } from '../arguments/shared-flags.ts';
+import { CliError } from '../output/cli-error.ts';
+import {
+  describeThisProcess,
+  holdHelp,
+  resolveHoldDirectory,
+  runWithHold,
+} from '../process/hold.ts';
 import type { Subcommand } from '../subcommand.ts';
 
 /** The default `--timeout` with `--try`. */

@@ -1,10 +1,10 @@
 import { decodeUtf8, programName } from '../../base/index.ts';
 import type { WalkedFile } from '../../client/index.ts';
 import { writtenByField } from '../../protocol/native/index.ts';
-import { status } from '../cli-error.ts';
-import { resolveHoldDirectory } from '../hold.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
-import { bytesField } from '../output.ts';
+import { status } from '../output/cli-error.ts';
+import { bytesField } from '../output/output.ts';
+import { resolveHoldDirectory } from '../process/hold.ts';
 import type { Subcommand } from '../subcommand.ts';
 
 /** Matches the files that `client.lock` creates for holders and waiters. */

@@ -1,14 +1,14 @@
 // Commands that list directories: `ls` and `tree`.
 import type { Client, FileStat } from '../../client/index.ts';
 import { formatWrittenBy, writtenByField } from '../../protocol/native/index.ts';
-import { status } from '../cli-error.ts';
+import { isFlagOn } from '../arguments/flags.ts';
+import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
+import { missingPathLine, parsePathArgument } from '../arguments/path-argument.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { directoryPrefix, formatFileCount } from '../files/listing.ts';
-import { isFlagOn } from '../flag-table.ts';
-import { getNumberFlag, numberValidator } from '../numbers.ts';
-import { jsonLine } from '../output.ts';
-import { missingPathLine, parsePathArgument } from '../path-argument.ts';
-import { byHelp } from '../records.ts';
+import { status } from '../output/cli-error.ts';
+import { jsonLine } from '../output/output.ts';
+import { byHelp } from '../output/records.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 /** The number of entries whose metadata is requested concurrently. */

@@ -1,13 +1,13 @@
 import { ClusterError, utf8 } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { parseLeaseLength } from '../durations.ts';
+import { parseLeaseLength } from '../arguments/durations.ts';
+import { isFlagOn, lastGiven } from '../arguments/flags.ts';
+import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
+import { parseFileArgument } from '../arguments/path-argument.ts';
+import { leaseFlag } from '../arguments/shared-flags.ts';
 import { readLocalFile } from '../files/input.ts';
-import { isFlagOn, lastGiven } from '../flag-table.ts';
-import { getNumberFlag, numberValidator } from '../numbers.ts';
-import { parseFileArgument } from '../path-argument.ts';
-import { leaseFlag } from '../shared-flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 import { statIfAllowed } from './write.ts';
 

@@ -1,14 +1,9 @@
 // Commands that read from the cluster: `cat`, `get`, `stat`, `rev` and `self`.
 import type { FileContent } from '../../client/index.ts';
 import { formatWrittenBy, writtenByField } from '../../protocol/native/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { withErrorPath } from '../errors.ts';
-import { writeBuffered } from '../files/buffered-output.ts';
-import { walkPrefix } from '../files/listing.ts';
-import type { Flag } from '../flag-table.ts';
-import { isFlagOn } from '../flag-table.ts';
-import { getNumberFlag, numberValidator } from '../numbers.ts';
-import { bytesField, jsonLine } from '../output.ts';
+import type { Flag } from '../arguments/flags.ts';
+import { isFlagOn } from '../arguments/flags.ts';
+import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
 import {
   isAbsolutePath,
   missingPathLine,
@@ -16,9 +11,14 @@ import {
   parsePrefixArgument,
   slashHint,
   warnIfInvalidPath,
-} from '../path-argument.ts';
-import { byHelp } from '../records.ts';
-import { prefixFlag } from '../shared-flags.ts';
+} from '../arguments/path-argument.ts';
+import { prefixFlag } from '../arguments/shared-flags.ts';
+import { writeBuffered } from '../files/buffered-output.ts';
+import { walkPrefix } from '../files/listing.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { withErrorPath } from '../output/errors.ts';
+import { bytesField, jsonLine } from '../output/output.ts';
+import { byHelp } from '../output/records.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 const atRevisionFlag: Flag = {

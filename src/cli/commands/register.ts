@@ -1,8 +1,15 @@
-import { checkFlags, parseChecks } from '../check-options.ts';
-import { status } from '../cli-error.ts';
-import { allGiven, lastGiven } from '../flag-table.ts';
-import { parseInstanceFlags, withUsageErrors } from '../instance.ts';
-import { advertiseFlag, idFlag, lengthFlag, metaFlag, portFlag, tagFlag } from '../shared-flags.ts';
+import { checkFlags, parseChecks } from '../arguments/check-options.ts';
+import { allGiven, lastGiven } from '../arguments/flags.ts';
+import { parseInstanceFlags, withUsageErrors } from '../arguments/instance.ts';
+import {
+  advertiseFlag,
+  idFlag,
+  lengthFlag,
+  metaFlag,
+  portFlag,
+  tagFlag,
+} from '../arguments/shared-flags.ts';
+import { status } from '../output/cli-error.ts';
 import type { Subcommand } from '../subcommand.ts';
 
 export const register: Subcommand = {

@@ -1,12 +1,12 @@
 import { limits } from '../../base/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { rethrowWithUnknownEffect } from '../errors.ts';
+import { isFlagOn } from '../arguments/flags.ts';
+import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
+import { missingPathLine, parsePathArgument } from '../arguments/path-argument.ts';
 import { deleteFiles, deleteWithoutListing } from '../files/delete-tree.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
 import { listFiles, rejectClusterPath } from '../files/listing.ts';
-import { isFlagOn } from '../flag-table.ts';
-import { getNumberFlag, numberValidator } from '../numbers.ts';
-import { missingPathLine, parsePathArgument } from '../path-argument.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { rethrowWithUnknownEffect } from '../output/errors.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 import { statIfAllowed } from './write.ts';
 

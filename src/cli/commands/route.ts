@@ -26,11 +26,11 @@ import {
   serviceDirectory,
   wildcardLabel,
 } from '../../core/services/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { isFlagOn, lastGiven } from '../flag-table.ts';
+import { isFlagOn, lastGiven } from '../arguments/flags.ts';
+import { tagFlag } from '../arguments/shared-flags.ts';
 import { formatTable } from '../operators/table.ts';
-import { jsonLine } from '../output.ts';
-import { tagFlag } from '../shared-flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { jsonLine } from '../output/output.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 /** The maximum number of attempts when other clients change the same host's routes concurrently. */

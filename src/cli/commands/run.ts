@@ -12,13 +12,24 @@ import {
   truncateForMessage,
 } from '../../base/index.ts';
 import { checkServiceName } from '../../core/services/index.ts';
-import { aliveFlags, checkFlags } from '../check-options.ts';
-import { CliError, status } from '../cli-error.ts';
-import { durationText } from '../durations.ts';
-import { allGiven, isFlagOn, lastGiven } from '../flag-table.ts';
+import { aliveFlags, checkFlags } from '../arguments/check-options.ts';
+import { durationText } from '../arguments/durations.ts';
+import { allGiven, isFlagOn, lastGiven } from '../arguments/flags.ts';
+import {
+  advertiseFlag,
+  backupKeyFlag,
+  graceFlag,
+  idFlag,
+  lengthFlag,
+  metaFlag,
+  portFlag,
+  startFlag,
+  tagFlag,
+} from '../arguments/shared-flags.ts';
 import { formatTable } from '../operators/table.ts';
 import { formatTitledRows } from '../operators/wrap-text.ts';
-import { maskArguments } from '../process-name.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { maskArguments } from '../process/process-name.ts';
 import { createChecks, givenStartMs } from '../run/checks.ts';
 import { choose } from '../run/choose.ts';
 import { checkCluster, createClusterPlan } from '../run/cluster.ts';
@@ -39,17 +50,6 @@ import { formatRunState, formatRunStatus } from '../run/screen.ts';
 import { parseSignal, parseStopSignal } from '../run/signal-names.ts';
 import { containsSecret, formatUnit, omittedVariables, removeUnitFlag } from '../run/unit.ts';
 import { runUsageError } from '../run/usage-error.ts';
-import {
-  advertiseFlag,
-  backupKeyFlag,
-  graceFlag,
-  idFlag,
-  lengthFlag,
-  metaFlag,
-  portFlag,
-  startFlag,
-  tagFlag,
-} from '../shared-flags.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 const defaultGraceMs = 10_000;

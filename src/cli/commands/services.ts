@@ -13,11 +13,11 @@ import {
   weightFile,
   weightMax,
 } from '../../core/services/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { lastGiven } from '../flag-table.ts';
+import { lastGiven } from '../arguments/flags.ts';
+import { adminFlag } from '../arguments/shared-flags.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
-import { jsonLine } from '../output.ts';
-import { adminFlag } from '../shared-flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { jsonLine } from '../output/output.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 /** The timeout for fetching a gateway's service table. */

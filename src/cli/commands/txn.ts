@@ -1,10 +1,10 @@
 import { decodeText, limits } from '../../base/index.ts';
 import type { Decision, Operation } from '../../client/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { bytesField, type Json, jsonLine } from '../output.ts';
-import { quote } from '../quoted.ts';
+import { quote } from '../arguments/quoted.ts';
+import { parseTransaction } from '../arguments/txn-text.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { bytesField, type Json, jsonLine } from '../output/output.ts';
 import type { Subcommand } from '../subcommand.ts';
-import { parseTransaction } from '../txn-text.ts';
 
 export const txn: Subcommand = {
   name: 'txn',

@@ -1,9 +1,9 @@
-import { CliError } from '../cli-error.ts';
-import { durationText, signalAfter } from '../durations.ts';
-import { warnIfDirectory, warnIfRelative } from '../path-argument.ts';
+import { durationText, signalAfter } from '../arguments/durations.ts';
+import { warnIfDirectory, warnIfRelative } from '../arguments/path-argument.ts';
+import { revisionFlag, timeoutFlag } from '../arguments/shared-flags.ts';
+import { CliError } from '../output/cli-error.ts';
+import { formatRecord, globAndRecordHelp, recordJson } from '../output/records.ts';
 import { reconnectHelp, withReachabilityReports } from '../reachable.ts';
-import { formatRecord, globAndRecordHelp, recordJson } from '../records.ts';
-import { revisionFlag, timeoutFlag } from '../shared-flags.ts';
 import type { Subcommand } from '../subcommand.ts';
 
 export const wait: Subcommand = {

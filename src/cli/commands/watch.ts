@@ -1,15 +1,19 @@
 import { ClusterError, limits, parseDuration, truncateForMessage } from '../../base/index.ts';
 import { type Client, type Event, oldestRevision } from '../../client/index.ts';
 import { parsePath } from '../../core/paths/index.ts';
-import { type Child, statusOfSignal } from '../child.ts';
-import { CliError, status } from '../cli-error.ts';
-import { isFlagOn, lastGiven } from '../flag-table.ts';
+import { isFlagOn, lastGiven } from '../arguments/flags.ts';
+import {
+  parsePrefixArgument,
+  warnIfDirectory,
+  warnIfRelative,
+} from '../arguments/path-argument.ts';
+import { prefixFlag, revisionFlag } from '../arguments/shared-flags.ts';
 import { toText } from '../formats/format.ts';
-import { parsePrefixArgument, warnIfDirectory, warnIfRelative } from '../path-argument.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { formatRecord, globAndRecordHelp, recordJson } from '../output/records.ts';
+import { type Child, statusOfSignal } from '../process/child.ts';
+import type { TerminatingSignal } from '../process/signals.ts';
 import { reconnectHelp, withReachabilityReports } from '../reachable.ts';
-import { formatRecord, globAndRecordHelp, recordJson } from '../records.ts';
-import { prefixFlag, revisionFlag } from '../shared-flags.ts';
-import type { TerminatingSignal } from '../signals.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 import { burstDelaysMax, lastOfEachBurst } from '../watch-bursts.ts';
 

@@ -3,12 +3,12 @@
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
-import { CliError, status } from '../cli-error.ts';
+import { isFlagOn } from '../arguments/flags.ts';
+import { getNumberFlag, parseRevisionArgument } from '../arguments/numbers.ts';
+import { checkPathArgument } from '../arguments/path-argument.ts';
+import { leaseFlag, prefixFlag, yesFlag } from '../arguments/shared-flags.ts';
 import { deletePrefix, deleteTree } from '../files/delete-tree.ts';
-import { isFlagOn } from '../flag-table.ts';
-import { getNumberFlag, parseRevisionArgument } from '../numbers.ts';
-import { checkPathArgument } from '../path-argument.ts';
-import { leaseFlag, prefixFlag, yesFlag } from '../shared-flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 export const add: Subcommand = {

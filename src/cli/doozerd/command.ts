@@ -1,12 +1,12 @@
 // The command line of `check`, `new-epoch` and `restore`, which can take their settings from the
 // variables and the configuration file of the node.
 import type { TlsFiles } from '../../io/interfaces/index.ts';
-import { CliError } from '../cli-error.ts';
-import type { Flag } from '../flag-table.ts';
-import { isFlagOn, type ParsedFlags } from '../flag-table.ts';
-import { parseGnuFlags } from '../gnu-flags.ts';
+import type { Flag } from '../arguments/flags.ts';
+import { isFlagOn, type ParsedFlags } from '../arguments/flags.ts';
+import { parseGnuFlags } from '../arguments/parse.ts';
+import { tlsVariables } from '../arguments/variables.ts';
+import { CliError } from '../output/cli-error.ts';
 import type { Terminal } from '../terminal.ts';
-import { tlsVariables } from '../variables.ts';
 import { formatHelp } from './help.ts';
 import { loadSettings } from './load-settings.ts';
 import { checkDataDirectory } from './mistakes.ts';

@@ -1,10 +1,10 @@
 // `doozerd check` and `doozerd new-epoch`, which operate on the data directory of a stopped node.
 import { ClusterError, formatByteSize, formatEpoch, lineForShell } from '../../base/index.ts';
 import type { DataDirReport, EpochPlan, MemberProbe } from '../../server/daemon/index.ts';
-import { CliError } from '../cli-error.ts';
-import { isFlagOn } from '../flag-table.ts';
+import { isFlagOn } from '../arguments/flags.ts';
 import { describeHeldSpaces } from '../held-keys.ts';
-import { withProgress } from '../progress.ts';
+import { CliError } from '../output/cli-error.ts';
+import { withProgress } from '../output/progress.ts';
 import type { Terminal } from '../terminal.ts';
 import {
   type CommandLine,

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { type Flag, toCommanderOption } from '../flag-table.ts';
+import { type Flag, toCommanderOption } from '../arguments/flags.ts';
 import { doozerdFlagTable, settingSpecs, variableName } from './names.ts';
 
 const helpWidth = 120;

@@ -5,8 +5,8 @@ import {
   type OptionSpec,
   optionEntries,
 } from '../../server/daemon/config/index.ts';
-import { type Flag, flagNames } from '../flag-table.ts';
-import { suggestName } from '../suggest-name.ts';
+import { type Flag, flagNames } from '../arguments/flags.ts';
+import { suggestName } from '../arguments/suggest-name.ts';
 
 /** Units for formatting, largest first. */
 const units = {

@@ -11,8 +11,8 @@ import {
   resolveConfig,
 } from '../../server/daemon/config/index.ts';
 import type { DaemonOptions } from '../../server/daemon/index.ts';
-import { parseSpan } from '../durations.ts';
-import { parseGoBoolean } from '../flag-table.ts';
+import { parseSpan } from '../arguments/durations.ts';
+import { parseGoBoolean } from '../arguments/flags.ts';
 import { formatFlagNumber, variableName } from './names.ts';
 import { badUsage, describeSetting, rejected, type Setting, type Settings } from './setting.ts';
 

@@ -3,11 +3,11 @@ import { ClusterError, lineForShell } from '../../base/index.ts';
 import { parseAddress, parseListenAddress } from '../../client/discovery/index.ts';
 import { nodeOptions } from '../../server/daemon/config/index.ts';
 import type { RestoreSummary } from '../../server/daemon/index.ts';
+import type { Flag } from '../arguments/flags.ts';
+import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { parseRestorePoint, throttleProgress } from '../backup/restore-point.ts';
-import type { CliError } from '../cli-error.ts';
-import type { Flag } from '../flag-table.ts';
-import { isFlagOn, lastGiven } from '../flag-table.ts';
 import { describeHeldSpaces } from '../held-keys.ts';
+import type { CliError } from '../output/cli-error.ts';
 import type { Terminal } from '../terminal.ts';
 import {
   type CommandSpec,

@@ -1,4 +1,4 @@
-import { CliError } from '../cli-error.ts';
+import { CliError } from '../output/cli-error.ts';
 
 /** The value of an option as the user wrote it, and where. */
 export type Setting = {

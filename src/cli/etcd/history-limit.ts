@@ -3,7 +3,7 @@ import { formatByteSize, limits, noSession, parseByteSize } from '../../base/ind
 import type { Client } from '../../client/index.ts';
 import { decodeReply } from '../../core/tree/index.ts';
 import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
-import { CliError, status } from '../cli-error.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 export async function historyLimit(context: CommandContext, size: string | null): Promise<void> {

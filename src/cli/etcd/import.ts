@@ -9,10 +9,10 @@ import {
   SnapshotReader,
   type SnapshotSummary,
 } from '../../protocol/etcd/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { isFlagOn } from '../flag-table.ts';
-import { formatBar, withProgress } from '../progress.ts';
-import { quote } from '../quoted.ts';
+import { isFlagOn } from '../arguments/flags.ts';
+import { quote } from '../arguments/quoted.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { formatBar, withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { ImportCommands, ImportRejected } from './import-commands.ts';
 import { SnapshotFile } from './snapshot-file.ts';

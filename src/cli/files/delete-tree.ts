@@ -1,10 +1,10 @@
 // Deletes many files, for `rm --recursive`, `del --recursive` and `del --prefix`.
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { rethrowWithUnknownEffect } from '../errors.ts';
-import { parsePathArgument, parsePrefixArgument } from '../path-argument.ts';
-import { withProgress } from '../progress.ts';
+import { parsePathArgument, parsePrefixArgument } from '../arguments/path-argument.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { rethrowWithUnknownEffect } from '../output/errors.ts';
+import { withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { DeletionGuard } from './deletion-guard.ts';
 import {

@@ -1,8 +1,8 @@
 // The checks that every command makes before it deletes many files. In a script, a path such as
 // "/$APP" or "/tenants/$NAME" selects far too much if the variable is empty.
 import { lineForShell } from '../../base/index.ts';
-import { CliError } from '../cli-error.ts';
-import { isFlagOn } from '../flag-table.ts';
+import { isFlagOn } from '../arguments/flags.ts';
+import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { Terminal } from '../terminal.ts';
 

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { statusOfSignal } from '../child.ts';
-import type { Signals } from '../signals.ts';
+import { statusOfSignal } from '../process/child.ts';
+import type { Signals } from '../process/signals.ts';
 
 /**
  * Runs the shell command `editor` on `file`, and resolves with its exit status. Unlike other child

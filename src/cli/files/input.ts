@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { errorMessage } from '../../base/index.ts';
-import { CliError } from '../cli-error.ts';
+import { CliError } from '../output/cli-error.ts';
 
 /** Reads a local file, which may also be a pipe. @throws CliError if it exceeds `bytesMax`. */
 export async function readLocalFile(

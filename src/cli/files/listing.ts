@@ -1,8 +1,8 @@
 // Lists the files that a command works on.
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client, WalkedFile } from '../../client/index.ts';
-import { CliError } from '../cli-error.ts';
-import { withProgress } from '../progress.ts';
+import { CliError } from '../output/cli-error.ts';
+import { withProgress } from '../output/progress.ts';
 import type { Terminal } from '../terminal.ts';
 
 export type ListedFile = {

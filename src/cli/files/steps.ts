@@ -1,9 +1,9 @@
 // Applies guarded changes to many files, in as few transactions as possible.
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { rethrowWithUnknownEffect } from '../errors.ts';
-import { withProgress } from '../progress.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { rethrowWithUnknownEffect } from '../output/errors.ts';
+import { withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { formatFileCount, type ListedFile } from './listing.ts';
 

@@ -1,7 +1,7 @@
 // Prints the command that undoes a change to many files. It reads the old values from the history.
 import { ClusterError, lineForShell } from '../../base/index.ts';
-import { lastGiven } from '../flag-table.ts';
-import { maskSecrets } from '../process-name.ts';
+import { lastGiven } from '../arguments/flags.ts';
+import { maskSecrets } from '../process/process-name.ts';
 import { findOldestRevision } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { directoryPrefix } from './listing.ts';

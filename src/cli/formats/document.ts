@@ -1,7 +1,7 @@
 // Selects the format of a document, and reads the files in it.
 import { basename } from 'node:path';
 import { decodeTextFile, limits } from '../../base/index.ts';
-import { CliError, status } from '../cli-error.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import { Collector, type Contents, type ReadOptions } from './collector.ts';
 import { isIncompleteExport } from './export-markers.ts';
 import { InputError, lineError, type Printer } from './format.ts';

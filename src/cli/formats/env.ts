@@ -2,8 +2,8 @@
 // file finds the assignments and reports everything else.
 import { parse as parseDotenv } from 'dotenv';
 import { quoteForShell } from '../../base/index.ts';
-import { CliError } from '../cli-error.ts';
-import { typographicQuotes } from '../quoted.ts';
+import { typographicQuotes } from '../arguments/quoted.ts';
+import { CliError } from '../output/cli-error.ts';
 import type { Collector } from './collector.ts';
 import { toRelativePath, toVariableName } from './env-names.ts';
 import { anyMarker, envMarkers } from './export-markers.ts';

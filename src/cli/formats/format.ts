@@ -1,7 +1,7 @@
 // What the formats of `import` and `export` have in common.
 import { truncateForMessage, utf8 } from '../../base/index.ts';
-import { CliError } from '../cli-error.ts';
-import { exactText } from '../output.ts';
+import { CliError } from '../output/cli-error.ts';
+import { exactText } from '../output/output.ts';
 
 /** A file in a document. `name` is its path relative to the directory, such as `db/host`. */
 export type Entry = { readonly name: string; readonly body: Uint8Array };

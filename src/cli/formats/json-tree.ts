@@ -1,6 +1,6 @@
 // Parses JSON into a tree that keeps offsets, duplicate keys and the source text of numbers.
 import { type Node, type ParseError, parseTree, printParseErrorCode } from 'jsonc-parser';
-import { typographicQuotes } from '../quoted.ts';
+import { typographicQuotes } from '../arguments/quoted.ts';
 import { InputError, quoteKey, withDepthCheck } from './format.ts';
 
 const causes: Readonly<Record<string, string>> = {

@@ -1,6 +1,7 @@
 // The entry point of the bundle of `doozer`. launch.ts describes its exports.
+
+import { isFlagOn } from '../arguments/flags.ts';
 import { readCommandLine } from '../doozer.ts';
-import { isFlagOn } from '../flag-table.ts';
 
 export { runDoozer as run } from '../doozer.ts';
 

@@ -3,10 +3,10 @@ import { isIP, SocketAddress } from 'node:net';
 import { plainAddress, truncateForMessage } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
-import { CliError } from '../cli-error.ts';
-import type { Flag } from '../flag-table.ts';
-import { isFlagOn, lastGiven } from '../flag-table.ts';
+import type { Flag } from '../arguments/flags.ts';
+import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { explainOlderNode } from '../operators/older-node.ts';
+import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 export const filterFlags: readonly Flag[] = [

@@ -1,11 +1,11 @@
 import { limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
-import { status } from '../cli-error.ts';
+import { isFlagOn } from '../arguments/flags.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
-import { isFlagOn } from '../flag-table.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
-import { jsonLine } from '../output.ts';
+import { status } from '../output/cli-error.ts';
+import { jsonLine } from '../output/output.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { findLeases, orNone, parseFilter } from './filter.ts';
 import { formatGroups, formatLeakAdvice, groupLeases } from './summary.ts';

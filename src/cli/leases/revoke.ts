@@ -2,9 +2,9 @@
 import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { isFlagOn } from '../flag-table.ts';
-import { formatBar, withProgress } from '../progress.ts';
+import { isFlagOn } from '../arguments/flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { formatBar, withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { findLeases, formatFilter, parseFilter } from './filter.ts';
 

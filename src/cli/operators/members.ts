@@ -1,8 +1,8 @@
 import { ClusterError, limits, majority, type NodeId } from '../../base/index.ts';
 import { parseAddress } from '../../client/discovery/index.ts';
 import type { Client, Health } from '../../client/index.ts';
-import { CliError } from '../cli-error.ts';
-import { durationText } from '../durations.ts';
+import { durationText } from '../arguments/durations.ts';
+import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { withNodeClient } from './survey.ts';
 import { formatElapsed } from './table.ts';

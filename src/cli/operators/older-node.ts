@@ -1,5 +1,5 @@
 import { ClusterError } from '../../base/index.ts';
-import { CliError } from '../cli-error.ts';
+import { CliError } from '../output/cli-error.ts';
 
 /** Returns an error handler that explains why a node of an earlier release cannot do `action`. */
 export const explainOlderNode =

@@ -1,7 +1,7 @@
 import type { RunPlan } from '../../agent/supervisor/index.ts';
 import { errorMessage, parseDuration, truncateForMessage } from '../../base/index.ts';
-import { parseChecks } from '../check-options.ts';
-import { allGiven, isFlagOn, lastGiven, type ParsedFlags } from '../flag-table.ts';
+import { parseChecks } from '../arguments/check-options.ts';
+import { allGiven, isFlagOn, lastGiven, type ParsedFlags } from '../arguments/flags.ts';
 import { runUsageError } from './usage-error.ts';
 
 const defaultStartMs = 300_000;

@@ -1,6 +1,6 @@
 import type { RunDirectory } from '../../agent/supervisor/index.ts';
 import { truncateForMessage } from '../../base/index.ts';
-import { CliError, status } from '../cli-error.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { runUsageError } from './usage-error.ts';
 

@@ -2,12 +2,12 @@
 import type { VariableSource } from '../../agent/supervisor/index.ts';
 import { limits, truncateForMessage } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
+import { allGiven, isFlagOn } from '../arguments/flags.ts';
+import { parsePathArgument } from '../arguments/path-argument.ts';
 import { isClusterPath } from '../files/listing.ts';
-import { allGiven, isFlagOn } from '../flag-table.ts';
 import { toVariableName } from '../formats/env-names.ts';
 import { toText } from '../formats/format.ts';
-import { describeThisProcess } from '../hold.ts';
-import { parsePathArgument } from '../path-argument.ts';
+import { describeThisProcess } from '../process/hold.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { runUsageError } from './usage-error.ts';
 

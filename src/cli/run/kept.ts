@@ -10,8 +10,8 @@ import type {
 } from '../../agent/supervisor/index.ts';
 import { type Lineage, truncateForMessage } from '../../base/index.ts';
 import { put, when } from '../../client/index.ts';
-import { allGiven, isFlagOn, lastGiven } from '../flag-table.ts';
-import { describeThisProcess } from '../hold.ts';
+import { allGiven, isFlagOn, lastGiven } from '../arguments/flags.ts';
+import { describeThisProcess } from '../process/hold.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { withTemporaryClient } from './cluster-state.ts';
 import { runUsageError } from './usage-error.ts';

@@ -2,8 +2,8 @@
 import { stripVTControlCharacters } from 'node:util';
 import type { RunDirectory, RunView } from '../../agent/supervisor/index.ts';
 import { errorMessage } from '../../base/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { isFlagOn } from '../flag-table.ts';
+import { isFlagOn } from '../arguments/flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 export async function printLogs(

@@ -1,5 +1,5 @@
-import { aliveFlags, checkFlags } from '../check-options.ts';
-import { isFlagOn, lastGiven, type ParsedFlags } from '../flag-table.ts';
+import { aliveFlags, checkFlags } from '../arguments/check-options.ts';
+import { isFlagOn, lastGiven, type ParsedFlags } from '../arguments/flags.ts';
 import { runUsageError } from './usage-error.ts';
 
 /** The options that apply only when starting a program. */

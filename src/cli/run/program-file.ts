@@ -1,7 +1,7 @@
 import { accessSync, closeSync, constants, openSync, readSync, statSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
 import { truncateForMessage } from '../../base/index.ts';
-import { CliError, status } from '../cli-error.ts';
+import { CliError, status } from '../output/cli-error.ts';
 
 const interpreters: Readonly<Record<string, string>> = {
   js: 'node',

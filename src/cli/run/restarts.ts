@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, decodeUtf8 } from '../../base/index.ts';
 import type { Client, Lease } from '../../client/index.ts';
-import { CliError, status } from '../cli-error.ts';
-import { durationText } from '../durations.ts';
-import { describeThisProcess } from '../hold.ts';
+import { durationText } from '../arguments/durations.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { describeThisProcess } from '../process/hold.ts';
 import { type ClusterRunState, readClusterRunState } from './cluster-state.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
 import { truncateForMessage } from '../../base/index.ts';
-import { lastGiven, type ParsedFlags } from '../flag-table.ts';
+import { lastGiven, type ParsedFlags } from '../arguments/flags.ts';
 import { runUsageError } from './usage-error.ts';
 
 /** These suspend or resume a process, and cannot ask it to exit. */

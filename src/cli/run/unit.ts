@@ -1,5 +1,5 @@
 import { userInfo } from 'node:os';
-import { maskArguments } from '../process-name.ts';
+import { maskArguments } from '../process/process-name.ts';
 
 export type UnitPlan = {
   readonly name: string;

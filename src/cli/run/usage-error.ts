@@ -1,4 +1,4 @@
-import { CliError, status } from '../cli-error.ts';
+import { CliError, status } from '../output/cli-error.ts';
 
 /** Creates a usage error for `doozer run`. */
 export const runUsageError = (what: string): CliError =>

@@ -1,13 +1,13 @@
 import { keyForms, logLevels } from '../../base/index.ts';
 import { accessDirectory, keysDirectory, type Path } from '../../core/paths/index.ts';
 import { servicesDirectory } from '../../core/services/index.ts';
-import { parseCommandLine, usedFlags } from '../command-line.ts';
+import { parseCommandLine, usedFlags } from '../arguments/command-line.ts';
+import type { BadFlag, ParsedFlags } from '../arguments/flags.ts';
+import { type Flag, shownSpellings } from '../arguments/flags.ts';
+import { parseGnuFlags } from '../arguments/parse.ts';
+import { globalFlags } from '../arguments/shared-flags.ts';
 import { doozerdCommands } from '../doozerd/commands.ts';
 import { doozerdFlagTable } from '../doozerd/names.ts';
-import type { BadFlag, ParsedFlags } from '../flag-table.ts';
-import { type Flag, shownSpellings } from '../flag-table.ts';
-import { parseGnuFlags } from '../gnu-flags.ts';
-import { globalFlags } from '../shared-flags.ts';
 import type { Subcommand } from '../subcommand.ts';
 
 /** A completion and its description. */

@@ -11,13 +11,18 @@ import {
 } from '../../base/index.ts';
 import { errorFile, nodeDirectoryPath, parsePath } from '../paths/index.ts';
 import { noAuthorship } from './authors.ts';
-import { deleteTreeStep } from './delete-tree.ts';
+import { deleteTreeStep } from './commands/delete-tree.ts';
+import { createQueueEntry } from './commands/enqueue.ts';
+import { badMutation, checkSizes, type Refusal } from './commands/guards.ts';
+import { applyMembership } from './commands/members.ts';
+import { applyWrite, isRefusal, noSuchLease } from './commands/operations.ts';
+import { replyWithoutRunning, saveReply } from './commands/sessions.ts';
+import { takeKeys } from './commands/take-keys.ts';
+import { applyTransaction } from './commands/transaction.ts';
 import { Draft } from './draft.ts';
-import { createQueueEntry } from './enqueue.ts';
 import { applyEtcdAction } from './etcd/apply.ts';
 import { compactToLimit } from './etcd/state.ts';
 import type { EtcdOutcome } from './etcd/types.ts';
-import { badMutation, checkSizes, type Refusal } from './guards.ts';
 import { weighLeasedFile } from './lease.ts';
 import {
   hasLeaseCapacity,
@@ -25,15 +30,10 @@ import {
   type LeasePool,
   leasePoolFor,
 } from './lease-counts.ts';
-import { applyMembership } from './members.ts';
-import { canHoldFile } from './namespace.ts';
-import { applyWrite, isRefusal, noSuchLease } from './operations.ts';
-import { PathMap } from './path-map.ts';
 import { SavedReplies } from './saved-replies.ts';
-import { replyWithoutRunning, saveReply } from './sessions.ts';
 import type { TreeState } from './state.ts';
-import { takeKeys } from './take-keys.ts';
-import { applyTransaction } from './transaction.ts';
+import { canHoldFile } from './storage/namespace.ts';
+import { PathMap } from './storage/path-map.ts';
 import {
   authorsVersion,
   type Change,

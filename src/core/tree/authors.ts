@@ -1,5 +1,5 @@
 // Authors of writes, and their encoding in snapshots.
-import type { ByteReader, ByteWriter } from './bytes.ts';
+import type { ByteReader, ByteWriter } from './snapshot/bytes.ts';
 import type { Author, Authorship } from './types.ts';
 
 /** The name of a client that authenticates with the nodes' read-write secret. */

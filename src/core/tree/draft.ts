@@ -10,8 +10,6 @@ import {
 } from '../../base/index.ts';
 import { etcdPathToKey, isInEtcd, type Path, rootPath } from '../paths/index.ts';
 import { noAuthorship } from './authors.ts';
-import { DigestSum, mixFileFields } from './digest.ts';
-import type { Directories } from './directories.ts';
 import {
   compactToLimit,
   type EtcdState,
@@ -21,10 +19,12 @@ import {
 } from './etcd/state.ts';
 import { isSingleFileLease, type Lease, leaseDigest, leaseKey, mayUseLease } from './lease.ts';
 import type { LeaseCounts } from './lease-counts.ts';
-import type { PathMap } from './path-map.ts';
 import type { SavedReply } from './saved-replies.ts';
+import { DigestSum, mixFileFields } from './snapshot/digest.ts';
 import type { TreeState } from './state.ts';
-import { StoredEvent, WrittenFile } from './stored.ts';
+import type { Directories } from './storage/directories.ts';
+import type { PathMap } from './storage/path-map.ts';
+import { StoredEvent, WrittenFile } from './storage/stored.ts';
 import type { Authorship, Digest, Event, File } from './types.ts';
 import { fileUsage, leaseUsage, overheadBytes } from './usage.ts';
 

@@ -1,11 +1,11 @@
 // Adjusts the state that a new epoch inherits from the previous one.
 import { decodeUtf8, type LeaseId, type LogIndex, logIndex, noIndex } from '../../base/index.ts';
 import { epochFile, keysDirectory } from '../paths/index.ts';
-import { addDigests, zeroDigest } from './digest.ts';
 import { Draft } from './draft.ts';
 import { advanceKeySpaces, holdKeySpaces, type KeySpaceState } from './keys.ts';
 import { leaseDigest } from './lease.ts';
 import { LeaseCounts } from './lease-counts.ts';
+import { addDigests, zeroDigest } from './snapshot/digest.ts';
 import type { TreeState, View } from './state.ts';
 import { leaseUsage } from './usage.ts';
 

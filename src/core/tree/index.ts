@@ -10,6 +10,7 @@
 export type { ApplyResult } from './apply.ts';
 export { apply } from './apply.ts';
 export { internAuthor, noAuthorship, operatorName } from './authors.ts';
+export { checkKeysRequest } from './commands/take-keys.ts';
 export { CursorCache } from './cursors.ts';
 export { describeEvent, describeReply } from './describe.ts';
 export { isFromEarlierEpoch, keysInNextEpoch, withoutSessions } from './earlier-epoch.ts';
@@ -53,7 +54,6 @@ export type { Lease, Session } from './lease.ts';
 export { isSingleFileLease, leaseKey, mayUseLease } from './lease.ts';
 export type { LeasePool } from './lease-counts.ts';
 export { countTowardsLimit, leasePoolFor } from './lease-counts.ts';
-export { decodeReply, encodeReply } from './replies.ts';
 export type { ChildAt, ListingSource, Scan } from './scans.ts';
 export {
   listMatches,
@@ -66,9 +66,10 @@ export {
   scanPage,
   scanStat,
 } from './scans.ts';
-export { encodeSnapshot, formatStateDigest } from './snapshot.ts';
-export type { SnapshotDecoder } from './snapshot-decoder.ts';
-export { createSnapshotDecoder } from './snapshot-decoder.ts';
+export type { SnapshotDecoder } from './snapshot/decoder.ts';
+export { createSnapshotDecoder } from './snapshot/decoder.ts';
+export { encodeSnapshot, formatStateDigest } from './snapshot/encoder.ts';
+export { decodeReply, encodeReply } from './snapshot/replies.ts';
 export type {
   TreeState,
   UnfilteredView,
@@ -78,10 +79,15 @@ export type {
   VisibleLease,
 } from './state.ts';
 export { defaultTreeLimits, emptyTree } from './state.ts';
-export type { CompactEvent } from './stored.ts';
-export { bodyLength, compactEvent, eventBodyBytes, expandEvent, wasLeased } from './stored.ts';
+export type { CompactEvent } from './storage/stored.ts';
+export {
+  bodyLength,
+  compactEvent,
+  eventBodyBytes,
+  expandEvent,
+  wasLeased,
+} from './storage/stored.ts';
 export { scanUsage } from './subtree-usage.ts';
-export { checkKeysRequest } from './take-keys.ts';
 export type {
   Author,
   Authorship,

@@ -1,12 +1,12 @@
 import { assert, isMember, must, noLease, parseNodeId } from '../../base/index.ts';
 import { commonPrefixLength, isBelow, type Path, rootPath } from '../paths/index.ts';
-import { DigestSum, sameDigest, zeroDigest } from './digest.ts';
-import { directoryAt, newEntries } from './directories.ts';
 import { checkEtcd } from './etcd/invariants.ts';
 import { createSavedReply, leaseDigest, leaseKey } from './lease.ts';
 import { LeaseCounts, leasePoolFor } from './lease-counts.ts';
 import { listSlots } from './slots.ts';
+import { DigestSum, sameDigest, zeroDigest } from './snapshot/digest.ts';
 import type { TreeState } from './state.ts';
+import { directoryAt, newEntries } from './storage/directories.ts';
 import { fileUsage, leaseUsage } from './usage.ts';
 
 /**

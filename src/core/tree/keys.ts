@@ -1,8 +1,8 @@
 // Key spaces record which keys have been issued, so that no key is issued twice.
 import { decodeText, type KeyForm, keyForms, utf8 } from '../../base/index.ts';
 import { baseName, heldKeysFile, isInKeys, keysDirectory, type Path } from '../paths/index.ts';
+import { badMutation, type Refusal } from './commands/guards.ts';
 import type { Draft } from './draft.ts';
-import { badMutation, type Refusal } from './guards.ts';
 import { emptyTree, type TreeState } from './state.ts';
 import { authorsVersion, type File } from './types.ts';
 

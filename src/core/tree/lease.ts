@@ -2,13 +2,13 @@
 import { type ClusterTime, fileLeaseWindow, type LeaseId, noLease } from '../../base/index.ts';
 import type { Path } from '../paths/index.ts';
 import { operatorName } from './authors.ts';
-import { ByteWriter } from './bytes.ts';
-import { copyDigest, mixBytes } from './digest.ts';
-import type { PathMap } from './path-map.ts';
-import { writeReply } from './replies.ts';
 import type { SavedReplies, SavedReply } from './saved-replies.ts';
+import { ByteWriter } from './snapshot/bytes.ts';
+import { copyDigest, mixBytes } from './snapshot/digest.ts';
+import { writeReply } from './snapshot/replies.ts';
+import type { PathMap } from './storage/path-map.ts';
+import { undoBytesMax, type Weigh } from './storage/undo.ts';
 import type { Author, Digest, Reply } from './types.ts';
-import { undoBytesMax, type Weigh } from './undo.ts';
 
 export type Lease = {
   readonly id: LeaseId;

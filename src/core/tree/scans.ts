@@ -11,7 +11,7 @@ import {
 } from '../paths/index.ts';
 import type { CursorCache } from './cursors.ts';
 import type { View } from './state.ts';
-import { bodyLength } from './stored.ts';
+import { bodyLength } from './storage/stored.ts';
 import type { FileMatch, Stat } from './views.ts';
 
 /** Yields the cost of the work since the last yield, where 1 is about one examined file, and returns the result. */

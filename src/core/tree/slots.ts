@@ -7,10 +7,10 @@ import {
   utf8,
 } from '../../base/index.ts';
 import { isInSlots, isSlot, type Path, slotName, slotsDirectory } from '../paths/index.ts';
+import type { Refusal } from './commands/guards.ts';
 import type { Draft } from './draft.ts';
-import type { Refusal } from './guards.ts';
-import type { PathMap } from './path-map.ts';
 import type { TreeState } from './state.ts';
+import type { PathMap } from './storage/path-map.ts';
 import type { File } from './types.ts';
 
 /**

@@ -13,13 +13,13 @@ import {
   type Term,
 } from '../../base/index.ts';
 import type { Path } from '../paths/index.ts';
-import { zeroDigest } from './digest.ts';
-import { Directories } from './directories.ts';
 import type { EtcdState } from './etcd/state.ts';
 import { type Lease, weighLease } from './lease.ts';
 import { LeaseCounts } from './lease-counts.ts';
-import { PathMap } from './path-map.ts';
-import { bodyLength } from './stored.ts';
+import { zeroDigest } from './snapshot/digest.ts';
+import { Directories } from './storage/directories.ts';
+import { PathMap } from './storage/path-map.ts';
+import { bodyLength } from './storage/stored.ts';
 import type { Digest, Event, File, TreeLimits } from './types.ts';
 
 /**

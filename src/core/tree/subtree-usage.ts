@@ -9,10 +9,10 @@ import {
   type Path,
   rootPath,
 } from '../paths/index.ts';
-import { directoryAt, newEntries } from './directories.ts';
 import { listMatches, type Scan } from './scans.ts';
 import type { View } from './state.ts';
-import { bodyLength } from './stored.ts';
+import { directoryAt, newEntries } from './storage/directories.ts';
+import { bodyLength } from './storage/stored.ts';
 import { fileUsage, overheadBytes } from './usage.ts';
 import type { FileMatch } from './views.ts';
 

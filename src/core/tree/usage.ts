@@ -9,13 +9,13 @@ import {
   rootPath,
   slotsDirectory,
 } from '../paths/index.ts';
-import { isDeep, newEntries } from './directories.ts';
 import type { EtcdState } from './etcd/state.ts';
 import type { EtcdAction, EtcdImportedKey, EtcdOperation, EtcdPut } from './etcd/types.ts';
 import type { Lease } from './lease.ts';
 import { resultBytes } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
-import { bodyLength } from './stored.ts';
+import { isDeep, newEntries } from './storage/directories.ts';
+import { bodyLength } from './storage/stored.ts';
 import type { Command, File, Operation } from './types.ts';
 
 /** Bytes that each object occupies in addition to its path and value, rounded up from measurements on Node 20. */

@@ -20,7 +20,8 @@ import {
 import { Certificates } from '../../io/tls/index.ts';
 import type { BackupHealth } from '../../protocol/native/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
-import { ConnectionLimiter, type ListenerTls, WebListener } from '../api/listeners/index.ts';
+import { ConnectionLimiter, type ListenerTls } from '../api/listeners/index.ts';
+import { WebListener } from '../api/web/listener/index.ts';
 import { knowsSuccessor } from '../backup/index.ts';
 import {
   configuredAddresses,

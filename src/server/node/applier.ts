@@ -20,11 +20,11 @@ import {
 import { History, type PinStep, WatchHub } from '../../core/watch/index.ts';
 import { toChange } from '../../protocol/index.ts';
 import type { CommonDeps } from './common.ts';
-import type { DigestExchange } from './digest-exchange.ts';
-import { digestEveryEntries } from './digest-exchange.ts';
-import type { KeyGuard } from './key-guard.ts';
-import type { Leases } from './leases.ts';
-import type { Writes } from './writes.ts';
+import type { DigestExchange } from './integrity/digest-exchange.ts';
+import { digestEveryEntries } from './integrity/digest-exchange.ts';
+import type { Leases } from './leases/leases.ts';
+import type { KeyGuard } from './writes/key-guard.ts';
+import type { Writes } from './writes/writes.ts';
 
 export type ApplierDeps = CommonDeps & {
   readonly writes: Writes;

@@ -11,7 +11,7 @@ import type { Command } from '../../core/tree/index.ts';
 import type { Clock, Logger, LogStore, PeerLinks } from '../../io/interfaces/index.ts';
 import type { Counters } from './counters.ts';
 import type { NodeOptions } from './options.ts';
-import type { Outbox } from './outbox.ts';
+import type { Outbox } from './peers/outbox.ts';
 import type { ProposalWaiter, ViewWaiter } from './types.ts';
 
 /** The callbacks through which components reach the node that owns them. */

@@ -21,19 +21,14 @@ import type {
   SnapshotStore,
 } from '../../io/interfaces/index.ts';
 import { Applier } from './applier.ts';
-import { BackupRelay } from './backup-relay.ts';
 import type { CommonDeps, ComponentOwner } from './common.ts';
 import { Counters } from './counters.ts';
-import { DigestExchange } from './digest-exchange.ts';
-import { DiskSpaceMonitor } from './disk-space-monitor.ts';
-import { Feed } from './feed.ts';
-import { KeepAlives } from './keep-alives.ts';
-import { KeyGuard } from './key-guard.ts';
-import { LagTracker } from './lag.ts';
-import { LeaderClock } from './leader-clock.ts';
-import { Leases } from './leases.ts';
-import { Liveness } from './liveness.ts';
-import { MembershipChanges } from './membership-changes.ts';
+import { DigestExchange } from './integrity/digest-exchange.ts';
+import { Quarantine } from './integrity/quarantine.ts';
+import { RollbackDetector, startsInMemory } from './integrity/rollback-detector.ts';
+import { KeepAlives } from './leases/keep-alives.ts';
+import { LeaderClock } from './leases/leader-clock.ts';
+import { Leases } from './leases/leases.ts';
 import {
   defaultTiming,
   type LocalCopier,
@@ -41,19 +36,24 @@ import {
   type NodeOptions,
   type Timing,
 } from './options.ts';
-import { Outbox } from './outbox.ts';
-import { Peers } from './peers.ts';
-import { Quarantine } from './quarantine.ts';
-import { Quota } from './quota.ts';
-import { Reads } from './reads.ts';
-import { RevisionWaiters } from './revision-waiters.ts';
-import { RollbackDetector, startsInMemory } from './rollback-detector.ts';
-import { SnapshotReaders } from './snapshot-readers.ts';
-import { SnapshotReceiver } from './snapshot-receiver.ts';
-import { SnapshotSender } from './snapshot-sender.ts';
-import { SnapshotWriter } from './snapshot-writer.ts';
-import { StateAge } from './state-age.ts';
-import { Writes } from './writes.ts';
+import { LagTracker } from './peers/lag.ts';
+import { Liveness } from './peers/liveness.ts';
+import { Outbox } from './peers/outbox.ts';
+import { Peers } from './peers/peers.ts';
+import { Feed } from './reads/feed.ts';
+import { Reads } from './reads/reads.ts';
+import { RevisionWaiters } from './reads/revision-waiters.ts';
+import { StateAge } from './reads/state-age.ts';
+import { SnapshotReaders } from './snapshots/readers.ts';
+import { SnapshotReceiver } from './snapshots/receiver.ts';
+import { SnapshotSender } from './snapshots/sender.ts';
+import { SnapshotWriter } from './snapshots/writer.ts';
+import { BackupRelay } from './writes/backup-relay.ts';
+import { DiskSpaceMonitor } from './writes/disk-space-monitor.ts';
+import { KeyGuard } from './writes/key-guard.ts';
+import { MembershipChanges } from './writes/membership-changes.ts';
+import { Quota } from './writes/quota.ts';
+import { Writes } from './writes/writes.ts';
 
 /**
  * Creates and holds the components of a node. Each component receives this whole object, and

@@ -9,15 +9,14 @@
 export type { EventWatcher, PastEvent, PinStep } from '../../core/watch/index.ts';
 export type { ClientNode } from './client-node.ts';
 export type { NodeCounts } from './counters.ts';
-export type { FeedChunk, FeedPosition, LogFeed } from './feed.ts';
+export type { OlderCopyPlan } from './integrity/older-copy-plan.ts';
+export { startsInMemory } from './integrity/rollback-detector.ts';
 export { Node, type NodeHandle } from './node.ts';
-export type { OlderCopyPlan } from './older-copy-plan.ts';
 export type { LocalCopier, NodeDeps, NodeEvents, NodeOptions, Timing } from './options.ts';
 export { defaultNodeOptions, defaultTiming } from './options.ts';
-export { readPublishedQuota } from './quota.ts';
+export type { FeedChunk, FeedPosition, LogFeed } from './reads/feed.ts';
+export { type Lane, runScan, Scheduler, Slice, type Task } from './reads/scheduler.ts';
 export { Replica, type SourceStatus, type Upstream } from './replica.ts';
-export { startsInMemory } from './rollback-detector.ts';
-export { type Lane, runScan, Scheduler, Slice, type Task } from './scheduler.ts';
 export type {
   Cancel,
   LeaseWaiter,
@@ -27,3 +26,4 @@ export type {
   ProposalWaiter,
   ViewWaiter,
 } from './types.ts';
+export { readPublishedQuota } from './writes/quota.ts';

@@ -21,14 +21,14 @@ import type { Timer } from '../../io/interfaces/index.ts';
 import { type BackupProgress, peerVersionFor } from '../../protocol/index.ts';
 import { Components } from './components.ts';
 import type { NodeCounts } from './counters.ts';
-import type { LogFeed } from './feed.ts';
+import type { OlderCopyPlan } from './integrity/older-copy-plan.ts';
 import { Loop } from './loop.ts';
 import { Notifications } from './notifications.ts';
-import type { OlderCopyPlan } from './older-copy-plan.ts';
 import type { NodeDeps, NodeEvents, NodeOptions } from './options.ts';
-import type { Peers } from './peers.ts';
+import type { Peers } from './peers/peers.ts';
+import type { LogFeed } from './reads/feed.ts';
 import { diverged, outcomeError, overloaded, unavailableError } from './refusals.ts';
-import type { SnapshotReaders } from './snapshot-readers.ts';
+import type { SnapshotReaders } from './snapshots/readers.ts';
 import { createNodeStatus } from './status.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
 

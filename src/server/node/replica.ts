@@ -22,8 +22,8 @@ import type { Clock } from '../../io/interfaces/index.ts';
 import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
 import { Node } from './node.ts';
 import type { NodeDeps, NodeOptions } from './options.ts';
+import { CommitTracker } from './reads/state-age.ts';
 import { checkVersion, diverged, outcomeError, overloaded } from './refusals.ts';
-import { CommitTracker } from './state-age.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
 
 /**

@@ -9,7 +9,7 @@ import type {
 } from '../../base/index.ts';
 import type { Position, RaftView } from '../../core/raft/index.ts';
 import type { Reply, View } from '../../core/tree/index.ts';
-import type { DigestComparison } from './digest-comparison.ts';
+import type { DigestComparison } from './integrity/digest-comparison.ts';
 
 /** Callbacks for the outcome of a command. Exactly one of them is called, once (N2). */
 export type ProposalWaiter = {

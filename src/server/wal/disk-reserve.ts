@@ -2,7 +2,7 @@
 // disk is full.
 import { isDiskFull, limits } from '../../base/index.ts';
 import type { Disk, DiskSpace } from '../../io/interfaces/index.ts';
-import { names } from './layout.ts';
+import { names } from './format/layout.ts';
 import type { OldSegments } from './old-segments.ts';
 import { createZeroFilled, type SegmentPreallocator } from './segment-preallocator.ts';
 

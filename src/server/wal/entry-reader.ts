@@ -5,8 +5,8 @@ import type { Position } from '../../core/raft/index.ts';
 import type { Disk, LogReadResult } from '../../io/interfaces/index.ts';
 import type { LogExtent } from './extent.ts';
 import { withFile } from './files.ts';
-import { Replay } from './replay.ts';
-import { type ReadRecord, SegmentScanner, type SyncMark } from './segment-scanner.ts';
+import { Replay } from './recovery/replay.ts';
+import { type ReadRecord, SegmentScanner, type SyncMark } from './recovery/segment-scanner.ts';
 import { type ReadRange, SparseIndex } from './sparse-index.ts';
 
 /** The number of bytes that are parsed without yielding to the event loop. */

@@ -1,6 +1,6 @@
 import { assert } from '../../base/index.ts';
 import type { Disk, DiskFile } from '../../io/interfaces/index.ts';
-import { corruptError } from './corrupt.ts';
+import { corruptError } from './recovery/corrupt.ts';
 
 /** Calls `use` with `file` and closes the file afterwards, even on failure. */
 export async function withFile<T>(file: DiskFile, use: (file: DiskFile) => Promise<T>): Promise<T> {

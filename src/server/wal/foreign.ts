@@ -3,10 +3,10 @@
 import { ClusterError, decodeUtf8 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { withFile } from './files.ts';
+import { isSnapshotName, names, parseSegmentNumber } from './format/layout.ts';
 import { slotBytes } from './hard-state.ts';
 import { type Identity, isUnfinished, readIdentity } from './identity.ts';
-import { isSnapshotName, names, parseSegmentNumber } from './layout.ts';
-import { tryRead, unreadable } from './unreadable.ts';
+import { tryRead, unreadable } from './recovery/unreadable.ts';
 
 const isOurs: Readonly<Record<string, (name: string) => boolean>> = {
   [names.log]: (name) =>

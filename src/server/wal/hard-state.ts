@@ -11,12 +11,12 @@ import {
 import type { HardState, Position } from '../../core/raft/index.ts';
 import type { Disk, DiskFile } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
-import { type Damage, dataLostError, decodeVerified } from './corrupt.ts';
-import { unwrap, wrap } from './envelope.ts';
-import { encodeFlag, encodePosition, encodeText, encodeU64 } from './fields.ts';
 import { createFile, openExisting, withFile } from './files.ts';
-import { names } from './layout.ts';
-import { tryRead, unreadable } from './unreadable.ts';
+import { unwrap, wrap } from './format/envelope.ts';
+import { encodeFlag, encodePosition, encodeText, encodeU64 } from './format/fields.ts';
+import { names } from './format/layout.ts';
+import { type Damage, dataLostError, decodeVerified } from './recovery/corrupt.ts';
+import { tryRead, unreadable } from './recovery/unreadable.ts';
 
 /** The durable state of a node apart from its log. */
 export type SavedState = HardState & {

@@ -8,11 +8,11 @@ import {
 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
-import { corruptError, decodeVerified } from './corrupt.ts';
-import { readWrapped, writeWrapped } from './envelope.ts';
-import { encodeFlag, encodeText, encodeU32, encodeU64, readNodeId } from './fields.ts';
-import { names } from './layout.ts';
-import { unreadable } from './unreadable.ts';
+import { readWrapped, writeWrapped } from './format/envelope.ts';
+import { encodeFlag, encodeText, encodeU32, encodeU64, readNodeId } from './format/fields.ts';
+import { names } from './format/layout.ts';
+import { corruptError, decodeVerified } from './recovery/corrupt.ts';
+import { unreadable } from './recovery/unreadable.ts';
 
 /**
  * The identity of the node that owns a data directory. The directory has no owner until this is

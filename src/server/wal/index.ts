@@ -5,12 +5,13 @@
 // no gaps and contains everything that was synced (D1), and a truncated tail never returns (D2). If
 // durable data is lost, recovery repairs it, refuses to start, or marks the node as suspect,
 // meaning that it may have lost entries that it acknowledged (D4).
-export type { DataDirProblem, DataDirReport, DataDirVerdict } from './check.ts';
-export { checkDataDir } from './check.ts';
-export { isLost } from './corrupt.ts';
+
 export type { Identity } from './identity.ts';
 export type { MemoryLog } from './memory-log.ts';
 export { createMemoryLog } from './memory-log.ts';
+export type { DataDirProblem, DataDirReport, DataDirVerdict } from './recovery/check.ts';
+export { checkDataDir } from './recovery/check.ts';
+export { isLost } from './recovery/corrupt.ts';
 export type { RejoinNote } from './rejoin.ts';
 export type { WalDeps, WalOptions } from './wal.ts';
 export { openWal, Wal, walDefaults } from './wal.ts';

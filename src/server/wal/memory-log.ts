@@ -7,7 +7,7 @@ import type {
   SnapshotSource,
   SnapshotStore,
 } from '../../io/interfaces/index.ts';
-import { noSnapshot } from './recovery.ts';
+import { noSnapshot } from './recovery/recovery.ts';
 
 /**
  * The log of a node without a disk. Nothing survives the process, so the node uses a new id on

@@ -1,5 +1,5 @@
 import type { Disk } from '../../io/interfaces/index.ts';
-import { names } from './layout.ts';
+import { names } from './format/layout.ts';
 import type { Segment } from './segments.ts';
 import type { SparseIndex } from './sparse-index.ts';
 

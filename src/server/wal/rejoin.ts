@@ -1,11 +1,11 @@
 import { assert, concatBytes, type Lineage, type NodeId } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
-import { corruptError, decodeVerified } from './corrupt.ts';
-import { readWrapped, writeWrapped } from './envelope.ts';
-import { encodeText, readNodeId } from './fields.ts';
+import { readWrapped, writeWrapped } from './format/envelope.ts';
+import { encodeText, readNodeId } from './format/fields.ts';
+import { names } from './format/layout.ts';
 import { encodeLineage, readLineage } from './identity.ts';
-import { names } from './layout.ts';
+import { corruptError, decodeVerified } from './recovery/corrupt.ts';
 
 /**
  * The note that a removed node writes before it moves its data aside. While the note exists, the

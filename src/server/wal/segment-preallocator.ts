@@ -2,7 +2,7 @@
 import { assert, isDiskFull } from '../../base/index.ts';
 import type { Disk, DiskFile, Logger } from '../../io/interfaces/index.ts';
 import { createFile, parentDirectory } from './files.ts';
-import { headerBytes, names, preparedPath } from './layout.ts';
+import { headerBytes, names, preparedPath } from './format/layout.ts';
 
 export type PreparedSegment = { readonly file: DiskFile; readonly size: number };
 

@@ -1,9 +1,8 @@
 // Creates and lists segment files. A segment is zero-filled in advance and gets its header and
 // number when it becomes active.
 import type { Disk } from '../../io/interfaces/index.ts';
-import { corruptError, type Damage, decodeVerified, isLaterRelease } from './corrupt.ts';
-import { readChecksum } from './envelope.ts';
 import { openExisting, withFile } from './files.ts';
+import { readChecksum } from './format/envelope.ts';
 import {
   headerBytes,
   names,
@@ -11,7 +10,7 @@ import {
   parseSegmentNumber,
   preparedPath,
   segmentPath,
-} from './layout.ts';
+} from './format/layout.ts';
 import {
   decodeHeader,
   decodeNextMarker,
@@ -19,9 +18,10 @@ import {
   encodeNextMarker,
   type NextSegmentMarker,
   type SegmentHeader,
-} from './segment-header.ts';
+} from './format/segment-header.ts';
+import { corruptError, type Damage, decodeVerified, isLaterRelease } from './recovery/corrupt.ts';
+import { tryRead, unreadable } from './recovery/unreadable.ts';
 import type { PreparedSegment } from './segment-preallocator.ts';
-import { tryRead, unreadable } from './unreadable.ts';
 
 /** A segment on disk with a valid header. */
 export type Segment = {

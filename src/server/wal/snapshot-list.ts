@@ -3,11 +3,11 @@
 import type { NodeId } from '../../base/index.ts';
 import type { SnapshotMeta } from '../../core/raft/index.ts';
 import type { Disk, ReadableFile } from '../../io/interfaces/index.ts';
-import { CorruptError, corruptError } from './corrupt.ts';
 import { withFile } from './files.ts';
-import { isSnapshotName, names } from './layout.ts';
-import { readChunk, readLayout, type SnapshotLayout } from './snapshot-format.ts';
-import { tryRead, unreadable } from './unreadable.ts';
+import { isSnapshotName, names } from './format/layout.ts';
+import { readChunk, readLayout, type SnapshotLayout } from './format/snapshot-format.ts';
+import { CorruptError, corruptError } from './recovery/corrupt.ts';
+import { tryRead, unreadable } from './recovery/unreadable.ts';
 
 /** An intact, durable snapshot. */
 export type StoredSnapshot = {

@@ -9,18 +9,17 @@ import type {
   SnapshotSource,
   SnapshotStore,
 } from '../../io/interfaces/index.ts';
-import { moveToDamaged } from './damaged.ts';
-import { readChecksum } from './envelope.ts';
 import type { LogExtent } from './extent.ts';
-import { toDataView } from './fields.ts';
 import { createFile } from './files.ts';
+import { readChecksum } from './format/envelope.ts';
+import { toDataView } from './format/fields.ts';
 import {
   divergedStatePath,
   isDivergedStateName,
   names,
   snapshotPartPath,
   snapshotPath,
-} from './layout.ts';
+} from './format/layout.ts';
 import {
   chunkBytes,
   chunkSeed,
@@ -29,7 +28,8 @@ import {
   readChunk,
   readLayout,
   type SnapshotLayout,
-} from './snapshot-format.ts';
+} from './format/snapshot-format.ts';
+import { moveToDamaged } from './recovery/damaged.ts';
 import type { SnapshotList, StoredSnapshot } from './snapshot-list.ts';
 
 /** Syncing a snapshot in steps lets the log use the disk in between. */

@@ -2,9 +2,9 @@
 // middle of the log. It accounts for entries that were later truncated.
 import { type LogIndex, logIndex } from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
-import { recordsOffset } from './layout.ts';
-import { restartKind, truncateKind } from './record.ts';
-import type { ReadRecord, SyncMark } from './segment-scanner.ts';
+import { recordsOffset } from './format/layout.ts';
+import { restartKind, truncateKind } from './format/record.ts';
+import type { ReadRecord, SyncMark } from './recovery/segment-scanner.ts';
 import type { Segment } from './segments.ts';
 
 /**

@@ -1,9 +1,9 @@
 import { concatBytes, decodeUtf8, limits, type NodeId, utf8 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { decodeKnownStarts, encodeKnownStarts, type KnownStarts } from '../../protocol/index.ts';
-import { decodeVerified } from './corrupt.ts';
-import { readWrapped, writeWrapped } from './envelope.ts';
-import { names } from './layout.ts';
+import { readWrapped, writeWrapped } from './format/envelope.ts';
+import { names } from './format/layout.ts';
+import { decodeVerified } from './recovery/corrupt.ts';
 
 /** Version 1: 16 characters of node id, then `encodeKnownStarts`. */
 const format = { magic: 'dzr-strt', version: 1 };

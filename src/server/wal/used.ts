@@ -1,8 +1,8 @@
 import type { Disk } from '../../io/interfaces/index.ts';
 import { openExisting, withFile } from './files.ts';
+import { names } from './format/layout.ts';
+import { readRing } from './format/segment-header.ts';
 import { wasEverStarted } from './hard-state.ts';
-import { names } from './layout.ts';
-import { readRing } from './segment-header.ts';
 import { isGap, listSegments } from './segments.ts';
 
 /**

@@ -23,15 +23,17 @@ import type {
   StartsStore,
 } from '../../io/interfaces/index.ts';
 import type { KnownStarts } from '../../protocol/index.ts';
-import { corruptError } from './corrupt.ts';
-import { type ExaminedDataDir, examine, readLatestMembership } from './examine.ts';
 import { openExisting, writeAtomically } from './files.ts';
 import { clearForRestore, rejectForeignFiles } from './foreign.ts';
+import { names, preparingPath, segmentBytesMin, snapshotPartPath } from './format/layout.ts';
 import { createHardState, type HardStateFile, openHardState } from './hard-state.ts';
 import { type Identity, readIdentity, writeIdentity } from './identity.ts';
-import { names, preparingPath, segmentBytesMin, snapshotPartPath } from './layout.ts';
 import { Log } from './log.ts';
-import type { LogImage } from './recovery.ts';
+import { corruptError } from './recovery/corrupt.ts';
+import { type ExaminedDataDir, examine, readLatestMembership } from './recovery/examine.ts';
+import type { LogImage } from './recovery/recovery.ts';
+import { repair } from './recovery/repair.ts';
+import { finishTailRewrite, rewriteTail } from './recovery/rewrite-tail.ts';
 import {
   clearRejoinNote,
   moveDataAside,
@@ -39,8 +41,6 @@ import {
   readRejoinNote,
   writeRejoinNote,
 } from './rejoin.ts';
-import { repair } from './repair.ts';
-import { finishTailRewrite, rewriteTail } from './rewrite-tail.ts';
 import { SegmentPreallocator } from './segment-preallocator.ts';
 import { activateSegment, writeNextMarker } from './segments.ts';
 import { DiskSnapshotStore } from './snapshots.ts';

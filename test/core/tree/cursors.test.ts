@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { must } from '../../../src/base/index.ts';
 import { compileGlob, type Path, path } from '../../../src/core/paths/index.ts';
 import { CursorCache, children, fileAt, type View, walk } from '../../../src/core/tree/index.ts';
-import { PathMapBuilder } from '../../../src/core/tree/path-map.ts';
+import { PathMapBuilder } from '../../../src/core/tree/storage/path-map.ts';
 import type { File } from '../../../src/core/tree/types.ts';
 import { childAt, matchAt } from '../../support/scan.ts';
 import { Driver } from './driver.ts';

@@ -2,13 +2,13 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { leaseId, revision } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
+import { type File, noAuthorship } from '../../../src/core/tree/index.ts';
 import {
   computeBytesDigest,
   DigestSum,
   digestHex,
   zeroDigest,
-} from '../../../src/core/tree/digest.ts';
-import { type File, noAuthorship } from '../../../src/core/tree/index.ts';
+} from '../../../src/core/tree/snapshot/digest.ts';
 
 const createFile = (body: Uint8Array, created = 1, changed = 2, lease = 0): File => ({
   body,

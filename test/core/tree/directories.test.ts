@@ -7,9 +7,9 @@ import {
   parentPath,
   path,
 } from '../../../src/core/paths/index.ts';
-import { shallowDepthMax } from '../../../src/core/tree/directories.ts';
 import { checkTree, createSnapshotDecoder, encodeSnapshot } from '../../../src/core/tree/index.ts';
-import { fileAbove } from '../../../src/core/tree/namespace.ts';
+import { shallowDepthMax } from '../../../src/core/tree/storage/directories.ts';
+import { fileAbove } from '../../../src/core/tree/storage/namespace.ts';
 import { Driver } from './driver.ts';
 
 function reloaded(state) {

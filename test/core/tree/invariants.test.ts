@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { leaseId, must, noBytes, revision, utf8 } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
-import { DigestSum, zeroDigest } from '../../../src/core/tree/digest.ts';
 import { checkTree, checkTreeStep, type TreeState } from '../../../src/core/tree/index.ts';
+import { DigestSum, zeroDigest } from '../../../src/core/tree/snapshot/digest.ts';
 import { Driver, idOf } from './driver.ts';
 
 function validState(): TreeState {

@@ -4,11 +4,11 @@ import { expect, test } from 'vitest';
 import { decodeUtf8, noLease, utf8 } from '../../../src/base/index.ts';
 import { comparePaths, path } from '../../../src/core/paths/index.ts';
 import { internAuthor } from '../../../src/core/tree/authors.ts';
-import { ByteWriter } from '../../../src/core/tree/bytes.ts';
-import { hashPath } from '../../../src/core/tree/hash.ts';
-import { PackedFilesBuilder } from '../../../src/core/tree/packed-files.ts';
-import { PathMap } from '../../../src/core/tree/path-map.ts';
-import { StoredFile } from '../../../src/core/tree/stored.ts';
+import { ByteWriter } from '../../../src/core/tree/snapshot/bytes.ts';
+import { hashPath } from '../../../src/core/tree/snapshot/hash.ts';
+import { PackedFilesBuilder } from '../../../src/core/tree/storage/packed-files.ts';
+import { PathMap } from '../../../src/core/tree/storage/path-map.ts';
+import { StoredFile } from '../../../src/core/tree/storage/stored.ts';
 
 const numbered = (i) => path(`/d${i % 7}/n-${i % 3}/${i}`);
 const inOrder = (count) => Array.from({ length: count }, (_, i) => numbered(i)).sort(comparePaths);

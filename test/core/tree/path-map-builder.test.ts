@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { AssertionError } from '../../../src/base/index.ts';
 import { comparePaths, type Path, path } from '../../../src/core/paths/index.ts';
-import { PathMap, PathMapBuilder } from '../../../src/core/tree/path-map.ts';
+import { PathMap, PathMapBuilder } from '../../../src/core/tree/storage/path-map.ts';
 
 const numbered = (i: number): Path => path(`/d${i % 7}/n-${i % 3}/${i}`);
 const inOrder = (count: number): Path[] =>

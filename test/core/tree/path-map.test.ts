@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { comparePaths, type Path, path } from '../../../src/core/paths/index.ts';
-import { PathMap } from '../../../src/core/tree/path-map.ts';
+import { PathMap } from '../../../src/core/tree/storage/path-map.ts';
 
 type Step = { readonly kind: 'with' | 'without'; readonly path: Path; readonly value: number };
 

@@ -1,8 +1,8 @@
 import { describe, expect, test, vi } from 'vitest';
 import { createPrng } from '../../../src/base/index.ts';
 import { type Path, path } from '../../../src/core/paths/index.ts';
-import { PathMap } from '../../../src/core/tree/path-map.ts';
-import { ShardedMap, unshardedMax } from '../../../src/core/tree/sharded-map.ts';
+import { PathMap } from '../../../src/core/tree/storage/path-map.ts';
+import { ShardedMap, unshardedMax } from '../../../src/core/tree/storage/sharded-map.ts';
 
 const numbered = (i: number): Path => path(`/services/${i}/address`);
 

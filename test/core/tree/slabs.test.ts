@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Slabs } from '../../../src/core/tree/slabs.ts';
+import { Slabs } from '../../../src/core/tree/storage/slabs.ts';
 
 const some = (length: number, first: number): Uint8Array =>
   new Uint8Array(length).map((_, i) => first + i);

@@ -23,7 +23,7 @@ import {
   noAuthorship,
   type TreeState,
 } from '../../../src/core/tree/index.ts';
-import { PathMap } from '../../../src/core/tree/path-map.ts';
+import { PathMap } from '../../../src/core/tree/storage/path-map.ts';
 import { plainEvent, plainFile } from '../../support/plain.ts';
 import { Driver, idOf } from './driver.ts';
 

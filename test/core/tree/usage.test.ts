@@ -9,8 +9,8 @@ import {
   encodeSnapshot,
   treeUsage,
 } from '../../../src/core/tree/index.ts';
-import { PathMap } from '../../../src/core/tree/path-map.ts';
-import { UndoChunk, undoBytesMax } from '../../../src/core/tree/undo.ts';
+import { PathMap } from '../../../src/core/tree/storage/path-map.ts';
+import { UndoChunk, undoBytesMax } from '../../../src/core/tree/storage/undo.ts';
 import { Driver } from './driver.ts';
 
 function bootstrapped() {

@@ -1,9 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { parseGnuFlags } from '../../../src/cli/arguments/parse.ts';
 import { loadSettings } from '../../../src/cli/doozerd/load-settings.ts';
 import { doozerdFlagTable } from '../../../src/cli/doozerd/names.ts';
 import { daemonOptions } from '../../../src/cli/doozerd/options.ts';
-import { parseGnuFlags } from '../../../src/cli/gnu-flags.ts';
 import { nodeOptions, optionEntries } from '../../../src/server/daemon/config/index.ts';
 import { resolveNodeConfig } from '../../../src/server/embed/options.ts';
 

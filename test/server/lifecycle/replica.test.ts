@@ -11,7 +11,7 @@ import { Client, type ClientOptions } from '../../../src/client/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
 import { leaseKey } from '../../../src/core/tree/index.ts';
 import { listObstacles } from '../../../src/server/api/rpc/common/obstacles.ts';
-import { Feed, type FeedChunk } from '../../../src/server/node/feed.ts';
+import { Feed, type FeedChunk } from '../../../src/server/node/reads/feed.ts';
 import type { Machine } from '../../../src/sim/machine.ts';
 import { dialFrom } from '../../../src/sim/net/dial.ts';
 import { SimProcess } from '../../../src/sim/process.ts';

@@ -14,13 +14,17 @@ import {
 } from '../../../src/base/index.ts';
 import { emptyTree, type View } from '../../../src/core/tree/index.ts';
 import type { PeerLinks } from '../../../src/io/interfaces/index.ts';
-import { ForwardTracker } from '../../../src/server/node/forward-tracker.ts';
-import { LeaderClock } from '../../../src/server/node/leader-clock.ts';
-import { Liveness } from '../../../src/server/node/liveness.ts';
-import { MembershipChanges } from '../../../src/server/node/membership-changes.ts';
-import { Peers } from '../../../src/server/node/peers.ts';
-import { RevisionWaiters } from '../../../src/server/node/revision-waiters.ts';
-import { CommitTracker, StateAge, unheardMajorityMs } from '../../../src/server/node/state-age.ts';
+import { LeaderClock } from '../../../src/server/node/leases/leader-clock.ts';
+import { Liveness } from '../../../src/server/node/peers/liveness.ts';
+import { Peers } from '../../../src/server/node/peers/peers.ts';
+import { RevisionWaiters } from '../../../src/server/node/reads/revision-waiters.ts';
+import {
+  CommitTracker,
+  StateAge,
+  unheardMajorityMs,
+} from '../../../src/server/node/reads/state-age.ts';
+import { ForwardTracker } from '../../../src/server/node/writes/forward-tracker.ts';
+import { MembershipChanges } from '../../../src/server/node/writes/membership-changes.ts';
 import { idOf } from '../../support/cluster.ts';
 
 const a = idOf('A');

@@ -12,8 +12,11 @@ import { emptyTree } from '../../../src/core/tree/index.ts';
 import {
   compareDigests,
   type DigestComparison,
-} from '../../../src/server/node/digest-comparison.ts';
-import { DigestExchange, DigestPoints } from '../../../src/server/node/digest-exchange.ts';
+} from '../../../src/server/node/integrity/digest-comparison.ts';
+import {
+  DigestExchange,
+  DigestPoints,
+} from '../../../src/server/node/integrity/digest-exchange.ts';
 import { idOf, letterOf } from '../../support/cluster.ts';
 import { componentsWith } from './support.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { soleMembership } from '../../../src/base/index.ts';
 import { nextEpoch } from '../../../src/server/lifecycle/index.ts';
-import { countMissingVoters } from '../../../src/server/node/first-voters.ts';
+import { countMissingVoters } from '../../../src/server/node/writes/first-voters.ts';
 import { idOf } from '../../support/cluster.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { FakeLogCluster } from '../backup/fake-log-cluster.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { GroupCommit } from '../../../src/server/node/group-commit.ts';
+import { GroupCommit } from '../../../src/server/node/writes/group-commit.ts';
 
 const few = 100;
 

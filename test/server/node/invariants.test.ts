@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { limits, nodeId } from '../../../src/base/index.ts';
-import { BootHistory } from '../../../src/server/node/boot-history.ts';
-import { StartupConfirmation } from '../../../src/server/node/startup-confirmation.ts';
+import { BootHistory } from '../../../src/server/node/integrity/boot-history.ts';
+import { StartupConfirmation } from '../../../src/server/node/integrity/startup-confirmation.ts';
 
 test('N5: a node on an outdated copy of its data directory cannot become active', () => {
   const confirmation = new StartupConfirmation(nodeId('A'.repeat(16)), true);

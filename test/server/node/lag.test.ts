@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { LagTracker } from '../../../src/server/node/lag.ts';
+import { LagTracker } from '../../../src/server/node/peers/lag.ts';
 
 const view = (commitIndex, last, matched, role = 'leader') => ({
   role,

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { fileLeaseWindow, leaseId, term, utf8 } from '../../../src/base/index.ts';
 import { fileAt } from '../../../src/core/tree/index.ts';
-import { LeaseQueue, Leases } from '../../../src/server/node/leases.ts';
+import { LeaseQueue, Leases } from '../../../src/server/node/leases/leases.ts';
 import { Cluster, pathOf } from '../../support/cluster.ts';
 import { componentsWith } from './support.ts';
 

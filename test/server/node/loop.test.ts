@@ -3,7 +3,7 @@ import { logIndex, term } from '../../../src/base/index.ts';
 import type { Entry, Input, Output, Persist } from '../../../src/core/raft/index.ts';
 import { emptyTree } from '../../../src/core/tree/index.ts';
 import { Loop } from '../../../src/server/node/loop.ts';
-import { Reads } from '../../../src/server/node/reads.ts';
+import { Reads } from '../../../src/server/node/reads/reads.ts';
 import { idOf } from '../../support/cluster.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { outputOf } from '../../support/output.ts';

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { bootNumber, ClusterError, Ring, revision, term, utf8 } from '../../../src/base/index.ts';
-import { Proposals } from '../../../src/server/node/proposals.ts';
+import { Proposals } from '../../../src/server/node/writes/proposals.ts';
 
 const unknown = new ClusterError('ERR_OUTCOME_UNKNOWN', 'unknown');
 const none = new ClusterError('ERR_NO_LEADER', 'none');

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { limits, unlimitedBudget } from '../../../src/base/index.ts';
 import { defaultTreeLimits, treeUsage } from '../../../src/core/tree/index.ts';
-import { Quota } from '../../../src/server/node/quota.ts';
+import { Quota } from '../../../src/server/node/writes/quota.ts';
 import { Driver } from '../../core/tree/driver.ts';
 import { Cluster, idOf, pathOf } from '../../support/cluster.ts';
 

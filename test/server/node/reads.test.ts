@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ClusterError, logIndex, noIndex } from '../../../src/base/index.ts';
 import { emptyTree } from '../../../src/core/tree/index.ts';
-import { Reads } from '../../../src/server/node/reads.ts';
+import { Reads } from '../../../src/server/node/reads/reads.ts';
 
 const late = new ClusterError('ERR_NO_LEADER', 'no quorum');
 const view = emptyTree();

@@ -7,7 +7,7 @@ import {
   soleMembership,
 } from '../../../src/base/index.ts';
 import { decodeStartsReport, encodeStartsReport } from '../../../src/protocol/index.ts';
-import { RollbackDetector } from '../../../src/server/node/rollback-detector.ts';
+import { RollbackDetector } from '../../../src/server/node/integrity/rollback-detector.ts';
 import { componentsWith } from './support.ts';
 
 const peer = nodeId('B'.repeat(16));

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { ClusterError, limits } from '../../../src/base/index.ts';
 import { emptyTree } from '../../../src/core/tree/index.ts';
 import { encodedEntryLength } from '../../../src/protocol/index.ts';
-import { SnapshotWriter } from '../../../src/server/node/snapshot-writer.ts';
+import { SnapshotWriter } from '../../../src/server/node/snapshots/writer.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { FakeNodeStore } from '../../support/fake-node-store.ts';
 import { lineLogger } from '../../support/line-logger.ts';

@@ -12,7 +12,7 @@ import {
 import type { Input, RaftView } from '../../../src/core/raft/index.ts';
 import { emptyTree } from '../../../src/core/tree/index.ts';
 import type { NodeMessage } from '../../../src/protocol/index.ts';
-import { Writes } from '../../../src/server/node/writes.ts';
+import { Writes } from '../../../src/server/node/writes/writes.ts';
 import { idOf, pathOf } from '../../support/cluster.ts';
 import { componentsWith } from './support.ts';
 

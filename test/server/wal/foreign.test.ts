@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
-import { names } from '../../../src/server/wal/layout.ts';
+import { names } from '../../../src/server/wal/format/layout.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
 import { identity, open } from './support.ts';
 

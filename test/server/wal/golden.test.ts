@@ -2,8 +2,11 @@
 // needs a new version.
 import { describe, expect, test } from 'vitest';
 import { clusterId, logIndex, noBytes, utf8 } from '../../../src/base/index.ts';
+import {
+  decodeNextMarker,
+  encodeNextMarker,
+} from '../../../src/server/wal/format/segment-header.ts';
 import { type Wal, walDefaults } from '../../../src/server/wal/index.ts';
-import { decodeNextMarker, encodeNextMarker } from '../../../src/server/wal/segment-header.ts';
 import { type MemoryDisk, memoryDisk } from '../../support/memory-disk.ts';
 import {
   at,

@@ -1,8 +1,8 @@
 // Files with correct checksums and malformed contents.
 import { describe, expect, test } from 'vitest';
+import { truncateKind } from '../../../src/server/wal/format/record.ts';
 import { checkDataDir } from '../../../src/server/wal/index.ts';
-import { truncateKind } from '../../../src/server/wal/record.ts';
-import { Replay } from '../../../src/server/wal/replay.ts';
+import { Replay } from '../../../src/server/wal/recovery/replay.ts';
 import { regionsOf, reseal } from '../../../tools/fuzz/data-directory.mjs';
 import { lineage } from '../../../tools/fuzz/history.mjs';
 import { memoryDisk } from '../../../tools/fuzz/memory-disk.mjs';

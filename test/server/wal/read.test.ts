@@ -11,8 +11,11 @@ import {
 import type { Entry, Position } from '../../../src/core/raft/index.ts';
 import type { Disk, LogReadResult } from '../../../src/io/interfaces/index.ts';
 import { decodeEntry } from '../../../src/protocol/index.ts';
+import {
+  decodeNextMarker,
+  encodeNextMarker,
+} from '../../../src/server/wal/format/segment-header.ts';
 import { checkDataDir, openWal, type Wal } from '../../../src/server/wal/index.ts';
-import { decodeNextMarker, encodeNextMarker } from '../../../src/server/wal/segment-header.ts';
 import { allLost, type MemoryDisk, memoryDisk, randomSurvival } from '../../support/memory-disk.ts';
 import {
   at,

@@ -1,8 +1,8 @@
 import { crc32 } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { clusterId, logIndex, must, sameBytes, utf8 } from '../../../src/base/index.ts';
+import { snapshotPath } from '../../../src/server/wal/format/layout.ts';
 import { openWal, type RejoinNote } from '../../../src/server/wal/index.ts';
-import { snapshotPath } from '../../../src/server/wal/layout.ts';
 import { allKept, allLost, memoryDisk } from '../../support/memory-disk.ts';
 import {
   at,

@@ -3,7 +3,7 @@ export const client = [
   {
     id: 'watch-resumes-one-late',
     bug: 'the client resumes a watch one revision too late',
-    file: 'src/client/watch.js',
+    file: 'src/client/data/watch.js',
     edits: [
       [
         'from: this.#next, credits',
@@ -14,7 +14,7 @@ export const client = [
   {
     id: 'watch-repeats',
     bug: 'the client delivers duplicate events from a node',
-    file: 'src/client/watch.js',
+    file: 'src/client/data/watch.js',
     edits: [
       ['if (sent.revision < this.#next)\n            return;', ''],
       ['from: this.#next, credits', 'from: Math.max(1, this.#next - 2), credits'],
@@ -24,7 +24,7 @@ export const client = [
     id: 'progress-ahead',
     bug: 'a progress mark overtakes earlier events',
     source: 'etcd#15220',
-    file: 'src/client/watch.js',
+    file: 'src/client/data/watch.js',
     edits: [
       [
         'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advance(reply.progress + 1);',
@@ -36,7 +36,7 @@ export const client = [
     id: 'library-repeats-writes',
     bug: 'the client retries a write without a session after losing the response',
     source: 'etcd#14890, #18424',
-    file: 'src/client/call.js',
+    file: 'src/client/transport/call.js',
     edits: [
       [
         'if (this.#number === null) {\n                this.#fail(this.#outcomeUnknown(`\x24{failure.message}; it may have taken effect`, failure));\n                return;\n            }',
@@ -47,7 +47,7 @@ export const client = [
   {
     id: 'floor-forgotten',
     bug: 'after failing over, a client reads an older revision than it has already seen',
-    file: 'src/client/requests.js',
+    file: 'src/client/transport/requests.js',
     edits: [
       [
         'this.#floor = revision;\n        return this.#floor;',
@@ -59,7 +59,7 @@ export const client = [
     id: 'lost-is-not-done',
     bug: 'a write whose connection closed before the response is reported as not applied',
     source: 'etcd#14890',
-    file: 'src/client/call.js',
+    file: 'src/client/transport/call.js',
     edits: [
       [
         'this.#fail(this.#outcomeUnknown(`\x24{failure.message}; it may have taken effect`, failure));',

@@ -3,7 +3,7 @@ export const laterMutants = [
   {
     id: 'digest-trust-leader',
     bug: "a node is marked as diverged based on the leader's digest alone",
-    file: 'src/server/node/digest-exchange.js',
+    file: 'src/server/node/integrity/digest-exchange.js',
     edits: [
       [
         'this.#comparison = compareDigests(this.#deps.id, membership, claims);',
@@ -15,7 +15,7 @@ export const laterMutants = [
   {
     id: 'digest-majority-of-heard',
     bug: 'a majority of the responding voters, not of all voters, marks a node as diverged',
-    file: 'src/server/node/digest-comparison.js',
+    file: 'src/server/node/integrity/digest-comparison.js',
     edits: [
       [
         'hasQuorum(membership, (id) => holders.includes(id))',
@@ -27,7 +27,7 @@ export const laterMutants = [
   {
     id: 'digest-any-index',
     bug: 'digests taken at different indexes are compared',
-    file: 'src/server/node/digest-comparison.js',
+    file: 'src/server/node/integrity/digest-comparison.js',
     edits: [['const key = `\x24{index} \x24{version}`', 'const key = `\x24{version}`']],
     needs: 'a liveness check or a new checker that notices healthy nodes being marked as diverged',
   },

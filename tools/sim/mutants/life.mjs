@@ -27,7 +27,7 @@ export const life = [
   {
     id: 'stall-counts-against-others',
     bug: 'a leader that was stalled treats the other nodes as unresponsive',
-    file: 'src/server/node/liveness.js',
+    file: 'src/server/node/peers/liveness.js',
     edits: [['return this.#stalledMs + (lateMs >= stallMsMin ? lateMs : 0);', 'return 0;']],
   },
   {
@@ -94,7 +94,7 @@ export const life = [
     id: 'restored-voter-alone',
     bug: 'the node that restores a cluster acknowledges writes before its seeds have joined',
     wanted: { backup: true },
-    file: 'src/server/node/first-voters.js',
+    file: 'src/server/node/writes/first-voters.js',
     edits: [['if (missing <= 0)', 'if (true)']],
   },
 ];

@@ -4,14 +4,14 @@ export const node = [
     id: 'feed-uncommitted',
     bug: 'the log feed returns uncommitted entries',
     source: 'Raft 5.3',
-    file: 'src/server/node/feed.js',
+    file: 'src/server/node/reads/feed.js',
     edits: [['const committed = applier.applied.index;', 'const committed = core.last.index;']],
   },
   {
     id: 'forward-twice',
     bug: 'a duplicated forwarded write is appended twice',
     source: 'etcd#14890',
-    file: 'src/server/node/writes.js',
+    file: 'src/server/node/writes/writes.js',
     edits: [
       [
         "if (result === 'new')\n                this.#append(",
@@ -22,7 +22,7 @@ export const node = [
   {
     id: 'forward-any-term',
     bug: 'a leader appends a write that was forwarded in an earlier term',
-    file: 'src/server/node/writes.js',
+    file: 'src/server/node/writes/writes.js',
     edits: [
       [
         'return (targetTerm < core.term || targetTerm <= this.#bootTerm || !isMember(core.membership, from));',
@@ -35,7 +35,7 @@ export const node = [
     id: 'retry-unknown',
     bug: 'a write with an unknown outcome is forwarded again',
     source: 'etcd#18424',
-    file: 'src/server/node/proposals.js',
+    file: 'src/server/node/writes/proposals.js',
     edits: [
       [
         'filter(({ sentIn }) => sentIn !== null);\n        this.#fail(failed, () => error);',
@@ -46,7 +46,7 @@ export const node = [
   {
     id: 'late-is-not-done',
     bug: 'a write that timed out is reported as not applied',
-    file: 'src/server/node/proposals.js',
+    file: 'src/server/node/writes/proposals.js',
     edits: [
       [
         'pending.waiter.failed(errorFor(pending.sentIn !== null));',
@@ -58,7 +58,7 @@ export const node = [
     id: 'read-unapplied',
     bug: 'a read is served before its read index is applied',
     source: 'Raft dissertation 6.4, step 4',
-    file: 'src/server/node/reads.js',
+    file: 'src/server/node/reads/reads.js',
     edits: [
       [
         'while ((this.#confirmed[done]?.index ?? Infinity) <= index)',
@@ -105,7 +105,7 @@ export const node = [
     ],
     also: [
       {
-        file: 'src/server/node/snapshot-writer.js',
+        file: 'src/server/node/snapshots/writer.js',
         edits: [['this.#write(applier.state, ', 'this.#write(this.before ?? applier.state, ']],
       },
     ],
@@ -114,7 +114,7 @@ export const node = [
     id: 'snapshots-overlap',
     bug: 'a snapshot starts while the previous one is still being written',
     source: 'etcd#18055',
-    file: 'src/server/node/snapshot-writer.js',
+    file: 'src/server/node/snapshots/writer.js',
     edits: [
       ['return !this.busy && !this.#isStopped', 'return !this.#isStopped'],
       ['if (this.busy || (meta.index', 'if ((meta.index'],
@@ -123,7 +123,7 @@ export const node = [
   {
     id: 'batch-of-any-boot',
     bug: 'a rejection meant for a previous boot is accepted, so an appended write is forwarded again',
-    file: 'src/server/node/proposals.js',
+    file: 'src/server/node/writes/proposals.js',
     edits: [['const before = boot * batchesPerBoot;', 'const before = 0 * boot;']],
   },
   {
@@ -143,7 +143,7 @@ export const node = [
     id: 'read-joins-asked-round',
     bug: 'a read uses a read index that was requested before the read arrived',
     source: 'etcd#20418',
-    file: 'src/server/node/reads.js',
+    file: 'src/server/node/reads/reads.js',
     edits: [
       [
         'this.#waiting.push({ waiter, deadlineMs });',

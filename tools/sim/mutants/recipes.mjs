@@ -31,14 +31,14 @@ export const recipes = [
   {
     id: 'renew-only-asks',
     bug: 'a manual renewal only queries the remaining time of the lease',
-    file: 'src/client/leases.js',
+    file: 'src/client/leases/leases.js',
     edits: [['leases: [toLeaseId(lease)], renew }', 'leases: [toLeaseId(lease)], renew: false }']],
   },
   {
     id: 'renew-counted-from-answer',
     bug: 'the client times a manual renewal from the response instead of the request',
     source: 'etcd#9395',
-    file: 'src/client/leases.js',
+    file: 'src/client/leases/leases.js',
     edits: [
       [
         'const goodUntilMs = call.sentAt.lastMs + leftMs;',
@@ -51,7 +51,7 @@ export const recipes = [
     bug: 'a lease that was renewed before its expiry check is never checked again',
     // An expiry with an unknown outcome is not such a bug: a leader loses no appended entry within its term, so
     // a proposed expiry is eventually applied. It is rejected only when 64 MiB are already in flight.
-    file: 'src/server/node/leases.js',
+    file: 'src/server/node/leases/leases.js',
     edits: [
       [
         'leadership.queue.add(id, endMs);\n            if (this.#lacksDeadline(lease))',
@@ -91,14 +91,14 @@ export const recipes = [
   {
     id: 'age-of-silence-alone',
     bug: 'a lagging node reports the time since it last heard from the leader as the age of its state',
-    file: 'src/server/node/state-age.js',
+    file: 'src/server/node/reads/state-age.js',
     edits: [['this.#reports.findIndex(({ index }) => index > applied.index)', '-1']],
   },
   {
     id: 'lock-without-guard',
     bug: 'the guard given to a lock holder always passes',
     source: 'etcd#22082, #11457; Kleppmann 2016',
-    file: 'src/client/queue.js',
+    file: 'src/client/locks/queue.js',
     edits: [
       [
         "return when.created(this.path, '=', this.token);",
@@ -110,7 +110,7 @@ export const recipes = [
     id: 'lock-next-is-first',
     bug: 'a waiter assumes that it holds the lock when its predecessor leaves the queue',
     source: 'ZooKeeper recipes, locks: step 4 goes back to step 2',
-    file: 'src/client/queue.js',
+    file: 'src/client/locks/queue.js',
     edits: [
       [
         'await waitForBlocker(this.#client, blocker, ',

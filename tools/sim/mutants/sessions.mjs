@@ -4,7 +4,7 @@ export const sessions = [
     id: 'keepalive-without-round',
     bug: 'a leader acknowledges a keep-alive without confirming its leadership',
     source: 'etcd#15247',
-    file: 'src/server/node/leases.js',
+    file: 'src/server/node/leases/leases.js',
     edits: [
       [
         'this.#deps.owner.read({\n            ready: () => {',
@@ -20,7 +20,7 @@ export const sessions = [
     edits: [['if (change.term !== term) {', 'if (change.term < term) {']],
     also: [
       {
-        file: 'src/server/node/leases.js',
+        file: 'src/server/node/leases/leases.js',
         edits: [
           [
             '        const leadership = this.#current();\n        if (leadership === null)\n            return;\n        const nowMs',
@@ -34,20 +34,20 @@ export const sessions = [
     id: 'expiry-keeps-answering',
     bug: "a keep-alive is acknowledged after the lease's expiry was proposed",
     source: 'etcd#9395',
-    file: 'src/server/node/leases.js',
+    file: 'src/server/node/leases/leases.js',
     edits: [[' || leadership.ending.has(id))', ')']],
   },
   {
     id: 'new-leader-keeps-old-ends',
     bug: 'a new leader does not extend leases by their full length',
     source: 'etcd#9395',
-    file: 'src/server/node/leases.js',
+    file: 'src/server/node/leases/leases.js',
     edits: [['ends.get(id) ?? sinceMs + inheritedMs', 'ends.get(id) ?? sinceMs']],
   },
   {
     id: 'renewal-beyond-deadline',
     bug: 'a keep-alive of a long lease is acknowledged without raising its deadline',
-    file: 'src/server/node/leases.js',
+    file: 'src/server/node/leases/leases.js',
     edits: [
       ['deadline === null || deadline - time < lengthMs + marginMs', 'deadline === null'],
       ['Math.min(leftMs, recordedMs)', 'leftMs'],
@@ -56,21 +56,21 @@ export const sessions = [
   {
     id: 'new-leader-ignores-deadlines',
     bug: 'a new leader grants long leases their full length again',
-    file: 'src/server/node/leases.js',
+    file: 'src/server/node/leases/leases.js',
     edits: [['Math.min(lengthMs, deadline - sinceTime)', 'lengthMs']],
   },
   {
     id: 'renewal-is-not-kept',
     bug: 'a keep-alive is acknowledged but does not extend the lease',
     source: 'etcd#9395',
-    file: 'src/server/node/leases.js',
+    file: 'src/server/node/leases/leases.js',
     edits: [['leadership.ends.set(id, renewedMs);', '']],
   },
   {
     id: 'session-forgets-on-snapshot',
     bug: 'a snapshot omits the cached responses of sessions',
     source: 'etcd#14890',
-    file: 'src/core/tree/leases-reader.js',
+    file: 'src/core/tree/snapshot/leases-reader.js',
     edits: [
       [
         'for (const { lease, files } of this.#decoded.values()) {',
@@ -94,7 +94,7 @@ export const sessions = [
     id: 'acked-request-runs',
     bug: 'a request is executed although its response was already acknowledged',
     source: 'etcd#14890',
-    file: 'src/core/tree/sessions.js',
+    file: 'src/core/tree/commands/sessions.js',
     edits: [
       [
         'if (ackedBelow <= seq && seq >= session.ackedBelow && seq < from + window)',
@@ -109,7 +109,7 @@ export const sessions = [
   {
     id: 'window-unchecked',
     bug: "a request beyond its session's window is executed",
-    file: 'src/core/tree/sessions.js',
+    file: 'src/core/tree/commands/sessions.js',
     edits: [
       ['&& seq < from + window)', ')'],
       [
@@ -121,7 +121,7 @@ export const sessions = [
   {
     id: 'session-lost-runs-new',
     bug: 'a request from an expired session is executed as a new one',
-    file: 'src/core/tree/sessions.js',
+    file: 'src/core/tree/commands/sessions.js',
     edits: [
       ["return { kind: 'refused', code: 'ERR_SESSION_LOST', detail, revision };", 'return null;'],
     ],
@@ -130,7 +130,7 @@ export const sessions = [
     id: 'retry-with-new-number',
     bug: 'the client retries a write with a new sequence number after losing the response',
     source: 'etcd#14890, #18424',
-    file: 'src/client/call.js',
+    file: 'src/client/transport/call.js',
     edits: [
       [
         '                return;\n            }\n        }\n        this.#submit();\n    }\n    refused(failure) {',
@@ -142,14 +142,14 @@ export const sessions = [
     id: 'lost-session-is-not-done',
     bug: 'the client retries a write in a new session although an earlier attempt may have been applied',
     source: 'etcd#18424',
-    file: 'src/client/retry.js',
+    file: 'src/client/transport/retry.js',
     edits: [["return mayHaveRun ? 'fail' : 'newSession';", "return 'newSession';"]],
   },
   {
     id: 'txn-half-applied',
     bug: 'a transaction is not rolled back when one of its writes is rejected',
     source: 'etcd robustness tests (atomic)',
-    file: 'src/core/tree/transaction.js',
+    file: 'src/core/tree/commands/transaction.js',
     edits: [
       [
         'return { ...outcome, detail: `Operation \x24{i + 1} of the transaction: \x24{outcome.detail}` };',
@@ -160,7 +160,7 @@ export const sessions = [
   {
     id: 'txn-compares-after-ops',
     bug: 'a transaction chooses its branch after the first write',
-    file: 'src/core/tree/transaction.js',
+    file: 'src/core/tree/commands/transaction.js',
     edits: [
       [
         'const succeeded = command.compares.every((compare) => evaluateCompare(draft, compare));',
@@ -171,7 +171,7 @@ export const sessions = [
   {
     id: 'txn-reads-state-before',
     bug: "a read in a transaction does not see that transaction's writes",
-    file: 'src/core/tree/transaction.js',
+    file: 'src/core/tree/commands/transaction.js',
     edits: [
       [
         'const file = draft.files.get(operation.path) ?? null;',
@@ -183,7 +183,7 @@ export const sessions = [
     id: 'txn-created-is-changed',
     bug: 'a comparison of the created revision uses the changed revision',
     source: 'etcd#11457',
-    file: 'src/core/tree/transaction.js',
+    file: 'src/core/tree/commands/transaction.js',
     edits: [
       [
         'return matchesRelation((file?.created ?? 0) - compare.revision, compare.relation);',
@@ -194,7 +194,7 @@ export const sessions = [
   {
     id: 'sequence-by-count',
     bug: 'a sequence name is derived from the number of files in its directory',
-    file: 'src/core/tree/operations.js',
+    file: 'src/core/tree/commands/operations.js',
     edits: [
       [
         'const path = parsePath(sequencePath(prefix, draft.revision + 1));',
@@ -206,7 +206,7 @@ export const sessions = [
     id: 'counter-twice-on-retry',
     bug: 'the client retries a counter update without a session after getting no response',
     source: 'etcd#14890',
-    file: 'src/client/call.js',
+    file: 'src/client/transport/call.js',
     edits: [
       [
         '        this.#submit();\n    }\n    refused(failure) {',
@@ -218,7 +218,7 @@ export const sessions = [
     id: 'lease-counted-from-answer',
     bug: 'the client times a lease from the keep-alive response instead of the request',
     source: 'etcd#9395',
-    file: 'src/client/keep-alives.js',
+    file: 'src/client/leases/keep-alives.js',
     edits: [
       [
         'state.goodUntilMs = Math.max(state.goodUntilMs, sentAtMs + Math.min(leftMs, lengthMs));',
@@ -229,14 +229,14 @@ export const sessions = [
   {
     id: 'grant-counted-from-last-copy',
     bug: 'the client times a new lease from its last retry, although an earlier attempt may have granted it',
-    file: 'src/client/leases.js',
+    file: 'src/client/leases/leases.js',
     edits: [['call.sentAt.firstMs', 'call.sentAt.lastMs']],
   },
   {
     id: 'watch-resumes-after-transaction-part',
     bug: 'the client resumes a watch after a transaction whose events it received only in part',
     source: 'etcd#15271',
-    file: 'src/client/watch.js',
+    file: 'src/client/data/watch.js',
     edits: [
       [
         'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advance(reply.progress + 1);',
@@ -266,7 +266,7 @@ export const sessions = [
     id: 'attach-without-lease',
     bug: 'a file can be attached to a lease that does not exist',
     source: 'etcd#11456',
-    file: 'src/core/tree/operations.js',
+    file: 'src/core/tree/commands/operations.js',
     edits: [
       [
         'if (lease === undefined)\n        return noSuchLease(id);',
@@ -281,7 +281,7 @@ export const sessions = [
   {
     id: 'local-read-goes-back',
     bug: 'a local read returns an older state than its client has already seen',
-    file: 'src/client/requests.js',
+    file: 'src/client/transport/requests.js',
     edits: [['least: Math.max(least, this.#floor) }', 'least: Math.max(least, 0) }']],
   },
 ];

@@ -3,7 +3,7 @@ export const tree = [
   {
     id: 'guard-off-by-one',
     bug: 'a guard passes for a file that is one revision newer',
-    file: 'src/core/tree/guards.js',
+    file: 'src/core/tree/commands/guards.js',
     edits: [
       [
         'guard !== unconditional && guard < current',
@@ -21,7 +21,7 @@ export const tree = [
     id: 'slots-not-settled',
     bug: 'slots are not updated when the membership changes',
     source: 'etcd#20967',
-    file: 'src/core/tree/members.js',
+    file: 'src/core/tree/commands/members.js',
     edits: [['reconcileSlots(draft, state.membership, membership);', '']],
   },
   {
@@ -41,7 +41,7 @@ export const tree = [
     id: 'keys-not-counted',
     bug: 'keys taken from a key space are not recorded',
     source: 'oxia#1223',
-    file: 'src/core/tree/take-keys.js',
+    file: 'src/core/tree/commands/take-keys.js',
     edits: [['next: space.next + count', 'next: space.next']],
   },
   {

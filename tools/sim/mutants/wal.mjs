@@ -20,7 +20,7 @@ export const wal = [
     id: 'truncate-rotten',
     bug: 'a corrupt tail is truncated as if it were torn',
     source: 'etcd#6515, #11488',
-    file: 'src/server/wal/examine.js',
+    file: 'src/server/wal/recovery/examine.js',
     edits: [
       [
         'const evidence = furthest([state.suspect, image.suspect, findSnapshotConflict(snapshot, image)]);',
@@ -32,7 +32,7 @@ export const wal = [
     id: 'overruled-end-believed',
     bug: 'recovery ranks a log end that a later leader overwrote above its replacement, and reports it as lost',
     source: 'Raft 5.3',
-    file: 'src/server/wal/recovery.js',
+    file: 'src/server/wal/recovery/recovery.js',
     edits: [['suspect: { index: nextIndex(last.index), term: last.term }', 'suspect']],
   },
   {
@@ -91,7 +91,7 @@ export const wal = [
     ],
     also: [
       {
-        file: 'src/server/node/snapshot-writer.js',
+        file: 'src/server/node/snapshots/writer.js',
         edits: [
           [
             'const stats = await this.#writeWithRetry(state, meta);',
@@ -128,7 +128,7 @@ export const wal = [
     id: 'checksum-ignored',
     bug: 'record checksums are not verified',
     source: 'etcd#14098; Jepsen NATS',
-    file: 'src/server/wal/segment-scanner.js',
+    file: 'src/server/wal/recovery/segment-scanner.js',
     edits: [
       [
         'if (crc32(this.#bytes.subarray(i + 4, bodyEnd), this.#seed) !== checksum)\n            return null;',
@@ -154,11 +154,11 @@ export const wal = [
     id: 'snapshot-pieces-unchecked',
     bug: 'a snapshot is read without verifying its checksums and digest',
     source: 'etcd 3.5 postmortem',
-    file: 'src/server/wal/snapshot-format.js',
+    file: 'src/server/wal/format/snapshot-format.js',
     edits: [['if (found === crc32(bytes, chunkSeed(layout.seed, number)))', 'if (found !== null)']],
     also: [
       {
-        file: 'src/core/tree/snapshot-decoder.js',
+        file: 'src/core/tree/snapshot/decoder.js',
         edits: [['if (!sameBytes(encodeDigest(digest), this.#digest)) {', 'if (false) {']],
       },
     ],
@@ -167,7 +167,7 @@ export const wal = [
     id: 'lost-snapshot-is-no-snapshot',
     bug: 'a missing or damaged snapshot is treated as if none had been written',
     source: 'ZOOKEEPER-2325',
-    file: 'src/server/wal/recovery.js',
+    file: 'src/server/wal/recovery/recovery.js',
     edits: [
       ["throw dataLostError(damaged ?? damage, 'some data of this node is lost');", 'return [];'],
     ],
@@ -188,7 +188,7 @@ export const wal = [
     id: 'tail-not-cleared',
     bug: 'stale bytes after the end of the log are not cleared',
     source: 'etcd#6515',
-    file: 'src/server/wal/repair.js',
+    file: 'src/server/wal/recovery/repair.js',
     edits: [['await fillZero(file, mark.offset, dirtyTo);', '']],
   },
   {
@@ -201,7 +201,7 @@ export const wal = [
   {
     id: 'written-again-in-place',
     bug: 'recovery rewrites records in place, so a power failure can tear them',
-    file: 'src/server/wal/rewrite-tail.js',
+    file: 'src/server/wal/recovery/rewrite-tail.js',
     edits: [['await writeWrapped(disk, tailCopyPath, format, encode(tailCopy));', '']],
   },
 ];

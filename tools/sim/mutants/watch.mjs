@@ -89,7 +89,7 @@ export const watch = [
     ],
     also: [
       {
-        file: 'src/client/watch.js',
+        file: 'src/client/data/watch.js',
         edits: [['if (sent.revision < this.#next)\n            return;', '']],
       },
     ],

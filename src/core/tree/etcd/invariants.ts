@@ -1,7 +1,7 @@
 import { assert, noLease, sameBytes } from '../../../base/index.ts';
 import { etcdPathToKey, isInEtcd } from '../../paths/index.ts';
-import { sameDigest } from '../digest.ts';
 import { leaseKey } from '../lease.ts';
+import { sameDigest } from '../snapshot/digest.ts';
 import type { TreeState } from '../state.ts';
 import { createEtcdState, type EtcdState, etcdLeaseId, withKey, withLease } from './state.ts';
 

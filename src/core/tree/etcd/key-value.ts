@@ -1,5 +1,5 @@
 import { noBytes } from '../../../base/index.ts';
-import { bodyLength } from '../stored.ts';
+import { bodyLength } from '../storage/stored.ts';
 import type { File } from '../types.ts';
 
 /** One version of a key. A tombstone has only a key and a `modRevision`; its `version` is 0. */

@@ -2,7 +2,7 @@
 // frozen (see `Refusal`).
 import { type LeaseId, limits, noLease } from '../../../base/index.ts';
 import { etcdLeaseKeysMax, etcdPathToKey, type Path } from '../../paths/index.ts';
-import { badMutation, type Refusal } from '../guards.ts';
+import { badMutation, type Refusal } from '../commands/guards.ts';
 import type { TreeLimits } from '../types.ts';
 import { type EtcdState, etcdLeaseId } from './state.ts';
 

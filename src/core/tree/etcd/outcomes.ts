@@ -1,6 +1,6 @@
 // The encoding of an etcd command's outcome within a reply.
 import { leaseId, unreachable } from '../../../base/index.ts';
-import type { ByteReader, ByteWriter } from '../bytes.ts';
+import type { ByteReader, ByteWriter } from '../snapshot/bytes.ts';
 import { type EtcdOutcome, etcdReasons } from './types.ts';
 
 /*

@@ -1,6 +1,6 @@
 // Evaluates the compares of a transaction and selects the operations that will run.
 import { limits, unreachable } from '../../../base/index.ts';
-import { compareBytes, matchesRelation } from '../transaction.ts';
+import { compareBytes, matchesRelation } from '../commands/transaction.ts';
 import type { EtcdKeys } from './history.ts';
 import { createTombstone, type EtcdKeyValue } from './key-value.ts';
 import { checkEtcdRevision, findRanks } from './ranges.ts';

@@ -1,7 +1,7 @@
 // Range reads. They use only immutable structures, so later writes and compactions do not affect them.
 import { unreachable } from '../../../base/index.ts';
+import { compareBytes } from '../commands/transaction.ts';
 import type { Scan } from '../scans.ts';
-import { compareBytes } from '../transaction.ts';
 import type { EtcdChange, EtcdKeys } from './history.ts';
 import { EtcdKeyValue } from './key-value.ts';
 import type { EtcdRangeResult } from './result-types.ts';

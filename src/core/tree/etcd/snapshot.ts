@@ -2,12 +2,12 @@
 
 import { leaseId, limits, noLease, noRevision } from '../../../base/index.ts';
 import { etcdKeyToPath } from '../../paths/index.ts';
-import type { ByteReader, ByteWriter } from '../bytes.ts';
-import { DigestSum, mixBytes, zeroDigest } from '../digest.ts';
 import { leaseKey } from '../lease.ts';
-import { Slabs } from '../slabs.ts';
+import type { ByteReader, ByteWriter } from '../snapshot/bytes.ts';
+import { DigestSum, mixBytes, zeroDigest } from '../snapshot/digest.ts';
 import type { TreeState } from '../state.ts';
-import { StoredFile } from '../stored.ts';
+import { Slabs } from '../storage/slabs.ts';
+import { StoredFile } from '../storage/stored.ts';
 import { createTombstone, EtcdKeyValue } from './key-value.ts';
 import { readEtcdLeaseId, writeEtcdLeaseId } from './outcomes.ts';
 import type { EtcdState } from './state.ts';

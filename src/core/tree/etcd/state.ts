@@ -1,7 +1,7 @@
 // The etcd index and the functions that derive one version of it from another.
 import { type LeaseId, limits, noLease } from '../../../base/index.ts';
-import { ByteWriter } from '../bytes.ts';
-import { DigestSum, mixBytes, zeroDigest } from '../digest.ts';
+import { ByteWriter } from '../snapshot/bytes.ts';
+import { DigestSum, mixBytes, zeroDigest } from '../snapshot/digest.ts';
 import type { Digest, File } from '../types.ts';
 import { EtcdHistory, type EtcdKeys } from './history.ts';
 import { KeyTree } from './key-tree.ts';

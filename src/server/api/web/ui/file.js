@@ -1,10 +1,10 @@
 /** @import { FileCard } from '../messages.ts' */
-/** @import { Page } from './file-actions.js' */
+/** @import { Page } from './editing/file-actions.js' */
 /** @import { Model } from './model.js' */
-import { drafts } from './drafts.js';
-import { Editor } from './editor.js';
+import { drafts } from './editing/drafts.js';
+import { Editor } from './editing/editor.js';
+import { DirectoryActions, FileActions, focusDetails } from './editing/file-actions.js';
 import { formatEtcdKey } from './etcd-keys.js';
-import { DirectoryActions, FileActions, focusDetails } from './file-actions.js';
 import {
   decodeBody,
   decodeText,

@@ -1,11 +1,11 @@
 /** @import { HistoryEntry, HistoryPage } from '../history.ts' */
 import { getJson } from './api.js';
 import { Diff } from './diff.js';
-import { canEdit } from './file-actions.js';
+import { canEdit } from './editing/file-actions.js';
+import { findRestorable, restoreAll, revert } from './editing/revert.js';
 import { formatNumber } from './format.js';
 import { html } from './html.js';
 import { toUrl } from './paths.js';
-import { findRestorable, restoreAll, revert } from './revert.js';
 import { readChange } from './stored.js';
 import { Component, createRef } from './vendor/preact.js';
 

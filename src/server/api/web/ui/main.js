@@ -3,8 +3,9 @@
 /** @import { TreeProps } from './tree.js' */
 /** @import { Resumed } from './warnings.js' */
 /** @import { ReportQuery } from '../reports/types.ts' */
-/** @import { Section } from './reports.js' */
+/** @import { Section } from './reports/reports.js' */
 import { BannerLine } from './banner.js';
+import { confirmSignOut, UnsavedFiles } from './editing/unsaved.js';
 import { DetailsPane } from './file.js';
 import { formatDuration, formatNumber } from './format.js';
 import { html } from './html.js';
@@ -18,13 +19,12 @@ import {
   parseLocation,
   toUrl,
 } from './paths.js';
-import { ReportView } from './report-view.js';
-import { OpenReport, parseReportUrl, reportPages, toReportUrl } from './reports.js';
+import { ReportView } from './reports/report-view.js';
+import { OpenReport, parseReportUrl, reportPages, toReportUrl } from './reports/reports.js';
 import { session } from './session.js';
 import { Account, SignIn } from './sign-in.js';
 import { Stream } from './stream.js';
 import { fileCells, Tree } from './tree.js';
-import { confirmSignOut, UnsavedFiles } from './unsaved.js';
 import { render } from './vendor/preact.js';
 import { selectBanner } from './warnings.js';
 

@@ -1,9 +1,9 @@
 // Drains an instance or sets its weight. Both write the weight file, which heartbeats never touch.
 /** @import { InstanceRow, ServiceRow } from '../reports/types.ts' */
 import { deleteFile, RequestError, writeFile } from './api.js';
-import { confirmAction } from './confirm.js';
+import { confirmAction } from './editing/confirm.js';
 import { html } from './html.js';
-import { renderAction } from './report-parts.js';
+import { renderAction } from './reports/report-parts.js';
 import { canWrite } from './session.js';
 
 const defaultWeight = 100;

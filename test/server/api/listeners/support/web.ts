@@ -1,6 +1,6 @@
 import { onTestFinished } from 'vitest';
 import { WebSocket } from 'ws';
-import { WebListener } from '../../../../../src/server/api/listeners/index.ts';
+import { WebListener } from '../../../../../src/server/api/web/listener/index.ts';
 import { silentLogger } from '../../rpc/support/silent.ts';
 import { realClock, ServedNode, type ServedNodeOptions } from './served.ts';
 

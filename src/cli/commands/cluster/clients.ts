@@ -1,0 +1,145 @@
+import { isIP, SocketAddress } from 'node:net';
+import { formatByteSize, plainAddress, truncateForMessage } from '../../../base/index.ts';
+import { isFlagOn } from '../../arguments/flags.ts';
+import {
+  type ClientConnection,
+  type ClientGroup,
+  groupConnections,
+  onAllNodes,
+  sampleConnections,
+} from '../../operators/connections.ts';
+import { formatElapsed, formatTable } from '../../operators/table.ts';
+import { CliError, status } from '../../output/cli-error.ts';
+import type { CommandContext, Subcommand } from '../../subcommand.ts';
+
+/** Selects all connections from an address or, with a port, a single one. */
+type ClientSelector = { readonly address: string; readonly port: number | null };
+
+export const clients: Subcommand = {
+  name: 'clients',
+  args: ['[address]'],
+  flags: [{ name: 'close', value: null, text: 'close the connections instead of listing them' }],
+  summary: 'list or close client connections',
+  help: `Lists the clients of all members and replicas, one line per address and program, starting with the address that has the
+most connections. With <address>, lists each connection from that address, busiest first. Requests are counted for one
+second.
+
+  doozer clients                          lists all clients
+  doozer clients 10.0.0.7                 lists each connection from that address
+  doozer clients --close 10.0.0.7:41234    closes one connection
+  doozer clients --close 10.0.0.7          closes all connections from that address, except this command's
+
+A running program may reconnect; "doozerd --clients-per-ip" limits its connections. Needs the read-write secret.
+
+  WAITS     pending waits and watches
+  UNSENT    bytes queued for the client to read
+  SECRET    the secret that it used: operator, or a name from "doozer access"
+  PROTOCOL  native, doozer (the legacy protocol), http, web (the web view), etcd (gRPC), etcd-json,
+            or - if it has sent nothing yet
+  PROGRAM   the name that the client reports, set by the "client" option of connect()
+
+Exit status 1 if there is no connection from <address>, 2 if a node did not respond or runs a release that is too old.
+
+With --json, each line is {"address", "port", "node", "protocol", "program", "name", "openMs", "requests",
+"requestsPerSecond", "waits", "unsentBytes"}. Without <address>, "connections" and "nodes" replace "port", "node" and
+"requests".`,
+  run: async (context, [text = null]) => {
+    const from = text === null ? null : parseSelector(text);
+    if (isFlagOn(context.flags, 'close')) return close(context, from);
+    const { found, isWhole } = await onAllNodes(context, sampleConnections);
+    const exitStatus = isWhole ? status.done : status.failed;
+    if (from === null) {
+      const groups = groupConnections(found);
+      await printAll(context, groups, groupTitles, groupRow);
+      return exitStatus;
+    }
+    const chosen = found
+      .filter(({ address, port }) => address === from.address && (from.port ?? port) === port)
+      .sort((a, b) => b.requestsPerSecond - a.requestsPerSecond || b.openMs - a.openMs);
+    if (chosen.length === 0) return reportNoConnections(context, from, exitStatus);
+    await printAll(context, chosen, connectionTitles, connectionRow);
+    return exitStatus;
+  },
+};
+
+async function close(context: CommandContext, from: ClientSelector | null): Promise<number> {
+  if (from === null) {
+    throw new CliError('Error: --close needs an address, such as 10.0.0.7 or 10.0.0.7:41234');
+  }
+  const { address, port } = from;
+  const options = port === null ? {} : { port };
+  const { found, isWhole } = await onAllNodes(context, (client) =>
+    client.admin.disconnect(address, options),
+  );
+  const exitStatus = isWhole ? status.done : status.failed;
+  if (found.length === 0) return reportNoConnections(context, from, exitStatus);
+  const plural = found.length === 1 ? '' : 's';
+  const line = `closed ${found.length} connection${plural} from ${formatSelector(from)}\n`;
+  await context.print(line, { ...from, closed: found.length });
+  return exitStatus;
+}
+
+function reportNoConnections(
+  context: CommandContext,
+  from: ClientSelector,
+  exitStatus: number,
+): number {
+  context.note(`doozer: no connections from ${formatSelector(from)}`);
+  return exitStatus === status.done ? status.not : exitStatus;
+}
+
+/** Parses an IP address with an optional port. @throws CliError */
+function parseSelector(text: string): ClientSelector {
+  const [, bracketed, plain, port] = /^(?:\[(.*)\]|([^:]*)):([0-9]{1,5})$/.exec(text) ?? [];
+  const host = bracketed ?? plain ?? text.replace(/^\[(.*)\]$/, '$1');
+  const family = isIP(host);
+  if (family === 0 || Number(port ?? 0) > 65_535) {
+    throw new CliError(
+      `Error: invalid client address "${truncateForMessage(text)}": expected an IP address, such as 10.0.0.7 or 10.0.0.7:41234`,
+    );
+  }
+  // An IPv6 address has many spellings, so convert it to the one that the nodes use.
+  const { address } = new SocketAddress({ address: host, family: family === 6 ? 'ipv6' : 'ipv4' });
+  return { address: plainAddress(address), port: port === undefined ? null : Number(port) };
+}
+
+const formatSelector = ({ address, port }: ClientSelector): string => {
+  if (port === null) return address;
+  return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
+};
+
+async function printAll<T extends ClientGroup | ClientConnection>(
+  context: CommandContext,
+  all: readonly T[],
+  titles: readonly string[],
+  row: (one: T) => readonly string[],
+): Promise<void> {
+  if (!context.isJson) return context.print(formatTable([titles, ...all.map(row)]), null);
+  for (const one of all) await context.print('', { ...one });
+}
+
+const common = ['REQUESTS/S', 'WAITS', 'UNSENT', 'OPEN', 'SECRET', 'PROTOCOL', 'PROGRAM'];
+const groupTitles = ['ADDRESS', 'CONNECTIONS', ...common];
+const connectionTitles = ['FROM', 'NODE', ...common];
+
+const groupRow = (row: ClientGroup): string[] => [
+  row.address,
+  String(row.connections),
+  ...commonCells(row),
+];
+
+const connectionRow = (row: ClientConnection): string[] => [
+  formatSelector(row),
+  row.node,
+  ...commonCells(row),
+];
+
+const commonCells = (row: ClientGroup | ClientConnection): string[] => [
+  row.requestsPerSecond.toFixed(row.requestsPerSecond < 10 ? 1 : 0),
+  String(row.waits),
+  formatByteSize(row.unsentBytes),
+  formatElapsed(row.openMs),
+  row.name || '-',
+  row.protocol || '-',
+  row.program || '-',
+];

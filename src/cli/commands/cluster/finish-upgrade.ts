@@ -1,0 +1,94 @@
+import { ClusterError, decodeUtf8 } from '../../../base/index.ts';
+import type { Client } from '../../../client/index.ts';
+import { nodeFile } from '../../../core/paths/index.ts';
+import { forceFlag } from '../../arguments/shared-flags.ts';
+import { getLeaderView } from '../../operators/members.ts';
+import { type Survey, survey } from '../../operators/survey.ts';
+import { listBlockingReplicas, listOlderMembers } from '../../operators/upgrade-blockers.ts';
+import type { CommandContext, Subcommand } from '../../subcommand.ts';
+
+/** Orders releases by their major and minor version. It is NaN for any other text. */
+function toReleaseNumber(version: string): number {
+  const [, major, minor] = /^(\d+)\.(\d+)\./.exec(version) ?? [];
+  return Number(major) * 1_000_000 + Number(minor);
+}
+
+const refusal = (reasons: readonly string[], advice: string): ClusterError =>
+  new ClusterError(
+    'ERR_MEMBERSHIP_REFUSED',
+    `Cannot finish the upgrade: ${reasons.join(', ')}; ${advice}`,
+  );
+
+/** A node of an older release knows no later behaviour version, so it would report success. */
+async function checkRelease(client: Client): Promise<void> {
+  const { members, nodeId, address, version } = await client.admin.health();
+  const nodes = [{ id: nodeId, address, version }];
+  for (const member of members.filter(({ id }) => id !== nodeId)) {
+    const file = await client.get(nodeFile(member.id, 'version'));
+    if (file !== null) nodes.push({ ...member, version: decodeUtf8(file.body) });
+  }
+  const isOlder = (release: string): boolean =>
+    nodes.some((other) => toReleaseNumber(other.version) > toReleaseNumber(release));
+  if (!isOlder(version)) return;
+  const reasons = nodes
+    .filter((node) => isOlder(node.version))
+    .map((node) => `${node.id} at ${node.address} runs the older release ${node.version}`);
+  throw refusal(reasons, 'upgrade or remove it, then retry');
+}
+
+/** Queries all nodes, and warns of members whose replicas cannot be listed. */
+async function surveyNodes(context: CommandContext): Promise<Survey> {
+  const found = await survey(context);
+  if (found.isConnectedElsewhere === true) {
+    const message =
+      'Cannot finish the upgrade: the addresses lead to more than one cluster; "doozer status" lists them';
+    throw new ClusterError('ERR_WRONG_CLUSTER', message);
+  }
+  for (const { address } of found.best.members) {
+    const answer = found.answers.get(address);
+    if (answer?.kind !== 'none') continue;
+    context.note(`doozer: cannot check the replicas of ${address}: ${answer.reason}`);
+  }
+  return found;
+}
+
+/** Returns true if a request to finish the upgrade would change the behaviour version. */
+async function wouldTakeEffect(context: CommandContext, client: Client): Promise<boolean> {
+  // A replica forwards the request to the leader.
+  const health = await client.health();
+  return (health.replica ? await getLeaderView(context) : health).upgradeWaits === true;
+}
+
+const replicaAdvice =
+  'upgrade or stop these nodes, or use --force to let the replicas stop serving';
+
+export const finishUpgrade: Subcommand = {
+  name: 'finish-upgrade',
+  args: [],
+  flags: [{ ...forceFlag, text: 'proceed even if replicas may stop serving' }],
+  summary: "enable a new release's behaviour once all nodes run it",
+  help: `After an upgrade, the cluster keeps the previous release's behaviour until you run this command, so that nodes can be
+downgraded. Afterwards they cannot, and nodes of the previous release are rejected. A new cluster does not need this
+command. "doozer status" shows when to run it, and it is safe to repeat.
+
+If members or connected replicas run an older release or are unreachable, the command names them and exits with status 2.
+--force skips the check of the replicas; an older one then stops serving until it is upgraded.
+With --json: {"finished": true}.`,
+  run: async (context) => {
+    const client = await context.connect();
+    const found = context.isForced ? null : await surveyNodes(context);
+    const replicas = found === null ? [] : listBlockingReplicas(found);
+    if (found !== null && replicas.length > 0 && (await wouldTakeEffect(context, client))) {
+      throw refusal([...listOlderMembers(found), ...replicas], replicaAdvice);
+    }
+    try {
+      await client.admin.finishUpgrade();
+      await checkRelease(client);
+    } catch (error) {
+      const isRefusal = error instanceof ClusterError && error.code === 'ERR_MEMBERSHIP_REFUSED';
+      if (!isRefusal || replicas.length === 0) throw error;
+      throw new ClusterError(error.code, `${error.message}. Also, ${replicas.join(', ')}`);
+    }
+    await context.print('the upgrade is finished\n', { finished: true });
+  },
+};

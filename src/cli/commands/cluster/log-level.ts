@@ -1,0 +1,66 @@
+import { ClusterError, type LogLevel, logLevels, parseLogLevel } from '../../../base/index.ts';
+import type { Client } from '../../../client/index.ts';
+import { findMember, type Member } from '../../operators/members.ts';
+import { survey, withNodeClient } from '../../operators/survey.ts';
+import { CliError, status } from '../../output/cli-error.ts';
+import { errorText } from '../../output/errors.ts';
+import type { CommandContext, Subcommand } from '../../subcommand.ts';
+
+export const logLevel: Subcommand = {
+  name: 'log-level',
+  args: ['[level]', '[node]'],
+  words: { level: logLevels },
+  summary: "print or change a node's log level",
+  examples: ['doozer log-level debug'],
+  help: `Sets a node's log level to error, info (the default) or debug, until it is changed again or the node restarts. Without
+<level>, prints the current level. <node> is an id, an id prefix, an address, or "all"; the default is the connected node.
+On the node's machine, SIGUSR2 toggles debug logging. Exit status 2 if a node did not respond.
+
+Prints the id, address and level of each node. With --json: {"node": ID, "address": ADDRESS, "level": LEVEL}.`,
+  run: async (context, [text = null, nodeArgument = null]) => {
+    const level = text === null ? null : parseLevelArgument(text);
+    if (nodeArgument === null) {
+      const client = await context.connect();
+      const { nodeId, address } = await client.status();
+      await show(context, { id: nodeId, address }, await client.logLevel(level));
+      return status.done;
+    }
+    const { members } = (await survey(context)).best;
+    const targets = nodeArgument === 'all' ? members : [findMember(nodeArgument, members)];
+    let worst: number = status.done;
+    for (const target of targets) {
+      if (!(await setLevelAt(context, target, level))) worst = status.failed;
+    }
+    return worst;
+  },
+};
+
+function parseLevelArgument(text: string): LogLevel {
+  const level = parseLogLevel(text);
+  if (level !== null) return level;
+  throw new CliError(`Error: invalid log level "${text}": expected one of ${logLevels.join(', ')}`);
+}
+
+async function setLevelAt(
+  context: CommandContext,
+  target: Pick<Member, 'id' | 'address'>,
+  level: LogLevel | null,
+): Promise<boolean> {
+  const work = (client: Client) => client.logLevel(level);
+  try {
+    await show(context, target, await withNodeClient(context, target.address, work));
+    return true;
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    context.note(
+      `${target.id} ${target.address} ${errorText(error, context.terminal.showLine !== undefined)}`,
+    );
+    return false;
+  }
+}
+
+const show = (
+  context: CommandContext,
+  { id, address }: Pick<Member, 'id' | 'address'>,
+  level: LogLevel,
+): Promise<void> => context.print(`${id}  ${address}  ${level}\n`, { node: id, address, level });

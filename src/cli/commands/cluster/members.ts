@@ -1,0 +1,37 @@
+import { isUnresponsive } from '../../operators/members.ts';
+import { survey } from '../../operators/survey.ts';
+import { formatElapsed, formatTable } from '../../operators/table.ts';
+import type { Subcommand } from '../../subcommand.ts';
+
+export const members: Subcommand = {
+  name: 'members',
+  args: [],
+  summary: 'list the members of the cluster',
+  help: `Prints one line per member: id, address, role (leader, voter, spare, parked) and slot, or "-" for none. A parked spare
+votes again only if it is promoted explicitly. Unresponsive members are reported on standard error.
+
+With --json, each line is {"node": ID, "address": ADDRESS, "part": PART, "slot": SLOT or null}.`,
+  run: async (context) => {
+    const { isJson, note, print } = context;
+    const { best } = await survey(context);
+    const rows = best.members.map(({ id, address, part, slot }) => ({
+      node: id,
+      address,
+      part: id === best.leader ? 'leader' : part,
+      slot,
+    }));
+    if (isJson) for (const row of rows) await print('', row);
+    else {
+      const lines = rows.map((row) => [row.node, row.address, row.part, row.slot ?? '-']);
+      await print(formatTable(lines), null);
+    }
+    // Only the leader receives heartbeats from all members.
+    const silent = best.role === 'leader' ? best.members.filter(isUnresponsive) : [];
+    for (const { address, id, silentMs } of silent) {
+      const since = silentMs === null ? '' : ` for ${formatElapsed(silentMs)}`;
+      note(
+        `doozer: ${id} at ${address} has not responded${since}; to remove it permanently, run: doozer kick ${id}`,
+      );
+    }
+  },
+};

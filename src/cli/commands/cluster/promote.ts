@@ -1,0 +1,124 @@
+import type { Client, Health } from '../../../client/index.ts';
+import { forceFlag, timeoutFlag } from '../../arguments/shared-flags.ts';
+import {
+  checkQuorum,
+  findMember,
+  getVoters,
+  isRecentlyActive,
+  isVoterIn,
+  type Member,
+  printChange,
+  RetryableCliError,
+  retryWithLeaderView,
+  slotsDirectory,
+  targetHelp,
+  waitUntil,
+} from '../../operators/members.ts';
+import { CliError, status } from '../../output/cli-error.ts';
+import type { CommandContext, Subcommand } from '../../subcommand.ts';
+
+export const promote: Subcommand = {
+  name: 'promote',
+  args: ['node', '[slot]'],
+  flags: [timeoutFlag, forceFlag],
+  summary: 'turn a spare into a voter',
+  examples: ['doozer promote 10.0.0.4:8046'],
+  help: `Assigns a spare, which may be parked, to a slot under /ctl/cal and waits until it is a voter. If the node has just
+started, the command also waits for it to join. Without <slot>, it uses an empty slot, or creates one and so adds a voter.
+If a voter holds <slot>, the spare replaces it in one step, and the former voter becomes a parked spare.
+
+The command is rejected if the spare is unresponsive, or if too few of the resulting voters respond. --force skips these
+checks.
+
+${targetHelp}
+With --json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or null, "voters": COUNT}.`,
+  run: async (context, [text = '', requestedSlot = null]) => {
+    if (requestedSlot !== null) checkSlot(requestedSlot);
+    const { before, target } = await retryWithLeaderView(
+      context,
+      `${text} to join the cluster`,
+      (health) => {
+        const found = findMember(text, health.members, isRecentlyActive);
+        checkMayVote(context, found, health, requestedSlot);
+        return { before: health, target: found };
+      },
+    );
+    const client = await context.connect();
+    const slot = requestedSlot ?? target.slot ?? (await findFreeSlot(client));
+    const former = before.members.find((member) => member.slot === slot && member.id !== target.id);
+    const others = getVoters(before).filter(({ id }) => id !== former?.id && id !== target.id);
+    checkQuorum(`promote ${target.id}`, [...others, target], context.isForced);
+    if (target.slot !== slot) {
+      const path = `${slotsDirectory}/${slot}`;
+      const held = await client.stat(path);
+      // The guard prevents overwriting a concurrent change to the slot.
+      await client.set(path, target.id, held?.kind === 'file' ? held.revision : 0);
+    }
+    const after = await waitUntil(
+      context,
+      `the promotion of ${target.id}`,
+      (health) =>
+        !health.changePending &&
+        isVoterIn(health, target.id) &&
+        (former === undefined || !isVoterIn(health, former.id)),
+    );
+    const { address, id } = target;
+    const line = `${id} at ${address} is now the voter in slot ${slot}`;
+    await printChange(context, after, former ? `${line} instead of ${former.id}` : line, {
+      promoted: id,
+      address,
+      slot,
+      instead: former?.id ?? null,
+    });
+  },
+};
+
+function checkSlot(name: string): void {
+  if (name.startsWith('-')) {
+    throw new CliError(
+      `Error: invalid slot "${name}": it must not begin with a dash`,
+      status.usage,
+    );
+  }
+  if (/^[A-Za-z0-9._-]{1,64}$/.test(name)) return;
+  throw new CliError(
+    `Error: invalid slot "${name}": expected a name such as 0, of up to 64 letters, digits, ".", "_" and "-"`,
+  );
+}
+
+function checkMayVote(
+  context: CommandContext,
+  target: Member,
+  before: Health,
+  requestedSlot: string | null,
+): void {
+  if (isVoterIn(before, target.id) && (requestedSlot === null || requestedSlot === target.slot)) {
+    throw new CliError(
+      `Error: ${target.id} is already a voter, in slot ${target.slot ?? 'none'}`,
+      status.not,
+    );
+  }
+  if (isVoterIn(before, target.id)) {
+    throw new CliError(
+      `Error: ${target.id} is a voter in slot ${target.slot ?? 'none'}; demote it first`,
+    );
+  }
+  if (!context.isForced && !isRecentlyActive(target)) {
+    throw new RetryableCliError(
+      `Error: ${target.id} at ${target.address} is unresponsive and cannot become a voter; start it first, or use --force to assign the slot anyway`,
+    );
+  }
+}
+
+/** Returns an empty slot, or the lowest unused slot number. */
+async function findFreeSlot(client: Client): Promise<string> {
+  const taken = new Set<string>();
+  for await (const { path, body } of client.walk(`${slotsDirectory}/*`)) {
+    const name = path.slice(slotsDirectory.length + 1);
+    if (body.length === 0) return name;
+    taken.add(name);
+  }
+  let number = 0;
+  while (taken.has(String(number))) number++;
+  return String(number);
+}

@@ -1,0 +1,201 @@
+import { formatByteSize } from '../../../base/index.ts';
+import { findObstacles, firstObstacle } from '../../../core/health/index.ts';
+import {
+  type ClusterStatus,
+  type ClusterVerdict,
+  type MemberStatus,
+  type StatusProblem,
+  summariseCluster,
+} from '../../operators/cluster-status.ts';
+import { checkFiles, type FileCheck } from '../../operators/invalid-files.ts';
+import { formatOldSecret, oldSecretsOfClients } from '../../operators/old-secrets.ts';
+import type { ReplicaStatus } from '../../operators/replicas.ts';
+import { survey } from '../../operators/survey.ts';
+import { formatElapsed, formatTable } from '../../operators/table.ts';
+import { formatTitledRows, wrapText } from '../../operators/wrap-text.ts';
+import type { Subcommand } from '../../subcommand.ts';
+
+const exitStatuses = { healthy: 0, degraded: 1, unhealthy: 2 } as const satisfies Record<
+  ClusterVerdict,
+  number
+>;
+
+export const clusterStatus: Subcommand = {
+  name: 'status',
+  args: [],
+  summary: 'print the health of the cluster',
+  help: `Queries all members in parallel, with a timeout of two seconds each. The summary shows whether writes are being
+committed, how many more voters can fail, and what to do next. Tables of the members and their machines follow.
+The last line shows how much of the memory quota the data uses. During a secret rotation, the summary also lists the
+clients that still use the old secret.
+
+Exit status 0: healthy. 1: working, but needs attention, because a member is unresponsive or lagging, a slot is empty,
+there are too few voters, a disk is slow, an alarm is raised, a member or replica is not ready, or an access or route
+file is invalid. 2: writes fail, because no leader can serve, too few voters keep up, no node responds, or the memory quota
+is reached.
+
+  STATE   "ready", or the reason that the member's /readyz gives
+  LAG     the number of committed entries that the member is behind
+  HEARD   the time since the leader last heard from the member
+  FREE    the free space on its disk
+  DATA    the size of its data directory
+  SYNC    the recent time to sync its log to disk
+  CLOCK   how far its clock is ahead of most members' clocks
+  BEHIND  the maximum age of a replica's state; each replica is listed below its source
+
+With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommitMs", "failureTolerance", "problems", "leader",
+"term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "upgradeBlockers", "members", "replicas",
+"oldSecrets" and "memory".`,
+  run: async (context) => {
+    const surveyed = await survey(context);
+    const nodes = summariseCluster(surveyed);
+    // Files cannot be read without a leader.
+    const canRead = nodes.writes && surveyed.isConnectedElsewhere !== true;
+    const found = canRead ? addFileProblems(nodes, await checkFiles(context)) : nodes;
+    await context.print(formatStatus(found), found);
+    return exitStatuses[found.verdict];
+  },
+};
+
+function addFileProblems(nodes: ClusterStatus, files: FileCheck): ClusterStatus {
+  const { clients, invalidCount: count, problems } = files;
+  const invalid = `${count} access or route ${count === 1 ? 'file is' : 'files are'} invalid`;
+  return {
+    ...nodes,
+    ...(count > 0 && { verdict: 'degraded', why: [...nodes.why, invalid] }),
+    problems: [...nodes.problems, ...problems],
+    oldSecrets: [...nodes.oldSecrets, ...oldSecretsOfClients(clients)],
+  };
+}
+
+function formatStatus(status: ClusterStatus): string {
+  const verdict =
+    status.why.length === 0 ? status.verdict : `${status.verdict}: ${status.why.join('; ')}`;
+  const rows: [string, string][] = [
+    ['writes', formatWrites(status)],
+    ['may be lost', formatFailureTolerance(status)],
+    ...status.oldSecrets.map((one): [string, string] => ['old secret', formatOldSecret(one)]),
+    ...groupProblems(status.problems).flatMap(
+      ({ next, forMs, cause, at }, i): [string, string][] => [
+        [i === 0 ? 'next' : 'then', next],
+        [
+          'because',
+          `${at.length === 0 ? '' : `${at.join(', ')}: `}${cause}${forMs === null ? '' : `, for ${formatElapsed(forMs)}`}`,
+        ],
+      ],
+    ),
+  ];
+  const { problems, upgradeBlockers, upgradeWaits } = status;
+  if (upgradeBlockers.length > 0) {
+    rows.push(
+      [
+        problems.length === 0 ? 'next' : 'then',
+        'upgrade the remaining nodes before you finish the upgrade',
+      ],
+      ['because', upgradeBlockers.join('; ')],
+    );
+  } else if (problems.length === 0) {
+    const next = upgradeWaits
+      ? 'nothing; once you are sure that you will not downgrade, run `doozer finish-upgrade`'
+      : 'nothing';
+    rows.push(['next', next]);
+  }
+  const summary = `${wrapText(`cluster ${status.cluster} is ${verdict}`, 0)}\n\n${formatTitledRows(rows)}`;
+  if (status.members.length === 0) return summary;
+  return `${summary}
+${wrapText(formatLeader(status), 0)}
+
+${formatTable([['SLOT', 'NODE', 'ADDRESS', 'PART', 'STATE', 'LAG', 'HEARD'], ...status.members.map(memberRow)])}
+${formatTable([['ADDRESS', 'UP', 'FREE', 'DATA', 'SYNC', 'CLOCK', 'VERSION'], ...status.members.filter(({ reason }) => reason === null).map(machineRow)])}${formatReplicas(status.replicas)}${formatMemory(status)}`;
+}
+
+/**
+ * Merges problems with the same cause and remedy into one that lists all the affected addresses.
+ */
+export function groupProblems(problems: readonly StatusProblem[]) {
+  const found = new Map<string, StatusProblem[]>();
+  for (const problem of problems) {
+    const key = `${problem.cause}\n${problem.next}`;
+    found.set(key, [...(found.get(key) ?? []), problem]);
+  }
+  return [...found.values()].flatMap(([first, ...others]) => {
+    if (first === undefined) return [];
+    return [{ ...first, at: [first, ...others].flatMap(({ at }) => at ?? []) }];
+  });
+}
+
+/** Printed last, so that the lines before it stay where scripts expect them. */
+function formatMemory({ memory }: ClusterStatus): string {
+  if (memory === null) return '';
+  const { usedBytes, quotaBytes } = memory;
+  const percent = Math.floor((100 * usedBytes) / quotaBytes);
+  return `\nmemory: the data uses ${formatByteSize(usedBytes)} of the ${formatByteSize(quotaBytes)} quota (${percent} %)\n`;
+}
+
+const formatReplicas = (replicas: readonly ReplicaStatus[]): string =>
+  replicas.length === 0
+    ? ''
+    : `\n${formatTable([['REPLICA', 'READS FROM', 'BEHIND', 'LAG', 'VERSION'], ...replicas.map(replicaRow)])}`;
+
+/** Returns true if the cluster commits and only its memory quota rejects writes. */
+function isOnlyFull({ members, problems }: ClusterStatus): boolean {
+  const obstacles = findObstacles(members.find(({ part }) => part === 'leader')?.alarms ?? []);
+  return (
+    firstObstacle(obstacles, 'space')?.name === 'memory-full' &&
+    firstObstacle(obstacles, 'requests') === null &&
+    !problems.some(({ name }) => name === 'no-commit')
+  );
+}
+
+function formatWrites(status: ClusterStatus): string {
+  const { writes, sinceCommitMs } = status;
+  if (isOnlyFull(status)) return 'NO new data: deletes and overwrites are committed';
+  if (!writes) return 'NO: writes are not being committed';
+  if (sinceCommitMs === null) return 'are committed';
+  const isRecent = sinceCommitMs < 60_000;
+  const since = isRecent ? `${(sinceCommitMs / 1000).toFixed(1)} s` : formatElapsed(sinceCommitMs);
+  return `are committed, the last one ${since} ago`;
+}
+
+function formatFailureTolerance(status: ClusterStatus): string {
+  const { writes, failureTolerance: count, members } = status;
+  const voters = members.filter(({ part }) => part === 'voter' || part === 'leader').length;
+  if (!writes && !isOnlyFull(status)) return 'none: the cluster is already unavailable';
+  if (count === 0) return 'none now: writes stop if another voter fails';
+  return `${count} of ${voters} voters`;
+}
+
+function formatLeader(status: ClusterStatus): string {
+  const leader = status.members.find(({ node }) => node === status.leader);
+  const led = leader === undefined ? 'no leader' : `led by ${leader.node} at ${leader.address}`;
+  const pending = status.changePending ? ', members are changing' : '';
+  return `${led}, term ${status.term}, commit ${status.commitIndex}, revision ${status.revision}${pending}`;
+}
+
+const memberRow = (member: MemberStatus): string[] => [
+  member.slot ?? '-',
+  member.node,
+  member.address,
+  member.part,
+  member.state,
+  member.lag === null ? '-' : String(member.lag),
+  formatElapsed(member.silentMs),
+];
+
+const replicaRow = (replica: ReplicaStatus): string[] => [
+  `${'  '.repeat(replica.depth)}${replica.address}`,
+  replica.source ?? 'nobody',
+  replica.reason ?? (replica.ageMs === null ? '-' : `${(replica.ageMs / 1000).toFixed(1)} s`),
+  replica.lag === null ? '-' : String(replica.lag),
+  replica.version ?? '-',
+];
+
+const machineRow = (member: MemberStatus): string[] => [
+  member.address,
+  formatElapsed(member.uptimeMs),
+  formatByteSize(member.diskFreeBytes),
+  formatByteSize(member.dataBytes),
+  member.syncMs === null ? '-' : `${member.syncMs} ms`,
+  member.clockAheadMs === null ? '-' : `${(member.clockAheadMs / 1000).toFixed(1)} s`,
+  member.version ?? '-',
+];

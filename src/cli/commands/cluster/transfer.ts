@@ -1,0 +1,53 @@
+import { forceFlag, timeoutFlag } from '../../arguments/shared-flags.ts';
+import {
+  findMember,
+  getLeaderView,
+  isUnresponsive,
+  type Member,
+  targetHelp,
+  transferAndWait,
+} from '../../operators/members.ts';
+import { CliError } from '../../output/cli-error.ts';
+import type { Subcommand } from '../../subcommand.ts';
+
+const isVoting = ({ part }: Member): boolean => part === 'voter';
+
+export const transfer: Subcommand = {
+  name: 'transfer',
+  args: ['[node]'],
+  flags: [timeoutFlag, forceFlag],
+  summary: 'transfer leadership to another voter',
+  examples: ['doozer transfer 10.0.0.2:8046'],
+  help: `Transfers leadership to <node>, or to the most up-to-date voter, and waits until that node is the leader. Requests are
+delayed briefly, but none are lost.
+
+${targetHelp}
+With --json: {"leader": ID, "before": ID, "term": TERM}.`,
+  run: async (context, [text = null]) => {
+    const before = await getLeaderView(context);
+    const target = text === null ? null : findMember(text, before.members, isVoting);
+    if (target !== null && target.part !== 'voter') {
+      throw new CliError(`Error: ${target.id} is not a voter, so it cannot become the leader`);
+    }
+    if (
+      target !== null &&
+      target.id !== before.nodeId &&
+      isUnresponsive(target) &&
+      !context.isForced
+    ) {
+      throw new CliError(
+        `Error: ${target.id} at ${target.address} is unresponsive; use --force to try anyway`,
+      );
+    }
+    const isDone = target?.id === before.nodeId;
+    const after = isDone
+      ? before
+      : await transferAndWait(context, before.nodeId, target?.id ?? null);
+    const leader = after.leader ?? before.nodeId;
+    await context.print(`${leader} is ${isDone ? 'already' : 'now'} the leader\n`, {
+      leader,
+      before: before.nodeId,
+      term: after.term,
+    });
+  },
+};

@@ -1,0 +1,23 @@
+import { escapeControls } from '../../base/index.ts';
+import type { Terminal } from '../terminal.ts';
+
+const layout = '\n\t';
+
+/**
+ * Wraps a terminal so that stored text cannot control it. Strings are always escaped. Bytes are file contents, which
+ * are escaped only on a TTY: a pipe or file gets them unchanged.
+ */
+export function escaping(terminal: Terminal): Terminal {
+  const { showLine } = terminal;
+  const overrides: Partial<Terminal> = {
+    write: (output) => {
+      if (typeof output === 'string') return terminal.write(escapeControls(output, layout));
+      if (terminal.isOutputTty !== true) return terminal.write(output);
+      const text = new TextDecoder().decode(output).replaceAll('\r\n', '\n');
+      return terminal.write(escapeControls(text, layout));
+    },
+    printError: (line) => terminal.printError(escapeControls(line, layout)),
+    showLine: showLine && ((line) => showLine(line && escapeControls(line))),
+  };
+  return { ...terminal, interrupted: terminal.interrupted, ...overrides };
+}

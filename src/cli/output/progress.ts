@@ -1,0 +1,32 @@
+import type { Terminal } from '../terminal.ts';
+
+/** No progress is shown for work that finishes sooner than this. */
+const initialDelayMs = 1000;
+const refreshIntervalMs = 200;
+
+/** Runs `work` with a progress line, which is shown only on a terminal and is erased at the end. */
+export async function withProgress<T>(
+  { showLine }: Pick<Terminal, 'showLine'>,
+  work: (show: (line: () => string) => void) => Promise<T>,
+): Promise<T> {
+  let nextMs = performance.now() + initialDelayMs;
+  let isShown = false;
+  try {
+    return await work((line) => {
+      if (showLine === undefined || performance.now() < nextMs) return;
+      showLine(line());
+      isShown = true;
+      nextMs = performance.now() + refreshIntervalMs;
+    });
+  } finally {
+    if (isShown) showLine?.(null);
+  }
+}
+
+const barWidth = 30;
+
+export function formatBar(done: number, total: number): string {
+  const share = total === 0 ? 1 : Math.min(1, done / total);
+  const bar = '#'.repeat(Math.floor(share * barWidth)).padEnd(barWidth, '.');
+  return `[${bar}] ${Math.floor(share * 100)}%`;
+}

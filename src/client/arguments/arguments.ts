@@ -1,0 +1,85 @@
+import { ClusterError, errorMessage, isBytes, limits, utf8 } from '../../base/index.ts';
+import { decodeRequests, encodeRequests, type NativeRequest } from '../../protocol/native/index.ts';
+import { sessionless } from '../transport/session.ts';
+
+/*
+ * Argument validation. Invalid arguments are rejected before anything is sent, so the request has
+ * no effect.
+ */
+
+/** The size of a frame without its path and body. */
+export const frameOverheadBytes = 1024;
+
+/** Longer than any valid path, yet short enough that a full batch fits in one message. */
+const stringLengthMax = 5000;
+
+/**
+ * Validates a string argument and returns it quoted, for use in error messages.
+ *
+ * @throws ERR_TOO_LARGE if it is too long. Every node would close the connection, which other
+ * requests share.
+ */
+export function checkString(text: string, name: string, max = stringLengthMax): string {
+  if (typeof text !== 'string')
+    throw new TypeError(`The ${name} must be a string, not ${typeof text}`);
+  if (text.length <= max) return JSON.stringify(text);
+  throw tooLarge(`The ${name} is too long`, `it has ${text.length} characters`);
+}
+
+export function checkInteger(n: unknown, name: string): number {
+  if (Number.isSafeInteger(n)) return n as number;
+  throw new RangeError(`The ${name} must be a safe integer, not ${String(n)}`);
+}
+
+export function checkFunction(value: unknown, name: string): void {
+  if (typeof value !== 'function')
+    throw new TypeError(`The ${name} must be a function, not ${typeof value}`);
+}
+
+/** The longest delay that a timer supports, about 24 days. */
+const timerMsMax = 2 ** 31 - 1;
+
+/** Returns `ms` if it is a valid timer delay. @throws RangeError. */
+export function checkDuration(ms: number, name: string): number {
+  if (typeof ms === 'number' && ms > 0 && ms <= timerMsMax) return ms;
+  throw new RangeError(`The ${name} must be above 0 and at most ${timerMsMax}, not ${String(ms)}`);
+}
+
+/**
+ * Checks that a node can decode `request`, which contains values supplied by the caller. Otherwise
+ * every node would close the connection, which other requests share.
+ */
+export function checkDecodable(action: string, request: object): void {
+  try {
+    decodeRequests(encodeRequests([{ ...request, ...sessionless, tag: 1 } as NativeRequest]));
+  } catch (error) {
+    throw new TypeError(`${action}: ${errorMessage(error)}`, { cause: error });
+  }
+}
+
+/** Returns a copy of `body` as bytes. A request is encoded later, and again for each retry. */
+export function copyBody(body: Uint8Array | string): Uint8Array {
+  if (typeof body === 'string') return utf8(body);
+  if (!isBytes(body)) throw new TypeError('The body must be a Uint8Array or a string');
+  return new Uint8Array(body);
+}
+
+export const tooLarge = (action: string, reason: string): ClusterError =>
+  new ClusterError('ERR_TOO_LARGE', `${action}: ${reason}`);
+
+/** Validates the length of a lease or session: the time that it lasts without a keep-alive. */
+export function checkLeaseLength(lengthMs: number, name: string): number {
+  const { leaseLengthMsMax: max, leaseLengthMsMin: min } = limits;
+  if (checkInteger(lengthMs, name) >= min && lengthMs <= max) return lengthMs;
+  throw new RangeError(`The ${name} must be from ${min} to ${max}, not ${lengthMs}`);
+}
+
+/**
+ * Estimates the encoded size of a write in bytes. @throws ERR_TOO_LARGE if it does not fit in a
+ * message.
+ */
+export function estimateWriteSize(action: string, path: string, body: Uint8Array): number {
+  const size = body.length + path.length * 3 + frameOverheadBytes;
+  if (size <= limits.frameBytesMax / 2) return size;
+  throw tooLarge(action, `a body of ${body.length} bytes does not fit in a message`);
+}

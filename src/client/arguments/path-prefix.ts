@@ -1,0 +1,69 @@
+import { ClusterError, truncateForMessage } from '../../base/index.ts';
+import { parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
+import type { Branches } from '../data/transaction.ts';
+
+/** Converts between the paths of a namespace and those of the tree. */
+export class PathPrefix {
+  /** The namespace's directory, or the empty string for the whole tree. */
+  readonly #text: string;
+  /** The prefix was given with a trailing slash, as `/tenants/${id}` is for an empty id. */
+  readonly #endsInEmptyName: boolean;
+
+  constructor(text = '', endsInEmptyName = false) {
+    this.#text = text;
+    this.#endsInEmptyName = endsInEmptyName;
+  }
+
+  /** Returns the prefix of a nested namespace. A trailing slash is optional. */
+  below(directory: string): PathPrefix {
+    const path = directory.replace(/(?<=.)\/$/, '');
+    if (parsePath(path) === null) throw badPath(directory, pathSyntaxHint);
+    return new PathPrefix(path === '/' ? this.#text : this.#text + path, directory.endsWith('/'));
+  }
+
+  /** @throws ERR_BAD_PATH if an empty variable may have made this the directory to delete. */
+  checkDeletable(hasGuard: boolean): void {
+    const directory = truncateForMessage(this.#text);
+    if (directory === '' && !hasGuard) {
+      const message =
+        'Cannot delete "/": to delete the whole tree, pass a guard, such as { guard: -1 }';
+      throw new ClusterError('ERR_BAD_PATH', message);
+    }
+    if (directory !== '' && this.#endsInEmptyName) {
+      const message = `Cannot delete the namespace "${directory}/": it ends in an empty name; to delete all of "${directory}", omit the last slash`;
+      throw new ClusterError('ERR_BAD_PATH', message);
+    }
+  }
+
+  /** Prefixes a path or glob. A relative one is rejected, because it would name a sibling of the namespace. */
+  add(path: string): string {
+    if (this.#text === '') return path;
+    if (!path.startsWith('/')) throw badPath(path, 'it must start with a slash');
+    return this.#text + path;
+  }
+
+  /** Like `add`, but `/` stands for the namespace's own directory. */
+  addToDirectory(path: string): string {
+    return path === '/' && this.#text !== '' ? this.#text : this.add(path);
+  }
+
+  addToTransaction(branches: Branches): Branches {
+    if (this.#text === '') return branches;
+    const add = <Part extends { readonly path: string } | { readonly prefix: string }>(
+      part: Part,
+    ): Part =>
+      'path' in part
+        ? { ...part, path: this.add(part.path) }
+        : { ...part, prefix: this.add(part.prefix) };
+    const { compares, ifFalse, ifTrue } = branches;
+    return { compares: compares.map(add), ifTrue: ifTrue.map(add), ifFalse: ifFalse.map(add) };
+  }
+
+  /** Returns a file or event of a response with its path relative to the namespace. */
+  strip<Item extends { readonly path: string }>(item: Item): Item {
+    return this.#text === '' ? item : { ...item, path: item.path.slice(this.#text.length) };
+  }
+}
+
+export const badPath = (path: string, reason: string): ClusterError =>
+  new ClusterError('ERR_BAD_PATH', `"${truncateForMessage(path)}" is not a valid path: ${reason}`);

@@ -1,0 +1,123 @@
+import { errorMessage, type LeaseId, type Revision } from '../../base/index.ts';
+import type { NativeEvent, NativeFile, WrittenBy } from '../../protocol/native/index.ts';
+import type { Added } from '../added.ts';
+
+/** `Buffer` if the program has Node's type definitions, otherwise `Uint8Array`. */
+// oxlint-disable-next-line no-restricted-globals -- Only the type is used.
+export type NodeBuffer = typeof globalThis extends {
+  readonly Buffer: { readonly prototype: infer Found };
+}
+  ? Found
+  : Uint8Array;
+
+/** Decodes the body of a file, an event or a leader. */
+export abstract class BodyReader {
+  abstract readonly body: Uint8Array;
+
+  /** Decodes the body as UTF-8, without a byte order mark. */
+  text(): string {
+    return new TextDecoder().decode(this.body);
+  }
+
+  /** Parses the body as JSON. @throws SyntaxError if it is not valid JSON. */
+  json<Value = unknown>(): Value {
+    try {
+      return JSON.parse(this.text()) as Value;
+    } catch (cause) {
+      throw new SyntaxError(`The body is not valid JSON: ${errorMessage(cause)}`, { cause });
+    }
+  }
+
+  /** Returns the body as a `Buffer` that shares its memory. */
+  buffer(): NodeBuffer {
+    const { buffer, byteLength, byteOffset } = this.body;
+    // oxlint-disable-next-line no-restricted-globals -- Node programs expect a Buffer.
+    return Buffer.from(buffer, byteOffset, byteLength);
+  }
+}
+
+/**
+ * The base class of results that have a body. Programs may build such results without the methods.
+ *
+ * @alias
+ */
+export const WithBody: abstract new () => Added<Omit<BodyReader, 'body'>> = BodyReader;
+
+/*
+ * A decoded body is a view of its message, so retaining a small body would retain the whole
+ * message. Each result therefore gets a copy. The classes assign every field, because spreading
+ * into an object with another prototype takes three times as long.
+ */
+const copyBytes = (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes);
+
+/** The content and metadata of a file. */
+export class FileContent extends WithBody {
+  readonly body: Uint8Array;
+  /** The revision of the file's last write. */
+  readonly revision: number;
+  /** The revision that created the file. It changes if the file is deleted and created again. */
+  readonly created: number;
+  /** The id of the lease that the file is attached to, or 0 if it has none. */
+  readonly lease: number;
+  /**
+   * The client that last wrote the file, or `null` if the cluster wrote it or the writer is
+   * unknown.
+   */
+  declare readonly by?: WrittenBy | null;
+
+  constructor(file: Pick<FileContent, 'body' | 'revision' | 'created' | 'lease' | 'by'>) {
+    super();
+    this.body = copyBytes(file.body);
+    this.revision = file.revision;
+    this.created = file.created;
+    this.lease = file.lease;
+    if (file.by !== undefined) this.by = file.by;
+  }
+}
+
+/** A file returned by `Namespace.walk`, with its path. */
+export class WalkedFile extends FileContent {
+  readonly path: string;
+  declare readonly revision: Revision;
+  declare readonly created: Revision;
+  declare readonly lease: LeaseId;
+
+  constructor(file: NativeFile) {
+    super(file);
+    this.path = file.path;
+  }
+}
+
+/**
+ * One change to a file, or a nop (whose path is `/`). The body is empty unless the kind is `set`.
+ * Each event has its own revision.
+ */
+export class Event extends WithBody {
+  readonly kind: 'set' | 'delete' | 'nop';
+  readonly path: string;
+  readonly body: Uint8Array;
+  readonly revision: Revision;
+  /**
+   * The previous body, or `null` if the file did not exist, or the body was not requested or is
+   * unknown.
+   */
+  readonly previous: Uint8Array | null;
+  /** The client that made the change, or `null` if the cluster made it or the writer is unknown. */
+  declare readonly by?: WrittenBy | null;
+  /**
+   * For a `set`, the id of the file's lease, or 0 if it has none. Absent if the node does not
+   * report leases.
+   */
+  declare readonly lease?: LeaseId;
+
+  constructor(event: NativeEvent, reportsLeases: boolean) {
+    super();
+    this.kind = event.kind;
+    this.path = event.path;
+    this.body = copyBytes(event.body);
+    this.revision = event.revision;
+    this.previous = event.previous === null ? null : copyBytes(event.previous);
+    if (event.by !== undefined) this.by = event.by;
+    if (reportsLeases && event.lease !== undefined) this.lease = event.lease;
+  }
+}

@@ -1,0 +1,120 @@
+import { isRetryable } from '../transport/reply-errors.ts';
+import type { EventOptions, ListOptions, WatchOptions } from '../types.ts';
+import type { Event, WalkedFile } from './bodies.ts';
+import type { Listing } from './listing.ts';
+
+export type ChangesClient = {
+  rev(options: EventOptions): Promise<number>;
+  walk(glob: string, options: ListOptions): Listing<WalkedFile>;
+  watch(glob: string, options: WatchOptions): AsyncIterable<Event>;
+};
+
+/** A file as it was listed, or as an event wrote it during the listing. */
+export type KnownFile = WalkedFile | Event;
+
+/** Either all matching files, or one change to them. */
+export type Changes = { readonly kind: 'all'; readonly files: readonly KnownFile[] } | Event;
+
+/** A long listing fetches the events that it has missed after this many files, or bytes of values. */
+const catchUpFiles = 5000;
+const catchUpBytes = 4 * 1024 * 1024;
+
+/**
+ * Yields the files that match `glob`, then every change to them. If missed changes have been
+ * compacted, yields all files again. Ends only when the signal is aborted or on a permanent error.
+ */
+export async function* changes(
+  client: ChangesClient,
+  glob: string,
+  options: EventOptions,
+): AsyncGenerator<Changes, undefined> {
+  const isAborted = (): boolean => options.signal?.aborted === true;
+  while (!isAborted()) {
+    try {
+      const scan = new ConsistentScan(client, glob, options);
+      const files = await scan.all();
+      if (isAborted()) return;
+      yield { kind: 'all', files };
+      yield* client.watch(glob, { ...options, from: scan.revision + 1 });
+    } catch (error) {
+      if (!isAborted() && !isRetryable(error)) throw error;
+    }
+  }
+}
+
+/**
+ * Reads all matching files as of one revision. An interrupted walk resumes after its last file, at a later
+ * revision. Replaying the events since the first revision then makes the parts consistent. The events are
+ * fetched along the way, because a busy node may compact them before a long walk ends.
+ */
+class ConsistentScan {
+  readonly #client: ChangesClient;
+  readonly #glob: string;
+  readonly #options: EventOptions;
+  readonly #files: WalkedFile[] = [];
+  /** The last event of each path, after the first revision and up to `#replayedTo`. */
+  readonly #events = new Map<string, Event>();
+  #replayedTo: number | null = null;
+
+  constructor(client: ChangesClient, glob: string, options: EventOptions) {
+    this.#client = client;
+    this.#glob = glob;
+    this.#options = options;
+  }
+
+  /** The revision of the files that `all` returned. */
+  get revision(): number {
+    return this.#replayedTo ?? 0;
+  }
+
+  /** @throws ERR_COMPACTED if events were lost, in which case the scan must start again. */
+  async all(): Promise<readonly KnownFile[]> {
+    while (!(await this.#walk()));
+    const events = this.#events;
+    const written = [...events.values()].filter(({ kind }) => kind === 'set');
+    return [...this.#files.filter(({ path }) => !events.has(path)), ...written];
+  }
+
+  /** Returns false if the walk was interrupted and can resume. */
+  async #walk(): Promise<boolean> {
+    const options = this.#options;
+    const listing = this.#client.walk(this.#glob, { ...options, after: this.#files.at(-1)?.path });
+    for (let count = 0, bytes = 0; ; ) {
+      let next: IteratorResult<WalkedFile, undefined>;
+      try {
+        next = await listing.next();
+      } catch (error) {
+        if (options.signal?.aborted === true || !isRetryable(error)) throw error;
+        return false;
+      }
+      const at = listing.at ?? 0;
+      this.#replayedTo ??= at;
+      if (at > this.#replayedTo) await this.#replay(at);
+      if (next.done === true) return true;
+      this.#files.push(next.value);
+      bytes += next.value.body.length;
+      if (++count < catchUpFiles && bytes < catchUpBytes) continue;
+      [count, bytes] = [0, 0];
+      await this.#replayToLatest();
+    }
+  }
+
+  async #replayToLatest(): Promise<void> {
+    const latest = await this.#client.rev(this.#options).catch((error: unknown) => {
+      if (!isRetryable(error)) throw error;
+      // Ignore the temporary error: the walk handles outages, and a later replay fetches these
+      // events.
+      return 0;
+    });
+    await this.#replay(latest);
+  }
+
+  async #replay(to: number): Promise<void> {
+    const from = this.revision + 1;
+    if (to < from) return;
+    for await (const event of this.#client.watch(this.#glob, { ...this.#options, from, to })) {
+      if (event.kind !== 'nop') this.#events.set(event.path, event);
+    }
+    this.#replayedTo = to;
+  }
+}

@@ -1,0 +1,72 @@
+import { ClusterError } from '../../base/index.ts';
+import type { Added } from '../added.ts';
+import type { EventOptions } from '../types.ts';
+import type { Event, WalkedFile } from './bodies.ts';
+import { type ChangesClient, changes } from './changes.ts';
+
+/** A file in the map that `Namespace.follow` yields. */
+export type FollowedFile = Pick<
+  WalkedFile | Event,
+  'path' | 'body' | 'revision' | 'by' | 'text' | 'json' | 'buffer'
+>;
+
+/** A difference between two results of `Namespace.follow`. */
+export type FileChange = {
+  readonly path: string;
+  /** `null` if the file was deleted. */
+  readonly file: FollowedFile | null;
+  /** `null` if the file is new. */
+  readonly previous: FollowedFile | null;
+};
+
+/** The files that `Namespace.follow` yields, by path. */
+export type FollowedFiles = ReadonlyMap<string, FollowedFile> &
+  Added<{
+    /** The differences from the previous result. In the first result, every file is new. */
+    readonly changes: readonly FileChange[];
+  }>;
+
+/** Implements `Namespace.follow`. */
+export async function* followFiles(
+  client: ChangesClient,
+  glob: string,
+  options: EventOptions,
+): AsyncGenerator<FollowedFiles, undefined> {
+  const files = new Map<string, FollowedFile>();
+  let latest: readonly FileChange[] = [];
+  const result = Object.defineProperty(files, 'changes', { get: () => latest });
+  try {
+    for await (const change of changes(client, glob, options)) {
+      if (change.kind === 'all') latest = replaceAll(files, change.files);
+      else {
+        const { path } = change;
+        const previous = files.get(path) ?? null;
+        const file = change.kind === 'set' ? change : null;
+        if (file !== null) files.set(path, file);
+        else if (!files.delete(path)) continue;
+        latest = [{ path, file, previous }];
+      }
+      yield result;
+    }
+  } catch (error) {
+    // End quietly when the client is closed. Such loops run in the background, where nothing would
+    // handle the error.
+    if (!(error instanceof ClusterError) || error.code !== 'ERR_STOPPED') throw error;
+  }
+}
+
+/** Replaces the content of `files`, and returns the differences. */
+function replaceAll(files: Map<string, FollowedFile>, all: readonly FollowedFile[]): FileChange[] {
+  const old = new Map(files);
+  const differences: FileChange[] = [];
+  files.clear();
+  for (const file of all) {
+    const { path } = file;
+    const previous = old.get(path) ?? null;
+    old.delete(path);
+    files.set(path, file);
+    if (previous?.revision !== file.revision) differences.push({ path, file, previous });
+  }
+  for (const [path, previous] of old) differences.push({ path, file: null, previous });
+  return differences;
+}

@@ -1,0 +1,280 @@
+import { ClusterError, type LeaseId, noLease } from '../../base/index.ts';
+import { sequencePath } from '../../core/paths/index.ts';
+import {
+  type NativeCompare,
+  type NativeOperation,
+  type NativeRelation,
+  type NativeReply,
+  type NativeResult,
+  relations,
+} from '../../protocol/native/index.ts';
+import { checkInteger, checkString, copyBody } from '../arguments/arguments.ts';
+import {
+  captureOptions,
+  counterAdvice,
+  creationAdvice,
+  type OptionRules,
+  otherConditions,
+} from '../arguments/options.ts';
+import { isArrayCallback } from '../bind-methods.ts';
+import { type Lease, toLeaseId, toLiveLeaseId } from '../leases/lease.ts';
+import type { Counted, Created } from '../types.ts';
+import { FileContent } from './bodies.ts';
+
+/** A condition on a file, for the `compares` of a transaction. Create one with `when`. */
+export type Compare = NativeCompare;
+
+/** One step of a transaction. Create one with `put`, `del`, `create`, `count` or `get`. */
+export type Operation = NativeOperation;
+
+/** An `Operation` of the given kind. */
+export type OperationOf<Kind extends Operation['kind']> = Extract<Operation, { kind: Kind }>;
+
+/** A comparison operator, with the stored value on the left and the given value on the right. */
+export type Relation = '=' | '!=' | '<' | '>';
+
+/**
+ * A transaction: if all `compares` hold, `ifTrue` is applied, otherwise `ifFalse`. The branch is
+ * applied atomically.
+ */
+export type Transaction<
+  T extends readonly Operation[] = readonly Operation[],
+  F extends readonly Operation[] = readonly Operation[],
+> = {
+  readonly compares?: readonly Compare[];
+  readonly ifTrue?: T;
+  readonly ifFalse?: F;
+};
+
+/** The result of one operation. */
+export type ResultOf<O extends Operation> =
+  O extends OperationOf<'create'>
+    ? Created
+    : O extends OperationOf<'count'>
+      ? Counted
+      : O extends OperationOf<'get'>
+        ? FileContent | null
+        : { readonly revision: number };
+
+/** The results of a list of operations, in the same order. */
+export type ResultsOf<Some extends readonly Operation[]> = {
+  readonly [At in keyof Some]: ResultOf<Some[At]>;
+};
+
+/**
+ * The result of a transaction: whether the compares held, the results of the branch that ran, and
+ * the revision after it.
+ */
+export type Decision<
+  T extends readonly Operation[] = readonly Operation[],
+  F extends readonly Operation[] = readonly Operation[],
+> =
+  | { readonly succeeded: true; readonly revision: number; readonly results: ResultsOf<T> }
+  | { readonly succeeded: false; readonly revision: number; readonly results: ResultsOf<F> };
+
+function toNativeRelation(text: Relation): NativeRelation {
+  if (Object.hasOwn(relations, text)) return relations[text];
+  throw new RangeError(`The relation must be one of = != < >, not ${JSON.stringify(text)}`);
+}
+
+function checkPath(path: string): string {
+  checkString(path, 'path');
+  return path;
+}
+
+/**
+ * Creates the compares of a transaction. For a missing file, both revisions are 0, there is no
+ * lease, and only `!=` holds for its value.
+ *
+ * @example
+ * const free = [when.absent('/owner')];
+ * const unchanged = [when.changed('/config', '=', 17), when.value('/mode', '!=', 'frozen')];
+ */
+export const when = {
+  exists: (path: string): Compare => ({ kind: 'exists', path: checkPath(path), exists: true }),
+  absent: (path: string): Compare => ({ kind: 'exists', path: checkPath(path), exists: false }),
+  /** Compares the revision of the file's last write. */
+  changed: (path: string, relation: Relation, revision: number): Compare => ({
+    kind: 'changed',
+    path: checkPath(path),
+    relation: toNativeRelation(relation),
+    revision: checkInteger(revision, 'revision'),
+  }),
+  /** Compares the revision that created the file. */
+  created: (path: string, relation: Relation, revision: number): Compare => ({
+    kind: 'created',
+    path: checkPath(path),
+    relation: toNativeRelation(relation),
+    revision: checkInteger(revision, 'revision'),
+  }),
+  /** Compares the file's body, byte by byte. */
+  value: (path: string, relation: Relation, body: Uint8Array | string): Compare => ({
+    kind: 'value',
+    path: checkPath(path),
+    relation: toNativeRelation(relation),
+    body: copyBody(body),
+  }),
+  /** Compares the file's lease. `null` means no lease. */
+  lease: (path: string, relation: '=' | '!=', lease: Lease | number | null): Compare => ({
+    kind: 'lease',
+    path: checkPath(path),
+    lease: lease === null ? noLease : toLeaseId(lease),
+    equal: toNativeRelation(relation) === 'equal',
+  }),
+} as const;
+
+type WriteTerms = {
+  /** A guard, as for `Namespace.set`. Defaults to -1, which is unconditional. */
+  readonly guard?: number;
+  /** Requires that the file does not exist, like a guard of 0. */
+  readonly ifAbsent?: boolean;
+  /** The lease to attach the file to. */
+  readonly lease?: Lease | number;
+};
+
+const putRules = {
+  names: ['guard', 'ifAbsent', 'lease'],
+  rejected: otherConditions,
+} as const satisfies OptionRules;
+const delRules = {
+  names: ['guard'],
+  rejected: otherConditions,
+  ignored: (name) => (name === 'recursive' ? 'del() deletes one file' : undefined),
+} as const satisfies OptionRules;
+const createRules = {
+  names: ['lease'],
+  rejected: creationAdvice,
+} as const satisfies OptionRules;
+const countRules = {
+  names: ['guard'],
+  rejected: otherConditions,
+  ignored: counterAdvice,
+} as const satisfies OptionRules;
+
+const leaseIdForWrite = (path: string, lease: Lease | number | undefined): LeaseId =>
+  toLiveLeaseId(`Cannot write ${checkString(path, 'path')}`, lease);
+
+/**
+ * Rejects `ifRevision`. If it were ignored, the operation would overwrite other clients' writes.
+ */
+function rejectIfRevision(path: string, terms: object): void {
+  if (!('ifRevision' in Object(terms))) return;
+  const suggestion = `when.changed(${checkString(path, 'path')}, '=', revision)`;
+  throw new TypeError(`A transaction uses a compare instead of "ifRevision": ${suggestion}`);
+}
+
+/** Returns a transaction operation that writes a file. */
+export const put = (
+  path: string,
+  body: Uint8Array | string,
+  terms: WriteTerms = {},
+): OperationOf<'set'> => {
+  rejectIfRevision(path, terms);
+  const { ifAbsent = false, guard = ifAbsent ? 0 : -1, lease } = captureOptions(terms, putRules);
+  if (ifAbsent && guard !== 0) throw new TypeError('Pass only one of "ifAbsent", "guard"');
+  return {
+    kind: 'set',
+    path: checkPath(path),
+    body: copyBody(body),
+    rev: checkInteger(guard, 'guard'),
+    lease: leaseIdForWrite(path, lease),
+  };
+};
+
+/** Returns a transaction operation that deletes a file. */
+export function del(path: string, terms: Pick<WriteTerms, 'guard'> = {}): OperationOf<'delete'> {
+  // biome-ignore lint/complexity/noArguments: the array that `map` passes is not part of the signature
+  if (isArrayCallback([...arguments])) return del(path);
+  rejectIfRevision(path, terms);
+  const { guard } = captureOptions(terms, delRules);
+  return { kind: 'delete', path: checkPath(path), rev: checkInteger(guard ?? -1, 'guard') };
+}
+
+/**
+ * Returns a transaction operation that creates a sequentially named file, like
+ * `Namespace.createNumbered`.
+ */
+export const create = (
+  prefix: string,
+  body: Uint8Array | string,
+  terms: Pick<WriteTerms, 'lease'> = {},
+): OperationOf<'create'> => ({
+  kind: 'create',
+  prefix: checkPath(prefix),
+  body: copyBody(body),
+  lease: leaseIdForWrite(prefix, captureOptions(terms, createRules).lease),
+});
+
+function counterGuard(terms: Pick<WriteTerms, 'guard'>): number {
+  const { guard = -1 } = captureOptions(terms, countRules);
+  return guard;
+}
+
+/** Returns a transaction operation that adds to a counter, like `Namespace.count`. */
+export const count = (
+  path: string,
+  delta: number,
+  terms: Pick<WriteTerms, 'guard'> = {},
+): OperationOf<'count'> => ({
+  kind: 'count',
+  path: checkPath(path),
+  delta: checkInteger(delta, 'delta'),
+  rev: checkInteger(counterGuard(terms), 'guard'),
+});
+
+/**
+ * Returns a transaction operation that reads a file. It sees the earlier operations of its branch.
+ */
+export const get = (path: string): OperationOf<'get'> => ({ kind: 'get', path: checkPath(path) });
+
+export type Branches = {
+  readonly compares: readonly Compare[];
+  readonly ifTrue: readonly Operation[];
+  readonly ifFalse: readonly Operation[];
+};
+
+/**
+ * Converts the reply to one result for each operation. @throws ERR_BAD_FRAME if the results do not
+ * match the operations.
+ */
+export function toDecision(
+  action: string,
+  { ifTrue, ifFalse }: Branches,
+  { results, revision, succeeded }: Extract<NativeReply, { kind: 'decided' }>,
+): Decision {
+  const operations = succeeded ? ifTrue : ifFalse;
+  const converted = operations.map((operation, i) => toResult(operation, results[i]));
+  if (operations.length === results.length && !converted.includes(undefined)) {
+    return { succeeded, revision, results: converted as ResultOf<Operation>[] };
+  }
+  throw new ClusterError(
+    'ERR_BAD_FRAME',
+    `${action}: the node's results do not match the operations`,
+    {
+      effect: 'unknown',
+    },
+  );
+}
+
+/** Returns `undefined` if the result does not match the kind of operation. */
+function toResult(
+  operation: Operation,
+  result: NativeResult | undefined,
+): ResultOf<Operation> | undefined {
+  switch (result?.kind) {
+    case 'read':
+      if (operation.kind !== 'get') return undefined;
+      return result.file === null ? null : new FileContent(result.file);
+    case 'counted':
+      if (operation.kind !== 'count') return undefined;
+      return { value: result.value, revision: result.revision };
+    case 'written': {
+      if (operation.kind === 'get' || operation.kind === 'count') return undefined;
+      const { revision } = result;
+      if (operation.kind !== 'create') return { revision };
+      return { path: sequencePath(operation.prefix, revision), revision };
+    }
+    default:
+      return undefined;
+  }
+}

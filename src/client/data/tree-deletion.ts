@@ -1,0 +1,204 @@
+// Deletes a subtree step by step, for the library and the HTTP API.
+import { ClusterError, type ErrorCode, limits } from '../../base/index.ts';
+import { controlDirectory, parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
+import { checkFunction, checkInteger, checkString } from '../arguments/arguments.ts';
+import { badPath } from '../arguments/path-prefix.ts';
+import type { Requests } from '../transport/requests.ts';
+import type { ReplyTo, RequestFields } from '../transport/retry.ts';
+import type { DeleteTreeOptions } from '../types.ts';
+
+type ListedFile = { readonly path: string; readonly revision: number };
+
+/** The requests of a deletion. Paths are absolute, and failures are `ClusterError`s. */
+export type TreeDeletionDeps = {
+  readonly isFile: (path: string) => Promise<boolean>;
+  readonly step: (request: RequestFields<'deleteTree'>) => Promise<ReplyTo<'deleteTree'>>;
+  /** Returns fewer than `limit` files only if no more follow. `at` is the revision that was read. */
+  readonly walk: (
+    glob: string,
+    after: string | null,
+    limit: number,
+  ) => Promise<{ readonly at: number; readonly files: readonly ListedFile[] }>;
+  readonly transact: (request: RequestFields<'transact'>) => Promise<{ readonly revision: number }>;
+  /** Called after each step that deleted files, with the total so far. */
+  readonly onProgress?: ((deleted: number) => void) | undefined;
+};
+
+type Step = {
+  readonly revision: number;
+  readonly count: number;
+  readonly kept: number;
+  readonly firstKept: string | null;
+  /** The cursor for the next step of the same kind, or `null` at the end. */
+  readonly next: string | null;
+};
+
+/**
+ * The command is unavailable on older nodes, before `finish-upgrade`, and to a secret that may write
+ * only part of the subtree.
+ */
+const fallbackCodes: readonly ErrorCode[] = ['ERR_UNKNOWN_VERB', 'ERR_ACCESS_DENIED'];
+
+/** Rejections of a transaction that mean that a file changed after it was listed. */
+const raceCodes: readonly ErrorCode[] = [
+  'ERR_REV_MISMATCH',
+  'ERR_IS_DIRECTORY',
+  'ERR_NOT_DIRECTORY',
+];
+
+const isRejection = (error: unknown, codes: readonly ErrorCode[]): boolean =>
+  error instanceof ClusterError && error.effect === 'none' && codes.includes(error.code);
+
+const isInControl = (path: string): boolean => `${path}/`.startsWith(`${controlDirectory}/`);
+
+/**
+ * One deletion of the file at a path, or of the files below it. Files that are written after the
+ * first step are kept.
+ */
+export class TreeDeletion {
+  /** The files known to be deleted. After an error with an unknown effect, there may be more. */
+  deleted = 0;
+  /** The newer files that the deletion passed. */
+  kept = 0;
+  /** The tree's revision after the last step. */
+  revision = 0;
+  readonly #deps: TreeDeletionDeps;
+  readonly #path: string;
+  readonly #hasGuard: boolean;
+  #upTo: number;
+  #isFile = false;
+  #usesTransactions = false;
+
+  /**
+   * @param guard  if not `null`, a file with a later revision is a conflict.
+   * @throws ERR_BAD_PATH.
+   */
+  constructor(deps: TreeDeletionDeps, path: string, guard: number | null) {
+    if (parsePath(path) === null) throw badPath(path, pathSyntaxHint);
+    if (isInControl(path)) throw badPath(path, `the cluster manages ${controlDirectory}`);
+    this.#deps = deps;
+    this.#path = path;
+    this.#hasGuard = guard !== null;
+    this.#upTo = guard ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** @throws ClusterError, whose effect is unknown if any file was deleted. */
+  async run(): Promise<void> {
+    try {
+      this.#isFile = this.#path !== '/' && (await this.#deps.isFile(this.#path));
+      this.#usesTransactions = this.#isFile;
+      // Check the whole subtree first, so that an existing conflict leaves it intact.
+      const conflict = this.#hasGuard ? await this.#pass(true) : null;
+      const firstKept = conflict ?? (await this.#pass(false));
+      if (!this.#hasGuard || firstKept === null) return;
+      const message = `"${firstKept}" was written after revision ${this.#upTo}`;
+      throw new ClusterError('ERR_REV_MISMATCH', message);
+    } catch (cause) {
+      if (this.deleted === 0 || !(cause instanceof ClusterError)) throw cause;
+      const message = `Cannot delete the rest of "${this.#path}" after ${this.deleted} files: ${cause.message}`;
+      throw new ClusterError(cause.code, message, { cause, effect: 'unknown' });
+    }
+  }
+
+  /** Goes through the subtree once, and returns the first newer file. A check stops at that file. */
+  async #pass(isCheck: boolean): Promise<string | null> {
+    let firstKept: string | null = null;
+    let idleSteps = 0;
+    for (let cursor: string | null = null; ; ) {
+      const step: Step = await this.#step(cursor, isCheck);
+      this.revision = step.revision;
+      this.deleted += step.count;
+      this.kept += step.kept;
+      firstKept ??= step.firstKept;
+      if (step.count > 0) this.#deps.onProgress?.(this.deleted);
+      if (step.next === null || (isCheck && firstKept !== null)) return firstKept;
+      if (step.count === 0 && step.kept > 0 && ++idleSteps >= limits.deleteTreeIdleStepsMax) {
+        const message = `Files are written below "${this.#path}" faster than the deletion advances; stop the writers and retry`;
+        throw new ClusterError('ERR_OVERLOADED', message);
+      }
+      cursor = step.next;
+    }
+  }
+
+  async #step(cursor: string | null, isCheck: boolean): Promise<Step> {
+    if (this.#usesTransactions) return this.#stepWithTransaction(cursor, isCheck);
+    try {
+      const step = await this.#deps.step({
+        kind: 'deleteTree',
+        path: this.#path,
+        from: cursor,
+        upTo: Number.isFinite(this.#upTo) ? this.#upTo : null,
+        limit: limits.deleteTreeStepFilesMax,
+        isCheck,
+      });
+      this.#upTo = Math.min(this.#upTo, step.revision - step.count);
+      return step;
+    } catch (error) {
+      if (cursor !== null || !isRejection(error, fallbackCodes)) throw error;
+      this.#usesTransactions = true;
+      return this.#stepWithTransaction(null, isCheck);
+    }
+  }
+
+  /** Each step is a new listing, so that the node need not retain the deleted files. */
+  async #stepWithTransaction(after: string | null, isCheck: boolean): Promise<Step> {
+    const glob = this.#isFile ? this.#path : this.#path.replace(/\/?$/, '/**');
+    const limit = limits.transactionOperationsMax;
+    for (;;) {
+      const { at, files } = await this.#deps.walk(glob, after, limit);
+      const rev = Math.min(this.#upTo, at);
+      this.#upTo = rev;
+      const own = files.filter(({ path }) => !isInControl(path));
+      const newer = own.filter(({ revision }) => revision > rev);
+      const ifTrue = own
+        .filter(({ revision }) => !isCheck && revision <= rev)
+        .map(({ path }) => ({ kind: 'delete', path, rev }) as const);
+      try {
+        const { revision } =
+          ifTrue.length === 0
+            ? { revision: at }
+            : await this.#deps.transact({ kind: 'transact', compares: [], ifTrue, ifFalse: [] });
+        const firstKept = newer[0]?.path ?? null;
+        const next = files[limit - 1]?.path ?? null;
+        return { revision, count: ifTrue.length, kept: newer.length, firstKept, next };
+      } catch (error) {
+        // The changed file is newer in the next listing, so it causes only one retry.
+        if (!isRejection(error, raceCodes)) throw error;
+      }
+    }
+  }
+}
+
+/** Implements `Namespace.deleteTree`. `path` is absolute. */
+export async function deleteTree(
+  requests: Requests,
+  path: string,
+  { guard = -1, onProgress, ...options }: DeleteTreeOptions,
+): Promise<number> {
+  if (onProgress !== undefined) checkFunction(onProgress, 'onProgress option');
+  const action = `Cannot delete ${checkString(path, 'path')}`;
+  const deps: TreeDeletionDeps = {
+    isFile: async (at) =>
+      (await requests.read(action, { kind: 'stat', path: at }, options)).what === 'file',
+    step: (request) => requests.ask(action, request, options),
+    transact: (request) => requests.ask(action, request, options),
+    walk: async (glob, after, limit) => {
+      const listing = requests.listing<{ readonly path: string; readonly revision: number }>(
+        { after: after ?? undefined, limit },
+        (file) => file.path,
+        async (part, freshness) => {
+          const request = { kind: 'walk', glob, ...part } as const;
+          const page = await requests.read(action, request, options, freshness);
+          return { ...page, items: page.files.map(({ path, revision }) => ({ path, revision })) };
+        },
+      );
+      const files = await listing.toArray();
+      return { at: listing.at ?? 0, files };
+    },
+    onProgress,
+  };
+  const upTo = checkInteger(guard, 'guard') === -1 ? null : Math.max(0, guard);
+  const deletion = new TreeDeletion(deps, path, upTo);
+  await deletion.run();
+  return deletion.deleted;
+}

@@ -1,0 +1,317 @@
+import { assert, ClusterError, type Prng } from '../../base/index.ts';
+import { offAbort, onAbort } from '../../io/async/index.ts';
+import type { Clock, Timer } from '../../io/interfaces/index.ts';
+import type { NativeEvent, NativeReply, NativeRequest } from '../../protocol/native/index.ts';
+import { checkInteger } from '../arguments/arguments.ts';
+import type { PathPrefix } from '../arguments/path-prefix.ts';
+import { bindMethods } from '../bind-methods.ts';
+import { rethrowWithCallerStack } from '../transport/caller-stack.ts';
+import type { Connection, PendingRequest } from '../transport/connection.ts';
+import type { ConnectionManager } from '../transport/connection-manager.ts';
+import { toClusterError } from '../transport/reply-errors.ts';
+import type { Requests } from '../transport/requests.ts';
+import { retryDelayMs } from '../transport/retry-delay.ts';
+import type { SessionManager } from '../transport/session-manager.ts';
+import type { EventOptions, WatchOptions } from '../types.ts';
+import { Event } from './bodies.ts';
+
+/**
+ * The maximum number of events that a watch buffers. The node sends only as many events as the
+ * client has granted credits for.
+ */
+export const watchCapacity = 256;
+/** Credits are returned to the node in batches of at least this size. */
+const creditBatchMin = 64;
+
+/** The first protocol version whose events include the lease. */
+const leaseProtocolVersion = 8;
+
+type WatchPlan = {
+  /** The prefix of error messages. The watch appends its current revision. */
+  readonly action: string;
+  /** Includes the prefix. */
+  readonly glob: string;
+  readonly prefix: PathPrefix;
+  /** See `watchCapacity`. A wait for a single event uses 1. */
+  readonly capacity: number;
+  readonly previous: boolean;
+  /** The first revision to include, or `null` for the one after `now`. */
+  readonly from: number | null;
+  /** The last revision to include, or `null` for no end. */
+  readonly to: number | null;
+  readonly now: () => Promise<number>;
+  readonly signal: AbortSignal | undefined;
+  /** Called with every revision that was seen. */
+  readonly seen: (revision: number) => void;
+};
+
+type WatchDeps = {
+  readonly connections: ConnectionManager;
+  readonly clock: Clock;
+  readonly prng: Prng;
+};
+
+type PendingNext = {
+  readonly resolve: (result: IteratorResult<Event, undefined>) => void;
+  readonly reject: (failure: Error) => void;
+};
+
+/**
+ * A stream of events that survives failovers.
+ *
+ * W1: every matching event from `from` on is delivered once and in order, or the watch fails with
+ * an error that says where to resume. The watch tracks the next revision and resumes there on each
+ * new connection. Earlier events are dropped, and a lagging node waits until it has caught up.
+ */
+export class Watch implements PendingRequest, AsyncIterableIterator<Event, undefined> {
+  readonly prompt = false;
+  readonly size = 0;
+  readonly #deps: WatchDeps;
+  readonly #plan: WatchPlan;
+  readonly #last: number;
+  /** All matching events below this revision have been queued or delivered. It never decreases. */
+  #next: number;
+  readonly #queue: Event[] = [];
+  readonly #readers: PendingNext[] = [];
+  /** The connection and tag of the active request. */
+  #inFlight: { readonly connection: Connection; readonly tag: number } | null = null;
+  /**
+   * The number of events that the node may still send. Credits plus queued events never exceed the
+   * capacity.
+   */
+  #credits = 0;
+  #retries = 0;
+  #retryTimer: Timer | null = null;
+  /** Set when the watch ends, with the error or `null`. Queued events are delivered first. */
+  #ended: { readonly why: ClusterError | null } | null = null;
+
+  constructor(deps: WatchDeps, plan: WatchPlan) {
+    this.#deps = deps;
+    this.#plan = plan;
+    this.#last = plan.to ?? Number.POSITIVE_INFINITY;
+    this.#next = plan.from ?? 1;
+    bindMethods(this, ['next', 'return']);
+  }
+
+  start(): this {
+    const { signal } = this.#plan;
+    if (signal?.aborted === true || this.#next > this.#last) this.#end(null);
+    else {
+      onAbort(signal, this.#abort);
+      if (this.#plan.from !== null) this.#deps.connections.submit(this);
+      else void this.#startFromNow();
+    }
+    return this;
+  }
+
+  async #startFromNow(): Promise<void> {
+    try {
+      this.#advance((await this.#plan.now()) + 1);
+      if (this.#ended === null) this.#deps.connections.submit(this);
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      this.#end(error);
+    }
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  next(): Promise<IteratorResult<Event, undefined>> {
+    const event = this.#queue.shift();
+    if (event !== undefined) {
+      this.#giveCredit();
+      return Promise.resolve({ value: event, done: false });
+    }
+    if (this.#ended !== null) return this.#finalResult(this.#ended.why);
+    return new Promise<IteratorResult<Event, undefined>>((resolve, reject) =>
+      this.#readers.push({ resolve, reject }),
+    ).catch(rethrowWithCallerStack);
+  }
+
+  /** Called when the consumer leaves its loop. Cancels the watch and drops queued events. */
+  return(): Promise<IteratorResult<Event, undefined>> {
+    this.#queue.length = 0;
+    this.#end(null);
+    return Promise.resolve({ value: undefined, done: true });
+  }
+
+  request(tag: number, connection: Connection): NativeRequest {
+    const { capacity, glob, previous } = this.#plan;
+    const credits = capacity - this.#queue.length;
+    assert(credits >= 0, 'N3: a watch must not buffer more events than its capacity');
+    this.#inFlight = { connection, tag };
+    this.#credits = credits;
+    return { kind: 'watch', tag, glob, from: this.#next, credits, previous };
+  }
+
+  reply(reply: NativeReply): 'more' | 'done' {
+    if (reply.kind === 'events') {
+      this.#retries = 0;
+      for (const event of reply.events) this.#onEvent(event);
+      this.#advance(reply.progress + 1);
+      return 'more';
+    }
+    const connection = this.#inFlight?.connection;
+    this.#inFlight = null;
+    const action = `${this.#plan.action} from revision ${this.#next}`;
+    if (reply.kind === 'error') {
+      this.#onRejection(toClusterError(reply, action));
+      // Switch nodes, or the retry would go to the same one. This comes last because it may close
+      // the connection, which calls `lost`.
+      const isNodeLocal = reply.code === 'ERR_CONDEMNED' || reply.code === 'ERR_NO_LEADER';
+      if (isNodeLocal) connection?.avoid();
+    } else
+      this.#end(
+        new ClusterError('ERR_BAD_FRAME', `${action}: unexpected response "${reply.kind}"`),
+      );
+    return 'done';
+  }
+
+  lost(): void {
+    this.#inFlight = null;
+    if (this.#ended === null && this.#retryTimer === null) this.#deps.connections.submit(this);
+  }
+
+  refused(failure: ClusterError): void {
+    this.#end(failure);
+  }
+
+  #onEvent(sent: NativeEvent): void {
+    // Drop events below the requested revision, which the consumer would see as duplicates.
+    if (sent.revision < this.#next) return;
+    if (sent.revision > this.#last) return this.#end(null);
+    const event = new Event(this.#plan.prefix.strip(sent), this.#reportsLeases);
+    this.#credits -= 1;
+    const reader = this.#readers.shift();
+    if (reader === undefined) this.#queue.push(event);
+    else {
+      reader.resolve({ value: event, done: false });
+      this.#giveCredit();
+    }
+    this.#advance(event.revision + 1);
+  }
+
+  /**
+   * An older node does not report leases, and an unknown lease must not be mistaken for no lease.
+   */
+  get #reportsLeases(): boolean {
+    return (
+      (this.#inFlight?.connection.welcome.version ?? leaseProtocolVersion) >= leaseProtocolVersion
+    );
+  }
+
+  #advance(next: number): void {
+    if (next <= this.#next) return;
+    this.#next = next;
+    this.#plan.seen(next - 1);
+    if (next > this.#last) this.#end(null);
+  }
+
+  #giveCredit(): void {
+    const more = this.#plan.capacity - this.#queue.length - this.#credits;
+    if (this.#inFlight === null || more < creditBatchMin) return;
+    this.#credits += more;
+    this.#inFlight.connection.notify({ kind: 'credit', tag: this.#inFlight.tag, more });
+  }
+
+  #onRejection(failure: ClusterError): void {
+    if (this.#ended !== null) return;
+    if (failure.effect === 'unknown' || (failure.retry !== 'same' && failure.retry !== 'leader')) {
+      this.#end(failure);
+      return;
+    }
+    const { clock, connections, prng } = this.#deps;
+    this.#retryTimer = clock.after(retryDelayMs(this.#retries++, prng), () => {
+      this.#retryTimer = null;
+      connections.submit(this);
+    });
+  }
+
+  readonly #abort = (): void => {
+    this.#queue.length = 0;
+    this.#end(null);
+  };
+
+  #end(failure: ClusterError | null): void {
+    if (this.#ended !== null) return;
+    this.#ended = { why: failure };
+    this.#retryTimer?.cancel();
+    offAbort(this.#plan.signal, this.#abort);
+    this.#deps.connections.withdraw(this);
+    const inFlight = this.#inFlight;
+    this.#inFlight = null;
+    inFlight?.connection.forget(inFlight.tag);
+    for (const reader of this.#readers.splice(0)) {
+      if (failure === null) reader.resolve({ value: undefined, done: true });
+      else reader.reject(failure);
+    }
+  }
+
+  #finalResult(failure: ClusterError | null): Promise<IteratorResult<Event, undefined>> {
+    return failure === null
+      ? Promise.resolve({ value: undefined, done: true })
+      : Promise.reject(failure).catch(rethrowWithCallerStack);
+  }
+}
+
+/** Starts the watches of one client. */
+export class Watches {
+  readonly #requests: Requests;
+  readonly #sessions: SessionManager;
+  readonly #prefix: PathPrefix;
+
+  constructor(requests: Requests, sessions: SessionManager, prefix: PathPrefix) {
+    this.#prefix = prefix;
+    this.#requests = requests;
+    this.#sessions = sessions;
+  }
+
+  start(
+    action: string,
+    glob: string,
+    { from, previous = false, signal, to }: WatchOptions,
+    capacity = watchCapacity,
+  ): Watch {
+    const plan = {
+      action,
+      glob: this.#prefix.add(glob),
+      prefix: this.#prefix,
+      capacity,
+      previous,
+      from: from === undefined ? null : Math.max(1, checkInteger(from, 'from')),
+      to: to === undefined ? null : checkInteger(to, 'to'),
+      now: () => this.#currentRevision(signal ? { signal } : {}),
+      signal,
+      seen: this.#requests.seen,
+    };
+    return new Watch(this.#requests.deps, plan).start();
+  }
+
+  /** Waits for the first event, across failovers. @throws ERR_CANCELLED. */
+  async first(action: string, glob: string, from: number, options: EventOptions): Promise<Event> {
+    const watch = this.start(action, glob, { ...options, from }, 1);
+    const { value: event } = await watch.next();
+    if (event === undefined) {
+      const cause: unknown = options.signal?.reason;
+      throw new ClusterError('ERR_CANCELLED', `${action}: cancelled`, { cause, effect: 'none' });
+    }
+    await watch.return();
+    return event;
+  }
+
+  /**
+   * Returns the current revision, and delays this client's later writes until it is known.
+   * Otherwise the revision might include those writes, and a watch from the next revision would
+   * miss them.
+   */
+  async #currentRevision(options: EventOptions = {}): Promise<number> {
+    const release = this.#sessions.holdLaterWrites();
+    try {
+      return await this.#requests.revision(options);
+    } finally {
+      release();
+    }
+  }
+}

@@ -1,0 +1,152 @@
+import { ClusterError, isRecord, type LeaseId, leaseId, noLease } from '../../base/index.ts';
+import type { Clock, Timer } from '../../io/interfaces/index.ts';
+import type { Added } from '../added.ts';
+import { callRules, captureOptions } from '../arguments/options.ts';
+import { bindMethods } from '../bind-methods.ts';
+import type { CallOptions } from '../types.ts';
+import type { RenewableLease } from './keep-alives.ts';
+
+type LeaseDeps = {
+  readonly clock: Clock;
+  /** Revokes the lease in the cluster, unless it has already ended. */
+  readonly release: (id: LeaseId, options: CallOptions) => Promise<void>;
+  /** Called once, when the lease is lost or released, or its client closes. */
+  readonly over?: (id: LeaseId) => void;
+};
+
+/**
+ * Timers pause while the machine is suspended. Polling at this interval bounds the delay of the
+ * `lost` signal after a resume.
+ */
+const expiryPollMs = 1000;
+
+/** A lease granted by the cluster. When it ends, all files attached to it are deleted together. */
+export type Lease = {
+  readonly id: number;
+  /** How long the lease lasts after a keep-alive. */
+  readonly lengthMs: number;
+  /**
+   * Aborted, with ERR_NO_LEASE as the reason, when the holder can no longer be sure that the lease
+   * exists. The signal is late in a process that was paused, so check `isLost` before doing work
+   * that requires the lease.
+   */
+  readonly lost: AbortSignal;
+  /**
+   * True if the holder can no longer be sure that the lease exists. Reading it checks the clock.
+   */
+  readonly isLost: boolean;
+  /** Returns how many more milliseconds the lease is guaranteed to last, or 0 if it is lost. */
+  readonly leftMs: () => number;
+  /**
+   * Revokes the lease and deletes its files. The lease counts as lost immediately. Releasing a
+   * lease that has already ended is not an error.
+   *
+   * @throws ERR_UNREACHABLE or another temporary error. The client then keeps retrying in the
+   * background until it is closed.
+   */
+  readonly release: (options?: CallOptions) => Promise<void>;
+} & Added<Releasable>;
+
+/** Supports `await using`, which calls `release`. */
+export type Releasable = { readonly [Symbol.asyncDispose]: () => Promise<void> };
+
+/**
+ * L3: the holder considers the lease lost one length after it *sent* the last acknowledged
+ * keep-alive. The cluster counts from a later time, so the lease never expires there first.
+ */
+export class HeldLease implements Lease, RenewableLease {
+  readonly id: LeaseId;
+  readonly lengthMs: number;
+  readonly #deps: LeaseDeps;
+  readonly #abort = new AbortController();
+  #goodUntilMs: number;
+  #timer: Timer | null = null;
+
+  constructor(deps: LeaseDeps, id: LeaseId, lengthMs: number, goodUntilMs: number) {
+    this.#deps = deps;
+    this.id = id;
+    this.lengthMs = lengthMs;
+    this.#goodUntilMs = goodUntilMs;
+    this.#scheduleCheck();
+    bindMethods(this);
+  }
+
+  get goodUntilMs(): number {
+    return this.#goodUntilMs;
+  }
+
+  get lost(): AbortSignal {
+    this.#checkExpiry();
+    return this.#abort.signal;
+  }
+
+  get isLost(): boolean {
+    this.#checkExpiry();
+    return this.#abort.signal.aborted;
+  }
+
+  leftMs(): number {
+    return this.isLost ? 0 : this.#goodUntilMs - this.#deps.clock.now();
+  }
+
+  async release(options: CallOptions = {}): Promise<void> {
+    // When `release` is used as an event listener or a `then` callback, its argument is not an
+    // options object, so ignore it.
+    const bounds = isRecord(options) ? captureOptions(options, callRules) : {};
+    this.end('released');
+    await this.#deps.release(this.id, bounds);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.release();
+  }
+
+  renewed(goodUntilMs: number): void {
+    if (this.isLost || goodUntilMs <= this.#goodUntilMs) return;
+    this.#goodUntilMs = goodUntilMs;
+    this.#scheduleCheck();
+  }
+
+  #scheduleCheck(): void {
+    const { clock } = this.#deps;
+    this.#timer?.cancel();
+    const leftMs = Math.max(0, this.#goodUntilMs - clock.now());
+    this.#timer = clock.after(Math.min(leftMs, expiryPollMs), () => {
+      if (!this.isLost) this.#scheduleCheck();
+    });
+  }
+
+  /** Checks the clock directly, because the timer may be late. */
+  #checkExpiry(): void {
+    if (this.#abort.signal.aborted) return;
+    if (this.#deps.clock.now() < this.#goodUntilMs) return;
+    this.end(`no keep-alive was acknowledged for ${this.lengthMs} ms`);
+  }
+
+  end(reason: string): void {
+    if (this.#abort.signal.aborted) return;
+    this.#timer?.cancel();
+    this.#abort.abort(new ClusterError('ERR_NO_LEASE', `Lease ${this.id} is lost: ${reason}`));
+    this.#deps.over?.(this.id);
+  }
+}
+
+/** The options of a write, including the lease to attach its file to. */
+export type LeaseOptions = CallOptions & { readonly lease?: Lease | number };
+
+/** Returns the id of `lease`. @throws ERR_NO_LEASE if its holder has lost it. */
+export function toLiveLeaseId(action: string, lease: Lease | number | undefined): LeaseId {
+  if (lease === undefined) return noLease;
+  if (typeof lease === 'object' && lease?.isLost) {
+    throw new ClusterError('ERR_NO_LEASE', `${action}: lease ${lease.id} is lost`);
+  }
+  return toLeaseId(lease);
+}
+
+export function toLeaseId(lease: Lease | number): LeaseId {
+  const id: unknown = typeof lease === 'number' ? lease : lease?.id;
+  if (Number.isSafeInteger(id) && Number(id) > 0) return leaseId(Number(id));
+  throw new RangeError(
+    `The lease must be a granted lease or a positive lease id, not ${JSON.stringify(lease)}`,
+  );
+}

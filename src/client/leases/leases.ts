@@ -1,0 +1,104 @@
+import { ClusterError, type LeaseId } from '../../base/index.ts';
+import { checkLeaseLength } from '../arguments/arguments.ts';
+import { pageLimit } from '../data/listing.ts';
+import type { Cleanups } from '../transport/cleanups.ts';
+import type { Requests } from '../transport/requests.ts';
+import type { CallOptions, GrantOptions, LeaseReport } from '../types.ts';
+import type { KeepAlives } from './keep-alives.ts';
+import { HeldLease, type Lease, toLeaseId } from './lease.ts';
+
+/** Implements the lease methods of `Client`, where they are documented. */
+export class Leases {
+  readonly #requests: Requests;
+  readonly #keepAlives: KeepAlives;
+  readonly #cleanups: Cleanups;
+
+  constructor(requests: Requests, keepAlives: KeepAlives, cleanups: Cleanups) {
+    this.#cleanups = cleanups;
+    this.#requests = requests;
+    this.#keepAlives = keepAlives;
+  }
+
+  async grant(lengthMs: number, options: GrantOptions): Promise<HeldLease> {
+    checkLeaseLength(lengthMs, 'lengthMs');
+    const request = { kind: 'grant', lengthMs, window: 0 } as const;
+    const action = `Cannot grant a lease of ${lengthMs} ms`;
+    const call = this.#requests.call(action, request, options);
+    const { lease: id, leftMs } = await this.#requests.send(request, call);
+    // L3: any attempt may have granted the lease, so count from when the first was sent.
+    const goodUntilMs = call.sentAt.firstMs + Math.min(leftMs, lengthMs);
+    return this.held(id, lengthMs, goodUntilMs, options.keep !== false);
+  }
+
+  held(id: LeaseId, lengthMs: number, goodUntilMs: number, autoRenew: boolean): HeldLease {
+    const deps = {
+      clock: this.#requests.deps.clock,
+      release: this.release,
+      // A lease that is not renewed automatically may still be renewed by a registration.
+      ...(autoRenew && { over: () => this.#keepAlives.forget(id) }),
+    };
+    const lease = new HeldLease(deps, id, lengthMs, goodUntilMs);
+    if (autoRenew && !lease.isLost) this.#keepAlives.add(lease);
+    return lease;
+  }
+
+  async revoke(lease: Lease | number, options: CallOptions): Promise<number> {
+    const id = toLeaseId(lease);
+    const request = { kind: 'revoke', lease: id } as const;
+    const { revision } = await this.#requests.ask(`Cannot revoke lease ${id}`, request, options);
+    this.#keepAlives.revoked(id);
+    if (lease instanceof HeldLease) lease.end('revoked');
+    return revision;
+  }
+
+  /** Revokes a lease that its holder has given up. `options` bound the first attempt, but not the retries. */
+  readonly release = (id: LeaseId, options: CallOptions): Promise<void> => {
+    const revoke = (bounds: CallOptions) =>
+      this.revoke(id, bounds).catch((error: unknown) => {
+        if (!(error instanceof ClusterError) || error.code !== 'ERR_NO_LEASE') throw error;
+      });
+    return this.#cleanups.run(
+      `lease ${id}`,
+      () => revoke(options),
+      () => revoke({}),
+    );
+  };
+
+  /** Returns the minimum remaining time of a lease, or `null` if it does not exist. */
+  async leftMs(
+    action: string,
+    lease: Lease | number,
+    renew: boolean,
+    options: CallOptions,
+  ): Promise<number | null> {
+    const request = { kind: 'keepAlive', leases: [toLeaseId(lease)], renew } as const;
+    const call = this.#requests.call(action, request, options, renew ? {} : { retry: 'read' });
+    const [leftMs = 0] = (await this.#requests.send(request, call)).leftMs;
+    const held = lease instanceof HeldLease ? lease : null;
+    if (leftMs === 0) {
+      held?.end('it has expired or was revoked');
+      return null;
+    }
+    const goodUntilMs = call.sentAt.lastMs + leftMs;
+    held?.renewed(goodUntilMs);
+    return Math.max(0, goodUntilMs - this.#requests.deps.clock.now());
+  }
+
+  async report(lease: Lease | number, options: CallOptions): Promise<LeaseReport | null> {
+    const id = toLeaseId(lease);
+    const action = `Cannot get lease ${id}`;
+    const leftMs = await this.leftMs(action, id, false, options);
+    const paths: string[] = [];
+    while (leftMs !== null) {
+      const request = { kind: 'lease', lease: id, offset: paths.length, limit: pageLimit } as const;
+      const page = await this.#requests.ask(action, request, options).catch((error: unknown) => {
+        if (error instanceof ClusterError && error.code === 'ERR_NO_LEASE') return null;
+        throw error;
+      });
+      if (page === null) break;
+      paths.push(...page.paths);
+      if (!page.more || page.paths.length === 0) return { leftMs, lengthMs: page.lengthMs, paths };
+    }
+    return null;
+  }
+}

@@ -1,0 +1,448 @@
+import { ClusterError } from '../../base/index.ts';
+import { sequencePath } from '../../core/paths/index.ts';
+import { forwardAbort, offAbort, onAbort } from '../../io/async/index.ts';
+import type { Clock } from '../../io/interfaces/index.ts';
+import { bindMethods } from '../bind-methods.ts';
+import type { Event } from '../data/bodies.ts';
+import { type Compare, del, when } from '../data/transaction.ts';
+import type { Lease } from '../leases/lease.ts';
+import { isRetryable } from '../transport/reply-errors.ts';
+import type { CallOptions, Created, Reading, WatchOptions } from '../types.ts';
+import type { Enqueued, EnqueueOptions, JoinLimiter } from './enqueuer.ts';
+import { childPath, findPredecessor, readQueueHead, type SeenEntry } from './queue-search.ts';
+import { createEntry, type EntryClient, forgetEntry } from './shared-lease.ts';
+
+/** The client methods that a queue uses. */
+export type QueueClient = EntryClient & {
+  readonly clock: Clock;
+  readonly joins: JoinLimiter;
+  enqueue(prefix: string, options: EnqueueOptions): Promise<Enqueued | null>;
+  grant(lengthMs: number, options?: CallOptions): Promise<Lease>;
+  read(path: string, options?: CallOptions): Promise<Reading>;
+  watch(glob: string, options?: WatchOptions): AsyncIterable<Event>;
+};
+
+/** The options for a caller's entry in the queue of a lock or election. */
+export type PlaceOptions = {
+  /**
+   * How long the entry lasts after its holder's last keep-alive. Defaults to 10,000 ms. A short
+   * lease hands over sooner when the holder dies, but is lost during a leader election of the
+   * cluster that takes longer.
+   */
+  readonly lengthMs?: number;
+  /** The body of the entry's file, for example to identify the holder. Empty by default. */
+  readonly body?: Uint8Array | string;
+  /**
+   * An existing lease to attach the file to, instead of a new one. Everything on that lease is then
+   * lost together.
+   */
+  readonly lease?: Lease;
+};
+
+/**
+ * A distributed lock, held until it is released or lost.
+ *
+ * At most one client holds the lock at a time, provided that the clocks run at the same rate. But
+ * no lock can make its holder stop in time: a process that was paused, or whose write was delayed,
+ * may act after another has acquired the lock. So guard every write made under a lock. In the
+ * cluster, include `guard` in the transaction. Elsewhere, send `token`, and have the receiver
+ * compare it with the highest token that it has seen.
+ *
+ * @see https://martin.kleppmann.com/2016/02/08/how-to-do-distributed-locking.html fencing tokens
+ * @see https://github.com/etcd-io/etcd/issues/11456 a lock granted on an expired lease
+ * @see https://github.com/etcd-io/etcd/issues/11457 a lock without a fencing token
+ */
+export type Lock = {
+  /** The path of the holder's file. */
+  readonly path: string;
+  /**
+   * The fencing token: the revision that created the file. It is higher than that of every previous
+   * holder.
+   */
+  readonly token: number;
+  /** The lease of the holder's file. Other files attached to it are deleted when it ends. */
+  readonly lease: Lease;
+  /**
+   * Aborted when the lease is lost or the file is deleted by someone else. `release` does not abort
+   * it.
+   */
+  readonly lost: AbortSignal;
+  /**
+   * True if the lock has been lost or released. After a pause of this process, it reports a loss
+   * sooner than `lost` does.
+   */
+  readonly isLost: boolean;
+  /** A compare for transactions that is true as long as the lock is held. */
+  readonly guard: Compare;
+  /**
+   * Releases the lock. It deletes only this holder's file, never a later holder's (etcd#22082). It
+   * is idempotent, and safe to call on a lost lock.
+   *
+   * @throws The same errors as `transact`. After an outage or a timeout the client keeps retrying
+   * in the background until it is closed.
+   */
+  readonly release: () => Promise<void>;
+  /** Supports `await using`, which calls `release`. */
+  readonly [Symbol.asyncDispose]: () => Promise<void>;
+};
+
+/** The reason why an entry must wait. It may end with a relevant event on `glob` after revision `at`. */
+export type Blocker = {
+  readonly glob: string;
+  readonly at: number;
+  readonly isRelevant: (event: Event) => boolean;
+  /** Set if it can also end without such an event: the time after which to check again. */
+  readonly recheckMs?: number;
+};
+
+/** Returns `null` if the entry need not wait, and `missing` if its file no longer exists. */
+type FindBlocker = (options: CallOptions) => Promise<Blocker | null | 'missing'>;
+
+const defaultLengthMs = 10_000;
+
+/**
+ * An entry in a queue: a sequentially named file on a lease. The entry with the lowest name is
+ * first.
+ *
+ * Each entry watches only its predecessor, so a release wakes one waiter rather than all.
+ *
+ * L4: an entry is first only if a linearizable read, or the write that created the entry, showed
+ * that while its lease was guaranteed (etcd#11456). The holder's writes to the file are guarded by
+ * its creation revision (etcd#22082).
+ *
+ * @see https://zookeeper.apache.org/doc/current/recipes.html#sc_recipes_Locks
+ */
+export class QueueEntry implements Lock {
+  readonly path: string;
+  readonly token: number;
+  readonly lease: Lease;
+  readonly #client: QueueClient;
+  readonly #directory: string;
+  readonly #ownsLease: boolean;
+  readonly #lost = new AbortController();
+  /** Aborted on loss, or when the file is deleted by its path, to stop watching the file. */
+  readonly #stopWatching = new AbortController();
+  /** The predecessor that joining reported, until it is used. `null` means that this entry is first. */
+  #firstBlocker: Blocker | null | undefined;
+  /** False once the file may have been moved off its lease, or is no longer watched. */
+  #endsWithLease: boolean;
+  /** The deletion of a file that was found to be off its lease after the release had started. */
+  #lateDeletion: Promise<void> | undefined;
+  #isReleased = false;
+  /** The release that is under way or has succeeded. */
+  #releasing: Promise<void> | null = null;
+
+  private constructor(
+    client: QueueClient,
+    directory: string,
+    file: Created,
+    lease: Lease,
+    ownsLease: boolean,
+  ) {
+    this.#client = client;
+    this.#directory = directory;
+    this.path = file.path;
+    this.token = file.revision;
+    this.lease = lease;
+    this.#ownsLease = ownsLease;
+    this.#endsWithLease = ownsLease;
+    bindMethods(this);
+    onAbort(lease.lost, this.#onLeaseLost);
+    void this.#watchOwnFile();
+  }
+
+  /**
+   * Joins the end of a queue, with one write if the cluster supports that.
+   *
+   * With separate writes, the signal cancels the grant but not the creation of the file, which has its own timeout. An
+   * abandoned write could leave a file that blocks the queue.
+   */
+  static async join(
+    client: QueueClient,
+    directory: string,
+    options: PlaceOptions,
+    signal: AbortSignal | undefined,
+  ): Promise<QueueEntry> {
+    const { lengthMs = defaultLengthMs, body = '', lease: given } = options;
+    const prefix = childPath(directory, '');
+    return client.joins.run(directory, signal, async () => {
+      if (given !== undefined) {
+        const file = await createEntry(client, directory, body, given);
+        return new QueueEntry(client, directory, file, given, false);
+      }
+      const enqueued = await client.enqueue(prefix, { body, lengthMs, signal });
+      if (enqueued !== null) return QueueEntry.#fromEnqueued(client, directory, prefix, enqueued);
+      const lease = await client.grant(lengthMs, signal ? { signal } : {});
+      try {
+        const file = await client.create(prefix, body, { lease });
+        return new QueueEntry(client, directory, file, lease, true);
+      } catch (error) {
+        // If the file was created despite the error, revoking the lease deletes it.
+        await lease.release().catch(() => undefined);
+        throw error;
+      }
+    });
+  }
+
+  static #fromEnqueued(
+    client: QueueClient,
+    directory: string,
+    prefix: string,
+    { lease, previous, revision }: Enqueued,
+  ): QueueEntry {
+    const file = { path: sequencePath(prefix, revision), revision };
+    const entry = new QueueEntry(client, directory, file, lease, true);
+    if (previous === 0) entry.#firstBlocker = null;
+    else if (previous !== null)
+      entry.#firstBlocker = untilDeleted({ path: sequencePath(prefix, previous), at: revision });
+    return entry;
+  }
+
+  /** Takes over the entry that any process created at revision `token`, along with its lease. */
+  static resume(
+    client: QueueClient,
+    { path, token }: Pick<Lock, 'path' | 'token'>,
+    lease: Lease,
+  ): QueueEntry {
+    const directory = path.slice(0, path.lastIndexOf('/')) || '/';
+    const entry = new QueueEntry(client, directory, { path, revision: token }, lease, true);
+    // Nothing has verified that the file is attached to this lease.
+    entry.#endsWithLease = false;
+    return entry;
+  }
+
+  get lost(): AbortSignal {
+    return this.#lost.signal;
+  }
+
+  get isLost(): boolean {
+    if (!this.#isReleased && this.lease.isLost) this.#onLeaseLost();
+    return this.#isReleased || this.lost.aborted;
+  }
+
+  get guard(): Compare {
+    return when.created(this.path, '=', this.token);
+  }
+
+  /**
+   * Resolves when this entry is first.
+   *
+   * @throws ERR_LOCK_LOST, ERR_CANCELLED, or a permanent read error.
+   */
+  waitUntilFirst(signal: AbortSignal | undefined): Promise<void> {
+    return this.waitWhile((options) => this.#findPredecessor(options), signal);
+  }
+
+  /** Resolves when `find` finds no blocker. @throws The same errors as `waitUntilFirst`. */
+  async waitWhile(find: FindBlocker, signal: AbortSignal | undefined): Promise<void> {
+    const ended = new AbortController();
+    const end = (): void => ended.abort();
+    const causes = [this.lost, signal];
+    for (const cause of causes) onAbort(cause, end);
+    try {
+      while (true) {
+        this.#throwIfLostOrCancelled(signal);
+        const blocker = await this.#tryFindBlocker(find, ended.signal);
+        this.#throwIfLostOrCancelled(signal);
+        if (blocker === null) return;
+        if (blocker === undefined) continue;
+        await waitForBlocker(this.#client, blocker, ended.signal);
+      }
+    } finally {
+      for (const cause of causes) offAbort(cause, end);
+    }
+  }
+
+  /** Returns true if this entry is first now. @throws The same errors as waiting does. */
+  async isFirst(signal: AbortSignal | undefined): Promise<boolean> {
+    const predecessor = await this.#findPredecessor(signal ? { signal } : {});
+    if (predecessor === 'missing') this.#onFileMissing();
+    this.#throwIfLostOrCancelled(signal);
+    return predecessor === null;
+  }
+
+  release(): Promise<void> {
+    this.#releasing ??= this.#release().catch((error: unknown) => {
+      this.#releasing = null;
+      throw error;
+    });
+    return this.#releasing;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.release();
+  }
+
+  async #release(): Promise<void> {
+    this.#isReleased = true;
+    offAbort(this.lease.lost, this.#onLeaseLost);
+    forgetEntry(this.lease, this.path);
+    // The watch continues until the file is gone, in case a concurrent write moves it off the lease.
+    if (this.#endsWithLease) {
+      await this.lease.release();
+      return this.#lateDeletion;
+    }
+    const deleted = this.#deleteFile();
+    if (!this.#ownsLease) return deleted;
+    const [file, lease] = await Promise.allSettled([deleted, this.lease.release()]);
+    if (file.status === 'rejected' && lease.status === 'rejected') throw file.reason;
+  }
+
+  #deleteFile(): Promise<void> {
+    this.#stopWatching.abort();
+    return this.#client.cleanups.run(this.path, () =>
+      this.#client.transact({ compares: [this.guard], ifTrue: [del(this.path)] }),
+    );
+  }
+
+  /** Records that revoking the lease may leave the file, and deletes it if the lock is released. */
+  #onDetached(): void {
+    if (!this.#endsWithLease) return;
+    this.#endsWithLease = false;
+    if (!this.#isReleased) return;
+    this.#lateDeletion = this.#deleteFile();
+    this.#lateDeletion.catch(() => undefined);
+  }
+
+  /**
+   * Returns the blocker, `null` if there is none, or `undefined` after a temporary error or a loss.
+   */
+  async #tryFindBlocker(
+    find: FindBlocker,
+    signal: AbortSignal,
+  ): Promise<Blocker | null | undefined> {
+    try {
+      const blocker = await find({ signal });
+      if (blocker !== 'missing') return blocker;
+      this.#onFileMissing();
+      return undefined;
+    } catch (error) {
+      // The cluster may have no leader for a while. The lease limits how long this is retried.
+      if (signal.aborted || isRetryable(error)) return undefined;
+      throw error;
+    }
+  }
+
+  async #findPredecessor(options: CallOptions): ReturnType<FindBlocker> {
+    const known = this.#firstBlocker;
+    this.#firstBlocker = undefined;
+    if (known !== undefined) return known;
+    const { at, files, more } = await readQueueHead(this.#client, this.#directory, options);
+    const earlier = files.filter(({ path }) => path < this.path);
+    const last = earlier.at(-1);
+    const predecessor = last === undefined ? null : { path: last.path, at };
+    const next = files[earlier.length];
+    if (next?.path === this.path && next.created === this.token)
+      return predecessor && untilDeleted(predecessor);
+    // Only the linearizable read above may conclude that this entry is first (invariant L4). If the
+    // search finds no predecessor, use the one from that read.
+    if (next === undefined && more && predecessor !== null) {
+      return untilDeleted((await findPredecessor(this.#client, this.path, options)) ?? predecessor);
+    }
+    return 'missing';
+  }
+
+  #onFileMissing(): void {
+    this.#lose('its file no longer exists');
+  }
+
+  #throwIfLostOrCancelled(signal: AbortSignal | undefined): void {
+    if (this.isLost) throw this.#lossError();
+    if (signal?.aborted !== true) return;
+    const message = `Cannot wait for "${this.#directory}": cancelled`;
+    throw new ClusterError('ERR_CANCELLED', message, { cause: signal.reason });
+  }
+
+  /** Deleting the file revokes the lock, so watch for that. */
+  async #watchOwnFile(): Promise<void> {
+    const { signal } = this.#stopWatching;
+    let from = this.token + 1;
+    const isFinal = (event: Event): boolean => {
+      if (event.kind === 'set' && event.lease !== this.lease.id) this.#onDetached();
+      return isDeletion(event);
+    };
+    while (!signal.aborted) {
+      try {
+        const deletion = await waitForEvent(this.#client, this.path, { from, signal }, isFinal);
+        if (signal.aborted) return;
+        if (deletion !== null) return this.#lose('its file was deleted');
+        // The history was compacted, so read the current state.
+        const { at, file } = await this.#client.read(this.path, { signal });
+        if (file?.created !== this.token) return this.#lose('its file was deleted');
+        if (file.lease !== this.lease.id) this.#onDetached();
+        from = at + 1;
+      } catch (error) {
+        if (isRetryable(error)) continue;
+        this.#onDetached();
+        return this.#lose('its file can no longer be watched', error);
+      }
+    }
+  }
+
+  readonly #onLeaseLost = (): void => this.#lose('its lease is lost');
+
+  #lose(reason: string, cause?: unknown): void {
+    if (this.#isReleased || this.#lost.signal.aborted) return;
+    const text = `The lock or leadership "${this.path}" is lost: ${reason}`;
+    this.#lost.abort(new ClusterError('ERR_LOCK_LOST', text, { cause }));
+    this.#stopWatching.abort();
+    this.#endsWithLease = false;
+    // Release the lease, or it would keep its other files alive; if the release fails, the lease
+    // expires. Keep the lease if the lock's file may still exist, because the file blocks the next
+    // waiter until the program notices that it lost the lock.
+    const isGone = cause === undefined;
+    if (isGone) forgetEntry(this.lease, this.path);
+    if (isGone && this.#ownsLease && !this.lease.isLost)
+      void this.lease.release().catch(() => undefined);
+  }
+
+  #lossError(): ClusterError {
+    const { reason } = this.lost;
+    if (reason instanceof ClusterError) return reason;
+    return new ClusterError('ERR_LOCK_LOST', `The lock or leadership "${this.path}" was released`);
+  }
+}
+
+export const isDeletion = ({ kind }: Event): boolean => kind === 'delete';
+
+export const untilDeleted = ({ path, at }: SeenEntry): Blocker => ({
+  glob: path,
+  at,
+  isRelevant: isDeletion,
+});
+
+async function waitForBlocker(
+  client: QueueClient,
+  { at, glob, isRelevant, recheckMs }: Blocker,
+  signal: AbortSignal,
+): Promise<unknown> {
+  const from = at + 1;
+  if (recheckMs === undefined) return waitForEvent(client, glob, { from, signal }, isRelevant);
+  const recheck = new AbortController();
+  forwardAbort(recheck, signal);
+  const timer = client.clock.after(recheckMs, () => recheck.abort());
+  try {
+    return await waitForEvent(client, glob, { from, signal: recheck.signal }, isRelevant);
+  } finally {
+    timer.cancel();
+    recheck.abort();
+  }
+}
+
+/**
+ * Returns the next event that `isRelevant` accepts, or `null` if the start revision was compacted or
+ * the signal is aborted.
+ */
+export async function waitForEvent(
+  client: Pick<QueueClient, 'watch'>,
+  glob: string,
+  options: WatchOptions,
+  isRelevant: (event: Event) => boolean,
+): Promise<Event | null> {
+  try {
+    for await (const event of client.watch(glob, options)) if (isRelevant(event)) return event;
+  } catch (error) {
+    if (!(error instanceof ClusterError) || error.code !== 'ERR_COMPACTED') throw error;
+  }
+  return null;
+}

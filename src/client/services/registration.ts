@@ -1,0 +1,415 @@
+import { ClusterError, leaseId, limits, type Prng, utf8 } from '../../base/index.ts';
+import {
+  checkServiceName,
+  formatInstance,
+  type Instance,
+  type InstanceState,
+  instanceFile,
+  normaliseInstanceAddress,
+  parseInstance,
+  toServiceName,
+} from '../../core/services/index.ts';
+import { offAbort, onAbort, pause } from '../../io/async/index.ts';
+import type { Clock } from '../../io/interfaces/index.ts';
+import { checkLeaseLength } from '../arguments/arguments.ts';
+import { bindMethods } from '../bind-methods.ts';
+import type { Event } from '../data/bodies.ts';
+import type { KeepAlives } from '../leases/keep-alives.ts';
+import type { Lease, LeaseOptions } from '../leases/lease.ts';
+import type { Leases } from '../leases/leases.ts';
+import { isRetryable } from '../transport/reply-errors.ts';
+import { retryDelayMs } from '../transport/retry-delay.ts';
+import type { EventOptions, GrantOptions, Reading, WatchOptions } from '../types.ts';
+
+/** The instance to register. Only `address` is required. */
+export type InstanceOptions = Partial<
+  Pick<Instance, 'ports' | 'tags' | 'version' | 'meta' | 'state' | 'reason' | 'lengthMs'>
+> & {
+  /** The IP:PORT at which clients reach the instance. */
+  readonly address: string;
+  /**
+   * The instance's name within its service, made of a-z, 0-9 and `-`. By default it is derived from
+   * the address.
+   */
+  readonly id?: string;
+};
+
+/** A service instance that stays registered until it or its client is closed. */
+export type Registration = {
+  readonly service: string;
+  /** The instance's id. It differs from the requested id if another instance has that one. */
+  readonly id: string;
+  /**
+   * Sets the instance's state, with an optional human-readable `reason`. The state is written as
+   * soon as the cluster is reachable. A `draining` instance receives no new requests.
+   */
+  readonly report: (state: InstanceState, reason?: string) => void;
+  /** Changes the instance's IP:PORT and keeps its id. */
+  readonly move: (address: string) => void;
+  /**
+   * Aborted, with the error as its reason, when the instance is no longer registered: it or its
+   * client was closed, or the client lacks write permission.
+   */
+  readonly lost: AbortSignal;
+  /**
+   * Reports `draining`, then deregisters. Resolves within four seconds; if the cluster has not responded by then, the
+   * client keeps retrying in the background until it is closed.
+   */
+  readonly close: () => Promise<void>;
+  /** Supports `await using`, which calls `close`. */
+  readonly [Symbol.asyncDispose]: () => Promise<void>;
+};
+
+export type RegistrationClient = {
+  read(path: string, options: EventOptions): Promise<Reading>;
+  watch(glob: string, options: WatchOptions): AsyncIterable<Event>;
+  grant(lengthMs: number, options: GrantOptions): Promise<Lease>;
+  renew(lease: number, options: EventOptions): Promise<number | null>;
+  set(path: string, body: string, guard: number, options: LeaseOptions): Promise<number>;
+};
+
+type Deps = {
+  readonly clock: Clock;
+  readonly prng: Prng;
+  readonly keepAlives: Pick<KeepAlives, 'add' | 'forget'>;
+  readonly leases: Pick<Leases, 'release'>;
+};
+
+/** The timeout for each of the two requests that deregister an instance. */
+const closeTimeoutMs = 2000;
+/** The delay before retrying a failed watch of the file. */
+const rewatchDelayMs = 1000;
+/** A longer reason is truncated to this many characters. */
+const reasonLengthMax = 200;
+
+/**
+ * Validates the service name and the instance, and applies defaults. @throws TypeError, RangeError.
+ */
+export function validateInstance(
+  service: string,
+  options: InstanceOptions,
+): { readonly id: string; readonly instance: Instance } {
+  const { address: given, id = toServiceName(given), ...rest } = options;
+  for (const [what, name] of [
+    ['a service', service],
+    ['an instance', id],
+  ] as const) {
+    const cause = checkServiceName(name);
+    if (cause !== null)
+      throw new TypeError(`${JSON.stringify(name)} is not a valid name for ${what}: ${cause}`);
+  }
+  const address = validateAddress(given);
+  const lengthMs = checkLeaseLength(options.lengthMs ?? limits.serviceLengthMs, 'lengthMs');
+  const instance = parseInstance(utf8(JSON.stringify({ ...rest, address, lengthMs })));
+  if (typeof instance === 'string') throw new TypeError(`Cannot register: ${instance}`);
+  return { id, instance };
+}
+
+function validateAddress(given: string): string {
+  const address = normaliseInstanceAddress(given);
+  if (address !== null) return address;
+  throw new TypeError(`${JSON.stringify(given)} is not a valid instance address: use IP:PORT`);
+}
+
+/**
+ * Keeps an instance's file on a lease, and recreates either if it is lost.
+ *
+ * A keep-alive writes nothing. After an outage, the old lease is renewed by id, even past its
+ * expiry time. The file is rewritten only if the lease is really gone or belongs to an earlier
+ * epoch, and then after a random delay of up to a third of the lease length.
+ */
+export class ActiveRegistration implements Registration {
+  readonly service: string;
+  readonly #client: RegistrationClient;
+  readonly #deps: Deps;
+  readonly #lost = new AbortController();
+  #id: string;
+  #instance: Instance;
+  /** The lease id, or 0 if there is no usable lease. */
+  #lease = 0;
+  #hadLease = false;
+  /** The body stored in the cluster as of `#knownAt`, or `null` if our file is not stored. */
+  #written: string | null = null;
+  #knownAt = 0;
+  #closing: Promise<void> | null = null;
+  #wake: () => void = () => undefined;
+
+  constructor(
+    client: RegistrationClient,
+    deps: Deps,
+    service: string,
+    { id, instance }: { readonly id: string; readonly instance: Instance },
+  ) {
+    this.#client = client;
+    this.#deps = deps;
+    this.service = service;
+    this.#id = id;
+    this.#instance = instance;
+    bindMethods(this);
+  }
+
+  get id(): string {
+    return this.#id;
+  }
+
+  get lost(): AbortSignal {
+    return this.#lost.signal;
+  }
+
+  report(state: InstanceState, reason = ''): void {
+    // Readers would ignore a file with an invalid state, and the instance would vanish.
+    const parsed = parseInstance(utf8(JSON.stringify({ address: this.#instance.address, state })));
+    if (typeof parsed === 'string') throw new TypeError(`Cannot report: ${parsed}`);
+    this.#instance = { ...this.#instance, state, reason: reason.slice(0, reasonLengthMax) };
+    this.#wake();
+  }
+
+  move(address: string): void {
+    this.#instance = { ...this.#instance, address: validateAddress(address) };
+    this.#wake();
+  }
+
+  close(): Promise<void> {
+    return this.closeWithin(closeTimeoutMs);
+  }
+
+  /** `timeoutMs` applies to each of the two final requests. */
+  closeWithin(timeoutMs: number): Promise<void> {
+    this.#closing ??= this.#deregister(timeoutMs);
+    return this.#closing;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /**
+   * Like `start`, but cancellable. @throws ERR_CANCELLED if the signal is aborted; ERR_STOPPED if
+   * the registration was closed.
+   */
+  async startWithin(action: string, signal: AbortSignal | undefined): Promise<void> {
+    const cancel = (): void => void this.close();
+    try {
+      onAbort(signal, cancel);
+      await this.start();
+    } finally {
+      offAbort(signal, cancel);
+    }
+    if (signal?.aborted === true) {
+      throw new ClusterError('ERR_CANCELLED', `${action}: cancelled`, { cause: signal.reason });
+    }
+    // The client may have been closed before the registration was stored.
+    this.lost.throwIfAborted();
+  }
+
+  /** Resolves when the instance is registered or closed. @throws Any permanent error. */
+  async start(): Promise<void> {
+    try {
+      await this.#retrying(() => this.#claimId());
+      await this.#update();
+    } catch (error) {
+      this.#fail(error);
+      throw error;
+    }
+    void this.#syncLoop().catch(this.#fail);
+    void this.#watch().catch(this.#fail);
+  }
+
+  /** Revokes the lease too, or the instance would stay listed for the lease's length. */
+  readonly #fail = (cause: unknown): void => {
+    const lease = this.#isEnded ? 0 : this.#lease;
+    this.#end(cause);
+    if (lease !== 0) void this.#release(lease, closeTimeoutMs);
+  };
+
+  async #release(lease: number, timeoutMs: number): Promise<void> {
+    await this.#deps.leases.release(leaseId(lease), { timeoutMs }).catch(() => undefined);
+  }
+
+  /** Options that cancel a request when the registration ends. */
+  get #callOptions(): EventOptions {
+    return { signal: this.lost };
+  }
+
+  get #isEnded(): boolean {
+    return this.#lost.signal.aborted;
+  }
+
+  get #text(): string {
+    return formatInstance(this.#instance);
+  }
+
+  get #path(): string {
+    return instanceFile(this.service, this.#id);
+  }
+
+  async #syncLoop(): Promise<void> {
+    while (!this.#isEnded) {
+      await this.#update();
+      if (this.#written !== this.#text) continue;
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    }
+  }
+
+  /** Writes until the stored body matches the current instance. */
+  async #update(): Promise<void> {
+    while (!this.#isEnded && this.#written !== this.#text) {
+      await this.#retrying(() => this.#write());
+    }
+  }
+
+  /** Retries `step` after temporary errors. Returns `null` if the registration has ended. */
+  async #retrying<T>(step: () => Promise<T>): Promise<T | null> {
+    const { clock, prng } = this.#deps;
+    for (let failures = 0; !this.#isEnded; failures++) {
+      try {
+        return await step();
+      } catch (error) {
+        if (!this.#isEnded && !isTemporary(error)) throw error;
+        await pause(clock, retryDelayMs(failures, prng), this.lost);
+      }
+    }
+    return null;
+  }
+
+  async #write(): Promise<void> {
+    const text = this.#text;
+    const path = this.#path;
+    if (this.#lease === 0) await this.#grantLease();
+    const lease = this.#lease;
+    if (this.#isEnded || lease === 0) return;
+    try {
+      const revision = await this.#client.set(path, text, -1, { lease, ...this.#callOptions });
+      // A later write by another client may already have been observed.
+      if (path !== this.#path || lease !== this.#lease || revision <= this.#knownAt) return;
+      this.#written = text;
+      this.#knownAt = revision;
+    } catch (error) {
+      if (!(error instanceof ClusterError) || error.code !== 'ERR_NO_LEASE') throw error;
+      this.#dropLease(lease);
+    }
+  }
+
+  async #grantLease(): Promise<void> {
+    const { clock, keepAlives, prng } = this.#deps;
+    const { lengthMs } = this.#instance;
+    // Add jitter, because all instances may have lost their leases at once.
+    if (this.#hadLease) await pause(clock, prng.below(Math.ceil(lengthMs / 3)), this.lost);
+    if (this.#isEnded) return;
+    const granted = await this.#client.grant(lengthMs, { keep: false, ...this.#callOptions });
+    if (this.#isEnded) return;
+    const id = leaseId(granted.id);
+    this.#lease = id;
+    this.#hadLease = true;
+    keepAlives.add({
+      id,
+      lengthMs,
+      goodUntilMs: clock.now() + granted.leftMs(),
+      renewsAfterExpiry: true,
+      // A lease from an earlier epoch expires despite keep-alives. The comparison allows for a
+      // millisecond of rounding.
+      renewed: (goodUntilMs, sentAtMs) => {
+        if (goodUntilMs - sentAtMs < lengthMs - 2) this.#dropLease(id);
+      },
+      end: () => this.#dropLease(id),
+    });
+  }
+
+  #dropLease(lease: number): void {
+    this.#deps.keepAlives.forget(leaseId(lease));
+    if (lease !== this.#lease) return;
+    this.#lease = 0;
+    this.#written = null;
+    this.#wake();
+  }
+
+  /**
+   * Reuses the id after a restart. If its file has another address, it belongs to another instance,
+   * so a new id is chosen.
+   */
+  async #claimId(): Promise<void> {
+    const { file } = await this.#client.read(this.#path, this.#callOptions);
+    const other = file && parseInstance(file.body);
+    if (other === null || typeof other === 'string') return;
+    if (other.address !== this.#instance.address || other.isStatic) this.#chooseNewId();
+  }
+
+  #chooseNewId(): void {
+    const suffix = this.#deps.prng
+      .below(36 ** 4)
+      .toString(36)
+      .padStart(4, '0');
+    this.#id = `${this.#id.slice(0, 58)}-${suffix}`;
+  }
+
+  /**
+   * Watches the file, because another client may delete it, overwrite it, or register with the same
+   * id.
+   */
+  async #watch(): Promise<void> {
+    let from = this.#knownAt + 1;
+    while (!this.#isEnded) {
+      const path = this.#path;
+      try {
+        for await (const event of this.#client.watch(path, { from, signal: this.lost })) {
+          from = event.revision + 1;
+          if (event.kind === 'set' && event.lease === this.#lease) continue;
+          await this.#retrying(() => this.#reconcile());
+          if (path !== this.#path) break;
+        }
+      } catch (error) {
+        if (this.#isEnded) return;
+        if (!isTemporary(error)) throw error;
+        // The missed events may have been compacted.
+        from = ((await this.#retrying(() => this.#reconcile())) ?? 0) + 1;
+        await pause(this.#deps.clock, rewatchDelayMs, this.lost);
+      }
+    }
+  }
+
+  /** Reads the file and schedules a repair if necessary. Returns the revision of the read. */
+  async #reconcile(): Promise<number> {
+    const lease = this.#lease;
+    const { at, file } = await this.#client.read(this.#path, this.#callOptions);
+    const isOurs = file !== null && file.lease === lease;
+    if (at < this.#knownAt || lease !== this.#lease || lease === 0 || isOurs) return at;
+    this.#knownAt = at;
+    this.#written = null;
+    if (file === null && (await this.#client.renew(lease, this.#callOptions)) === null) {
+      this.#dropLease(lease);
+    }
+    // A file with another lease belongs to another program. One without a lease was written by
+    // hand.
+    if (file !== null && file.lease !== 0) this.#chooseNewId();
+    this.#wake();
+    return at;
+  }
+
+  #end(cause: unknown): void {
+    if (this.#isEnded) return;
+    this.#lost.abort(cause);
+    if (this.#lease !== 0) this.#deps.keepAlives.forget(leaseId(this.#lease));
+    this.#wake();
+  }
+
+  async #deregister(timeoutMs: number): Promise<void> {
+    const lease = this.#isEnded ? 0 : this.#lease;
+    this.#end(new ClusterError('ERR_STOPPED', `${this.service} ${this.#id} was closed`));
+    if (lease === 0) return;
+    this.#instance = { ...this.#instance, state: 'draining', reason: '' };
+    await this.#client.set(this.#path, this.#text, -1, { lease, timeoutMs }).catch(() => undefined);
+    await this.#release(lease, timeoutMs);
+  }
+}
+
+/** Returns true if a retry may succeed. */
+const isTemporary = (error: unknown): boolean =>
+  isRetryable(error) ||
+  isFull(error) ||
+  (error instanceof ClusterError && error.effect === 'unknown');
+
+const isFull = (error: unknown): boolean =>
+  error instanceof ClusterError &&
+  (error.code === 'ERR_DISK_FULL' || error.code === 'ERR_QUOTA_EXCEEDED');

@@ -1,0 +1,221 @@
+import { ClusterError, type Prng } from '../../base/index.ts';
+import {
+  type Endpoint,
+  type ServiceFile,
+  ServiceTable,
+  serviceDirectory,
+} from '../../core/services/index.ts';
+import { offAbort, onAbort, pause } from '../../io/async/index.ts';
+import type { Clock } from '../../io/interfaces/index.ts';
+import { bindMethods } from '../bind-methods.ts';
+import type { WalkedFile } from '../data/bodies.ts';
+import { cancellableIterator } from '../data/cancellable-iterator.ts';
+import { type Changes, type ChangesClient, changes } from '../data/changes.ts';
+import type { EventOptions, WaitOptions } from '../types.ts';
+
+/**
+ * A live view of the instances of one service. While the cluster is unreachable, it keeps the last
+ * known state.
+ */
+export type Service = {
+  readonly name: string;
+  /** The endpoints that may receive requests now. */
+  readonly endpoints: readonly Endpoint[];
+  /**
+   * Picks a random endpoint in proportion to its weight, or returns `null` if there is none.
+   * `except` is picked only if there is no other.
+   */
+  readonly pick: (except?: Endpoint | null) => Endpoint | null;
+  /**
+   * Yields the current endpoints, and again whenever they change. Ends when you leave the loop or
+   * close the service.
+   */
+  readonly changes: () => AsyncIterableIterator<readonly Endpoint[], undefined>;
+  /** Stops watching the service. Closing the client does that too. */
+  readonly close: () => void;
+  /** Supports `using`, which calls `close`. */
+  readonly [Symbol.dispose]: () => void;
+};
+
+/**
+ * The options of `Client.service`. `timeoutMs` applies to the initial read; aborting `signal` later
+ * also closes the service.
+ */
+export type ServiceOptions = WaitOptions & {
+  /**
+   * Includes only instances with this tag. Failing instances are used if no healthy instance has
+   * the tag.
+   */
+  readonly tag?: string;
+};
+
+type Deps = { readonly clock: Clock; readonly prng: Prng };
+
+/** Converts a file or event to the form that `ServiceTable` accepts. */
+export const toServiceFile = ({
+  body,
+  by,
+  lease,
+  path,
+}: Pick<WalkedFile, 'path' | 'body' | 'by'> & { readonly lease?: number }): ServiceFile => ({
+  path,
+  body,
+  lease: lease ?? null,
+  atMs: by?.time ?? null,
+});
+
+/**
+ * Applies a change to the table. Returns the names of the services whose endpoints may have
+ * changed.
+ */
+export function applyServiceChange(
+  table: ServiceTable,
+  change: Changes,
+  nowMs: number,
+): ReadonlySet<string> {
+  if (change.kind === 'all') return table.replace(change.files.map(toServiceFile), nowMs);
+  const isSet = change.kind === 'set';
+  const name = isSet ? table.set(toServiceFile(change)) : table.delete(change.path, nowMs);
+  return new Set(name === null ? [] : [name]);
+}
+
+/**
+ * Starts watching a service, and resolves once its instances have been read. `signal` closes it at
+ * any time; `options` apply to the initial read only.
+ *
+ * @throws Any permanent error of `walk`.
+ */
+export async function followService(
+  client: ChangesClient,
+  deps: Deps,
+  { name, tag }: { readonly name: string; readonly tag: string | null },
+  options: EventOptions,
+  signal = options.signal,
+): Promise<Service> {
+  const followed = new FollowedService(deps, name, tag);
+  const close = (): void => followed.close();
+  for (const each of new Set([signal, options.signal])) {
+    onAbort(each, close);
+    // Remove the listener, because the signal may outlive many services.
+    onAbort(followed.ended, () => offAbort(each, close));
+  }
+  const read = () => changes(client, `${serviceDirectory(name)}/*`, { signal: followed.ended });
+  const all = read();
+  const first = await all.next().catch((error: unknown) => {
+    close();
+    throw error;
+  });
+  if (first.done === true) followed.close();
+  else {
+    followed.applyChange(first.value);
+    void followed.applyAll(all, read);
+  }
+  if (options.signal?.aborted !== true) return followed;
+  const details = { cause: options.signal.reason, effect: 'none' } as const;
+  throw new ClusterError('ERR_CANCELLED', `Cannot follow service ${name}: cancelled`, details);
+}
+
+class FollowedService implements Service {
+  readonly name: string;
+  readonly #deps: Deps;
+  readonly #tag: string | null;
+  readonly #table = new ServiceTable();
+  readonly #end = new AbortController();
+  #changed = new AbortController();
+
+  constructor(deps: Deps, name: string, tag: string | null) {
+    this.#deps = deps;
+    this.#tag = tag;
+    this.name = name;
+    bindMethods(this);
+  }
+
+  get ended(): AbortSignal {
+    return this.#end.signal;
+  }
+
+  get endpoints(): readonly Endpoint[] {
+    return this.#table.endpoints(this.name, this.#deps.clock.now(), this.#tag) ?? [];
+  }
+
+  pick(except: Endpoint | null = null): Endpoint | null {
+    const all = this.endpoints;
+    const others = all.filter(({ address }) => address !== except?.address);
+    return pickByWeight(others.length > 0 ? others : all, this.#deps.prng);
+  }
+
+  changes(): AsyncIterableIterator<readonly Endpoint[], undefined> {
+    return cancellableIterator({ signal: this.ended }, ({ signal }) => this.#changes(signal));
+  }
+
+  async *#changes(stopSignal: AbortSignal): AsyncGenerator<readonly Endpoint[], undefined> {
+    const { clock } = this.#deps;
+    let last: readonly Endpoint[] | null = null;
+    while (!stopSignal.aborted) {
+      const changed = this.#changed.signal;
+      const now = this.endpoints;
+      if (last === null || !sameEndpoints(last, now)) {
+        last = now;
+        yield now;
+      }
+      const leftMs = this.#table.changesAtMs(this.name) - clock.now();
+      await pause(clock, Math.max(1, Math.min(leftMs, timerMsMax)), changed, stopSignal);
+    }
+  }
+
+  close(): void {
+    this.#end.abort();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
+  applyChange(change: Changes): void {
+    applyServiceChange(this.#table, change, this.#deps.clock.now());
+    this.#changed.abort();
+    this.#changed = new AbortController();
+  }
+
+  /**
+   * Applies changes until the service or its client is closed. `again` restarts the stream from a
+   * full read.
+   */
+  async applyAll(all: AsyncIterable<Changes>, again: () => AsyncIterable<Changes>): Promise<void> {
+    for (let from = all; !this.ended.aborted; from = again()) {
+      try {
+        for await (const change of from) this.applyChange(change);
+      } catch (error) {
+        if (error instanceof ClusterError && error.code === 'ERR_STOPPED') this.close();
+      }
+      // The read may be denied only temporarily, so keep the last known state and retry.
+      await pause(this.#deps.clock, rereadDelayMs, this.ended);
+    }
+  }
+}
+
+/** The delay before retrying a rejected read. */
+const rereadDelayMs = 5000;
+/** The longest delay that a timer supports. */
+const timerMsMax = 2 ** 31 - 1;
+
+/** Picks a random item in proportion to its weight, or returns `null` if there is none. */
+export function pickByWeight<T extends Pick<Endpoint, 'weight'>>(
+  all: readonly T[],
+  prng: Prng,
+): T | null {
+  let left = prng.below(
+    Math.max(
+      1,
+      all.reduce((sum, { weight }) => sum + weight, 0),
+    ),
+  );
+  for (const item of all) {
+    left -= item.weight;
+    if (left < 0) return item;
+  }
+  return null;
+}
+
+const sameEndpoints = (a: readonly Endpoint[], b: readonly Endpoint[]): boolean =>
+  a === b || JSON.stringify(a) === JSON.stringify(b);

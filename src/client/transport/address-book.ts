@@ -1,0 +1,109 @@
+import { limits, type Prng } from '../../base/index.ts';
+
+/**
+ * The addresses at which a client looks for nodes: the configured ones (never dropped), the members
+ * that the cluster last reported, and those in the last node's hello. A client configured with one
+ * address can therefore outlive that node.
+ */
+export class AddressBook {
+  readonly #configured: readonly string[];
+  /** Preferred addresses. They are tried first, unless their last attempt failed. */
+  readonly near: readonly string[];
+  readonly #prng: Prng;
+  #members: readonly string[] = [];
+  /**
+   * The member addresses from the hello message of the most recently connected node. They may be
+   * outdated if that node lags.
+   */
+  #hints: readonly string[] = [];
+  /**
+   * The leader's address, as reported by a node. It is tried first until the attempt succeeds or
+   * fails.
+   */
+  #leaderAddress: string | null = null;
+  /** The sequence number (from 1) of each address's last failure. Contains only known addresses. */
+  readonly #failedAt = new Map<string, number>();
+  #failures = 0;
+
+  constructor(configured: readonly string[], prng: Prng, near: readonly string[] = []) {
+    this.near = [...new Set(near)];
+    this.#configured = [...new Set([...near, ...configured])];
+    this.#prng = prng;
+  }
+
+  /**
+   * Returns all addresses, best first: those without a failure in random order, then the rest by
+   * oldest failure.
+   */
+  inOrder(): string[] {
+    const all = this.#shuffled([
+      ...new Set([...this.#configured, ...this.#members, ...this.#hints]),
+    ]);
+    const failedAt = (address: string) => this.#failedAt.get(address) ?? 0;
+    // The sort is stable, so addresses that compare equal stay shuffled.
+    all.sort((a, b) => failedAt(a) - failedAt(b));
+    const near = all.filter((address) => this.near.includes(address) && failedAt(address) === 0);
+    return [
+      ...new Set([...(this.#leaderAddress === null ? [] : [this.#leaderAddress]), ...near, ...all]),
+    ];
+  }
+
+  prefer(address: string): void {
+    this.#leaderAddress = address;
+  }
+
+  /**
+   * Stores the cluster's member list, which replaces the last node's hints. An empty list, from a
+   * node that knows no members, is ignored.
+   */
+  setMembers(addresses: readonly string[]): void {
+    if (addresses.length === 0) return;
+    this.#members = uniqueAndCapped(addresses);
+    this.#hints = [];
+    this.#pruneFailures();
+  }
+
+  /** Stores the members that a node listed, replacing the previous node's hints. */
+  setHints(addresses: readonly string[]): void {
+    this.#hints = uniqueAndCapped(addresses);
+    this.#pruneFailures();
+  }
+
+  /** Drops a discovered address because it now belongs to another cluster. */
+  forget(address: string): void {
+    this.#members = this.#members.filter((known) => known !== address);
+    this.#hints = this.#hints.filter((known) => known !== address);
+  }
+
+  recordFailure(address: string): void {
+    if (this.#leaderAddress === address) this.#leaderAddress = null;
+    if (!this.#isKnown(address)) return;
+    this.#failedAt.set(address, ++this.#failures);
+  }
+
+  recordSuccess(address: string): void {
+    if (this.#leaderAddress === address) this.#leaderAddress = null;
+    this.#failedAt.delete(address);
+  }
+
+  #isKnown(address: string): boolean {
+    return [this.#configured, this.#members, this.#hints].some((list) => list.includes(address));
+  }
+
+  #pruneFailures(): void {
+    for (const address of this.#failedAt.keys()) {
+      if (!this.#isKnown(address)) this.#failedAt.delete(address);
+    }
+  }
+
+  /** Shuffling keeps clients with the same list from all connecting to its first address. */
+  #shuffled(addresses: string[]): string[] {
+    const left = [...addresses];
+    const shuffled: string[] = [];
+    while (left.length > 0) shuffled.push(...left.splice(this.#prng.below(left.length), 1));
+    return shuffled;
+  }
+}
+
+const uniqueAndCapped = (addresses: readonly string[]): string[] =>
+  [...new Set(addresses)].slice(0, limits.membersMax);

@@ -1,0 +1,480 @@
+import { ClusterError, formatEpoch, type Lineage, limits, type Prng } from '../../base/index.ts';
+import type { Clock, Dial, Logger, Timer } from '../../io/interfaces/index.ts';
+import {
+  type NativeReply,
+  type NativeRequest,
+  nativeProtocol,
+} from '../../protocol/native/index.ts';
+import type { ConnectionEvents } from '../events.ts';
+import { AddressBook } from './address-book.ts';
+import { type Connection, openConnection, type PendingRequest } from './connection.ts';
+import { retryDelayMs } from './retry-delay.ts';
+
+/**
+ * The interval between member list refreshes. An idle client also replaces a lost connection within
+ * this time.
+ */
+const refreshMs = 10_000;
+/** How long to wait for one address before also dialling the next. */
+const headStartMs = 250;
+/**
+ * The connect timeout doubles after each round in which every address was too slow, at most this
+ * many times. Otherwise many clients that connect at once might all time out. One unresponsive
+ * address alone must not delay the next round.
+ */
+const doublingsMax = 2;
+/** How long a closing client waits for the responses to its final requests. */
+const closeTimeoutMs = 500;
+
+type Deps = {
+  readonly dial: Dial;
+  readonly clock: Clock;
+  readonly prng: Prng;
+  readonly logger: Logger | null;
+  readonly events: Pick<ConnectionEvents, 'tell'>;
+};
+
+type ConnectionManagerOptions = {
+  readonly addresses: readonly string[];
+  /** Nodes to use whenever one of them is reachable. */
+  readonly prefer: readonly string[];
+  /** Disables the discovery of other members. */
+  readonly onlyThese: boolean;
+  readonly clusterName: string | null;
+  /** The expected cluster id and epoch, or `null` to accept those of the first node reached. */
+  readonly lineage: Lineage | null;
+  readonly secret: string;
+  /** The program's name and version, for display. */
+  readonly client: string;
+  /** The timeout of one attempt at one address. */
+  readonly connectTimeoutMs: number;
+};
+
+/**
+ * Maintains one connection to one node, starting with the first request, and fails over when it is
+ * lost. An idle client reconnects after a delay. It must keep tracking the members, or all the
+ * addresses that it knows could become obsolete. Requests are queued in order while there is no
+ * connection.
+ */
+export class ConnectionManager {
+  readonly #deps: Deps;
+  readonly #options: ConnectionManagerOptions;
+  readonly #addressBook: AddressBook;
+  /** Requests waiting for a connection or for capacity on it, in arrival order. */
+  readonly #waiting = new Set<PendingRequest>();
+  #connection: Connection | null = null;
+  /** Connections that accept no new requests and wait for their last responses. */
+  readonly #retired = new Set<Connection>();
+  #dialling = false;
+  /** The delay before the next round of dialling. A new request cuts a `leisurely` delay short. */
+  #redial: { readonly timer: Timer; readonly leisurely: boolean } | null = null;
+  #rounds = 0;
+  #slowRounds = 0;
+  #closed = false;
+  /**
+   * The cluster that this client's revisions belong to. Another cluster at an old address must not
+   * be mistaken for it.
+   */
+  #lineage: Lineage | null;
+  #lastFailure: ClusterError | null = null;
+  #behaviourVersion = 0;
+
+  constructor(deps: Deps, options: ConnectionManagerOptions) {
+    this.#deps = deps;
+    this.#options = options;
+    this.#lineage = options.lineage;
+    this.#addressBook = new AddressBook(options.addresses, deps.prng, options.prefer);
+  }
+
+  get isClosed(): boolean {
+    return this.#closed;
+  }
+
+  get isConnected(): boolean {
+    return this.#connection !== null;
+  }
+
+  /** See `Connection.progressAtMs`. */
+  get progressAtMs(): number {
+    return this.#connection?.progressAtMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** The cluster's behaviour version when the client last connected, or 0 if it is unknown. */
+  get behaviourVersion(): number {
+    return this.#behaviourVersion;
+  }
+
+  /** The last connection error, if any. */
+  get lastFailure(): ClusterError | null {
+    return this.#lastFailure;
+  }
+
+  /** Updates the addresses from the cluster's member list. */
+  learn(addresses: readonly string[]): void {
+    if (!this.#options.onlyThese) this.#addressBook.setMembers(addresses);
+  }
+
+  #addHints(addresses: readonly string[]): void {
+    if (!this.#options.onlyThese) this.#addressBook.setHints(addresses);
+  }
+
+  /** Sends the request now, or as soon as a connection has capacity. */
+  submit(pending: PendingRequest): void {
+    if (this.#closed) return pending.refused(closed());
+    const connection = this.#connection;
+    if (
+      connection !== null &&
+      (!needsCapacity(pending) || (connection.hasCapacity && !this.#waiting.size))
+    ) {
+      return connection.send(pending);
+    }
+    if (this.#waiting.size >= limits.proposalsMax) {
+      // Reject after a delay, because a caller that retries in a loop would starve the event loop.
+      const { clock, prng } = this.#deps;
+      clock.after(retryDelayMs(0, prng), () => pending.refused(overloaded()));
+      return;
+    }
+    this.#waiting.add(pending);
+    this.#ensureConnecting();
+  }
+
+  /** Tries `address` first for the next connection. */
+  prefer(address: string): void {
+    if (!this.#options.onlyThese) this.#addressBook.prefer(address);
+  }
+
+  /** Removes a request from the queue. */
+  withdraw(pending: PendingRequest): void {
+    this.#waiting.delete(pending);
+  }
+
+  /**
+   * Fails all pending requests. If there is a connection, sends the `last` requests once and waits
+   * for their responses, up to a timeout.
+   */
+  async close(last: readonly NativeRequest[]): Promise<void> {
+    this.#closed = true;
+    this.#redial?.timer.cancel();
+    for (const connection of this.#retired) connection.end(closed());
+    this.#rejectAll(closed());
+    const connection = this.#connection;
+    if (connection === null) return;
+    connection.clear(closed());
+    if (last.length > 0) await this.#sendAndWait(last, connection);
+    connection.end(closed());
+  }
+
+  /** Resolves when all responses have arrived, the connection is lost, or the timeout expires. */
+  #sendAndWait(requests: readonly NativeRequest[], connection: Connection): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#deps.clock.after(closeTimeoutMs, resolve);
+      let open = requests.length;
+      const onDone = (): void => {
+        open -= 1;
+        if (open > 0) return;
+        timer.cancel();
+        resolve();
+      };
+      for (const request of requests) connection.send(pendingOnce(request, true, onDone));
+    });
+  }
+
+  /**
+   * Starts looking for a node if necessary: immediately if requests are waiting, otherwise after a
+   * delay.
+   */
+  #ensureConnecting(): void {
+    if (this.#closed || this.#connection !== null || this.#dialling) return;
+    if (this.#waiting.size === 0) {
+      const { prng } = this.#deps;
+      if (this.#redial === null) this.#redialAfter(refreshMs / 2 + prng.below(refreshMs / 2), true);
+      return;
+    }
+    if (this.#redial?.leisurely === false) return;
+    this.#redial?.timer.cancel();
+    this.#redial = null;
+    this.#dial();
+  }
+
+  #dial(): void {
+    this.#dialling = true;
+    const { connectTimeoutMs } = this.#options;
+    const timeoutMs = connectTimeoutMs * 2 ** Math.min(this.#slowRounds, doublingsMax);
+    let isSlow = true;
+    const failed = (tookMs: number): void => {
+      isSlow &&= tookMs >= timeoutMs / 2;
+    };
+    void this.#race(this.#addressBook.inOrder(), timeoutMs, failed).then((outcome) => {
+      this.#dialling = false;
+      this.#slowRounds = outcome.kind === 'lost' && isSlow ? this.#slowRounds + 1 : 0;
+      if (outcome.kind === 'won') this.#onConnected(outcome.value);
+      else this.#onRoundFailed([...outcome.failures.values()]);
+    });
+  }
+
+  #race(
+    addresses: readonly string[],
+    timeoutMs: number,
+    failedAfter: (tookMs: number) => void,
+  ): Promise<DialOutcome<Connection>> {
+    const { clock } = this.#deps;
+    const { client, clusterName, secret } = this.#options;
+    const hello = { version: nativeProtocol.newest, clusterName, secret, client };
+    return dialFirst(addresses, headStartMs, {
+      clock,
+      attempt: async (address) => {
+        const startedMs = clock.now();
+        try {
+          return this.#verifyCluster(
+            await openConnection(address, { ...this.#deps, hello, timeoutMs }),
+          );
+        } catch (error) {
+          failedAfter(clock.now() - startedMs);
+          throw error;
+        }
+      },
+      discard: (connection) => connection.end(closed()),
+      failed: (address, error) => this.#recordFailure(address, error),
+    });
+  }
+
+  /** Switches back to a preferred node once one is reachable again. */
+  async #switchToPreferred(current: Connection): Promise<void> {
+    const { near } = this.#addressBook;
+    if (near.length === 0 || near.includes(current.address)) return;
+    const outcome = await this.#race(near, this.#options.connectTimeoutMs, () => {});
+    if (outcome.kind === 'lost') return;
+    if (this.#connection !== current || this.#closed) return outcome.value.end(closed());
+    this.#retired.add(current);
+    this.#onConnected(outcome.value);
+    current.retire(
+      new ClusterError('ERR_UNREACHABLE', `Switching to the preferred node ${outcome.address}`),
+    );
+  }
+
+  /** Returns the connection if it leads to the expected cluster. Otherwise closes it and throws. */
+  #verifyCluster(connection: Connection): Connection {
+    const known = this.#lineage;
+    const { address, welcome } = connection;
+    const { clusterId, epoch, epochId } = welcome;
+    if (known === null) return connection;
+    if (clusterId === null) {
+      const failure = new ClusterError(
+        'ERR_UNREACHABLE',
+        `${address} has not joined a cluster yet`,
+      );
+      connection.end(failure);
+      throw failure;
+    }
+    // Two partitions of a broken cluster may each have started an epoch with the same number.
+    const isSame = epoch === known.epoch && epochId === known.epochId;
+    if (clusterId === known.clusterId && (isSame || epoch > known.epoch)) return connection;
+    const reason = new ClusterError(
+      'ERR_WRONG_CLUSTER',
+      clusterId === known.clusterId
+        ? `${address} belongs to epoch ${formatEpoch(welcome)} of the cluster, which is in epoch ${formatEpoch(known)}`
+        : `${address} belongs to cluster ${clusterId}, not to ${known.clusterId}`,
+    );
+    connection.end(reason);
+    throw reason;
+  }
+
+  #recordFailure(address: string, error: Error): void {
+    this.#deps.logger?.debug({ address, reason: error.message }, 'no connection');
+    this.#addressBook.recordFailure(address);
+    if (!(error instanceof ClusterError)) return;
+    this.#lastFailure = error;
+    if (error.code === 'ERR_WRONG_CLUSTER') this.#addressBook.forget(address);
+  }
+
+  #onConnected(connection: Connection): void {
+    if (this.#closed) return connection.end(closed());
+    const { address, welcome } = connection;
+    const { boot, clusterId, clusterName, epoch, epochId, members, nodeId: node } = welcome;
+    this.#deps.logger?.debug({ address, node, boot, clusterName }, 'connected');
+    this.#connection = connection;
+    this.#behaviourVersion = welcome.behaviourVersion ?? 0;
+    this.#rounds = 0;
+    this.#lastFailure = null;
+    if (clusterId !== null) this.#lineage = { clusterId, epoch, epochId };
+    this.#addressBook.recordSuccess(address);
+    this.#addHints(members.map((member) => member.address));
+    connection.start({
+      onCapacity: () => this.#drain(),
+      avoid: () => this.#retire(connection),
+      members: (addresses) => this.#addHints(addresses),
+      over: (failure) => this.#onDisconnected(connection, failure),
+    });
+    this.#deps.events.tell('connected', address);
+    this.#refreshLater(connection);
+    this.#drain();
+  }
+
+  /**
+   * Refreshes the member list periodically, because addresses become obsolete as members change.
+   */
+  #refreshLater(connection: Connection): void {
+    this.#deps.clock.after(refreshMs, () => {
+      if (this.#connection !== connection) return;
+      // No caller waits for this response, so a delay is not treated as a sign of a dead
+      // connection.
+      const question = pendingOnce({ kind: 'members', tag: 0 }, false, (reply) => {
+        if (reply?.kind === 'members') this.learn([...reply.membership.addresses.values()]);
+      });
+      connection.send(question);
+      void this.#switchToPreferred(connection);
+      this.#refreshLater(connection);
+    });
+  }
+
+  #retire(connection: Connection): void {
+    if (this.#connection !== connection) return;
+    const { address } = connection;
+    this.#deps.logger?.debug({ address }, 'connection retired');
+    this.#connection = null;
+    this.#retired.add(connection);
+    this.#addressBook.recordFailure(address);
+    const failure = new ClusterError('ERR_UNREACHABLE', `${address} is not serving requests`);
+    connection.retire(failure);
+    this.#deps.events.tell('disconnected', failure);
+    this.#ensureConnecting();
+  }
+
+  #onDisconnected(connection: Connection, failure: ClusterError): void {
+    const { address } = connection;
+    this.#deps.logger?.debug({ address, reason: failure.message }, 'connection lost');
+    if (this.#retired.delete(connection) || this.#connection !== connection) return;
+    this.#connection = null;
+    this.#addressBook.recordFailure(address);
+    this.#lastFailure = failure;
+    if (!this.#closed) this.#deps.events.tell('disconnected', failure);
+    this.#ensureConnecting();
+  }
+
+  #drain(): void {
+    for (const pending of this.#waiting) {
+      const connection = this.#connection;
+      if (connection === null) return;
+      if (needsCapacity(pending) && !connection.hasCapacity) continue;
+      this.#waiting.delete(pending);
+      connection.send(pending);
+    }
+  }
+
+  /**
+   * Handles a round in which every address failed. Retries after a backoff, unless all failures are
+   * permanent.
+   */
+  #onRoundFailed(failures: readonly Error[]): void {
+    const bug = failures.find((failure) => !(failure instanceof ClusterError));
+    if (bug !== undefined) throw bug;
+    if (this.#closed) return;
+    const [first] = failures;
+    const isPermanent = failures.every((f) => f instanceof ClusterError && f.retry === 'never');
+    if (isPermanent && first instanceof ClusterError) return this.#rejectAll(first);
+    if (this.#waiting.size === 0) this.#ensureConnecting();
+    else this.#redialAfter(retryDelayMs(this.#rounds++, this.#deps.prng), false);
+  }
+
+  #redialAfter(ms: number, leisurely: boolean): void {
+    const timer = this.#deps.clock.after(ms, () => {
+      this.#redial = null;
+      this.#dial();
+    });
+    this.#redial = { timer, leisurely };
+  }
+
+  #rejectAll(failure: ClusterError): void {
+    const waiting = [...this.#waiting];
+    this.#waiting.clear();
+    for (const pending of waiting) pending.refused(failure);
+  }
+}
+
+const needsCapacity = ({ prompt, isUrgent }: PendingRequest): boolean =>
+  prompt && isUrgent !== true;
+
+/**
+ * Creates a request that is never retried. The callback receives the reply, or `null` if there is
+ * none.
+ */
+const pendingOnce = (
+  request: NativeRequest,
+  prompt: boolean,
+  onDone: (reply: NativeReply | null) => void,
+): PendingRequest => ({
+  prompt,
+  size: 0,
+  request: (tag) => ({ ...request, tag }),
+  reply: (reply) => {
+    onDone(reply);
+    return 'done';
+  },
+  lost: () => onDone(null),
+  refused: () => onDone(null),
+});
+
+const overloaded = (): ClusterError =>
+  new ClusterError(
+    'ERR_OVERLOADED',
+    `Cannot send: ${limits.proposalsMax} requests are already waiting for a connection`,
+  );
+
+const closed = (): ClusterError => new ClusterError('ERR_STOPPED', 'This client is closed');
+
+/** The first address that connected, or the error for each address. */
+export type DialOutcome<T> =
+  | { readonly kind: 'won'; readonly address: string; readonly value: T }
+  | { readonly kind: 'lost'; readonly failures: ReadonlyMap<string, Error> };
+
+type DialFirstDeps<T> = {
+  readonly clock: Clock;
+  /** Must settle within a bounded time. */
+  readonly attempt: (address: string) => Promise<T>;
+  /** Receives each connection that is established after the first one. */
+  readonly discard: (late: T) => void;
+  readonly failed: (address: string, error: Error) => void;
+};
+
+/**
+ * Dials `addresses` in order, starting the next as soon as one fails or has been silent for
+ * `headStartMs`. Slow attempts continue in parallel. A suspended node, which accepts connections
+ * but never responds, therefore costs `headStartMs` rather than a full timeout.
+ */
+function dialFirst<T>(
+  addresses: readonly string[],
+  headStartMs: number,
+  { attempt, clock, discard, failed }: DialFirstDeps<T>,
+): Promise<DialOutcome<T>> {
+  return new Promise((settle) => {
+    const failures = new Map<string, Error>();
+    let started = 0;
+    let isSettled = false;
+    const startNext = (): void => {
+      const address = addresses[started];
+      if (isSettled || address === undefined) return;
+      started++;
+      const headStart = clock.after(headStartMs, startNext);
+      attempt(address).then(
+        (value) => {
+          headStart.cancel();
+          if (isSettled) return discard(value);
+          isSettled = true;
+          settle({ kind: 'won', address, value });
+        },
+        (error: Error) => {
+          headStart.cancel();
+          failures.set(address, error);
+          failed(address, error);
+          if (isSettled) return;
+          if (failures.size === addresses.length) {
+            isSettled = true;
+            settle({ kind: 'lost', failures });
+          } else startNext();
+        },
+      );
+    };
+    if (addresses.length === 0) settle({ kind: 'lost', failures });
+    else startNext();
+  });
+}

@@ -1,0 +1,405 @@
+import { assert, ClusterError, diagnoseSecret, limits } from '../../base/index.ts';
+import type { Clock, Dial, Socket, Timer } from '../../io/interfaces/index.ts';
+import {
+  type ClientHello,
+  decodeReplies,
+  decodeServerHello,
+  encodeClientHello,
+  encodeRequests,
+  type NativeReply,
+  type NativeRequest,
+  type ServerHello,
+} from '../../protocol/native/index.ts';
+import { deadline } from './with-timeout.ts';
+
+type Welcome = Extract<ServerHello, { kind: 'welcome' }>;
+
+/**
+ * A request and its callbacks, across all connections that it is sent over. A connection calls
+ * `reply` until that returns `done`, or `lost` if it closes first. It calls neither after that.
+ */
+export type PendingRequest = {
+  /** True if a response is expected promptly, so that silence suggests a dead connection. */
+  readonly prompt: boolean;
+  /** Sends the request even when the connection is full, ahead of queued requests. */
+  readonly isUrgent?: boolean;
+  /** The approximate encoded size in bytes. */
+  readonly size: number;
+  /** Builds the request to send over `connection` with `tag`. Called once for each attempt. */
+  readonly request: (tag: number, connection: Connection) => NativeRequest;
+  /** Handles a reply. Returns `done` if no more replies will follow. */
+  readonly reply: (reply: NativeReply) => 'more' | 'done';
+  /**
+   * Called when the connection is lost. `taken` says whether the node may have accepted the
+   * request.
+   */
+  readonly lost: (failure: ClusterError, taken: 'maybe' | 'no') => void;
+  /** Called when the request is removed from the queue because no node can accept it. */
+  readonly refused: (failure: ClusterError) => void;
+};
+
+/** The maximum number of requests in one message. */
+const batchRequestsMax = 512;
+/**
+ * The tag of pings and unsolicited messages. The client does not wait for a pong, since any message
+ * proves liveness.
+ */
+const pingTag = 0;
+
+/**
+ * A stopping node responds to the requests that it accepted and then sends this message with the
+ * ping tag. Requests without a response by then were never accepted.
+ */
+const isShutdownNotice = (reply: NativeReply): reply is Extract<NativeReply, { kind: 'error' }> =>
+  reply.tag === pingTag && reply.kind === 'error' && reply.code === 'ERR_STOPPED';
+
+type ConnectionHandlers = {
+  /** The connection has capacity for more requests. */
+  readonly onCapacity: () => void;
+  /** The node is not serving well, so the client should switch to another. */
+  readonly avoid: () => void;
+  /** The node pushed a new member list. */
+  readonly members: (addresses: readonly string[]) => void;
+  /** The connection closed. Its requests are notified afterwards. */
+  readonly over: (failure: ClusterError) => void;
+};
+
+/** An established connection to one node, and the requests in flight on it. */
+export class Connection {
+  readonly address: string;
+  readonly welcome: Welcome;
+  readonly #socket: Socket;
+  readonly #clock: Clock;
+  readonly #inFlight = new Map<number, PendingRequest>();
+  readonly #liveness = new Liveness();
+  /** Requests collected in this event loop iteration, to be sent as one message. */
+  #outbox: NativeRequest[] = [];
+  #outboxBytes = 0;
+  #flushing = false;
+  #lastTag = pingTag;
+  #promptInFlight = 0;
+  #bytesInFlight = 0;
+  /** A request timed out, and no successful response has arrived since. */
+  #wasLate = false;
+  #progressAtMs = Number.NEGATIVE_INFINITY;
+  #heartbeatTimer: Timer | null = null;
+  #closeReason: ClusterError | null = null;
+  #retireReason: ClusterError | null = null;
+  #handlers: ConnectionHandlers | null = null;
+
+  constructor(address: string, welcome: Welcome, socket: Socket, clock: Clock) {
+    this.address = address;
+    this.welcome = welcome;
+    this.#socket = socket;
+    this.#clock = clock;
+  }
+
+  start(handlers: ConnectionHandlers): void {
+    this.#handlers = handlers;
+    if (this.#closeReason === null) this.#scheduleHeartbeat();
+    else handlers.over(this.#closeReason);
+  }
+
+  /**
+   * True if another prompt request may be sent. Requests in flight are limited in number and bytes.
+   */
+  get hasCapacity(): boolean {
+    return (
+      this.#promptInFlight < limits.requestsPerConnectionMax &&
+      this.#bytesInFlight < limits.unsentBytesMax
+    );
+  }
+
+  /** Sends the request in a batch with the others of this event loop iteration. */
+  send(pending: PendingRequest): void {
+    assert(this.#closeReason === null, 'requests must not be sent over a closed connection');
+    assert(this.#retireReason === null, 'requests must not be sent over a retired connection');
+    const tag = this.#nextTag();
+    const request = pending.request(tag, this);
+    this.#inFlight.set(tag, pending);
+    if (pending.prompt) this.#promptInFlight += 1;
+    this.#bytesInFlight += pending.size;
+    this.#enqueue(request, pending.size);
+  }
+
+  /** Sends a request that has no reply. */
+  notify(request: NativeRequest): void {
+    if (this.#closeReason === null) this.#enqueue(request, 0);
+  }
+
+  /** Stops waiting for the response to `tag`. A watch is also cancelled on the node. */
+  forget(tag: number): void {
+    const hadCapacity = this.hasCapacity;
+    const pending = this.#removeRequest(tag);
+    if (pending !== null && !pending.prompt) this.notify({ kind: 'cancel', tag, isQuiet: true });
+    // Deferred, because the signal that cancelled this request may also cancel the queued ones.
+    if (!hadCapacity && this.hasCapacity) this.#clock.soon(() => this.#handlers?.onCapacity());
+  }
+
+  /**
+   * Sends new requests to another node. Requests in flight may still complete on this connection.
+   */
+  avoid(): void {
+    if (this.#closeReason === null && this.#retireReason === null) this.#handlers?.avoid();
+  }
+
+  /**
+   * Records that a request timed out. `isLong` means that a healthy node would have responded in
+   * that time.
+   */
+  recordTimeout(isLong: boolean): void {
+    // Two timeouts in a row also count. Otherwise requests with short timeouts would never detect a
+    // partitioned node.
+    if (isLong || this.#wasLate) this.avoid();
+    this.#wasLate = true;
+  }
+
+  /**
+   * Stops accepting requests. Watches are lost immediately. The connection stays open for the other
+   * requests in flight, because only their responses reveal their effect.
+   */
+  retire(failure: ClusterError): void {
+    if (this.#closeReason !== null || this.#retireReason !== null) return;
+    if (this.#promptInFlight === 0) return this.end(failure);
+    this.#retireReason = failure;
+    const watches = [...this.#inFlight].filter(([, { prompt }]) => !prompt);
+    for (const [tag] of watches) this.#removeRequest(tag);
+    for (const [, watch] of watches) watch.lost(failure, 'no');
+  }
+
+  /**
+   * Reports all requests in flight as lost, but stays open for the final requests of a closing
+   * client.
+   */
+  clear(failure: ClusterError): void {
+    const lost = [...this.#inFlight];
+    for (const [tag] of lost) this.#removeRequest(tag);
+    for (const [, pending] of lost) pending.lost(failure, 'maybe');
+  }
+
+  /** Closes the connection and reports the requests in flight as lost. Idempotent. */
+  end(failure: ClusterError, taken: 'maybe' | 'no' = 'maybe'): void {
+    if (this.#closeReason !== null) return;
+    this.#closeReason = failure;
+    this.#heartbeatTimer?.cancel();
+    this.#socket.close();
+    const lost = [...this.#inFlight.values()];
+    this.#inFlight.clear();
+    this.#outbox = [];
+    // Notify the manager first, because a lost request immediately asks for the next connection.
+    this.#handlers?.over(failure);
+    for (const pending of lost) pending.lost(failure, taken);
+  }
+
+  /** When a slow message last made progress in either direction, or `-Infinity` if none has. */
+  get progressAtMs(): number {
+    return this.#progressAtMs;
+  }
+
+  /**
+   * Records that a slow transfer made progress. That counts as a sign of life, because pings and
+   * replies may be queued behind it.
+   */
+  progressed(): void {
+    this.#liveness.recordActivity();
+    this.#progressAtMs = this.#clock.now();
+  }
+
+  received(bytes: Uint8Array): void {
+    if (this.#closeReason !== null) return;
+    this.#liveness.recordActivity();
+    try {
+      for (const reply of decodeReplies(bytes)) {
+        this.#handle(reply);
+        // The reply may have been the node's shutdown notice.
+        if (this.#closeReason !== null) return;
+      }
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      this.end(connectionLost(this.address, error.message));
+      return;
+    }
+    // Always notify: requests triggered by the first replies may have used up capacity that the
+    // last replies freed.
+    if (this.hasCapacity && this.#closeReason === null) this.#handlers?.onCapacity();
+  }
+
+  #handle(reply: NativeReply): void {
+    if (reply.kind !== 'error' && reply.tag !== pingTag) this.#wasLate = false;
+    if (isShutdownNotice(reply)) {
+      return this.end(connectionLost(this.address, reply.detail), 'no');
+    }
+    if (reply.tag === pingTag && reply.kind === 'members') {
+      return this.#handlers?.members([...reply.membership.addresses.values()]);
+    }
+    // A reply without a pending request is a pong, or the response to an abandoned request.
+    if (this.#inFlight.get(reply.tag)?.reply(reply) === 'done') this.#removeRequest(reply.tag);
+  }
+
+  #removeRequest(tag: number): PendingRequest | null {
+    const pending = this.#inFlight.get(tag);
+    if (pending === undefined) return null;
+    this.#inFlight.delete(tag);
+    if (pending.prompt) this.#promptInFlight -= 1;
+    this.#bytesInFlight -= pending.size;
+    assert(this.#promptInFlight >= 0, 'the count of requests in flight must not be negative');
+    if (this.#retireReason !== null && this.#promptInFlight === 0) this.end(this.#retireReason);
+    return pending;
+  }
+
+  /** Tags increase and wrap around at 2^31. */
+  #nextTag(): number {
+    do this.#lastTag = this.#lastTag >= 0x7fff_ffff ? pingTag + 1 : this.#lastTag + 1;
+    while (this.#inFlight.has(this.#lastTag));
+    return this.#lastTag;
+  }
+
+  #enqueue(request: NativeRequest, size: number): void {
+    this.#outbox.push(request);
+    this.#outboxBytes += size;
+    if (this.#outbox.length >= batchRequestsMax || this.#outboxBytes >= limits.batchBytesMax) {
+      this.#flush();
+    } else if (!this.#flushing) {
+      this.#flushing = true;
+      this.#clock.soon(() => {
+        this.#flushing = false;
+        this.#flush();
+      });
+    }
+  }
+
+  #flush(): void {
+    const requests = this.#outbox;
+    if (requests.length === 0 || this.#closeReason !== null) return;
+    this.#outbox = [];
+    this.#outboxBytes = 0;
+    this.#socket.send(encodeRequests(requests, this.welcome.version));
+  }
+
+  #scheduleHeartbeat(): void {
+    this.#heartbeatTimer = this.#clock.after(livenessTickMs, () => {
+      const state = this.#liveness.tick(this.#promptInFlight > 0);
+      if (state === 'dead') {
+        return this.end(connectionLost(this.address, 'the node stopped responding'));
+      }
+      if (state === 'ping') this.#enqueue({ kind: 'ping', tag: pingTag }, 0);
+      this.#scheduleHeartbeat();
+    });
+  }
+}
+
+type OpenConnectionOptions = {
+  readonly dial: Dial;
+  readonly clock: Clock;
+  readonly hello: ClientHello;
+  /** The timeout for connecting and exchanging hellos together. */
+  readonly timeoutMs: number;
+};
+
+/**
+ * Connects to `address` and exchanges hellos.
+ *
+ * @throws ERR_UNREACHABLE by the timeout at the latest, or the node's rejection (ERR_ACCESS_DENIED,
+ * ERR_WRONG_CLUSTER).
+ */
+export async function openConnection(
+  address: string,
+  { clock, dial, hello, timeoutMs }: OpenConnectionOptions,
+): Promise<Connection> {
+  const startedAt = clock.now();
+  const socket = await dial.connect(address, timeoutMs);
+  const leftMs = Math.max(1, timeoutMs - (clock.now() - startedAt));
+  return new Promise((opened, failed) => {
+    let connection: Connection | null = null;
+    const fail = (failure: ClusterError): void => {
+      timer.cancel();
+      socket.close();
+      failed(failure);
+    };
+    const timer = deadline(clock, leftMs, () => {
+      if (connection === null) fail(unreachable(address, 'no response'));
+    });
+    socket.onClose((reason) => {
+      if (connection === null) fail(unreachable(address, reason));
+      else connection.end(connectionLost(address, reason));
+    });
+    socket.onProgress?.(() => connection?.progressed());
+    socket.onMessage((bytes) => {
+      if (connection !== null) return connection.received(bytes);
+      const serverHello = readHello(address, bytes, hello.secret);
+      if (serverHello instanceof ClusterError) return fail(serverHello);
+      timer.cancel();
+      connection = new Connection(address, serverHello, socket, clock);
+      opened(connection);
+    });
+    socket.send(encodeClientHello(hello));
+  });
+}
+
+const connectionLost = (address: string, reason: string): ClusterError =>
+  new ClusterError('ERR_UNREACHABLE', `Lost the connection to ${address}: ${reason}`);
+
+const unreachable = (address: string, reason: string): ClusterError =>
+  new ClusterError('ERR_UNREACHABLE', `Cannot reach ${address}: ${reason}`);
+
+/** Returns a hint at a likely mistake in a rejected secret, or an empty string. */
+function secretHint(secret: string): string {
+  const blank = 'it contains a space (in a URI, "+" means a space; write "%2B" for a plus)';
+  const secretProblem = diagnoseSecret(secret) ?? (secret.includes(' ') ? blank : null);
+  return secretProblem === null ? '' : `; check the secret: ${secretProblem}`;
+}
+
+function readHello(address: string, bytes: Uint8Array, secret: string): Welcome | ClusterError {
+  try {
+    const hello = decodeServerHello(bytes);
+    if (hello.kind === 'welcome') return hello;
+    const detail = `${address} refused this client: ${hello.detail}`;
+    const hint = hello.code === 'ERR_ACCESS_DENIED' ? secretHint(secret) : '';
+    return new ClusterError(hello.code, detail + hint);
+  } catch (error) {
+    if (error instanceof ClusterError) return unreachable(address, error.message);
+    throw error;
+  }
+}
+
+/** The interval between liveness checks of a connection. */
+const livenessTickMs = 250;
+
+/**
+ * An idle connection is pinged after two seconds of silence, and is dead after two pings without a
+ * response.
+ */
+const idlePingTicks = [8, 11];
+const idleDeadTicks = 14;
+/** With a request in flight, the client pings sooner and gives up sooner. */
+const promptPingTicks = 2;
+const promptDeadTicks = 6;
+
+/**
+ * Distinguishes a dead connection from an idle one. A suspended process keeps its sockets open, and
+ * a network failure does not close them, so only a received message proves liveness.
+ *
+ * Time is counted in ticks rather than read from a clock. A stall of this process is then one late
+ * tick, and messages that arrived meanwhile are read before the next, so the stall never counts
+ * against the node.
+ */
+class Liveness {
+  #silentTicks = 0;
+  /** The silent ticks during which a prompt request was in flight. */
+  #awaitingTicks = 0;
+
+  recordActivity(): void {
+    this.#silentTicks = 0;
+    this.#awaitingTicks = 0;
+  }
+
+  /** Advances by one tick. `owed` is true if requests are in flight that need a prompt response. */
+  tick(owed: boolean): 'fine' | 'ping' | 'dead' {
+    this.#silentTicks += 1;
+    this.#awaitingTicks = owed ? this.#awaitingTicks + 1 : 0;
+    if (this.#awaitingTicks >= promptDeadTicks || this.#silentTicks >= idleDeadTicks) return 'dead';
+    const due =
+      idlePingTicks.includes(this.#silentTicks) || this.#awaitingTicks === promptPingTicks;
+    return due ? 'ping' : 'fine';
+  }
+}

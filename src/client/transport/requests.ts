@@ -1,0 +1,144 @@
+import type { Revision } from '../../base/index.ts';
+import {
+  checkDecodable,
+  checkDuration,
+  checkInteger,
+  checkString,
+} from '../arguments/arguments.ts';
+import { createListing, type Listing, type Page, type PagePosition } from '../data/listing.ts';
+import type { CallOptions, Diagnostics, ListOptions, ReadOptions } from '../types.ts';
+import { Call, type CallDeps, type CallPlan } from './call.ts';
+import { rethrowWithCallerStack } from './caller-stack.ts';
+import { PendingWork } from './pending-work.ts';
+import {
+  type Freshness,
+  type ReadKind,
+  type ReplyTo,
+  type RequestFields,
+  type RequestKind,
+  requestRules,
+} from './retry.ts';
+
+type CallOverrides<Kind extends RequestKind> = Pick<
+  CallPlan<Kind>,
+  'freshness' | 'isPatient' | 'onUnknown' | 'retry' | 'size'
+> & {
+  /** Replaces the client's default timeout, but not the caller's `timeoutMs`. */
+  readonly defaultTimeoutMs?: number;
+};
+
+/** Sends the requests of one client, and tracks the highest revision in their responses. */
+export class Requests {
+  readonly deps: Required<CallDeps>;
+  /** The default timeout. */
+  readonly timeoutMs: number;
+  readonly pending: PendingWork;
+  readonly #diagnostics: Diagnostics | null;
+  #floor = 0;
+
+  constructor(deps: Required<CallDeps>, timeoutMs: number, diagnostics: Diagnostics | null) {
+    this.pending = new PendingWork(deps.clock);
+    this.#diagnostics = diagnostics;
+    this.deps = deps;
+    this.timeoutMs = timeoutMs;
+  }
+
+  get floor(): number {
+    return this.#floor;
+  }
+
+  /**
+   * Records a revision and returns the highest one seen so far, which is higher if this node lags.
+   */
+  see(revision: number): number {
+    if (revision > this.#floor) this.#floor = revision;
+    return this.#floor;
+  }
+
+  readonly seen = (revision: number): number => this.see(revision);
+
+  call<Kind extends RequestKind>(
+    action: string,
+    request: RequestFields<Kind>,
+    { signal, timeoutMs }: CallOptions,
+    overrides: CallOverrides<Kind> = {},
+  ): Call<Kind> {
+    if (requestRules[request.kind].isChecked) checkDecodable(action, request);
+    const isExtensible = timeoutMs === undefined;
+    const ms = isExtensible
+      ? (overrides.defaultTimeoutMs ?? this.timeoutMs)
+      : checkDuration(timeoutMs, 'timeoutMs');
+    const { seen } = this;
+    const plan = { action, request, signal, timeoutMs: ms, isExtensible, seen, ...overrides };
+    return new Call(this.deps, plan);
+  }
+
+  /** Starts a call that `call` created for `request`. */
+  async send<Kind extends RequestKind>(request: object, call: Call<Kind>): Promise<ReplyTo<Kind>> {
+    this.pending.begin();
+    try {
+      return await (this.#diagnostics?.request(request, () => call.start()) ?? call.start());
+    } catch (error) {
+      return rethrowWithCallerStack(error);
+    } finally {
+      this.pending.end();
+    }
+  }
+
+  async ask<Kind extends RequestKind>(
+    action: string,
+    request: RequestFields<Kind>,
+    options: CallOptions,
+    overrides?: Omit<CallOverrides<Kind>, 'retry'>,
+  ): Promise<ReplyTo<Kind>> {
+    const reply = await this.send(request, this.call(action, request, options, overrides));
+    const { at, revision } = reply as { readonly at?: Revision; readonly revision?: Revision };
+    this.see(at ?? revision ?? 0);
+    return reply;
+  }
+
+  read<Kind extends ReadKind>(
+    action: string,
+    request: RequestFields<Kind>,
+    options: ReadOptions,
+    freshness = this.#freshness(options),
+  ): Promise<ReplyTo<Kind>> {
+    const isPatient = (options.revision ?? 0) > this.#floor;
+    return this.ask(action, request, options, { freshness, isPatient });
+  }
+
+  /** Implements `Namespace.revision`. */
+  async revision(options: CallOptions): Promise<number> {
+    const request = { kind: 'rev' } as const;
+    return this.see((await this.ask('Cannot get the revision', request, options)).revision);
+  }
+
+  /** The first page fixes the revision of all later pages, whichever node serves them. */
+  listing<T>(
+    options: ListOptions,
+    keyOf: (item: T) => string,
+    fetch: (part: PagePosition, of: () => Freshness) => Promise<Page<T>>,
+  ): Listing<T> {
+    const first = this.#freshness(options);
+    const { after = null, limit = null } = options;
+    if (limit !== null && limit !== Number.POSITIVE_INFINITY && checkInteger(limit, 'limit') < 1)
+      throw new RangeError(`The limit must be at least 1, not ${limit}`);
+    if (after !== null) checkString(after, 'after');
+    const fetchPage = (position: PagePosition, at: number | null): Promise<Page<T>> =>
+      fetch(position, at === null ? first : () => ({ rev: at, least: null }));
+    return createListing(fetchPage, keyOf, after, limit ?? Number.POSITIVE_INFINITY);
+  }
+
+  /** Converts the read options to the request fields that select a state. */
+  #freshness({ atLeast, local = false, revision }: ReadOptions): () => Freshness {
+    const given = [atLeast !== undefined, local, revision !== undefined].filter(Boolean).length;
+    if (given > 1) throw new TypeError('Pass at most one of "revision", "local" and "atLeast"');
+    if (revision !== undefined) {
+      const rev = checkInteger(revision, 'revision');
+      return () => ({ rev, least: null });
+    }
+    if (!local && atLeast === undefined) return () => ({ rev: null, least: null });
+    const least = checkInteger(atLeast ?? 0, 'atLeast');
+    return () => ({ rev: null, least: Math.max(least, this.#floor) });
+  }
+}

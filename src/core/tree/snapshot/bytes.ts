@@ -1,0 +1,211 @@
+import { assert, copyBytes, decodeUtf8Range, noBytes, utf8 } from '../../../base/index.ts';
+import type { Slabs } from '../storage/slabs.ts';
+
+/** A growable byte buffer. `bytes()` returns a copy of its contents. */
+export class ByteWriter {
+  #buffer = new Uint8Array(256);
+  #length = 0;
+
+  get length(): number {
+    return this.#length;
+  }
+
+  bytes(): Uint8Array {
+    return this.#buffer.slice(0, this.#length);
+  }
+
+  /**
+   * Calls `read` with the internal buffer and the number of valid bytes, without copying. `read`
+   * must not retain the buffer.
+   */
+  withBuffer<T>(read: (bytes: Uint8Array, length: number) => T): T {
+    return read(this.#buffer, this.#length);
+  }
+
+  clear(): void {
+    this.#length = 0;
+  }
+
+  byte(value: number): void {
+    this.#reserve(1);
+    this.#buffer[this.#length++] = value;
+  }
+
+  /** Writes a non-negative safe integer as an unsigned LEB128 varint. */
+  number(value: number): void {
+    assert(
+      Number.isSafeInteger(value) && value >= 0,
+      'a varint must be a non-negative safe integer',
+    );
+    let rest = value;
+    while (rest > 127) {
+      this.byte((rest % 128) + 128);
+      rest = Math.floor(rest / 128);
+    }
+    this.byte(rest);
+  }
+
+  raw(bytes: Uint8Array, from = 0, to = bytes.length): void {
+    this.#reserve(to - from);
+    copyBytes(bytes, from, to, this.#buffer, this.#length);
+    this.#length += to - from;
+  }
+
+  /** Writes the length in bytes, then the string as UTF-8. */
+  text(text: string): void {
+    const { length } = text;
+    const before = this.#length;
+    this.number(length);
+    this.#reserve(length);
+    // Fast path: almost all strings are ASCII and need no temporary buffer.
+    const buffer = this.#buffer;
+    let at = this.#length;
+    for (let i = 0; i < length; i++) {
+      const code = text.charCodeAt(i);
+      if (code > 0x7f) {
+        this.#length = before;
+        this.#writeNonAscii(text);
+        return;
+      }
+      buffer[at++] = code;
+    }
+    this.#length = at;
+  }
+
+  #writeNonAscii(text: string): void {
+    const bytes = utf8(text);
+    this.number(bytes.length);
+    this.raw(bytes);
+  }
+
+  /**
+   * Starts a record by reserving its 4-byte little-endian length prefix. @returns the offset to
+   * pass to `end`.
+   */
+  begin(): number {
+    this.#reserve(4);
+    this.#length += 4;
+    return this.#length;
+  }
+
+  /** Fills in the length prefix that `begin` reserved. */
+  end(from: number): void {
+    const length = this.#length - from;
+    for (let i = 0; i < 4; i++) this.#buffer[from - 4 + i] = (length >>> (8 * i)) & 255;
+  }
+
+  /** Removes and returns the first `length` bytes. */
+  take(length: number): Uint8Array {
+    assert(length <= this.#length, 'cannot take more bytes than were written');
+    const bytes = this.#buffer.slice(0, length);
+    this.#buffer.copyWithin(0, length, this.#length);
+    this.#length -= length;
+    return bytes;
+  }
+
+  #reserve(more: number): void {
+    if (this.#length + more <= this.#buffer.length) return;
+    const larger = new Uint8Array(2 * (this.#length + more));
+    larger.set(this.#buffer.subarray(0, this.#length));
+    this.#buffer = larger;
+  }
+}
+
+/**
+ * Reads the output of `ByteWriter`, one record at a time. On malformed input it calls `fail` with
+ * the reason and the byte offset. `fail` must throw.
+ */
+export class ByteReader {
+  readonly #fail: (reason: string, at: number) => never;
+  #bytes: Uint8Array = noBytes;
+  #at = 0;
+  #end = 0;
+
+  constructor(fail: (reason: string, at: number) => never) {
+    this.#fail = fail;
+  }
+
+  /** Starts reading the record in `bytes` from `at` to `end`. */
+  begin(bytes: Uint8Array, at: number, end: number): void {
+    assert(at <= end && end <= bytes.length, 'a record must lie within its buffer');
+    this.#bytes = bytes;
+    this.#at = at;
+    this.#end = end;
+  }
+
+  get at(): number {
+    return this.#at;
+  }
+
+  /** The number of unread bytes in the record. */
+  get left(): number {
+    return this.#end - this.#at;
+  }
+
+  fail(reason: string): never {
+    return this.#fail(reason, this.#at);
+  }
+
+  byte(): number {
+    if (this.#at === this.#end) return this.fail('truncated record');
+    return this.#bytes[this.#at++] ?? 0;
+  }
+
+  number(): number {
+    let value = 0;
+    let scale = 1;
+    for (;;) {
+      const byte = this.byte();
+      value += (byte & 127) * scale;
+      if (!Number.isSafeInteger(value)) return this.fail('number too large');
+      if (byte < 128) {
+        if (byte === 0 && scale > 1) return this.fail('overlong number encoding');
+        return value;
+      }
+      scale *= 128;
+      if (scale > 2 ** 53) return this.fail('number too large');
+    }
+  }
+
+  text(): string {
+    const length = this.number();
+    return decodeUtf8Range(this.#bytes, this.skip(length), length);
+  }
+
+  /** Skips `length` bytes and returns the offset where they start. */
+  skip(length: number): number {
+    if (length > this.left) return this.fail('truncated record');
+    const from = this.#at;
+    this.#at += length;
+    return from;
+  }
+
+  /** Returns a copy of the next `length` bytes. */
+  raw(length: number): Uint8Array {
+    const from = this.skip(length);
+    const copy = new Uint8Array(length);
+    copyBytes(this.#bytes, from, from + length, copy, 0);
+    return copy;
+  }
+
+  /** Returns a copy of the rest of the record. */
+  rest(): Uint8Array {
+    return this.left === 0 ? noBytes : this.raw(this.left);
+  }
+
+  /** Returns a view of the rest of the record. The view keeps the whole underlying buffer alive. */
+  restShared(): Uint8Array {
+    const { buffer, byteOffset } = this.#bytes;
+    const { left } = this;
+    return new Uint8Array(buffer, byteOffset + this.skip(left), left);
+  }
+
+  /** Like `rest`, but allocates the copy from `slabs`. */
+  restIn(slabs: Slabs): Uint8Array {
+    return slabs.copy(this.#bytes, this.skip(this.left), this.#end);
+  }
+
+  end(): void {
+    if (this.#at !== this.#end) this.fail('record too long');
+  }
+}

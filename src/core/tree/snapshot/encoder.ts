@@ -1,0 +1,231 @@
+import { compareText, type Membership } from '../../../base/index.ts';
+import { AuthorWriter, noAuthorship } from '../authors.ts';
+import { writeEtcdHeader, writeEtcdRecords } from '../etcd/snapshot.ts';
+import type { Lease } from '../lease.ts';
+import type { TreeState } from '../state.ts';
+import {
+  authorsVersion,
+  type Digest,
+  deadlinesVersion,
+  type Event,
+  laterLimits,
+  leaseReserveVersion,
+  sessionsVersion,
+} from '../types.ts';
+import { ByteWriter } from './bytes.ts';
+import { addDigests, computeBytesDigest, DigestSum, digestHex, zeroDigest } from './digest.ts';
+import { writeReply } from './replies.ts';
+
+/**
+ * Snapshot formats.
+ *
+ * Format 1 is a version byte followed by records, each with a 4-byte little-endian length prefix.
+ * Numbers are unsigned LEB128, and strings are length-prefixed UTF-8. The records, in order:
+ *
+ * - Header: behaviour version, applied index, applied term, cluster time, revision; 0, or 1
+ *   followed by cluster id, epoch and epoch id; name; value and path limits, and from behaviour
+ *   version 2 the other limits; the last final membership and the membership in force; kind and
+ *   path of the last event, and from behaviour version 3 its author; 0; lease count; file count.
+ * - Previous value of the last event's file (from behaviour version 2, if there is a last event):
+ *   0, or 1 followed by the body.
+ * - One per lease, sorted by id as a string: id, length, and from behaviour version 3 the owner;
+ *   the session window, or 0 to end the record; `ackedBelow`; the reply count, then each sequence
+ *   number and reply in order (`replies.ts`). A lease's files are those that refer to it.
+ * - One per file, in walk order: path, created, changed, lease, from behaviour version 3 the author
+ *   (`authors.ts`), then the body.
+ * - Digest (16 bytes): the state's digest plus the digest of the previous value, which the state's
+ *   digest does not cover.
+ *
+ * A membership consists of count-prefixed id lists: voters; 0, or 1 followed by outgoing; learners;
+ * learnersNext; parked. A count and the (id, address) pairs follow, sorted by id.
+ *
+ * Format 2 is used from behaviour version 4, so that earlier releases reject the snapshot by its
+ * first byte. It adds one field after a lease's owner: 0, or the deadline plus 1. If the etcd API
+ * is enabled, the header continues with the etcd fields, and the records of the etcd index follow the
+ * files (`etcd/snapshot.ts`).
+ *
+ * Format 3 is used from behaviour version 5. It adds a lease's address after its deadline.
+ */
+export const newestSnapshotFormat = 3;
+
+export function snapshotFormatFor(behaviourVersion: number): number {
+  if (behaviourVersion >= leaseReserveVersion) return 3;
+  return behaviourVersion >= deadlinesVersion ? 2 : 1;
+}
+
+/** Event kinds, indexed by their code in a snapshot. 0 means that there is no event yet. */
+export const eventKinds: readonly (Event['kind'] | null)[] = [null, 'set', 'delete', 'nop'];
+
+const chunkBytes = 64 * 1024;
+
+/**
+ * Encodes a state in chunks of at most 64 KiB, so that the caller can interleave other work. Equal
+ * states produce identical bytes, regardless of their history and of the node.
+ */
+export function* encodeSnapshot(state: TreeState): Generator<Uint8Array, void> {
+  const writer = new ByteWriter();
+  const hasAuthors = state.behaviourVersion >= authorsVersion;
+  writer.byte(snapshotFormatFor(state.behaviourVersion));
+  writeRecord(writer, encodeHeader(state));
+  if (hasPreviousValue(state)) writePreviousValue(writer, state.lastEvent);
+  for (const [, lease] of state.leases.entries()) {
+    writeLease(writer, lease, state.behaviourVersion);
+    if (writer.length >= chunkBytes) yield* takeFullChunks(writer);
+  }
+  const authors = new AuthorWriter();
+  for (const [path, file] of state.files.entries()) {
+    const from = writer.begin();
+    writer.text(path);
+    writer.number(file.created);
+    writer.number(file.changed);
+    writer.number(file.lease);
+    if (hasAuthors) authors.write(writer, file);
+    writer.raw(file.body);
+    writer.end(from);
+    if (writer.length >= chunkBytes) yield* takeFullChunks(writer);
+  }
+  const etcdChecksum = new DigestSum(zeroDigest);
+  if (state.etcd !== null) {
+    for (const _ of writeEtcdRecords(writer, state.etcd, etcdChecksum)) {
+      if (writer.length >= chunkBytes) yield* takeFullChunks(writer);
+    }
+  }
+  writeRecord(writer, encodeDigest(snapshotDigest(state, etcdChecksum)));
+  yield* takeFullChunks(writer);
+  if (writer.length > 0) yield writer.bytes();
+}
+
+/** Returns true if a record with the last event's previous value follows the header. */
+export const hasPreviousValue = (
+  state: Pick<TreeState, 'behaviourVersion'> & { readonly lastEvent: object | null },
+): boolean => state.behaviourVersion >= sessionsVersion && state.lastEvent !== null;
+
+function writePreviousValue(writer: ByteWriter, lastEvent: Event | null): void {
+  const previous = lastEvent?.previous ?? null;
+  const from = writer.begin();
+  writer.byte(previous === null ? 0 : 1);
+  if (previous !== null) writer.raw(previous);
+  writer.end(from);
+}
+
+function writeLease(
+  writer: ByteWriter,
+  { id, lengthMs, deadline, owner, address, session }: Lease,
+  behaviourVersion: number,
+): void {
+  const from = writer.begin();
+  writer.number(id);
+  writer.number(lengthMs);
+  if (behaviourVersion >= authorsVersion) writer.text(owner);
+  if (behaviourVersion >= deadlinesVersion) writer.number(deadline === null ? 0 : deadline + 1);
+  if (behaviourVersion >= leaseReserveVersion) writer.text(address);
+  writer.number(session?.window ?? 0);
+  if (session !== null) {
+    writer.number(session.ackedBelow);
+    writer.number(session.replies.length);
+    for (const { seq, reply } of session.replies) {
+      writer.number(seq);
+      writeReply(writer, reply);
+    }
+  }
+  writer.end(from);
+}
+
+function writeRecord(writer: ByteWriter, bytes: Uint8Array): void {
+  const from = writer.begin();
+  writer.raw(bytes);
+  writer.end(from);
+}
+
+/** Removes and yields all full chunks. */
+function* takeFullChunks(writer: ByteWriter): Generator<Uint8Array, void> {
+  const whole = Math.floor(writer.length / chunkBytes) * chunkBytes;
+  if (whole === 0) return;
+  const bytes = writer.take(whole);
+  for (let at = 0; at < whole; at += chunkBytes) yield bytes.subarray(at, at + chunkBytes);
+}
+
+/**
+ * Returns the digest of the whole state. It is equal on all nodes at the same index and behaviour
+ * version, including nodes that started from a snapshot (T2).
+ */
+export function computeStateDigest(state: TreeState): Digest {
+  const tree = addDigests(state.filesDigest, state.leasesDigest);
+  const sum = state.etcd === null ? tree : addDigests(tree, state.etcd.digest);
+  return addDigests(sum, computeBytesDigest(encodeHeader(state)));
+}
+
+/** Returns the digest that ends a snapshot. */
+export function snapshotDigest(state: TreeState, etcdChecksum: Digest): Digest {
+  const previous = hasPreviousValue(state) ? (state.lastEvent?.previous ?? null) : null;
+  const digest = addDigests(computeStateDigest(state), etcdChecksum);
+  return previous === null ? digest : addDigests(digest, computeBytesDigest(previous));
+}
+
+/** Returns the state's digest as 32 hexadecimal digits. */
+export const formatStateDigest = (state: TreeState): string => digestHex(computeStateDigest(state));
+
+export const encodeDigest = (digest: Digest): Uint8Array => {
+  const bytes = new Uint8Array(16);
+  const view = new DataView(bytes.buffer);
+  [digest.a, digest.b, digest.c, digest.d].forEach((lane, i) => {
+    view.setInt32(i * 4, lane);
+  });
+  return bytes;
+};
+
+function encodeHeader(state: TreeState): Uint8Array {
+  const { lineage, lastEvent } = state;
+  const writer = new ByteWriter();
+  writer.number(state.behaviourVersion);
+  writer.number(state.appliedIndex);
+  writer.number(state.appliedTerm);
+  writer.number(state.clusterTime);
+  writer.number(state.revision);
+  writer.byte(lineage === null ? 0 : 1);
+  if (lineage !== null) {
+    writer.text(lineage.clusterId);
+    writer.number(lineage.epoch);
+    writer.text(lineage.epochId);
+  }
+  writer.text(state.name);
+  writer.number(state.limits.valueBytesMax);
+  writer.number(state.limits.pathBytesMax);
+  if (state.behaviourVersion >= sessionsVersion) {
+    for (const name of laterLimits) writer.number(state.limits[name]);
+  }
+  writeMembership(writer, state.membership);
+  writeMembership(writer, state.membershipInForce);
+  writer.byte(eventKinds.indexOf(lastEvent?.kind ?? null));
+  if (lastEvent !== null) writer.text(lastEvent.path);
+  if (state.behaviourVersion >= authorsVersion) {
+    new AuthorWriter().write(writer, lastEvent ?? noAuthorship);
+  }
+  // Unused field: behaviour version 1 reserved it for a separate session count.
+  writer.number(0);
+  writer.number(state.leases.size);
+  writer.number(state.files.size);
+  if (state.etcd !== null) writeEtcdHeader(writer, state.etcd);
+  return writer.bytes();
+}
+
+function writeMembership(writer: ByteWriter, membership: Membership): void {
+  writeStrings(writer, membership.voters);
+  writer.byte(membership.outgoing === null ? 0 : 1);
+  if (membership.outgoing !== null) writeStrings(writer, membership.outgoing);
+  writeStrings(writer, membership.learners);
+  writeStrings(writer, membership.learnersNext);
+  writeStrings(writer, membership.parked);
+  // Sort, because the encoding must not depend on the map's insertion order.
+  const addresses = [...membership.addresses].sort(([a], [b]) => compareText(a, b));
+  writer.number(addresses.length);
+  for (const [id, address] of addresses) {
+    writer.text(id);
+    writer.text(address);
+  }
+}
+
+function writeStrings(writer: ByteWriter, texts: readonly string[]): void {
+  writer.number(texts.length);
+  for (const text of texts) writer.text(text);
+}

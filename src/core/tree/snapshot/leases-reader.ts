@@ -1,0 +1,109 @@
+import { clusterTime, type LeaseId, leaseId } from '../../../base/index.ts';
+import { comparePaths, type Path } from '../../paths/index.ts';
+import {
+  createSavedReply,
+  type Lease,
+  leaseDigest,
+  leaseKey,
+  type Session,
+  weighLease,
+  weighLeasedFile,
+} from '../lease.ts';
+import { LeaseCounts } from '../lease-counts.ts';
+import { SavedReplies, type SavedReply } from '../saved-replies.ts';
+import type { TreeState } from '../state.ts';
+import { PathMap, PathMapBuilder } from '../storage/path-map.ts';
+import { authorsVersion, deadlinesVersion, leaseReserveVersion } from '../types.ts';
+import { leaseUsage, overheadBytes } from '../usage.ts';
+import type { ByteReader } from './bytes.ts';
+import { DigestSum, zeroDigest } from './digest.ts';
+import { readReply } from './replies.ts';
+
+type DecodedLease = { readonly lease: Lease; files: PathMapBuilder<true> | null };
+
+/** Decodes the leases of a snapshot, then attaches the files that refer to them. */
+export class LeasesReader {
+  readonly #decoded = new Map<LeaseId, DecodedLease>();
+  readonly #sum = new DigestSum(zeroDigest);
+  #last: Path | null = null;
+  #bytes = 0;
+  #counts = new LeaseCounts();
+
+  /** The sum of `leaseUsage` so far. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get size(): number {
+    return this.#decoded.size;
+  }
+
+  read(reader: ByteReader, behaviourVersion: number): void {
+    const id = leaseId(reader.number());
+    const key = leaseKey(id);
+    if (this.#last !== null && comparePaths(this.#last, key) >= 0) {
+      reader.fail('leases out of order');
+    }
+    this.#last = key;
+    const lengthMs = reader.number();
+    const owner = behaviourVersion >= authorsVersion ? reader.text() : '';
+    const stored = behaviourVersion >= deadlinesVersion ? reader.number() : 0;
+    const deadline = stored === 0 ? null : clusterTime(stored - 1);
+    const address = behaviourVersion >= leaseReserveVersion ? reader.text() : '';
+    const window = reader.number();
+    const session = window === 0 ? null : readSession(reader, id, window);
+    const files = PathMap.empty(weighLeasedFile);
+    const lease: Lease = { id, lengthMs, deadline, owner, address, files, session };
+    this.#sum.addDigest(leaseDigest(lease));
+    for (const { digest } of session?.replies ?? []) this.#sum.addDigest(digest);
+    this.#decoded.set(id, { lease, files: null });
+    this.#bytes += leaseUsage(lease);
+    this.#counts = this.#counts.with(lease);
+  }
+
+  /**
+   * Attaches a file to its lease. Paths must arrive in walk order. Returns false if the lease does
+   * not exist.
+   */
+  attach(path: Path, id: LeaseId): boolean {
+    const read = this.#decoded.get(id);
+    if (read === undefined) return false;
+    read.files ??= new PathMapBuilder<true>();
+    read.files.add(path, true);
+    this.#bytes += overheadBytes.leasedFile;
+    return true;
+  }
+
+  finish(): Pick<TreeState, 'leases' | 'leasesDigest' | 'leaseBytes' | 'leaseCounts'> {
+    const leases = new PathMapBuilder<Lease>();
+    for (const { lease, files } of this.#decoded.values()) {
+      leases.add(
+        leaseKey(lease.id),
+        files === null ? lease : { ...lease, files: files.finish(weighLeasedFile) },
+      );
+    }
+    return {
+      leases: leases.finish(weighLease),
+      leasesDigest: this.#sum.sum,
+      leaseBytes: this.#bytes,
+      leaseCounts: this.#counts,
+    };
+  }
+}
+
+function readSession(reader: ByteReader, id: LeaseId, window: number): Session {
+  const ackedBelow = reader.number();
+  const replies: SavedReply[] = [];
+  let replyBytes = 0;
+  let minSeq = ackedBelow;
+  for (let left = reader.number(); left > 0; left--) {
+    const seq = reader.number();
+    if (seq < minSeq || seq >= ackedBelow + window)
+      reader.fail('saved reply outside the session window');
+    minSeq = seq + 1;
+    const saved = createSavedReply(id, seq, readReply(reader));
+    replies.push(saved);
+    replyBytes += saved.bytes;
+  }
+  return { window, ackedBelow, replies: SavedReplies.of(replies), replyBytes };
+}

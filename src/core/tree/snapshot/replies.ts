@@ -1,0 +1,199 @@
+// The encoding of replies in snapshots and digests.
+import {
+  ClusterError,
+  type ErrorCode,
+  isErrorCode,
+  keyForms,
+  leaseId,
+  revision,
+} from '../../../base/index.ts';
+import { type Path, parsePath } from '../../paths/index.ts';
+import { noAuthorship } from '../authors.ts';
+import { readOutcome, writeOutcome } from '../etcd/outcomes.ts';
+import type { File, OperationResult, Reply } from '../types.ts';
+import { ByteReader, ByteWriter } from './bytes.ts';
+
+/*
+ * A reply is its kind (0 applied, 1 counted, 2 granted, 3 decided, 4 refused, 5 keys, 6 etcd,
+ * 7 deleted, 8 enqueued) and revision, followed by:
+ *
+ * - counted: the value
+ * - granted: the lease
+ * - decided: 0 or 1, the number of results, then each result: 0 and the revision; 1, the revision
+ *   and the value; 2 for a missing file; or 3, created, changed, lease, body length and body
+ * - refused: code, detail
+ * - keys: the form's index in `keyForms`, first, random, count
+ * - etcd: the etcd revision and the outcome (`etcd/outcomes.ts`)
+ * - deleted: count, kept, then the paths firstKept and next, each empty if there is none
+ * - enqueued: the lease, then 0 if `previous` is unknown, or else `previous` plus 1
+ *
+ * A value is a sign byte (1 if negative) followed by its magnitude.
+ */
+const kinds = [
+  'applied',
+  'counted',
+  'granted',
+  'decided',
+  'refused',
+  'keys',
+  'etcd',
+  'deleted',
+  'enqueued',
+] as const;
+
+/** Encodes a single reply, for forwarding. */
+export function encodeReply(reply: Reply): Uint8Array {
+  const writer = new ByteWriter();
+  writeReply(writer, reply);
+  return writer.bytes();
+}
+
+/** @throws ERR_BAD_FRAME unless `bytes` contains exactly one reply. */
+export function decodeReply(bytes: Uint8Array): Reply {
+  const reader = new ByteReader((what, at) => {
+    throw new ClusterError('ERR_BAD_FRAME', `Cannot read a reply at byte ${at}: ${what}`);
+  });
+  reader.begin(bytes, 0, bytes.length);
+  const reply = readReply(reader);
+  reader.end();
+  return reply;
+}
+
+export function writeReply(writer: ByteWriter, reply: Reply): void {
+  writer.byte(kinds.indexOf(reply.kind));
+  writer.number(reply.revision);
+  switch (reply.kind) {
+    case 'applied':
+      return;
+    case 'counted':
+      return writeValue(writer, reply.value);
+    case 'granted':
+      return writer.number(reply.lease);
+    case 'enqueued':
+      writer.number(reply.lease);
+      return writer.number(reply.previous === null ? 0 : reply.previous + 1);
+    case 'decided':
+      writer.byte(reply.succeeded ? 1 : 0);
+      writer.number(reply.results.length);
+      for (const result of reply.results) writeResult(writer, result);
+      return;
+    case 'refused':
+      writer.text(reply.code);
+      writer.text(reply.detail);
+      return;
+    case 'etcd':
+      writer.number(reply.etcdRevision);
+      return writeOutcome(writer, reply.outcome);
+    case 'deleted':
+      writer.number(reply.count);
+      writer.number(reply.kept);
+      writer.text(reply.firstKept ?? '');
+      return writer.text(reply.next ?? '');
+    case 'keys':
+      writer.byte(keyForms.indexOf(reply.form));
+      writer.number(reply.first);
+      writer.number(reply.random);
+      writer.number(reply.count);
+  }
+}
+
+function writeResult(writer: ByteWriter, result: OperationResult): void {
+  if (result.kind === 'written') {
+    writer.byte(0);
+    writer.number(result.revision);
+  } else if (result.kind === 'counted') {
+    writer.byte(1);
+    writer.number(result.revision);
+    writeValue(writer, result.value);
+  } else if (result.file === null) {
+    writer.byte(2);
+  } else {
+    const { body, created, changed, lease } = result.file;
+    writer.byte(3);
+    writer.number(created);
+    writer.number(changed);
+    writer.number(lease);
+    writer.number(body.length);
+    writer.raw(body);
+  }
+}
+
+function writeValue(writer: ByteWriter, value: number): void {
+  writer.byte(value < 0 ? 1 : 0);
+  writer.number(Math.abs(value));
+}
+
+export function readReply(reader: ByteReader): Reply {
+  const kind = kinds[reader.byte()];
+  const at = revision(reader.number());
+  switch (kind) {
+    case 'applied':
+      return { kind, revision: at };
+    case 'counted':
+      return { kind, revision: at, value: readValue(reader) };
+    case 'granted':
+      return { kind, revision: at, lease: leaseId(reader.number()) };
+    case 'enqueued': {
+      const [lease, previous] = [leaseId(reader.number()), reader.number() - 1];
+      return { kind, revision: at, lease, previous: previous < 0 ? null : previous };
+    }
+    case 'decided': {
+      const succeeded = reader.byte() === 1;
+      const results: OperationResult[] = [];
+      for (let left = reader.number(); left > 0; left--) results.push(readResult(reader));
+      return { kind, revision: at, succeeded, results };
+    }
+    case 'refused': {
+      const code: string = reader.text();
+      if (!isErrorCode(code)) return reader.fail('unknown error code');
+      return { kind, code: code satisfies ErrorCode, detail: reader.text(), revision: at };
+    }
+    case 'etcd':
+      return { kind, revision: at, etcdRevision: reader.number(), outcome: readOutcome(reader) };
+    case 'deleted': {
+      const [count, kept] = [reader.number(), reader.number()];
+      const [firstKept, next] = [readPathOrNull(reader), readPathOrNull(reader)];
+      return { kind, revision: at, count, kept, firstKept, next };
+    }
+    case 'keys': {
+      const form = keyForms[reader.byte()] ?? reader.fail('unknown key form');
+      const [first, random, count] = [reader.number(), reader.number(), reader.number()];
+      return { kind, revision: at, form, first, random, count };
+    }
+    default:
+      return reader.fail('unknown reply kind');
+  }
+}
+
+function readPathOrNull(reader: ByteReader): Path | null {
+  const text = reader.text();
+  return text === '' ? null : (parsePath(text) ?? reader.fail('invalid path'));
+}
+
+function readResult(reader: ByteReader): OperationResult {
+  switch (reader.byte()) {
+    case 0:
+      return { kind: 'written', revision: revision(reader.number()) };
+    case 1:
+      return { kind: 'counted', revision: revision(reader.number()), value: readValue(reader) };
+    case 2:
+      return { kind: 'read', file: null };
+    case 3: {
+      const created = revision(reader.number());
+      const changed = revision(reader.number());
+      const lease = leaseId(reader.number());
+      const body = reader.raw(reader.number());
+      // Files read by a transaction are returned without their author.
+      const file: File = { body, created, changed, lease, ...noAuthorship };
+      return { kind: 'read', file };
+    }
+    default:
+      return reader.fail('unknown result kind');
+  }
+}
+
+function readValue(reader: ByteReader): number {
+  const sign = reader.byte();
+  const size = reader.number();
+  return sign === 1 && size > 0 ? -size : size;
+}

@@ -1,0 +1,198 @@
+import { must } from '../../../base/index.ts';
+import { commonPrefixLength, isBelow, type Path, parentPath, rootPath } from '../../paths/index.ts';
+import { PathMap } from './path-map.ts';
+
+/** Directories up to this depth always have an entry, so ordinary paths take one hash lookup. */
+export const shallowDepthMax = 8;
+
+/** The number of writes that `index` processes per step. */
+const indexStepWrites = 32;
+
+/** Returns true if `path` has more than `shallowDepthMax` names. */
+export function isDeep(path: Path): boolean {
+  let at = 0;
+  for (let depth = 0; depth < shallowDepthMax; depth++) {
+    at = path.indexOf('/', at + 1);
+    if (at === -1) return false;
+  }
+  return true;
+}
+
+/**
+ * Returns the ancestor of `path` that ends at the slash at index `end`. In V8 a slice keeps the
+ * whole string alive, so a much shorter directory path, which may outlive the file, is copied.
+ */
+export function directoryAt(path: Path, end: number): Path {
+  if (end === 0) return rootPath;
+  const slice = path.slice(0, end);
+  return (path.length - end > 128 ? ` ${slice}`.slice(1) : slice) as Path;
+}
+
+/** Returns the directories between `existing` and a new file at `path` that need an entry, from the top. */
+export function newEntries(existing: Path, path: Path): Path[] {
+  const entries: Path[] = [];
+  const parentEnd = path.lastIndexOf('/');
+  for (
+    let end = path.indexOf('/', existing.length + 1);
+    end !== -1;
+    end = path.indexOf('/', end + 1)
+  ) {
+    if (isDeep(path.slice(0, end) as Path)) end = parentEnd;
+    entries.push(directoryAt(path, end));
+  }
+  return entries;
+}
+
+/** Returns the end index of the lowest ancestor of `path` that is, or contains, `directory`. */
+function endOfSharedDirectory(path: Path, directory: Path | null): number {
+  if (directory === null) return 0;
+  if (isBelow(path, directory)) return directory.length;
+  return path.lastIndexOf('/', commonPrefixLength(path, directory) - 1);
+}
+
+/**
+ * The number of names in each directory. Immutable, like `PathMap`. T3: every directory but the root
+ * has at least one name.
+ *
+ * A deep directory whose only name is another directory has no entry: it exists if an entry lies
+ * below it. A file therefore adds at most `shallowDepthMax + 2` entries, whatever its depth.
+ */
+export class Directories {
+  readonly shallow: PathMap<number>;
+  readonly deep: PathMap<number>;
+
+  constructor(shallow: PathMap<number>, deep: PathMap<number>) {
+    this.shallow = shallow;
+    this.deep = deep;
+  }
+
+  static empty(): Directories {
+    return new Directories(PathMap.empty<number>().with(rootPath, 0), PathMap.empty());
+  }
+
+  /** The number of stored entries, which determines memory use. */
+  get size(): number {
+    return this.shallow.size + this.deep.size;
+  }
+
+  get(path: Path): number | undefined {
+    if (!isDeep(path)) return this.shallow.get(path);
+    return this.deep.get(path) ?? (this.#hasEntryBelow(path) ? 1 : undefined);
+  }
+
+  has(path: Path): boolean {
+    return this.get(path) !== undefined;
+  }
+
+  /** The directories that have an entry: the shallow ones in walk order, then the deep ones. */
+  *entries(): Generator<[Path, number], void> {
+    yield* this.shallow.entries();
+    yield* this.deep.entries();
+  }
+
+  /** Returns the lowest existing ancestor of `path`. `path` must not be the root. */
+  nearestAbove(path: Path): Path {
+    const parent = must(parentPath(path), 'a path other than the root must have a parent');
+    if (this.#entry(parent) !== undefined) return parent;
+    if (isDeep(parent)) {
+      // Every deep directory has an entry for itself or for a descendant, so the ancestor can be
+      // derived from the entry just before or just after `path`.
+      const neighbours = [
+        this.deep.lastBefore(path),
+        this.deep.has(path) ? path : this.deep.nextAfter(path),
+      ];
+      const end = Math.max(...neighbours.map((entry) => endOfSharedDirectory(path, entry)));
+      if (isDeep(path.slice(0, end) as Path)) return directoryAt(path, end);
+    }
+    let end = 0;
+    for (let next = path.indexOf('/', 1); next !== -1; next = path.indexOf('/', next + 1)) {
+      if (!this.shallow.has(path.slice(0, next) as Path)) break;
+      end = next;
+    }
+    return directoryAt(path, end);
+  }
+
+  /** Returns the directories after a file was created at `path`. */
+  withFile(path: Path): Directories {
+    const parent = must(parentPath(path), 'the root cannot be a file');
+    const count = this.#entry(parent);
+    if (count !== undefined) return this.withCount(parent, count + 1);
+    const nearest = this.nearestAbove(path);
+    let result = this.withCount(nearest, (this.get(nearest) ?? 0) + 1);
+    for (const directory of newEntries(nearest, path)) result = result.withCount(directory, 1);
+    return result;
+  }
+
+  /** Returns the directories after the file at `path` was deleted, without those it left empty. */
+  withoutFile(path: Path): Directories {
+    let result: Directories = this;
+    for (
+      let at = must(parentPath(path), 'the root cannot be a file');
+      ;
+      at = result.nearestAbove(at)
+    ) {
+      const count = must(result.get(at), 'T3: the ancestors of a file must exist');
+      if (count === 2 && isDeep(at) && result.#hasEntryBelow(at)) return result.#without(at);
+      if (count > 1 || at === rootPath) return result.withCount(at, count - 1);
+      result = result.#without(at);
+    }
+  }
+
+  /** Like `withoutFile` for each path, but updates a directory once for consecutive siblings. */
+  withoutFiles(paths: readonly Path[]): Directories {
+    let result: Directories = this;
+    for (let from = 0, to = 1; from < paths.length; from = to++) {
+      const first = paths[from] as Path;
+      const parent = must(parentPath(first), 'the root cannot be a file');
+      const nameAt = first.lastIndexOf('/') + 1;
+      const isSibling = (path: Path): boolean =>
+        isBelow(path, parent) && !path.includes('/', nameAt);
+      while (to < paths.length && isSibling(paths[to] as Path)) to++;
+      if (to - from > 1) {
+        const count = must(result.get(parent), 'T3: the ancestors of a file must exist');
+        result = result.withCount(parent, count - (to - from - 1));
+      }
+      result = result.withoutFile(first);
+    }
+    return result;
+  }
+
+  /** Sets one entry without updating its ancestors. */
+  withCount(directory: Path, count: number): Directories {
+    return isDeep(directory)
+      ? new Directories(this.shallow, this.deep.with(directory, count))
+      : new Directories(this.shallow.with(directory, count), this.deep);
+  }
+
+  /**
+   * Returns an equal instance for one historical read, so that the caches it builds are freed with
+   * it.
+   */
+  forReader(): Directories {
+    return new Directories(this.shallow, this.deep.later(0) ?? this.deep);
+  }
+
+  /** Builds the indexes that `get` needs in an old version, and yields after each bounded step. */
+  *index(): Generator<void, void> {
+    yield* this.shallow.index();
+    while (this.deep.size > 0 && this.deep.lag > indexStepWrites) {
+      this.deep.detach(indexStepWrites);
+      yield;
+    }
+  }
+
+  #entry(directory: Path): number | undefined {
+    return (isDeep(directory) ? this.deep : this.shallow).get(directory);
+  }
+
+  #without(directory: Path): Directories {
+    return isDeep(directory)
+      ? new Directories(this.shallow, this.deep.without(directory))
+      : new Directories(this.shallow.without(directory), this.deep);
+  }
+
+  #hasEntryBelow(path: Path): boolean {
+    const next = this.deep.size === 0 ? null : this.deep.nextAfter(path);
+    return next !== null && isBelow(next, path);
+  }
+}

@@ -1,0 +1,283 @@
+import { AssertionError, decodeAsciiRange, must } from '../../../base/index.ts';
+import { comparePathBytes, decodePathBytes, type Path, type PathBytes } from '../../paths/index.ts';
+import { AuthorReader } from '../authors.ts';
+import { ByteReader, ByteWriter } from '../snapshot/bytes.ts';
+import { hashPath, hashPathBytes } from '../snapshot/hash.ts';
+import type { Author, File } from '../types.ts';
+import type { FileRecord } from './file-record.ts';
+import { readFileRecord } from './file-record.ts';
+import type { PackedValues } from './path-map.ts';
+import { PathMap } from './path-map.ts';
+import { ShardedMap } from './sharded-map.ts';
+import { Slabs } from './slabs.ts';
+import type { PathRun } from './sorted-paths.ts';
+import { SortedPaths } from './sorted-paths.ts';
+import { bodyLength, StoredFile } from './stored.ts';
+
+/**
+ * Files per block: enough to amortise a block's overhead, and few enough to unpack without a
+ * noticeable pause.
+ */
+export const filesPerBlock = 256;
+
+/** Maximum probes per lookup. Clients choose the paths, so they could force hash collisions. */
+export const probesMax = 256;
+
+/** Consecutive files in walk order, in snapshot encoding. */
+export type PackedBlock = {
+  readonly bytes: Uint8Array;
+  /** The start and end offset of each path. The rest of the record follows, up to the next path. */
+  readonly places: Uint32Array;
+  /** The author of each file, since a record may only refer to the previous author. */
+  readonly authors: readonly (Author | null)[];
+  /** The number of files that are still packed in this block. */
+  left: number;
+};
+
+const reader = new ByteReader((what) => {
+  throw new AssertionError(`cannot decode a packed record that was already validated: ${what}`);
+});
+
+/**
+ * The files loaded from a snapshot, kept encoded and decoded on demand. Most files of a large tree
+ * are rarely read or written, and objects would take twice the memory and time.
+ */
+export class PackedFiles implements PackedValues<File> {
+  /** A block becomes `null` once it is unpacked. */
+  readonly #blocks: (PackedBlock | null)[];
+  /**
+   * Hash table with linear probing (up to `probesMax`). Each slot holds a file's index plus 1, or 0
+   * if empty.
+   */
+  readonly #hashTable: Int32Array;
+  /** 1 for each file that was overwritten or deleted. */
+  readonly #removed: Uint8Array;
+  readonly #hasAuthors: boolean;
+  readonly #slabs = new Slabs();
+  #size: number;
+
+  /** @param gone  1 for each file whose path is stored here but whose record is not. */
+  constructor(blocks: PackedBlock[], numbers: Int32Array, gone: Uint8Array, hasAuthors: boolean) {
+    this.#blocks = blocks;
+    this.#hashTable = numbers;
+    this.#removed = gone;
+    this.#hasAuthors = hasAuthors;
+    this.#size = blocks.reduce((sum, { left }) => sum + left, 0);
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  find(path: Path): number {
+    const mask = this.#hashTable.length - 1;
+    const hash = hashPath(path);
+    for (let probe = 0; probe < probesMax; probe++) {
+      const nth = (this.#hashTable[(hash + probe) & mask] ?? 0) - 1;
+      if (nth < 0) return -1;
+      if (this.#removed[nth] === 0 && this.compare(nth, path) === 0) return nth;
+    }
+    return -1;
+  }
+
+  /** Decodes a file. The body is copied, so that it does not keep the block alive. */
+  value(nth: number): File {
+    return this.#file(nth, this.#slabs);
+  }
+
+  /** Like `value`, but without copying the body. For short-lived use only. */
+  shared(nth: number): File {
+    return this.#file(nth, null);
+  }
+
+  take(nth: number): File {
+    const file = this.value(nth);
+    this.#removed[nth] = 1;
+    this.#block(nth).left--;
+    this.#size--;
+    return file;
+  }
+
+  shouldUnpack(nth: number): boolean {
+    const { left, authors } = this.#block(nth);
+    return 2 * left < authors.length;
+  }
+
+  *unpack(nth: number): Generator<[Path, File]> {
+    const first = nth - (nth % filesPerBlock);
+    const { length } = this.#block(nth).authors;
+    for (let each = first; each < first + length; each++) {
+      if (!this.isRemoved(each)) yield [this.path(each), this.take(each)];
+    }
+    this.#blocks[first / filesPerBlock] = null;
+  }
+
+  isRemoved(nth: number): boolean {
+    return this.#removed[nth] === 1;
+  }
+
+  path(nth: number): Path {
+    const { bytes, places } = this.#block(nth);
+    const at = 2 * (nth % filesPerBlock);
+    const from = places[at] ?? 0;
+    return decodeAsciiRange(bytes, from, (places[at + 1] ?? 0) - from) as Path;
+  }
+
+  /** Compares the path at this index with `path`, like `comparePaths`. */
+  compare(nth: number, path: Path): number {
+    const { bytes, places } = this.#block(nth);
+    const at = 2 * (nth % filesPerBlock);
+    const from = places[at] ?? 0;
+    return comparePathBytes(bytes, from, (places[at + 1] ?? 0) - from, path);
+  }
+
+  #file(nth: number, slabs: Slabs | null): File {
+    const { bytes, places, authors } = this.#block(nth);
+    const at = nth % filesPerBlock;
+    reader.begin(bytes, places[2 * at + 1] ?? 0, places[2 * at + 2] ?? 0);
+    const author = this.#hasAuthors ? new AuthorReader(authors[at]) : null;
+    const { created, changed, lease, by, wallSeconds } = readFileRecord(reader, author);
+    const body = slabs === null ? reader.restShared() : reader.restIn(slabs);
+    return new StoredFile(body, created, changed, lease, by, wallSeconds);
+  }
+
+  #block(nth: number): PackedBlock {
+    return must(
+      this.#blocks[Math.floor(nth / filesPerBlock)] ?? null,
+      'a block in use must not have been released',
+    );
+  }
+}
+
+/** The packed files with indexes from `first` (inclusive) to `end` (exclusive). */
+export class PackedRun implements PathRun<File> {
+  readonly length: number;
+  readonly #files: PackedFiles;
+  readonly #first: number;
+
+  constructor(files: PackedFiles, first: number, end: number) {
+    this.length = end - first;
+    this.#files = files;
+    this.#first = first;
+  }
+
+  path(nth: number): Path {
+    return this.#files.path(this.#first + nth);
+  }
+
+  compare(nth: number, path: Path): number {
+    return this.#files.compare(this.#first + nth, path);
+  }
+
+  value(nth: number): File | undefined {
+    const number = this.#first + nth;
+    return this.#files.isRemoved(number) ? undefined : this.#files.shared(number);
+  }
+
+  open(nth: number): [PackedRun, Path[], PackedRun] {
+    const [files, first, end] = [this.#files, this.#first, this.#first + this.length];
+    const from = first + nth - ((first + nth) % filesPerBlock);
+    const to = Math.min(from + filesPerBlock, end);
+    const paths = Array.from({ length: to - from }, (_, i) => files.path(from + i));
+    return [new PackedRun(files, first, from), paths, new PackedRun(files, to, end)];
+  }
+}
+
+/** Larger bodies are not packed, because they would bloat the blocks and save little. */
+const packedBytesMax = 4096;
+
+/** Builds a `PathMap` of packed files from snapshot records in walk order. */
+export class PackedFilesBuilder {
+  readonly #blocks: PackedBlock[] = [];
+  readonly #hashes: number[] = [];
+  /** Files that are not packed. */
+  readonly #large = new ShardedMap<File>();
+  /** The indexes of the files in `#large`. */
+  readonly #largeIndexes: number[] = [];
+  readonly #writer = new ByteWriter();
+  readonly #slabs = new Slabs();
+  #offsets: number[] = [];
+  #authors: (Author | null)[] = [];
+
+  get size(): number {
+    return this.#hashes.length;
+  }
+
+  /**
+   * @param path must sort after all previous paths. The encoded form of `file` follows it in the
+   * buffer.
+   * @param bodyAt  the offset of the body, which ends at `end`.
+   * @param isShared  true if another structure will refer to the file. It is then not packed,
+   * because every lookup of a packed file makes a copy.
+   */
+  add(path: PathBytes, file: FileRecord, bodyAt: number, end: number, isShared = false): void {
+    const { bytes, at, length } = path;
+    if (this.#authors.length === filesPerBlock) this.#endBlock();
+    const from = this.#writer.length;
+    this.#offsets.push(from, from + length);
+    if (end - bodyAt <= packedBytesMax && !isShared) this.#writer.raw(bytes, at, end);
+    else {
+      this.#writer.raw(bytes, at, at + length);
+      const { created, changed, lease, by, wallSeconds } = file;
+      const body = this.#slabs.copy(bytes, bodyAt, end);
+      this.#large.set(
+        decodePathBytes(path),
+        new StoredFile(body, created, changed, lease, by, wallSeconds),
+      );
+      this.#largeIndexes.push(this.size);
+    }
+    this.#authors.push(file.by);
+    this.#hashes.push(hashPathBytes(bytes, at, length));
+  }
+
+  /** Returns the map. No files may be added afterwards. */
+  finish(hasAuthors: boolean): PathMap<File> {
+    const { size } = this;
+    if (size === 0) return PathMap.empty<File>(bodyLength);
+    this.#endBlock();
+    const gone = new Uint8Array(size);
+    for (const index of this.#largeIndexes) {
+      gone[index] = 1;
+      const block = this.#blocks[Math.floor(index / filesPerBlock)];
+      if (block !== undefined) block.left--;
+    }
+    const { numbers, without } = this.#buildHashTable();
+    const files = new PackedFiles(this.#blocks, numbers, gone, hasAuthors);
+    for (const index of without) {
+      if (!files.isRemoved(index)) this.#large.set(files.path(index), files.take(index));
+    }
+    const order = new SortedPaths([new PackedRun(files, 0, size)]);
+    return PathMap.of(this.#large, order, files, bodyLength);
+  }
+
+  #endBlock(): void {
+    this.#blocks.push({
+      bytes: this.#writer.bytes(),
+      places: Uint32Array.from([...this.#offsets, this.#writer.length]),
+      // Copying drops the spare capacity that `push` leaves in an array.
+      authors: this.#authors.slice(),
+      left: this.#authors.length,
+    });
+    this.#writer.clear();
+    this.#offsets = [];
+    this.#authors = [];
+  }
+
+  /**
+   * Builds an open-addressing hash table that is at most half full, so lookups take few probes.
+   * `without` lists the files that found no free slot within `probesMax`.
+   */
+  #buildHashTable(): { numbers: Int32Array; without: number[] } {
+    const mask = 2 ** Math.ceil(Math.log2(2 * this.size)) - 1;
+    const numbers = new Int32Array(mask + 1);
+    const without: number[] = [];
+    for (let index = 0; index < this.#hashes.length; index++) {
+      const hash = this.#hashes[index] ?? 0;
+      let probe = 0;
+      while (probe < probesMax && numbers[(hash + probe) & mask] !== 0) probe++;
+      if (probe < probesMax) numbers[(hash + probe) & mask] = index + 1;
+      else without.push(index);
+    }
+    return { numbers, without };
+  }
+}

@@ -1,0 +1,45 @@
+import { copyBytes, noBytes } from '../../../base/index.ts';
+
+/**
+ * Slabs are small because one live value keeps its whole slab in memory. At 4 KiB, a slab still
+ * holds forty 100-byte values, which amortises the overhead of a buffer (about 250 bytes) well
+ * enough.
+ */
+const slabBytes = 4 * 1024;
+/**
+ * Values of at least this size get a separate buffer, because they could waste too much at the end
+ * of a slab.
+ */
+const ownBytesMin = slabBytes / 8;
+
+/**
+ * Allocates many values from one buffer, which halves the memory of a million 100-byte values. Use
+ * it for values that are loaded together from a snapshot. Values that arrive one by one have
+ * unrelated lifetimes and would fragment the slabs.
+ *
+ * The slabs are at most one seventh larger than the values allocated from them.
+ */
+export class Slabs {
+  #slab = noBytes.buffer;
+  #at = 0;
+
+  /** Returns a read-only copy of `bytes` from `from` to `to`. */
+  copy(bytes: Uint8Array, from: number, to: number): Uint8Array {
+    const length = to - from;
+    if (length === 0) return noBytes;
+    const copy = this.#allocate(length);
+    copyBytes(bytes, from, to, copy, 0);
+    return copy;
+  }
+
+  #allocate(length: number): Uint8Array {
+    if (length >= ownBytesMin) return new Uint8Array(length);
+    if (this.#at + length > this.#slab.byteLength) {
+      this.#slab = new ArrayBuffer(slabBytes);
+      this.#at = 0;
+    }
+    const view = new Uint8Array(this.#slab, this.#at, length);
+    this.#at += length;
+    return view;
+  }
+}

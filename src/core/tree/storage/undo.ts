@@ -1,0 +1,55 @@
+import type { Path } from '../../paths/index.ts';
+
+/** Maximum writes per chunk of the undo log. */
+export const undoWritesMax = 1024;
+/**
+ * A chunk also ends when its replaced values reach this size. The latest map always references the
+ * last chunk, so without this bound it would retain `undoWritesMax` values of any size.
+ */
+export const undoBytesMax = 256 * 1024;
+
+/** Returns the bytes that a replaced value keeps in memory. */
+export type Weigh<V> = (was: V | undefined) => number;
+
+/**
+ * One chunk of the undo log: the path and previous value of each write, in order. The log runs from
+ * the oldest map still referenced to the latest. It uses chunks because the garbage collector would
+ * have to traverse a linked list of writes one node at a time.
+ */
+export class UndoChunk<V> {
+  readonly paths: Path[] = [];
+  readonly was: (V | undefined)[] = [];
+  /** The next chunk, or `null` if this chunk is still being appended to. */
+  next: UndoChunk<V> | null = null;
+  #bytes = 0;
+  #first: Map<Path, V | undefined> | null = null;
+
+  /** Records a write and returns the chunk for the next one. */
+  note(path: Path, was: V | undefined, bytes: number): UndoChunk<V> {
+    this.paths.push(path);
+    this.was.push(was);
+    this.#bytes += bytes;
+    if (this.paths.length < undoWritesMax && this.#bytes < undoBytesMax) return this;
+    this.next = new UndoChunk<V>();
+    return this.next;
+  }
+
+  /** Returns false if `first` was already built. */
+  buildIndex(): boolean {
+    if (this.#first !== null) return false;
+    this.#first = indexFirstValues(this.paths, this.was);
+    return true;
+  }
+
+  /** The value of each path before its first write in this chunk. The chunk must be full. */
+  get first(): ReadonlyMap<Path, V | undefined> {
+    this.#first ??= indexFirstValues(this.paths, this.was);
+    return this.#first;
+  }
+}
+
+function indexFirstValues<V>(paths: readonly Path[], was: readonly V[]): Map<Path, V> {
+  const first = new Map<Path, V>();
+  for (let i = paths.length - 1; i >= 0; i--) first.set(paths[i] as Path, was[i] as V);
+  return first;
+}

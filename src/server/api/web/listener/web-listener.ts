@@ -1,0 +1,356 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { type HistogramView, isVoter } from '../../../../base/index.ts';
+import {
+  baseName,
+  joinPath,
+  parentPath,
+  parsePath,
+  rootPath,
+} from '../../../../core/paths/index.ts';
+import {
+  listNames,
+  type Scan,
+  scanEach,
+  scanStat,
+  type View,
+} from '../../../../core/tree/index.ts';
+import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
+import { sendText } from '../../../../io/system/index.ts';
+import { isCertified } from '../../../../io/tls/index.ts';
+import { type ClientNode, type NodeStatus, runScan } from '../../../node/index.ts';
+import { hostRefusal, parseTarget } from '../../http/index.ts';
+import type { Metrics } from '../../listeners/index.ts';
+import {
+  authenticateRequest,
+  ConnectionLimiter,
+  certificateRequiredMessage,
+  createHttpServer,
+  getRequestPath,
+  ListenerPort,
+  type ListenerTls,
+  type RequestHandler,
+} from '../../listeners/index.ts';
+import type { ClientPermissions, Server } from '../../rpc/index.ts';
+import { LiveView, toSessionFacts } from '../index.ts';
+import { Assets, assetsPath } from './assets.ts';
+import { type ClientBudgets, ConsoleApi, consoleApiPath } from './console-api.ts';
+import { fileRoutes, serveFileRoute } from './file-routes.ts';
+import { type PageEntry, type PageMember, pageHeaders, renderPlainPage } from './plain-page.ts';
+import { renderShell, shellHeaders } from './shell.ts';
+import { TicketStore } from './ticket-store.ts';
+import { WebViewSockets } from './web-view-sockets.ts';
+
+export type WebListenerDeps = {
+  /** host:port. Port 0 selects a free port. */
+  readonly address: string;
+  readonly server: Server;
+  /** Served at /metrics, as on the node's main port. */
+  readonly metrics: Metrics | null;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Returns the node's advertised address. */
+  readonly nodeAddress: () => string;
+  /** The time taken to make a log batch durable, for a chart. Omitted if it is not measured. */
+  readonly saveSeconds?: HistogramView | null;
+  /** The names given with `--allow-host`, under which a node without secrets may also be accessed. */
+  readonly hosts?: readonly string[];
+  /** Enables editing. Requests then share these budgets with the node's main port. */
+  readonly editing?: ClientBudgets | null;
+  /** The connection limiter, shared with the node's main port. */
+  readonly limiter?: ConnectionLimiter;
+  /** Defaults to plain TCP. */
+  readonly tls?: ListenerTls | null;
+};
+
+/** The maximum number of names on a plain page. */
+const namesMax = 1000;
+
+/** The pages other than the tree. They cannot collide with a tree path, which never contains `$`. */
+const viewPattern = /^\/\$(?:cluster$|routes$|locks$|leases$|services(?=\/|$))/;
+/** Issues the ticket for a page's stream. */
+const ticketPath = '/$ticket';
+
+/**
+ * Serves the web view: a live view of the tree and the cluster as this node sees them. The port is
+ * read-only unless `editing` is set.
+ * With `?plain`, each directory is a page without scripts. See docs/operations/web-view.md.
+ *
+ * Unlike the original doozerd, it serves all resources itself and escapes every name. If a secret
+ * is set, it requests Basic authentication (RFC 7617, any user name), where doozerd hung. With
+ * editing, the page and its assets are public instead, and the page asks for the secret.
+ */
+export class WebListener {
+  readonly #deps: WebListenerDeps;
+  readonly #port: ListenerPort;
+  readonly #assets = new Assets();
+  readonly #tickets: TicketStore;
+  readonly #live: LiveView;
+  readonly #sockets: WebViewSockets;
+  readonly #api: ConsoleApi | null;
+
+  constructor(deps: WebListenerDeps) {
+    this.#deps = deps;
+    const { server, clock, logger, limiter = new ConnectionLimiter(), tls = null } = deps;
+    const { errors } = server;
+    this.#tickets = new TicketStore(clock);
+    this.#live = new LiveView({
+      scheduler: server.scheduler,
+      node: server.node,
+      clock,
+      errors,
+      health: () => server.health(),
+      obstacles: () => server.obstacles(),
+      address: deps.nodeAddress,
+      version: server.version,
+      saveSeconds: deps.saveSeconds ?? null,
+    });
+    this.#sockets = new WebViewSockets({
+      server,
+      clock,
+      live: this.#live,
+      tickets: this.#tickets,
+      isHostAllowed: (request) => this.#hostRefusal(request) === null,
+      limiter,
+      tls,
+    });
+    const { editing: budgets = null, hosts = [] } = deps;
+    const admitClient = (socket: Socket) => this.#port.admitClient(socket);
+    this.#api = budgets && new ConsoleApi({ server, clock, hosts, budgets, admitClient });
+    const http = createHttpServer({
+      errors,
+      api: (path) => (path.startsWith(`${consoleApiPath}/v1/`) ? this.#api?.onRequest : undefined),
+      upgrades: new Map(),
+      pageUpgrades: this.#sockets.findUpgradeHandler,
+      unready: () => deps.server.notReadyReason(),
+      metrics: deps.metrics,
+      admit: (request, response, then) => authenticateRequest(deps, request, response, then),
+      page: (request, response) => this.#handlePage(request, response),
+    });
+    this.#port = new ListenerPort({
+      clock,
+      logger,
+      errors,
+      binary: null,
+      http,
+      limiter,
+      tls,
+      use: null,
+    });
+  }
+
+  /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT. Both messages include the address. */
+  async start(): Promise<void> {
+    await this.#port.listen(this.#deps.address);
+    this.#deps.server.ports.add(this.#port);
+    this.#live.start();
+  }
+
+  address(): string {
+    return this.#port.address;
+  }
+
+  /** Closes immediately, since a page can simply be reloaded. Idempotent. */
+  stop(): void {
+    this.#live.stop();
+    this.#sockets.stop();
+    this.#port.close();
+    this.#port.destroyAll();
+    this.#api?.stop();
+  }
+
+  /**
+   * Returns why the request's host name is not allowed, or `null`. Only a node without a secret
+   * needs this check against DNS rebinding, because an attacker's page does not know the secret.
+   */
+  #hostRefusal(request: IncomingMessage): string | null {
+    const { hosts = [], server } = this.#deps;
+    return server.guarded ? null : hostRefusal(parseTarget(request).host, hosts);
+  }
+
+  #handlePage(request: IncomingMessage, response: ServerResponse): void {
+    const refusal = this.#hostRefusal(request);
+    if (refusal !== null) return sendText(response, 403, `${refusal}\n`);
+    const path = getRequestPath(request);
+    const handler = this.#findHandler(path, (request.url ?? '').endsWith('?plain'));
+    if (request.method !== 'GET' && request.method !== 'HEAD') {
+      response.setHeader('allow', 'GET, HEAD');
+      sendText(response, 405, '');
+    } else if (path.startsWith('/$events/')) {
+      // As in doozerd, a stream path requires a WebSocket upgrade.
+      sendText(response, 400, '');
+    } else if (handler === null) {
+      sendText(response, 404, '');
+    } else if (this.#deps.tls?.clientsCertified === true && !isCertified(request.socket)) {
+      sendText(response, 403, `${certificateRequiredMessage}\n`);
+    } else {
+      handler(request, response);
+    }
+  }
+
+  /** Wraps a handler so that it runs only for an authenticated request. */
+  #authenticated(handler: PageHandler): RequestHandler {
+    return (request, response) => {
+      const isSignedIn = this.#api !== null && 'doozer-console' in request.headers;
+      const then = (permissions: ClientPermissions) => handler(request, response, permissions);
+      authenticateRequest(this.#deps, request, response, then, isSignedIn ? 'Bearer' : 'Basic');
+    };
+  }
+
+  /** Wraps the handler of a file that the sign-in form needs, and that contains no data. */
+  #publicIfEditing(handler: RequestHandler): RequestHandler {
+    return this.#api === null ? this.#authenticated(handler) : handler;
+  }
+
+  /** Returns the handler for a path, or `null` if there is none. */
+  #findHandler(path: string, wantsPlain: boolean): RequestHandler | null {
+    if (path.startsWith(assetsPath)) {
+      const name = path.slice(assetsPath.length);
+      return this.#publicIfEditing((request, response) =>
+        this.#assets.serve(request, response, name),
+      );
+    }
+    if (path === ticketPath)
+      return this.#authenticated((_, response, permissions) =>
+        this.#sendTicket(response, permissions),
+      );
+    const route = fileRoutes.get(path);
+    if (route !== undefined) {
+      return this.#authenticated((request, response, { node }) =>
+        serveFileRoute(this.#deps.server, node, route, request, response),
+      );
+    }
+    const isView = viewPattern.test(path);
+    if (!isView && !path.endsWith('/')) return null;
+    if (wantsPlain && !isView) {
+      return this.#authenticated((request, response, { node }) =>
+        this.#sendPlainPage(request, response, path, node),
+      );
+    }
+    return this.#publicIfEditing((request, response) => this.#sendShell(request, response, path));
+  }
+
+  #sendTicket(response: ServerResponse, permissions: ClientPermissions): void {
+    const writable = permissions.scope()?.writable ?? null;
+    const session = toSessionFacts(this.#api !== null, permissions.name, writable);
+    const text = `${JSON.stringify({ ticket: this.#tickets.issue(permissions), session })}\n`;
+    sendText(response, 200, text, 'application/json');
+  }
+
+  /**
+   * Sends the HTML of the live page. It is served even if this node's state has diverged, because
+   * the page then shows a warning.
+   */
+  #sendShell(request: IncomingMessage, response: ServerResponse, path: string): void {
+    const { server } = this.#deps;
+    const isPublic = this.#api !== null && server.guarded;
+    const clusterName = isPublic ? '' : server.node.status().clusterName;
+    const subject = viewPattern.exec(path)?.[0].slice(2) ?? decodeOrKeep(path);
+    send(
+      request,
+      response,
+      shellHeaders,
+      renderShell(`${clusterName} ${subject} doozer viewer`.trim(), this.#assets),
+    );
+  }
+
+  #sendPlainPage(
+    request: IncomingMessage,
+    response: ServerResponse,
+    path: string,
+    node: ClientNode,
+  ): void {
+    if (!node.serves()) {
+      sendText(response, 503, 'The state of this node is condemned: use another node.\n');
+    } else {
+      const { errors, scheduler } = this.#deps.server;
+      const view = node.view();
+      const directory = decodeOrKeep(path);
+      const cancel = runScan(
+        scheduler.lane(),
+        scanEntries(view, directory),
+        (names) => send(request, response, pageHeaders, this.#renderHtml(directory, view, names)),
+        (error) => {
+          errors.report('web', error, 'page');
+          if (response.headersSent) response.destroy();
+          else sendText(response, 500, "Internal error: see the node's log.\n");
+        },
+      );
+      response.once('close', cancel);
+    }
+  }
+
+  #renderHtml(path: string, view: View, names: readonly PageEntry[]): string {
+    const { server, nodeAddress } = this.#deps;
+    const status = server.node.status();
+    return renderPlainPage({
+      clusterName: status.clusterName,
+      path,
+      names: names.slice(0, namesMax),
+      cut: names.length > namesMax,
+      node: status.id,
+      address: nodeAddress(),
+      role: status.raft.role,
+      life: status.life,
+      leader: status.raft.leader,
+      revision: view.revision,
+      members: toPageMembers(status),
+      alarms: server.host?.alarms.active ?? [],
+    });
+  }
+}
+
+type PageHandler = (
+  request: IncomingMessage,
+  response: ServerResponse,
+  permissions: ClientPermissions,
+) => void;
+
+function send(
+  request: IncomingMessage,
+  response: ServerResponse,
+  headers: Readonly<Record<string, string>>,
+  html: string,
+): void {
+  response.writeHead(200, { ...headers, 'content-length': Buffer.byteLength(html) });
+  response.end(request.method === 'HEAD' ? undefined : html);
+}
+
+/** Percent-decodes a path, or returns it unchanged if the encoding is invalid. */
+function decodeOrKeep(path: string): string {
+  try {
+    return decodeURIComponent(path);
+  } catch {
+    return path;
+  }
+}
+
+/** Lists a directory, up to one entry more than a page shows. For a file, lists only that file. */
+function* scanEntries(view: View, text: string): Scan<PageEntry[]> {
+  const path = text === '/' ? rootPath : parsePath(text.slice(0, -1));
+  const names: PageEntry[] = [];
+  if (path === null) return names;
+  const isFile = view.files.has(path);
+  const directory = isFile ? (parentPath(path) ?? rootPath) : path;
+  const listed = isFile ? [baseName(path)] : [];
+  if (!isFile)
+    yield* scanEach(listNames(view, path), null, (name) => listed.push(name) <= namesMax);
+  for (const name of listed) {
+    const stat = yield* scanStat(view, joinPath(directory, name), null);
+    if (stat.kind === 'directory') names.push({ kind: 'directory', name, entries: stat.count });
+    if (stat.kind === 'file') {
+      names.push({ kind: 'file', name, bytes: stat.length, revision: stat.revision });
+    }
+    yield 1;
+  }
+  return names;
+}
+
+function toPageMembers(status: NodeStatus): PageMember[] {
+  const { membership } = status.raft;
+  return [...membership.addresses].map(([id, address]) => ({
+    id,
+    address,
+    part: isVoter(membership, id) ? 'voter' : 'spare',
+  }));
+}

@@ -1,0 +1,217 @@
+import type { IncomingMessage } from 'node:http';
+import type { Duplex } from 'node:stream';
+import { type RawData, type WebSocket, WebSocketServer } from 'ws';
+import { limits, plainAddress } from '../../../../base/index.ts';
+import type { Clock } from '../../../../io/interfaces/index.ts';
+import { isCertified } from '../../../../io/tls/index.ts';
+import type { ConnectionLimiter } from '../../listeners/index.ts';
+import {
+  certificateRequiredMessage,
+  extractSecret,
+  type ListenerTls,
+  rejectSocket,
+  type UpgradeHandler,
+} from '../../listeners/index.ts';
+import type { ClientPermissions, Server } from '../../rpc/index.ts';
+import { compileLegacyGlob, LegacyEventStream, type LiveView, type WebSink } from '../index.ts';
+import type { TicketStore } from './ticket-store.ts';
+
+export type WebViewSocketsDeps = {
+  readonly server: Server;
+  readonly clock: Clock;
+  readonly live: LiveView;
+  readonly tickets: TicketStore;
+  readonly isHostAllowed: (request: IncomingMessage) => boolean;
+  readonly limiter: ConnectionLimiter;
+  readonly tls: ListenerTls | null;
+};
+
+/**
+ * The path of the live page's stream, followed by the path prefix of the legacy doozerd streams.
+ */
+export const livePath = '/$live';
+const legacyPathPrefix = '/$events/';
+
+const goingAway = 1001;
+const policyViolation = 1008;
+/** The largest request contains one path. */
+const requestBytesMax = limits.pathBytesMax + 1024;
+
+/** The WebSocket streams of live pages and legacy dashboards. */
+export class WebViewSockets {
+  readonly #deps: WebViewSocketsDeps;
+  readonly #open = new Set<WebSocket>();
+  #legacyCount = 0;
+  readonly #sockets = new WebSocketServer({
+    noServer: true,
+    // A message for many pages is encoded once, whereas compression would run once per page.
+    perMessageDeflate: false,
+    maxPayload: requestBytesMax,
+    clientTracking: false,
+  });
+
+  constructor(deps: WebViewSocketsDeps) {
+    this.#deps = deps;
+  }
+
+  get open(): number {
+    return this.#open.size;
+  }
+
+  /** Returns the upgrade handler for `path`, if there is one. */
+  readonly findUpgradeHandler = (path: string): UpgradeHandler | undefined => {
+    if (path === livePath) {
+      return this.#createUpgradeHandler(0, (socket, permissions) =>
+        this.#serveLive(socket, permissions),
+      );
+    }
+    if (!path.startsWith(legacyPathPrefix)) return undefined;
+    const directory = tryDecode(path.slice(legacyPathPrefix.length - 1));
+    return this.#createUpgradeHandler(
+      this.#legacyCount - limits.webLegacyViewsMax + 1,
+      (socket, permissions) => this.#serveLegacy(socket, permissions, directory ?? ''),
+      () => directory !== null && compileLegacyGlob(directory) !== null,
+    );
+  };
+
+  /** Closes all streams. */
+  stop(): void {
+    for (const socket of this.#open) {
+      socket.close(goingAway, 'this node is shutting down');
+      socket.terminate();
+    }
+  }
+
+  /**
+   * Creates an upgrade handler that checks limits and credentials. `excess` is the number of
+   * streams by which this one would exceed its limit. `isValid` runs only for authorised clients.
+   */
+  #createUpgradeHandler(
+    excess: number,
+    onAuthenticated: (socket: WebSocket, permissions: ClientPermissions) => void,
+    isValid = () => true,
+  ): UpgradeHandler {
+    return (request, socket, head) => {
+      const { limiter, tls } = this.#deps;
+      const isFull = excess > 0 || this.#open.size >= limits.webViewsMax;
+      if (tls?.clientsCertified === true && !isCertified(request.socket)) {
+        rejectSocket(socket, `403 ${certificateRequiredMessage}`);
+      } else if (!this.#deps.isHostAllowed(request)) {
+        rejectSocket(socket, '403 Forbidden');
+      } else if (isFull || limiter.admitClient(request.socket) !== null) {
+        rejectSocket(socket, '503 Service Unavailable');
+      } else {
+        this.#authenticate(request, socket, (permissions) => {
+          if (!isValid()) return rejectSocket(socket, '400 Bad Request');
+          this.#upgrade(request, socket, head, (webSocket) => {
+            this.#closeOnPermissionChange(permissions, webSocket, request);
+            onAuthenticated(webSocket, permissions);
+          });
+        });
+      }
+    };
+  }
+
+  /**
+   * Authenticates a request by ticket or secret and calls `onAuthenticated` on success, or
+   * immediately if the cluster has no secret.
+   */
+  #authenticate(
+    request: IncomingMessage,
+    socket: Duplex,
+    onAuthenticated: (permissions: ClientPermissions) => void,
+  ): void {
+    const { server, tickets, clock } = this.#deps;
+    const query = new URLSearchParams((request.url ?? '').split('?', 2)[1] ?? '');
+    const ticket = query.get('ticket');
+    const holder = ticket === null ? null : tickets.redeem(ticket);
+    if (holder !== null && holder.refusal() === null) return onAuthenticated(holder);
+    if (!server.guarded) return onAuthenticated(server.anonymous);
+    const secret = extractSecret(request);
+    if (secret === '') return rejectSocket(socket, '401 Unauthorized');
+    const { remoteAddress = '' } = request.socket;
+    const result = server.authenticate(secret, remoteAddress, request.headers['user-agent']);
+    if (result.kind === 'right') return onAuthenticated(result.rights);
+    if (result.kind === 'unheard') return rejectSocket(socket, '429 Too Many Requests');
+    if (result.kind === 'unknown') return rejectSocket(socket, '503 Service Unavailable');
+    const timer = clock.after(result.afterMs, () => rejectSocket(socket, '401 Unauthorized'));
+    socket.once('close', () => timer.cancel());
+  }
+
+  #upgrade(
+    request: IncomingMessage,
+    socket: Duplex,
+    head: Buffer,
+    onAuthenticated: (socket: WebSocket) => void,
+  ): void {
+    this.#sockets.handleUpgrade(request, socket, head, (webSocket) => {
+      this.#open.add(webSocket);
+      webSocket.once('close', () => this.#open.delete(webSocket));
+      webSocket.on('error', () => webSocket.terminate());
+      onAuthenticated(webSocket);
+    });
+  }
+
+  /**
+   * Closes the stream when its permissions change, so that the page reconnects and drops data that
+   * it may no longer read.
+   */
+  #closeOnPermissionChange(
+    permissions: ClientPermissions,
+    webSocket: WebSocket,
+    { headers, socket }: IncomingMessage,
+  ): void {
+    const end = () => webSocket.close(policyViolation, 'permissions changed');
+    const address = plainAddress(socket.remoteAddress ?? '');
+    const cancel = this.#deps.server.subscribe(permissions, address, end, headers['user-agent']);
+    webSocket.once('close', cancel);
+  }
+
+  #serveLive(webSocket: WebSocket, { node, scope }: ClientPermissions): void {
+    const { live, server } = this.#deps;
+    const connections = function* () {
+      for (const port of server.ports) for (const { report } of port.open()) yield report;
+    };
+    const stream = live.open(createSink(webSocket), { node, scope, connections });
+    webSocket.once('close', () => stream.closed());
+    webSocket.on('message', (data: RawData, isBinary) => {
+      if (isBinary || !(data instanceof Buffer))
+        webSocket.close(policyViolation, 'only text messages are supported');
+      else stream.receive(data.toString('utf8'));
+    });
+  }
+
+  #serveLegacy(webSocket: WebSocket, { node }: ClientPermissions, directory: string): void {
+    const stream = new LegacyEventStream({
+      node,
+      clock: this.#deps.clock,
+      errors: this.#deps.server.errors,
+      sink: createSink(webSocket),
+      directory,
+    });
+    this.#legacyCount += 1;
+    webSocket.once('close', () => {
+      this.#legacyCount -= 1;
+      stream.stop();
+    });
+    stream.start();
+  }
+}
+
+const createSink = (webSocket: WebSocket): WebSink => ({
+  send: (message) => webSocket.send(message, { binary: false }, () => {}),
+  unsentBytes: () => webSocket.bufferedAmount,
+  close: (reason) => {
+    webSocket.close(policyViolation, reason);
+    // A client that does not read will not complete the closing handshake.
+    if (webSocket.bufferedAmount > limits.webUnsentBytesMax) webSocket.terminate();
+  },
+});
+
+function tryDecode(path: string): string | null {
+  try {
+    return decodeURIComponent(path);
+  } catch {
+    return null;
+  }
+}

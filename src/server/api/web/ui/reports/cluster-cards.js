@@ -1,0 +1,169 @@
+// The backup, memory, programs and clients of the Cluster page.
+/** @import { ClusterFacts } from '../../messages.ts' */
+/** @import { PageContext, ReportOf, Tone } from './report-parts.js' */
+import { formatCount, formatDuration, formatNumber, formatSize } from '../format.js';
+import { html } from '../html.js';
+import { formatHolder } from './locks.js';
+import {
+  formatAge,
+  renderFacts,
+  renderPage,
+  renderRows,
+  renderSearch,
+  renderStatus,
+} from './report-parts.js';
+import { toReportUrl } from './reports.js';
+import { renderStatusAndReason } from './services.js';
+
+/**
+ * Renders the commands between backquotes as code.
+ * @param {string} text
+ */
+export const renderCommands = (text) =>
+  text.split('`').map((part, i) => (i % 2 === 1 ? html`<code>${part}</code>` : part));
+
+const askAllNodes = '`doozer backup status` asks all nodes.';
+
+/** @type {Record<ClusterFacts['backup']['status'], [string, Tone, string]>} */
+const backupTexts = {
+  none: [
+    'No backup configured',
+    'warn',
+    'This node has no backup store, and no other member reports one. Run `doozer backup init STORE`, and start every node with `--backup STORE`.',
+  ],
+  elsewhere: [
+    'Not configured on this node',
+    'warn',
+    `Another member has a backup store, but this node was started without \`--backup\`. ${askAllNodes}`,
+  ],
+  replica: ['Unknown', 'idle', `A replica takes no part in backups. ${askAllNodes}`],
+  starting: ['Starting', 'idle', 'This node has not confirmed a backup in the store yet.'],
+  standby: ['Standing by', 'idle', `This node is not writing the backup. ${askAllNodes}`],
+  current: ['Up to date', 'good', 'This node is writing the backup.'],
+  behind: ['Behind', 'warn', 'Recent changes may be missing from the backup.'],
+  unrestorable: ['Test restore failed', 'bad', ''],
+  failing: ['Failing', 'bad', ''],
+  stopped: ['Stopped', 'bad', 'The backup was restored into another cluster.'],
+};
+
+/** @param {ClusterFacts} cluster */
+export function renderBackup({ backup }) {
+  const { status, problem, details } = backup;
+  const [title, tone, text] = backupTexts[status];
+  const ago = (/** @type {number | null} */ ms) =>
+    ms === null ? 'none known' : `${formatDuration(ms)} ago`;
+  return html`
+    <section class="backup" aria-label="Backup">
+      <h2>Backup</h2>
+      <p>${renderStatus(title, tone)}</p>
+      <p>${renderCommands(problem ?? text)}</p>
+      ${
+        details &&
+        renderFacts([
+          ['latest stored change', ago(details.ageMs)],
+          details.behindMs >= 2000 && ['behind by', formatDuration(details.behindMs)],
+          ['last test restore', ago(details.testedAgoMs)],
+          details.store !== '' && ['encrypted', details.isEncrypted ? 'yes' : 'no'],
+          details.store !== '' && ['store', html`<code>${details.store}</code>`],
+        ])
+      }
+    </section>`;
+}
+
+/** @param {ClusterFacts} cluster @param {number} files */
+export function renderMemory({ memory, dataBytes, diskFreeBytes }, files) {
+  const share = memory === null ? 0 : memory.usedBytes / memory.quotaBytes;
+  return html`
+    <section class="memory" aria-label="Memory and disk">
+      <h2>Memory and disk</h2>
+      ${
+        memory === null
+          ? html`<p>No memory quota is in effect.</p>`
+          : html`
+            <p>The data uses <b>${formatSize(memory.usedBytes)}</b> of the memory quota of ${formatSize(memory.quotaBytes)} (${Math.floor(share * 100)}%).
+              ${' '}${share >= 0.8 && renderStatus(share >= 1 ? 'full' : 'nearly full', share >= 1 ? 'bad' : 'warn')}</p>
+            <div class="meter" aria-hidden="true"><div style=${{ width: `${Math.min(1, share) * 100}%` }}></div></div>`
+      }
+      ${renderFacts([
+        ['files', formatNumber(files)],
+        dataBytes !== null && ['data directory', formatSize(dataBytes)],
+        diskFreeBytes !== null && ['free disk space', formatSize(diskFreeBytes)],
+      ])}
+    </section>`;
+}
+
+/** @param {PageContext} context @param {ReportOf<'cluster'> | null} report */
+export function renderPrograms(context, report) {
+  const { rows = [], total = 0 } = report?.programs ?? {};
+  const table = renderRows(rows, {
+    label: 'Programs',
+    identify: ({ lock }) => lock.id,
+    isBad: ({ instance }) => instance?.status === 'failing',
+    empty:
+      report === null ? 'Loading…' : renderCommands('No program runs under `doozer run --one`.'),
+    columns: [
+      {
+        title: 'program',
+        cell: ({ name, lock }) =>
+          html`<a href=${toReportUrl({ name: 'lock', subject: lock.id })}>${name}</a>`,
+      },
+      {
+        title: 'runs on',
+        cell: ({ lock }) =>
+          html`<bdi>${formatHolder(lock.holder).replace(/ (?=\d+$)/, ', process ')}</bdi>`,
+      },
+      {
+        title: 'health',
+        style: 'fill',
+        cell: ({ instance }) =>
+          instance === null ? renderStatus('not reported') : renderStatusAndReason(instance),
+      },
+      {
+        title: 'address',
+        cell: ({ instance }) => instance && html`<code>${instance.address}</code>`,
+      },
+      { title: 'standing by', style: 'n', cell: ({ lock }) => formatNumber(lock.waiters) },
+      { title: 'age', style: 'n', cell: ({ lock }) => formatAge(context, lock.holder.sinceMs) },
+    ],
+  });
+  const all = toReportUrl({ name: 'locks', status: 'program' });
+  return html`
+    <section class="programs" aria-label="Programs">
+      <h2>Programs that run on one machine</h2>
+      ${table}
+      ${total > rows.length && html`<p class="pager"><a href=${all}>All ${formatCount(total, 'program')}</a></p>`}
+    </section>`;
+}
+
+/** @param {PageContext} context @param {ReportOf<'cluster'> | null} report */
+export function renderClients(context, report) {
+  const page = report?.page;
+  const list = page !== null && [
+    renderSearch(context, page, { hint: 'Search by address, program, secret or protocol' }),
+    renderPage(context, page, {
+      label: 'Clients',
+      identify: ({ address, protocol, program, name }) => [address, protocol, name, program].join(),
+      empty: 'No client is connected.',
+      columns: [
+        { title: 'address', cell: ({ address }) => address },
+        {
+          title: 'program',
+          style: 'fill',
+          cell: ({ program }) => program && html`<bdi>${program}</bdi>`,
+        },
+        { title: 'secret', cell: ({ name }) => name },
+        { title: 'protocol', cell: ({ protocol }) => protocol },
+        { title: 'connections', style: 'n', cell: (row) => formatNumber(row.connections) },
+        { title: 'requests', style: 'n', cell: (row) => formatNumber(row.requests) },
+        { title: 'watches', style: 'n', cell: (row) => formatNumber(row.waits) },
+        { title: 'unsent', style: 'n', cell: (row) => formatSize(row.unsentBytes) },
+      ],
+    }),
+  ];
+  return html`
+    <section class="clients" aria-label="Clients">
+      <h2>Clients of this node</h2>
+      ${list || html`<p class="dim">Only the read-write secret of the nodes may list clients.</p>`}
+      ${list && html`<p class="dim"><code>doozer clients</code> lists the clients of all nodes.</p>`}
+    </section>`;
+}

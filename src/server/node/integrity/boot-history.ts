@@ -1,0 +1,132 @@
+import { assert, isDiskFull, limits, type NodeId } from '../../../base/index.ts';
+import type { StartsStore } from '../../../io/interfaces/index.ts';
+import type { NodeStart } from '../../../protocol/index.ts';
+
+/**
+ * Records each start (boot) of this node and the latest start of each peer, and saves them in the
+ * data directory.
+ */
+export class BootHistory {
+  readonly #store: StartsStore;
+  readonly #onError: (error: unknown) => void;
+  #own: readonly NodeStart[];
+  readonly #peers: Map<NodeId, NodeStart>;
+  /**
+   * The starts of peers that were still waiting for startup confirmation when they connected. They
+   * are not recorded yet, because such a peer has not voted or acknowledged anything until it sends
+   * a frame.
+   */
+  readonly #pending = new Map<NodeId, NodeStart>();
+  /** Peers whose latest start has not been saved to this node's disk yet. */
+  readonly #unsaved = new Set<NodeId>();
+  #nextHeartbeatMs = 0;
+  #saving: Promise<void> = Promise.resolve();
+  #isStopped = false;
+
+  /** `onError` receives every error from saving the history, except for a full disk. */
+  constructor(store: StartsStore, onError: (error: unknown) => void) {
+    this.#store = store;
+    this.#onError = onError;
+    this.#own = store.found.own;
+    this.#peers = new Map(store.found.peers);
+  }
+
+  /**
+   * The starts of this node that are saved on disk. Only these may be reported: if a peer knew of
+   * more, the data directory would look like an outdated copy after a restart.
+   */
+  get own(): readonly NodeStart[] {
+    return this.#own;
+  }
+
+  /** The latest known start of each peer. */
+  get peers(): ReadonlyMap<NodeId, NodeStart> {
+    return this.#peers;
+  }
+
+  pendingStart(peer: NodeId): NodeStart | null {
+    return this.#pending.get(peer) ?? null;
+  }
+
+  isUnsaved(peer: NodeId): boolean {
+    return this.#unsaved.has(peer);
+  }
+
+  /**
+   * Remembers, in memory only, the start of a peer that is still waiting for startup confirmation.
+   */
+  setPending(peer: NodeId, start: NodeStart): void {
+    this.#pending.set(peer, start);
+  }
+
+  /** Records a peer's start, and saves it if it is new. */
+  record(peer: NodeId, start: NodeStart): void {
+    this.#pending.delete(peer);
+    if (start.nonce === this.#peers.get(peer)?.nonce) return;
+    this.#peers.set(peer, start);
+    this.#unsaved.add(peer);
+    void this.#save().then(() => {
+      if (this.#peers.get(peer)?.nonce === start.nonce) this.#unsaved.delete(peer);
+    });
+  }
+
+  /** Updates the heartbeat count of a peer's recorded start. The next save makes it durable. */
+  recordHeartbeat(peer: NodeId, start: NodeStart): void {
+    if (this.#peers.get(peer)?.nonce === start.nonce) this.#peers.set(peer, start);
+  }
+
+  /**
+   * Increments the heartbeat count in the record of the running process, if a heartbeat is due and
+   * the node is active. Calls `onDurable` once the count is saved.
+   */
+  tick(nowMs: number, isActive: boolean, onDurable: () => void): void {
+    if (nowMs < this.#nextHeartbeatMs) return;
+    const isFirst = this.#nextHeartbeatMs === 0;
+    this.#nextHeartbeatMs = nowMs + limits.startHeartbeatMs;
+    const running = this.#own.at(-1);
+    if (isFirst || running === undefined || !isActive) return;
+    const start = { ...running, beats: running.beats + 1 };
+    void this.#save([...this.#own.slice(0, -1), start]).then((isDurable) => {
+      if (isDurable) onDurable();
+    });
+  }
+
+  evict(shouldEvict: (peer: NodeId) => boolean): void {
+    for (const map of [this.#peers, this.#pending]) {
+      for (const peer of map.keys()) if (shouldEvict(peer)) map.delete(peer);
+    }
+  }
+
+  /** Prevents further saves, and resolves when the queued ones have finished. */
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    return this.#saving;
+  }
+
+  /**
+   * Queues a write of the history, and resolves with true if it succeeded. On a full disk, the
+   * peers' starts are saved by a later write.
+   */
+  #save(next?: readonly NodeStart[]): Promise<boolean> {
+    if (this.#isStopped) return Promise.resolve(false);
+    const saved = this.#saving.then(async () => {
+      const own = next ?? this.#own;
+      try {
+        assert(
+          heartbeats(own) >= heartbeats(this.#own),
+          'N6: the heartbeat count must not decrease',
+        );
+        await this.#store.save({ own, peers: new Map(this.#peers) });
+        this.#own = own;
+        return true;
+      } catch (error) {
+        if (!isDiskFull(error)) this.#onError(error);
+        return false;
+      }
+    });
+    this.#saving = saved.then(() => {});
+    return saved;
+  }
+}
+
+const heartbeats = (own: readonly NodeStart[]): number => own.at(-1)?.beats ?? 0;

@@ -1,0 +1,257 @@
+import {
+  isMember,
+  type LogIndex,
+  limits,
+  listVoters,
+  must,
+  type NodeId,
+} from '../../../base/index.ts';
+import type { TreeState } from '../../../core/tree/index.ts';
+import { formatStateDigest } from '../../../core/tree/index.ts';
+import type { DigestClaim, DigestPoint, NodeMessage } from '../../../protocol/index.ts';
+import type { CommonDeps } from '../common.ts';
+import { compareDigests, type DigestComparison, findAgreedDigests } from './digest-comparison.ts';
+
+type DigestMessage = Extract<NodeMessage, { kind: 'digest' }>;
+
+const allAgree: DigestComparison = { diverged: null, outvoted: [], dispute: null };
+
+/**
+ * Digests arrive from one node at a time, so a disagreement among voters counts only after this
+ * many comparison rounds.
+ */
+const disputeRoundsMin = 3;
+
+/** How many of the digests that a majority agrees on are sent to readers of the log feed. */
+const agreedMax = 8;
+
+/**
+ * Compares this node's tree with those of the other nodes. Once per round, each node attaches its
+ * digests to a frame that it sends anyway. Followers talk only to the leader, so the leader relays
+ * the voters' digests. Every node therefore has all the evidence and decides for itself: the leader
+ * cannot declare a node diverged, and detects its own divergence like any other node.
+ */
+export class DigestExchange {
+  readonly #deps: CommonDeps;
+  readonly #points = new DigestPoints();
+  /**
+   * The digests that each other member last reported. Those of former members are dropped in the
+   * next comparison round.
+   */
+  readonly #claims = new Map<NodeId, DigestClaim>();
+  /** Peers that have not been sent this round's digests yet. */
+  readonly #due = new Set<NodeId>();
+  /** How many digest reports this node has created since it started. */
+  #claimCount = 0;
+  #nextRoundAtMs = 0;
+  #comparison: DigestComparison = allAgree;
+  #agreed: readonly DigestPoint[] = [];
+  #disputeRounds = 0;
+  #logged = '';
+
+  constructor(deps: CommonDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * The result of the latest comparison. It includes a disagreement without a majority only after
+   * that has lasted several rounds.
+   */
+  get judgement(): DigestComparison {
+    const { dispute } = this.#comparison;
+    return dispute === null || this.#disputeRounds >= disputeRoundsMin
+      ? this.#comparison
+      : { ...this.#comparison, dispute: null };
+  }
+
+  /** The latest few digests, with their log indexes, on which a majority of voters agrees. */
+  get agreed(): readonly DigestPoint[] {
+    return this.#agreed;
+  }
+
+  /**
+   * Records a checkpoint. Call when the tree reaches an index at which all nodes compare digests.
+   */
+  passed(state: TreeState): void {
+    this.#points.passed(state);
+  }
+
+  /** Discards the digests of the old tree. Call when it is replaced with another node's tree. */
+  replaced(): void {
+    this.#points.clear();
+    this.#comparison = allAgree;
+    this.#disputeRounds = 0;
+  }
+
+  arrived(message: DigestMessage): void {
+    const { membership } = this.#deps.core;
+    for (const claim of message.claims) {
+      const { node } = claim;
+      if (node === this.#deps.id || !isMember(membership, node)) continue;
+      const known = this.#claims.get(node);
+      if (known === undefined || isLater(claim, known)) this.#claims.set(node, claim);
+    }
+  }
+
+  /**
+   * Returns the digest message to attach to a frame for `to`, or `null` if it was already sent in
+   * this round.
+   */
+  messageFor(to: NodeId): NodeMessage | null {
+    if (!this.#due.delete(to)) return null;
+    const { term, role, membership } = this.#deps.core;
+    const claims = [this.#ownClaim()];
+    if (role === 'leader') {
+      const voters = listVoters(membership);
+      for (const claim of this.#claims.values()) {
+        if (voters.includes(claim.node) && claim.node !== to) claims.push(claim);
+      }
+    }
+    return { kind: 'digest', term, claims };
+  }
+
+  /**
+   * Samples the tree and compares digests, at most once per `limits.digestEveryMs`. Returns true if
+   * a round ran.
+   */
+  beat(nowMs: number, state: TreeState): boolean {
+    if (nowMs < this.#nextRoundAtMs) return false;
+    this.#nextRoundAtMs = nowMs + limits.digestEveryMs;
+    const { membership } = this.#deps.core;
+    for (const id of this.#claims.keys()) if (!isMember(membership, id)) this.#claims.delete(id);
+    this.#points.sample(state);
+    this.#claimCount++;
+    this.#due.clear();
+    for (const id of membership.addresses.keys()) if (id !== this.#deps.id) this.#due.add(id);
+    const own = this.#ownClaim();
+    const claims = [own, ...this.#claims.values()];
+    this.#comparison = compareDigests(this.#deps.id, membership, claims);
+    this.#agreed = findAgreedDigests(membership, claims).slice(0, agreedMax);
+    this.#disputeRounds = this.#comparison.dispute === null ? 0 : this.#disputeRounds + 1;
+    this.#log();
+    return true;
+  }
+
+  #ownClaim(): DigestClaim {
+    const { id, boot } = this.#deps;
+    return { node: id, boot, n: this.#claimCount, points: this.#points.all() };
+  }
+
+  /**
+   * Logs disagreements among voters and peers with a diverged tree, whenever they change.
+   * `Quarantine` logs this node's own divergence.
+   */
+  #log(): void {
+    const { outvoted, dispute } = this.judgement;
+    const groups = dispute === null ? [] : [...dispute.groups.values()].map(String).sort();
+    const summary = `${outvoted.join()}/${groups.join('|')}`;
+    if (summary === this.#logged || (this.#logged === '' && summary === '/')) return;
+    this.#logged = summary;
+    const { logger } = this.#deps;
+    if (dispute !== null) {
+      const held = [...dispute.groups].map(([digest, holders]) => `${holders.join()}: ${digest}`);
+      logger.error(
+        { index: dispute.index, held },
+        'voters have different states and no majority agrees',
+      );
+    } else if (outvoted.length > 0) {
+      logger.error({ nodes: outvoted }, 'the state of these nodes differs from that of a majority');
+    } else {
+      logger.info({}, 'all nodes have the same state again');
+    }
+  }
+}
+
+const isLater = (a: DigestClaim, b: DigestClaim): boolean =>
+  a.boot > b.boot || (a.boot === b.boot && a.n > b.n);
+
+/**
+ * Exponents of two. For each resulting power, the digests at the latest two log indexes that are
+ * multiples of it are retained.
+ */
+const exponents = [6, 8, 10, 12, 14, 16, 18, 20] as const;
+const pointsPerExponent = 2;
+
+/** The tree is checkpointed whenever its applied index is a multiple of this. */
+export const digestEveryEntries = 2 ** exponents[0];
+
+/**
+ * At multiples of this, the digest is computed immediately. At the other checkpoints it is computed
+ * on demand.
+ */
+const eagerEveryEntries = 2 ** exponents[1];
+
+/**
+ * Retains this node's digests at selected log indexes, called points, for comparison with other
+ * nodes. Nodes are rarely at the same index at the same time, so the points are round indexes that
+ * every node passes. Under load, multiples of small powers of two are replaced quickly, while those
+ * of large ones last long enough for a lagging node. In an idle cluster, the common point is the
+ * current index.
+ */
+export class DigestPoints {
+  readonly #multiples = exponents.map((): (DigestPoint | LazyPoint)[] => []);
+  /** The digests from the latest calls of `sample`, latest first. */
+  #samples: DigestPoint[] = [];
+
+  /** Records a checkpoint. Call when the applied index is a multiple of `digestEveryEntries`. */
+  passed(state: TreeState): void {
+    // Most digests are never requested, so computing them is deferred. The tree is retained until
+    // its digest is needed or two later checkpoints replace it.
+    const isEager = state.appliedIndex % eagerEveryEntries === 0;
+    const point = isEager ? toDigestPoint(state) : new LazyPoint(state);
+    exponents.forEach((exponent, i) => {
+      const kept = this.#multiples[i];
+      if (kept === undefined || state.appliedIndex % 2 ** exponent !== 0) return;
+      kept.unshift(point);
+      kept.length = Math.min(kept.length, pointsPerExponent);
+    });
+  }
+
+  /** Records the digest of the current state. Call periodically. */
+  sample(state: TreeState): void {
+    const { appliedIndex } = state;
+    if (appliedIndex === 0 || appliedIndex === this.#samples[0]?.index) return;
+    this.#samples = [toDigestPoint(state), ...this.#samples].slice(0, pointsPerExponent);
+  }
+
+  /** Returns at most `limits.digestPointsMax` digests, latest first and one per log index. */
+  all(): readonly DigestPoint[] {
+    const byIndex = new Map<LogIndex, DigestPoint>();
+    for (const points of [this.#samples, ...this.#multiples]) {
+      for (const point of points) {
+        byIndex.set(point.index, point instanceof LazyPoint ? point.point : point);
+      }
+    }
+    return [...byIndex.values()].sort((a, b) => b.index - a.index).slice(0, limits.digestPointsMax);
+  }
+
+  /** Discards all digests. Call when the tree is replaced. */
+  clear(): void {
+    for (const kept of this.#multiples) kept.length = 0;
+    this.#samples = [];
+  }
+}
+
+const toDigestPoint = (state: TreeState): DigestPoint => ({
+  index: state.appliedIndex,
+  version: state.behaviourVersion,
+  digest: formatStateDigest(state),
+});
+
+/** The digest of the tree at one log index, computed on first use. */
+class LazyPoint {
+  readonly index: LogIndex;
+  #state: TreeState | null;
+  #point: DigestPoint | null = null;
+
+  constructor(state: TreeState) {
+    this.index = state.appliedIndex;
+    this.#state = state;
+  }
+
+  get point(): DigestPoint {
+    if (this.#state !== null) this.#point = toDigestPoint(this.#state);
+    this.#state = null;
+    return must(this.#point, 'a lazy digest point must have either its tree or its digest');
+  }
+}

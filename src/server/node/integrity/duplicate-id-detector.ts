@@ -1,0 +1,67 @@
+import { limits, type NodeId } from '../../../base/index.ts';
+import type { StartsReport } from '../../../protocol/index.ts';
+
+/** For how long a link to a machine that has disappeared can still look alive. */
+const staleLinkMs = (limits.peerIdleIntervalsMax + 1) * limits.peerIdleMs + limits.peerRedialMsMax;
+
+/** Detects that another process runs under this node's id, from a copy of its data directory. */
+export class DuplicateIdDetector {
+  readonly #awakeMs: () => number;
+  /**
+   * The peers that have reported another node with this node's id, or are that node, with the times
+   * of their first and last report.
+   */
+  readonly #sightings = new Map<NodeId, { readonly sinceMs: number; readonly lastMs: number }>();
+  /**
+   * The last node with the same id that connected while still waiting for startup confirmation, and
+   * whether it must give up the id.
+   */
+  #rival: { readonly nonce: string; readonly yields: boolean } | null = null;
+
+  constructor(awakeMs: () => number) {
+    this.#awakeMs = awakeMs;
+  }
+
+  /**
+   * True if a peer has reported another node with this id for too long to be explained by a stale
+   * link.
+   */
+  get isCertain(): boolean {
+    return [...this.#sightings.values()].some(
+      ({ sinceMs, lastMs }) => lastMs - sinceMs >= staleLinkMs,
+    );
+  }
+
+  /** True if a peer has recently reported another node with this id. */
+  get isSuspected(): boolean {
+    const nowMs = this.#awakeMs();
+    return [...this.#sightings.values()].some(({ lastMs }) => nowMs - lastMs < staleLinkMs);
+  }
+
+  setRival(nonce: string, yields: boolean): void {
+    this.#rival = { nonce, yields };
+  }
+
+  /**
+   * Records whether `peer` reports another node with this id. `ownNonce` identifies the current
+   * start of this node.
+   */
+  observe(peer: NodeId, report: StartsReport | null, ownNonce: string): void {
+    if (report === null || !report.isElsewhere) {
+      this.#sightings.delete(peer);
+      return;
+    }
+    const nowMs = this.#awakeMs();
+    const nonce = report.waitingElsewhere?.nonce;
+    const rival = this.#rival?.nonce === nonce ? this.#rival : null;
+    // If both nodes with this id are still waiting for startup confirmation, only one of them must
+    // give up the id.
+    const otherYields = nonce !== undefined && (rival?.yields ?? nonce < ownNonce);
+    const sinceMs = otherYields ? nowMs : (this.#sightings.get(peer)?.sinceMs ?? nowMs);
+    this.#sightings.set(peer, { sinceMs, lastMs: nowMs });
+  }
+
+  evict(shouldEvict: (peer: NodeId) => boolean): void {
+    for (const peer of this.#sightings.keys()) if (shouldEvict(peer)) this.#sightings.delete(peer);
+  }
+}

@@ -1,0 +1,135 @@
+import { limits, type NodeId } from '../../../base/index.ts';
+import type { Applier } from '../applier.ts';
+import type { CommonDeps } from '../common.ts';
+import type { SnapshotReceiver } from '../snapshots/receiver.ts';
+import type { SnapshotSender } from '../snapshots/sender.ts';
+import type { SnapshotWriter } from '../snapshots/writer.ts';
+import type { Divergence } from './digest-comparison.ts';
+import type { DigestExchange } from './digest-exchange.ts';
+
+export type QuarantineDeps = CommonDeps & {
+  readonly applier: Applier;
+  readonly digests: DigestExchange;
+  readonly snapshotReceiver: SnapshotReceiver;
+  readonly snapshotSender: SnapshotSender;
+  readonly snapshotWriter: SnapshotWriter;
+};
+
+/**
+ * How many times one node is asked for a snapshot before the next node is tried. It may have to
+ * write the snapshot first.
+ */
+const requestsPerSource = 5;
+/**
+ * A diverged node may have the longest log, in which case no other node can be elected. After this
+ * many digest comparison rounds without a leader it may campaign anyway. If it wins, it transfers
+ * leadership immediately.
+ */
+const leaderlessRoundsMax = Math.ceil((2 * limits.requestTimeoutMs) / limits.digestEveryMs);
+
+/**
+ * Recovers a node whose state differs from the majority's. The node stops serving, gives up
+ * leadership, saves the bad state for inspection, and replaces it with another node's state. Its
+ * log, term and vote are still valid, so it keeps voting and acknowledging and the cluster loses no
+ * voter. It writes no snapshots meanwhile, so the log grows until the state is replaced.
+ *
+ * The quarantine is not persisted. If the state on disk is also wrong after a restart, the digest
+ * comparison detects that again within a round or two.
+ */
+export class Quarantine {
+  readonly #deps: QuarantineDeps;
+  #divergence: Divergence | null = null;
+  #requests = 0;
+  #leaderlessRounds = 0;
+  #isBarred = false;
+
+  constructor(deps: QuarantineDeps) {
+    this.#deps = deps;
+  }
+
+  get divergence(): Divergence | null {
+    return this.#divergence;
+  }
+
+  /** Starts or continues the quarantine. Call after each round of digest comparison. */
+  beat(): void {
+    const { diverged } = this.#deps.digests.judgement;
+    if (this.#divergence === null && diverged !== null) this.#enter(diverged);
+    if (this.#divergence !== null) this.#recover(this.#divergence);
+  }
+
+  /**
+   * Replaces the diverged state with the received one, once the log has reached its index. Call
+   * between loop iterations.
+   *
+   * @returns true if the state was replaced.
+   */
+  settle(): boolean {
+    if (this.#divergence === null) return false;
+    const { applier, snapshotReceiver } = this.#deps;
+    const received = snapshotReceiver.replacement(applier.takenIndex);
+    if (received === null) return false;
+    applier.replace(received.state, received.meta);
+    this.installed();
+    return true;
+  }
+
+  /**
+   * Ends the quarantine. Call whenever the state is replaced with another node's, including by a
+   * regular snapshot.
+   */
+  installed(): void {
+    const { digests, logger, applier } = this.#deps;
+    digests.replaced();
+    if (this.#divergence === null) return;
+    this.#divergence = null;
+    this.#barFromElection(false);
+    logger.info({ index: applier.applied.index }, 'replaced the condemned state');
+  }
+
+  #enter(divergence: Divergence): void {
+    const { applier, snapshotSender, snapshotWriter, logger, owner } = this.#deps;
+    this.#divergence = divergence;
+    this.#requests = 0;
+    this.#leaderlessRounds = 0;
+    const { index, digest, majority, agree } = divergence;
+    const fields = { index, digest, majority, agree };
+    logger.error(
+      fields,
+      "the state of this node differs from the majority's: it is condemned and stops serving",
+    );
+    applier.freeze();
+    snapshotSender.endAll();
+    snapshotWriter.diverge();
+    this.#barFromElection(true);
+    owner.diverged();
+  }
+
+  #recover({ agree }: Divergence): void {
+    const { core, snapshotReceiver, applier, id, outbox, owner } = this.#deps;
+    const { leader, membership, role, progress, transferring, term } = core;
+    this.#leaderlessRounds = leader === null ? this.#leaderlessRounds + 1 : 0;
+    this.#barFromElection(this.#leaderlessRounds < leaderlessRoundsMax);
+    const others = agree.filter((other) => other !== id && membership.addresses.has(other));
+    if (role === 'leader' && !transferring) {
+      const matchedIndex = (other: NodeId) => progress.find((p) => p.id === other)?.matched ?? 0;
+      const voters = others.filter((other) => membership.voters.includes(other));
+      const best = voters.sort((a, b) => matchedIndex(b) - matchedIndex(a))[
+        this.#requests % voters.length
+      ];
+      // If the transfer is rejected or times out, the next round retries.
+      if (best !== undefined) void owner.transferLeadership(best).catch(() => {});
+    }
+    const source = others[Math.floor(this.#requests / requestsPerSource) % others.length];
+    this.#requests++;
+    if (source === undefined || snapshotReceiver.active) return;
+    outbox.add(source, { kind: 'snapshotWanted', term, index: applier.applied.index });
+    outbox.flush();
+  }
+
+  #barFromElection(on: boolean): void {
+    if (this.#isBarred === on) return;
+    this.#isBarred = on;
+    this.#deps.owner.offer({ kind: 'diverged', on });
+  }
+}

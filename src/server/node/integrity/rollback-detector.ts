@@ -1,0 +1,446 @@
+// Detects that the data directory is an outdated copy, such as a restored volume, a snapshot of a
+// virtual machine or the result of `cp`. Every node records the latest start (boot) of each peer,
+// and peers exchange these records in a start report on every new link. A restarted node takes no
+// part in Raft until enough peers have confirmed that they know of no later start.
+import {
+  type BootNumber,
+  ClusterError,
+  isMember,
+  isVoter,
+  limits,
+  listMembers,
+  type Membership,
+  type NodeId,
+  type Term,
+} from '../../../base/index.ts';
+import { comparePositions, hasQuorum, type Position } from '../../../core/raft/index.ts';
+import type { StartsStore } from '../../../io/interfaces/index.ts';
+import {
+  decodeStartsReport,
+  encodeStartsReport,
+  type NodeStart,
+  type StartsReport,
+} from '../../../protocol/index.ts';
+import type { CommonDeps } from '../common.ts';
+import { BootHistory } from './boot-history.ts';
+import { DuplicateIdDetector } from './duplicate-id-detector.ts';
+import type { OlderCopyPlan } from './older-copy-plan.ts';
+import { StartupConfirmation } from './startup-confirmation.ts';
+
+/**
+ * Exchanges boot histories (start reports) with peers, and decides from them whether this node's
+ * data directory is current, so that it may take part in Raft.
+ */
+export class RollbackDetector {
+  readonly #deps: CommonDeps;
+  readonly #history: BootHistory;
+  readonly #confirmation: StartupConfirmation;
+  readonly #duplicates: DuplicateIdDetector;
+  /** The latest start report from each peer, or `null` if its protocol version has none. */
+  readonly #reports = new Map<NodeId, StartsReport | null>();
+  /**
+   * The address from which each peer reported, which may differ from its address in the membership.
+   */
+  readonly #reportedFrom = new Map<NodeId, string>();
+  /**
+   * Peers that had an outdated data directory at their last handshake. The value is true if a frame
+   * from a later boot of that peer has arrived since.
+   */
+  readonly #olderPeers = new Map<NodeId, boolean>();
+
+  /** `hasPast` is true if this node may have voted or acknowledged entries before this start. */
+  constructor(deps: CommonDeps, store: StartsStore, hasPast: boolean) {
+    this.#deps = deps;
+    this.#history = new BootHistory(store, (error) => deps.owner.failed(error));
+    this.#duplicates = new DuplicateIdDetector(() => deps.awakeMs());
+    const isAlone = this.#others(deps.core.membership).length === 0;
+    const mustWait = hasPast && (!isAlone || deps.options.hasPeerAddresses === true);
+    this.#confirmation = new StartupConfirmation(deps.id, mustWait);
+  }
+
+  /**
+   * True once enough peers have confirmed that the data directory is current, so that the Raft core
+   * may send and receive.
+   */
+  get participates(): boolean {
+    return this.#confirmation.phase === 'active';
+  }
+
+  get isOlderCopy(): boolean {
+    return this.#confirmation.phase === 'olderCopy';
+  }
+
+  /** Returns true if frames from this peer may be passed to the core. */
+  acceptsFrames(peer: NodeId): boolean {
+    if (this.#olderPeers.has(peer)) this.#olderPeers.set(peer, true);
+    const start = this.#history.pendingStart(peer);
+    if (start !== null) this.#history.record(peer, start);
+    return this.participates && !this.#history.isUnsaved(peer);
+  }
+
+  /**
+   * The members that have yet to confirm that the data directory is current, or `null` if the node
+   * is not waiting.
+   */
+  get waitsFor(): NodeId[] | null {
+    if (!this.#confirmation.isUnconfirmed) return null;
+    return this.#confirmation.missing(this.#others(this.membership));
+  }
+
+  /**
+   * Encodes the report to send to `peer` on a new link. `isElsewhere` is true if its id is already
+   * connected from another address.
+   */
+  report(peer: NodeId, isLinkedElsewhere: boolean): Uint8Array {
+    const { term, membership, membershipAt, suspect } = this.#deps.core.view();
+    return encodeStartsReport({
+      own: this.#history.own,
+      yours: this.#history.peers.get(peer) ?? null,
+      // A node on a copied data directory may use the same address as the original node.
+      isElsewhere: isLinkedElsewhere || this.#olderPeers.get(peer) === true,
+      waitingElsewhere: isLinkedElsewhere ? this.#history.pendingStart(peer) : null,
+      isOlderCopy: this.isOlderCopy,
+      isInDoubt: suspect !== null,
+      isWaiting: this.#confirmation.isUnconfirmed,
+      term,
+      membership,
+      membershipAt,
+    });
+  }
+
+  /**
+   * Handles the report that `peer` sends on a new link. `bytes` is `null` if its protocol version
+   * has no reports. Returns the reason to reject the link, or `null` to accept it.
+   */
+  onReport(
+    peer: NodeId,
+    address: string,
+    isLinkedElsewhere: boolean,
+    bytes: Uint8Array | null,
+  ): string | null {
+    const report = bytes === null ? null : parseStartsReport(bytes);
+    if (typeof report === 'string') return report;
+    if (peer === this.#deps.id) return this.#onDuplicate(report);
+    this.#evictNonMembers();
+    this.#reports.set(peer, report);
+    this.#reportedFrom.set(peer, address);
+    this.#observeDuplicate(peer, report);
+    this.#deps.owner.offer({ kind: 'toldOfMembership', at: this.#reportedMembershipAt() });
+    const newest = report?.own.at(-1);
+    if (report !== null && newest !== undefined) {
+      if (report.yours !== null && lacksStart(this.#history.own, report.yours)) {
+        this.#markOlderCopy(
+          'this data directory is an outdated copy: the node has run since the copy was made',
+        );
+      }
+      if (this.#hasForgottenVoters(report)) {
+        this.#markOlderCopy(
+          'this data directory is an outdated copy: the node has added other voters since the copy was made',
+        );
+      }
+      const known = this.#history.peers.get(peer);
+      // Skip the check if the peer has not restarted, since a later heartbeat count may have
+      // arrived first on another link.
+      if (known !== undefined && newest.nonce !== known.nonce && lacksStart(report.own, known)) {
+        this.#olderPeers.set(peer, false);
+        return `data directory: node ${peer} runs on an outdated copy, which lacks its start ${known.boot}`;
+      }
+    }
+    if (this.isOlderCopy) return 'data directory: this node runs on an outdated copy';
+    if (isLinkedElsewhere)
+      return `data directory: a duplicate of node ${peer} is already connected`;
+    if (report?.isElsewhere === true) {
+      this.#confirmation.revoke(peer);
+      return 'data directory: a duplicate of this node is already connected to the peer';
+    }
+    if (report?.isOlderCopy === true)
+      return `data directory: node ${peer} runs on an outdated copy`;
+    this.#confirmation.confirm(peer);
+    this.#olderPeers.delete(peer);
+    if (newest !== undefined) {
+      if (report?.isWaiting === true) this.#history.setPending(peer, newest);
+      else this.#history.record(peer, newest);
+    }
+    return null;
+  }
+
+  /**
+   * Discards the startup confirmation from a peer whose last link has closed. The peer may learn of
+   * a later start of this node before it reconnects.
+   */
+  unlinked(peer: NodeId): void {
+    this.#confirmation.revoke(peer);
+  }
+
+  /** Records a peer's heartbeat. It becomes durable with this node's next heartbeat. */
+  onHeartbeat(peer: NodeId, start: NodeStart): void {
+    this.#history.recordHeartbeat(peer, start);
+  }
+
+  /**
+   * Activates the node once enough peers have confirmed its start. At that moment, returns the
+   * number of members that gave no reliable confirmation; otherwise returns `null`.
+   */
+  tick(nowMs: number): number | null {
+    this.#history.tick(nowMs, this.participates, () => this.#sendHeartbeat());
+    if (this.isOlderCopy) return null;
+    // A new node waits for no confirmation, but peers may have mistaken it for the node whose data
+    // directory it copied.
+    const isNew = this.#deps.core.term === 0;
+    if ((this.#confirmation.isUnconfirmed || isNew) && this.#duplicates.isCertain) {
+      this.#markOlderCopy('another node is running on a copy of this data directory');
+      return null;
+    }
+    if (!this.#confirmation.isUnconfirmed) return null;
+    const { membership } = this.#deps.core;
+    // A peer may know a later membership, in which there is a quorum.
+    const isConfirmed = [membership, this.membership].some((candidate) =>
+      this.#confirmation.hasQuorum(candidate),
+    );
+    const isEligible = isConfirmed && !this.#duplicates.isSuspected;
+    const others = this.#others(membership);
+    if (!this.#confirmation.tryActivate(nowMs, isEligible, others)) return null;
+    const missing = this.#confirmation.missing(others);
+    // Peers must record this start before they receive any other message from it.
+    this.#sendHeartbeat();
+    // A peer that itself resumed from an outdated data directory may have lost its record of this
+    // node's starts.
+    const suspectPeers = others.filter((id) => this.#reports.get(id)?.isInDoubt === true);
+    return new Set([...missing, ...suspectPeers]).size;
+  }
+
+  /**
+   * Returns true if connected peers should be asked for their reports again. Voters that were added
+   * since their last reports may complete a quorum.
+   */
+  shouldQueryAgain(nowMs: number): boolean {
+    return this.#confirmation.shouldQueryAgain(nowMs);
+  }
+
+  /** Decides how to recover when the data directory is an outdated copy. */
+  plan(isStuck: boolean): OlderCopyPlan {
+    const { id } = this.#deps;
+    const membership = this.membership;
+    const reports = [...this.#reports.values()].filter((report) => report !== null);
+    if (this.#duplicates.isCertain) return { kind: 'yield' };
+    if (this.#duplicates.isSuspected) return { kind: 'wait', for: [] };
+    const isIntact = (other: NodeId) => {
+      const report = other === id ? undefined : this.#reports.get(other);
+      return report !== undefined && !(report?.isOlderCopy || report?.isInDoubt);
+    };
+    const voters = this.#others(membership).filter((other) => isVoter(membership, other));
+    // Another voter may run on an outdated data directory that was not detected. It then uses an
+    // earlier membership, in which it may need this node's vote.
+    const theirs = voters.flatMap((voter) => this.#reports.get(voter)?.membership ?? []);
+    const needingVote = isStuck ? theirs.filter((candidate) => isVoter(candidate, id)) : [];
+    const isNeeded = [membership, ...needingVote].some(
+      (candidate) => !hasQuorum(candidate, isIntact),
+    );
+    // If the other voters have discarded entries that are committed here, resuming would only run
+    // into the same conflict again.
+    if (this.#confirmation.isOverruled || !isMember(membership, id) || !isNeeded)
+      return { kind: 'leave' };
+    const unreportedVoters = voters.filter((other) => !this.#reports.has(other));
+    if (voters.length === 0) return { kind: 'wait', for: null };
+    if (unreportedVoters.length > 0) return { kind: 'wait', for: unreportedVoters };
+    const known = reports.flatMap(({ yours }) => (yours === null ? [] : [yours]));
+    return {
+      kind: 'resume',
+      term: this.newestTerm,
+      known: { own: mergeStarts(this.#history.own, known), peers: this.#history.peers },
+    };
+  }
+
+  /**
+   * Called when the other voters have lost entries that are committed here, and have continued
+   * without them.
+   */
+  overruled(): void {
+    this.#markOlderCopy('the other voters have discarded entries that are committed on this node', {
+      isOverruled: true,
+    });
+  }
+
+  /** The highest term that this node or any peer has reported. */
+  get newestTerm(): Term {
+    let newest = this.#deps.core.term;
+    for (const report of this.#reports.values()) {
+      if (report !== null && report.term > newest) newest = report.term;
+    }
+    return newest;
+  }
+
+  /** The latest membership that this node or any peer has reported. */
+  get membership(): Membership {
+    let newest: { readonly membership: Membership; readonly membershipAt: Position } =
+      this.#deps.core.view();
+    for (const report of this.#reports.values()) {
+      if (report !== null && isLater(report.membershipAt, newest.membershipAt)) newest = report;
+    }
+    return newest.membership;
+  }
+
+  /** Returns all known addresses of other members, from the log and from peers' reports. */
+  addresses(): string[] {
+    const { id } = this.#deps;
+    const all = new Map(this.#deps.core.membership.addresses);
+    for (const [other, address] of this.membership.addresses) all.set(other, address);
+    all.delete(id);
+    return [...new Set([...this.#reportedFrom.values(), ...all.values()])];
+  }
+
+  /** Resolves when all saves have finished. Handshakes with peers remain possible. */
+  stop(): Promise<void> {
+    return this.#history.stop();
+  }
+
+  /**
+   * Returns the position of the latest membership reported by a peer that is a voter in it and
+   * could be leader. This node may no longer be in that membership.
+   */
+  #reportedMembershipAt(): Position | null {
+    let last: Position | null = null;
+    for (const [peer, report] of this.#reports) {
+      if (report === null || report.isOlderCopy) continue;
+      const { membership, membershipAt } = report;
+      if (!isVoter(membership, peer)) continue;
+      if (last === null || isLater(membershipAt, last)) last = membershipAt;
+    }
+    return last;
+  }
+
+  /**
+   * Returns true if the local log has this node as the only voter, but a peer reports other voters
+   * that were added after the log ends. They could not have been added without an entry that was
+   * durable here. Joint memberships are excluded, since this node may never have saved one.
+   */
+  #hasForgottenVoters({ membership, membershipAt }: StartsReport): boolean {
+    const { core, id } = this.#deps;
+    const { outgoing, voters } = core.membership;
+    // A node that knows it may have lost entries already relies on the other voters' logs.
+    const isLogTrusted = core.view().suspect === null;
+    const isAlone = isLogTrusted && outgoing === null && voters.length === 1 && voters[0] === id;
+    const areOthers =
+      membership.outgoing === null && membership.voters.some((candidate) => candidate !== id);
+    return isAlone && areOthers && isLater(membershipAt, core.last);
+  }
+
+  #markOlderCopy(reason: string, { isOverruled = false } = {}): void {
+    if (!this.#confirmation.markOlderCopy(isOverruled)) return;
+    this.#deps.logger.error(
+      {},
+      `${reason}. This node stays out of the cluster until it has a new id`,
+    );
+    this.#deps.owner.olderCopy();
+  }
+
+  /**
+   * Handles a link to a node with this node's id. One of the two runs on a copy of the other's data
+   * directory.
+   */
+  #onDuplicate(report: StartsReport | null): null {
+    const waitingElsewhere = report?.isWaiting === true ? (report.own.at(-1) ?? null) : null;
+    if (report !== null && waitingElsewhere !== null) {
+      this.#duplicates.setRival(waitingElsewhere.nonce, this.#isNewerThan(report));
+    }
+    const isRunning = report !== null && !report.isOlderCopy;
+    const theirs = isRunning ? { ...report, isElsewhere: true, waitingElsewhere } : null;
+    this.#observeDuplicate(this.#deps.id, theirs);
+    return null;
+  }
+
+  /**
+   * Returns true if this node ran more recently than the other node with the same id, when both are
+   * waiting for startup confirmation. A higher term shows later participation.
+   */
+  #isNewerThan({ own, term }: StartsReport): boolean {
+    const { term: ours } = this.#deps.core;
+    return term === ours ? ranLast(this.#history.own, own) : term < ours;
+  }
+
+  #observeDuplicate(peer: NodeId, report: StartsReport | null): void {
+    this.#duplicates.observe(peer, report, this.#history.own.at(-1)?.nonce ?? '');
+  }
+
+  #others(membership: Membership): NodeId[] {
+    return listMembers(membership).filter((id) => id !== this.#deps.id);
+  }
+
+  /** Sends a heartbeat for the current start to peers with protocol version 3 or later. */
+  #sendHeartbeat(): void {
+    const { core, outbox, owner } = this.#deps;
+    const start = this.#history.own.at(-1);
+    if (start === undefined) return;
+    for (const [peer, report] of this.#reports) {
+      if (report !== null) outbox.add(peer, { kind: 'beat', term: core.term, start });
+    }
+    owner.wake();
+  }
+
+  /** Bounds the per-peer state, since a peer can connect under any number of ids. */
+  #evictNonMembers(): void {
+    if (this.#reports.size < limits.peerLinksMax && this.#history.peers.size < limits.peerLinksMax)
+      return;
+    const { membership } = this.#deps.core;
+    const isNonMember = (id: NodeId) => !isMember(membership, id);
+    for (const map of [this.#reports, this.#reportedFrom, this.#olderPeers]) {
+      for (const id of map.keys()) if (isNonMember(id)) map.delete(id);
+    }
+    for (const part of [this.#history, this.#confirmation, this.#duplicates])
+      part.evict(isNonMember);
+  }
+}
+
+const isLater = (a: Position, b: Position): boolean => comparePositions(a, b) > 0;
+
+/** Creates the store for a node without a disk, for which every start is the first. */
+export const startsInMemory = (boot: BootNumber, nonce: string): StartsStore => ({
+  found: { own: [{ boot, nonce, beats: 0 }], peers: new Map() },
+  save: async () => {},
+});
+
+/**
+ * Returns true if the boot history `own` does not include the start `known`, which means that the
+ * data directory is an outdated copy.
+ */
+function lacksStart(own: readonly NodeStart[], known: NodeStart): boolean {
+  const [oldest] = own;
+  if (oldest === undefined || known.boot < oldest.boot) return false;
+  const { boot, nonce, beats } = known;
+  return !own.some((start) => start.boot === boot && start.nonce === nonce && start.beats >= beats);
+}
+
+/** Returns true if `own` contains an earlier start that `theirs` lacks. */
+const ranSinceCopy = (own: readonly NodeStart[], theirs: readonly NodeStart[]): boolean =>
+  own.slice(0, -1).some((start) => lacksStart(theirs, start));
+
+/**
+ * Decides between two copies of a data directory. Returns true if the one with the boot history
+ * `own` should keep the node id: it has run since the copy was made, or it wins the tie-break by
+ * nonce.
+ */
+function ranLast(own: readonly NodeStart[], theirs: readonly NodeStart[]): boolean {
+  const hasRunSinceCopy = ranSinceCopy(own, theirs);
+  if (hasRunSinceCopy !== ranSinceCopy(theirs, own)) return hasRunSinceCopy;
+  return (theirs.at(-1)?.nonce ?? '') < (own.at(-1)?.nonce ?? '');
+}
+
+/** Merges two lists of node starts, sorted by boot number. */
+function mergeStarts(own: readonly NodeStart[], known: readonly NodeStart[]): NodeStart[] {
+  const all = new Map<string, NodeStart>();
+  for (const start of [...own, ...known]) {
+    const before = all.get(start.nonce);
+    if (before === undefined || before.beats < start.beats) all.set(start.nonce, start);
+  }
+  return [...all.values()].sort((a, b) => a.boot - b.boot);
+}
+
+/** Decodes a start report. Returns the error message if it is malformed. */
+function parseStartsReport(bytes: Uint8Array): StartsReport | string {
+  try {
+    return decodeStartsReport(bytes);
+  } catch (error) {
+    if (error instanceof ClusterError) return error.message;
+    throw error;
+  }
+}

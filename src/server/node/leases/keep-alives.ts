@@ -1,0 +1,151 @@
+import { type LeaseId, limits, type NodeId } from '../../../base/index.ts';
+import { leaseKey, type TreeState } from '../../../core/tree/index.ts';
+import type { NodeMessage } from '../../../protocol/index.ts';
+import type { CommonDeps } from '../common.ts';
+import { overloaded, unavailableError } from '../refusals.ts';
+import type { LeaseWaiter } from '../types.ts';
+import type { Leases } from './leases.ts';
+
+type PendingKeepAlive = {
+  readonly leases: readonly LeaseId[];
+  readonly renew: boolean;
+  readonly waiter: LeaseWaiter;
+  readonly requestedAtMs: number;
+  readonly deadlineMs: number;
+  to: NodeId | null;
+  sentAtMs: number;
+};
+
+type KeepAliveRequest = Extract<NodeMessage, { kind: 'keepAlive' }>;
+type KeepAliveResponse = Extract<NodeMessage, { kind: 'keptAlive' }>;
+
+/** `leases` handles the keep-alives while this node is leader. */
+export type KeepAlivesDeps = CommonDeps & {
+  readonly leases: Leases;
+  readonly applier: { readonly state: TreeState };
+};
+
+/**
+ * Keep-alives are idempotent, so one is resent after this long without a response, or as soon as
+ * the leader changes.
+ */
+const resendMs = 500;
+/** A node that knows no leader may be cut off, so it fails the request early and the client tries another node. */
+const leaderlessMsMax = 1000;
+/** The range of request numbers for one boot. */
+const requestsPerBoot = 2 ** 32;
+
+/**
+ * Forwards this node's keep-alives to the leader and, on the leader, handles those that other nodes
+ * forward.
+ */
+export class KeepAlives {
+  readonly #deps: KeepAlivesDeps;
+  readonly #pending = new Map<number, PendingKeepAlive>();
+  #count = 0;
+
+  constructor(deps: KeepAlivesDeps) {
+    this.#deps = deps;
+  }
+
+  add(
+    leases: readonly LeaseId[],
+    renew: boolean,
+    waiter: LeaseWaiter,
+    nowMs: number,
+    deadlineMs: number,
+  ): void {
+    const { core, boot, outbox } = this.#deps;
+    if (core.role === 'leader') return this.#deps.leases.keepAlive(leases, renew, waiter);
+    if (this.#pending.size >= limits.keepAlivesMax) {
+      return waiter.failed(overloaded('keep-alives', limits.keepAlivesMax));
+    }
+    this.#count = (this.#count + 1) % requestsPerBoot;
+    const n = boot * requestsPerBoot + this.#count;
+    const endMs = Math.min(deadlineMs, nowMs + this.#longestMs(leases));
+    const pending = {
+      leases,
+      renew,
+      waiter,
+      requestedAtMs: nowMs,
+      deadlineMs: endMs,
+      to: null,
+      sentAtMs: nowMs,
+    };
+    this.#pending.set(n, pending);
+    this.#send(n, pending, nowMs);
+    outbox.flush();
+  }
+
+  /**
+   * Handles a forwarded keep-alive. A node that is not the leader ignores it, and the sender
+   * retries.
+   */
+  arrived(from: NodeId, { n, renew, leases }: KeepAliveRequest): void {
+    const { core, outbox } = this.#deps;
+    if (core.role !== 'leader') return;
+    this.#deps.leases.keepAlive(leases, renew, {
+      left: (leftMs) => {
+        outbox.add(from, { kind: 'keptAlive', term: core.term, n, leftMs });
+        outbox.flush();
+      },
+      failed: () => {},
+    });
+  }
+
+  answered({ n, leftMs }: KeepAliveResponse): void {
+    const pending = this.#pending.get(n);
+    if (pending === undefined || pending.leases.length !== leftMs.length) return;
+    this.#pending.delete(n);
+    pending.waiter.left(leftMs);
+  }
+
+  /** Fails requests that have timed out and resends the others when due. Call periodically. */
+  expire(nowMs: number): void {
+    if (this.#pending.size === 0) return;
+    const { leader } = this.#deps.core;
+    for (const [n, pending] of this.#pending) {
+      const isLeaderless = leader === null && nowMs - pending.requestedAtMs >= leaderlessMsMax;
+      if (pending.deadlineMs <= nowMs || isLeaderless) {
+        this.#pending.delete(n);
+        pending.waiter.failed(unavailableError('quorum'));
+      } else {
+        this.#send(n, pending, nowMs);
+      }
+    }
+    this.#deps.outbox.flush();
+  }
+
+  failAll(): void {
+    const all = [...this.#pending.values()];
+    this.#pending.clear();
+    for (const { waiter } of all) waiter.failed(unavailableError('stopped'));
+  }
+
+  /**
+   * Returns the duration of the longest of these leases. A response after that time is useless, and
+   * a retry after it would extend the leases of a client that may be dead.
+   */
+  #longestMs(leases: readonly LeaseId[]): number {
+    const { state } = this.#deps.applier;
+    // A follower that lags may not know a lease yet.
+    const lengthOf = (id: LeaseId): number =>
+      state.leases.get(leaseKey(id))?.lengthMs ?? Number.POSITIVE_INFINITY;
+    return Math.max(...leases.map(lengthOf));
+  }
+
+  #send(n: number, pending: PendingKeepAlive, nowMs: number): void {
+    const { core, outbox } = this.#deps;
+    const { role, leader, term } = core;
+    const { leases, renew } = pending;
+    if (role === 'leader') {
+      // This node was elected while the request was pending.
+      this.#pending.delete(n);
+      return this.#deps.leases.keepAlive(leases, renew, pending.waiter);
+    }
+    if (leader === null || (leader === pending.to && nowMs - pending.sentAtMs < resendMs)) return;
+    pending.to = leader;
+    pending.sentAtMs = nowMs;
+    outbox.add(leader, { kind: 'keepAlive', term, n, renew, leases });
+  }
+}

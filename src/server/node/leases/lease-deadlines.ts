@@ -1,0 +1,121 @@
+import type { ClusterError, LeaseId, Term } from '../../../base/index.ts';
+import type { CommonDeps } from '../common.ts';
+
+type DeadlineRecorderDeps = Pick<CommonDeps, 'owner' | 'clock' | 'awakeMs'>;
+
+/** Called once: with `null` when the deadlines are applied, or with the reason why they may not be. */
+export type RecordCallback = (error: ClusterError | null) => void;
+
+/**
+ * The maximum number of leases in one log entry. Applying such an entry takes a few milliseconds.
+ */
+const leasesPerEntryMax = 512;
+/** The maximum number of entries that are proposed together, as one round. */
+const entriesPerRoundMax = 16;
+/**
+ * The minimum time between rounds of proposals, which limits how many entries frequent keep-alives
+ * can cause.
+ */
+const roundIntervalMs = 10;
+
+type DeadlineRequest = {
+  /** The earliest time at which each lease may expire, on the `awakeMs` clock. */
+  readonly ends: ReadonlyMap<LeaseId, number>;
+  readonly recorded: RecordCallback;
+};
+
+/**
+ * Writes lease deadlines to the log for the leader of one term. One round of entries is in flight at a time, and the
+ * requests that arrive meanwhile share the next.
+ */
+export class DeadlineRecorder {
+  readonly #deps: DeadlineRecorderDeps;
+  readonly #term: Term;
+  readonly #voidError: () => ClusterError;
+  /**
+   * Requests from keep-alives. Clients are waiting for them, so they must not queue behind the
+   * initial deadlines of, say, 100,000 leases.
+   */
+  readonly #urgent: DeadlineRequest[] = [];
+  readonly #background: DeadlineRequest[] = [];
+  #isBusy = false;
+  #roundAtMs = Number.NEGATIVE_INFINITY;
+
+  /** @param voidError  the error for an entry that was committed in a later term, where it has no effect. */
+  constructor(deps: DeadlineRecorderDeps, term: Term, voidError: () => ClusterError) {
+    this.#deps = deps;
+    this.#term = term;
+    this.#voidError = voidError;
+  }
+
+  get isIdle(): boolean {
+    return !this.#isBusy;
+  }
+
+  /**
+   * Writes the expiry times in `ends` to the log. If `ends` is empty, the entry only records the
+   * current cluster time.
+   */
+  record(
+    ends: DeadlineRequest['ends'],
+    priority: 'urgent' | 'background',
+    recorded: RecordCallback,
+  ): void {
+    (priority === 'urgent' ? this.#urgent : this.#background).push({ ends, recorded });
+    if (!this.#isBusy) this.#schedule();
+  }
+
+  #schedule(): void {
+    const { clock } = this.#deps;
+    this.#isBusy = this.#urgent.length + this.#background.length > 0;
+    if (!this.#isBusy) return;
+    const delayMs = this.#roundAtMs + roundIntervalMs - clock.now();
+    if (delayMs > 0) clock.after(delayMs, () => this.#round());
+    else clock.soon(() => this.#round());
+  }
+
+  #round(): void {
+    const { awakeMs, clock, owner } = this.#deps;
+    const ends = new Map<LeaseId, number>();
+    const requests = [...take(this.#urgent, ends), ...take(this.#background, ends)];
+    this.#roundAtMs = clock.now();
+    const nowMs = awakeMs();
+    const all = [...ends].map(([lease, endMs]) => ({
+      lease,
+      leftMs: Math.max(0, Math.ceil(endMs - nowMs)),
+    }));
+    const entries = Math.max(1, Math.ceil(all.length / leasesPerEntryMax));
+    let open = entries;
+    let failure: ClusterError | null = null;
+    const done = (error: ClusterError | null): void => {
+      failure ??= error;
+      if (--open > 0) return;
+      for (const { recorded } of requests) recorded(failure);
+      this.#schedule();
+    };
+    for (let i = 0; i < entries; i++) {
+      const leases = all.slice(i * leasesPerEntryMax, (i + 1) * leasesPerEntryMax);
+      owner.propose(
+        { kind: 'checkpoint', term: this.#term, leases },
+        {
+          applied: ({ kind }) => done(kind === 'refused' ? this.#voidError() : null),
+          failed: done,
+        },
+      );
+    }
+  }
+}
+
+/**
+ * Moves requests out of `queue` and merges them into `ends`, up to the number of leases that are
+ * proposed together.
+ */
+function take(queue: DeadlineRequest[], ends: Map<LeaseId, number>): DeadlineRequest[] {
+  let count = 0;
+  for (const request of queue) {
+    if (ends.size >= leasesPerEntryMax * entriesPerRoundMax) break;
+    for (const [id, endMs] of request.ends) ends.set(id, Math.max(endMs, ends.get(id) ?? endMs));
+    count++;
+  }
+  return queue.splice(0, count);
+}

@@ -1,0 +1,476 @@
+import {
+  ClusterError,
+  type ClusterTime,
+  type LeaseId,
+  limits,
+  type Term,
+} from '../../../base/index.ts';
+import type { Lease, Reply, TreeState } from '../../../core/tree/index.ts';
+import {
+  deadlinesVersion,
+  isFromEarlierEpoch,
+  isSingleFileLease,
+  leaseKey,
+} from '../../../core/tree/index.ts';
+import type { CommonDeps } from '../common.ts';
+import type { Timing } from '../options.ts';
+import type { LeaseWaiter } from '../types.ts';
+import { DeadlineRecorder } from './lease-deadlines.ts';
+
+export type LeasesDeps = CommonDeps & {
+  readonly timing: Timing;
+  readonly applier: { readonly state: TreeState };
+  /**
+   * The term in which this node is leader, once it has applied an entry of that term; otherwise
+   * `null`.
+   */
+  readonly leadingTerm: Term | null;
+};
+
+/** The lease state for one term as leader, created when the term's first entry is applied. */
+type Leadership = {
+  readonly term: Term;
+  /** When this leadership started, in `awakeMs`. */
+  readonly sinceMs: number;
+  /** The same moment in cluster time. */
+  readonly sinceTime: ClusterTime;
+  /**
+   * When each lease expires, on the `awakeMs` clock. Leases granted under earlier leaders are
+   * missing until their first keep-alive.
+   */
+  readonly ends: Map<LeaseId, number>;
+  readonly queue: LeaseQueue;
+  /**
+   * Leases that were taken from the queue but not checked yet. All leases of a cluster may be due
+   * at once.
+   */
+  readonly due: LeaseId[];
+  /** Leases whose expiry was proposed. No client may be told that they are still alive (L2). */
+  readonly ending: Set<LeaseId>;
+  readonly recorder: DeadlineRecorder;
+  /**
+   * Until this time, on the `awakeMs` clock, a lease with a deadline may exist, so the leader must
+   * periodically write the cluster time to the log.
+   */
+  stampUntilMs: number;
+};
+
+/**
+ * Limits how many leases, and roughly how many files, one log entry expires, so that other requests
+ * can run in between.
+ */
+const filesPerEntryMax = 256;
+const leasesPerEntryMax = 256;
+/** The maximum number of expiry entries in flight. */
+const entriesMax = 4;
+/** The maximum number of leases to check before yielding to other work. */
+const checksMax = 2048;
+/**
+ * The maximum number of leases from earlier leaders to queue before yielding. Queueing 100,000 at
+ * once takes half a second.
+ */
+const inheritBatchMax = 1024;
+/**
+ * A lease meant for a single file is first granted or renewed, and the file is written afterwards.
+ * Each step takes at most `limits.requestTimeoutMs`. If the lease still has no file after both, it
+ * is unused, for example because its client disconnected in between.
+ */
+const unusedMsMax = 2 * limits.requestTimeoutMs;
+/**
+ * An expiry with an unknown outcome is proposed again after this delay. Repeating it is harmless.
+ */
+const retryMs = 1000;
+
+/**
+ * Decides on the leader when leases expire. The exact expiry times are kept in memory; long leases
+ * also have a deadline in the log.
+ *
+ * L1: a lease expires one lease length after its last keep-alive or after this leader was elected,
+ * whichever is later, unless its deadline comes first. Time is monotonic and excludes the leader's
+ * stalls. So a lease never expires before its client, which counts from sending the keep-alive,
+ * considers it lost.
+ *
+ * L2: the leader responds to a keep-alive only after a read barrier that started after its arrival,
+ * in the same term, and never renews a lease whose expiry was proposed.
+ *
+ * L5: no response promises time beyond the lease's deadline.
+ */
+export class Leases {
+  readonly #deps: LeasesDeps;
+  #leadership: Leadership | null = null;
+  #entries = 0;
+
+  constructor(deps: LeasesDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Starts tracking leases. Call when this node has applied the first entry of its term as leader.
+   */
+  established(term: Term): void {
+    const sinceMs = this.#deps.awakeMs();
+    const leadership: Leadership = {
+      term,
+      sinceMs,
+      sinceTime: this.#deps.clusterTime(),
+      ends: new Map(),
+      queue: new LeaseQueue(sinceMs),
+      due: [],
+      ending: new Set(),
+      recorder: new DeadlineRecorder(this.#deps, term, leaderChanged),
+      stampUntilMs: Number.NEGATIVE_INFINITY,
+    };
+    this.#leadership = leadership;
+    this.#entries = 0;
+    this.#inherit(leadership, this.#deps.applier.state.leases.entries());
+  }
+
+  /** Starts tracking a lease whose grant was just applied. */
+  granted(id: LeaseId): void {
+    const leadership = this.#current();
+    const lease = this.#lease(id);
+    if (leadership === null || lease === undefined) return;
+    const nowMs = this.#deps.awakeMs();
+    const endMs = nowMs + lease.lengthMs;
+    leadership.ends.set(id, endMs);
+    // Delay writing the deadline, so that many grants share one log entry and leases that are
+    // released immediately need none.
+    leadership.queue.add(id, this.#lacksDeadline(lease) ? nowMs + this.#slackMs / 5 : endMs);
+  }
+
+  /**
+   * Stops tracking a lease whose revocation was just applied. An unauthorised revocation leaves the
+   * lease in place.
+   */
+  revoked(id: LeaseId): void {
+    if (this.#lease(id) !== undefined) return;
+    this.#leadership?.ends.delete(id);
+    this.#leadership?.ending.delete(id);
+  }
+
+  /** Renews the leases and reports their remaining time. With `renew` false, only reports it. */
+  keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
+    const requestedMs = this.#deps.awakeMs();
+    const tenureOnArrival = this.#current();
+    // Renew on arrival, so that the lease cannot expire while a slow disk delays the barrier.
+    if (tenureOnArrival !== null && renew) this.#renew(tenureOnArrival, leases, requestedMs);
+    this.#deps.owner.read({
+      ready: () => {
+        const leadership = this.#current();
+        if (leadership === null || (tenureOnArrival !== null && leadership !== tenureOnArrival)) {
+          return waiter.failed(leaderChanged());
+        }
+        if (tenureOnArrival === null && renew) this.#renew(leadership, leases, requestedMs);
+        const ends = this.#toRecord(leadership, leases, renew);
+        const respond = (error: ClusterError | null): void => {
+          if (error !== null) waiter.failed(toRetryableError(error));
+          else
+            waiter.left(
+              leases.map((id) => this.#remainingMs(leadership, id, requestedMs, ends.get(id))),
+            );
+        };
+        if (ends.size === 0) respond(null);
+        else leadership.recorder.record(ends, 'urgent', respond);
+      },
+      failed: (error) => waiter.failed(error),
+    });
+  }
+
+  /**
+   * Proposes the expiry of overdue leases, and deadlines for long leases that lack one. Call
+   * periodically.
+   */
+  expire(): void {
+    const leadership = this.#current();
+    if (leadership === null) return;
+    const nowMs = this.#deps.awakeMs();
+    for (const id of leadership.queue.due(nowMs)) leadership.due.push(id);
+    if (this.#entries >= entriesMax) return;
+    const over: Lease[] = [];
+    const ends = new Map<LeaseId, number>();
+    for (const id of leadership.due.splice(0, checksMax)) {
+      const lease = this.#lease(id);
+      if (lease === undefined) {
+        leadership.ends.delete(id);
+        leadership.ending.delete(id);
+        continue;
+      }
+      const endMs = getExpiryMs(leadership, lease);
+      if (endMs <= nowMs || isUnused(lease, endMs - nowMs)) {
+        over.push(lease);
+        continue;
+      }
+      leadership.queue.add(id, endMs);
+      if (this.#lacksDeadline(lease)) ends.set(id, endMs);
+      if (this.#needsStamps(lease)) leadership.stampUntilMs = nowMs + 2 * checkIntervalMsMax;
+    }
+    // If the write fails, it is retried when these leases are next checked.
+    if (ends.size > 0 || this.#isStampDue(leadership, nowMs)) {
+      leadership.recorder.record(ends, 'background', () => {});
+    }
+    while (over.length > 0 && this.#entries < entriesMax) {
+      this.#proposeExpiry(leadership, takeBatch(over), nowMs);
+    }
+    for (const { id } of over) leadership.due.push(id);
+  }
+
+  /**
+   * How far a renewal's deadline in the log lies beyond the lease's expiry, so that frequent
+   * keep-alives share one entry. Also how far the last timestamp in an idle cluster's log may lag
+   * behind the cluster time. 5 s by default.
+   */
+  get #slackMs(): number {
+    return this.#longMs / 12;
+  }
+
+  get #longMs(): number {
+    return this.#deps.timing.longLeaseMsMin ?? limits.longLeaseMsMin;
+  }
+
+  /** Returns true if the lease has a deadline in the log, or is long enough to need one. */
+  #isLong({ deadline, lengthMs }: Lease): boolean {
+    const { behaviourVersion } = this.#deps.applier.state;
+    return deadline !== null || (lengthMs >= this.#longMs && behaviourVersion >= deadlinesVersion);
+  }
+
+  #lacksDeadline(lease: Lease): boolean {
+    return lease.deadline === null && this.#isLong(lease);
+  }
+
+  /**
+   * Returns true if the lease requires the cluster time to be written to the log periodically. A
+   * session without files does not, because nothing waits for it to expire, and an idle cluster
+   * should not write.
+   */
+  #needsStamps(lease: Lease): boolean {
+    const isBareSession =
+      lease.session !== null && !isSingleFileLease(lease) && lease.files.size === 0;
+    return !isBareSession && this.#isLong(lease);
+  }
+
+  /**
+   * Returns true if the cluster time should be written to the log now. The next leader continues
+   * from the last entry's timestamp, so any time after it would not count towards lease deadlines.
+   */
+  #isStampDue({ recorder, stampUntilMs }: Leadership, nowMs: number): boolean {
+    const { applier, clusterTime } = this.#deps;
+    if (nowMs >= stampUntilMs || !recorder.isIdle) return false;
+    return clusterTime() - applier.state.clusterTime >= this.#slackMs;
+  }
+
+  /**
+   * Returns the lease state for the current term as leader, and discards the state of a term that
+   * has ended.
+   */
+  #current(): Leadership | null {
+    const term = this.#deps.leadingTerm;
+    if (this.#leadership !== null && this.#leadership.term !== term) this.#leadership = null;
+    return this.#leadership;
+  }
+
+  #lease(id: LeaseId): Lease | undefined {
+    return this.#deps.applier.state.leases.get(leaseKey(id));
+  }
+
+  /**
+   * Queues the leases that were granted under earlier leaders, in batches that yield to the event
+   * loop.
+   */
+  #inherit(leadership: Leadership, leases: Iterator<readonly [unknown, Lease]>): void {
+    if (this.#leadership !== leadership) return;
+    for (let taken = 0; taken < inheritBatchMax; taken++) {
+      const { done, value } = leases.next();
+      if (done === true) return;
+      const [, lease] = value;
+      const checkMs = this.#lacksDeadline(lease)
+        ? leadership.sinceMs
+        : getExpiryMs(leadership, lease);
+      leadership.queue.add(lease.id, checkMs);
+      if (this.#needsStamps(lease))
+        leadership.stampUntilMs = leadership.sinceMs + 2 * checkIntervalMsMax;
+    }
+    this.#deps.clock.soon(() => this.#inherit(leadership, leases));
+  }
+
+  /** Returns the lease, unless it no longer exists or its expiry was proposed. */
+  #live(leadership: Leadership, id: LeaseId): Lease | undefined {
+    const lease = this.#lease(id);
+    if (lease === undefined || leadership.ending.has(id)) return undefined;
+    return lease;
+  }
+
+  #renew(leadership: Leadership, ids: readonly LeaseId[], requestedMs: number): void {
+    for (const id of ids) {
+      const lease = this.#live(leadership, id);
+      if (lease === undefined || isFromEarlierEpoch(this.#deps.applier.state, id)) continue;
+      const renewedMs = Math.max(getExpiryMs(leadership, lease), requestedMs + lease.lengthMs);
+      leadership.ends.set(id, renewedMs);
+    }
+  }
+
+  /**
+   * Returns the expiry times that must be written to the log before the keep-alive is answered
+   * (L5).
+   */
+  #toRecord(leadership: Leadership, ids: readonly LeaseId[], renew: boolean): Map<LeaseId, number> {
+    const { applier, awakeMs, clusterTime } = this.#deps;
+    const ends = new Map<LeaseId, number>();
+    const [nowMs, time] = [awakeMs(), clusterTime()];
+    // The margin covers the time until the response. Without it, the response could report less than
+    // the full length, which clients interpret as a lease from an earlier epoch.
+    const marginMs = this.#slackMs / 5;
+    for (const id of ids) {
+      const lease = this.#live(leadership, id);
+      if (lease === undefined || !this.#isLong(lease)) continue;
+      const { deadline, lengthMs } = lease;
+      if (!renew || isFromEarlierEpoch(applier.state, id)) {
+        if (deadline === null) ends.set(id, getExpiryMs(leadership, lease));
+      } else if (deadline === null || deadline - time < lengthMs + marginMs) {
+        ends.set(id, nowMs + lengthMs + this.#slackMs);
+      }
+    }
+    return ends;
+  }
+
+  /**
+   * Returns how long the lease lasts from `requestedMs`, under this leader and any later one, or 0
+   * if it no longer exists.
+   * @param recordedEndMs  the expiry time that was committed to the log for this request.
+   */
+  #remainingMs(
+    leadership: Leadership,
+    id: LeaseId,
+    requestedMs: number,
+    recordedEndMs?: number,
+  ): number {
+    const lease = this.#live(leadership, id);
+    if (lease === undefined) return 0;
+    // Cap at the lease's length: a later keep-alive may have extended the lease, but its read
+    // barrier has not completed yet.
+    const leftMs = Math.min(lease.lengthMs, getExpiryMs(leadership, lease) - requestedMs);
+    let recordedMs = leftMs;
+    if (recordedEndMs !== undefined) recordedMs = recordedEndMs - requestedMs;
+    // Count from now, not from `requestedMs`, because a new leader may have started counting right
+    // after the read barrier.
+    else if (lease.deadline !== null) recordedMs = lease.deadline - this.#deps.clusterTime();
+    return Math.max(1, Math.floor(Math.min(leftMs, recordedMs)));
+  }
+
+  #proposeExpiry(leadership: Leadership, leases: readonly LeaseId[], nowMs: number): void {
+    this.#entries++;
+    for (const id of leases) leadership.ending.add(id);
+    const over = (isKnown: boolean): void => {
+      if (this.#leadership !== leadership) return;
+      this.#entries--;
+      for (const id of leases) {
+        if (isKnown) leadership.ending.delete(id);
+        // Leases that no longer exist are dropped at their next check.
+        leadership.queue.add(id, isKnown ? nowMs : nowMs + retryMs);
+      }
+    };
+    this.#deps.owner.propose(
+      { kind: 'expire', leases, term: leadership.term },
+      {
+        applied: (_: Reply) => over(true),
+        failed: ({ effect }) => over(effect === 'none'),
+      },
+    );
+  }
+}
+
+function getExpiryMs(
+  { ends, sinceMs, sinceTime }: Leadership,
+  { id, lengthMs, deadline }: Lease,
+): number {
+  const inheritedMs = deadline === null ? lengthMs : Math.min(lengthMs, deadline - sinceTime);
+  return ends.get(id) ?? sinceMs + inheritedMs;
+}
+
+const isUnused = (lease: Lease, leftMs: number): boolean =>
+  isSingleFileLease(lease) && lease.files.size === 0 && lease.lengthMs - leftMs > unusedMsMax;
+
+/** Removes and returns as many leases as fit into one entry. */
+function takeBatch(over: Lease[]): LeaseId[] {
+  const ids: LeaseId[] = [];
+  let files = 0;
+  while (ids.length < leasesPerEntryMax) {
+    const lease = over.at(-1);
+    if (lease === undefined) break;
+    if (ids.length > 0 && files + lease.files.size > filesPerEntryMax) break;
+    files += lease.files.size;
+    ids.push(lease.id);
+    over.pop();
+  }
+  return ids;
+}
+
+/**
+ * Converts the error to one that allows a retry, since a keep-alive can be repeated whatever
+ * happened to the entry.
+ */
+const toRetryableError = (error: ClusterError): ClusterError =>
+  error.effect === 'none'
+    ? error
+    : new ClusterError(
+        'ERR_NO_LEADER',
+        'The leader could not commit the keep-alive in time; retry',
+      );
+
+const leaderChanged = (): ClusterError =>
+  new ClusterError('ERR_NO_LEADER', 'The leader changed during the keep-alive; retry');
+
+/** Leases that expire within the same interval of this length are checked together. */
+const bucketMs = 50;
+/**
+ * Every lease is checked at least this often, so that revoked leases are dropped from the queue.
+ */
+const checkIntervalMsMax = 60_000;
+
+/**
+ * Orders leases by expiry time, in buckets. A lease stays in the bucket for the expiry it had when
+ * it was added. If it was renewed since, the caller adds it again when that bucket is due, so a
+ * renewal does not touch the queue.
+ */
+export class LeaseQueue {
+  readonly #buckets = new Map<number, LeaseId[]>();
+  /** All earlier buckets have been processed. */
+  #next = 0;
+
+  constructor(nowMs: number) {
+    this.#next = Math.floor(nowMs / bucketMs);
+  }
+
+  add(id: LeaseId, endMs: number): void {
+    const latest = this.#next + checkIntervalMsMax / bucketMs;
+    const at = Math.min(latest, Math.max(this.#next, Math.floor(endMs / bucketMs) + 1));
+    const bucket = this.#buckets.get(at);
+    if (bucket === undefined) this.#buckets.set(at, [id]);
+    else bucket.push(id);
+  }
+
+  /**
+   * Removes and returns the leases whose recorded expiry has passed, and those that are due for
+   * their periodic check.
+   */
+  due(nowMs: number): LeaseId[] {
+    const upto = Math.floor(nowMs / bucketMs);
+    const due: LeaseId[] = [];
+    // After a large clock jump, visit only the existing buckets instead of every skipped interval.
+    if (upto - this.#next > this.#buckets.size) {
+      for (const at of [...this.#buckets.keys()].sort((a, b) => a - b)) {
+        if (at <= upto) this.#take(at, due);
+      }
+    } else {
+      for (let at = this.#next; at <= upto; at++) this.#take(at, due);
+    }
+    this.#next = Math.max(this.#next, upto + 1);
+    return due;
+  }
+
+  #take(at: number, due: LeaseId[]): void {
+    const ids = this.#buckets.get(at);
+    if (ids === undefined) return;
+    this.#buckets.delete(at);
+    for (const id of ids) due.push(id);
+  }
+}

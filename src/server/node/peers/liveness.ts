@@ -1,0 +1,124 @@
+import type { NodeId } from '../../../base/index.ts';
+
+type Timestamp = { readonly atMs: number; readonly stalledMs: number };
+
+/** A tick that is late by less than this counts as event loop jitter, not as a stall. */
+const stallMsMin = 100;
+
+/**
+ * Tracks when each peer last sent a message, and how long this node itself has stalled. Local
+ * stalls are subtracted from a peer's silence, so that they never make the peer look unresponsive.
+ */
+export class Liveness {
+  readonly #lastHeard = new Map<NodeId, Timestamp>();
+  readonly #tickMs: number;
+  #progressAtMs = Number.NEGATIVE_INFINITY;
+  #stalledMs = 0;
+  #tickAtMs: number;
+  #leadingSince: Timestamp | null = null;
+  #changeAt: Timestamp;
+
+  /** @param tickMs  the expected interval between calls of `ticked`. */
+  constructor(nowMs: number, tickMs: number) {
+    this.#tickMs = tickMs;
+    this.#tickAtMs = nowMs;
+    this.#changeAt = this.#at(nowMs);
+  }
+
+  /**
+   * Every message that arrived before this time has been read, so messages read from now on are
+   * newer.
+   */
+  get readThroughMs(): number {
+    return this.#tickAtMs;
+  }
+
+  ticked(nowMs: number): void {
+    this.#stalledMs = this.#stalledBy(nowMs);
+    this.#tickAtMs = nowMs;
+  }
+
+  /** Returns `nowMs` minus the total time this node has stalled. */
+  awakeMs(nowMs: number): number {
+    return nowMs - this.#stalledBy(nowMs);
+  }
+
+  /**
+   * Starts tracking these peers. A new peer's silence counts from now, so a member that was just
+   * added is not considered dead, but one that never connects eventually is.
+   */
+  track(peers: Iterable<NodeId>, nowMs: number): void {
+    for (const peer of peers) if (!this.#lastHeard.has(peer)) this.#record(peer, nowMs);
+  }
+
+  /**
+   * Records a message from a peer. Unknown ids are ignored, since a peer can connect under any
+   * number of ids.
+   */
+  heard(peer: NodeId, nowMs: number): void {
+    if (this.#lastHeard.has(peer)) this.#record(peer, nowMs);
+  }
+
+  /** Records that a message that is slow to transfer to or from `peer` made progress. */
+  progressed(peer: NodeId, nowMs: number): void {
+    if (!this.#lastHeard.has(peer)) return;
+    this.#record(peer, nowMs);
+    this.#progressAtMs = nowMs;
+  }
+
+  /** When a slow message to or from any peer last made progress, or `-Infinity` if none has. */
+  get progressAtMs(): number {
+    return this.#progressAtMs;
+  }
+
+  retain(isPeer: (id: NodeId) => boolean): void {
+    for (const id of this.#lastHeard.keys()) if (!isPeer(id)) this.#lastHeard.delete(id);
+  }
+
+  leading(yes: boolean, nowMs: number): void {
+    if (!yes) this.#leadingSince = null;
+    else this.#leadingSince ??= this.#at(nowMs);
+  }
+
+  votersChanged(nowMs: number): void {
+    this.#changeAt = this.#at(nowMs);
+  }
+
+  /**
+   * Returns the time since the peer's last message, or since it became a peer if it has sent none.
+   * Returns `null` for an unknown peer.
+   */
+  silentMs(peer: NodeId, nowMs: number): number | null {
+    const heard = this.#lastHeard.get(peer);
+    return heard === undefined ? null : this.#since(heard, nowMs);
+  }
+
+  leadingForMs(nowMs: number): number | null {
+    return this.#leadingSince === null ? null : this.#since(this.#leadingSince, nowMs);
+  }
+
+  sinceChangeMs(nowMs: number): number {
+    return this.#since(this.#changeAt, nowMs);
+  }
+
+  #record(peer: NodeId, nowMs: number): void {
+    this.#lastHeard.set(peer, this.#at(nowMs));
+  }
+
+  #at(nowMs: number): Timestamp {
+    return { atMs: nowMs, stalledMs: this.#stalledBy(nowMs) };
+  }
+
+  /**
+   * Returns the total time this node has stalled. An overdue tick already counts, because after a
+   * stall other callers may run before the ticker fires.
+   */
+  #stalledBy(nowMs: number): number {
+    const lateMs = nowMs - this.#tickAtMs - this.#tickMs;
+    return this.#stalledMs + (lateMs >= stallMsMin ? lateMs : 0);
+  }
+
+  #since(from: Timestamp, nowMs: number): number {
+    return Math.max(0, nowMs - from.atMs - (this.#stalledBy(nowMs) - from.stalledMs));
+  }
+}

@@ -1,0 +1,138 @@
+import { assert, type ClusterError, type LogIndex, Ring } from '../../../base/index.ts';
+import type { View } from '../../../core/tree/index.ts';
+import type { ViewWaiter } from '../types.ts';
+
+type PendingRead = { readonly waiter: ViewWaiter; readonly deadlineMs: number };
+type ConfirmedBarrier = {
+  readonly ref: number;
+  readonly index: LogIndex;
+  readonly waiting: readonly PendingRead[];
+};
+
+/**
+ * Serves linearizable reads. All reads that are queued when a loop iteration starts share one read
+ * barrier, and complete once the tree has applied the barrier's index. A read never joins a barrier
+ * that was requested before the read arrived (etcd#20418).
+ */
+export class Reads {
+  readonly #max: number;
+  #waiting: PendingRead[] = [];
+  /**
+   * Barriers in flight, indexed by the reference given to the core. Completed barriers are `null`.
+   */
+  readonly #inFlight = new Ring<{ waiting: readonly PendingRead[] }>(1);
+  /**
+   * Read barriers that a quorum has confirmed but whose index is not applied yet, sorted by index.
+   */
+  #confirmed: ConfirmedBarrier[] = [];
+  #count = 0;
+
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  /** The number of reads that have no barrier yet. */
+  get waiting(): number {
+    return this.#waiting.length;
+  }
+
+  get full(): boolean {
+    return this.#count >= this.#max;
+  }
+
+  get hasWaiting(): boolean {
+    return this.#waiting.length > 0;
+  }
+
+  add(waiter: ViewWaiter, deadlineMs: number): void {
+    assert(!this.full, 'N3: pending reads must not exceed their limit');
+    this.#count++;
+    this.#waiting.push({ waiter, deadlineMs });
+  }
+
+  /** Groups all queued reads under a new barrier, and returns its reference for `result`. */
+  startBarrier(): number {
+    const ref = this.#inFlight.end;
+    this.#inFlight.push({ waiting: this.#waiting });
+    this.#waiting = [];
+    return ref;
+  }
+
+  /**
+   * Handles the result of a barrier. The reads complete once `index` is applied, or are requeued if
+   * `index` is `null`.
+   */
+  result(ref: number, index: LogIndex | null): void {
+    const pendingRead = this.#inFlight.at(ref);
+    if (pendingRead === null) return;
+    this.#close(ref);
+    const { waiting } = pendingRead;
+    if (index === null) {
+      this.#waiting = [...waiting, ...this.#waiting];
+      return;
+    }
+    this.#confirmed.push({ ref, index, waiting });
+    const before = this.#confirmed.at(-2);
+    if (before !== undefined && before.index > index) {
+      this.#confirmed.sort((a, b) => a.index - b.index);
+    }
+  }
+
+  /** Completes the reads whose barrier is at or below `index`, with `view` as their state. */
+  applied(index: LogIndex, view: View): void {
+    let done = 0;
+    while ((this.#confirmed[done]?.index ?? Infinity) <= index) done++;
+    if (done === 0) return;
+    const ready = this.#confirmed.slice(0, done);
+    this.#confirmed = this.#confirmed.slice(done);
+    for (const { waiting } of ready) {
+      this.#count -= waiting.length;
+      for (const { waiter } of waiting) waiter.ready(view);
+    }
+  }
+
+  expire(nowMs: number, errorFor: () => ClusterError): void {
+    const expired: PendingRead[] = [];
+    this.#waiting = this.#filterExpired(this.#waiting, nowMs, expired) as PendingRead[];
+    for (let ref = this.#inFlight.first; ref < this.#inFlight.end; ref++) {
+      const pendingRead = this.#inFlight.at(ref);
+      if (pendingRead === null) continue;
+      pendingRead.waiting = this.#filterExpired(pendingRead.waiting, nowMs, expired);
+      if (pendingRead.waiting.length === 0) this.#close(ref);
+    }
+    if (this.#confirmed.length > 0) {
+      this.#confirmed = this.#confirmed
+        .map((round) => ({ ...round, waiting: this.#filterExpired(round.waiting, nowMs, expired) }))
+        .filter((round) => round.waiting.length > 0);
+    }
+    this.#count -= expired.length;
+    // Notify last, since a waiter may add a new read from its callback.
+    for (const { waiter } of expired) waiter.failed(errorFor());
+  }
+
+  failAll(error: ClusterError): void {
+    this.expire(Number.POSITIVE_INFINITY, () => error);
+  }
+
+  #close(ref: number): void {
+    const pendingRead = this.#inFlight;
+    pendingRead.clear(ref);
+    while (pendingRead.first < pendingRead.end && pendingRead.at(pendingRead.first) === null)
+      pendingRead.shift();
+  }
+
+  /**
+   * Returns the reads that have not timed out and adds the others to `expired`. Deadlines are
+   * unordered, because failed barriers requeue their reads.
+   */
+  #filterExpired(
+    waiting: readonly PendingRead[],
+    nowMs: number,
+    expired: PendingRead[],
+  ): readonly PendingRead[] {
+    if (waiting.every((w) => w.deadlineMs > nowMs)) return waiting;
+    const left: PendingRead[] = [];
+    for (const w of waiting) (w.deadlineMs > nowMs ? left : expired).push(w);
+    return left;
+  }
+}

@@ -1,0 +1,195 @@
+import { limits } from '../../../base/index.ts';
+import type { Scan } from '../../../core/tree/index.ts';
+import type { Clock } from '../../../io/interfaces/index.ts';
+
+/**
+ * The number of steps between clock reads. The slowest step, one glob match, takes about a
+ * millisecond.
+ */
+const stepsPerClockRead = 8;
+/** The cost of starting or resuming a task, in steps. */
+const taskSteps = 8;
+
+/**
+ * The budget that a task may use before it has to pause. Time limits a slice on a real node; steps
+ * limit it in the simulator, whose clock does not advance during a callback.
+ */
+export class Slice {
+  readonly #clock: Clock;
+  readonly #stepsMax: number;
+  readonly #startMs: number;
+  #steps = 0;
+  #clockReadAt = 0;
+  #isOver = false;
+
+  constructor(clock: Clock, stepsMax: number) {
+    this.#clock = clock;
+    this.#stepsMax = stepsMax;
+    this.#startMs = clock.now();
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /**
+   * How much of the budget was used, where 1 is a whole time slice. A slow step can take it above
+   * 1.
+   */
+  get used(): number {
+    const time = (this.#clock.now() - this.#startMs) / limits.scanSliceMs;
+    return Math.max(time, this.#steps / this.#stepsMax);
+  }
+
+  spend(steps: number): void {
+    this.#steps += steps;
+    if (this.#steps >= this.#stepsMax) this.#isOver = true;
+    else if (this.#steps - this.#clockReadAt >= stepsPerClockRead) {
+      this.#clockReadAt = this.#steps;
+      this.#isOver ||= this.#clock.now() - this.#startMs >= limits.scanSliceMs;
+    }
+  }
+
+  /** Advances `scan` by at least one step, until it returns or the time slice is used up. */
+  run<T>(scan: Scan<T>): IteratorResult<number, T> {
+    for (;;) {
+      const step = scan.next();
+      // The last step has no stated cost, but its time counts.
+      this.spend(step.done === true ? stepsPerClockRead : step.value);
+      if (step.done === true) return step;
+      if (this.#isOver) return step;
+    }
+  }
+}
+
+/**
+ * Work that can pause. `slice` runs it for one time slice and returns true if more remains. It must
+ * handle its own exceptions.
+ */
+export type Task = { readonly slice: (slice: Slice) => boolean };
+
+/**
+ * The task queue of one connection. Its tasks take turns within that connection's share of the
+ * time.
+ */
+export type Lane = {
+  /**
+   * Queues `task`. Runs its first time slice immediately if the queue is empty and this event loop
+   * iteration has time left.
+   */
+  readonly start: (task: Task) => void;
+  /** Like `start`, but never runs anything before it returns. */
+  readonly enqueue: (task: Task) => void;
+  readonly cancel: (task: Task) => void;
+};
+
+/**
+ * Runs reads in time slices, so that none blocks the event loop. Each connection has a task queue,
+ * called a lane. In one event loop iteration, new tasks on empty lanes get `limits.scanSlices`
+ * slices, and lanes with unfinished tasks get as many, round-robin. So a short read does not wait
+ * behind long ones, and a connection with many tasks gets no more time than one with a single task.
+ */
+export class Scheduler {
+  readonly #clock: Clock;
+  readonly #sliceSteps: number;
+  /** The task queues of connections with unfinished tasks, in the order in which they run next. */
+  readonly #waiting = new Set<Set<Task>>();
+  /** The time slices that new tasks have used in this event loop iteration. */
+  #startedSlices = 0;
+  #isRunning = false;
+  #isScheduled = false;
+
+  /** @param sliceSteps  lower than the default in the simulator, so that small trees need many slices. */
+  constructor(clock: Clock, sliceSteps: number = limits.scanSliceSteps) {
+    this.#clock = clock;
+    this.#sliceSteps = sliceSteps;
+  }
+
+  lane(): Lane {
+    const tasks = new Set<Task>();
+    return {
+      start: (task) => this.#start(tasks, task),
+      enqueue: (task) => this.#enqueue(tasks, task),
+      cancel: (task) => {
+        if (tasks.delete(task) && tasks.size === 0) this.#waiting.delete(tasks);
+      },
+    };
+  }
+
+  #start(tasks: Set<Task>, task: Task): void {
+    const hasTime = !this.#isRunning && this.#startedSlices < limits.scanSlices;
+    const runsNow = hasTime && tasks.size === 0;
+    this.#enqueue(tasks, task);
+    if (runsNow) this.#startedSlices += this.#run(tasks);
+  }
+
+  #enqueue(tasks: Set<Task>, task: Task): void {
+    this.#waiting.add(tasks.add(task));
+    this.#schedule();
+  }
+
+  /**
+   * Runs one time slice for a connection's task queue, and returns how much of the slice was used.
+   */
+  #run(tasks: Set<Task>): number {
+    const slice = new Slice(this.#clock, this.#sliceSteps);
+    this.#isRunning = true;
+    try {
+      for (const task of tasks) {
+        slice.spend(taskSteps);
+        const hasMore = task.slice(slice);
+        // A task that was cancelled during its own slice stays cancelled.
+        if (tasks.delete(task) && hasMore) tasks.add(task);
+        if (slice.isOver) break;
+      }
+    } finally {
+      this.#isRunning = false;
+    }
+    this.#waiting.delete(tasks);
+    if (tasks.size > 0) this.#waiting.add(tasks);
+    return slice.used;
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#clock.soon(() => this.#iterate());
+  }
+
+  #iterate(): void {
+    this.#isScheduled = false;
+    this.#startedSlices = 0;
+    let used = 0;
+    for (const tasks of this.#waiting) {
+      used += this.#run(tasks);
+      if (used >= limits.scanSlices) break;
+    }
+    if (this.#waiting.size > 0) this.#schedule();
+  }
+}
+
+/**
+ * Runs `scan` in time slices on a connection's task queue. Exactly one callback is called, unless
+ * the returned function cancels the scan first.
+ */
+export function runScan<T>(
+  lane: Lane,
+  scan: Scan<T>,
+  done: (result: T) => void,
+  threw: (error: unknown) => void,
+): () => void {
+  const task: Task = {
+    slice: (slice) => {
+      try {
+        const step = slice.run(scan);
+        if (step.done !== true) return true;
+        done(step.value);
+      } catch (error) {
+        threw(error);
+      }
+      return false;
+    },
+  };
+  lane.start(task);
+  return () => lane.cancel(task);
+}

@@ -1,0 +1,333 @@
+import {
+  assert,
+  type BootNumber,
+  ClusterError,
+  isDiskFull,
+  type LogIndex,
+  limits,
+  type NodeId,
+  type Term,
+} from '../../../base/index.ts';
+import type { Input, Message, Position, SnapshotMeta } from '../../../core/raft/index.ts';
+import { createSnapshotDecoder, stateUsage, type TreeState } from '../../../core/tree/index.ts';
+import type { SnapshotSink, SnapshotStore } from '../../../io/interfaces/index.ts';
+import type { NodeMessage } from '../../../protocol/index.ts';
+import type { CommonDeps } from '../common.ts';
+
+type SnapshotMessage = Extract<Message, { kind: 'snapshot' }>;
+type SnapshotChunk = Extract<NodeMessage, { kind: 'snapshotPiece' }>;
+
+/** A complete snapshot: stored durably but not installed, decoded, and with its digest verified. */
+export type ReceivedSnapshot = { readonly meta: SnapshotMeta; readonly state: TreeState };
+
+export type SnapshotReceiverDeps = CommonDeps & {
+  readonly applier: {
+    readonly isFrozen: boolean;
+    readonly applied: Position;
+    readonly state: TreeState;
+  };
+  readonly snapshotStore: SnapshotStore;
+  readonly snapshotWriter: { readonly busy: boolean; readonly installed: () => void };
+};
+
+type IncomingTransfer = {
+  readonly from: NodeId;
+  readonly meta: SnapshotMeta;
+  readonly size: number;
+  readonly sink: SnapshotSink;
+  readonly decoder: ReturnType<typeof createSnapshotDecoder>;
+  position: number;
+};
+
+/**
+ * A stalled transfer or an unused snapshot is discarded after this long. Senders time out earlier.
+ */
+const idleMsMax = 2 * limits.requestTimeoutMs;
+
+/**
+ * Receives the chunks of one snapshot at a time. The core is notified once all bytes have arrived,
+ * and may install the snapshot in that loop iteration. No other snapshot can replace it until the
+ * iteration ends.
+ */
+export class SnapshotReceiver {
+  readonly #deps: SnapshotReceiverDeps;
+  #transfer: IncomingTransfer | null = null;
+  #received: ReceivedSnapshot | null = null;
+  /**
+   * The Raft message for the received snapshot, to be passed to the core in the next loop
+   * iteration.
+   */
+  #input: Input | null = null;
+  /** True if the snapshot's Raft message was passed to the core in the current loop iteration. */
+  #wasPassedToCore = false;
+  /** True from just before a transfer starts until its sink is finished or aborted. */
+  #active = false;
+  #progressAtMs = 0;
+  #stopped = false;
+  /** The index of the latest snapshot that did not fit into memory. */
+  #tooLarge: LogIndex | null = null;
+  /** Serialises the processing of chunks. */
+  #chain: Promise<void> = Promise.resolve();
+
+  constructor(deps: SnapshotReceiverDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * True while a snapshot is being received or waits to be installed. The store can hold only one
+   * such snapshot.
+   */
+  get active(): boolean {
+    return this.#active || this.#received !== null;
+  }
+
+  /**
+   * True if this node cannot catch up, because the snapshot that it needs does not fit into its
+   * memory.
+   */
+  get isTooLarge(): boolean {
+    return this.#tooLarge !== null && this.#deps.applier.applied.index < this.#tooLarge;
+  }
+
+  onChunk(from: NodeId, chunk: SnapshotChunk): void {
+    this.#enqueue(() => this.#receiveChunk(from, chunk));
+  }
+
+  /**
+   * Resets the timeout while a slow message from `from` is arriving, since it may be the next
+   * chunk.
+   */
+  progressed(from: NodeId): void {
+    if (this.#transfer?.from === from) this.#progressAtMs = this.#deps.clock.now();
+  }
+
+  /** Handles the Raft snapshot message that follows the last chunk. */
+  async arrived(from: NodeId, boot: BootNumber, message: SnapshotMessage): Promise<void> {
+    const { owner, core } = this.#deps;
+    const { index, term } = message.meta;
+    await this.#chain;
+    if (this.#received !== null && this.#hasReceived(index, term)) {
+      // Use the metadata that came with the bytes, so that the core sees exactly what will be
+      // installed.
+      const { meta } = this.#received;
+      this.#input ??= { kind: 'message', from, boot, message: { ...message, meta } };
+      owner.wake();
+    } else if (index <= core.commitIndex) {
+      // Nothing will be installed, but the core still replies with this node's position.
+      owner.offer({ kind: 'message', from, boot, message });
+    }
+  }
+
+  /**
+   * Returns the pending snapshot message once, for the iteration in which the snapshot may be
+   * installed.
+   */
+  take(): Input | null {
+    assert(
+      !this.#wasPassedToCore,
+      'the previous snapshot must be settled before another is passed to the core',
+    );
+    const input = this.#input;
+    this.#input = null;
+    this.#wasPassedToCore = input !== null;
+    return input;
+  }
+
+  /** Returns the received snapshot, which the core has decided to install at `index`. */
+  install(index: LogIndex): ReceivedSnapshot {
+    const received = this.#received;
+    assert(
+      received !== null && this.#wasPassedToCore,
+      'the core must only install a snapshot that was received',
+    );
+    assert(
+      received.meta.index === index,
+      'the core must install the snapshot that was announced to it',
+    );
+    const { snapshotWriter, counters, logger } = this.#deps;
+    snapshotWriter.installed();
+    counters.snapshotsInstalled += 1;
+    logger.info({ index, revision: received.state.revision }, 'snapshot installed');
+    return received;
+  }
+
+  /**
+   * Discards a snapshot that was passed to the core in the previous loop iteration, whether or not
+   * it was installed.
+   */
+  settle(): void {
+    if (this.#wasPassedToCore && this.#input === null) this.#received = null;
+    this.#wasPassedToCore = false;
+  }
+
+  /**
+   * Takes the received snapshot if it can replace a diverged state. `upTo` is the last committed
+   * index given to the applier.
+   */
+  replacement(upTo: LogIndex): ReceivedSnapshot | null {
+    const received = this.#received;
+    if (received === null || this.#isAwaited) return null;
+    const { index } = received.meta;
+    if (index < this.#deps.applier.applied.index || index > upTo) return null;
+    this.#received = null;
+    return received;
+  }
+
+  /**
+   * True if the core is about to be notified of the snapshot, or may install it in this iteration.
+   */
+  get #isAwaited(): boolean {
+    return this.#input !== null || this.#wasPassedToCore;
+  }
+
+  /**
+   * Aborts a stalled transfer, which would otherwise keep this node from writing its own snapshots.
+   */
+  expire(nowMs: number): void {
+    if (this.#isAwaited || nowMs - this.#progressAtMs < idleMsMax) return;
+    this.#received = null;
+    if (this.#transfer !== null) this.#enqueue(() => this.#abort());
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    this.#enqueue(() => this.#abort());
+    await this.#chain;
+  }
+
+  #enqueue(work: () => Promise<void>): void {
+    this.#chain = this.#chain.then(work).catch((error: unknown) => this.#failed(error));
+  }
+
+  /** Aborts the transfer if the disk is full; the sender will retry. Any other error is fatal. */
+  async #failed(error: unknown): Promise<void> {
+    const { logger, owner } = this.#deps;
+    if (!isDiskFull(error)) return owner.failed(error);
+    logger.error(
+      { index: this.#transfer?.meta.index ?? null },
+      "disk is full: cannot store the leader's snapshot",
+    );
+    await this.#abort().catch(owner.failed);
+    this.#active = false;
+  }
+
+  async #receiveChunk(from: NodeId, chunk: SnapshotChunk): Promise<void> {
+    if (this.#stopped) return;
+    const { index, term, position, size } = chunk;
+    const ack = (through: number): void => {
+      const { outbox } = this.#deps;
+      outbox.add(from, { kind: 'snapshotAck', index, term, position: through });
+      outbox.flush();
+    };
+    if (this.#isPast(index) || this.#hasReceived(index, term)) return ack(size);
+    const transfer = this.#isCurrentTransfer(from, chunk)
+      ? this.#transfer
+      : await this.#start(from, chunk);
+    if (transfer === null) return;
+    // For a duplicate or a gap, acknowledge the current position so that the sender resumes from
+    // there.
+    if (transfer.position === position && !(await this.#add(transfer, chunk.bytes))) return;
+    ack(transfer.position);
+  }
+
+  /** Returns true if this node is already past a snapshot at `index`. */
+  #isPast(index: LogIndex): boolean {
+    const { applier, core } = this.#deps;
+    return applier.isFrozen ? index < applier.applied.index : index <= core.commitIndex;
+  }
+
+  /**
+   * Appends a chunk. Returns false if the snapshot is invalid or too large; without an
+   * acknowledgement, the sender times out.
+   */
+  async #add(transfer: IncomingTransfer, bytes: Uint8Array): Promise<boolean> {
+    this.#progressAtMs = this.#deps.clock.now();
+    await transfer.sink.write(bytes);
+    try {
+      transfer.decoder.push(bytes);
+      if (!this.#fits(transfer)) {
+        await this.#abort();
+        return false;
+      }
+      transfer.position += bytes.length;
+      if (transfer.position < transfer.size) return true;
+      const state = transfer.decoder.finish();
+      verifyPosition(state, transfer.meta);
+      await this.#finish(transfer, state);
+      return true;
+    } catch (error) {
+      if (!(error instanceof ClusterError) || error.code !== 'ERR_DISK_CORRUPT') throw error;
+      const { from, meta } = transfer;
+      this.#deps.logger.error(
+        { from, index: meta.index, error: error.message },
+        'cannot decode the received snapshot',
+      );
+      await this.#abort();
+      return false;
+    }
+  }
+
+  #fits({ decoder, meta: { index } }: IncomingTransfer): boolean {
+    const { applier, logger, memory } = this.#deps;
+    const freeBytes = Math.max(0, memory.treeAndSnapshotBytes - stateUsage(applier.state));
+    if (decoder.usage() <= freeBytes) return true;
+    this.#tooLarge = index;
+    logger.error({ index, freeBytes }, 'snapshot rejected: it does not fit into memory');
+    return false;
+  }
+
+  #hasReceived(index: LogIndex, term: Term): boolean {
+    const meta = this.#received?.meta;
+    return meta !== undefined && meta.index === index && meta.term === term;
+  }
+
+  #isCurrentTransfer(from: NodeId, { index, term, size }: SnapshotChunk): boolean {
+    const transfer = this.#transfer;
+    if (transfer === null || transfer.from !== from || transfer.size !== size) return false;
+    return transfer.meta.index === index && transfer.meta.term === term;
+  }
+
+  /**
+   * Starts a transfer. The first chunk of another snapshot, or from another sender, replaces the
+   * current transfer.
+   */
+  async #start(
+    from: NodeId,
+    { position, meta, size }: SnapshotChunk,
+  ): Promise<IncomingTransfer | null> {
+    if (position !== 0 || meta === null || meta.index === this.#tooLarge) return null;
+    await this.#abort();
+    if (this.#deps.snapshotWriter.busy || this.#isAwaited) return null;
+    this.#received = null;
+    this.#active = true;
+    const sink = await this.#deps.snapshotStore.begin(meta);
+    this.#transfer = { from, meta, size, sink, decoder: createSnapshotDecoder(), position: 0 };
+    return this.#transfer;
+  }
+
+  async #finish(transfer: IncomingTransfer, state: TreeState): Promise<void> {
+    await transfer.sink.finish();
+    this.#transfer = null;
+    this.#active = false;
+    this.#tooLarge = null;
+    this.#received = { meta: transfer.meta, state };
+  }
+
+  async #abort(): Promise<void> {
+    const transfer = this.#transfer;
+    this.#transfer = null;
+    if (transfer === null) return;
+    await transfer.sink.abort();
+    this.#active = false;
+  }
+}
+
+/** Verifies that the decoded state has the index and term that the sender announced. */
+function verifyPosition(state: TreeState, meta: SnapshotMeta): void {
+  assert(meta.index > 0, 'a snapshot must have a positive index');
+  if (state.appliedIndex === meta.index && state.appliedTerm === meta.term) return;
+  throw new ClusterError(
+    'ERR_DISK_CORRUPT',
+    `The snapshot has index ${state.appliedIndex}, expected ${meta.index}`,
+  );
+}

@@ -1,0 +1,257 @@
+import {
+  errorMessage,
+  type LogIndex,
+  limits,
+  logIndex,
+  type NodeId,
+  noIndex,
+} from '../../../base/index.ts';
+import type { Message, ProgressView, SnapshotMeta } from '../../../core/raft/index.ts';
+import type { Clock, SnapshotSource, SnapshotStore } from '../../../io/interfaces/index.ts';
+import type { NodeMessage } from '../../../protocol/index.ts';
+import type { CommonDeps } from '../common.ts';
+
+export type SnapshotMessage = Extract<Message, { kind: 'snapshot' }>;
+type SnapshotAck = Extract<NodeMessage, { kind: 'snapshotAck' }>;
+
+export type SnapshotSenderDeps = CommonDeps & {
+  readonly applier: { readonly isFrozen: boolean };
+  readonly snapshotStore: SnapshotStore;
+  readonly snapshotWriter: { readonly writeFresh: () => void; readonly writeAgain: () => void };
+};
+
+/** The maximum of unacknowledged bytes per stream. */
+const windowBytes = 8 * limits.snapshotChunkBytesMax;
+/**
+ * Unacknowledged chunks are resent after this long without a response, since links can lose
+ * messages.
+ */
+const resendMs = 1000;
+/** A stream is aborted after this many resend intervals without progress. */
+const resendsMax = Math.ceil(limits.requestTimeoutMs / resendMs);
+
+class SnapshotStream {
+  /**
+   * The Raft message to send after the last chunk, or `null` if the core did not request this
+   * stream.
+   */
+  message: SnapshotMessage | null;
+  /** The snapshot being sent, once it is open. */
+  meta: SnapshotMeta | null = null;
+  acked = 0;
+  /**
+   * True if the follower has reported that a slow message is still arriving, since this flag was
+   * last reset.
+   */
+  isMoving = false;
+  ended = false;
+  done: Promise<void> = Promise.resolve();
+  #wake: (() => void) | null = null;
+
+  constructor(message: SnapshotMessage | null) {
+    this.message = message;
+  }
+
+  ack(position: number): void {
+    if (position <= this.acked) return;
+    this.acked = position;
+    this.#wake?.();
+  }
+
+  end(): void {
+    this.ended = true;
+    this.#wake?.();
+  }
+
+  /** Resolves when more bytes are acknowledged, the stream ends, or `ms` have passed. */
+  progress(clock: Clock, ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = () => {
+        this.#wake = null;
+        timer.cancel();
+        resolve();
+      };
+      const timer = clock.after(ms, wake);
+      this.#wake = wake;
+    });
+  }
+}
+
+/** A snapshot that was sent to a follower, which needs the log after `index`. */
+export type SentSnapshot = { readonly index: LogIndex; readonly bytes: number };
+
+/**
+ * Streams the latest durable snapshot to followers that need compacted entries. Sends chunks within
+ * a window of unacknowledged bytes, then the Raft snapshot message. Never sends a diverged state.
+ */
+export class SnapshotSender {
+  readonly #deps: SnapshotSenderDeps;
+  readonly #streams = new Map<NodeId, SnapshotStream>();
+  /**
+   * The last snapshot sent to each follower that has not caught up yet. The log must be retained
+   * from there.
+   */
+  readonly #sent = new Map<NodeId, SentSnapshot>();
+
+  constructor(deps: SnapshotSenderDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Streams a snapshot to `to`. The core's `message` is held back until all bytes have been sent.
+   */
+  send(to: NodeId, message: SnapshotMessage): void {
+    const stream = this.#streams.get(to);
+    // A leader that was deposed and re-elected continues its running stream.
+    if (stream !== undefined) stream.message = message;
+    else this.#start(to, message, noIndex);
+  }
+
+  /**
+   * Streams a snapshot at index `atLeast` or later to a diverged node, without involving the core.
+   * Sends nothing if there is no such snapshot or too many streams are open; the node will retry.
+   */
+  onRequest(to: NodeId, atLeast: LogIndex): void {
+    if (!this.#streams.has(to)) this.#start(to, null, atLeast);
+  }
+
+  #start(to: NodeId, message: SnapshotMessage | null, atLeast: LogIndex): void {
+    const stream = new SnapshotStream(message);
+    const isFull = this.#streams.size >= limits.snapshotStreamsMax;
+    if (isFull || this.#deps.applier.isFrozen) return this.#ended(to, stream, false);
+    this.#streams.set(to, stream);
+    stream.done = this.#run(to, stream, atLeast).then((delivered) => {
+      this.#streams.delete(to);
+      this.#ended(to, stream, delivered);
+    });
+  }
+
+  #ended(to: NodeId, { message, meta }: SnapshotStream, delivered: boolean): void {
+    if (message === null) return;
+    const { links, owner } = this.#deps;
+    if (delivered && meta !== null) {
+      links.send(to, { messages: [{ ...message, meta }], nodeMessages: [] });
+    }
+    owner.offer({ kind: 'snapshotSent', to, index: message.meta.index, delivered });
+  }
+
+  /**
+   * Returns the lowest index from which the log must be retained for followers that are catching up
+   * from a snapshot, and the size of the largest such snapshot. `progress` is the leader's
+   * replication progress.
+   */
+  pin(progress: readonly ProgressView[]): SentSnapshot | null {
+    let index: LogIndex | null = null;
+    let bytes = 0;
+    for (const [id, sentSnapshot] of this.#sent) {
+      const view = progress.find((p) => p.id === id);
+      if (view === undefined ? !this.#streams.has(id) : view.caughtUp) {
+        this.#sent.delete(id);
+        continue;
+      }
+      const from = logIndex(Math.max(view?.matched ?? noIndex, sentSnapshot.index));
+      if (index === null || from < index) index = from;
+      bytes = Math.max(bytes, sentSnapshot.bytes);
+    }
+    return index === null ? null : { index, bytes };
+  }
+
+  acked(from: NodeId, { index, term, position }: SnapshotAck): void {
+    const stream = this.#streams.get(from);
+    const meta = stream?.meta ?? null;
+    // Ignore acknowledgements for an earlier stream.
+    if (meta !== null && meta.index === index && meta.term === term) stream?.ack(position);
+  }
+
+  /**
+   * Records that `to` is receiving a slow message: a chunk, or something that the chunks are queued
+   * behind.
+   */
+  progressed(to: NodeId): void {
+    const stream = this.#streams.get(to);
+    if (stream !== undefined) stream.isMoving = true;
+  }
+
+  endAll(): void {
+    for (const stream of this.#streams.values()) stream.end();
+  }
+
+  /** Ends all streams, and resolves when their reads have finished. */
+  async stop(): Promise<void> {
+    this.endAll();
+    await Promise.all([...this.#streams.values()].map(({ done }) => done));
+  }
+
+  async #run(to: NodeId, stream: SnapshotStream, atLeast: LogIndex): Promise<boolean> {
+    const { logger, snapshotStore, snapshotWriter } = this.#deps;
+    try {
+      const source = await snapshotStore.newest();
+      if (source === null) {
+        if (stream.message === null) snapshotWriter.writeFresh();
+        return false;
+      }
+      try {
+        if (source.meta.index < atLeast) {
+          snapshotWriter.writeFresh();
+          return false;
+        }
+        return await this.#sendChunks(to, stream, source);
+      } finally {
+        await source.close();
+      }
+    } catch (error) {
+      // Not fatal: the follower can use the next snapshot, or another leader's.
+      const text = errorMessage(error);
+      logger.error({ to, error: text }, 'cannot read the snapshot to send');
+      snapshotWriter.writeAgain();
+      return false;
+    }
+  }
+
+  async #sendChunks(to: NodeId, stream: SnapshotStream, source: SnapshotSource): Promise<boolean> {
+    const { clock, links } = this.#deps;
+    const { meta, bytes: size } = source;
+    stream.meta = meta;
+    this.#sent.set(to, { index: meta.index, bytes: size });
+    let position = 0;
+    let idleIntervals = 0;
+    while (stream.acked < size && !stream.ended) {
+      if (position < size && position - stream.acked < windowBytes) {
+        const sent = await this.#sendChunk(to, stream, source, position);
+        if (sent === 0) return false;
+        position += sent;
+        continue;
+      }
+      const before = stream.acked;
+      stream.isMoving = false;
+      await stream.progress(clock, resendMs);
+      if (stream.acked > before || stream.isMoving) {
+        idleIntervals = 0;
+        if (position < stream.acked) position = stream.acked;
+      } else {
+        idleIntervals++;
+        if (idleIntervals >= resendsMax) return false;
+        // Do not resend while a slow link still has bytes queued.
+        if (links.unsentBytes(to) === 0) position = stream.acked;
+      }
+    }
+    return !stream.ended && size > 0;
+  }
+
+  /** Sends one chunk and returns its length. */
+  async #sendChunk(
+    to: NodeId,
+    stream: SnapshotStream,
+    source: SnapshotSource,
+    position: number,
+  ): Promise<number> {
+    const bytes = await source.read(position, limits.snapshotChunkBytesMax);
+    if (stream.ended) return 0;
+    const { meta, bytes: size } = source;
+    const { index, term } = meta;
+    const header = { index, term, meta: position === 0 ? meta : null, position, size };
+    const nodeMessages: NodeMessage[] = [{ kind: 'snapshotPiece', ...header, bytes }];
+    this.#deps.links.send(to, { messages: [], nodeMessages });
+    return bytes.length;
+  }
+}

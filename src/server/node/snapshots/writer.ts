@@ -1,0 +1,479 @@
+import { errorMessage, isDiskFull, type LogIndex, limits, noIndex } from '../../../base/index.ts';
+import type { Entry, SnapshotMeta } from '../../../core/raft/index.ts';
+import { encodeSnapshot, stateUsage, type TreeState } from '../../../core/tree/index.ts';
+import type { Clock, SnapshotSink, SnapshotStore, Timer } from '../../../io/interfaces/index.ts';
+import { encodedEntryLength } from '../../../protocol/index.ts';
+import type { Applier } from '../applier.ts';
+import type { CommonDeps } from '../common.ts';
+import type { SnapshotReceiver } from './receiver.ts';
+import type { SnapshotSender } from './sender.ts';
+
+export type SnapshotWriterDeps = CommonDeps & {
+  readonly applier: Applier;
+  readonly snapshotStore: SnapshotStore;
+  readonly snapshotSender: SnapshotSender;
+  readonly snapshotReceiver: SnapshotReceiver;
+};
+
+/** Statistics about writing one snapshot. */
+type SnapshotWriteStats = {
+  readonly bytes: number;
+  readonly tookMs: number;
+  readonly slices: number;
+  /** The longest time that the write blocked the event loop. */
+  readonly longestSliceMs: number;
+};
+
+type LogMark = { readonly index: LogIndex; readonly bytes: number };
+
+/**
+ * How often the log's size and last index are sampled between two snapshots, at most. The samples
+ * locate the start of the log to retain.
+ */
+const marksPerSnapshot = 256;
+
+/**
+ * For a follower that is receiving a snapshot, the log is retained up to this many snapshot
+ * intervals plus the size of that snapshot. If more is written meanwhile, its link is too slow and
+ * it can never catch up.
+ */
+const pinnedSnapshotsMax = 4;
+
+/** A snapshot is written if the tree has shrunk to half its size and by at least this many bytes. */
+const shrunkBytesMin = 2 * 1024 * 1024;
+/** Lets a large deletion finish first, so that the snapshot does not save the files that it is about to delete. */
+const shrunkDelayMs = 2000;
+
+/**
+ * Attempts per snapshot on a full disk: the initial one, one after deleting old log segments, and
+ * one after deleting the reserve file.
+ */
+const attemptsMax = 3;
+
+/**
+ * Applying a byte of the log costs about as much as writing and loading a snapshot costs per byte
+ * of the tree's memory. Each entry adds the cost of this many bytes.
+ */
+const entryCostBytes = 1000;
+
+/** A new member waits at most this long for a snapshot, well within the timeout of its request. */
+const newMemberWaitMs = 2000;
+
+/** Writes this node's own snapshots, in slices, when the log has grown enough. */
+export class SnapshotWriter {
+  readonly #deps: SnapshotWriterDeps;
+  #bytes = 0;
+  /** The part of `#bytes` that the latest snapshot covers. */
+  #coveredBytes = 0;
+  /** The log's last index, sampled at regular byte intervals. */
+  #marks: LogMark[] = [];
+  #running: Promise<void> | null = null;
+  #startedAtMs = 0;
+  /** The index of the latest snapshot that was started. */
+  #index: LogIndex = noIndex;
+  /** A snapshot at or after this index is needed to repair corruption on disk. */
+  #repairIndex: LogIndex = noIndex;
+  /** The earliest time to retry after the disk was full. */
+  #retryAtMs = 0;
+  /** The earliest time to rewrite an unreadable snapshot. */
+  #rewriteAtMs = 0;
+  /** The largest size of the tree since the latest snapshot was started. */
+  #peakUsage = 0;
+  #shrunkTimer: Timer | null = null;
+  /** True if the tree had shrunk when the latest snapshot was started. */
+  #startedAfterShrinking = false;
+  #isCancelled = false;
+  /** True if a reader or a peer is waiting for the snapshot that is being written. */
+  #isAwaited = false;
+  #isStopped = false;
+  #savingDiverged: Promise<void> = Promise.resolve();
+
+  constructor(deps: SnapshotWriterDeps) {
+    this.#deps = deps;
+  }
+
+  get busy(): boolean {
+    return this.#running !== null;
+  }
+
+  committed(entries: readonly Entry[]): void {
+    const markEveryBytes = this.#deps.options.snapshotEveryBytes / marksPerSnapshot;
+    for (const entry of entries) {
+      this.#bytes += encodedEntryLength(entry);
+      const last = this.#marks.at(-1);
+      if (last === undefined || this.#bytes - last.bytes >= markEveryBytes) {
+        this.#marks.push({ index: entry.index, bytes: this.#bytes });
+      }
+    }
+  }
+
+  /** Call when a snapshot from the leader has replaced all committed entries. */
+  installed(): void {
+    this.#peakUsage = 0;
+    this.#coveredBytes = this.#bytes;
+  }
+
+  /** Bytes of committed entries after the latest snapshot. */
+  get tailBytes(): number {
+    return this.#bytes - this.#coveredBytes;
+  }
+
+  /**
+   * The approximate log bytes that a snapshot would cover now. After a restart, much of the log may
+   * not be applied yet.
+   */
+  get coverableBytes(): number {
+    return this.#bytesThrough(this.#deps.applier.applied.index) - this.#coveredBytes;
+  }
+
+  /**
+   * True if the log has grown too large while a snapshot is being written. The log's memory is only
+   * freed when the snapshot finishes, so large writes must wait.
+   */
+  get isLogFull(): boolean {
+    return this.busy && this.tailBytes >= this.#deps.memory.logBytes;
+  }
+
+  /** Call after entries were applied. */
+  applied(): void {
+    this.#peakUsage = Math.max(this.#peakUsage, stateUsage(this.#deps.applier.state));
+    this.#scheduleIfShrunk();
+  }
+
+  /** A snapshot is due when the log has grown enough. */
+  get due(): boolean {
+    const hasGrown = this.coverableBytes >= this.#deps.options.snapshotEveryBytes;
+    return hasGrown && this.#mayWrite && !this.#isWaiting;
+  }
+
+  /** Without a snapshot, a restart, a new member and a replica would need memory for the deleted data. */
+  #scheduleIfShrunk(): void {
+    if (this.#shrunkTimer !== null || this.#isStopped || !this.#hasShrunk) return;
+    this.#shrunkTimer = this.#deps.clock.after(shrunkDelayMs, () => {
+      this.#shrunkTimer = null;
+      this.replaceIfShrunk();
+      this.#scheduleIfShrunk();
+    });
+  }
+
+  /**
+   * Starts a snapshot if the tree has shrunk. Returns true while the stored snapshot is much larger
+   * than the tree and is being replaced.
+   */
+  replaceIfShrunk(): boolean {
+    if (this.#hasShrunk && this.#mayWrite && !this.#isWaiting) this.write();
+    return this.busy && (this.#startedAfterShrinking || this.#hasShrunk);
+  }
+
+  get #hasShrunk(): boolean {
+    const usage = stateUsage(this.#deps.applier.state);
+    return this.#peakUsage - usage >= Math.max(usage, shrunkBytesMin);
+  }
+
+  #bytesThrough(index: LogIndex): number {
+    return this.#marks.findLast((mark) => mark.index <= index)?.bytes ?? 0;
+  }
+
+  /**
+   * True if a snapshot may be started. The store can hold only one unfinished snapshot, and a
+   * diverged state must not become a snapshot.
+   */
+  get #mayWrite(): boolean {
+    const { applier, snapshotReceiver } = this.#deps;
+    return !this.busy && !this.#isStopped && !applier.isFrozen && !snapshotReceiver.active;
+  }
+
+  get #isWaiting(): boolean {
+    return this.#deps.clock.now() < this.#retryAtMs;
+  }
+
+  /**
+   * Starts writing the current state, unless nothing was applied since the last snapshot and no
+   * repair is needed.
+   */
+  write(): void {
+    const { applier, owner } = this.#deps;
+    const meta = applier.meta();
+    if (this.busy || (meta.index <= this.#index && this.#repairIndex === noIndex)) return;
+    this.#index = meta.index;
+    this.#startedAtMs = this.#deps.clock.now();
+    this.#startedAfterShrinking = this.#hasShrunk;
+    this.#peakUsage = stateUsage(applier.state);
+    this.#running = this.#write(applier.state, meta, this.#repairIndex)
+      .catch(owner.failed)
+      .finally(() => {
+        this.#running = null;
+        this.#isCancelled = false;
+        this.#isAwaited = false;
+      });
+  }
+
+  /** Starts a snapshot if possible, for a caller that needs a newer one and will retry. */
+  writeFresh(): void {
+    if (this.#mayWrite) this.write();
+    this.#isAwaited = this.busy;
+  }
+
+  /**
+   * Writes a snapshot if that is cheaper than a new member applying the log after the latest one.
+   * Returns a promise that resolves when the log has been compacted or the wait has timed out, or
+   * `null` if there is nothing to wait for.
+   */
+  prepareForNewMember(): Promise<void> | null {
+    const { clock } = this.#deps;
+    if (!this.#isSnapshotCheaperThanLog || this.#isWaiting) return null;
+    this.writeFresh();
+    const running = this.#running;
+    const leftMs = this.#startedAtMs + newMemberWaitMs - clock.now();
+    if (running === null || leftMs <= 0) return null;
+    return new Promise((resolve) => {
+      const timer = clock.after(leftMs, resolve);
+      void running.then(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
+  }
+
+  get #isSnapshotCheaperThanLog(): boolean {
+    const { applier, options } = this.#deps;
+    const bytes = this.coverableBytes;
+    const first = this.#marks.find((mark) => mark.bytes > this.#coveredBytes);
+    // Compaction retains `logKeptBytes`, and a member that can start from the log gets no snapshot.
+    if (first === undefined || bytes < 2 * options.logKeptBytes) return false;
+    const entries = applier.applied.index - first.index;
+    return bytes + entries * entryCostBytes >= stateUsage(applier.state);
+  }
+
+  /**
+   * Rewrites an unreadable snapshot, since the follower that needs it may be required for this
+   * leader's quorum. Rate-limited, in case the disk keeps losing what is written.
+   */
+  writeAgain(): void {
+    const nowMs = this.#deps.clock.now();
+    if (this.busy || nowMs < this.#rewriteAtMs) return;
+    this.#rewriteAtMs = nowMs + limits.diskRetryMs;
+    this.#index = noIndex;
+    this.writeFresh();
+  }
+
+  /**
+   * Requests a snapshot at or after `through`, and compaction of the log up to there, as soon as
+   * that index is applied.
+   */
+  repair(through: LogIndex): void {
+    if (through > this.#repairIndex) this.#repairIndex = through;
+    this.repairIfNeeded();
+  }
+
+  /** Writes the snapshot that `repair` requested, if that is possible now. */
+  repairIfNeeded(): void {
+    const isApplied = this.#deps.applier.applied.index >= this.#repairIndex;
+    if (this.#repairIndex !== noIndex && isApplied && !this.#isWaiting) this.writeFresh();
+  }
+
+  /** Requests a snapshot of the current state, so that the log before it can be deleted. */
+  shorten(): void {
+    this.repair(this.#deps.applier.applied.index);
+  }
+
+  /**
+   * Cancels the running snapshot of a diverged state, and saves that state separately for
+   * inspection.
+   */
+  diverge(): void {
+    this.#isCancelled = this.busy;
+    const { state } = this.#deps.applier;
+    const meta = this.#deps.applier.meta();
+    this.#savingDiverged = this.#savingDiverged.then(() => this.#saveDiverged(state, meta));
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#shrunkTimer?.cancel();
+    await this.#running;
+    await this.#savingDiverged;
+  }
+
+  async #write(state: TreeState, meta: SnapshotMeta, minIndex: LogIndex): Promise<void> {
+    const { log, logger, counters, owner } = this.#deps;
+    const { index } = meta;
+    const stats = await this.#writeWithRetry(state, meta);
+    if (stats === null) return;
+    this.#coveredBytes = Math.max(this.#coveredBytes, this.#bytesThrough(index));
+    if (index >= this.#repairIndex) this.#repairIndex = noIndex;
+    counters.snapshotsWritten += 1;
+    counters.snapshotBytes = stats.bytes;
+    logger.info({ index, ...stats }, 'snapshot written');
+    const compactThrough = this.#compactThrough(index);
+    owner.offer({ kind: 'compacted', meta, compactThrough });
+    await log.compact(compactThrough > minIndex ? compactThrough : minIndex);
+  }
+
+  /**
+   * Writes a snapshot. On a full disk, discards the partial file and retries after deleting old log
+   * segments, then after deleting the reserve file. If that fails too, schedules a later retry.
+   * Returns `null` unless the snapshot is durable.
+   */
+  async #writeWithRetry(state: TreeState, meta: SnapshotMeta): Promise<SnapshotWriteStats | null> {
+    const { log, clock, logger } = this.#deps;
+    for (let tries = 1; ; tries++) {
+      try {
+        return await this.#writeOnce(state, meta);
+      } catch (error) {
+        if (!isDiskFull(error)) throw error;
+      }
+      if (tries < attemptsMax && ((await log.upkeep?.spendReserve()) ?? false)) continue;
+      this.#index = noIndex;
+      this.#retryAtMs = clock.now() + limits.diskRetryMs;
+      logger.error({ index: meta.index }, 'disk is full: cannot write a snapshot');
+      return null;
+    }
+  }
+
+  async #writeOnce(state: TreeState, meta: SnapshotMeta): Promise<SnapshotWriteStats | null> {
+    const { clock, snapshotStore } = this.#deps;
+    const sink = await snapshotStore.begin(meta);
+    const isCancelled = () => this.#isStopped || this.#isCancelled;
+    // Hurry once the log has grown to twice the snapshot interval.
+    const isAwaited = () =>
+      this.#isAwaited || this.tailBytes >= 2 * this.#deps.options.snapshotEveryBytes;
+    try {
+      return await writeState(state, sink, clock, isCancelled, isAwaited);
+    } catch (error) {
+      if (isDiskFull(error)) await sink.abort();
+      throw error;
+    }
+  }
+
+  /**
+   * Saves a diverged state for diagnosis, on a best-effort basis. The store declines if it has no
+   * disk or has reached its limit of saved states.
+   */
+  async #saveDiverged(state: TreeState, meta: SnapshotMeta): Promise<void> {
+    const { clock, logger, snapshotStore } = this.#deps;
+    const { index } = meta;
+    let sink: SnapshotSink | null = null;
+    try {
+      sink = (await snapshotStore.setAside?.(meta)) ?? null;
+      if (sink === null) return;
+      const stats = await writeState(state, sink, clock, () => this.#isStopped);
+      if (stats !== null) logger.info({ index }, 'saved the condemned state in "damaged"');
+    } catch (error) {
+      const text = errorMessage(error);
+      logger.error({ index, error: text }, 'cannot save the condemned state');
+      await sink?.abort().catch(() => {});
+    }
+  }
+
+  /**
+   * Returns the index through which to compact. Retains `logKeptBytes` for lagging followers, and
+   * the entries that a joining node still needs.
+   */
+  #compactThrough(index: LogIndex): LogIndex {
+    const { core, options, snapshotSender } = this.#deps;
+    const pinned = snapshotSender.pin(core.progress);
+    const pinnedBytesMax = options.snapshotEveryBytes * pinnedSnapshotsMax + (pinned?.bytes ?? 0);
+    let through: LogIndex = noIndex;
+    let dropped = 0;
+    for (const mark of this.#marks) {
+      const behind = this.#bytes - mark.bytes;
+      if (mark.index > index || behind < options.logKeptBytes) break;
+      if (pinned !== null && mark.index > pinned.index && behind < pinnedBytesMax) break;
+      through = mark.index;
+      dropped++;
+    }
+    this.#marks = this.#marks.slice(dropped);
+    return through;
+  }
+}
+
+/**
+ * Writes a state in slices. If `isCancelled` returns true, discards the partial file and returns
+ * `null`.
+ */
+async function writeState(
+  state: TreeState,
+  sink: SnapshotSink,
+  clock: Clock,
+  isCancelled: () => boolean,
+  isAwaited: () => boolean = () => false,
+): Promise<SnapshotWriteStats | null> {
+  const pause = new SlicePause(clock);
+  const startMs = clock.now();
+  let [bytes, slices, longestSliceMs, sliceMs] = [0, 0, 0, 0];
+  let atMs = startMs;
+  for (const chunk of encodeSnapshot(state)) {
+    if (isCancelled()) break;
+    bytes += chunk.length;
+    const written = sink.write(chunk);
+    // Exclude the wait for the disk, during which the event loop is free.
+    sliceMs += clock.now() - atMs;
+    longestSliceMs = Math.max(longestSliceMs, sliceMs);
+    await written;
+    if (sliceMs >= limits.snapshotSliceMs) {
+      slices++;
+      sliceMs = 0;
+      await pause.run(isAwaited());
+    }
+    atMs = clock.now();
+  }
+  if (isCancelled()) {
+    await sink.abort();
+    return null;
+  }
+  await sink.finish();
+  return {
+    bytes,
+    tookMs: Math.round(clock.now() - startMs),
+    slices: slices + 1,
+    longestSliceMs: Math.round(longestSliceMs * 10) / 10,
+  };
+}
+
+/** The node counts as idle if this many event loop iterations take no longer than `idleMs`. */
+const probeIterations = 3;
+const idleMs = 0.1;
+/**
+ * On a busy node, background work pauses for this many times the length of its time slice. The
+ * pause is shorter if something is waiting for the work.
+ */
+const pauseSlices = 15;
+const pauseSlicesIfAwaited = 3;
+/**
+ * How long the node counts as busy after activity, since another request or reply usually follows
+ * soon. Longer than one pause.
+ */
+const busyMs = 10 + pauseSlices * limits.snapshotSliceMs;
+
+/**
+ * Paces background work that runs in slices of `limits.snapshotSliceMs`. On a busy node the work
+ * gets a sixteenth of the time, or a quarter if something is waiting for it. On an idle node it
+ * runs without pauses. Yielding for a fixed number of event loop iterations is not enough, because
+ * on a node with many clients an iteration may take only a tenth of a slice.
+ */
+export class SlicePause {
+  readonly #clock: Clock;
+  #busyUntilMs = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /**
+   * Resolves when the next slice may start, at the latest after the full pause plus timer latency.
+   */
+  async run(isAwaited: boolean): Promise<void> {
+    const clock = this.#clock;
+    const startMs = clock.now();
+    for (let i = 0; i < probeIterations; i++) {
+      await new Promise<void>((resolve) => clock.soon(resolve));
+    }
+    const nowMs = clock.now();
+    if (nowMs - startMs > idleMs) this.#busyUntilMs = nowMs + busyMs;
+    const share = isAwaited ? pauseSlicesIfAwaited : pauseSlices;
+    const leftMs = startMs + share * limits.snapshotSliceMs - nowMs;
+    if (leftMs <= 0 || nowMs >= this.#busyUntilMs) return;
+    await new Promise<void>((resolve) => void clock.after(leftMs, resolve));
+  }
+}

@@ -1,0 +1,112 @@
+import { limits } from '../../../base/index.ts';
+import type { DiskSpace } from '../../../io/interfaces/index.ts';
+import type { CommonDeps } from '../common.ts';
+import type { SnapshotWriter } from '../snapshots/writer.ts';
+
+export type DiskSpaceMonitorDeps = CommonDeps & { readonly snapshotWriter: SnapshotWriter };
+
+/** On a full disk, a snapshot is worth writing once it would cover this many log bytes. */
+const snapshotBytesMin = 1024 * 1024;
+
+/**
+ * Polls the free space on this node's disk. A leader with a full disk transfers leadership to a
+ * voter that has space. If no voter takes over, it rejects writes that add data but still accepts
+ * deletes. A node with a full disk ignores leadership transfers to itself.
+ */
+export class DiskSpaceMonitor {
+  readonly #deps: DiskSpaceMonitorDeps;
+  #space: DiskSpace = { isFull: false, freeBytes: null };
+  #checking: Promise<void> | null = null;
+  #checkAtMs: number;
+  #transferAtMs = 0;
+  #isTransferring = false;
+  /** True if no other voter has taken over leadership since the disk filled up. */
+  #hasNoSuccessor = false;
+  #stopped = false;
+
+  constructor(deps: DiskSpaceMonitorDeps) {
+    this.#deps = deps;
+    this.#checkAtMs = deps.clock.now() + limits.diskCheckMs;
+  }
+
+  get isFull(): boolean {
+    return this.#space.isFull || (this.#deps.log.upkeep?.isFull() ?? false);
+  }
+
+  /**
+   * True if the leader's disk is full and no other voter could take over. Until that is known,
+   * writes wait.
+   */
+  get refusesGrowth(): boolean {
+    return this.isFull && this.#hasNoSuccessor;
+  }
+
+  tick(nowMs: number): void {
+    const { upkeep } = this.#deps.log;
+    if (upkeep === undefined || this.#stopped) return;
+    if (nowMs < this.#checkAtMs || this.#checking !== null) return;
+    this.#checkAtMs = nowMs + limits.diskCheckMs;
+    this.#checking = upkeep
+      .checkSpace()
+      .then((space) => this.#onChecked(space))
+      .catch((error: unknown) => {
+        if (!this.#stopped) this.#deps.owner.failed(error);
+      })
+      .finally(() => {
+        this.#checking = null;
+      });
+  }
+
+  /** Stops polling, and resolves when the running check has finished. */
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    await this.#checking;
+  }
+
+  #onChecked(space: DiskSpace): void {
+    if (this.#stopped) return;
+    const { logger, clock, core, snapshotWriter } = this.#deps;
+    const wasFull = this.#space.isFull;
+    this.#space = space;
+    const { isFull, freeBytes } = space;
+    if (isFull && !wasFull) {
+      const advice =
+        'writes are rejected while this node is leader and no other voter can take over; free disk space or delete files';
+      logger.error({ freeBytes, lowBytes: limits.diskLowBytes, advice }, 'disk is full');
+    } else if (wasFull && !isFull) {
+      logger.info({ freeBytes }, 'disk has free space again');
+      this.#transferAtMs = 0;
+      this.#hasNoSuccessor = false;
+    }
+    snapshotWriter.repairIfNeeded();
+    if (!isFull) return;
+    if (snapshotWriter.coverableBytes >= snapshotBytesMin) snapshotWriter.shorten();
+    if (core.role !== 'leader') {
+      this.#hasNoSuccessor = false;
+      this.#transferAtMs = 0;
+    }
+    if (core.role !== 'leader' || clock.now() < this.#transferAtMs || this.#isTransferring) return;
+    this.#transferAtMs = clock.now() + limits.diskTransferMs;
+    this.#isTransferring = true;
+    void this.#transferLeadership().finally(() => {
+      this.#isTransferring = false;
+    });
+  }
+
+  /** Tries each voter in turn. A voter whose disk is also full ignores the transfer. */
+  async #transferLeadership(): Promise<void> {
+    const { id, logger, core, owner } = this.#deps;
+    for (const to of core.membership.voters) {
+      if (to === id || this.#stopped || !this.isFull || core.role !== 'leader') continue;
+      try {
+        await owner.transferLeadership(to);
+        logger.info({ to }, 'transferred leadership because the disk is full');
+        this.#hasNoSuccessor = false;
+        return;
+      } catch (error) {
+        logger.debug({ to, error: String(error) }, 'leadership transfer failed');
+      }
+    }
+    this.#hasNoSuccessor = this.isFull && core.role === 'leader';
+  }
+}

@@ -1,0 +1,92 @@
+import type { BootNumber, NodeId, Term } from '../../../base/index.ts';
+import type { RefusalReason } from '../../../core/raft/index.ts';
+import type { NodeMessage } from '../../../protocol/index.ts';
+
+export type Forward = Extract<NodeMessage, { kind: 'forward' }>;
+
+/** The batches that one node has forwarded, in its latest boot and the latest term. */
+type ForwardHistory = {
+  readonly boot: BootNumber;
+  readonly term: Term;
+  /** Recent batch numbers, each with its rejection reason or `null`. */
+  readonly recent: Map<number, RefusalReason | null>;
+  highest: number;
+};
+
+/**
+ * A forwarded batch that was proposed to the Raft core, which has not yet accepted or rejected it.
+ */
+export type PendingForward = { readonly from: NodeId; readonly term: Term; readonly batch: number };
+
+/** The number of batches per node that are tracked. Older batches are treated as duplicates. */
+const recentMax = 8192;
+
+/**
+ * The leader's side of write forwarding. Proposes each batch to the core once, even if it arrives
+ * repeatedly or out of order, and records rejections so that they can be sent to the forwarding
+ * node.
+ */
+export class ForwardTracker {
+  readonly #histories = new Map<NodeId, ForwardHistory>();
+  readonly #pending = new Map<number, PendingForward>();
+
+  /**
+   * Returns `new` the first time a batch arrives. For a duplicate, returns the original rejection,
+   * or `repeat` if there was none.
+   */
+  classify(
+    from: NodeId,
+    boot: BootNumber,
+    { term, batch }: Forward,
+  ): 'new' | 'repeat' | { readonly refused: RefusalReason } {
+    let history = this.#histories.get(from);
+    if (
+      history === undefined ||
+      boot > history.boot ||
+      (boot === history.boot && term > history.term)
+    ) {
+      history = { boot, term, recent: new Map(), highest: 0 };
+      this.#histories.set(from, history);
+    }
+    if (boot < history.boot || term < history.term) return 'repeat';
+    if (batch <= history.highest - recentMax) return 'repeat';
+    const refused = history.recent.get(batch);
+    if (refused !== undefined) return refused === null ? 'repeat' : { refused };
+    recordBatch(history, batch);
+    return 'new';
+  }
+
+  opened(ref: number, forward: PendingForward): void {
+    this.#pending.set(ref, forward);
+  }
+
+  /**
+   * Removes and returns the forwarded batch that was proposed to the Raft core under the reference
+   * `ref`.
+   */
+  closed(ref: number): PendingForward | null {
+    const open = this.#pending.get(ref) ?? null;
+    this.#pending.delete(ref);
+    return open;
+  }
+
+  refused({ from, term, batch }: PendingForward, reason: RefusalReason): void {
+    const history = this.#histories.get(from);
+    if (history?.term === term && history.recent.has(batch)) history.recent.set(batch, reason);
+  }
+
+  forget(isMember: (id: NodeId) => boolean): void {
+    for (const id of this.#histories.keys()) if (!isMember(id)) this.#histories.delete(id);
+  }
+}
+
+function recordBatch(history: ForwardHistory, batch: number): void {
+  history.recent.set(batch, null);
+  history.highest = Math.max(history.highest, batch);
+  // Evict in bulk, because finding the first key of a `Map` scans past all keys that were deleted
+  // before it.
+  if (history.recent.size < 2 * recentMax) return;
+  for (const old of history.recent.keys()) {
+    if (old <= history.highest - recentMax) history.recent.delete(old);
+  }
+}

@@ -1,0 +1,156 @@
+import {
+  ClusterError,
+  isJoint,
+  type LogIndex,
+  type Membership,
+  type Term,
+} from '../../../base/index.ts';
+import type { Input, Position, RaftView, Receipt } from '../../../core/raft/index.ts';
+import { refusalError } from '../refusals.ts';
+
+type RequestKind = 'change' | 'transfer';
+
+type PendingChange = {
+  readonly kind: RequestKind;
+  readonly deadlineMs: number;
+  readonly resolve: () => void;
+  readonly reject: (error: ClusterError) => void;
+  /**
+   * The input for the core, or `null` once it was submitted. A request that times out before then
+   * is never submitted.
+   */
+  input: Input | null;
+  /** The log position of the change, once the core has appended it. */
+  at: { readonly first: LogIndex; readonly term: Term } | null;
+  /** True once the Raft core has accepted the leadership transfer. */
+  isInProgress: boolean;
+};
+
+/** Tracks pending membership changes and leadership transfers. There are only a few at a time. */
+export class MembershipChanges {
+  readonly #max: number;
+  readonly #waiting = new Map<number, PendingChange>();
+  #ref = 0;
+
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  get full(): boolean {
+    return this.#waiting.size >= this.#max;
+  }
+
+  /** Registers a request. Returns its reference and a promise for its outcome. */
+  open(
+    kind: RequestKind,
+    deadlineMs: number,
+    createInput: (ref: number) => Input,
+  ): { ref: number; done: Promise<void> } {
+    // Use negative references, since positive ones identify proposals.
+    const ref = --this.#ref;
+    const done = new Promise<void>((resolve, reject) => {
+      const state = { input: createInput(ref), at: null, isInProgress: false };
+      this.#waiting.set(ref, { kind, deadlineMs, resolve, reject, ...state });
+    });
+    return { ref, done };
+  }
+
+  /** Returns the inputs that have not been submitted to the core yet, in order. */
+  take(): Input[] {
+    const inputs: Input[] = [];
+    for (const waiting of this.#waiting.values()) {
+      if (waiting.input === null) continue;
+      inputs.push(waiting.input);
+      waiting.input = null;
+    }
+    return inputs;
+  }
+
+  receipt(receipt: Receipt, core: Pick<RaftView, 'leader' | 'membership'>): void {
+    const waiting = this.#waiting.get(receipt.ref);
+    if (waiting === undefined) return;
+    if (receipt.kind === 'appended') {
+      waiting.at = { first: receipt.first, term: receipt.term };
+    } else if (receipt.kind === 'refused') {
+      this.#waiting.delete(receipt.ref);
+      waiting.reject(refusalError(receipt.reason, receipt.detail, core));
+    } else if (waiting.kind === 'transfer') {
+      waiting.isInProgress = true;
+    } else {
+      this.#waiting.delete(receipt.ref);
+      waiting.resolve();
+    }
+  }
+
+  /**
+   * Resolves or rejects the pending changes that this membership completes. Call when it is applied
+   * to the tree.
+   */
+  applied(membership: Membership, at: Position): void {
+    if (isJoint(membership)) return;
+    for (const [ref, { at: appended, resolve, reject }] of this.#waiting) {
+      if (appended === null || at.index < appended.first) continue;
+      this.#waiting.delete(ref);
+      // An entry from another leader may have completed this change or replaced it.
+      if (at.term === appended.term) resolve();
+      else reject(unknownOutcome());
+    }
+  }
+
+  /**
+   * Settles the running transfers. They succeed if this node is no longer leader, and fail if the
+   * core aborted the transfer.
+   */
+  transfersEnded(led: 'on' | 'no more'): void {
+    for (const [ref, { kind, isInProgress, resolve, reject }] of this.#waiting) {
+      if (kind !== 'transfer' || !isInProgress) continue;
+      this.#waiting.delete(ref);
+      if (led === 'no more') resolve();
+      else
+        reject(
+          new ClusterError('ERR_TIMEOUT', 'Leadership transfer timed out: no voter took over'),
+        );
+    }
+  }
+
+  /**
+   * Fails requests that have timed out. If a stalled disk kept a request from reaching the core, it
+   * has no effect and never will. Otherwise the leader has changed, and the appended entry may or
+   * may not be committed.
+   */
+  expire(nowMs: number): void {
+    this.#failWhere(
+      ({ deadlineMs }) => deadlineMs <= nowMs,
+      () =>
+        new ClusterError(
+          'ERR_TIMEOUT',
+          'The membership change could not be started in time; nothing was changed',
+        ),
+    );
+  }
+
+  /**
+   * Fails all requests. Those that never reached the core get the given error; the others have an
+   * unknown outcome.
+   */
+  failAll(notStarted: ClusterError): void {
+    this.#failWhere(
+      () => true,
+      () => notStarted,
+    );
+  }
+
+  #failWhere(matches: (waiting: PendingChange) => boolean, notStarted: () => ClusterError): void {
+    for (const [ref, waiting] of this.#waiting) {
+      if (!matches(waiting)) continue;
+      this.#waiting.delete(ref);
+      waiting.reject(waiting.input !== null ? notStarted() : unknownOutcome());
+    }
+  }
+}
+
+const unknownOutcome = () =>
+  new ClusterError(
+    'ERR_OUTCOME_UNKNOWN',
+    'The membership change was started, but its outcome is unknown',
+  );

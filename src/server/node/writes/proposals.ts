@@ -1,0 +1,277 @@
+import {
+  assert,
+  type BootNumber,
+  type ClusterError,
+  Ring,
+  slowTransferMs,
+  type Term,
+} from '../../../base/index.ts';
+import type { Reply } from '../../../core/tree/index.ts';
+import { Counters } from '../counters.ts';
+import type { ProposalWaiter } from '../types.ts';
+
+/** A command from this node that has no outcome yet. */
+type PendingProposal = {
+  /** The command's sequence number in this boot, which is also stored in its entry. */
+  readonly n: number;
+  readonly bytes: Uint8Array;
+  readonly waiter: ProposalWaiter;
+  /** The bytes of the memory quota that the command has reserved. */
+  readonly reserved: number;
+  readonly proposedMs: number;
+  readonly deadlineMs: number;
+  /** The term whose leader received the command, or `null` while it is unsent. */
+  sentIn: Term | null;
+  /** The number of the batch that it was appended or forwarded in, or 0 while it is unsent. */
+  batch: number;
+};
+
+/** Commands that are submitted together. Either all of them are appended or none. */
+export type ProposalBatch = {
+  readonly batch: number;
+  readonly commands: readonly Uint8Array[];
+  /** The sequence number of the last command. */
+  readonly lastN: number;
+};
+
+/** The range of sequence numbers in a batch. It may also include commands of other batches. */
+type BatchRange = { readonly first: number; readonly last: number };
+
+const batchesPerBoot = 2 ** 32;
+
+/** Limits on the number and total size of pending commands (N3). */
+export type ProposalBounds = { readonly countMax: number; readonly bytesMax: number };
+
+/**
+ * Tracks this node's commands until their outcome is known.
+ *
+ * A command is sent only to the leader of one term. If an entry of a later term is applied here
+ * first, the command can never be committed, because all committed entries of the earlier term
+ * precede that entry. It then certainly had no effect, and is resubmitted under the same number. An
+ * outcome is unknown only after a timeout or a snapshot that skips entries.
+ *
+ * Invariant N2: each waiter is called once.
+ */
+export class Proposals {
+  readonly #bounds: ProposalBounds;
+  /** Indexed by sequence number, which is also deadline order. Completed commands are `null`. */
+  readonly #pending: Ring<PendingProposal>;
+  #size = 0;
+  /** The number of unsent commands, and a lower bound for their sequence numbers. */
+  #unsent = 0;
+  #unsentFrom: number;
+  #bytes = 0;
+  #reserved = 0;
+  /** Indexed by batch number. The oldest batches may already be complete. */
+  readonly #batches: Ring<BatchRange>;
+  readonly #counters: Counters;
+
+  /**
+   * Each boot has its own range of batch numbers; see `Proposals.take`. Sequence numbers start at
+   * `firstN`, which should be random, since a node on an outdated copy of its data directory can
+   * repeat a boot number.
+   */
+  constructor(
+    bounds: ProposalBounds,
+    boot: BootNumber,
+    counters: Counters = new Counters(),
+    firstN = 1,
+  ) {
+    this.#pending = new Ring(firstN);
+    this.#counters = counters;
+    this.#bounds = bounds;
+    this.#unsentFrom = firstN;
+    const before = boot * batchesPerBoot;
+    assert(
+      Number.isSafeInteger(before + batchesPerBoot),
+      'the batch numbers of this boot must be safe integers',
+    );
+    this.#batches = new Ring(before + 1);
+  }
+
+  get full(): boolean {
+    return this.#size >= this.#bounds.countMax || this.#bytes >= this.#bounds.bytesMax;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  /** Bytes of the memory quota that commands without an outcome have reserved. */
+  get reserved(): number {
+    return this.#reserved;
+  }
+
+  get hasUnsent(): boolean {
+    return this.#unsent > 0;
+  }
+
+  /** The number of unsent commands. */
+  get unsent(): number {
+    return this.#unsent;
+  }
+
+  get nextN(): number {
+    return this.#pending.end;
+  }
+
+  /** Adds a command. `bytes` must be encoded with `nextN` as the sequence number. */
+  add(
+    bytes: Uint8Array,
+    waiter: ProposalWaiter,
+    deadlineMs: number,
+    proposedMs = 0,
+    reserved = 0,
+  ): void {
+    assert(!this.full, 'N3: pending proposals must not exceed their limit');
+    const n = this.nextN;
+    const pending = { n, bytes, waiter, reserved, proposedMs, deadlineMs, sentIn: null, batch: 0 };
+    this.#pending.push(pending);
+    this.#size++;
+    this.#unsent++;
+    this.#bytes += bytes.length;
+    this.#reserved += reserved;
+  }
+
+  /**
+   * Takes up to `bytesMax` of unsent commands, oldest first, as a batch for the leader of `term`.
+   *
+   * Batch numbers are unique across boots, because a stalled leader may reject a batch from an
+   * earlier boot only now.
+   */
+  take(term: Term, bytesMax: number): ProposalBatch {
+    while ((this.#batches.at(this.#batches.first)?.last ?? Infinity) < this.#pending.first) {
+      this.#batches.shift();
+    }
+    const batch = this.#batches.end;
+    const commands: Uint8Array[] = [];
+    let bytes = 0;
+    let [first, last] = [0, 0];
+    this.#unsentFrom = Math.max(this.#unsentFrom, this.#pending.first);
+    for (; this.#unsent > 0; this.#unsentFrom++) {
+      const pending = this.#pending.at(this.#unsentFrom);
+      if (pending === null || pending.sentIn !== null) continue;
+      if (bytes > 0 && bytes + pending.bytes.length > bytesMax) break;
+      pending.sentIn = term;
+      pending.batch = batch;
+      this.#unsent--;
+      commands.push(pending.bytes);
+      bytes += pending.bytes.length;
+      last = pending.n;
+      if (first === 0) first = last;
+    }
+    this.#batches.push({ first, last });
+    return { batch, commands, lastN: last };
+  }
+
+  /** Returns true if the batch has no outcome yet. */
+  isOpen({ batch, lastN }: ProposalBatch): boolean {
+    return this.#pending.at(lastN)?.batch === batch;
+  }
+
+  /** Completes this node's command `n`. Never called for commands of other nodes. */
+  applied(n: number, reply: Reply, nowMs = 0): void {
+    const pending = this.#pending.at(n);
+    if (pending === null) return;
+    this.#remove(pending);
+    this.#counters.commitSeconds.observe((nowMs - pending.proposedMs) / 1000);
+    pending.waiter.applied(reply);
+  }
+
+  /**
+   * Requeues the commands that were sent in terms before `term`, which can no longer commit. Call
+   * when an entry of `term` is applied.
+   */
+  termApplied(term: Term): void {
+    for (const pending of this.#all()) {
+      if (pending.sentIn !== null && pending.sentIn < term) this.#requeue(pending);
+    }
+  }
+
+  /** Requeues a batch that was rejected for a transient reason. */
+  refused(batch: number): void {
+    for (const pending of this.#inBatch(batch)) this.#requeue(pending);
+  }
+
+  /** Fails the commands of a rejected batch, or only those that `matches` selects. */
+  failBatch(
+    batch: number,
+    error: ClusterError,
+    matches: (bytes: Uint8Array) => boolean = () => true,
+  ): void {
+    const failed = [...this.#inBatch(batch)].filter(({ bytes }) => matches(bytes));
+    this.#fail(failed, () => error);
+  }
+
+  /** Fails all sent commands. Call when a snapshot skips entries that may have contained them. */
+  jumped(error: ClusterError): void {
+    const failed = [...this.#all()].filter(({ sentIn }) => sentIn !== null);
+    this.#fail(failed, () => error);
+  }
+
+  /**
+   * Fails the commands that have timed out. The error depends on whether a command may have been
+   * appended.
+   *
+   * @param isTransferring data is moving over a slow peer link. A command then gets the time to
+   * cross such a link twice: to the leader, and back to a follower.
+   */
+  expire(nowMs: number, errorFor: (sent: boolean) => ClusterError, isTransferring = false): void {
+    for (const pending of this.#all()) {
+      const isInFlight = isTransferring && pending.sentIn !== null;
+      const extraMs = isInFlight ? 2 * slowTransferMs(pending.bytes.length) : 0;
+      if (pending.deadlineMs + extraMs > nowMs) break;
+      this.#remove(pending);
+      this.#counters.proposalsFailed += 1;
+      pending.waiter.failed(errorFor(pending.sentIn !== null));
+    }
+  }
+
+  failAll(errorFor: (sent: boolean) => ClusterError): void {
+    this.#fail([...this.#all()], ({ sentIn }) => errorFor(sentIn !== null));
+  }
+
+  /** Yields the pending commands in sequence order. */
+  *#all(first = this.#pending.first, end = this.#pending.end): Generator<PendingProposal, void> {
+    for (let n = first; n < end; n++) {
+      const pending = this.#pending.at(n);
+      if (pending !== null) yield pending;
+    }
+  }
+
+  /** Yields the pending commands of one batch, without scanning what may be thousands of others. */
+  *#inBatch(batch: number): Generator<PendingProposal, void> {
+    const span = this.#batches.at(batch);
+    if (span === null) return;
+    for (const pending of this.#all(span.first, span.last + 1)) {
+      if (pending.batch === batch) yield pending;
+    }
+  }
+
+  #remove({ n, bytes, reserved, sentIn }: PendingProposal): void {
+    const pending = this.#pending;
+    if (pending.at(n) === null) return;
+    pending.clear(n);
+    this.#size--;
+    if (sentIn === null) this.#unsent--;
+    this.#bytes -= bytes.length;
+    this.#reserved -= reserved;
+    while (pending.first < pending.end && pending.at(pending.first) === null) pending.shift();
+  }
+
+  #requeue(pending: PendingProposal): void {
+    pending.sentIn = null;
+    pending.batch = 0;
+    this.#unsent++;
+    this.#unsentFrom = Math.min(this.#unsentFrom, pending.n);
+  }
+
+  #fail(
+    failed: readonly PendingProposal[],
+    errorFor: (pending: PendingProposal) => ClusterError,
+  ): void {
+    for (const pending of failed) this.#remove(pending);
+    this.#counters.proposalsFailed += failed.length;
+    for (const pending of failed) pending.waiter.failed(errorFor(pending));
+  }
+}

@@ -1,0 +1,417 @@
+import {
+  type BootNumber,
+  type ClusterError,
+  isMember,
+  limits,
+  type NodeId,
+  noSession,
+  type Prng,
+  type Term,
+} from '../../../base/index.ts';
+import type { Receipt, RefusalReason } from '../../../core/raft/index.ts';
+import {
+  type Author,
+  authorsVersion,
+  type Command,
+  type InSession,
+  type Reply,
+  type TreeState,
+} from '../../../core/tree/index.ts';
+import { decodeEnvelope, encodeEnvelope } from '../../../protocol/index.ts';
+import type { CommonDeps } from '../common.ts';
+import {
+  awaitingSeeds,
+  checkVersion,
+  diskFull,
+  diverged,
+  grows,
+  isLargeBatch,
+  leaderOverloaded,
+  outcomeError,
+  overloaded,
+  unavailableError,
+} from '../refusals.ts';
+import type { ProposalWaiter } from '../types.ts';
+import { countMissingVoters } from './first-voters.ts';
+import { type Forward, ForwardTracker, type PendingForward } from './forward-tracker.ts';
+import { GroupCommit } from './group-commit.ts';
+import { type ProposalBatch, Proposals } from './proposals.ts';
+import { mayGrow, type Quota } from './quota.ts';
+
+export type WritesDeps = CommonDeps & {
+  readonly prng: Prng;
+  readonly applier: { readonly state: TreeState };
+  readonly wallMs: (() => number) | null;
+  readonly quota: Quota;
+  readonly snapshotWriter: { readonly isLogFull: boolean };
+  /** A leader with a full disk accepts no writes that add data. */
+  readonly diskSpace: { readonly isFull: boolean; readonly refusesGrowth: boolean };
+};
+
+type ReceivedForward = {
+  readonly from: NodeId;
+  readonly boot: BootNumber;
+  readonly forward: Forward;
+};
+
+/** A batch that was forwarded to the leader. It is resent unchanged if it gets no outcome. */
+type ForwardedBatch = ProposalBatch & {
+  readonly to: NodeId;
+  readonly term: Term;
+  sentAtMs: number;
+  pauseMs: number;
+  /** True if a link to the leader has closed since the batch was sent. */
+  mayBeLost: boolean;
+};
+
+/**
+ * The upper bound for the random first sequence number. It is low enough that later numbers remain
+ * small integers in V8.
+ */
+const firstNMax = 2 ** 29;
+/** Session fields for a request without a session. */
+const withoutSession: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
+/** The maximum size of a local or forwarded batch. A batch always has at least one command. */
+const batchBytesMax = limits.appendBytesMax;
+/**
+ * The delay before resubmitting a batch that was rejected for a transient reason, such as a change
+ * of leader.
+ */
+const retryMs = limits.tickMs;
+/**
+ * The initial delay before resending a forwarded batch, which a closed link may have lost. The
+ * leader ignores duplicates. The delay doubles each time, so that a slow leader is not flooded.
+ */
+const resendMs = 500;
+/** The first version of the peer protocol with the rejection reason `quota`. */
+const quotaPeerVersion = 5;
+
+/**
+ * Gets commands into the log: submits this node's commands to the leader and, on the leader,
+ * appends the commands that other nodes forward. All commands that arrived since the last loop
+ * iteration form one batch.
+ */
+export class Writes {
+  readonly #deps: WritesDeps;
+  /** The term on disk at startup. All entries that this boot appends have later terms. */
+  readonly #bootTerm: Term;
+  readonly #proposals: Proposals;
+  readonly #forwards = new ForwardTracker();
+  readonly #groupCommit: GroupCommit;
+  #arrived: ReceivedForward[] = [];
+  #arrivedBytes = 0;
+  /** The size of this node's unsent commands. */
+  #ownBytes = 0;
+  #forwarded: ForwardedBatch[] = [];
+  #ref = 0;
+  #retryAtMs = 0;
+  /**
+   * Until this time, the leader's disk is assumed to be full and writes that add data are rejected
+   * locally.
+   */
+  #fullUntilMs = 0;
+
+  constructor(deps: WritesDeps, bootTerm: Term) {
+    const { boot, prng, clock, counters, memory, owner } = deps;
+    this.#deps = deps;
+    this.#bootTerm = bootTerm;
+    this.#groupCommit = new GroupCommit((ms) => void clock.after(ms, owner.wake));
+    const bounds = { countMax: memory.pendingRequests, bytesMax: memory.proposalBytes };
+    this.#proposals = new Proposals(bounds, boot, counters, 1 + prng.below(firstNMax));
+  }
+
+  /** The number of this node's commands that have no outcome yet. */
+  get waiting(): number {
+    return this.#proposals.size;
+  }
+
+  /** No command is appended while this is above 0. */
+  get missingVoters(): number {
+    const { applier, options } = this.#deps;
+    return options.seedCount ? countMissingVoters(applier.state, options.seedCount) : 0;
+  }
+
+  propose(
+    command: Command,
+    waiter: ProposalWaiter,
+    nowMs: number,
+    inSession: InSession = withoutSession,
+    author: Author | null = null,
+  ): void {
+    if (this.#proposals.full) {
+      this.#deps.counters.proposalsFailed += 1;
+      waiter.failed(overloaded('proposals', this.#deps.memory.pendingRequests));
+      return;
+    }
+    // The behaviour version, which determines who may use a lease, is not known yet.
+    if (author !== null && this.#deps.applier.state.lineage === null) {
+      this.#deps.counters.proposalsFailed += 1;
+      waiter.failed(unavailableError('empty'));
+      return;
+    }
+    if (nowMs < this.#fullUntilMs && grows(command)) {
+      this.#deps.counters.proposalsFailed += 1;
+      waiter.failed(diskFull());
+      return;
+    }
+    const reserved =
+      checkVersion(command, this.#deps.applier.state.behaviourVersion) ??
+      this.#deps.quota.admit(command, inSession, this.#proposals.reserved);
+    if (typeof reserved !== 'number') {
+      this.#deps.counters.proposalsFailed += 1;
+      waiter.failed(reserved);
+      return;
+    }
+    const { session, seq, ackedBelow } = inSession;
+    const { id, boot, options, applier, wallMs } = this.#deps;
+    const by = applier.state.behaviourVersion < authorsVersion ? null : author;
+    const wallSeconds = by === null || wallMs === null ? 0 : Math.floor(wallMs() / 1000);
+    const origin = { node: id, boot, n: this.#proposals.nextN };
+    // List the fields explicitly: with a spread plus extra fields, V8 creates a new object shape
+    // each time, which costs a microsecond.
+    const bytes = encodeEnvelope({
+      origin,
+      session,
+      seq,
+      ackedBelow,
+      by,
+      wallSeconds,
+      command,
+    });
+    this.#proposals.add(bytes, waiter, nowMs + options.requestTimeoutMs, nowMs, reserved);
+    this.#ownBytes += bytes.length;
+  }
+
+  /** Queues a batch from a node that considers this node the leader. */
+  arrived(from: NodeId, boot: BootNumber, forward: Forward): void {
+    // The queue fills up only while this node's disk is stalled. The sender will resend the batch.
+    if (this.#arrivedBytes >= this.#deps.memory.arrivedBytes) return;
+    for (const bytes of forward.commands) this.#arrivedBytes += bytes.length;
+    this.#arrived.push({ from, boot, forward });
+  }
+
+  /** Submits the queued commands to the core, or forwards them to the leader. */
+  submit(nowMs: number): void {
+    const hasArrived = this.#arrived.length > 0;
+    const hasOwn = this.#proposals.hasUnsent && nowMs >= this.#retryAtMs;
+    if ((!hasArrived && !hasOwn) || !this.#isDue(nowMs)) return;
+    if (hasArrived) this.#submitArrived(nowMs);
+    if (hasOwn) this.#submitOwn(nowMs);
+  }
+
+  /** The leader waits to form a group commit. Other nodes forward immediately. */
+  #isDue(nowMs: number): boolean {
+    const { core } = this.#deps;
+    if (core.role !== 'leader') return true;
+    let waiting = this.#proposals.unsent;
+    for (const { forward } of this.#arrived) waiting += forward.commands.length;
+    const bytes = this.#arrivedBytes + this.#ownBytes;
+    return this.#groupCommit.shouldFlush(waiting, bytes, core.last.index - core.commitIndex, nowMs);
+  }
+
+  /** Handles the Raft core's acceptance or rejection of a batch. */
+  receipt(receipt: Receipt, nowMs: number): void {
+    const forward = this.#forwards.closed(receipt.ref);
+    if (forward !== null && receipt.kind === 'refused') {
+      this.#refuse(forward, receipt.reason, nowMs);
+    }
+  }
+
+  /**
+   * Handles the rejection of one of this node's batches. None of its commands was or will be
+   * appended.
+   */
+  refused(batch: number, reason: RefusalReason, nowMs: number): void {
+    if (reason === 'overloaded') {
+      this.#proposals.failBatch(batch, leaderOverloaded());
+      return;
+    }
+    if (reason === 'diskFull') {
+      this.#fullUntilMs = nowMs + limits.diskCheckMs;
+      this.#proposals.failBatch(batch, diskFull(), bytesGrow);
+    }
+    if (reason === 'quota')
+      this.#proposals.failBatch(batch, this.#deps.quota.exceeded(), bytesMayGrow);
+    this.#proposals.refused(batch);
+    this.#retryAtMs = nowMs + retryMs;
+  }
+
+  /** Completes this node's command `n`, which was just applied. */
+  applied(n: number, reply: Reply): void {
+    this.#proposals.applied(n, reply, this.#deps.clock.now());
+  }
+
+  /** Called when the first entry of `term` is applied. */
+  termApplied(term: Term): void {
+    this.#proposals.termApplied(term);
+  }
+
+  /**
+   * Fails the submitted commands, because a snapshot skipped entries that may have contained them.
+   */
+  jumped(): void {
+    this.#proposals.jumped(outcomeError(true, this.#deps.options.requestTimeoutMs));
+  }
+
+  /**
+   * Fails all pending commands, because a diverged tree would give wrong replies. Submitted
+   * commands may still commit.
+   */
+  diverged(): void {
+    this.#proposals.failAll((sent) =>
+      sent ? outcomeError(true, this.#deps.options.requestTimeoutMs) : diverged(),
+    );
+  }
+
+  forget(isKnown: (id: NodeId) => boolean): void {
+    this.#forwards.forget(isKnown);
+  }
+
+  linkClosed(peer: NodeId): void {
+    for (const forwarded of this.#forwarded) forwarded.mayBeLost ||= forwarded.to === peer;
+  }
+
+  /**
+   * Times out commands and resends forwarded batches. Call periodically with the current `term`;
+   * batches from earlier terms are requeued by `termApplied`.
+   *
+   * @param progressAtMs  when a slow message to or from a peer last made progress.
+   */
+  expire(nowMs: number, term: Term, progressAtMs = Number.NEGATIVE_INFINITY): void {
+    this.#deps.quota.refresh();
+    const { requestTimeoutMs } = this.#deps.options;
+    const isTransferring = nowMs - progressAtMs < requestTimeoutMs;
+    const toError = (sent: boolean): ClusterError =>
+      !sent && this.missingVoters > 0
+        ? awaitingSeeds(this.missingVoters)
+        : outcomeError(sent, requestTimeoutMs);
+    this.#proposals.expire(nowMs, toError, isTransferring);
+    if (this.#forwarded.length === 0) return;
+    this.#forwarded = this.#forwarded.filter((forwarded) => this.#proposals.isOpen(forwarded));
+    for (const forwarded of this.#forwarded) {
+      if (forwarded.term !== term) continue;
+      // Do not resend while the batch may still be in transit: the duplicate would queue behind it
+      // and delay everything else on a slow link.
+      const waitsSinceMs = forwarded.mayBeLost
+        ? forwarded.sentAtMs
+        : Math.max(forwarded.sentAtMs, progressAtMs);
+      if (nowMs - waitsSinceMs < forwarded.pauseMs) continue;
+      forwarded.mayBeLost = false;
+      forwarded.sentAtMs = nowMs;
+      forwarded.pauseMs *= 2;
+      this.#forward(forwarded);
+    }
+  }
+
+  endAll(): void {
+    this.#arrived = [];
+    this.#proposals.failAll((sent) =>
+      sent ? outcomeError(true, this.#deps.options.requestTimeoutMs) : unavailableError('stopped'),
+    );
+  }
+
+  #submitOwn(nowMs: number): void {
+    const { id, core } = this.#deps;
+    const { term, leader } = core;
+    if (leader === null) return;
+    if (this.missingVoters > 0) {
+      this.#retryAtMs = nowMs + retryMs;
+      return;
+    }
+    this.#ownBytes = 0;
+    // A batch that is rejected synchronously is requeued, so check the retry time on every pass.
+    while (this.#proposals.hasUnsent && nowMs >= this.#retryAtMs) {
+      const { batch, commands, lastN } = this.#proposals.take(term, batchBytesMax);
+      if (leader === id) {
+        this.#append(id, { term, batch, commands }, nowMs);
+      } else {
+        const [sentAtMs, pauseMs] = [nowMs, resendMs];
+        const forwarded = {
+          batch,
+          commands,
+          lastN,
+          to: leader,
+          term,
+          sentAtMs,
+          pauseMs,
+          mayBeLost: false,
+        };
+        this.#forwarded.push(forwarded);
+        this.#forward(forwarded);
+      }
+    }
+  }
+
+  #forward({ to, term, batch, commands }: ForwardedBatch): void {
+    this.#deps.outbox.add(to, { kind: 'forward', term, batch, commands });
+  }
+
+  #submitArrived(nowMs: number): void {
+    const arrived = this.#arrived;
+    this.#arrived = [];
+    this.#arrivedBytes = 0;
+    for (const { from, boot, forward } of arrived) {
+      if (forward.commands.length === 0 || this.#isStale(from, forward.term)) continue;
+      const result = this.#forwards.classify(from, boot, forward);
+      if (result === 'new') this.#append(from, forward, nowMs);
+      else if (result !== 'repeat') this.#sendRefusal(from, forward, result.refused);
+    }
+  }
+
+  /** Proposes a local or forwarded batch to the core. */
+  #append(
+    from: NodeId,
+    { term, batch, commands }: Pick<Forward, 'term' | 'batch' | 'commands'>,
+    nowMs: number,
+  ): void {
+    const { id, core, diskSpace, links, quota, clusterTime } = this.#deps;
+    const forward = { from, term, batch };
+    // The sender treats this reason as transient, and submits the batch again.
+    if (this.missingVoters > 0) return this.#refuse(forward, 'transferring', nowMs);
+    if (core.role === 'leader' && diskSpace.isFull && commands.some(bytesGrow)) {
+      return this.#refuse(forward, diskSpace.refusesGrowth ? 'diskFull' : 'transferring', nowMs);
+    }
+    if (from !== id && core.role === 'leader' && quota.rejectsForwarded(commands)) {
+      // Older followers cannot read the reason `quota`; they treat `diskFull` the same way.
+      const knowsQuota = (links.versionOf(from) ?? 0) >= quotaPeerVersion;
+      return this.#refuse(forward, knowsQuota ? 'quota' : 'diskFull', nowMs);
+    }
+    const isLogFull = core.role === 'leader' && this.#deps.snapshotWriter.isLogFull;
+    if (isLogFull && isLargeBatch(commands.map(({ length }) => length))) {
+      return this.#refuse(forward, 'overloaded', nowMs);
+    }
+    const ref = ++this.#ref;
+    this.#forwards.opened(ref, forward);
+    core.step({ kind: 'propose', ref, commands, time: clusterTime(), onlyInTerm: term });
+  }
+
+  #refuse(forward: PendingForward, reason: RefusalReason, nowMs: number): void {
+    if (forward.from === this.#deps.id) return this.refused(forward.batch, reason, nowMs);
+    this.#forwards.refused(forward, reason);
+    this.#sendRefusal(forward.from, forward, reason);
+  }
+
+  #sendRefusal(
+    to: NodeId,
+    { term, batch }: Pick<Forward, 'term' | 'batch'>,
+    reason: RefusalReason,
+  ): void {
+    this.#deps.outbox.add(to, { kind: 'forwardRefused', term, batch, reason });
+  }
+
+  /**
+   * Returns true if the batch may be a duplicate that this node cannot recognise: it has no record
+   * of earlier terms, earlier boots or removed nodes. Such a batch is dropped silently, since a
+   * rejection would be false if the original was appended. The sender resubmits it once it sees an
+   * entry of a later term.
+   */
+  #isStale(from: NodeId, targetTerm: Term): boolean {
+    const { core } = this.#deps;
+    return (
+      targetTerm < core.term || targetTerm <= this.#bootTerm || !isMember(core.membership, from)
+    );
+  }
+}
+
+const bytesGrow = (bytes: Uint8Array): boolean => grows(decodeEnvelope(bytes).command);
+const bytesMayGrow = (bytes: Uint8Array): boolean => mayGrow(decodeEnvelope(bytes).command);

@@ -1,0 +1,200 @@
+// Encodes the start of a segment file: the header with its owner and log position, and the ring
+// buffer that records recent syncs.
+import { crc32 } from 'node:zlib';
+import {
+  assert,
+  concatBytes,
+  type Lineage,
+  type LogIndex,
+  logIndex,
+  type NodeId,
+  term,
+} from '../../../base/index.ts';
+import type { Position } from '../../../core/raft/index.ts';
+import type { ReadableFile } from '../../../io/interfaces/index.ts';
+import { Reader } from '../../../protocol/index.ts';
+import { encodeLineage, readLineage } from '../identity.ts';
+import { unwrap, wrap } from './envelope.ts';
+import {
+  encodePosition,
+  encodeText,
+  encodeU32,
+  encodeU64,
+  readNodeId,
+  readU64,
+  toDataView,
+  writeU64,
+} from './fields.ts';
+import {
+  headerBytes,
+  headerCopyOffsets,
+  nextMarkerBytes,
+  nextMarkerOffset,
+  ringSlotBytes,
+  ringSlots,
+} from './layout.ts';
+
+export type SegmentHeader = {
+  readonly nodeId: NodeId;
+  /** `null` in segments created before the node knew its cluster. */
+  readonly lineage: Lineage | null;
+  /** Segments are numbered consecutively from 1. */
+  readonly number: number;
+  /** The last log position before this segment. */
+  readonly previous: Position;
+  /** The latest snapshot that the log was restarted from. Has index 0 if there was no restart. */
+  readonly base: Position;
+  /** The number and final checksum of the preceding sync. Both are 0 at the start of the log. */
+  readonly previousSync: number;
+  readonly previousChecksum: number;
+};
+
+/**
+ * Version 1: node id, lineage, number, previous index and term, base index and term, previous sync,
+ * previous checksum.
+ */
+const format = { magic: 'dzr-wlog', version: 1 };
+
+/**
+ * Encodes the header block, which has two copies of the header. The envelope's checksum seeds all
+ * other checksums in the segment.
+ */
+export function encodeHeader(header: SegmentHeader): Uint8Array {
+  const fields = [
+    encodeText(header.nodeId),
+    encodeLineage(header.lineage),
+    encodeU64(header.number),
+    encodePosition(header.previous),
+    encodePosition(header.base),
+    encodeU64(header.previousSync),
+    encodeU32(header.previousChecksum),
+  ];
+  const wrapped = wrap(format, concatBytes(fields));
+  assert(
+    headerCopyOffsets[1] + wrapped.length <= nextMarkerOffset,
+    'both copies of the header must fit in the block',
+  );
+  const block = new Uint8Array(headerBytes);
+  for (const at of headerCopyOffsets) block.set(wrapped, at);
+  return block;
+}
+
+/**
+ * Returns the header and checksum seed from an intact copy, or a description of the corruption if
+ * there is none.
+ */
+export function decodeHeader(
+  block: Uint8Array,
+): { readonly header: SegmentHeader; readonly seed: number } | string {
+  const [first, second] = headerCopyOffsets.map((at) => unwrap(format, block.subarray(at)));
+  const unwrapped = typeof first === 'string' && typeof second !== 'string' ? second : first;
+  if (unwrapped === undefined || typeof unwrapped === 'string') return unwrapped ?? '';
+  const reader = new Reader(unwrapped.body, 'the header of a segment');
+  const header = {
+    nodeId: readNodeId(reader),
+    lineage: readLineage(reader),
+    number: reader.whole(),
+    previous: readPosition(reader),
+    base: readPosition(reader),
+    previousSync: reader.whole(),
+    previousChecksum: reader.u32(),
+  };
+  return { header, seed: unwrapped.checksum };
+}
+
+/**
+ * The format of the next-segment marker. A segment durably names its successor before the successor
+ * receives any entries, so that a missing last segment can be detected. Without the marker, the log
+ * would simply appear to end earlier.
+ */
+const nextFormat = { magic: 'dzr-next', version: 1 };
+
+export type NextSegmentMarker = {
+  readonly number: number;
+  /**
+   * The lowest index at which the log ended while this segment was active, which tells readers how
+   * far back its truncations reach. `null` if the log was restarted in this segment, or if an
+   * earlier release omitted the field.
+   */
+  readonly lowest: LogIndex | null;
+};
+
+/** Encodes the next-segment marker. `null` clears it. */
+export function encodeNextMarker(next: NextSegmentMarker | null): Uint8Array {
+  const bytes = new Uint8Array(nextMarkerBytes);
+  if (next === null) return bytes;
+  const { number, lowest } = next;
+  bytes.set(
+    wrap(
+      nextFormat,
+      concatBytes([number, lowest].filter((value) => value !== null).map(encodeU64)),
+    ),
+  );
+  return bytes;
+}
+
+/** Decodes the next-segment marker. Returns `null` if it is absent or unreadable. */
+export function decodeNextMarker(block: Uint8Array): NextSegmentMarker | null {
+  const unwrapped = unwrap(
+    nextFormat,
+    block.subarray(nextMarkerOffset, nextMarkerOffset + nextMarkerBytes),
+  );
+  if (typeof unwrapped === 'string') return null;
+  const view = toDataView(unwrapped.body);
+  if (view.byteLength < 8 || !areSafe(view, Math.min(2, view.byteLength >> 3))) return null;
+  const lowest = unwrapped.body.length < 16 ? null : logIndex(readU64(view, 8));
+  return { number: readU64(view, 0), lowest };
+}
+
+/** Returns true if the first `count` 8-byte numbers are safe integers. */
+const areSafe = (view: DataView, count: number): boolean =>
+  Array.from({ length: count }, (_, i) => readU64(view, 8 * i)).every(Number.isSafeInteger);
+
+const readPosition = (reader: Reader): Position => ({
+  index: logIndex(reader.whole()),
+  term: term(reader.whole()),
+});
+
+/**
+ * One slot in a segment's ring buffer of recent syncs. It records the last log position after a
+ * sync, and is written in that sync but to a sector far from the records. If the records are
+ * unreadable, the slot still shows that they were written.
+ */
+export type RingEntry = {
+  readonly sync: number;
+  readonly last: Position;
+  /** The offset at which the sync's records end. */
+  readonly end: number;
+  readonly checksum: number;
+};
+
+export const ringEntryBytes = 40;
+
+export function encodeRingEntry(into: Uint8Array, entry: RingEntry, seed: number): void {
+  const view = toDataView(into);
+  writeU64(view, 0, entry.sync);
+  writeU64(view, 8, entry.last.index);
+  writeU64(view, 16, entry.last.term);
+  writeU64(view, 24, entry.end);
+  view.setUint32(32, entry.checksum, true);
+  view.setUint32(36, crc32(into.subarray(0, 36), seed), true);
+}
+
+/** Returns the intact slots of the segment's ring of recent syncs, ignoring corrupt ones. */
+export async function readRing(file: ReadableFile, seed: number): Promise<readonly RingEntry[]> {
+  const bytes = await file.read(headerBytes, ringSlots * ringSlotBytes);
+  const entries: RingEntry[] = [];
+  for (let at = 0; at + ringEntryBytes <= bytes.length; at += ringSlotBytes) {
+    const slot = bytes.subarray(at, at + ringEntryBytes);
+    const view = toDataView(slot);
+    if (view.getUint32(36, true) !== crc32(slot.subarray(0, 36), seed)) continue;
+    if (!areSafe(view, 4)) continue;
+    entries.push({
+      sync: readU64(view, 0),
+      last: { index: logIndex(readU64(view, 8)), term: term(readU64(view, 16)) },
+      end: readU64(view, 24),
+      checksum: view.getUint32(32, true),
+    });
+  }
+  return entries;
+}

@@ -1,0 +1,264 @@
+// Checks a data directory for an operator. Uses the same code as recovery, but modifies nothing.
+import type { Lineage } from '../../../base/index.ts';
+import type { Position } from '../../../core/raft/index.ts';
+import type { Disk } from '../../../io/interfaces/index.ts';
+import { openExisting, withFile } from '../files.ts';
+import { names, tailCopyPath } from '../format/layout.ts';
+import { readHardState, type SavedState } from '../hard-state.ts';
+import { readIdentity } from '../identity.ts';
+import { type RejoinNote, readRejoinNote } from '../rejoin.ts';
+import { isGap, listSegments } from '../segments.ts';
+import { listSnapshots, type StoredSnapshot } from '../snapshot-list.ts';
+import { wasUsed } from '../used.ts';
+import { CorruptError, type Damage, rejoinAsNewAdvice } from './corrupt.ts';
+import { type ExaminedDataDir, examine } from './examine.ts';
+import { readTailCopy } from './rewrite-tail.ts';
+
+/**
+ * `sound`: intact. `damaged`: a node can still start. `unusable`: a node cannot start under this
+ * id.
+ */
+export type DataDirVerdict = 'sound' | 'damaged' | 'unusable';
+
+export type DataDirProblem = Damage & {
+  /** Whether a node can still start despite this problem. */
+  readonly verdict: Exclude<DataDirVerdict, 'sound'>;
+  /** The consequence and the recommended action. */
+  readonly means: string;
+};
+
+export type SegmentReport = {
+  readonly path: string;
+  readonly bytes: number;
+  /** The last log position before this segment, or `null` if the header is unreadable. */
+  readonly from: Position | null;
+  /** The last log position at the end of this segment, or `null` if it is unknown. */
+  readonly to: Position | null;
+};
+
+export type SnapshotReport = Position & {
+  readonly path: string;
+  readonly bytes: number;
+  /**
+   * True if the snapshot is known to belong to this log: the log contained its position or was
+   * restarted from it.
+   */
+  readonly vouched: boolean;
+};
+
+export type DataDirReport = {
+  readonly folder: string;
+  readonly verdict: DataDirVerdict;
+  readonly nodeId: string | null;
+  readonly clusterName: string | null;
+  readonly lineage: Lineage | null;
+  /**
+   * The node's saved state: its term, vote, boot number, and any position that it may have
+   * acknowledged but can no longer read.
+   */
+  readonly vows: SavedState | null;
+  /** The last readable position, or `null` if the log could not be examined. */
+  readonly last: Position | null;
+  readonly segments: readonly SegmentReport[];
+  readonly snapshots: readonly SnapshotReport[];
+  readonly rejoin: RejoinNote | null;
+  /**
+   * Paths of the directory's earlier contents and of copies of corrupt files, retained for
+   * diagnosis.
+   */
+  readonly aside: readonly string[];
+  readonly damagedCopies: readonly string[];
+  readonly problems: readonly DataDirProblem[];
+};
+
+/**
+ * Reads everything that recovery would read. The caller must hold the directory's lock.
+ *
+ * @throws ERR_DISK_FAILED on an I/O error.
+ */
+export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
+  const problems: DataDirProblem[] = [];
+  const attempt = async <T>(run: () => Promise<T>): Promise<T | null> => {
+    try {
+      return await run();
+    } catch (error) {
+      if (!(error instanceof CorruptError)) throw error;
+      problems.push({ ...error.damage, verdict: 'unusable', means: error.advice });
+      return null;
+    }
+  };
+  const identity = await attempt(() => readIdentity(disk));
+  const rejoin = await attempt(() => readRejoinNote(disk));
+  const known = identity !== null || problems.length > 0;
+  if (!known && rejoin === null)
+    await attempt(async () => problems.push(await missingIdentityProblem(disk)));
+  const hardState = identity && (await attempt(() => readHardState(disk, identity.nodeId)));
+  if (hardState?.damage) problems.push({ ...hardState.damage, ...singleSlotDamage });
+  const state = hardState?.newest.state ?? null;
+  const again = await attempt(() => readTailCopy(disk));
+  if (again !== null) problems.push(interruptedStartProblem(again));
+  // The tail of the log may be half rewritten, so it cannot be checked until the next start
+  // completes the rewrite.
+  const isReadable = again === null || typeof again === 'string';
+  const examined =
+    identity && state && isReadable ? await attempt(() => examine(disk, identity, state)) : null;
+  problems.push(...(examined === null ? [] : listProblems(examined)));
+  const segments = (await attempt(() => segmentReports(disk, examined))) ?? [];
+  const snapshots =
+    examined?.snapshots ?? (await attempt(() => listSnapshots(disk, identity?.nodeId ?? null)));
+  if (examined === null) {
+    for (const { error } of snapshots?.damaged ?? []) {
+      problems.push({ ...error.damage, verdict: 'unusable', means: error.advice });
+    }
+  }
+  return {
+    folder: disk.name,
+    verdict: worstVerdict(problems),
+    nodeId: identity?.nodeId ?? null,
+    clusterName: identity?.clusterName ?? null,
+    lineage: identity?.lineage ?? null,
+    vows: state && { ...state, suspect: examined?.suspect ?? state.suspect },
+    last: examined && getLastPosition(examined),
+    segments,
+    snapshots: await Promise.all((snapshots?.held ?? []).map((one) => snapshotReport(disk, one))),
+    rejoin,
+    aside: (await disk.list(names.aside)).map((name) => `${names.aside}/${name}`),
+    damagedCopies: (await disk.list(names.damaged)).map((name) => `${names.damaged}/${name}`),
+    problems: deduplicate(problems),
+  };
+}
+
+const singleSlotDamage = {
+  verdict: 'damaged',
+  means: 'the other slot is intact, so nothing is lost; the next start rewrites both',
+} as const;
+
+const interruptedStartProblem = (again: object | string): DataDirProblem => ({
+  file: tailCopyPath,
+  offset: 0,
+  expected: 'no file',
+  found: typeof again === 'string' ? again : 'a copy of the end of the log',
+  verdict: 'damaged',
+  means:
+    typeof again === 'string'
+      ? 'a start was interrupted and its copy of the end of the log is damaged; any data loss is detected in the log itself, and the next start removes the copy'
+      : 'a start was interrupted while rewriting the end of the log; nothing is lost; start the node to complete the rewrite',
+});
+
+async function missingIdentityProblem(disk: Disk): Promise<DataDirProblem> {
+  const used = await wasUsed(disk);
+  return {
+    file: names.identity,
+    offset: 0,
+    expected: 'the identity of a node',
+    found: 'no file',
+    verdict: 'unusable',
+    means: used
+      ? `this directory was used by a node, but its identity file is missing: restore "${names.identity}"; otherwise ${rejoinAsNewAdvice}`
+      : 'this is not a data directory, or no node has ever started in it',
+  };
+}
+
+function listProblems({ image, snapshots, suspect }: ExaminedDataDir): DataDirProblem[] {
+  const { covered, damage, dirtyTo, mark, last } = image;
+  const problems: DataDirProblem[] = covered.map(({ resumedAt: _, ...place }) => ({
+    ...place,
+    verdict: 'damaged',
+    means: 'a snapshot covers this range, so nothing is lost; the next compaction removes it',
+  }));
+  for (const { error } of snapshots.damaged) {
+    const means = 'the log covers this snapshot; the next start moves it to "damaged"';
+    problems.push({ ...error.damage, verdict: 'damaged', means });
+  }
+  if (damage !== null) {
+    const isKnown = image.suspect === null || suspect === null;
+    const means = isKnown ? knownEndAdvice : formatSuspectAdvice(suspect);
+    problems.push({ ...damage, verdict: 'damaged', means });
+  } else if (dirtyTo > mark.offset) {
+    problems.push({
+      file: last.path,
+      offset: mark.offset,
+      expected: 'zeros after the end of the log',
+      found: `${dirtyTo - mark.offset} bytes of an incomplete sync`,
+      verdict: 'damaged',
+      means: 'a crash interrupted a write that was never acknowledged; the next start truncates it',
+    });
+  }
+  if (suspect !== null && image.suspect === null) {
+    problems.push({
+      file: names.hardState,
+      offset: 0,
+      expected: `a log that reaches index ${suspect.index} of term ${suspect.term}`,
+      found: `a log that ends at index ${image.replay.extent.last.index}`,
+      verdict: 'damaged',
+      means: formatSuspectAdvice(suspect),
+    });
+  }
+  return problems;
+}
+
+const knownEndAdvice =
+  'the end of the log is known from other records, so nothing is lost; the next start repairs it';
+
+const formatSuspectAdvice = ({ index, term }: Position): string =>
+  `some durable entries up to index ${index} of term ${term} are unreadable; the node can start, but cannot lead or acknowledge them until its peers have restored them; a sole voter refuses to start`;
+
+const getLastPosition = ({ entries, snapshot }: ExaminedDataDir): Position => {
+  const { index, term } = entries.at(-1) ?? snapshot;
+  return { index, term };
+};
+
+async function segmentReports(
+  disk: Disk,
+  examined: ExaminedDataDir | null,
+): Promise<SegmentReport[]> {
+  const segmentFiles = examined?.places ?? (await listSegments(disk));
+  const reports: SegmentReport[] = [];
+  for (const [i, place] of segmentFiles.entries()) {
+    if (isGap(place) && !place.exists) continue;
+    const next = segmentFiles[i + 1];
+    const isLast = examined?.image.last === place;
+    reports.push({
+      path: place.path,
+      bytes: await getFileSize(disk, place.path),
+      from: isGap(place) ? null : place.header.previous,
+      to: isLast
+        ? (examined?.image.replay.extent.last ?? null)
+        : next === undefined || isGap(next)
+          ? null
+          : next.header.previous,
+    });
+  }
+  return reports;
+}
+
+async function snapshotReport(
+  disk: Disk,
+  { path, meta: { index, term }, confirmed }: StoredSnapshot,
+): Promise<SnapshotReport> {
+  return { path, index, term, vouched: confirmed, bytes: await getFileSize(disk, path) };
+}
+
+const getFileSize = async (disk: Disk, path: string): Promise<number> =>
+  withFile(await openExisting(disk, path, 'read'), (file) => file.size());
+
+const worstVerdict = (problems: readonly DataDirProblem[]): DataDirVerdict =>
+  problems.some(({ verdict }) => verdict === 'unusable')
+    ? 'unusable'
+    : problems.length > 0
+      ? 'damaged'
+      : 'sound';
+
+/**
+ * Removes repeated reports of the same finding at the same file offset. Keeps the first, which is
+ * the most severe.
+ */
+function deduplicate(problems: readonly DataDirProblem[]): DataDirProblem[] {
+  const seen = new Set<string>();
+  return problems.filter(({ file, offset, found: examined }) => {
+    const key = `${file}\n${offset}\n${examined}`;
+    if (seen.has(key)) return false;
+    seen.add(key);
+    return true;
+  });
+}

@@ -1,0 +1,53 @@
+// Retains a limited number of corrupt files for diagnosis. Nothing depends on them.
+import { isDiskFull } from '../../../base/index.ts';
+import type { Disk, DiskFile, ReadableFile } from '../../../io/interfaces/index.ts';
+import { createFile, parentDirectory, withFile } from '../files.ts';
+import { names } from '../format/layout.ts';
+import { ErrorMaskingFile } from './unreadable.ts';
+
+const chunkBytes = 1024 * 1024;
+
+const damagedFilesMax = 8;
+
+const baseName = (path: string): string => path.slice(parentDirectory(path).length + 1);
+
+/**
+ * Copies `path` for diagnosis, unless a copy exists, the limit has been reached or the disk is
+ * full.
+ */
+export async function copyToDamaged(disk: Disk, path: string, suffix: string): Promise<void> {
+  await disk.makeDirectory(names.damaged);
+  if ((await disk.list(names.damaged)).length >= damagedFilesMax) return;
+  const copy = `${names.damaged}/${baseName(path)}-${suffix}`;
+  if (await disk.exists(copy)) return;
+  const source = await disk.open(path, 'read');
+  if (source === null) return;
+  await withFile(source, async () => {
+    try {
+      await withFile(await createFile(disk, copy), (target) =>
+        copyBytes(new ErrorMaskingFile(source), target),
+      );
+    } catch (error) {
+      if (!isDiskFull(error)) throw error;
+      await disk.remove(copy);
+    }
+  });
+}
+
+async function copyBytes(source: ReadableFile, target: DiskFile): Promise<void> {
+  const size = await source.size();
+  for (let at = 0; at < size; at += chunkBytes) {
+    await target.write(at, [await source.read(at, Math.min(chunkBytes, size - at))]);
+  }
+  await target.sync();
+}
+
+/** Moves `path` to the `damaged` directory, or removes it if the limit has been reached. */
+export async function moveToDamaged(disk: Disk, path: string): Promise<void> {
+  await disk.makeDirectory(names.damaged);
+  const isAtLimit = (await disk.list(names.damaged)).length >= damagedFilesMax;
+  if (isAtLimit) await disk.remove(path);
+  else await disk.rename(path, `${names.damaged}/${baseName(path)}`);
+  await disk.syncDirectory(names.damaged);
+  await disk.syncDirectory(parentDirectory(path));
+}

@@ -1,0 +1,85 @@
+import { describe, expect, it } from 'vitest';
+import { ClusterError } from '../../../src/base/index.ts';
+import { getUri, withDefaultAddressHint } from '../../../src/cli/arguments/cluster-address.ts';
+import { parseCommandLine } from '../../../src/cli/arguments/command-line.ts';
+import { subcommandHelp } from '../../../src/cli/doozer-help.ts';
+import { commandGroups, verbs } from '../../../src/cli/subcommands.ts';
+
+function parse(line: string): string {
+  const { flags, name } = parseCommandLine(line.split(' '), verbs);
+  if (flags.kind === 'bad') return flags.reason;
+  return `${name} {${flags.given.map((pair) => pair.join('=')).join(' ')}} ${flags.rest.join(' ')}`;
+}
+
+describe('parsing a command line', () => {
+  it.each([
+    ['set /a -1', 'set {} /a -1'],
+    ['set -- /a -1', 'set {} /a -1'],
+    ['-lease 5 set -json=false /a -1', 'set {lease=5 json=false} /a -1'],
+    ['-r -1 stat -weight 3 /a', 'stat {r=-1 weight=3} /a'],
+    ['lock -t 1s a -- ls -a --json -- x', 'lock {t=1s} a -- ls -a --json -- x'],
+    ['lock -- -a -- ls', 'lock {} -a -- ls'],
+    ['elect -value -- web -- ls', 'elect {value=--} web -- ls'],
+    ['run web -local -- node -v', 'run {local=true} web -- node -v'],
+    ['access add -- web -read /a', 'access {read=/a} add web'],
+    ['completion candidates doozer -a x -', 'completion {} candidates doozer -a x -'],
+  ])('keeps the meaning of the released form %s', (line, expected) => {
+    expect(parse(line)).toBe(expected);
+  });
+
+  it.each([
+    ['set /a -1 --lease 5', 'set {lease=5} /a -1'],
+    ['wait /a --timeout=1s --revision -1 --address h', 'wait {t=1s r=-1 a=h} /a'],
+    ['lock a --timeout 1s -- ls -a', 'lock {t=1s} a -- ls -a'],
+    ['--endpoints=h get /a -- --json', 'get {a=h} /a --json'],
+    ['--implicit all get /a', 'unknown option --implicit'],
+    ['get /a --json=maybe', 'invalid value "maybe" for --json: expected true or false'],
+    ['get ---json /a', 'invalid option "---json"'],
+  ])('reads %s', (line, expected) => {
+    expect(parse(line)).toBe(expected);
+  });
+});
+
+it.each(verbs)(
+  'spells long options with two dashes in the help of $name',
+  ({ flags = [], name }) => {
+    const help = subcommandHelp(commandGroups, name);
+    for (const flag of [
+      'json',
+      ...flags.map((one) => one.name).filter(({ length }) => length > 1),
+    ]) {
+      expect(help).not.toMatch(new RegExp(`[ "(]-${flag}\\b`));
+    }
+  },
+);
+
+describe('the address of the cluster', () => {
+  const flags = (...given: [string, string][]) => ({ kind: 'parsed', given, rest: [] }) as const;
+
+  it.each([
+    ['http://a:1', 'doozer:?ca=a:1'],
+    ['HTTP://a:1/, http://[::1]:2,b', 'doozer:?ca=a:1&ca=[::1]:2&ca=b'],
+    ['https://a:1\r\n', 'doozers:?ca=a:1'],
+  ])('may be the URL %j', (text, uri) => {
+    expect(getUri(flags(['a', text]), { env: {} })).toBe(uri);
+  });
+
+  it.each(['https://a:1,http://b:1', 'http://me:secret@a:1', 'http://a:1/v1/tree'])(
+    'may not be %s',
+    (text) => {
+      expect(() => getUri(flags(['a', text]), { env: {} })).toThrow(
+        /must have the form https?:..HOST:PORT/,
+      );
+    },
+  );
+
+  it('is called the default in a connection error only if none was given', () => {
+    const error = new ClusterError('ERR_UNREACHABLE', 'Cannot reach it');
+    expect(withDefaultAddressHint(error, flags(), { env: {} })).toMatchObject({
+      code: 'ERR_UNREACHABLE',
+      message: expect.stringContaining('this is the default address'),
+    });
+    expect(withDefaultAddressHint(error, flags(['a', 'h']), { env: {} })).toBe(error);
+    expect(withDefaultAddressHint(error, flags(), { env: { DOOZER_URI: 'h' } })).toBe(error);
+  });
+});

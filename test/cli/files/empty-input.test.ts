@@ -1,0 +1,92 @@
+// Commands that read standard input, when it is empty or a terminal.
+
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { doozer } from '../../../src/cli/doozer.ts';
+import { FakeCluster } from '../../client/fake-cluster.ts';
+import { type FakeServer, serve } from '../../client/fake-server.ts';
+import { until } from '../../support/until.ts';
+import { FakeTerminal } from '../fake-terminal.ts';
+import { launcher } from '../program.ts';
+
+let cluster: FakeCluster;
+let server: FakeServer;
+beforeEach(async () => {
+  cluster = new FakeCluster();
+  server = await serve(cluster);
+  cluster.set('/port', '80');
+  cluster.set('/other');
+});
+
+async function run(line: string, input = '') {
+  const terminal = new FakeTerminal(input, { DOOZER_URI: server.address });
+  const status = await doozer(line.split(' '), terminal);
+  return { status, output: terminal.output, errors: terminal.errors };
+}
+
+describe('doozer set with an empty body', () => {
+  it.each(['/port', '/new'])('rejects a future revision for %s', async (path) => {
+    const { errors, ...result } = await run(`set ${path} 3`);
+    expect(result).toEqual({ status: 2, output: '' });
+    expect(errors).toContain(`doozer put ${path} 3`);
+    expect(cluster.revision).toBe(2);
+  });
+
+  it.each(['2', '-1'])('warns when it erases a value under revision %s', async (revision) => {
+    const { errors, ...result } = await run(`set /port ${revision}`);
+    expect(result).toEqual({ status: 0, output: '3\n' });
+    expect(errors).toContain('warning: standard input was empty, so /port is now empty');
+    expect(errors).toContain('"doozer history --at 1 /port"');
+    expect(cluster.textAt('/port')).toBe('');
+  });
+
+  it.each(['set /port 1', 'set /other -1', 'set /new 0', 'set /new -1', 'add /new'])(
+    'prints no warning for "%s"',
+    async (line) => {
+      expect(await run(line)).toEqual({ status: 0, output: '3\n', errors: '' });
+    },
+  );
+
+  it('prints no warning when the write is rejected', async () => {
+    cluster.set('/port', '81');
+    expect(await run('set /port 2')).toMatchObject({
+      status: 1,
+      errors: expect.not.stringContaining('warning'),
+    });
+  });
+
+  it('writes without permission to read', async () => {
+    for (const node of cluster.nodes)
+      node.refuse = ({ kind }) => (kind === 'stat' ? 'ERR_ACCESS_DENIED' : null);
+    expect(await run('set /port -1')).toEqual({ status: 0, output: '3\n', errors: '' });
+  });
+});
+
+it('accepts a future revision with a body', async () => {
+  expect(await run('set /port 8080', '81')).toEqual({ status: 0, output: '3\n', errors: '' });
+});
+
+it('warns when "backup put" receives no files', async () => {
+  expect(await run('backup put')).toMatchObject({
+    status: 0,
+    errors: expect.stringContaining('lists no files'),
+  });
+});
+
+// The `script` of util-linux provides the terminal.
+const hasScript = spawnSync('script', ['--version']).status === 0;
+
+it.runIf(hasScript)('prints a prompt when it reads from a terminal', async () => {
+  const line = `"${process.execPath}" "${launcher}" doozer -a ${server.address} set /port -1`;
+  const child = spawn('script', ['-qec', line, '/dev/null']);
+  onTestFinished(() => void child.kill('SIGKILL'));
+  let screen = '';
+  child.stdout.on('data', (chunk) => {
+    screen += chunk;
+  });
+  await until(() => screen.includes('reading standard input; end it with Ctrl-D'), 'the prompt');
+  child.stdin.write('8080\n\x04');
+  expect(await once(child, 'close')).toEqual([0, null]);
+  expect(cluster.textAt('/port')).toBe('8080\n');
+});

@@ -1,0 +1,528 @@
+// The operator commands, tested with fake responses and against a real three-node cluster in this
+// process.
+
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { formatByteSize, logIndex, term } from '../../../src/base/index.ts';
+import { summariseBackup } from '../../../src/cli/backup/status.ts';
+import { doozer } from '../../../src/cli/doozer.ts';
+import { summariseCluster } from '../../../src/cli/operators/cluster-status.ts';
+import { checkQuorum, findMember, isUnresponsive } from '../../../src/cli/operators/members.ts';
+import { toSurvey } from '../../../src/cli/operators/survey.ts';
+import { formatElapsed, formatTable } from '../../../src/cli/operators/table.ts';
+import { wrapText } from '../../../src/cli/operators/wrap-text.ts';
+import type { Health } from '../../../src/client/index.ts';
+import type { Daemon } from '../../../src/server/daemon/index.ts';
+import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { clocks, createSurvey, health, idA, idB, idC, idD, member, three } from '../fake-survey.ts';
+import { FakeTerminal } from '../fake-terminal.ts';
+
+describe('cluster status', () => {
+  test('is healthy if there is a leader, all members respond and no alarm is raised', () => {
+    const found = summariseCluster(createSurvey(health(0), health(1), health(2)));
+    expect(found).toMatchObject({ verdict: 'healthy', why: [], leader: idA });
+    expect(found.members.map(({ part }) => part)).toEqual(['leader', 'voter', 'voter']);
+  });
+
+  test('is healthy while an upgrade is waiting to be finished', () => {
+    const found = summariseCluster(
+      createSurvey(health(0, { upgradeWaits: true }), health(1), health(2)),
+    );
+    expect(found).toMatchObject({ verdict: 'healthy', upgradeWaits: true });
+    // Older nodes do not report this field.
+    const before = createSurvey(health(0, { upgradeWaits: null }), health(1), health(2));
+    expect(summariseCluster(before)).toMatchObject({ verdict: 'healthy', upgradeWaits: false });
+  });
+
+  test('lists each replica below its source', () => {
+    const reader = (address: string, index: number) => ({ address, index: logIndex(index) });
+    const alarm = { name: 'no-leader', cause: 'it finds no source', next: 'start it with --join' };
+    const replica = (i: number, source: string, readers: Health['replicas'] = []) =>
+      health(i, {
+        alarms: i === 4 ? [alarm] : [],
+        address: `n${i}:1`,
+        role: 'follower',
+        appliedIndex: logIndex(98),
+        replica: { source, ageMs: 300 },
+        replicas: readers,
+      });
+    const found = summariseCluster(
+      createSurvey(
+        health(0),
+        health(1, { replicas: [reader('n3:1', 97), reader('gone:1', 60)] }),
+        health(2),
+        replica(3, 'n1:1', [reader('n4:1', 90)]),
+        replica(4, 'n3:1'),
+      ),
+    );
+    expect(found.verdict).toBe('degraded');
+    expect(found.why).toEqual(['the replica at n4:1 is not ready (no leader)']);
+    expect(found.problems).toMatchObject([{ ...alarm, at: 'n4:1' }]);
+    expect(found.members).toHaveLength(3);
+    expect(
+      found.replicas.map(({ address, depth, lag, source }) => [address, depth, lag, source]),
+    ).toEqual([
+      ['n3:1', 0, 2, 'n1:1'],
+      ['n4:1', 1, 2, 'n3:1'],
+      ['gone:1', 0, 40, 'n1:1'],
+    ]);
+  });
+
+  test('is degraded if a member does not respond, and takes its lag from the leader', () => {
+    const found = summariseCluster(createSurvey(health(0), health(1), 'connection refused'));
+    expect(found.verdict).toBe('degraded');
+    expect(found.why).toEqual([`${idC} does not respond`]);
+    expect(found.members[2]).toMatchObject({
+      state: 'no answer',
+      reason: 'connection refused',
+      lag: 10,
+    });
+  });
+
+  test.each([[{ silentMs: 3000 }], [{ silentMs: null }], [{ behindMs: 3000 }]])(
+    'is degraded until a restarted voter has caught up: %j',
+    (changes) => {
+      const members = [...three.slice(0, 2), member(idC, 2, changes)];
+      const found = summariseCluster(createSurvey(health(0, { members }), health(1), health(2)));
+      expect(found.verdict).toBe('degraded');
+      expect(found.why).toEqual([`${idC} has not caught up with the leader`]);
+      expect(found.problems).toMatchObject([
+        { at: 'n2:1', next: expect.stringContaining('do not stop') },
+      ]);
+    },
+  );
+
+  test("is degraded by an alarm, an empty slot, and a different node at a member's address", () => {
+    const alarm = { name: 'disk-full', cause: 'no room', next: 'make room' };
+    const found = summariseCluster(
+      createSurvey(health(0, { emptySlots: ['3'] }), health(1, { alarms: [alarm] }), health(1)),
+    );
+    expect(found.verdict).toBe('degraded');
+    expect(found.why).toEqual([
+      `${idC} does not respond`,
+      'slot 3 is empty',
+      `${idB} has disk-full`,
+    ]);
+    expect(found.members[2]?.reason).toBe(`${idB} responds at that address`);
+  });
+
+  test('is unhealthy if no responding node is the leader', () => {
+    const found = summariseCluster(createSurvey('no answer', health(1), 'no answer'));
+    expect(found).toMatchObject({ verdict: 'unhealthy', leader: null });
+    expect(found.why[0]).toBe('no responding node is the leader');
+  });
+
+  test('points to the logs while the initial nodes are waiting for each other', () => {
+    const waiting = { role: 'follower', leader: null, life: 'joining', members: [] } as const;
+    const found = summariseCluster(createSurvey(health(0, waiting), health(1, waiting)));
+    expect(found).toMatchObject({ verdict: 'unhealthy', problems: [{ name: 'no-leader' }] });
+    expect(found.problems[0]?.next).toMatch(/^check each node's log/);
+  });
+});
+
+describe('backup status', () => {
+  const backup = (changes: Partial<NonNullable<Health['backup']>> = {}) => ({
+    store: 's3://b/p',
+    keyFingerprint: null,
+    state: 'standby' as const,
+    newestMs: null,
+    behindMs: 0,
+    trouble: null,
+    provedMs: null,
+    restoreMs: null,
+    proofTrouble: null,
+    ...changes,
+  });
+  const copying = backup({ state: 'copying', newestMs: 1_000_000 });
+  const statusOf = (...backups: (Health['backup'] | string)[]) =>
+    summariseBackup(
+      createSurvey(
+        ...backups.map((it, i) =>
+          typeof it === 'string' ? it : health(i, { backup: it, clockMs: 1_007_000, protocol: 6 }),
+        ),
+      ),
+    );
+
+  test('is healthy if one node writes the backup and the others stand by', () => {
+    const proof = { provedMs: 900_000, restoreMs: 4000 };
+    expect(statusOf(copying, backup(), backup(proof))).toMatchObject({
+      verdict: 'healthy',
+      ageMs: 7000,
+      behindMs: 0,
+      copiedBy: 'n0:1',
+      proved: new Date(900_000).toISOString(),
+      restoreMs: 4000,
+      problems: [],
+    });
+  });
+
+  test('is degraded if a node lacks --backup, uses another store, or failed a verification', () => {
+    expect(statusOf(copying, null, 'no answer')).toMatchObject({
+      verdict: 'degraded',
+      problems: [{ at: ['n1:1'], what: expect.stringContaining('without --backup') }],
+    });
+    expect(statusOf(copying, backup({ store: '/mnt' })).problems).toMatchObject([
+      { what: expect.stringContaining('s3://b/p, /mnt') },
+    ]);
+    expect(statusOf(copying, backup({ proofTrouble: 'no' }))).toMatchObject({
+      verdict: 'degraded',
+      problems: [{ at: ['n1:1'], what: 'no' }],
+    });
+    expect(statusOf({ ...copying, behindMs: 20_000 }).verdict).toBe('degraded');
+  });
+
+  test('ignores replicas, which have no --backup', () => {
+    const replica = { source: 'n0:1', ageMs: 300 };
+    const one = health(1, { replica, protocol: 6 });
+    const member = health(0, { backup: copying, protocol: 6 });
+    expect(summariseBackup(createSurvey(member, one))).toMatchObject({ verdict: 'healthy' });
+    expect(summariseBackup(createSurvey('no answer', one))).toMatchObject({
+      verdict: 'unhealthy',
+      problems: [{ what: expect.stringContaining('no member responds') }],
+    });
+  });
+
+  test('is unhealthy if no node writes the backup, and reports a shared problem once', () => {
+    const failing = backup({ state: 'failing', trouble: 'mount it', behindMs: 5000 });
+    expect(statusOf(failing, failing)).toMatchObject({
+      verdict: 'unhealthy',
+      problems: [{ at: ['n0:1', 'n1:1'], what: 'mount it' }],
+    });
+    expect(statusOf(null, null)).toMatchObject({ verdict: 'unhealthy', store: null });
+    expect(summariseBackup(createSurvey(health(0))).problems).toMatchObject([
+      { what: expect.stringContaining('upgrade') },
+    ]);
+  });
+});
+
+test('status reports clock skew and members that do not respond to the survey', () => {
+  const seen = (aheadMs) => ({ aheadMs, withinMs: 100 });
+  clocks.push(seen(0), seen(42_200), seen(-150));
+  const found = summariseCluster(createSurvey(health(0), health(1), health(2)));
+  clocks.length = 0;
+  expect(found.verdict).toBe('degraded');
+  expect(found.members.map(({ clockAheadMs }) => clockAheadMs)).toEqual([0, 42_000, 0]);
+  expect(found.problems).toMatchObject([
+    { name: 'clock-differs', at: 'n1:1', next: 'at n1:1: `timedatectl status`' },
+  ]);
+  const missing = summariseCluster(createSurvey(health(0), health(1), 'connection refused'));
+  expect(missing.problems).toMatchObject([{ name: 'no-answer' }]);
+});
+
+test('status explains why a node does not respond and how to bring it back', () => {
+  const silent = three.map((one, i) => (i === 2 ? { ...one, silentMs: 9000 } : one));
+  const leader = health(0, {
+    members: silent,
+    replicas: [{ address: 'n3:1', index: logIndex(9) }],
+  });
+  const found = summariseCluster(
+    createSurvey(leader, health(1), 'connection refused', 'no answer'),
+  );
+  expect(found.problems).toMatchObject([
+    {
+      name: 'voter-silent',
+      cause: `voter ${idC} at n2:1 (connection refused) is unresponsive`,
+      next: expect.stringMatching(/^at n2:1: `systemctl restart doozerd`; .*`journalctl /),
+    },
+    { name: 'no-answer', cause: 'the replica at n3:1 does not respond: no answer' },
+  ]);
+  // The node lost its data directory and rejoined under a new id.
+  const rejoined = member(idD, 2, { part: 'spare', slot: null });
+  const ownHealth = health(2, { nodeId: idD });
+  for (const members of [
+    [...silent, rejoined],
+    [...three, rejoined],
+  ]) {
+    const { problems } = summariseCluster(
+      createSurvey(health(0, { members }), health(1), ownHealth),
+    );
+    expect(problems).toMatchObject([
+      { next: `if it is permanently lost, run \`doozer kick ${idC}\`` },
+    ]);
+  }
+  // The leader still hears from the node, so it is running.
+  const heard = summariseCluster(createSurvey(health(0), health(1), 'network is unreachable'));
+  expect(heard.problems[0]?.next).toContain('is unreachable from here');
+});
+
+test('status is degraded if two clusters have the same name', () => {
+  const other = health(1, { nodeId: idD, members: [member(idD, 1)], commitIndex: logIndex(900) });
+  const best = health(0, { members: [member(idA, 0)] });
+  const found = summariseCluster(createSurvey(best, other));
+  expect(found).toMatchObject({ verdict: 'degraded', commitIndex: 100 });
+  expect(found.problems[0]?.cause).toContain('another one called "t" responds at n1:1');
+});
+
+test('status blames the leader if its clock differs from the others', () => {
+  const blamed = (...offsets: number[]) => {
+    clocks.push(...offsets.map((aheadMs) => ({ aheadMs, withinMs: 100 })));
+    const members = three.slice(0, offsets.length);
+    const found = summariseCluster(createSurvey(...offsets.map((_, i) => health(i, { members }))));
+    clocks.length = 0;
+    return found.problems.filter(({ name }) => name === 'clock-differs').map(({ at }) => at);
+  };
+  expect(blamed(3_600_000, 0, 50)).toEqual(['n0:1']);
+  // This machine's clock only breaks ties.
+  expect(blamed(0, -3_600_000, -3_600_000)).toEqual(['n0:1']);
+  expect(blamed(3_600_000, 0)).toEqual(['n0:1']);
+  expect(blamed(3_600_000, 0, -3_600_000)).toEqual(['n0:1', 'n2:1']);
+});
+
+describe.each([
+  ['staging', 'other-cluster'],
+  ['t', 'two-clusters'],
+])("a node of another cluster called %s at a member's address", (clusterName, name) => {
+  const stranger = health(2, {
+    ...{ clusterName, nodeId: idD, role: 'leader', term: term(99), members: [member(idD, 2)] },
+    replicas: [{ address: 'theirs:1', index: logIndex(1) }],
+  });
+
+  test.each([0, 9000])('is reported after %i ms, with advice that spares it', (silentMs) => {
+    const members = [...three.slice(0, 2), member(idC, 2, { silentMs })];
+    const found = summariseCluster(createSurvey(health(0, { members }), health(1), stranger));
+    expect(found).toMatchObject({ cluster: 't', verdict: 'degraded', leader: idA, replicas: [] });
+    expect(found.problems).toMatchObject([
+      { name, next: expect.stringMatching(/leave (it|that cluster) running/) },
+      { next: expect.stringMatching(`^start ${idC} .* another address; .*doozer kick ${idC}`) },
+    ]);
+  });
+
+  test('is not mistaken for the cluster if it responds first', () => {
+    const responses = new Map(
+      [stranger, health(0), health(1)].map((it) => [it.address, { kind: 'health', health: it }]),
+    );
+    expect(toSurvey(stranger, responses, ['n0:1', 'n1:1', 'n2:1'])).toMatchObject({
+      best: { nodeId: idA },
+      isConnectedElsewhere: true,
+    });
+  });
+});
+
+test('status names every node that an upgrade is waiting for', () => {
+  const readers = (...is: number[]) => is.map((i) => ({ address: `n${i}:1`, index: logIndex(9) }));
+  const replica = (i: number, protocol: number, replicas = readers()) =>
+    health(i, { nodeId: idD, protocol, replicas, replica: { source: 'n0:1', ageMs: 0 } });
+  const summarise = (upgradeWaits: boolean, protocolOfC: number) =>
+    summariseCluster(
+      createSurvey(
+        health(0, { upgradeWaits }),
+        health(1, { replicas: readers(3) }),
+        health(2, { protocol: protocolOfC }),
+        replica(3, 3, readers(4, 5)),
+        replica(4, 2),
+        'no response',
+      ),
+    );
+  const replicas = [
+    'the replica at n4:1 runs the older release 0.1.0',
+    'the release of the replica at n5:1 is unknown (no response)',
+  ];
+  expect(summarise(true, 3)).toMatchObject({ upgradeWaits: false, upgradeBlockers: replicas });
+  expect(summarise(false, 2).upgradeBlockers).toEqual([
+    `${idC} at n2:1 runs the older release 0.1.0`,
+    ...replicas,
+  ]);
+  expect(summarise(false, 3).upgradeBlockers).toEqual([]);
+});
+
+test('status is unhealthy for a cluster that a newer epoch has superseded', () => {
+  const superseded = { name: 'superseded', cause: 'c', next: 'n' };
+  const found = summariseCluster(
+    createSurvey(health(0, { alarms: [superseded] }), health(1), health(2)),
+  );
+  expect(found).toMatchObject({ verdict: 'unhealthy', writes: false, problems: [superseded] });
+});
+
+test("status does not advise stopping a superseded cluster's successor", () => {
+  const alarms = [{ name: 'superseded', cause: 'c', next: 'n' }];
+  const successor = health(1, { nodeId: idD, members: [member(idD, 1)] });
+  const old = health(0, { alarms, members: [member(idA, 0)] });
+  expect(summariseCluster(createSurvey(old, successor)).problems).toMatchObject(alarms);
+});
+
+test('status is unhealthy if the leader cannot commit its entries', () => {
+  const stuck = health(0, { uncommittedMs: 12_000 });
+  const found = summariseCluster(createSurvey(stuck, health(1), health(2)));
+  expect(found).toMatchObject({ verdict: 'unhealthy', writes: false, leader: idA });
+  expect(found.why).toEqual(['writes are not being committed']);
+});
+
+test('wraps text to 80 columns without breaking commands', () => {
+  const command = `doozerd ${'x'.repeat(90)}`;
+  const text = wrapText(`${'word '.repeat(30)}: \`${command}\`; and more`, 10);
+  const lines = text.split('\n').map((line) => line.trimEnd());
+  expect(lines.filter((line) => line.length > 80)).toEqual([`${' '.repeat(14)}${command}`]);
+  expect(lines.at(-1)).toBe(`${' '.repeat(10)}and more`);
+});
+
+describe('finding a member', () => {
+  test('accepts an id, a unique id prefix, or an address', () => {
+    expect(findMember(idB, three).id).toBe(idB);
+    expect(findMember('ab', three).id).toBe(idB);
+    expect(findMember('n2:1', three).id).toBe(idC);
+    const usual = member(idD, 3, { address: 'db1.example:8046' });
+    expect(findMember('DB1.example', [...three, usual]).id).toBe(idD);
+  });
+
+  test('prefers the member that fits the command if two members share an address', () => {
+    const gone = member(idC, 1, { part: 'spare', silentMs: 7000 });
+    const both = [gone, ...three.slice(0, 2)];
+    expect(findMember('n1:1', both, (one) => !isUnresponsive(one)).id).toBe(idB);
+    expect(() => findMember('n1:1', both)).toThrow(
+      `is ambiguous: it matches ${idC} at n1:1, unresponsive for 7s, ${idB} at n1:1; give the id`,
+    );
+  });
+
+  test.each([
+    ['A', `"A" is ambiguous: it matches ${idA} at n0:1, ${idB} at n1:1`],
+    ['', 'is ambiguous'],
+    ['X', `no member "X"; the members are ${idA} at n0:1`],
+  ])('rejects %j and lists the candidates', (text, words) => {
+    expect(() => findMember(text, three)).toThrow(words);
+  });
+});
+
+test('requires a majority of the resulting voters to respond, unless forced', () => {
+  const silent = [member(idA, 0), member(idB, 1, { silentMs: 5000 })];
+  expect(() => checkQuorum('kick X', silent, false)).toThrow(
+    `cannot kick X: 2 of the resulting 2 voters must respond, but ${idB} at n1:1 is unresponsive; use --force`,
+  );
+  checkQuorum('kick X', silent, true);
+  checkQuorum('kick X', [...silent, member(idC, 2)], false);
+  expect(() => checkQuorum('kick X', [], true)).toThrow('no voters would remain');
+});
+
+test('formats sizes, times and tables for display', () => {
+  expect([null, 0, 1023, 1536, 200 * 2 ** 30].map(formatByteSize)).toEqual([
+    '-',
+    '0 B',
+    '1023 B',
+    '1.5 KiB',
+    '200 GiB',
+  ]);
+  expect([null, -5000, 999, 61_000, 3_700_000, 90_000_000].map(formatElapsed)).toEqual([
+    '-',
+    '0s',
+    '0s',
+    '1m1s',
+    '1h1m',
+    '1d1h',
+  ]);
+  expect(
+    formatTable([
+      ['a', 'b'],
+      ['long', 'x'],
+    ]),
+  ).toBe('a     b\nlong  x\n');
+});
+
+describe('on a real cluster', () => {
+  const testNodes = new TestNodes();
+  let all: Daemon[] = [];
+  beforeAll(async () => {
+    const first = await testNodes.start('0');
+    all = [first];
+    for (const name of ['1', '2'])
+      all.push(await testNodes.start(name, { attach: [first.address] }));
+  });
+  afterAll(() => testNodes.end());
+
+  const addressOf = (i: number): string => all[i]?.address ?? '';
+  async function run(...words: string[]) {
+    const uri = `doozer:?${all.map(({ address }) => `ca=${address}`).join('&')}`;
+    const terminal = new FakeTerminal('', { DOOZER_URI: uri });
+    const status = await doozer(words, terminal);
+    return { status, output: terminal.output, errors: terminal.errors };
+  }
+  const json = async (...words: string[]) => {
+    const { output } = await run('-json', ...words);
+    return output
+      .split('\n')
+      .filter(Boolean)
+      .map((line) => JSON.parse(line));
+  };
+
+  test('promote, transfer, demote and kick each take effect before they return', async () => {
+    const [own] = await json('members');
+    expect(own).toMatchObject({ part: 'leader', slot: '0' });
+    const typo = await run('-t', '2s', 'promote', '127.0.0.1:1');
+    expect(typo).toMatchObject({ status: 2, output: '' });
+    expect(typo.errors).toMatch(
+      /^doozer: waiting for 127.0.0.1:1 to join .*\nError: no member "127/,
+    );
+    expect((await run('promote', addressOf(1), '--', '--force')).errors).toContain(
+      'must not begin with a dash',
+    );
+    expect(await run('promote', addressOf(1))).toMatchObject({
+      status: 0,
+      errors: expect.stringContaining('Two voters cannot tolerate a failure') as string,
+    });
+    expect(await json('promote', addressOf(2))).toEqual([
+      expect.objectContaining({ address: addressOf(2), slot: '2', instead: null, voters: 3 }),
+    ]);
+    expect(await run('promote', addressOf(2))).toMatchObject({ status: 1, output: '' });
+
+    const [led] = await json('transfer', addressOf(1));
+    expect(led.before).toBe(own.node);
+    expect((await run('transfer', led.leader)).output).toBe(
+      `${led.leader} is already the leader\n`,
+    );
+
+    const [found] = await json('status');
+    expect(found).toMatchObject({ cluster: 'test', leader: led.leader, verdict: 'healthy' });
+    expect(found.members.map(({ slot }: { slot: string }) => slot)).toEqual(['0', '1', '2']);
+    expect((await run('status')).output).toMatch(
+      /^cluster test is healthy\n\nwrites +are committed, .*\nmay be lost +1 of 3 voters/,
+    );
+
+    // Demoting the leader transfers its leadership first.
+    expect(await json('demote', led.leader)).toEqual([
+      expect.objectContaining({ demoted: led.leader, slot: '1', voters: 2 }),
+    ]);
+    expect(await run('demote', led.leader)).toMatchObject({ status: 1 });
+    expect(await run('transfer', led.leader)).toMatchObject({
+      status: 2,
+      errors: `Error: ${led.leader} is not a voter, so it cannot become the leader\n`,
+    });
+    // Promote the node into a slot that another voter occupies.
+    const [instead] = await json('promote', led.leader, '2');
+    expect(instead).toMatchObject({ slot: '2', voters: 2 });
+    expect(instead.instead).not.toBeNull();
+    const kicked = await run('-json', 'kick', instead.instead);
+    expect(JSON.parse(kicked.output)).toMatchObject({ kicked: instead.instead, emptySlot: null });
+    expect(kicked.errors).toContain('If its process is still running');
+  });
+
+  test('sets the log level of one node or all nodes, and rejects an invalid level', async () => {
+    expect(await json('log-level', 'debug', addressOf(0))).toEqual([
+      expect.objectContaining({ address: addressOf(0), level: 'debug' }),
+    ]);
+    expect(all[0]?.logLevel()).toBe('debug');
+    await run('log-level', 'error', 'all');
+    expect(all[0]?.logLevel()).toBe('error');
+    expect(all[1]?.logLevel()).toBe('error');
+    expect(await run('log-level', 'loud')).toMatchObject({
+      status: 2,
+      errors: 'Error: invalid log level "loud": expected one of error, info, debug\n',
+    });
+  });
+});
+
+test('with secrets, changes need write permission and status needs read permission', async () => {
+  const testNodes = new TestNodes();
+  try {
+    const node = await testNodes.start('0', { secrets: { rw: 'w', ro: 'r' } });
+    const run = async (secret: string, ...words: string[]) => {
+      const uri = `doozer:?ca=${node.address}${secret === '' ? '' : `&sk=${secret}`}`;
+      const terminal = new FakeTerminal('', { DOOZER_URI: uri });
+      return [await doozer(words, terminal), terminal.errors];
+    };
+    const denied = [2, expect.stringMatching(/^Error: permission denied: .*ERR_ACCESS_DENIED/)];
+    expect(await run('', 'status')).toEqual(denied);
+    expect(await run('r', 'status')).toEqual([0, '']);
+    expect(await run('r', 'log-level', 'debug')).toEqual(denied);
+    expect(await run('r', 'log-level')).toEqual([0, '']);
+    expect(await run('w', 'log-level', 'error')).toEqual([0, '']);
+  } finally {
+    await testNodes.end();
+  }
+});

@@ -1,0 +1,70 @@
+// `doozer run --env-from` with real processes and a real node.
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { put } from '../../../src/client/index.ts';
+import { createTestRun, until } from '../../agent/supervisor/runs.ts';
+import { silentPort } from '../../client/fake-server.ts';
+import { useRealNode } from '../real-node.ts';
+
+const node = useRealNode();
+
+const script = `trap 'echo stopping; exit' TERM; [ "$A" = wrong ] && exit 78; echo "got $A $db__host"; sleep 1000 & wait`;
+
+function start(directory, address = node.address()) {
+  const run = createTestRun('web', { DOOZER_URI: address, A: 'inherited', SAME: 'same' });
+  const again = () => run.start(['sh', '-c', script], '--env-from', directory);
+  const { said } = again();
+  const see = (text) => until(() => said.output.includes(text), text);
+  return { ...run, again, said, see, events: () => said.output.match(/^(got|stopping).*/gm) };
+}
+
+it('restarts once for a burst, and neither for an invalid nor for an ineffective change', async () => {
+  await node.fill('/a', { A: '1', 'db/host': 'x', PASSWORD: 'hunter2' });
+  const { events, folder, said, see } = start('/a');
+  await see('got 1 x');
+  await node.client().set('/a/PASSWORD', 'hunter2\0');
+  await see('keeping the previous variables: /a/PASSWORD contains a NUL byte');
+  await node.fill('/a', { A: '1', SAME: 'same', PASSWORD: 'hunter2', LD_PRELOAD: 'hunter2' });
+  await see('the variables are up to date');
+  await see('ignoring /a/LD_PRELOAD');
+  await node.client().transact({ ifTrue: [put('/a/A', '2'), put('/a/db/host', 'y')] });
+  await see('got 2 y');
+  expect(events()).toEqual(['got 1 x', 'stopping', 'got 2 y']);
+  const stored = readdirSync(folder.path).map((name) => readFileSync(join(folder.path, name)));
+  expect([said.output, said.errors, ...stored].join()).not.toContain('hunter2');
+});
+
+it('waits for an empty directory to be filled, and for a change after exit status 78', async () => {
+  const { events, now, see } = start('/b');
+  await see('waiting for the variables: there are no files below /b');
+  await node.fill('/b', { A: 'wrong' });
+  await see('waiting for the variables to change');
+  await node.fill('/b', { A: 'right' });
+  await see('got right');
+  expect([events(), now().record.envProblem]).toEqual([['got right '], null]);
+});
+
+it('does not start the program without the cluster, and can be stopped meanwhile', async () => {
+  const { address, close } = await silentPort();
+  await close();
+  const { doozer, events, now } = start('/c', address);
+  await until(() => now()?.record?.state === 'waiting', 'the supervisor');
+  expect((await doozer('--stop', 'web').exit).code).toBe(0);
+  expect(events()).toBeNull();
+});
+
+it('adopts a program without restarting it, and then applies the next change', async () => {
+  await node.fill('/d', { A: '1', PATH: '/nowhere' });
+  const { again, now, see } = start('/d');
+  await see('got 1');
+  await until(() => now().keepers.length === 2, 'the watchdog');
+  const { keepers } = now();
+  for (const signal of ['SIGSTOP', 'SIGKILL']) for (const pid of keepers) process.kill(pid, signal);
+  await until(() => now().keepers.length === 0, 'their exit');
+  const { said } = again();
+  await until(() => said.output.includes('ignoring /d/PATH'), 'the variables');
+  await node.fill('/d', { A: '2' });
+  await until(() => said.output.includes('got 2'), 'the restart');
+  expect(said.output.match(/restarting web/g)).toHaveLength(1);
+});

@@ -1,0 +1,69 @@
+// `doozer run --logs`, `--signal` and `--forget`.
+import { existsSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { readLog } from '../../../src/agent/supervisor/index.ts';
+import { Log } from '../../../src/agent/supervisor/output/log.ts';
+import { readProcess } from '../../../src/agent/supervisor/processes.ts';
+import { limits } from '../../../src/base/index.ts';
+import { doozer } from '../../../src/cli/doozer.ts';
+import { createTestRun, until } from '../../agent/supervisor/runs.ts';
+import { FakeTerminal } from '../fake-terminal.ts';
+
+function command(state, ...words) {
+  const terminal = new FakeTerminal('', {});
+  const ended = doozer(['run', '--state', state, ...words, 'web'], terminal);
+  return { terminal, result: ended.then((status) => [status, terminal.output + terminal.errors]) };
+}
+
+it('signals a run, follows its output until it stops, and then forgets it', async () => {
+  const { folder, start, state } = createTestRun();
+  const run = (...words) => command(state, ...words).result;
+  const script = `trap 'echo reloaded >&2' HUP; echo ready; while :; do sleep 1000 & wait; done`;
+  const { exit, said } = start(['sh', '-c', script]);
+  await until(() => said.output.includes('ready'), 'the program');
+  expect(await run('--logs')).toEqual([0, 'doozer: web is started\nready\n']);
+  const follower = command(state, '--logs', '-f');
+  expect(await run('--signal', 'hup')).toEqual([0, expect.stringContaining('sent SIGHUP to web')]);
+  await until(() => follower.terminal.output.includes('ready\nreloaded\n'), 'the new line');
+  expect(await run('--forget')).toEqual([1, expect.stringContaining('stop it first')]);
+  await run('--stop');
+  await exit;
+  expect(await follower.result).toEqual([0, expect.stringMatching(/on request \(stop\)\n$/)]);
+  expect(await run('--signal', 'HUP')).toEqual([1, expect.stringContaining('is not running')]);
+  expect(await run('--forget')).toEqual([0, 'web is forgotten\n']);
+  expect(existsSync(folder.path)).toBe(false);
+});
+
+it('forgets a run with unsaved data only with --force', async () => {
+  const { folder, state } = createTestRun();
+  folder.write('keeper', '0 0 end');
+  folder.write('kept', JSON.stringify([{ folder: '/srv/shop', isCopy: false, problem: 'full' }]));
+  expect(await command(state, '--forget').result).toEqual([
+    1,
+    expect.stringContaining('may have unsaved data in /srv/shop'),
+  ]);
+  expect(await command(state, '--forget', '--force').result).toEqual([0, 'web is forgotten\n']);
+});
+
+it('follows the log across a rotation, and reports what it missed', async () => {
+  const { folder } = createTestRun();
+  const log = new Log(folder.path);
+  const append = (text) => log.append({ bytes: Buffer.from(text), stream: 'stdout' });
+  const full = `${'x'.repeat(1023)}\n`.repeat(limits.runOutputBytesMax / 1024);
+  folder.write('keeper', `${process.pid} ${readProcess(process.pid).start} 1`);
+  try {
+    const follower = readLog(folder, new AbortController().signal);
+    const next = async () => String((await follower.next()).value);
+    append(full);
+    expect((await next()).length).toBe(full.length);
+    expect(append('before\n')).toBe(true);
+    append('after\n');
+    expect(await next()).toBe('before\nafter\n');
+    append(full);
+    const [note, ...lines] = (await next()).split(/(?<=\n)/);
+    const missing = full.length - lines.join('').length;
+    expect(note).toMatch(`doozer: ${missing} bytes are missing here`);
+  } finally {
+    folder.write('keeper', '');
+  }
+});

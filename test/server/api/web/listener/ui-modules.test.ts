@@ -1,0 +1,207 @@
+// The pure modules of the web view, loaded as a browser receives them.
+import { expect, test } from 'vitest';
+import { createPrng, nodeId } from '../../../../../src/base/index.ts';
+import {
+  bootFile,
+  clusterNameFile,
+  comparePaths,
+  compileGlob,
+  controlDirectory,
+  dataHolderFile,
+  errorFile,
+  nameServiceFile,
+  nodeDirectoryPath,
+  nodeFile,
+  nodeFileNames,
+  nodesDirectory,
+  type Path,
+  parsePath,
+  slotPath,
+  slotsDirectory,
+} from '../../../../../src/core/paths/index.ts';
+import { newModel } from '../support/shown.ts';
+
+/** Imports a module of the web view. */
+const importUiModule = (name: string) =>
+  import(new URL(`../../../../../src/server/api/web/ui/${name}.js`, import.meta.url).href);
+
+test('shows bytes as text only if they are printable UTF-8', async () => {
+  const { decodeText, decodeBody } = await importUiModule('format');
+  const bytes = (text: string) => new TextEncoder().encode(text);
+  expect(decodeText(bytes('h\u00e9llo\n'), false)).toBe('h\u00e9llo\n');
+  expect(decodeText(bytes('a\u0000b'), false)).toBeNull();
+  expect(decodeText(new Uint8Array([0xff, 0x41]), false)).toBeNull();
+  // A truncated body may end in mid-character, but a complete one may not.
+  expect(decodeText(bytes('h\u00e9').subarray(0, 2), true)).toBe('h');
+  expect(decodeText(bytes('h\u00e9').subarray(0, 2), false)).toBeNull();
+  expect([...decodeBody('\u0000\u00ffA')]).toEqual([0, 255, 65]);
+});
+
+test('pretty-prints valid JSON and returns null for anything else', async () => {
+  const { formatJson } = await importUiModule('format');
+  expect(formatJson('{"a":[1]}')).toBe('{\n  "a": [\n    1\n  ]\n}');
+  for (const none of ['{', 'hello', '', null]) expect(formatJson(none)).toBeNull();
+  const value = { a: ['x, "{y}": \\', [], { b: {} }, -1.5e-7, true], c: null };
+  expect(formatJson(` ${JSON.stringify(value, null, 3)}\n`)).toBe(JSON.stringify(value, null, 2));
+  // Large integers keep all their digits.
+  expect(formatJson('{"id":9007199254740993}')).toBe('{\n  "id": 9007199254740993\n}');
+});
+
+test('formats bytes, sizes, durations and numbers for display', async () => {
+  const { formatHex, formatSize, formatDuration, formatNumber } = await importUiModule('format');
+  const line = '000010  41                                               A';
+  expect(formatHex(new Uint8Array(17).fill(65)).split('\n')[1]).toBe(line);
+  expect([0, 1023, 1024, 5e9].map(formatSize)).toEqual(['0 B', '1023 B', '1.0 KiB', '4.7 GiB']);
+  expect([80, 45_000, 600_000, 9e6, 9e8].map(formatDuration)).toEqual([
+    '0.1 s',
+    '45 s',
+    '10 min',
+    '3 h',
+    '10 d',
+  ]);
+  expect([999, 1000, 1234567].map(formatNumber)).toEqual([
+    '999',
+    '1\u202f000',
+    '1\u202f234\u202f567',
+  ]);
+});
+
+test('every glob that the filter produces is valid on the server', async () => {
+  const { filterToGlob, isPath } = await importUiModule('paths');
+  expect(filterToGlob('web')).toBe('/**web**');
+  expect(filterToGlob('/svc/*')).toBe('/svc/*');
+  const random = createPrng(7);
+  const letters = 'a/*?-_:@+=~,. "<&{\u00e9$';
+  for (let i = 0; i < 3000; i++) {
+    const text = Array.from(
+      { length: random.below(8) },
+      () => letters[random.below(letters.length)],
+    ).join('');
+    const glob = filterToGlob(text);
+    expect(isPath(text), text).toBe(parsePath(text) !== null);
+    if (glob !== null) expect(compileGlob(glob), glob).not.toBeNull();
+    else
+      expect(text.startsWith('/') && text !== '/' && compileGlob(text) !== null, text).toBe(false);
+  }
+});
+
+test('a path round-trips through its URL', async () => {
+  const { toUrl, parseLocation } = await importUiModule('paths');
+  for (const path of ['/', '/a', '/a/b@c:d+e=f~g,h_i', '/ctl/cal/0']) {
+    expect(parseLocation(new URL(toUrl(path), 'http://x'))).toMatchObject({ path });
+  }
+  expect(parseLocation(new URL('http://x/%zz/?filter=%2F*'))).toMatchObject({
+    path: '/%zz',
+    filter: '/*',
+  });
+});
+
+test('the page sorts paths in the same order as the tree', async () => {
+  const page = await importUiModule('model');
+  const random = createPrng(3);
+  const letters = '/ab-.0A_~';
+  const some = () =>
+    `/${Array.from({ length: random.below(6) }, () => letters[random.below(letters.length)]).join('')}`;
+  for (let i = 0; i < 5000; i++) {
+    const [a, b] = [some(), some()];
+    expect(Math.sign(page.comparePaths(a, b)), `${a} ${b}`).toBe(
+      Math.sign(comparePaths(a as Path, b as Path)),
+    );
+  }
+});
+
+test('every system file under /ctl has an explanation', async () => {
+  const { explainPath } = await importUiModule('words');
+  const id = nodeId('AAAABBBBCCCCDDDD');
+  const own = nodeFileNames.map((name) => nodeFile(id, name));
+  const paths = [
+    controlDirectory,
+    clusterNameFile,
+    errorFile,
+    slotsDirectory,
+    slotPath('0'),
+    nodesDirectory,
+  ];
+  const others = [
+    nodeDirectoryPath(id),
+    nameServiceFile('c', id),
+    bootFile('c'),
+    dataHolderFile('c', id),
+  ];
+  for (const path of [...paths, ...own, ...others]) expect(explainPath(path), path).not.toBeNull();
+  expect(explainPath('/svc')).toBeNull();
+});
+
+test('the banner shows the most important warning', async () => {
+  const { selectBanner } = await importUiModule('warnings');
+  const now = {
+    serves: true,
+    obstacle: null,
+    leader: 'A',
+    role: 'follower',
+    ageMs: 100,
+    heard: 3,
+    voters: 3,
+    revision: 9,
+  };
+  const healthy = {
+    link: { state: 'open' },
+    now,
+    seen: 9,
+    wanted: 0,
+    nowMs: 60_000,
+    heardAtMs: 60_000,
+    resumed: null,
+    replaced: false,
+    refused: null,
+  };
+  const title = (facts: object) => selectBanner({ ...healthy, ...facts })?.title ?? null;
+  const ofNow = (facts: object) => title({ now: { ...now, ...facts } });
+  expect(title({})).toBeNull();
+  expect(title({ link: { state: 'lost', nextTryMs: 61_000 }, now: { ...now, leader: null } })).toBe(
+    'No connection to this node.',
+  );
+  expect(ofNow({ serves: false, leader: null })).toBe('The state of this node is condemned.');
+  const blocked = (name: string, blocks: string, facts = {}) =>
+    ofNow({ obstacle: { name, blocks, cause: 'c' }, ...facts });
+  expect(blocked('draining', 'new-clients')).toBe('This node is not ready: draining.');
+  expect(blocked('memory-full', 'new-data')).toBe('This node rejects some requests: memory full.');
+  expect(blocked('no-leader', 'cluster')).toBe('No leader.');
+  expect(blocked('no-leader', 'cluster', { heard: 1 })).toBe(
+    'No leader: this node is partitioned, or a majority is down.',
+  );
+  expect(ofNow({ ageMs: 1600 })).toMatch(/^This node cannot reach the leader/);
+  expect(ofNow({ ageMs: 1600, role: 'leader' })).toMatch(
+    /^This node is the leader but cannot reach a majority/,
+  );
+  expect(title({ wanted: 20 })).toBe('This node is behind the data on this page.');
+  expect(title({ refused: 'Too many' })).toBe('Too many');
+  expect(title({ replaced: true })).toBe('A different cluster is now at this address.');
+  const resumed = selectBanner({ ...healthy, resumed: { from: 5, to: 9, atMs: 59_000 } });
+  expect(resumed).toMatchObject({
+    tone: 'good',
+    detail: 'Resumed from revision 5; 4 changes since then.',
+  });
+});
+
+test('resets the page for a different cluster at the same address, but not for a lagging node', async () => {
+  const model = await newModel();
+  const welcome = {
+    kind: 'welcome',
+    clusterName: 'c',
+    cluster: 'one',
+    node: 'n',
+    address: 'a',
+    version: 'v',
+    revision: 50,
+  } as const;
+  const row = { name: 'a', revision: 40, bytes: 0, lease: 0 };
+  const listing = { kind: 'listing', list: 'd/', revision: 50, rows: [row], more: 0 } as const;
+  model.openList('d/');
+  model.take(welcome, 0);
+  model.take(listing, 0);
+  model.take({ ...welcome, revision: 30 }, 0);
+  expect([model.seen, model.wanted, model.open.get('d/')?.lines.size]).toEqual([50, 50, 1]);
+  model.take({ ...welcome, cluster: 'two', revision: 3 }, 0);
+  expect([model.seen, model.wanted, model.open.get('d/')?.lines.size]).toEqual([0, 0, 0]);
+});
