@@ -53,8 +53,8 @@ export function createSimCopier(deps: SimCopierDeps): {
   return {
     copier,
     backup: {
-      backupStore: () => Promise.resolve(backupStore),
-      lastCopy: () => Promise.race([copier.flush(), process.sleep(limits.backupFlushMs)]),
+      openStore: () => Promise.resolve(backupStore),
+      flush: () => Promise.race([copier.flush(), process.sleep(limits.backupFlushMs)]),
       copier,
     },
   };

@@ -251,8 +251,8 @@ export class Machine {
    * a new id.
    */
   async #run(process: SimProcess, attach: readonly string[]): Promise<void> {
-    let through: readonly string[] = [];
-    let mustAttach = false;
+    let joinAddresses: readonly string[] = [];
+    let isRejoining = false;
     const sidecar = this.#createCopier(process);
     try {
       for (;;) {
@@ -261,9 +261,9 @@ export class Machine {
           options: { ...this.#deps.options, attach, memory: this.memory },
           address: this.address,
           logger: this.#logger(process),
-          through,
-          mustAttach,
-          stopping: new AbortController().signal,
+          joinAddresses,
+          isRejoining,
+          shutdownSignal: new AbortController().signal,
         };
         const isReplica = this.#deps.options.isReplica === true;
         const instance = await (isReplica ? ReplicaInstance.start(deps) : startNodeInstance(deps));
@@ -277,8 +277,8 @@ export class Machine {
         this.#stopObserving();
         this.#instance = null;
         if (end.kind === 'stopped') return this.#exit(process, null);
-        through = end.kind === 'removed' ? end.through : [];
-        mustAttach = end.kind === 'removed';
+        joinAddresses = end.kind === 'removed' ? end.joinAddresses : [];
+        isRejoining = end.kind === 'removed';
       }
     } catch (error) {
       this.#exit(process, error);
@@ -357,16 +357,16 @@ export class Machine {
         seed: () => prng.below(2 ** 32),
       },
       hostname: this.name,
-      rethrows: true,
-      disk: () => Promise.resolve(new MountedDisk(this.disk, process)),
-      links: (of) => {
+      rethrowsInternalErrors: true,
+      openDisk: () => Promise.resolve(new MountedDisk(this.disk, process)),
+      createLinks: (of) => {
         name = { node: of.nodeId, boot: of.boot, on: this.name, openedMs };
         links = new SimLinks(net, { ...of, process });
         net.bindAddress(process, of.address);
         return observedLinks(links, name, witness, process);
       },
       observeLog: (log) => (name === null ? log : observedLog(log, name, witness)),
-      entrance: ({ server, logger }) => {
+      createListener: ({ server, logger }) => {
         if (name === null) {
           const { boot, id } = server.node.status();
           name = { node: id, boot, on: this.name, openedMs };

@@ -131,11 +131,12 @@ function planLines(plan: EpochPlan, others: readonly MemberProbe[]): ReportLine[
   ];
 }
 
-function describeRetainedWrites({ holdsAll, suspect }: EpochPlan): string {
-  if (holdsAll) return 'all acknowledged writes, because every majority included this node';
-  return suspect === null
+function describeRetainedWrites({ hasAllAcknowledgedWrites, lostThrough }: EpochPlan): string {
+  if (hasAllAcknowledgedWrites)
+    return 'all acknowledged writes, because every majority included this node';
+  return lostThrough === null
     ? 'the log shown above; an unknown number of writes that other nodes acknowledged without this one will be lost'
-    : `the log shown above; this node once had entries up to ${formatPosition(suspect)}, which are lost`;
+    : `the log shown above; this node once had entries up to ${formatPosition(lostThrough)}, which are lost`;
 }
 
 const getLogEnd = ({ lastIndex: index, lastTerm: term }: EpochPlan) => ({ index, term });

@@ -51,8 +51,8 @@ export function createSystemEnvironment(
     random,
     hostname: readHostname(),
     sha256: (text) => createHash('sha256').update(text).digest('hex'),
-    disk: (directory) => openDisk(resolve(directory)),
-    links: (identity) => {
+    openDisk: (directory) => openDisk(resolve(directory)),
+    createLinks: (identity) => {
       transport = new PeerTransport({
         ...identity,
         clock,
@@ -62,7 +62,7 @@ export function createSystemEnvironment(
       return transport;
     },
     observeLog: (log) => timedLog(log, host.saves),
-    entrance: ({ server, logger }) => {
+    createListener: ({ server, logger }) => {
       const shared = { server, clock, logger, limiter, browsers, tls };
       let etcd: EtcdListener | null = null;
       const main = new ClientListener({

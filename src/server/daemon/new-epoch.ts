@@ -67,14 +67,14 @@ export async function newEpoch(
   let others: readonly MemberProbe[] = [];
   const { backup } = request;
   const known = backup && {
-    known: async (from: Lineage, last: Position) =>
+    readKnownEpochs: async (from: Lineage, last: Position) =>
       readKnownEpochs(await openBackupStore(backup.url, backup.keyFile, process.env), from, last),
   };
   const plan = await startEpoch(
     { disk, random: systemRandom(), logger, ...known },
-    async ({ others: members, clusterName }) => {
+    async ({ otherMembers, clusterName }) => {
       others = await Promise.all(
-        members.map(async (member) => ({
+        otherMembers.map(async (member) => ({
           ...member,
           answers: await probeMember(member.address, clusterName, request),
         })),
@@ -120,7 +120,7 @@ async function readKnownEpochs(
   return {
     epoch: epochs.at(-1)?.claim.lineage.epoch ?? 0,
     ...(await readHighWaterMark(backupStore, epochs)),
-    claim: async (claim) => {
+    claimNextEpoch: async (claim) => {
       const given = await readEpochEnds({ ...backupStore, clock: systemClock() }, epochs, null);
       const { address, lineage } = await claimEpoch(backupStore, claim);
       if (lineage.epochId === claim.lineage.epochId) return given;

@@ -316,8 +316,8 @@ class RunningDaemon implements Daemon {
   }
 
   async #startInstance(
-    through: readonly string[],
-    mustAttach: boolean,
+    joinAddresses: readonly string[],
+    isRejoining: boolean,
   ): Promise<NodeInstance | ReplicaInstance> {
     const copier = this.#copier;
     const { backup, disk } = this.#options;
@@ -330,12 +330,12 @@ class RunningDaemon implements Daemon {
         this.#browsers,
         this.#options.memory,
       ),
-      ...(disk && { disk: async () => disk }),
+      ...(disk && { openDisk: async () => disk }),
       ...(backup &&
         copier && {
           backup: {
-            backupStore: () => openBackupStore(backup.url, backup.keyFile, process.env),
-            lastCopy: () => copier.flush(),
+            openStore: () => openBackupStore(backup.url, backup.keyFile, process.env),
+            flush: () => copier.flush(),
             copier,
           },
         }),
@@ -344,12 +344,12 @@ class RunningDaemon implements Daemon {
     const { founders: _, ...rejoinOptions } = this.#options;
     const deps: InstanceDeps = {
       env: this.#environment,
-      options: mustAttach ? rejoinOptions : this.#options,
+      options: isRejoining ? rejoinOptions : this.#options,
       address: this.address,
       logger: this.#logger,
-      through,
-      mustAttach,
-      stopping: this.#stop.signal,
+      joinAddresses,
+      isRejoining,
+      shutdownSignal: this.#stop.signal,
     };
     const { began, isReplica } = this.#options;
     const instance = await (isReplica === true
@@ -370,9 +370,9 @@ class RunningDaemon implements Daemon {
         const end = await instance.ended;
         if (end.kind === 'stopped' || this.#stop.signal.aborted) return;
         this.#web?.stop();
-        instance = await (end.kind === 'again'
+        instance = await (end.kind === 'restart'
           ? this.#startInstance([], false)
-          : this.#startInstance(end.through, true));
+          : this.#startInstance(end.joinAddresses, true));
         this.#instance = instance;
         // `stop` was called during the start and could not see this instance.
         if (this.#stop.signal.aborted) return await instance.stop();

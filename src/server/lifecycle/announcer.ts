@@ -8,20 +8,20 @@ import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
 import type { Node } from '../node/index.ts';
 import { parseBootCluster } from './boot-cluster.ts';
 import { nameLeaseMs } from './claim.ts';
-import type { BootClaim, InstanceDeps } from './types.ts';
+import type { BootClusterLease, InstanceDeps } from './types.ts';
 
 /** The data that a node currently publishes about itself. */
 export type Announcement = {
-  readonly name: string;
+  readonly clusterName: string;
   readonly id: NodeId;
   readonly address: string;
   readonly clusterId: string;
   readonly isVoter: boolean;
-  readonly keepsData: boolean;
+  readonly hasDataDirectory: boolean;
   /** True if this node knows the current leader. */
   readonly knowsLeader: boolean;
   /** All member ids if this node is the leader, and `null` otherwise. */
-  readonly members: ReadonlySet<string> | null;
+  readonly memberIds: ReadonlySet<string> | null;
 };
 
 export type AnnouncerDeps = {
@@ -30,12 +30,12 @@ export type AnnouncerDeps = {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Returns `null` until the node has something to announce. */
-  readonly own: () => Announcement | null;
+  readonly currentAnnouncement: () => Announcement | null;
   /**
    * Receives the addresses that the boot cluster lists for this cluster, so that the node can find
    * peers whose address has changed.
    */
-  readonly found: (addresses: readonly string[]) => void;
+  readonly onAddresses: (addresses: readonly string[]) => void;
 };
 
 const pollMs = 500;
@@ -60,7 +60,7 @@ export class Announcer {
   readonly #stopping = new AbortController();
   #client: Client | null;
   #lease: Lease | null;
-  #published = '';
+  #publishedSummary = '';
   #comparedAtMs = Number.NEGATIVE_INFINITY;
   #isDisconnected = false;
   #failures = 0;
@@ -97,7 +97,7 @@ export class Announcer {
   async #poll(): Promise<void> {
     const { logger } = this.#deps;
     try {
-      const announcement = this.#deps.own();
+      const announcement = this.#deps.currentAnnouncement();
       if (announcement === null) return;
       await this.#announce(announcement);
       if (this.#isDisconnected) logger.info({}, 'announced in the boot cluster again');
@@ -107,7 +107,7 @@ export class Announcer {
       if (this.#stopping.signal.aborted) return;
       if (!(error instanceof ClusterError)) throw error;
       // The outcome is unknown, so the next poll writes the files again.
-      this.#published = '';
+      this.#publishedSummary = '';
       if (!this.#isDisconnected)
         logger.info({ error: error.message }, 'cannot announce this node in the boot cluster');
       this.#isDisconnected = true;
@@ -136,16 +136,16 @@ export class Announcer {
     const text = [announcement.address, announcement.clusterId, announcement.isVoter].join(' ');
     const isDue =
       clock.now() - this.#comparedAtMs >= (announcement.knowsLeader ? compareMs : searchMs);
-    if (!isNew && text === this.#published && !isDue) return;
-    const { announced, kept } = await readBootRecords(client, announcement.name, { signal });
-    this.#deps.found(
+    if (!isNew && text === this.#publishedSummary && !isDue) return;
+    const { announced, kept } = await readBootRecords(client, announcement.clusterName, { signal });
+    this.#deps.onAddresses(
       [...announced, ...kept].flatMap(({ address }) => (address === null ? [] : [address])),
     );
     const ifTrue = planUpdates(announcement, { announced, kept }, this.#lease, isNew);
     if (ifTrue.length > 0) await client.transact({ ifTrue }, { signal });
-    if (announcement.members !== null)
+    if (announcement.memberIds !== null)
       await this.#pruneFormerMembers(client, announcement, { announced, kept });
-    this.#published = text;
+    this.#publishedSummary = text;
     this.#comparedAtMs = clock.now();
   }
 
@@ -157,7 +157,7 @@ export class Announcer {
   ) {
     const clusterOf = new Map(names.kept.map(({ clusterId, id }) => [id, clusterId]));
     for (const { created, id, path } of [...names.announced, ...names.kept]) {
-      if (id === announcement.id || announcement.members?.has(id) !== false) continue;
+      if (id === announcement.id || announcement.memberIds?.has(id) !== false) continue;
       const theirs = clusterOf.get(id) ?? announcement.clusterId;
       if (theirs !== announcement.clusterId) {
         this.#deps.logger.error(
@@ -184,10 +184,10 @@ function planUpdates(
   lease: Lease,
   isNew: boolean,
 ): Operation[] {
-  const { name, id, address, clusterId, isVoter, keepsData } = announcement;
+  const { clusterName, id, address, clusterId, isVoter, hasDataDirectory } = announcement;
   const operations: Operation[] = [];
   const entry = announced.find((each) => each.id === id);
-  const ns = nameServiceFile(name, id);
+  const ns = nameServiceFile(clusterName, id);
   if (!isVoter) {
     if (entry !== undefined) operations.push(del(ns));
   } else if (isNew || entry?.address !== address || !entry.isLeased) {
@@ -195,10 +195,12 @@ function planUpdates(
   }
   const mark = kept.find((each) => each.id === id);
   const isUpToDate =
-    mark?.address === address && mark.clusterId === clusterId && mark.isLeased === !keepsData;
-  if (!isUpToDate || (isNew && !keepsData)) {
+    mark?.address === address &&
+    mark.clusterId === clusterId &&
+    mark.isLeased === !hasDataDirectory;
+  if (!isUpToDate || (isNew && !hasDataDirectory)) {
     const body = `${address} ${clusterId}`;
-    operations.push(put(dataHolderFile(name, id), body, keepsData ? {} : { lease }));
+    operations.push(put(dataHolderFile(clusterName, id), body, hasDataDirectory ? {} : { lease }));
   }
   return operations;
 }
@@ -208,27 +210,30 @@ export function createAnnouncer(
   { options, env, address, logger }: InstanceDeps,
   node: Node,
   lineage: () => Lineage | null,
-  claim: BootClaim | null,
+  claim: BootClusterLease | null,
   onAddresses: (addresses: readonly string[]) => void,
 ): Announcer | null {
   const boot = parseBootCluster(options);
   if (boot === null) return null;
   const connect = (signal: AbortSignal) =>
     env.connect({ ...boot, signal, client: `doozerd ${node.id}` });
-  const own = () => {
+  const currentAnnouncement = () => {
     const { members, raft } = node.status();
     const clusterId = lineage()?.clusterId;
     if (clusterId === undefined) return null;
     return {
-      name: options.clusterName,
+      clusterName: options.clusterName,
       id: node.id,
       address,
       clusterId,
       isVoter: isVoter(raft.membership, node.id),
       knowsLeader: raft.leader !== null,
-      keepsData: options.dataDirectory !== null,
-      members: raft.established ? new Set<string>(members.addresses.keys()) : null,
+      hasDataDirectory: options.dataDirectory !== null,
+      memberIds: raft.established ? new Set<string>(members.addresses.keys()) : null,
     };
   };
-  return new Announcer({ connect, clock: env.clock, logger, own, found: onAddresses }, claim);
+  return new Announcer(
+    { connect, clock: env.clock, logger, currentAnnouncement, onAddresses },
+    claim,
+  );
 }

@@ -19,12 +19,12 @@ export type AttachPlan = {
    */
   readonly lineage: Lineage | null;
   /** Addresses (host:port) of any nodes of the cluster. */
-  readonly through: readonly string[];
+  readonly addresses: readonly string[];
   /**
    * How long to keep retrying. A cluster that starts at the same time as this node is not ready
    * immediately.
    */
-  readonly withinMs: number;
+  readonly retryForMs: number;
   /**
    * Returns true if the data directory was rolled back. The node is then about to leave the cluster
    * and must not attach under this id.
@@ -45,8 +45,8 @@ const isFinal = (error: unknown): error is ClusterError =>
     error.code === 'ERR_QUOTA_EXCEEDED');
 
 /**
- * Asks the cluster to add this node as a learner. Retries until it succeeds, `withinMs` elapses or
- * `signal` aborts. The request is idempotent.
+ * Asks the cluster to add this node as a learner. Retries until it succeeds, `retryForMs` elapses
+ * or `signal` aborts. The request is idempotent.
  *
  * @throws ERR_WRONG_CLUSTER with both cluster names; ERR_ACCESS_DENIED; ERR_UNREACHABLE with the
  * addresses tried and the last error.
@@ -57,10 +57,10 @@ export async function attach(
   signal: AbortSignal,
 ): Promise<Members> {
   const { env, options, logger } = deps;
-  const { through, withinMs } = plan;
+  const { addresses, retryForMs } = plan;
   const { clock } = env;
-  const errorPrefix = `Cannot attach to cluster "${options.clusterName}" through ${through.join(', ')}`;
-  const deadlineMs = clock.now() + withinMs;
+  const errorPrefix = `Cannot attach to cluster "${options.clusterName}" through ${addresses.join(', ')}`;
+  const deadlineMs = clock.now() + retryForMs;
   let isLogged = false;
   for (let attempt = 0; ; attempt++) {
     const pauseMs = backoffMs(attempt, backoffMsMin, backoffMsMax);
@@ -80,10 +80,10 @@ export async function attach(
       }
       if (signal.aborted) throw cause;
       if (clock.now() + pauseMs >= deadlineMs) {
-        const message = `${errorPrefix} within ${withinMs / 1000} s: ${lastError}`;
+        const message = `${errorPrefix} within ${retryForMs / 1000} s: ${lastError}`;
         throw new ClusterError('ERR_UNREACHABLE', message, { cause });
       }
-      if (!isLogged) logger.info({ through, error: lastError }, 'not attached yet');
+      if (!isLogged) logger.info({ through: addresses, error: lastError }, 'not attached yet');
       isLogged = true;
     }
     await pause(clock, pauseMs, signal);
@@ -92,11 +92,11 @@ export async function attach(
 
 const join = (
   deps: InstanceDeps,
-  { nodeId, lineage, through }: AttachPlan,
+  { nodeId, lineage, addresses }: AttachPlan,
   timeoutMs: number,
   signal: AbortSignal,
 ): Promise<Members> => {
-  const target = { addresses: through, openTimeoutMs: timeoutMs, signal };
+  const target = { addresses, openTimeoutMs: timeoutMs, signal };
   return queryWithLeader(deps, nodeId, target, async (client) => {
     const { address, options } = deps;
     const { clusterName } = options;

@@ -29,7 +29,7 @@ import {
 import {
   type DiscoveryContext,
   type DiscoveryDecision,
-  queryHomes,
+  probeNodes,
   throwIfAborted,
   waitDecision,
 } from './discovery.ts';
@@ -41,7 +41,7 @@ const idBytes = 10;
 type FoundBackup = {
   readonly backupStore: BackupStore;
   /** True if the store guarantees that only one of several concurrent restores succeeds. */
-  readonly holdsClaims: boolean;
+  readonly hasExclusiveClaims: boolean;
   readonly cluster: StoredCluster;
   /** The latest epoch with data. */
   readonly lineage: Lineage;
@@ -51,14 +51,14 @@ type FoundBackup = {
 type RestorableBackup = {
   readonly restored: RestoredState;
   /** This node and the empty nodes at the other voters' addresses. */
-  readonly nodes: readonly NodeId[];
+  readonly emptyNodeIds: readonly NodeId[];
 };
 
 /** Looks for an empty node's cluster in the backup store. Its methods can be polled. */
 export class BackupSearch {
   readonly #context: Pick<DiscoveryContext, 'deps' | 'nodeId'>;
   readonly #signal: AbortSignal;
-  readonly #names: NameCache = new Map();
+  readonly #nameCache: NameCache = new Map();
   /** The state last read from the backup. It is reused until more data is added to the backup. */
   #cached: { readonly lineage: Lineage; readonly restored: RestoredState } | null = null;
   /** Set once an objection is known. It is final, so the store is not read again. */
@@ -87,14 +87,14 @@ export class BackupSearch {
    * Explains or ends the wait of a node whose seeds are unresponsive. The backup is downloaded only
    * if the wait `isOverdue`, because the seeds are usually just starting or busy with the restore.
    */
-  locate(reason: string, isOverdue: boolean): Promise<DiscoveryDecision | null> {
+  diagnoseWait(reason: string, isOverdue: boolean): Promise<DiscoveryDecision | null> {
     return this.#withBackup(async (found) => {
       const { backupStore, cluster } = found;
       const { clusterName } = this.#context.deps.options;
       const latest = cluster.epochs.findLast(({ state }) => state !== 'given up');
       const address = latest?.claim.address ?? '';
-      const { through } = await this.#probe(address === '' ? [] : [address]);
-      if (through.length > 0) return { kind: 'attach', through };
+      const { members } = await this.#probe(address === '' ? [] : [address]);
+      if (members.length > 0) return { kind: 'attach', addresses: members };
       if (isOverdue) {
         const result = await this.#evaluate(found);
         return 'kind' in result ? result : null;
@@ -126,19 +126,19 @@ export class BackupSearch {
   async #findBackup(): Promise<FoundBackup | null> {
     const { options, env } = this.#context.deps;
     if (env.backup === undefined) return null;
-    const backupStore = await env.backup.backupStore();
+    const backupStore = await env.backup.openStore();
     const { holdsClaims } = await checkStore(backupStore);
     // A cluster that is restored by its id without --replace becomes an additional cluster with this
     // name.
-    const cluster = await findCluster(backupStore, options.clusterName, this.#names).catch(
+    const cluster = await findCluster(backupStore, options.clusterName, this.#nameCache).catch(
       withCommand('ERR_BAD_ARGUMENT', restoreCommand(backupStore, 'ID')),
     );
     const epoch = cluster && (await findEpoch(backupStore, cluster, { kind: 'newest' }));
     if (cluster === null || epoch === null) {
-      await checkNoData(backupStore, options.clusterName, this.#names);
+      await checkNoData(backupStore, options.clusterName, this.#nameCache);
       return null;
     }
-    return { backupStore, holdsClaims, cluster, lineage: epoch.claim.lineage };
+    return { backupStore, hasExclusiveClaims: holdsClaims, cluster, lineage: epoch.claim.lineage };
   }
 
   /**
@@ -147,15 +147,15 @@ export class BackupSearch {
    * an unresponsive node may still have the data.
    */
   async #evaluate(found: FoundBackup): Promise<RestorableBackup | DiscoveryDecision> {
-    const { backupStore, cluster, holdsClaims } = found;
+    const { backupStore, cluster, hasExclusiveClaims } = found;
     const { deps, nodeId } = this.#context;
     const { clusterName, dataDirectory } = deps.options;
     const restored = await this.#download(found);
     const { voters, addresses } = restored.state.membership;
     const probed = await this.#probe(voters.flatMap((id) => addresses.get(id) ?? []));
-    if (probed.through.length > 0) return { kind: 'attach', through: probed.through };
+    if (probed.members.length > 0) return { kind: 'attach', addresses: probed.members };
     const command = restoreCommand(backupStore, clusterName);
-    if (!holdsClaims) {
+    if (!hasExclusiveClaims) {
       return waitDecision(
         `for an operator to restore cluster "${clusterName}" from its backup, because this store cannot prevent two concurrent restores: ${command}`,
         true,
@@ -171,7 +171,7 @@ export class BackupSearch {
     if (await hasObjection(backupStore, cluster.epochs, dataDirectory === null ? null : nodes)) {
       return this.#stopAfterObjection(backupStore);
     }
-    return { restored, nodes };
+    return { restored, emptyNodeIds: nodes };
   }
 
   async #download({ backupStore, lineage }: FoundBackup): Promise<RestoredState> {
@@ -189,15 +189,15 @@ export class BackupSearch {
     return restored;
   }
 
-  /** Queries the other nodes at `addresses`. `through` lists the addresses of members. */
+  /** Queries the other nodes at `addresses`. */
   async #probe(
     addresses: readonly string[],
-  ): Promise<{ missing: string[]; through: string[]; empty: NodeId[] }> {
+  ): Promise<{ missing: string[]; members: string[]; empty: NodeId[] }> {
     const others = addresses.filter((address) => address !== this.#context.deps.address);
-    const probed = { missing: [] as string[], through: [] as string[], empty: [] as NodeId[] };
-    for (const [address, response] of await queryHomes(this.#context, others, this.#signal)) {
+    const probed = { missing: [] as string[], members: [] as string[], empty: [] as NodeId[] };
+    for (const [address, response] of await probeNodes(this.#context, others, this.#signal)) {
       if (response.kind === 'failed') probed.missing.push(address);
-      else if (response.belongs) probed.through.push(address);
+      else if (response.belongsToCluster) probed.members.push(address);
       else probed.empty.push(response.nodeId);
     }
     return probed;
@@ -205,7 +205,7 @@ export class BackupSearch {
 
   async #startEpoch(
     { backupStore, cluster }: FoundBackup,
-    { restored, nodes }: RestorableBackup,
+    { restored, emptyNodeIds }: RestorableBackup,
   ): Promise<TreeState | DiscoveryDecision> {
     const { deps, nodeId } = this.#context;
     const { address, logger, options } = deps;
@@ -213,7 +213,7 @@ export class BackupSearch {
     const claimant = {
       epochId: encodeBase32(random.bytes(idBytes)),
       address,
-      nodes,
+      nodes: emptyNodeIds,
       waitMs: options.restoreWaitMs ?? limits.backupRestoreWaitMs,
       ...(host && { wallMs: host.clockMs }),
     };

@@ -16,7 +16,7 @@ import {
   type DiscoveryResponse,
   type DiscoveryResult,
   discover,
-  queryHomes,
+  probeNodes,
   throwIfAborted,
   waitDecision,
 } from './discovery.ts';
@@ -40,8 +40,8 @@ type BootPlan = {
 type BootDecision =
   | DiscoveryDecision
   /** This node already holds the right to bootstrap. */
-  | { readonly kind: 'found' }
-  | { readonly kind: 'claim'; readonly gone: readonly BootRecord[] };
+  | { readonly kind: 'bootstrap' }
+  | { readonly kind: 'claim'; readonly staleEntries: readonly BootRecord[] };
 
 const connectTimeoutMs = 3000;
 /** A discovery round that took longer than this is repeated, because its responses may be stale. */
@@ -82,7 +82,7 @@ export async function discoverByBootCluster(
     permission = await discover(context, poll, signal);
     return permission;
   } finally {
-    if (permission?.boot === undefined) await client?.close();
+    if (permission?.bootClusterLease === undefined) await client?.close();
   }
 }
 
@@ -92,28 +92,29 @@ async function pollBootCluster(
   attachOnly: boolean,
   signal: AbortSignal,
 ): Promise<DiscoveryResult> {
-  const { deps, nodeId, belongs, mayBootstrap } = context;
+  const { deps, nodeId, belongsToCluster, mayBootstrap } = context;
   const { env, address, options } = deps;
   const { clusterName, dataDirectory } = options;
   const startMs = env.clock.now();
   const names = await readBootRecords(client, clusterName, { signal });
   const others = [...names.announced, ...names.kept].flatMap(({ address: at }) => at ?? []);
   const addressesToQuery = others.filter((other) => other !== address);
-  const responses = await queryHomes(context, addressesToQuery, signal);
-  if (belongs()) return { kind: 'belongs' };
+  const responses = await probeNodes(context, addressesToQuery, signal);
+  if (belongsToCluster()) return { kind: 'joined' };
   const decision = evaluateBootEntries(
     { nodeId, address, clusterName, attachOnly },
     names,
     responses,
   );
   if (decision.kind === 'attach' || decision.kind === 'wait') return decision;
-  if (env.clock.now() - startMs > responseAgeMsMax || !mayBootstrap()) return { kind: 'again' };
-  if (decision.kind === 'found') return { kind: 'found', permission: { isGood: () => true } };
-  const candidate = { name: clusterName, id: nodeId, address, keepsData: dataDirectory !== null };
-  const claim = await claimBootstrap(client, candidate, decision.gone, { signal });
-  if (claim === null) return { kind: 'again' };
-  const { isGood, lease } = claim;
-  return { kind: 'found', permission: { isGood, boot: { client, lease } } };
+  if (env.clock.now() - startMs > responseAgeMsMax || !mayBootstrap()) return { kind: 'retry' };
+  if (decision.kind === 'bootstrap')
+    return { kind: 'bootstrap', permission: { isValid: () => true } };
+  const candidate = { clusterName, id: nodeId, address, hasDataDirectory: dataDirectory !== null };
+  const claim = await claimBootstrap(client, candidate, decision.staleEntries, { signal });
+  if (claim === null) return { kind: 'retry' };
+  const { isValid, lease } = claim;
+  return { kind: 'bootstrap', permission: { isValid, bootClusterLease: { client, lease } } };
 }
 
 /**
@@ -133,26 +134,28 @@ export function evaluateBootEntries(
 ): BootDecision {
   const { nodeId, address, clusterName, attachOnly } = plan;
   const others = [...names.announced, ...names.kept].filter(({ id }) => id !== nodeId);
-  const belongs = others.flatMap((entry) => {
+  const members = others.flatMap((entry) => {
     const response = entry.address === null ? undefined : responses.get(entry.address);
-    return response?.kind === 'home' && response.belongs && response.nodeId !== nodeId
+    return response?.kind === 'responded' && response.belongsToCluster && response.nodeId !== nodeId
       ? [entry.address ?? '']
       : [];
   });
-  if (belongs.length > 0) return { kind: 'attach', through: [...new Set(belongs)] };
+  if (members.length > 0) return { kind: 'attach', addresses: [...new Set(members)] };
   if (attachOnly) return waitDecision(`for a node of cluster "${clusterName}" to be announced`);
-  if (names.kept.some(({ id }) => id === nodeId)) return { kind: 'found' };
+  if (names.kept.some(({ id }) => id === nodeId)) return { kind: 'bootstrap' };
   const isStale = (entry: BootRecord): boolean => {
     if (entry.address === address) return true;
     const response = entry.address === null ? undefined : responses.get(entry.address);
-    return response?.kind === 'home' && !response.belongs && response.nodeId !== entry.id;
+    return (
+      response?.kind === 'responded' && !response.belongsToCluster && response.nodeId !== entry.id
+    );
   };
   const pending = others.filter((entry) => !isStale(entry));
   if (pending.length > 0)
     return waitDecision(
       `for ${pending.map((entry) => describePendingEntry(entry, responses)).join(', ')}`,
     );
-  if (names.founder === null) return { kind: 'claim', gone: others };
+  if (names.founder === null) return { kind: 'claim', staleEntries: others };
   const { id, isLeased } = names.founder;
   if (isLeased) return waitDecision(`for ${id}, which is bootstrapping cluster "${clusterName}"`);
   return waitDecision(

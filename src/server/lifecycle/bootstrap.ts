@@ -68,15 +68,15 @@ export const bootstrapWithFounders = (
  * if the permission to bootstrap has expired.
  */
 export async function bootstrapIfPermitted(
-  { isGood, restored }: BootstrapPermission,
+  { isValid, restoredState }: BootstrapPermission,
   deps: InstanceDeps,
   store: NodeStore,
 ): Promise<NodeStore | null> {
   // The backup store has decided which node restores, because the permission to bootstrap may
   // expire during a long restore.
-  if (restored !== undefined) return saveRestored(restored, store);
+  if (restoredState !== undefined) return saveRestored(restoredState, store);
   const membership = soleMembership(store.nodeId, deps.address);
-  return isGood() ? saveFirstEntry(membership, store) : null;
+  return isValid() ? saveFirstEntry(membership, store) : null;
 }
 
 /**
@@ -86,18 +86,18 @@ export async function bootstrapIfPermitted(
 async function restoreAlone(deps: InstanceDeps, { nodeId }: NodeStore): Promise<TreeState | null> {
   const { clock } = deps.env;
   const waitLogger = new WaitLogger(clock, deps.logger);
-  const backup = new BackupSearch({ deps, nodeId }, deps.stopping);
+  const backup = new BackupSearch({ deps, nodeId }, deps.shutdownSignal);
   for (;;) {
     const result = await backup.restore();
     if (result === null || !('kind' in result)) return result;
-    throwIfAborted(deps.stopping);
-    if (result.kind === 'wait') waitLogger.report(result.why, result.isWrong);
+    throwIfAborted(deps.shutdownSignal);
+    if (result.kind === 'wait') waitLogger.report(result.reason, result.needsOperator);
     else
       waitLogger.report(
-        `to be started with --join ${result.through[0]}, where its cluster is running`,
+        `to be started with --join ${result.addresses[0]}, where its cluster is running`,
         true,
       );
-    await pause(clock, limits.backupStandbyPollMs, deps.stopping);
+    await pause(clock, limits.backupStandbyPollMs, deps.shutdownSignal);
   }
 }
 
@@ -145,9 +145,9 @@ export function proposeBootstrap(
  * additional voter slots.
  */
 function createBootstrapCommand(id: NodeId, { env, options, address }: InstanceDeps): Command {
-  const { clusterName: name, founders, seeds = [], bootUri, version } = options;
+  const { clusterName, founders, seeds = [], bootUri, version } = options;
   const files = [
-    { path: clusterNameFile, body: utf8(name) },
+    { path: clusterNameFile, body: utf8(clusterName) },
     { path: nodeFile(id, 'addr'), body: utf8(address) },
     { path: nodeFile(id, 'hostname'), body: utf8(env.hostname) },
     { path: nodeFile(id, 'version'), body: utf8(version) },
@@ -159,7 +159,7 @@ function createBootstrapCommand(id: NodeId, { env, options, address }: InstanceD
   }
   if (seeds.length > 1) files.push({ path: nodeFile(id, awaitsSeedsName), body: noBytes });
   // With a separate boot cluster, the cluster is not announced in its own tree.
-  if (bootUri === null) files.push({ path: nameServiceFile(name, id), body: utf8(address) });
+  if (bootUri === null) files.push({ path: nameServiceFile(clusterName, id), body: utf8(address) });
   return {
     kind: 'found',
     lineage: {
@@ -167,7 +167,7 @@ function createBootstrapCommand(id: NodeId, { env, options, address }: InstanceD
       epoch: 1,
       epochId: '',
     },
-    name,
+    name: clusterName,
     behaviourVersion,
     limits: { ...defaultTreeLimits, valueBytesMax: limits.valueBytesMax },
     files,
@@ -181,7 +181,7 @@ function createBootstrapCommand(id: NodeId, { env, options, address }: InstanceD
  * @throws ERR_NO_LEASE if it has expired.
  */
 export function checkPermissionValid(permission: BootstrapPermission | null): void {
-  if (permission?.boot === undefined || permission.isGood()) return;
+  if (permission?.bootClusterLease === undefined || permission.isValid()) return;
   throw new ClusterError(
     'ERR_NO_LEASE',
     'Cannot bootstrap the cluster: this process was paused for so long that another node may have done so; restart it',

@@ -13,30 +13,30 @@ export const nameLeaseMs = 10_000;
  */
 const deleteBatchSize = 32;
 
-export type Candidate = {
-  readonly name: string;
+export type BootstrapCandidate = {
+  readonly clusterName: string;
   readonly id: string;
   /** The advertised host:port. */
   readonly address: string;
   /** True if the node has a data directory, so that the cluster outlives its process. */
-  readonly keepsData: boolean;
+  readonly hasDataDirectory: boolean;
 };
 
 /** The right to bootstrap the cluster, and the lease under which it is announced. */
-export type Claim = {
+export type BootstrapClaim = {
   readonly lease: Lease;
   /**
    * Checked just before the first log entry is written. With a data directory the claim is
    * permanent, because the boot cluster records it without a lease. Otherwise it expires with the
    * lease.
    */
-  readonly isGood: () => boolean;
+  readonly isValid: () => boolean;
 };
 
 /**
  * Tries to claim the right to bootstrap. Returns `null` if another node came first; the caller
- * should then check again. `gone` lists the entries known to belong to nodes that no longer exist.
- * Any other entry blocks the claim.
+ * should then check again. `staleEntries` lists the entries known to belong to nodes that no
+ * longer exist. Any other entry blocks the claim.
  *
  * The candidate first creates /ctl/boot/NAME on a lease, which admits one candidate at a time. It
  * then rereads all entries and writes /ctl/kept/NAME/ID in a transaction that requires its boot
@@ -48,15 +48,15 @@ export type Claim = {
  */
 export async function claimBootstrap(
   client: BootClient,
-  candidate: Candidate,
-  gone: readonly BootRecord[],
+  candidate: BootstrapCandidate,
+  staleEntries: readonly BootRecord[],
   options: CallOptions = {},
-): Promise<Claim | null> {
+): Promise<BootstrapClaim | null> {
   const lease = await client.grant(nameLeaseMs, options);
   let claimed = false;
   try {
-    claimed = await claimUnder(lease, client, candidate, gone, options);
-    return claimed ? { lease, isGood: () => candidate.keepsData || !lease.isLost } : null;
+    claimed = await claimUnder(lease, client, candidate, staleEntries, options);
+    return claimed ? { lease, isValid: () => candidate.hasDataDirectory || !lease.isLost } : null;
   } catch (error) {
     // This process or the boot cluster stalled until the lease expired, so the claim is lost.
     if (error instanceof ClusterError && error.code === 'ERR_NO_LEASE') return null;
@@ -70,12 +70,12 @@ export async function claimBootstrap(
 async function claimUnder(
   lease: Lease,
   client: BootClient,
-  candidate: Candidate,
-  gone: readonly BootRecord[],
+  candidate: BootstrapCandidate,
+  staleEntries: readonly BootRecord[],
   options: CallOptions,
 ): Promise<boolean> {
-  const { name, id, address, keepsData } = candidate;
-  const boot = bootFile(name);
+  const { clusterName, id, address, hasDataDirectory } = candidate;
+  const boot = bootFile(clusterName);
   const won = await client.transact(
     { compares: [when.absent(boot)], ifTrue: [put(boot, id, { lease })] },
     options,
@@ -85,11 +85,11 @@ async function claimUnder(
   const ownsBootFile = when.created(boot, '=', firstResult.revision);
   // If another node won the claim earlier, its entry is visible by now, because it was written
   // while that node's boot file existed.
-  const { announced, kept } = await readBootRecords(client, name, options);
-  const isGone = (entry: BootRecord) =>
-    gone.some(({ path, created }) => path === entry.path && created === entry.created);
+  const { announced, kept } = await readBootRecords(client, clusterName, options);
+  const isStale = (entry: BootRecord) =>
+    staleEntries.some(({ path, created }) => path === entry.path && created === entry.created);
   const left = [...announced, ...kept];
-  if (!left.every(isGone)) return false;
+  if (!left.every(isStale)) return false;
   for (let at = 0; at < left.length; at += deleteBatchSize) {
     const batch = left.slice(at, at + deleteBatchSize);
     const guards = batch.map(({ path, created }) => when.created(path, '=', created));
@@ -99,7 +99,7 @@ async function claimUnder(
     };
     if (!(await client.transact(removal, options)).succeeded) return false;
   }
-  const mark = put(dataHolderFile(name, id), address, keepsData ? {} : { lease });
+  const mark = put(dataHolderFile(clusterName, id), address, hasDataDirectory ? {} : { lease });
   const { succeeded } = await client.transact(
     { compares: [ownsBootFile], ifTrue: [mark] },
     options,

@@ -85,7 +85,7 @@ export async function checkForSuccessor(
   if (env.backup === undefined) return;
   try {
     const successor = await describeSuccessor(
-      { ...(await env.backup.backupStore()), logger },
+      { ...(await env.backup.openStore()), logger },
       options.clusterName,
       lineage,
     );

@@ -19,7 +19,7 @@ export const createServer = (
     audit: options.audit,
     ...(options.serverLimits && { limits: options.serverLimits }),
     ...(options.memory && { limits: { watchersMax: options.memory.watches } }),
-    rethrows: env.rethrows,
+    rethrows: env.rethrowsInternalErrors,
     ...(env.sha256 && { sha256: env.sha256 }),
     about: {
       address: () => address,

@@ -4,7 +4,7 @@ import { ClusterError, limits, type NodeId } from '../../base/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
 import { pause } from '../../io/async/index.ts';
 import { queryNode } from './query.ts';
-import type { BootClaim, InstanceDeps } from './types.ts';
+import type { BootClusterLease, InstanceDeps } from './types.ts';
 import { WaitLogger } from './wait-logger.ts';
 
 export type BootstrapPermission = {
@@ -12,68 +12,71 @@ export type BootstrapPermission = {
    * Returns true while the permission is valid. Check it immediately before use, because the
    * process may have been paused.
    */
-  readonly isGood: () => boolean;
+  readonly isValid: () => boolean;
   /** The boot cluster that granted the permission. The receiver must close the client. */
-  readonly boot?: BootClaim;
+  readonly bootClusterLease?: BootClusterLease;
   /** Set if the cluster was restored from its backup: the first state of the new epoch. */
-  readonly restored?: TreeState;
+  readonly restoredState?: TreeState;
 };
 
 export type DiscoveryContext = {
   readonly deps: InstanceDeps;
   readonly nodeId: NodeId;
   /** Tries for a limited time to attach through these nodes. @throws ERR_UNREACHABLE */
-  readonly attach: (through: readonly string[]) => Promise<void>;
+  readonly attach: (addresses: readonly string[]) => Promise<void>;
   /**
    * Returns true if the node has received cluster data in the meantime, which means that a cluster
    * has added it.
    */
-  readonly belongs: () => boolean;
+  readonly belongsToCluster: () => boolean;
   readonly mayBootstrap: () => boolean;
   /** Both methods resolve to `null` if the backup store has no record of the cluster. */
   readonly backup: {
     readonly restore: () => Promise<TreeState | DiscoveryDecision | null>;
-    readonly locate: (reason: string, isOverdue: boolean) => Promise<DiscoveryDecision | null>;
+    readonly diagnoseWait: (
+      reason: string,
+      isOverdue: boolean,
+    ) => Promise<DiscoveryDecision | null>;
   };
 };
 
 /** The result of querying one address. */
 export type DiscoveryResponse =
   | {
-      readonly kind: 'home';
+      readonly kind: 'responded';
       readonly nodeId: NodeId;
-      readonly belongs: boolean;
+      readonly belongsToCluster: boolean;
       readonly seeds: readonly string[];
     }
   | { readonly kind: 'failed'; readonly error: ClusterError };
 
 /** The next step, derived from the responses. */
 export type DiscoveryDecision =
-  | { readonly kind: 'attach'; readonly through: readonly string[] }
+  | { readonly kind: 'attach'; readonly addresses: readonly string[] }
   /**
-   * `isWrong` means that the wait cannot end without operator action. `isSilent` means that the
-   * awaited nodes are unresponsive and may be permanently gone.
+   * `needsOperator` means that the wait cannot end without operator action. `isUnresponsive` means
+   * that the awaited nodes are unresponsive and may be permanently gone.
    */
   | {
       readonly kind: 'wait';
-      readonly why: string;
-      readonly isWrong: boolean;
-      readonly isSilent?: true;
+      readonly reason: string;
+      readonly needsOperator: boolean;
+      readonly isUnresponsive?: true;
     };
 
 /**
- * The result of one discovery round. `again` means that its information may be stale and the round
+ * The result of one discovery round. `retry` means that its information may be stale and the round
  * must be repeated.
  */
 export type DiscoveryResult =
   | DiscoveryDecision
-  | { readonly kind: 'belongs' | 'again' }
-  | { readonly kind: 'found'; readonly permission: BootstrapPermission };
+  | { readonly kind: 'joined' | 'retry' }
+  | { readonly kind: 'bootstrap'; readonly permission: BootstrapPermission };
 
-export const waitDecision = (reason: string, isWrong = false): DiscoveryDecision => ({
+export const waitDecision = (reason: string, needsOperator = false): DiscoveryDecision => ({
   kind: 'wait',
-  why: reason,
-  isWrong,
+  reason,
+  needsOperator,
 });
 
 const queryTimeoutMs = 1500;
@@ -101,37 +104,37 @@ export async function discover(
   for (;;) {
     let result = await poll();
     let pauseMs = pollIntervalMs;
-    if (result.kind !== 'wait' || !result.isSilent) respondedAtMs = clock.now();
+    if (result.kind !== 'wait' || !result.isUnresponsive) respondedAtMs = clock.now();
     const silentMs = clock.now() - respondedAtMs;
-    if (result.kind === 'found') {
+    if (result.kind === 'bootstrap') {
       // The node keeps listening during the restore, so that the other seeds simply wait for it.
       const fromBackup = await backup.restore();
       if (fromBackup === null) return result.permission;
-      if (!('kind' in fromBackup)) return { ...result.permission, restored: fromBackup };
+      if (!('kind' in fromBackup)) return { ...result.permission, restoredState: fromBackup };
       result = fromBackup;
       pauseMs = limits.backupStandbyPollMs;
     } else if (result.kind === 'wait' && silentMs >= startupGraceMs && clock.now() >= backupAtMs) {
       // The backup store also records the cluster's current address, and can tell the operator how
       // to restore it.
-      const fromBackup = await backup.locate(result.why, silentMs >= overdueMs);
+      const fromBackup = await backup.diagnoseWait(result.reason, silentMs >= overdueMs);
       if (fromBackup !== null) {
         result = fromBackup;
         pauseMs = limits.backupStandbyPollMs;
       } else backupAtMs = clock.now() + limits.backupStandbyPollMs;
     }
     switch (result.kind) {
-      case 'belongs':
+      case 'joined':
         return null;
       case 'attach': {
-        const reason = await tryAttach(() => attach(result.through), signal);
+        const reason = await tryAttach(() => attach(result.addresses), signal);
         if (reason === null) return null;
         waitLogger.report(reason, false);
         break;
       }
       case 'wait':
-        waitLogger.report(result.why, result.isWrong);
+        waitLogger.report(result.reason, result.needsOperator);
         break;
-      case 'again':
+      case 'retry':
     }
     await pause(clock, pauseMs, signal);
     throwIfAborted(signal);
@@ -161,7 +164,7 @@ export function throwIfAborted(signal: AbortSignal): void {
 }
 
 /** Asks the nodes at all `addresses`, in parallel, which cluster they belong to. */
-export async function queryHomes(
+export async function probeNodes(
   { deps, nodeId }: Pick<DiscoveryContext, 'deps' | 'nodeId'>,
   addresses: Iterable<string>,
   signal: AbortSignal,
@@ -170,10 +173,15 @@ export async function queryHomes(
   const queries = [...new Set(addresses)].map(
     async (address): Promise<[string, DiscoveryResponse]> => {
       try {
-        const home = await queryNode(deps, nodeId, address, timeoutMs, signal, (client) =>
-          client.home({ timeoutMs, signal }),
+        const { belongs, ...identity } = await queryNode(
+          deps,
+          nodeId,
+          address,
+          timeoutMs,
+          signal,
+          (client) => client.home({ timeoutMs, signal }),
         );
-        return [address, { kind: 'home', ...home }];
+        return [address, { kind: 'responded', ...identity, belongsToCluster: belongs }];
       } catch (error) {
         if (!(error instanceof ClusterError)) throw error;
         return [address, { kind: 'failed', error }];

@@ -59,7 +59,7 @@ export type EpochDeps = {
    * Returns the latest epoch, index and revision known outside this data directory. By default only
    * local information is used.
    */
-  readonly known?: (from: Lineage, last: Position) => Promise<KnownEpochs>;
+  readonly readKnownEpochs?: (from: Lineage, last: Position) => Promise<KnownEpochs>;
 };
 
 /** Information about a cluster's epochs from sources other than this data directory. */
@@ -73,7 +73,7 @@ export type KnownEpochs = {
    * @returns what is known to have been issued before it.
    * @throws ERR_BAD_ARGUMENT if another node claimed it first.
    */
-  readonly claim: (claim: EpochClaim) => Promise<EpochEnds>;
+  readonly claimNextEpoch: (claim: EpochClaim) => Promise<EpochEnds>;
 };
 
 /** The contents of a data directory and the effect of starting a new epoch from it. */
@@ -91,16 +91,16 @@ export type EpochPlan = {
    * The position up to which this node may have acknowledged entries that it has lost, or `null` if
    * it lost none.
    */
-  readonly suspect: { readonly index: number; readonly term: number } | null;
+  readonly lostThrough: { readonly index: number; readonly term: number } | null;
   /** The voters at the end of the log, including this node if it was one. */
   readonly voters: readonly NodeId[];
   /** The other members recorded in the data directory. None of them may still be running. */
-  readonly others: readonly { readonly nodeId: NodeId; readonly address: string }[];
+  readonly otherMembers: readonly { readonly nodeId: NodeId; readonly address: string }[];
   /**
    * True if this directory is known to contain every acknowledged write, because the node was part
    * of every majority and lost no entries.
    */
-  readonly holdsAll: boolean;
+  readonly hasAllAcknowledgedWrites: boolean;
   /**
    * Key spaces that will issue no keys in the new epoch until an operator sets their starting
    * point.
@@ -135,7 +135,7 @@ export async function startEpoch(
     const from = requireLineage(before, membership, nodeId);
     const epochId = encodeBase32(deps.random.bytes(idBytes));
     const end = recovered.entries.at(-1) ?? recovered.snapshot;
-    const known = await deps.known?.(from, end);
+    const known = await deps.readKnownEpochs?.(from, end);
     const epoch = Math.max(from.epoch, known?.epoch ?? 0) + 1;
     const to = { clusterId: from.clusterId, epoch, epochId };
     const address = must(membership.addresses.get(nodeId), 'every member must have an address');
@@ -144,7 +144,7 @@ export async function startEpoch(
         term: recovered.hardState.term,
         membership: soleMembership(nodeId, address),
         lineage: to,
-        ...(known && { after: known }),
+        ...(known && { highestKnown: known }),
         ...ends,
       });
     let after = buildState({ keys: known === undefined ? null : [] });
@@ -157,10 +157,10 @@ export async function startEpoch(
       lastTerm: end.term,
       revision: before.revision,
       revisionAfter: after.revision,
-      suspect: recovered.suspect,
+      lostThrough: recovered.suspect,
       voters: listVoters(membership),
-      others: listOtherMembers(recovered, nodeId),
-      holdsAll:
+      otherMembers: listOtherMembers(recovered, nodeId),
+      hasAllAcknowledgedWrites:
         recovered.suspect === null &&
         lastMemberships(recovered).every((m) => isInEveryMajority(m, nodeId)),
       heldSpaces: heldSpaces(after),
@@ -169,14 +169,14 @@ export async function startEpoch(
       if (known !== undefined) {
         const { index, revision: highest } = known;
         const claim = { clusterName, lineage: to, index: logIndex(index), revision: highest };
-        after = buildState(await known.claim({ ...claim, address, isForced: true }));
+        after = buildState(await known.claimNextEpoch({ ...claim, address, isForced: true }));
       }
       const { log, snapshots } = wal;
       await saveState(
         {
           log,
           snapshots,
-          belongsTo: (lineage, behaviourVersion) =>
+          saveLineage: (lineage, behaviourVersion) =>
             wal.updateIdentity({ lineage, behaviourVersion }),
         },
         after,
@@ -240,7 +240,7 @@ function isInEveryMajority({ voters, outgoing }: Membership, nodeId: NodeId): bo
   return isRequiredIn(voters) || (outgoing !== null && isRequiredIn(outgoing));
 }
 
-function listOtherMembers(recovered: Recovered, nodeId: NodeId): EpochPlan['others'] {
+function listOtherMembers(recovered: Recovered, nodeId: NodeId): EpochPlan['otherMembers'] {
   const addresses = new Map(lastMemberships(recovered).flatMap((m) => [...m.addresses]));
   addresses.delete(nodeId);
   return [...addresses].map(([id, address]) => ({ nodeId: id, address }));
@@ -255,7 +255,7 @@ export type NextEpochOptions = Partial<EpochEnds> & {
    * The highest index and revision known elsewhere, if any. The new epoch starts far beyond both
    * these and those of `before`.
    */
-  readonly after?: { readonly index: number; readonly revision: number };
+  readonly highestKnown?: { readonly index: number; readonly revision: number };
   /**
    * The unique keys known to have been issued, or `null` if other nodes may have issued further
    * keys or may still do so.
@@ -276,7 +276,7 @@ export const successorState = (
     term: restored.appliedTerm,
     membership: soleMembership(nodeId, address),
     lineage: claim.lineage,
-    after: claim,
+    highestKnown: claim,
     awaitsSeeds: true,
     ...ends,
   });
@@ -287,9 +287,9 @@ export const successorState = (
  * lifetime, and all sessions end. The etcd revision jumps, and its history is dropped.
  */
 export function nextEpoch(before: TreeState, next: NextEpochOptions): TreeState {
-  const { membership, lineage, after = { index: 0, revision: 0 } } = next;
+  const { membership, lineage, highestKnown = { index: 0, revision: 0 } } = next;
   const newTerm = term(Math.max(next.term, before.appliedTerm) + 1);
-  const index = logIndex(Math.max(after.index, before.appliedIndex) + limits.epochJump);
+  const index = logIndex(Math.max(highestKnown.index, before.appliedIndex) + limits.epochJump);
   const applyBody = (state: TreeState, body: Change['body']): TreeState =>
     apply(state, {
       index: logIndex(state.appliedIndex + 1),
@@ -324,8 +324,8 @@ export function nextEpoch(before: TreeState, next: NextEpochOptions): TreeState 
     state = command(state, { kind: 'etcd', action });
   }
   // Unless it was imported, an epoch's etcd revision is at most its tree revision.
-  const highestEtcdRevision = Math.max(etcdRevision, isComplete ? 0 : after.revision);
-  const newRevision = revision(Math.max(after.revision, state.revision) + limits.epochJump);
+  const highestEtcdRevision = Math.max(etcdRevision, isComplete ? 0 : highestKnown.revision);
+  const newRevision = revision(Math.max(highestKnown.revision, state.revision) + limits.epochJump);
   return {
     ...keysInNextEpoch(state, lineage.epoch, next.keys),
     lineage,
@@ -347,14 +347,14 @@ export function nextEpoch(before: TreeState, next: NextEpochOptions): TreeState 
 }
 
 /** The storage to which the initial state of a log is written. */
-export type StateStorage = Pick<NodeStore, 'log' | 'snapshots' | 'belongsTo'>;
+export type StateStorage = Pick<NodeStore, 'log' | 'snapshots' | 'saveLineage'>;
 
 /**
  * Saves `state` as the start of the log. It is durable when the promise resolves; an earlier crash
  * leaves the previous contents. @returns the hard state and snapshot that recovery would read.
  */
 export async function saveState(
-  { log, snapshots, belongsTo }: StateStorage,
+  { log, snapshots, saveLineage }: StateStorage,
   state: TreeState,
 ): Promise<Pick<Recovered, 'hardState' | 'snapshot'>> {
   const { appliedIndex: index, appliedTerm, clusterTime: time, membership } = state;
@@ -383,6 +383,6 @@ export async function saveState(
     entries: [],
     through: position,
   });
-  await belongsTo(lineage, state.behaviourVersion);
+  await saveLineage(lineage, state.behaviourVersion);
   return { hardState, snapshot: meta };
 }

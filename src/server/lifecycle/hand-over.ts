@@ -13,9 +13,9 @@ const pollIntervalMs = 10;
  * prevent the shutdown. If a backup is configured, the last writes are copied to it.
  */
 export async function handOver(node: Node, deps: InstanceDeps): Promise<void> {
-  const lastCopy = deps.env.backup?.lastCopy;
-  node.drain(lastCopy === undefined);
-  await Promise.all([giveUpLeadership(node, deps), lastCopy && flushBackup(node, deps, lastCopy)]);
+  const flush = deps.env.backup?.flush;
+  node.drain(flush === undefined);
+  await Promise.all([giveUpLeadership(node, deps), flush && flushBackup(node, deps, flush)]);
 }
 
 /**
@@ -25,14 +25,14 @@ export async function handOver(node: Node, deps: InstanceDeps): Promise<void> {
 async function flushBackup(
   node: Node,
   { env: { clock } }: InstanceDeps,
-  lastCopy: () => Promise<void>,
+  flush: () => Promise<void>,
 ): Promise<void> {
   const untilMs = clock.now() + stepTimeoutMs;
   const never = new AbortController().signal;
   while (node.counts().proposalsWaiting > 0 && clock.now() < untilMs) {
     await pause(clock, pollIntervalMs, never);
   }
-  await lastCopy();
+  await flush();
 }
 
 async function giveUpLeadership(node: Node, deps: InstanceDeps): Promise<void> {

@@ -24,7 +24,7 @@
 
 export type { Announcement } from './announcer.ts';
 export { Announcer } from './announcer.ts';
-export type { Candidate, Claim } from './claim.ts';
+export type { BootstrapCandidate, BootstrapClaim } from './claim.ts';
 export { claimBootstrap } from './claim.ts';
 export {
   type EpochPlan,

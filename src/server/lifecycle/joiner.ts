@@ -23,16 +23,16 @@ export type JoinerDeps = {
    * Returns true if the node belongs to a cluster, even if it has only recorded the cluster's id
    * and epoch or received the first log entries.
    */
-  readonly belongs: () => boolean;
+  readonly belongsToCluster: () => boolean;
   /** Checks whether the cluster has removed this node and, if so, makes it rejoin. */
   readonly checkIfRemoved: () => void;
   /**
    * Called once the cluster has added the node. Resolves when the data directory records that.
    * `lineage` is `null` if the response did not identify the cluster.
    */
-  readonly attached: (lineage: Lineage | null) => Promise<void>;
+  readonly onAttached: (lineage: Lineage | null) => Promise<void>;
   /** Aborted when the node instance stops. */
-  readonly over: AbortSignal;
+  readonly signal: AbortSignal;
 };
 
 /**
@@ -58,7 +58,7 @@ export class Joiner {
    * ERR_WRONG_CLUSTER; ERR_ACCESS_DENIED; ERR_CANCELLED if the signal aborts.
    */
   async join(plan: JoinPlan): Promise<BootstrapPermission | null> {
-    const { store, over } = this.#deps;
+    const { store, signal } = this.#deps;
     switch (plan.kind) {
       case 'rejoin':
         await this.#attach(Number.POSITIVE_INFINITY);
@@ -67,12 +67,12 @@ export class Joiner {
         await this.#attach(attachTimeoutMs);
         return null;
       case 'discoverBySeeds':
-        return discoverBySeeds(this.#createDiscoveryContext(), over);
+        return discoverBySeeds(this.#createDiscoveryContext(), signal);
       case 'discoverByBootCluster': {
         if (await this.#tryAttachAddresses()) return null;
         const attachOnly = store.lineage !== null;
         const context = this.#createDiscoveryContext();
-        return discoverByBootCluster(context, plan.bootCluster, attachOnly, over);
+        return discoverByBootCluster(context, plan.bootCluster, attachOnly, signal);
       }
     }
   }
@@ -85,9 +85,9 @@ export class Joiner {
    * checks whether it was removed, because all the nodes that it asks for votes may have left too.
    */
   scheduleLeaderCheck(wasLeaderless = false): void {
-    const { deps, node, over } = this.#deps;
+    const { deps, node, signal } = this.#deps;
     deps.env.clock.after(reattachIntervalMs, () => {
-      if (over.aborted) return;
+      if (signal.aborted) return;
       const { raft } = node.status();
       const isLeaderless = raft.leader === null;
       const hasVote = isVoter(raft.membership, node.id);
@@ -108,22 +108,22 @@ export class Joiner {
 
   /** Returns true if attach addresses were given and the node attached through one of them. */
   async #tryAttachAddresses(): Promise<boolean> {
-    const { deps, over } = this.#deps;
+    const { deps, signal } = this.#deps;
     if (deps.options.attach.length === 0) return false;
-    return (await tryAttach(() => this.#attach(attachTimeoutMs), over)) === null;
+    return (await tryAttach(() => this.#attach(attachTimeoutMs), signal)) === null;
   }
 
   #createDiscoveryContext(): DiscoveryContext {
-    const { deps, node, belongs, over } = this.#deps;
+    const { deps, node, belongsToCluster, signal } = this.#deps;
     return {
       deps,
       nodeId: node.id,
-      attach: (through) => this.#attach(attachAttemptMs, through),
-      belongs,
+      attach: (addresses) => this.#attach(attachAttemptMs, addresses),
+      belongsToCluster,
       // A non-zero term means that another node treats this one as a member and will replicate to
       // it.
       mayBootstrap: () => node.status().raft.term === 0,
-      backup: new BackupSearch({ deps, nodeId: node.id }, over),
+      backup: new BackupSearch({ deps, nodeId: node.id }, signal),
     };
   }
 
@@ -132,31 +132,36 @@ export class Joiner {
     const { deps, store } = this.#deps;
     const { seeds = [], bootUri } = deps.options;
     const usesDiscovery = seeds.length > 0 || bootUri !== null;
-    const retriesForever = deps.mustAttach || store.note !== null || usesDiscovery;
+    const retriesForever = deps.isRejoining || store.rejoinNote !== null || usesDiscovery;
     return retriesForever ? Number.POSITIVE_INFINITY : attachTimeoutMs;
   }
 
   #attachAddresses(): string[] {
     const { deps, node, store } = this.#deps;
-    const { options, address, through } = deps;
-    const noted = store.note?.addresses ?? [];
-    const all = [...configuredAddresses(options), ...through, ...noted, ...node.otherAddresses()];
+    const { options, address, joinAddresses } = deps;
+    const noted = store.rejoinNote?.addresses ?? [];
+    const all = [
+      ...configuredAddresses(options),
+      ...joinAddresses,
+      ...noted,
+      ...node.otherAddresses(),
+    ];
     return [...new Set(all)].filter((other) => other !== address);
   }
 
   async #attach(
-    withinMs: number,
-    through: readonly string[] = this.#attachAddresses(),
+    retryForMs: number,
+    addresses: readonly string[] = this.#attachAddresses(),
   ): Promise<void> {
-    const { deps, node, store, attached, over } = this.#deps;
-    const known = store.lineage ?? store.note?.lineage ?? null;
+    const { deps, node, store, onAttached, signal } = this.#deps;
+    const known = store.lineage ?? store.rejoinNote?.lineage ?? null;
     this.#isAttaching = true;
     try {
       const isOlderCopy = () => node.status().isOlderCopy;
-      const plan = { nodeId: node.id, lineage: known, through, withinMs, isOlderCopy };
-      const { lineage, membership } = await attach(deps, plan, over);
-      await attached(lineage);
-      if (over.aborted) return;
+      const plan = { nodeId: node.id, lineage: known, addresses, retryForMs, isOlderCopy };
+      const { lineage, membership } = await attach(deps, plan, signal);
+      await onAttached(lineage);
+      if (signal.aborted) return;
       deps.logger.info({ members: [...membership.addresses.values()] }, 'attached');
     } finally {
       this.#isAttaching = false;

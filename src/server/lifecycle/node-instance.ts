@@ -46,20 +46,20 @@ export class NodeInstance {
   readonly #controller: MembershipController;
   readonly #publisher: NodeFilePublisher;
   readonly #etcdEnabler: EtcdEnabler | null;
-  readonly #alarmWatch: AlarmMonitor | null;
+  readonly #alarmMonitor: AlarmMonitor | null;
   readonly #announcer: Announcer | null;
   #lineage: Lineage | null;
   /** Addresses of this cluster's nodes, as listed in the boot cluster. */
   #announcedAddresses: readonly string[] = [];
   #onLineageKnown: () => void = () => {};
-  #saved: Promise<void> = Promise.resolve();
-  #confirming = false;
+  #storeUpdates: Promise<void> = Promise.resolve();
+  #isConfirmingRemoval = false;
   #skipsHandOver = false;
   #stopping: Promise<void> | null = null;
   /** Aborted when this instance ends for any reason. Cancels pending attach attempts. */
   readonly #lifetime = new AbortController();
-  #end!: (end: InstanceEnd) => void;
-  #fail!: (error: unknown) => void;
+  #resolveEnded!: (end: InstanceEnd) => void;
+  #rejectEnded!: (error: unknown) => void;
   /** Resolves once this instance has ended and closed its resources. Rejects on a fatal error. */
   readonly ended: Promise<InstanceEnd>;
 
@@ -78,29 +78,29 @@ export class NodeInstance {
     this.#permission = permission;
     this.#lineage = state.lineage ?? store.lineage;
     this.ended = new Promise((resolve, reject) => {
-      this.#end = resolve;
-      this.#fail = reject;
+      this.#resolveEnded = resolve;
+      this.#rejectEnded = reject;
     });
     this.ended.catch(() => {});
-    forwardAbort(this.#lifetime, deps.stopping);
+    forwardAbort(this.#lifetime, deps.shutdownSignal);
     const { env, options, address } = deps;
     const { clock } = env;
     const { etcdUrl, memory, pulseMs, version } = options;
 
     const identity = this.#createLinkIdentity();
-    this.#links = env.links(identity);
+    this.#links = env.createLinks(identity);
     const log = env.observeLog?.(store.log, identity) ?? store.log;
     const node = this.#createNode(state, log, store.recovered);
     this.#node = node;
     this.#joiner = this.#createJoiner();
-    this.server = createServer(this.#deps, node, () => this.#home(), this.#links);
-    this.#listener = env.entrance({ server: this.server, logger });
+    this.server = createServer(this.#deps, node, () => this.#describeForDiscovery(), this.#links);
+    this.#listener = env.createListener({ server: this.server, logger });
 
     this.#controller = new MembershipController(
       { node, clock, logger },
       { promoteAfterMs: limits.promoteAfterMs, ...options },
     );
-    this.#alarmWatch = env.host ? new AlarmMonitor({ node, clock, host: env.host }) : null;
+    this.#alarmMonitor = env.host ? new AlarmMonitor({ node, clock, host: env.host }) : null;
     this.#publisher = new NodeFilePublisher({
       node,
       clock,
@@ -117,7 +117,7 @@ export class NodeInstance {
       this.#deps,
       node,
       () => this.#lineage,
-      permission?.boot ?? null,
+      permission?.bootClusterLease ?? null,
       (addresses) => {
         this.#announcedAddresses = addresses;
       },
@@ -177,22 +177,26 @@ export class NodeInstance {
   async closeAllButStore(): Promise<void> {
     this.#etcdEnabler?.stop();
     this.#publisher.stop();
-    this.#alarmWatch?.stop();
+    this.#alarmMonitor?.stop();
     this.#controller.stop();
     await this.#announcer?.stop();
     await this.#listener.stop();
     await this.#node.stop();
     await this.#links.stop();
-    await this.#saved.catch(() => {});
+    await this.#storeUpdates.catch(() => {});
   }
 
   #createLinkIdentity(): LinkIdentity {
-    const { options, address, logger, through } = this.#deps;
+    const { options, address, logger, joinAddresses } = this.#deps;
     return {
       nodeId: this.#store.nodeId,
       boot: this.#store.recovered.boot,
       address,
-      elsewhere: () => [...configuredAddresses(options), ...through, ...this.#announcedAddresses],
+      elsewhere: () => [
+        ...configuredAddresses(options),
+        ...joinAddresses,
+        ...this.#announcedAddresses,
+      ],
       clusterName: options.clusterName,
       lineage: () => this.#lineage,
       behaviourVersion: () => this.#node.view().behaviourVersion,
@@ -231,10 +235,10 @@ export class NodeInstance {
         recovered,
         state,
         events: {
-          fatal: (error) => this.#fatal(error),
+          fatal: (error) => this.#halt(error),
           onRemovalNotice: () => void this.#checkRemoved(),
           olderCopy: () => void this.#handleOlderCopy(),
-          lineageKnown: (lineage) => this.#lineageKnown(lineage),
+          lineageKnown: (lineage) => this.#recordLineage(lineage),
         },
       },
     );
@@ -245,12 +249,12 @@ export class NodeInstance {
       deps: this.#deps,
       store: this.#store,
       node: this.#node,
-      belongs: () => this.#belongsToCluster(),
+      belongsToCluster: () => this.#belongsToCluster(),
       // A node that does not know its cluster's id and epoch cannot tell whether it is querying its
       // own cluster.
       checkIfRemoved: () => void (this.#lineage !== null && this.#checkRemoved()),
-      attached: (lineage) => this.#attached(lineage),
-      over: this.#lifetime.signal,
+      onAttached: (lineage) => this.#onAttached(lineage),
+      signal: this.#lifetime.signal,
     });
   }
 
@@ -276,7 +280,7 @@ export class NodeInstance {
 
   /** Lets `task` run without waiting for it. Its failure is fatal. */
   #inBackground(task: Promise<void>): void {
-    task.catch((error) => this.#fatal(error));
+    task.catch((error) => this.#halt(error));
   }
 
   /** Starts the node and accepts connections. Returns the membership at that moment. */
@@ -310,7 +314,7 @@ export class NodeInstance {
     this.#joiner.scheduleLeaderCheck();
     this.#controller.start();
     this.#publisher.start();
-    this.#alarmWatch?.start();
+    this.#alarmMonitor?.start();
     this.#announcer?.start();
     const etcdEnabled = this.#etcdEnabler?.start();
     // A new cluster serves etcd clients as soon as it has started. Other nodes may lack a quorum.
@@ -318,7 +322,7 @@ export class NodeInstance {
     if (options.founders !== undefined || isAlone) await etcdEnabled;
   }
 
-  #home() {
+  #describeForDiscovery() {
     const { seeds = [] } = this.#deps.options;
     return { belongs: this.#belongsToCluster(), seeds };
   }
@@ -330,7 +334,7 @@ export class NodeInstance {
   #belongsToCluster(): boolean {
     const { last, membership } = this.#node.status().raft;
     const holdsAny = last.index > 0 || membership.addresses.size > 0;
-    return holdsAny || this.#lineage !== null || this.#store.note !== null;
+    return holdsAny || this.#lineage !== null || this.#store.rejoinNote !== null;
   }
 
   /**
@@ -372,15 +376,15 @@ export class NodeInstance {
     }
   }
 
-  async #attached(lineage: Lineage | null): Promise<void> {
+  async #onAttached(lineage: Lineage | null): Promise<void> {
     if (lineage !== null) {
       this.#lineage = lineage;
       await this.#saveLineage(lineage);
     }
-    await this.#updateStore(() => this.#store.attached());
+    await this.#updateStore(() => this.#store.clearRejoinNote());
   }
 
-  #lineageKnown(lineage: Lineage): void {
+  #recordLineage(lineage: Lineage): void {
     this.#lineage = lineage;
     this.#onLineageKnown();
     this.#inBackground(this.#saveLineage(lineage));
@@ -388,7 +392,7 @@ export class NodeInstance {
 
   #saveLineage(lineage: Lineage): Promise<void> {
     return this.#updateStore(() =>
-      this.#store.belongsTo(lineage, this.#node.view().behaviourVersion),
+      this.#store.saveLineage(lineage, this.#node.view().behaviourVersion),
     );
   }
 
@@ -398,8 +402,10 @@ export class NodeInstance {
    * instance.
    */
   #updateStore(change: () => Promise<void>): Promise<void> {
-    this.#saved = this.#saved.then(() => (this.#stopping === null ? change() : undefined));
-    return this.#saved;
+    this.#storeUpdates = this.#storeUpdates.then(() =>
+      this.#stopping === null ? change() : undefined,
+    );
+    return this.#storeUpdates;
   }
 
   /**
@@ -408,27 +414,29 @@ export class NodeInstance {
    */
   async #checkRemoved(): Promise<void> {
     // No check is needed during an attach, which retries until the node is a member.
-    if (this.#confirming || this.#joiner.isAttaching || this.#stopping !== null) return;
-    this.#confirming = true;
+    if (this.#isConfirmingRemoval || this.#joiner.isAttaching || this.#stopping !== null) return;
+    this.#isConfirmingRemoval = true;
     const { options, logger } = this.#deps;
-    const through = [...new Set([...this.#node.otherAddresses(), ...configuredAddresses(options)])];
+    const joinAddresses = [
+      ...new Set([...this.#node.otherAddresses(), ...configuredAddresses(options)]),
+    ];
     const { signal } = this.#lifetime;
     try {
       const removed = await confirmRemoved(
         this.#deps,
         this.#node.id,
         this.#lineage,
-        through,
+        joinAddresses,
         signal,
       );
       if (removed !== null) {
         logger.info({}, 'this node was removed; rejoining under a new id');
-        this.#stopping ??= this.#rejoin(through, removed);
+        this.#stopping ??= this.#rejoin(joinAddresses, removed);
       }
     } catch (error) {
       logger.debug({ error: String(error) }, 'removal not confirmed');
     } finally {
-      this.#confirming = false;
+      this.#isConfirmingRemoval = false;
     }
   }
 
@@ -447,14 +455,16 @@ export class NodeInstance {
     const { logger } = this.#deps;
     if (end.kind === 'leave') {
       logger.info({}, 'setting the data directory aside; rejoining under a new id');
-      this.#stopping = this.#rejoin(end.through, end.lineage);
+      this.#stopping = this.#rejoin(end.joinAddresses, end.lineage);
     } else {
       const { term, known } = end;
       logger.error(
         { term },
         'the cluster needs this node for a quorum; continuing with an outdated copy of its data directory, which may lack acknowledged entries',
       );
-      this.#stopping = this.#stop({ kind: 'again' }, () => this.#store.resumeAfter(term, known));
+      this.#stopping = this.#stop({ kind: 'restart' }, () =>
+        this.#store.resumeOutdatedCopy(term, known),
+      );
     }
   }
 
@@ -462,12 +472,14 @@ export class NodeInstance {
    * Stops this instance and writes a rejoin note, which tells the next instance where to attach
    * under a new id.
    */
-  #rejoin(through: readonly string[], cluster: Lineage | null): Promise<void> {
+  #rejoin(joinAddresses: readonly string[], cluster: Lineage | null): Promise<void> {
     // Set the data aside even if the directory never recorded which cluster it belongs to.
     this.#lineage ??= cluster;
-    return this.#stop({ kind: 'removed', through }, async () => {
+    return this.#stop({ kind: 'removed', joinAddresses }, async () => {
       if (this.#lineage === null) return;
-      await this.#store.retire(createRejoinNote(this.#deps, this.#lineage, through));
+      await this.#store.setAsideForRejoin(
+        createRejoinNote(this.#deps, this.#lineage, joinAddresses),
+      );
     });
   }
 
@@ -484,9 +496,9 @@ export class NodeInstance {
       await this.closeAllButStore();
       await prepareNext();
       await this.#store.stop();
-      this.#end(end);
+      this.#resolveEnded(end);
     } catch (error) {
-      this.#fail(error);
+      this.#rejectEnded(error);
     }
   }
 
@@ -494,11 +506,11 @@ export class NodeInstance {
    * Halts after a disk failure or a broken invariant. The node must not acknowledge anything
    * further.
    */
-  #fatal(error: unknown): void {
+  #halt(error: unknown): void {
     this.#controller.stop();
     this.#publisher.stop();
-    this.#alarmWatch?.stop();
-    this.#fail(error);
+    this.#alarmMonitor?.stop();
+    this.#rejectEnded(error);
     this.#lifetime.abort(error);
   }
 }

@@ -38,16 +38,16 @@ export type NodeStore = {
    * The note that a removed node writes before it rejoins. While it exists, the node may attach
    * only to the cluster that it names.
    */
-  readonly note: RejoinNote | null;
-  readonly belongsTo: (lineage: Lineage, behaviourVersion: number) => Promise<void>;
-  readonly attached: () => Promise<void>;
+  readonly rejoinNote: RejoinNote | null;
+  readonly saveLineage: (lineage: Lineage, behaviourVersion: number) => Promise<void>;
+  readonly clearRejoinNote: () => Promise<void>;
   /** Writes the rejoin note of a removed node and sets its old data aside. Call `stop` next. */
-  readonly retire: (note: RejoinNote) => Promise<void>;
+  readonly setAsideForRejoin: (note: RejoinNote) => Promise<void>;
   /**
    * Lets the next instance continue with an outdated copy of the data directory. Call `stop` next.
    * See `Wal.resumeAfter`.
    */
-  readonly resumeAfter: (term: Term, known: KnownStarts) => Promise<void>;
+  readonly resumeOutdatedCopy: (term: Term, known: KnownStarts) => Promise<void>;
   readonly stop: () => Promise<void>;
 };
 
@@ -78,11 +78,11 @@ function createMemoryStore(deps: InstanceDeps): NodeStore {
     log,
     snapshots,
     starts: startsInMemory(recovered.boot, generateNonce(random)),
-    note: null,
-    belongsTo: noop,
-    attached: noop,
-    retire: noop,
-    resumeAfter: noop,
+    rejoinNote: null,
+    saveLineage: noop,
+    clearRejoinNote: noop,
+    setAsideForRejoin: noop,
+    resumeOutdatedCopy: noop,
     stop: () => log.stop(),
   };
 }
@@ -90,7 +90,7 @@ function createMemoryStore(deps: InstanceDeps): NodeStore {
 async function openDirectoryStore(directory: string, deps: InstanceDeps): Promise<NodeStore> {
   const { env, options, logger } = deps;
   const { wal: sizes } = options;
-  const disk = await env.disk(directory);
+  const disk = await env.openDisk(directory);
   let wal: Wal | null = null;
   try {
     wal = await openWal({ disk, logger, clock: env.clock, ...(sizes && { options: sizes }) });
@@ -193,21 +193,21 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
     log: wal.log,
     snapshots: wal.snapshots,
     starts: await wal.begin(found.boot, generateNonce(random)),
-    note,
-    belongsTo: async (lineage, behaviourVersion) => {
+    rejoinNote: note,
+    saveLineage: async (lineage, behaviourVersion) => {
       const { identity: stored } = wal;
       const known = stored?.lineage ?? null;
       const isSame = known !== null && sameLineage(known, lineage);
       if (isSame && stored?.behaviourVersion === behaviourVersion) return;
       await wal.updateIdentity({ lineage, behaviourVersion });
     },
-    attached: () => wal.clearRejoinNote(),
-    retire: async (rejoin) => {
+    clearRejoinNote: () => wal.clearRejoinNote(),
+    setAsideForRejoin: async (rejoin) => {
       assert(rejoin.nodeId !== identity.nodeId, 'E2: a removed node must rejoin under a new id');
       await wal.writeRejoinNote(rejoin);
       await wal.setAside();
     },
-    resumeAfter: (term, known) => wal.resumeAfter(term, known),
+    resumeOutdatedCopy: (term, known) => wal.resumeAfter(term, known),
     stop: () => wal.stop(),
   };
 }

@@ -20,7 +20,7 @@ const removalAttemptsMax = 3;
 export type OlderCopyOutcome =
   | {
       readonly kind: 'leave';
-      readonly through: readonly string[];
+      readonly joinAddresses: readonly string[];
       readonly lineage: Lineage | null;
     }
   | Extract<OlderCopyPlan, { kind: 'resume' }>;
@@ -38,12 +38,14 @@ export async function resolveOlderCopy(
   let attempts = 0;
   while (!signal.aborted) {
     const plan = node.olderCopyPlan(attempts >= removalAttemptsMax);
-    const through = [...new Set([...node.otherAddresses(), ...configuredAddresses(deps.options)])];
+    const joinAddresses = [
+      ...new Set([...node.otherAddresses(), ...configuredAddresses(deps.options)]),
+    ];
     switch (plan.kind) {
       case 'resume':
         return plan;
       case 'yield':
-        return { kind: 'leave', through, lineage: null };
+        return { kind: 'leave', joinAddresses, lineage: null };
       case 'leave':
         if (!isOnlyInstance) {
           // The original node may still be running under this id. Give the other members time to
@@ -54,8 +56,8 @@ export async function resolveOlderCopy(
           if (!isOnlyInstance) break;
         }
         try {
-          const lineage = await leave(node, deps, known, through, signal);
-          return { kind: 'leave', through, lineage };
+          const lineage = await leave(node, deps, known, joinAddresses, signal);
+          return { kind: 'leave', joinAddresses, lineage };
         } catch (error) {
           attempts++;
           waitLogger.report(`to leave the cluster: ${String(error)}`, false);

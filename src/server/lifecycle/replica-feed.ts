@@ -31,14 +31,14 @@ export type ReplicaFeedDeps = {
   readonly address: string;
   readonly node: () => Replica;
   /** The cluster that this replica belongs to, or `null` to accept any. */
-  readonly cluster: () => Lineage | null;
+  readonly lineage: () => Lineage | null;
   /** @throws ERR_UNREACHABLE, ERR_WRONG_CLUSTER, ERR_ACCESS_DENIED */
   readonly connect: (address: string, signal: AbortSignal) => Promise<Client>;
   /** Called when the replica's data no longer matches the cluster and must be reloaded. */
   readonly requestReload: (reason: string) => void;
   /** Called when the replica is still empty and every configured source has rejected it. */
-  readonly refused: (reason: ClusterError) => void;
-  readonly failed: (error: unknown) => void;
+  readonly onRejected: (reason: ClusterError) => void;
+  readonly onFatalError: (error: unknown) => void;
 };
 
 /** The source is currently unusable. */
@@ -79,7 +79,7 @@ export class ReplicaFeed implements PeerLinks {
   #ackedSnapshotBytes = 0;
   #onProgress: () => void = () => {};
   #term: Term = term(0);
-  #claims = 0;
+  #digestSequence = 0;
   /**
    * The sources that have reported, one after another, that their history differs from this
    * replica's.
@@ -89,7 +89,7 @@ export class ReplicaFeed implements PeerLinks {
    * How long a source may be without a leader before the feed switches. Grows each time, because
    * the whole cluster may be leaderless.
    */
-  #leaderlessMs: number = limits.replicaRetryMsMax;
+  #leaderlessMsMax: number = limits.replicaRetryMsMax;
   readonly #rejections = new Map<string, ClusterError>();
   /** A better source, already connected, to switch to next. */
   #nextSource: { readonly address: string; readonly client: Client } | null = null;
@@ -102,7 +102,7 @@ export class ReplicaFeed implements PeerLinks {
 
   start(events: PeerEvents): void {
     this.#events = events;
-    this.#running = this.#run().catch(this.#deps.failed);
+    this.#running = this.#run().catch(this.#deps.onFatalError);
   }
 
   setPeers(addresses: ReadonlyMap<NodeId, string>): void {
@@ -177,7 +177,7 @@ export class ReplicaFeed implements PeerLinks {
       }
       // Divide the backoff among the addresses. Only one of them may still work, so all are tried
       // within one backoff period.
-      const count = Math.max(1, sources.all.length);
+      const count = Math.max(1, sources.addresses.length);
       const roundMs = backoffMsMin * 2 ** Math.min(Math.floor(failures++ / count), 16);
       const longestMs = Math.max(backoffMsMin, Math.min(limits.replicaRetryMsMax, roundMs) / count);
       await pause(clock, longestMs / 2 + prng.below(longestMs / 2), signal);
@@ -185,14 +185,14 @@ export class ReplicaFeed implements PeerLinks {
   }
 
   #recordFailure(address: string | null, error: ClusterError): void {
-    const { clock, refused, sources } = this.#deps;
+    const { clock, onRejected, sources } = this.#deps;
     if (address !== null) {
       sources.recordFailure(address, clock.now());
       if (error.retry === 'never') this.#rejections.set(address, error);
       else this.#rejections.delete(address);
     }
     if (this.#lastPosition().index > 0) return;
-    if (sources.all.every((at) => this.#rejections.has(at))) refused(error);
+    if (sources.addresses.every((at) => this.#rejections.has(at))) onRejected(error);
   }
 
   async #open(address: string): Promise<Client> {
@@ -227,14 +227,14 @@ export class ReplicaFeed implements PeerLinks {
    * candidate does not delay watchers.
    */
   async #probeBetterSource(address: string): Promise<void> {
-    const { clock, failed, sources } = this.#deps;
+    const { clock, onFatalError, sources } = this.#deps;
     while (this.#nextSource === null && !this.#lifetime.signal.aborted) {
       const better = sources.findBetter(address, clock.now());
       if (better === null) return;
       try {
         this.#nextSource = { address: better, client: await this.#open(better) };
       } catch (error) {
-        if (!(error instanceof ClusterError)) return failed(error);
+        if (!(error instanceof ClusterError)) return onFatalError(error);
         sources.recordFailure(better, clock.now());
       }
     }
@@ -265,10 +265,10 @@ export class ReplicaFeed implements PeerLinks {
       served();
       if (response.leader !== null) {
         leaderSeenMs = atMs;
-        this.#leaderlessMs = limits.replicaRetryMsMax;
-      } else if (atMs - leaderSeenMs >= this.#leaderlessMs) {
+        this.#leaderlessMsMax = limits.replicaRetryMsMax;
+      } else if (atMs - leaderSeenMs >= this.#leaderlessMsMax) {
         // This source may be partitioned while others are not.
-        this.#leaderlessMs = Math.min(2 * this.#leaderlessMs, limits.replicaSourceCheckMs);
+        this.#leaderlessMsMax = Math.min(2 * this.#leaderlessMsMax, limits.replicaSourceCheckMs);
         throw unusableSource(`${address} knows no leader`);
       }
       await this.#waitUntil(
@@ -279,7 +279,7 @@ export class ReplicaFeed implements PeerLinks {
       // system suspend, so its data may be older than its arrival time suggests.
       const freshAtMs = Math.min(atMs, requestedMs + limits.replicaPollMs);
       from = this.#deliver(response, from, address, freshAtMs);
-      if (sources.recordSuccess(address, response, clock.now()) === 'look') {
+      if (sources.recordSuccess(address, response, clock.now()) === 'findBetter') {
         this.#probing = this.#probing.then(() => this.#probeBetterSource(address));
       }
       if (this.#nextSource !== null) return;
@@ -292,7 +292,7 @@ export class ReplicaFeed implements PeerLinks {
 
   #requestEntries(client: Client, after: Position): Promise<LogEntries> {
     const { address: replica } = this.#deps;
-    const epochId = this.#deps.cluster()?.epochId ?? '';
+    const epochId = this.#deps.lineage()?.epochId ?? '';
     const options = { waitMs: limits.replicaPollMs, replica, signal: this.#lifetime.signal };
     const pending = client.admin.entries({ epochId, ...after }, options);
     // The caller awaits the promise later. Avoid an unhandled rejection until then.
@@ -315,7 +315,7 @@ export class ReplicaFeed implements PeerLinks {
     // Require two sources to agree, because a single source may itself have diverged.
     this.#divergedSources.add(address);
     const reason = `${address} has a different history from this replica`;
-    if (this.#divergedSources.size >= Math.min(2, sources.all.length)) requestReload(reason);
+    if (this.#divergedSources.size >= Math.min(2, sources.addresses.length)) requestReload(reason);
     throw unusableSource(reason);
   }
 
@@ -323,7 +323,7 @@ export class ReplicaFeed implements PeerLinks {
    * @throws unless the node belongs to this replica's cluster, in the same epoch or a later one.
    */
   #checkCluster(theirs: Lineage | null, address: string): void {
-    const own = this.#deps.cluster();
+    const own = this.#deps.lineage();
     if (theirs === null) throw unusableSource(`${address} is in no cluster yet`);
     if (own === null) return;
     if (theirs.clusterId !== own.clusterId) {
@@ -354,9 +354,9 @@ export class ReplicaFeed implements PeerLinks {
     const { membership, term: known } = node.status().raft;
     this.#term = term(Math.max(this.#term, known, committed.term, last.term));
     const voters = listVoters(membership);
-    this.#claims += 1;
+    this.#digestSequence += 1;
     const claims = voters.map((voter) => ({
-      ...{ node: voter, boot: anyBoot, n: this.#claims },
+      ...{ node: voter, boot: anyBoot, n: this.#digestSequence },
       points: digests,
     }));
     const append = { previous: from, commit: committed.index, entries } as const;

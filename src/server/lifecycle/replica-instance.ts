@@ -27,40 +27,40 @@ export class ReplicaInstance {
   readonly #store: NodeStore;
   readonly #feed: ReplicaFeed;
   readonly #listener: Listener;
-  readonly #alarmWatch: AlarmMonitor | null;
+  readonly #alarmMonitor: AlarmMonitor | null;
   readonly #etcdEnabler: EtcdEnabler | null;
   readonly #upstream: ReplicaUpstream;
   readonly node: Replica;
   readonly server: Server;
   #lineage: Lineage | null;
-  #saved: Promise<void> = Promise.resolve();
+  #storeUpdates: Promise<void> = Promise.resolve();
   #stopping: Promise<void> | null = null;
   readonly #lifetime = new AbortController();
   #onStateLoaded!: () => void;
   readonly #stateLoaded: Promise<void>;
-  #end!: (end: InstanceEnd) => void;
-  #fail!: (error: unknown) => void;
+  #resolveEnded!: (end: InstanceEnd) => void;
+  #rejectEnded!: (error: unknown) => void;
   /** See `NodeInstance.ended`. */
   readonly ended: Promise<InstanceEnd>;
 
   private constructor(deps: InstanceDeps, store: NodeStore, state: TreeState) {
     this.#deps = deps;
     this.#store = store;
-    this.#lineage = state.lineage ?? store.lineage ?? store.note?.lineage ?? null;
+    this.#lineage = state.lineage ?? store.lineage ?? store.rejoinNote?.lineage ?? null;
     this.ended = new Promise((resolve, reject) => {
-      this.#end = resolve;
-      this.#fail = reject;
+      this.#resolveEnded = resolve;
+      this.#rejectEnded = reject;
     });
     this.ended.catch(() => {});
     this.#stateLoaded = new Promise((resolve) => {
       this.#onStateLoaded = resolve;
     });
-    forwardAbort(this.#lifetime, deps.stopping);
+    forwardAbort(this.#lifetime, deps.shutdownSignal);
     const { address, logger, options, env } = deps;
     const { clock, random } = env;
     const replicaPrng = createPrng(random.seed());
     const sources = new SourceSelector(options.attach, address, replicaPrng);
-    sources.setMembers(store.note?.addresses ?? []);
+    sources.setMembers(store.rejoinNote?.addresses ?? []);
     this.#feed = new ReplicaFeed({
       clock,
       prng: replicaPrng,
@@ -68,7 +68,7 @@ export class ReplicaInstance {
       address,
       sources,
       node: () => this.node,
-      cluster: () => this.#lineage,
+      lineage: () => this.#lineage,
       connect: (at, signal) =>
         this.#connect({
           addresses: [at],
@@ -77,8 +77,8 @@ export class ReplicaInstance {
           signal,
         }),
       requestReload: (reason) => this.#reload(reason),
-      refused: (reason) => this.#fail(reason),
-      failed: (error) => this.#fatal(error),
+      onRejected: (reason) => this.#rejectEnded(reason),
+      onFatalError: (error) => this.#halt(error),
     });
     this.#upstream = new ReplicaUpstream({
       source: () => this.node.status().replica?.source ?? null,
@@ -98,18 +98,18 @@ export class ReplicaInstance {
         recovered,
         state,
         events: {
-          fatal: (error) => this.#fatal(error),
+          fatal: (error) => this.#halt(error),
           onRemovalNotice: () => {},
           olderCopy: () => {},
-          lineageKnown: (lineage) => this.#lineageKnown(lineage),
+          lineageKnown: (lineage) => this.#recordLineage(lineage),
         },
       },
       this.#upstream,
     );
     this.node.onDiverged(() => this.#reload("its state differs from the majority's"));
     this.server = createServer(deps, this.node, () => ({ belongs: true, seeds: [] }));
-    this.#listener = env.entrance({ server: this.server, logger });
-    this.#alarmWatch = env.host
+    this.#listener = env.createListener({ server: this.server, logger });
+    this.#alarmMonitor = env.host
       ? new AlarmMonitor({ node: this.node, clock, host: env.host })
       : null;
     this.#etcdEnabler =
@@ -146,7 +146,7 @@ export class ReplicaInstance {
     const { address, logger, options } = this.#deps;
     const { signal } = this.#lifetime;
     onAbort(signal, this.#onStateLoaded);
-    const replayed = this.#replayed();
+    const replayed = this.#waitForReplay();
     this.node.start();
     await Promise.race([Promise.all([this.#stateLoaded, replayed]), this.ended]);
     offAbort(signal, this.#onStateLoaded);
@@ -154,12 +154,12 @@ export class ReplicaInstance {
     await this.#listener.start();
     const data = options.dataDirectory ?? 'none';
     logger.info({ address, cluster: options.clusterName, data }, 'listening');
-    this.#alarmWatch?.start();
+    this.#alarmMonitor?.start();
     void this.#etcdEnabler?.start();
   }
 
   /** Resolves when the recovered log is applied. Until then a client could miss files that this replica has served. */
-  #replayed(): Promise<void> {
+  #waitForReplay(): Promise<void> {
     const { signal } = this.#lifetime;
     const { feed } = this.node;
     const { index } = this.node.status().raft.last;
@@ -189,26 +189,26 @@ export class ReplicaInstance {
     });
   }
 
-  #lineageKnown(lineage: Lineage): void {
+  #recordLineage(lineage: Lineage): void {
     this.#lineage = lineage;
     this.#onStateLoaded();
-    this.#saved = this.#saved
+    this.#storeUpdates = this.#storeUpdates
       .then(async () => {
         if (this.#stopping !== null) return;
-        await this.#store.belongsTo(lineage, this.node.view().behaviourVersion);
-        if (this.#store.note !== null) await this.#store.attached();
+        await this.#store.saveLineage(lineage, this.node.view().behaviourVersion);
+        if (this.#store.rejoinNote !== null) await this.#store.clearRejoinNote();
       })
-      .catch((error: unknown) => this.#fatal(error));
+      .catch((error: unknown) => this.#halt(error));
   }
 
   #reload(reason: string): void {
     if (this.#stopping !== null) return;
     this.#deps.logger.error({ why: reason }, "setting this replica's data aside and reloading it");
     const lineage = this.#lineage;
-    this.#stopping = this.#stop({ kind: 'again' }, async () => {
+    this.#stopping = this.#stop({ kind: 'restart' }, async () => {
       if (lineage === null) return;
       const addresses = [...this.node.status().members.addresses.values()];
-      await this.#store.retire(createRejoinNote(this.#deps, lineage, addresses));
+      await this.#store.setAsideForRejoin(createRejoinNote(this.#deps, lineage, addresses));
     });
   }
 
@@ -218,27 +218,27 @@ export class ReplicaInstance {
       await this.#closeAllButStore();
       await prepareNext();
       await this.#store.stop();
-      this.#end(end);
+      this.#resolveEnded(end);
     } catch (error) {
-      this.#fail(error);
+      this.#rejectEnded(error);
     }
   }
 
   async #closeAllButStore(): Promise<void> {
     this.#etcdEnabler?.stop();
-    this.#alarmWatch?.stop();
+    this.#alarmMonitor?.stop();
     await this.#listener.stop();
     this.#lifetime.abort();
     await this.node.stop();
     await this.#feed.stop();
     await this.#upstream.close();
-    await this.#saved;
+    await this.#storeUpdates;
   }
 
   /** Halts after a disk failure or a broken invariant. */
-  #fatal(error: unknown): void {
-    this.#alarmWatch?.stop();
-    this.#fail(error);
+  #halt(error: unknown): void {
+    this.#alarmMonitor?.stop();
+    this.#rejectEnded(error);
     this.#lifetime.abort(error);
   }
 }

@@ -14,7 +14,7 @@ export type ReplicaUpstreamDeps = {
 type UpstreamConnection = {
   readonly source: string | null;
   readonly client: Promise<Client>;
-  asked: number;
+  pendingRequests: number;
 };
 
 /**
@@ -48,11 +48,11 @@ export class ReplicaUpstream implements Upstream {
 
   async #request<T>(send: (client: Client) => Promise<T>): Promise<T> {
     const connection = this.#current();
-    connection.asked++;
+    connection.pendingRequests++;
     try {
       return await send(await connection.client);
     } finally {
-      connection.asked--;
+      connection.pendingRequests--;
       this.#closeUnused(connection);
     }
   }
@@ -61,7 +61,11 @@ export class ReplicaUpstream implements Upstream {
     const before = this.#connection;
     const source = this.#deps.source();
     if (before !== null && before.source === source) return before;
-    const connection: UpstreamConnection = { source, client: this.#deps.connect(source), asked: 0 };
+    const connection: UpstreamConnection = {
+      source,
+      client: this.#deps.connect(source),
+      pendingRequests: 0,
+    };
     this.#connection = connection;
     this.#connections.add(connection);
     connection.client.catch(() => {
@@ -75,7 +79,7 @@ export class ReplicaUpstream implements Upstream {
   #closeUnused(connection: UpstreamConnection): void {
     if (
       connection === this.#connection ||
-      connection.asked > 0 ||
+      connection.pendingRequests > 0 ||
       !this.#connections.delete(connection)
     )
       return;

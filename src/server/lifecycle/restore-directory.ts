@@ -27,8 +27,8 @@ export async function restoreDataDirectory<T extends { readonly state: TreeState
     await wal.createIdentity({ ...identity, isUnfinished: true });
     await wal.recover();
     const { log, snapshots } = wal;
-    const belongsTo = () => wal.updateIdentity({ isUnfinished: false });
-    await saveState({ log, snapshots, belongsTo }, result.state);
+    const saveLineage = () => wal.updateIdentity({ isUnfinished: false });
+    await saveState({ log, snapshots, saveLineage }, result.state);
     return result;
   } finally {
     await wal.stop();

@@ -6,7 +6,7 @@ import {
   type DiscoveryDecision,
   type DiscoveryResponse,
   discover,
-  queryHomes,
+  probeNodes,
   throwIfAborted,
   waitDecision,
 } from './discovery.ts';
@@ -33,22 +33,22 @@ export function discoverBySeeds(
   context: DiscoveryContext,
   signal: AbortSignal,
 ): Promise<BootstrapPermission | null> {
-  const { deps, nodeId, belongs, mayBootstrap } = context;
+  const { deps, nodeId, belongsToCluster, mayBootstrap } = context;
   const { env, address, options } = deps;
   const { seeds = [] } = options;
   const hasBackup = env.backup !== undefined;
   const others = seeds.filter((seed) => seed !== address.toLowerCase());
   const poll = async () => {
     const startMs = env.clock.now();
-    const responses = await queryHomes(context, others, signal);
+    const responses = await probeNodes(context, others, signal);
     throwIfAborted(signal);
-    if (belongs()) return { kind: 'belongs' } as const;
+    if (belongsToCluster()) return { kind: 'joined' } as const;
     const decision = evaluateSeeds({ nodeId, address, seeds, hasBackup }, responses);
-    if (decision.kind !== 'found') return decision;
+    if (decision.kind !== 'bootstrap') return decision;
     if (!mayBootstrap())
       return waitDecision('for the cluster that has already contacted this node');
-    const isGood = () => env.clock.now() < startMs + responseAgeMsMax;
-    return { kind: 'found', permission: { isGood } } as const;
+    const isValid = () => env.clock.now() < startMs + responseAgeMsMax;
+    return { kind: 'bootstrap', permission: { isValid } } as const;
   };
   return discover(context, poll, signal);
 }
@@ -64,10 +64,10 @@ export function discoverBySeeds(
 export function evaluateSeeds(
   plan: SeedPlan,
   responses: ReadonlyMap<string, DiscoveryResponse>,
-): DiscoveryDecision | { readonly kind: 'found' } {
+): DiscoveryDecision | { readonly kind: 'bootstrap' } {
   const { seeds } = plan;
-  const through = seeds.filter((address) => belongs(responses.get(address), plan.nodeId));
-  if (through.length > 0) return { kind: 'attach', through };
+  const members = seeds.filter((address) => isOtherMember(responses.get(address), plan.nodeId));
+  if (members.length > 0) return { kind: 'attach', addresses: members };
   const problems = seeds.map((address) =>
     findMisconfiguration(plan, address, responses.get(address)),
   );
@@ -76,11 +76,16 @@ export function evaluateSeeds(
   const own = findOwnEntry(plan, responses);
   const missing = seeds.flatMap((address) => {
     const response = responses.get(address);
-    if (address === own || response?.kind === 'home') return [];
+    if (address === own || response?.kind === 'responded') return [];
     return [`${address} (${response === undefined ? 'not queried' : response.error.message})`];
   });
   if (missing.length > 0) {
-    return { kind: 'wait', why: `for ${missing.join(', ')}`, isWrong: false, isSilent: true };
+    return {
+      kind: 'wait',
+      reason: `for ${missing.join(', ')}`,
+      needsOperator: false,
+      isUnresponsive: true,
+    };
   }
   if (own === null) {
     // The seeds form the cluster without this node, so no operator is needed.
@@ -89,7 +94,7 @@ export function evaluateSeeds(
     );
   }
   // All seeds responded, are empty and have the same list.
-  if (own === seeds[0]) return { kind: 'found' };
+  if (own === seeds[0]) return { kind: 'bootstrap' };
   return waitDecision(
     plan.hasBackup
       ? `for ${seeds[0]} to restore the cluster from its backup, or to bootstrap it if there is none; see that node's log`
@@ -97,8 +102,8 @@ export function evaluateSeeds(
   );
 }
 
-const belongs = (response: DiscoveryResponse | undefined, self: NodeId): boolean =>
-  response?.kind === 'home' && response.belongs && response.nodeId !== self;
+const isOtherMember = (response: DiscoveryResponse | undefined, self: NodeId): boolean =>
+  response?.kind === 'responded' && response.belongsToCluster && response.nodeId !== self;
 
 /**
  * Returns this node's entry in the seed list: its advertised address, or an address at which it
@@ -111,7 +116,7 @@ function findOwnEntry(
   const { seeds, address, nodeId } = plan;
   const ownAddress = address.toLowerCase();
   const isSelf = (response: DiscoveryResponse | undefined) =>
-    response?.kind === 'home' && response.nodeId === nodeId;
+    response?.kind === 'responded' && response.nodeId === nodeId;
   return seeds.find((seed) => seed === ownAddress || isSelf(responses.get(seed))) ?? null;
 }
 
@@ -142,7 +147,7 @@ function findMisconfiguration(
 function findDuplicateNode(responses: ReadonlyMap<string, DiscoveryResponse>): string | null {
   const at = new Map<NodeId, string>();
   for (const [address, response] of responses) {
-    if (response.kind !== 'home') continue;
+    if (response.kind !== 'responded') continue;
     const other = at.get(response.nodeId);
     if (other !== undefined) return `${other} and ${address} in the --seed list are the same node`;
     at.set(response.nodeId, address);

@@ -1,6 +1,6 @@
 import { limits, type NodeId, type Prng } from '../../base/index.ts';
 
-type SourceState = { failedAtMs: number | null; leads: boolean };
+type SourceState = { failedAtMs: number | null; isLeader: boolean };
 
 /** Lower is better: a configured address, any other member, the leader, a recently failed node. */
 const ranks = { given: 0, member: 1, leader: 2, failed: 3 } as const;
@@ -11,7 +11,7 @@ const ranks = { given: 0, member: 1, leader: 2, failed: 3 } as const;
  */
 export class SourceSelector {
   readonly #configured: readonly string[];
-  readonly #own: string;
+  readonly #ownAddress: string;
   readonly #prng: Prng;
   readonly #states = new Map<string, SourceState>();
   #members: readonly string[] = [];
@@ -20,12 +20,14 @@ export class SourceSelector {
 
   constructor(given: readonly string[], own: string, prng: Prng) {
     this.#configured = given;
-    this.#own = own;
+    this.#ownAddress = own;
     this.#prng = prng;
   }
 
-  get all(): readonly string[] {
-    return [...new Set([...this.#configured, ...this.#members])].filter((at) => at !== this.#own);
+  get addresses(): readonly string[] {
+    return [...new Set([...this.#configured, ...this.#members])].filter(
+      (at) => at !== this.#ownAddress,
+    );
   }
 
   /** Sets the members' addresses, as recorded in the log. */
@@ -33,14 +35,14 @@ export class SourceSelector {
     // The log lists no members before the first state is loaded.
     if (addresses.length === 0) return;
     this.#members = addresses;
-    const { all } = this;
+    const all = this.addresses;
     for (const at of this.#states.keys()) if (!all.includes(at)) this.#states.delete(at);
   }
 
   /** Returns the best source, or `null` if the replica knows no address but its own. */
   next(nowMs: number): string | null {
     this.#checkedMs = nowMs;
-    const order = new Map(this.all.map((at) => [at, this.#prng.below(2 ** 30)]));
+    const order = new Map(this.addresses.map((at) => [at, this.#prng.below(2 ** 30)]));
     const compare = (a: string, b: string): number =>
       this.#rank(a, nowMs) - this.#rank(b, nowMs) ||
       (this.#states.get(a)?.failedAtMs ?? 0) - (this.#states.get(b)?.failedAtMs ?? 0) ||
@@ -59,39 +61,39 @@ export class SourceSelector {
   }
 
   /**
-   * Records a successful response from `address`. Periodically returns `'look'` to tell the caller
-   * to check for a better source.
+   * Records a successful response from `address`. Periodically returns `'findBetter'` to tell
+   * the caller to check for a better source.
    */
   recordSuccess(
     address: string,
     { leader, leads }: { readonly leader: NodeId | null; readonly leads: boolean },
     nowMs: number,
-  ): 'stay' | 'look' {
+  ): 'stay' | 'findBetter' {
     if (leader !== null && leader !== this.#leader) {
       // The previous leader is an ordinary member again.
-      for (const each of this.#states.values()) each.leads = false;
+      for (const each of this.#states.values()) each.isLeader = false;
       this.#leader = leader;
     }
     const known = this.#getState(address);
-    const becameLeader = leads && !known.leads;
-    known.leads = leads;
+    const becameLeader = leads && !known.isLeader;
+    known.isLeader = leads;
     known.failedAtMs = null;
     if (!becameLeader && nowMs - this.#checkedMs < limits.replicaSourceCheckMs) return 'stay';
     this.#checkedMs = nowMs;
     const rank = this.#rank(address, nowMs);
-    return this.all.some((at) => this.#rank(at, nowMs) < rank) ? 'look' : 'stay';
+    return this.addresses.some((at) => this.#rank(at, nowMs) < rank) ? 'findBetter' : 'stay';
   }
 
   #rank(address: string, nowMs: number): number {
-    const { failedAtMs, leads } = this.#getState(address);
+    const { failedAtMs, isLeader } = this.#getState(address);
     if (failedAtMs !== null && nowMs - failedAtMs < limits.replicaSourceCheckMs)
       return ranks.failed;
-    if (leads) return ranks.leader;
+    if (isLeader) return ranks.leader;
     return this.#configured.includes(address) ? ranks.given : ranks.member;
   }
 
   #getState(address: string): SourceState {
-    const known = this.#states.get(address) ?? { failedAtMs: null, leads: false };
+    const known = this.#states.get(address) ?? { failedAtMs: null, isLeader: false };
     this.#states.set(address, known);
     return known;
   }

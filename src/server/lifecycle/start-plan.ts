@@ -31,13 +31,13 @@ export function planStart(deps: InstanceDeps, store: NodeStore): StartPlan {
   if (!isLogEmpty(store.recovered)) return { kind: 'resume' };
   if (founders !== undefined) return { kind: 'bootstrapWithFounders', founders };
   // The node was removed or lost its data.
-  if (deps.mustAttach || store.note !== null) return { kind: 'rejoin' };
+  if (deps.isRejoining || store.rejoinNote !== null) return { kind: 'rejoin' };
   // A cluster added the node in an earlier run, which ended before any entry arrived.
   const wasAdded = store.lineage !== null;
   if (seeds.length > 0) return wasAdded ? { kind: 'rejoin' } : { kind: 'discoverBySeeds' };
   const bootCluster = parseBootCluster(options);
   if (bootCluster !== null) return { kind: 'discoverByBootCluster', bootCluster };
-  if (options.attach.length > 0 || deps.through.length > 0) return { kind: 'attach' };
+  if (options.attach.length > 0 || deps.joinAddresses.length > 0) return { kind: 'attach' };
   if (wasAdded) {
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',

@@ -69,10 +69,10 @@ async function startEmpty(
     const bootstrapped = await bootstrapIfPermitted(permission, deps, store);
     if (bootstrapped !== null) {
       // Do not retain the restored state, which the node loads from its own disk.
-      const { restored: _, ...granted } = permission;
+      const { restoredState: _, ...granted } = permission;
       return startFromLog(deps, bootstrapped, granted);
     }
     // The permission expired while the process was paused, so discovery runs again.
-    await permission.boot?.client.close();
+    await permission.bootClusterLease?.client.close();
   }
 }

@@ -119,9 +119,9 @@ export type NodeClientOptions = ClientOptions & {
 
 /** Access to the backup of committed data. */
 export type InstanceBackup = {
-  readonly backupStore: () => Promise<BackupStore>;
+  readonly openStore: () => Promise<BackupStore>;
   /** Resolves when everything that the node has committed is copied, or after a timeout. */
-  readonly lastCopy: () => Promise<void>;
+  readonly flush: () => Promise<void>;
   readonly copier: LocalCopier;
 };
 
@@ -139,13 +139,13 @@ export type Environment = {
    * If true, an exception thrown while serving a request is rethrown, so that it fails the
    * simulator run.
    */
-  readonly rethrows?: boolean;
+  readonly rethrowsInternalErrors?: boolean;
   /** Opens the data directory. Called once per instance. @throws ERR_DISK_FAILED */
-  readonly disk: (directory: string) => Promise<Disk>;
-  readonly links: (of: LinkIdentity) => PeerLinks;
-  readonly entrance: (of: { readonly server: Server; readonly logger: Logger }) => Listener;
+  readonly openDisk: (directory: string) => Promise<Disk>;
+  readonly createLinks: (identity: LinkIdentity) => PeerLinks;
+  readonly createListener: (deps: { readonly server: Server; readonly logger: Logger }) => Listener;
   /** Wraps the node's log so that an observer can monitor it. */
-  readonly observeLog?: (log: LogStore, of: LinkIdentity) => LogStore;
+  readonly observeLog?: (log: LogStore, identity: LinkIdentity) => LogStore;
   /** Absent if no backup is configured. */
   readonly backup?: InstanceBackup;
   /** The host process, if there is a real one. */
@@ -158,16 +158,16 @@ export type Environment = {
 };
 
 /**
- * Why an instance ended: it was stopped, it must restart on the same data directory (`again`), or
- * the cluster removed the node.
+ * Why an instance ended: it was stopped, it must restart on the same data directory, or the cluster
+ * removed the node.
  */
 export type InstanceEnd =
   | { readonly kind: 'stopped' }
-  | { readonly kind: 'again' }
-  | { readonly kind: 'removed'; readonly through: readonly string[] };
+  | { readonly kind: 'restart' }
+  | { readonly kind: 'removed'; readonly joinAddresses: readonly string[] };
 
 /** The bootstrapping node's connection to the boot cluster, and its lease there. */
-export type BootClaim = { readonly client: Client; readonly lease: Lease };
+export type BootClusterLease = { readonly client: Client; readonly lease: Lease };
 
 export type InstanceDeps = {
   readonly env: Environment;
@@ -176,13 +176,13 @@ export type InstanceDeps = {
   readonly address: string;
   readonly logger: Logger;
   /** Nodes to attach through, in addition to those on the command line. */
-  readonly through: readonly string[];
+  readonly joinAddresses: readonly string[];
   /**
    * True after a removal. The instance then retries attaching indefinitely and never bootstraps.
    */
-  readonly mustAttach: boolean;
+  readonly isRejoining: boolean;
   /** Aborted when the process is shutting down. Cancels a start in progress. */
-  readonly stopping: AbortSignal;
+  readonly shutdownSignal: AbortSignal;
 };
 
 /** Returns the addresses of cluster nodes that the operator configured. */

@@ -118,7 +118,7 @@ export const firstFrom =
       term: state.appliedTerm,
       membership: soleMembership(idOf('B'), 'b:1'),
       lineage: claim.lineage,
-      after: claim,
+      highestKnown: claim,
       keys,
     });
 

@@ -89,7 +89,7 @@ describe('after objects expired', () => {
     expire(/^doozer-backup$/);
     expect(await look()).toMatchObject({
       kind: 'wait',
-      why: expect.stringMatching(/contains backups .* expiry rule .*doozer backup init/),
+      reason: expect.stringMatching(/contains backups .* expiry rule .*doozer backup init/),
     });
   });
 
@@ -101,7 +101,7 @@ describe('after objects expired', () => {
     expect(await listClusters(backupStore)).toMatchObject([{ clusterName: '' }]);
     expect(await look()).toMatchObject({
       kind: 'wait',
-      why: expect.stringContaining('may belong to "prod" but cannot be restored'),
+      reason: expect.stringContaining('may belong to "prod" but cannot be restored'),
     });
     expire(/\/log\//);
     await checkNoData(backupStore, 'prod');

@@ -18,7 +18,7 @@ test('an automatic restore from a slow store logs each step, and stops logging w
   const logger = { ...silentLogger, info: ({ step }) => step && steps.push(step) };
   const result = createSearch({ clock, backupStore }, { logger, restoreWaitMs: 10_000 }).restore();
   await clock.advance(120_000);
-  expect(await result).toMatchObject({ kind: 'wait', isWrong: true });
+  expect(await result).toMatchObject({ kind: 'wait', needsOperator: true });
   expect(steps).toEqual([
     ...Array(2).fill('downloading chunk 1 of 1 of the full copy'),
     ...Array(2).fill(expect.stringMatching(/^waiting \d+ s in case the cluster is still running/)),

@@ -27,14 +27,14 @@ beforeEach(() => {
     if (isDown) throw new ClusterError('ERR_UNREACHABLE', 'the boot cluster is down');
   });
   announcement = {
-    name: 'x',
+    clusterName: 'x',
     id,
     address: 's:1',
     clusterId: 'C1',
     isVoter: true,
-    keepsData: true,
+    hasDataDirectory: true,
     knowsLeader: true,
-    members: new Set([id]),
+    memberIds: new Set([id]),
   };
   const log = (_: unknown, message: string) => logLines.push(message);
   const logger = { error: log, info: log, debug: log, child: () => logger } as Logger;
@@ -44,7 +44,7 @@ beforeEach(() => {
     peerAddresses = addresses;
   };
   announcer = new Announcer(
-    { connect, clock, logger, own: () => announcement, found: onAddresses },
+    { connect, clock, logger, currentAnnouncement: () => announcement, onAddresses },
     null,
   );
 });
@@ -82,7 +82,7 @@ describe('Announcer', () => {
   });
 
   test('reports the addresses of peers promptly while there is no leader', async () => {
-    announcement = announcement && { ...announcement, knowsLeader: false, members: null };
+    announcement = announcement && { ...announcement, knowsLeader: false, memberIds: null };
     announcer.start();
     await clock.advance(1000);
     write(`/ctl/ns/x/${other}`, 'o:2');
@@ -91,7 +91,7 @@ describe('Announcer', () => {
   });
 
   test('leaves no files behind for a node without a data directory', async () => {
-    announcement = announcement && { ...announcement, keepsData: false };
+    announcement = announcement && { ...announcement, hasDataDirectory: false };
     announcer.start();
     await clock.advance(1000);
     expect(files()).toEqual({ [ns]: 's:1', [kept]: 's:1 C1' });
@@ -132,11 +132,11 @@ describe('Announcer', () => {
   test('deletes the files of former members only on the leader', async () => {
     write(`/ctl/ns/x/${other}`, 'o:1');
     write(`/ctl/kept/x/${other}`, 'o:1 C1');
-    announcement = announcement && { ...announcement, members: null };
+    announcement = announcement && { ...announcement, memberIds: null };
     announcer.start();
     await clock.advance(20_000);
     expect(Object.keys(files())).toContain(`/ctl/kept/x/${other}`);
-    announcement = announcement && { ...announcement, members: new Set([id]) };
+    announcement = announcement && { ...announcement, memberIds: new Set([id]) };
     await clock.advance(20_000);
     expect(Object.keys(files()).sort()).toEqual([kept, ns].sort());
   });

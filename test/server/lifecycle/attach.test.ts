@@ -8,8 +8,8 @@ import { lineLogger } from '../../support/line-logger.ts';
 const plan = {
   nodeId: nodeId('AAAAAAAAAAAAAAAA'),
   lineage: null,
-  through: ['127.0.0.1:1'],
-  withinMs: 300,
+  addresses: ['127.0.0.1:1'],
+  retryForMs: 300,
   isOlderCopy: () => false,
 };
 const createDeps = (lines: string[]) =>
@@ -34,7 +34,7 @@ describe('attach()', () => {
 
   it('stops immediately when aborted', async () => {
     const stop = new AbortController();
-    const planWithoutTimeout = { ...plan, withinMs: Number.POSITIVE_INFINITY };
+    const planWithoutTimeout = { ...plan, retryForMs: Number.POSITIVE_INFINITY };
     const attached = attach(createDeps([]), planWithoutTimeout, stop.signal);
     stop.abort();
     const startedAt = Date.now();

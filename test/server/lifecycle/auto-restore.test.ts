@@ -9,7 +9,11 @@ import { createBackupFixture, incrementNames } from '../backup/fixture.ts';
 import { createSearch } from './search-support.ts';
 
 const waitMs = 60_000;
-const objected = { kind: 'wait', isWrong: true, why: expect.stringContaining('has objected') };
+const objected = {
+  kind: 'wait',
+  needsOperator: true,
+  reason: expect.stringContaining('has objected'),
+};
 
 /** Attempts a restore as a freshly started empty node, and lets it finish. */
 async function attempt(fixture, options = {}) {
@@ -32,8 +36,8 @@ test('if two clusters share its name, an empty node prints the command to restor
     await one.stop();
   }
   expect(await attempt({ clock, backupStore })).toMatchObject({
-    ...{ kind: 'wait', isWrong: true },
-    why: expect.stringMatching(/: doozerd restore DIR --from memory --cluster ID --replace$/),
+    ...{ kind: 'wait', needsOperator: true },
+    reason: expect.stringMatching(/: doozerd restore DIR --from memory --cluster ID --replace$/),
   });
 });
 
@@ -44,8 +48,8 @@ test('if the backup is damaged, an empty node prints the command to restore the 
   await one.stop();
   store.objects.delete(incrementNames(store)[2]);
   expect(await attempt({ clock, backupStore })).toMatchObject({
-    ...{ kind: 'wait', isWrong: true },
-    why: expect.stringMatching(
+    ...{ kind: 'wait', needsOperator: true },
+    reason: expect.stringMatching(
       / --at \d+ .*: doozerd restore DIR --from memory --cluster prod --replace$/,
     ),
   });
@@ -56,7 +60,7 @@ test('an empty node attaches through a voter from the backup that is still a mem
   await fixture.copied(1);
   const home = { nodeId: idOf('A'), belongs: true, seeds: [] };
   const options = { address: 'b:1', connect: reaching(home) };
-  expect(await attempt(fixture, options)).toEqual({ kind: 'attach', through: ['a:1'] });
+  expect(await attempt(fixture, options)).toEqual({ kind: 'attach', addresses: ['a:1'] });
   home.belongs = false;
   expect(await attempt(fixture, options)).toMatchObject({ lineage: { epoch: 2 } });
 });
@@ -167,10 +171,10 @@ describe('while a node waits for an objection', () => {
     };
     const connect = reaching({ nodeId: idOf('N'), belongs: false, seeds: [] });
     const seed = createSearch(fixture, { id: 'P', address: 'b:1', connect });
-    expect(await seed.locate('for a:1', false)).toEqual({
+    expect(await seed.diagnoseWait('for a:1', false)).toEqual({
       kind: 'wait',
-      isWrong: false,
-      why: 'for a:1 to restore cluster "prod" from its backup',
+      needsOperator: false,
+      reason: 'for a:1 to restore cluster "prod" from its backup',
     });
     expect(reads).toEqual([]);
   });
@@ -183,9 +187,13 @@ test('a seed asks for an operator only when a former voter is long overdue', asy
     throw new ClusterError('ERR_UNREACHABLE', 'refused');
   };
   const seed = createSearch(fixture, { address: 'b:1', connect });
-  const why = expect.stringMatching(/^for a:1.*permanently gone: doozerd restore /);
-  expect(await seed.locate('for a:1', false)).toEqual({ kind: 'wait', isWrong: false, why });
-  const overdue = seed.locate('for a:1', true);
+  const reason = expect.stringMatching(/^for a:1.*permanently gone: doozerd restore /);
+  expect(await seed.diagnoseWait('for a:1', false)).toEqual({
+    kind: 'wait',
+    needsOperator: false,
+    reason,
+  });
+  const overdue = seed.diagnoseWait('for a:1', true);
   await fixture.clock.advance(1000);
-  expect(await overdue).toEqual({ kind: 'wait', isWrong: true, why });
+  expect(await overdue).toEqual({ kind: 'wait', needsOperator: true, reason });
 });

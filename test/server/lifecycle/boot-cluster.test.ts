@@ -18,10 +18,10 @@ const entry = (id: string, address: string | null, kind = 'kept'): BootRecord =>
   created: 7,
   isLeased: kind === 'ns',
 });
-const home = (id: typeof a, belongs: boolean): DiscoveryResponse => ({
-  kind: 'home',
+const home = (id: typeof a, belongsToCluster: boolean): DiscoveryResponse => ({
+  kind: 'responded',
   nodeId: id,
-  belongs,
+  belongsToCluster,
   seeds: [],
 });
 const silent: DiscoveryResponse = {
@@ -41,54 +41,57 @@ const evaluate = (
 
 describe('an empty node that consults the boot cluster', () => {
   test('claims the bootstrap if the cluster name is unknown', () => {
-    expect(evaluate({})).toEqual({ kind: 'claim', gone: [] });
+    expect(evaluate({})).toEqual({ kind: 'claim', staleEntries: [] });
   });
 
   test('attaches through any node that belongs to the cluster', () => {
     const names = { kept: [entry(a, 'a:1'), entry(b, 'b:1')] };
     const answers = { 'a:1': silent, 'b:1': home(b, true) };
-    expect(evaluate(names, answers)).toEqual({ kind: 'attach', through: ['b:1'] });
+    expect(evaluate(names, answers)).toEqual({ kind: 'attach', addresses: ['b:1'] });
   });
 
   test('waits for an unresponsive node and explains how to remove its entry', () => {
     expect(evaluate({ kept: [entry(a, 'a:1')] }, { 'a:1': silent })).toEqual({
       kind: 'wait',
-      why: `for ${a} at a:1 (Cannot reach it; if it is permanently gone, delete /ctl/kept/x/${a} in the boot cluster)`,
-      isWrong: false,
+      reason: `for ${a} at a:1 (Cannot reach it; if it is permanently gone, delete /ctl/kept/x/${a} in the boot cluster)`,
+      needsOperator: false,
     });
     const announced = { announced: [entry(a, 'a:1', 'ns')] };
     expect(evaluate(announced, { 'a:1': silent })).toMatchObject({
-      why: `for ${a} at a:1 (Cannot reach it)`,
+      reason: `for ${a} at a:1 (Cannot reach it)`,
     });
     expect(evaluate({ kept: [entry(a, null)] })).toMatchObject({
-      why: expect.stringContaining('its entry has no address'),
+      reason: expect.stringContaining('its entry has no address'),
     });
   });
 
   test('treats an entry as stale if a different, empty node responds at its address', () => {
     const kept = [entry(a, 'a:1'), entry(b, 's:1')];
-    expect(evaluate({ kept }, { 'a:1': home(b, false) })).toEqual({ kind: 'claim', gone: kept });
+    expect(evaluate({ kept }, { 'a:1': home(b, false) })).toEqual({
+      kind: 'claim',
+      staleEntries: kept,
+    });
   });
 
   test('waits for a node that holds the right to bootstrap but has not used it yet', () => {
     expect(evaluate({ kept: [entry(a, 'a:1')] }, { 'a:1': home(a, false) })).toMatchObject({
       kind: 'wait',
-      why: expect.stringContaining('it is bootstrapping the cluster'),
+      reason: expect.stringContaining('it is bootstrapping the cluster'),
     });
   });
 
   test('bootstraps if it already holds the right to bootstrap, as it does after a crash', () => {
-    expect(evaluate({ kept: [entry(self, 's:1')] })).toEqual({ kind: 'found' });
+    expect(evaluate({ kept: [entry(self, 's:1')] })).toEqual({ kind: 'bootstrap' });
   });
 
   test("waits for another node's claim, and reports a claim without a lease as an error", () => {
     expect(evaluate({ founder: { id: a, isLeased: true } })).toMatchObject({
-      why: `for ${a}, which is bootstrapping cluster "x"`,
-      isWrong: false,
+      reason: `for ${a}, which is bootstrapping cluster "x"`,
+      needsOperator: false,
     });
     expect(evaluate({ founder: { id: 'old', isLeased: false } })).toMatchObject({
-      why: expect.stringContaining('/ctl/boot/x in the boot cluster names old'),
-      isWrong: true,
+      reason: expect.stringContaining('/ctl/boot/x in the boot cluster names old'),
+      needsOperator: true,
     });
   });
 

@@ -129,8 +129,8 @@ class Candidate {
         await this.hop();
         machine.data = this.#world.machineAt(address).data;
       },
-      belongs: () => machine.data !== null,
-      backup: { restore: async () => null, locate: async () => null },
+      belongsToCluster: () => machine.data !== null,
+      backup: { restore: async () => null, diagnoseWait: async () => null },
       mayBootstrap: () => true,
     };
     const boot = { addresses: ['boot'], secret: '' };
@@ -139,8 +139,8 @@ class Candidate {
       const permission = await discoverByBootCluster(context as never, boot, false, signal);
       // Stopping the empty node takes time, during which any fault may occur.
       await this.hop();
-      if (permission === null || !permission.isGood()) continue;
-      this.certain = () => permission.boot?.lease.isLost === false;
+      if (permission === null || !permission.isValid()) continue;
+      this.certain = () => permission.bootClusterLease?.lease.isLost === false;
       this.#world.bootstrap(machine);
     }
   }

@@ -19,7 +19,7 @@ beforeEach(() => {
   client = fake.asClient;
 });
 
-const self = { name: 'x', id: 'SELF', address: 's:1', keepsData: true };
+const self = { clusterName: 'x', id: 'SELF', address: 's:1', hasDataDirectory: true };
 const [bootPath, markPath] = ['/ctl/boot/x', '/ctl/kept/x/SELF'];
 
 function write(path: string, body: string, lease = 0): void {
@@ -30,21 +30,21 @@ function write(path: string, body: string, lease = 0): void {
 describe('claimBootstrap()', () => {
   test('writes a permanent entry and a boot file that expires with the process', async () => {
     const claim = await claimBootstrap(client, self, []);
-    expect(claim?.isGood()).toBe(true);
+    expect(claim?.isValid()).toBe(true);
     expect([boot.isThere(bootPath), boot.isThere(markPath)]).toEqual([true, true]);
     fake.dies();
     await clock.advance(60_000);
     expect([boot.isThere(bootPath), boot.isThere(markPath)]).toEqual([false, true]);
-    expect(claim?.isGood()).toBe(true);
+    expect(claim?.isValid()).toBe(true);
   });
 
   test('writes no permanent entry for a node without a data directory, whose claim expires with the lease', async () => {
-    const claim = await claimBootstrap(client, { ...self, keepsData: false }, []);
-    expect(claim?.isGood()).toBe(true);
+    const claim = await claimBootstrap(client, { ...self, hasDataDirectory: false }, []);
+    expect(claim?.isValid()).toBe(true);
     fake.stillFor(60_000);
     await clock.advance(60_000);
     expect([boot.isThere(bootPath), boot.isThere(markPath)]).toEqual([false, false]);
-    expect(claim?.isGood()).toBe(false);
+    expect(claim?.isValid()).toBe(false);
   });
 
   test('fails while another node is bootstrapping', async () => {

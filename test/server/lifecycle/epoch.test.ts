@@ -165,13 +165,14 @@ test('a power cut at any operation leaves the old epoch or the new one, and the 
 
 test('new-epoch reports that the survivor of two voters has every acknowledged write but the survivor of three may not, and also works on a spare', async () => {
   const third = 'NODECCCCCCCCCCCC' as typeof me;
-  const holdsAll = async (of: Membership) =>
-    (await startEpoch(parts(await createDataDirectory(of)), async () => false)).holdsAll;
-  expect(await holdsAll(membership([me, other]))).toBe(true);
-  expect(await holdsAll(membership([me, other, third]))).toBe(false);
+  const hasAllAcknowledgedWrites = async (of: Membership) =>
+    (await startEpoch(parts(await createDataDirectory(of)), async () => false))
+      .hasAllAcknowledgedWrites;
+  expect(await hasAllAcknowledgedWrites(membership([me, other]))).toBe(true);
+  expect(await hasAllAcknowledgedWrites(membership([me, other, third]))).toBe(false);
   const disk = await createDataDirectory(membership([other], [me]));
   const plan = await startEpoch(parts(disk), async () => true);
-  expect([plan.holdsAll, plan.voters]).toEqual([false, [other]]);
+  expect([plan.hasAllAcknowledgedWrites, plan.voters]).toEqual([false, [other]]);
   const { state } = await recoverState(disk);
   expect(state.membership.voters).toEqual([me]);
   // The node must take a slot, or the cluster would have no voter.

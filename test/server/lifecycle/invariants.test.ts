@@ -12,7 +12,7 @@ const lineage = { clusterId: idOf('C'), epoch: 1, epochId: '' };
 
 async function withStore(use) {
   const logger = { debug() {}, info() {}, warn() {}, error() {} };
-  const env = { disk: async () => memoryDisk(), random: systemRandom() };
+  const env = { openDisk: async () => memoryDisk(), random: systemRandom() };
   const options = { clusterName: 'c', dataDirectory: 'data' };
   const store = await openStore({ env, options, logger } as never);
   try {
@@ -32,7 +32,7 @@ test('E1: a log that has entries is not bootstrapped again', () =>
 test('E2: a removed node cannot rejoin under its old id', () =>
   withStore(async (store) => {
     const note = { lineage, clusterName: 'c', addresses: ['a:1'], nodeId: store.nodeId };
-    await expect(store.retire(note)).rejects.toThrow('E2: ');
+    await expect(store.setAsideForRejoin(note)).rejects.toThrow('E2: ');
   }));
 
 test('E3: an epoch cannot start without a cluster or with two voters', () =>

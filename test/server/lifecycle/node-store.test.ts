@@ -5,12 +5,12 @@ import { idOf } from '../../support/cluster.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
 
 /** Opens the store and closes it again. */
-async function start(disk, retire = null) {
+async function start(disk, rejoinNote = null) {
   const logger = { debug() {}, info() {}, warn() {}, error() {} };
-  const env = { disk: async () => disk, random: systemRandom(), clock: undefined };
+  const env = { openDisk: async () => disk, random: systemRandom(), clock: undefined };
   const options = { clusterName: 'c', dataDirectory: 'data' };
   const store = await openStore({ env, options, logger } as never);
-  if (retire !== null) await store.retire(retire);
+  if (rejoinNote !== null) await store.setAsideForRejoin(rejoinNote);
   await store.stop();
   return { id: store.nodeId, boot: store.recovered.boot };
 }

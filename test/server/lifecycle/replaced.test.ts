@@ -16,7 +16,7 @@ test('a starting node learns from the backup that its cluster was replaced', asy
   const deps = {
     logger: silentLogger,
     options: { clusterName: 'prod' },
-    env: { backup: { backupStore: async () => backupStore } },
+    env: { backup: { openStore: async () => backupStore } },
   };
   const reasons = [];
   const node = { superseded: (reason) => reasons.push(reason) };

@@ -15,7 +15,7 @@ export function createSearch(
     address,
     logger,
     options: { clusterName: 'prod', secrets: { rw: '' }, dataDirectory: 'data', ...options },
-    env: { clock, connect, random, backup: { backupStore: async () => backupStore } },
+    env: { clock, connect, random, backup: { openStore: async () => backupStore } },
   };
   return new BackupSearch({ deps, nodeId: idOf(id) }, signal);
 }

@@ -9,13 +9,13 @@ const list = ['a:1', 'b:1', 'c:1'];
 const idAt = (address: string): NodeId =>
   nodeId(`${address[0]?.toUpperCase()}AAAAAAAAAAAAAAA`.slice(0, 16));
 const empty = (address: string, seeds = list): DiscoveryResponse => ({
-  kind: 'home',
+  kind: 'responded',
   nodeId: idAt(address),
-  belongs: false,
+  belongsToCluster: false,
   seeds,
 });
 const member = (address: string): DiscoveryResponse =>
-  ({ ...empty(address), belongs: true }) as DiscoveryResponse;
+  ({ ...empty(address), belongsToCluster: true }) as DiscoveryResponse;
 const failed = (
   code: 'ERR_UNREACHABLE' | 'ERR_ACCESS_DENIED',
   reason: string,
@@ -31,8 +31,8 @@ const evaluate = (address: string, responses: Record<string, DiscoveryResponse>,
 describe('an empty node with a seed list', () => {
   test('bootstraps if it has the lowest address and all other seeds are empty and have the same list', () => {
     const others = { 'b:1': empty('b:1'), 'c:1': empty('c:1') };
-    expect(evaluate('a:1', others)).toEqual({ kind: 'found' });
-    expect(evaluate('a:1', {}, ['a:1'])).toEqual({ kind: 'found' });
+    expect(evaluate('a:1', others)).toEqual({ kind: 'bootstrap' });
+    expect(evaluate('a:1', {}, ['a:1'])).toEqual({ kind: 'bootstrap' });
   });
 
   test.each(['b:1', 'c:1'])(
@@ -43,29 +43,29 @@ describe('an empty node with a seed list', () => {
       );
       expect(evaluate(address, responses)).toEqual({
         kind: 'wait',
-        why: 'for a:1 to bootstrap the cluster',
-        isWrong: false,
+        reason: 'for a:1 to bootstrap the cluster',
+        needsOperator: false,
       });
     },
   );
 
   test('attaches through any seed that belongs to the cluster, regardless of the other responses', () => {
     const responses = { 'b:1': member('b:1'), 'c:1': failed('ERR_ACCESS_DENIED', 'no') };
-    expect(evaluate('a:1', responses)).toEqual({ kind: 'attach', through: ['b:1'] });
+    expect(evaluate('a:1', responses)).toEqual({ kind: 'attach', addresses: ['b:1'] });
     const other = { 'b:1': empty('b:1', ['x:1']), 'c:1': member('c:1') };
-    expect(evaluate('a:1', other)).toEqual({ kind: 'attach', through: ['c:1'] });
+    expect(evaluate('a:1', other)).toEqual({ kind: 'attach', addresses: ['c:1'] });
   });
 
   test('waits for an unresponsive seed and reports its address and error', () => {
     const responses = { 'b:1': empty('b:1'), 'c:1': failed('ERR_UNREACHABLE', 'refused') };
     expect(evaluate('a:1', responses)).toEqual({
       kind: 'wait',
-      why: 'for c:1 (refused)',
-      isWrong: false,
-      isSilent: true,
+      reason: 'for c:1 (refused)',
+      needsOperator: false,
+      isUnresponsive: true,
     });
     expect(evaluate('a:1', { 'b:1': empty('b:1') })).toMatchObject({
-      why: 'for c:1 (not queried)',
+      reason: 'for c:1 (not queried)',
     });
   });
 
@@ -73,43 +73,44 @@ describe('an empty node with a seed list', () => {
     const responses = { 'b:1': empty('b:1', ['a:1', 'b:1']), 'c:1': empty('c:1') };
     expect(evaluate('a:1', responses)).toEqual({
       kind: 'wait',
-      why: 'the seed lists differ: this node was given --seed a:1,b:1,c:1, b:1 was given --seed a:1,b:1',
-      isWrong: true,
+      reason:
+        'the seed lists differ: this node was given --seed a:1,b:1,c:1, b:1 was given --seed a:1,b:1',
+      needsOperator: true,
     });
     const none = { 'b:1': empty('b:1', []), 'c:1': empty('c:1') };
     expect(evaluate('a:1', none)).toMatchObject({
-      why: expect.stringMatching(/b:1 was given no --seed$/),
+      reason: expect.stringMatching(/b:1 was given no --seed$/),
     });
   });
 
   test('reports a mismatched secret', () => {
     const responses = { 'b:1': failed('ERR_ACCESS_DENIED', 'denied'), 'c:1': empty('c:1') };
     expect(evaluate('a:1', responses)).toMatchObject({
-      isWrong: true,
-      why: expect.stringContaining('DOOZER_RWSECRET must be the same'),
+      needsOperator: true,
+      reason: expect.stringContaining('DOOZER_RWSECRET must be the same'),
     });
   });
 
   test('recognises a seed address as its own if connecting to that address reaches the node itself', () => {
     const met = { 'a:1': empty('x:9'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };
-    expect(evaluate('x:9', met)).toEqual({ kind: 'found' });
+    expect(evaluate('x:9', met)).toEqual({ kind: 'bootstrap' });
     const taken = { 'a:1': member('x:9'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };
-    expect(evaluate('x:9', taken)).toEqual({ kind: 'found' });
+    expect(evaluate('x:9', taken)).toEqual({ kind: 'bootstrap' });
   });
 
   test('never bootstraps if it is not in its own list', () => {
     const all = { 'a:1': empty('a:1'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };
     expect(evaluate('x:9', all)).toMatchObject({
-      isWrong: false,
-      why: 'for a cluster to attach to: x:9 is not in its own seed list a:1,b:1,c:1',
+      needsOperator: false,
+      reason: 'for a cluster to attach to: x:9 is not in its own seed list a:1,b:1,c:1',
     });
   });
 
   test('reports two addresses that reach the same node', () => {
     const responses = { 'b:1': empty('b:1'), 'c:1': empty('b:1') };
     expect(evaluate('a:1', responses)).toMatchObject({
-      isWrong: true,
-      why: 'b:1 and c:1 in the --seed list are the same node',
+      needsOperator: true,
+      reason: 'b:1 and c:1 in the --seed list are the same node',
     });
   });
 });
@@ -131,12 +132,12 @@ test('attaches at the address from the backup if its seeds stay unresponsive', a
   const context = {
     deps,
     nodeId: idAt('a:1'),
-    attach: async (through: readonly string[]) => {
-      attached.push(...through);
+    attach: async (addresses: readonly string[]) => {
+      attached.push(...addresses);
     },
-    belongs: () => false,
+    belongsToCluster: () => false,
     mayBootstrap: () => true,
-    backup: { locate: async () => ({ kind: 'attach', through: ['z:1'] }) },
+    backup: { diagnoseWait: async () => ({ kind: 'attach', addresses: ['z:1'] }) },
   };
   const found = discoverBySeeds(context as never, new AbortController().signal);
   await clock.advance(9000);
@@ -149,15 +150,15 @@ test('attaches at the address from the backup if its seeds stay unresponsive', a
 test('notices a late seed promptly if the backup has no record of the cluster', async () => {
   const clock = new FakeClock();
   let [hasBackup, queryCount] = [false, 0];
-  const locate = async () => {
+  const diagnoseWait = async () => {
     queryCount++;
     return null;
   };
-  const context = { deps: { env: { clock }, logger: silentLogger }, backup: { locate } };
+  const context = { deps: { env: { clock }, logger: silentLogger }, backup: { diagnoseWait } };
   const poll = async () =>
     hasBackup
-      ? ({ kind: 'belongs' } as const)
-      : ({ kind: 'wait', why: 'for c:1', isWrong: false, isSilent: true } as const);
+      ? ({ kind: 'joined' } as const)
+      : ({ kind: 'wait', reason: 'for c:1', needsOperator: false, isUnresponsive: true } as const);
   let isOver = false;
   const found = discover(context as never, poll, new AbortController().signal).then(() => {
     isOver = true;
@@ -173,17 +174,17 @@ test('notices a late seed promptly if the backup has no record of the cluster', 
 test('does not consult the backup when a seed that has been responding is briefly silent', async () => {
   const clock = new FakeClock();
   const overdue = [];
-  const locate = async (_, isOverdue) => overdue.push(isOverdue) && null;
-  const context = { deps: { env: { clock }, logger: silentLogger }, backup: { locate } };
-  let result = { kind: 'wait', why: 'for a:1', isWrong: false };
+  const diagnoseWait = async (_, isOverdue) => overdue.push(isOverdue) && null;
+  const context = { deps: { env: { clock }, logger: silentLogger }, backup: { diagnoseWait } };
+  let result = { kind: 'wait', reason: 'for a:1', needsOperator: false };
   const found = discover(context, async () => result, new AbortController().signal);
   await clock.advance(600_000);
-  result = { ...result, isSilent: true };
+  result = { ...result, isUnresponsive: true };
   await clock.advance(9000);
   expect(overdue).toEqual([]);
   await clock.advance(300_000);
   expect([overdue.at(0), overdue.at(-1)]).toEqual([false, true]);
-  result = { kind: 'belongs' };
+  result = { kind: 'joined' };
   await clock.advance(300);
   expect(await found).toBe(null);
 });

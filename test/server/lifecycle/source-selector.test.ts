@@ -9,12 +9,12 @@ test('a replica stops reading from its configured source while that node is the 
   const sources = new SourceSelector(['a:1'], 'x:1', createPrng(1));
   sources.setMembers(['a:1', 'b:1', 'c:1']);
   expect(sources.next(0)).toBe('a:1');
-  expect(sources.recordSuccess('a:1', { leader: a, leads: true }, 0)).toBe('look');
+  expect(sources.recordSuccess('a:1', { leader: a, leads: true }, 0)).toBe('findBetter');
   const other = sources.next(0) ?? '';
   expect(['b:1', 'c:1']).toContain(other);
   const laterMs = limits.replicaSourceCheckMs;
   expect(sources.recordSuccess(other, { leader: a, leads: false }, laterMs)).toBe('stay');
   const leader = other === 'b:1' ? c : b;
-  expect(sources.recordSuccess(other, { leader, leads: false }, 2 * laterMs)).toBe('look');
+  expect(sources.recordSuccess(other, { leader, leads: false }, 2 * laterMs)).toBe('findBetter');
   expect(sources.next(2 * laterMs)).toBe('a:1');
 });

@@ -19,8 +19,8 @@ export const life = [
     file: 'src/server/lifecycle/start-plan.js',
     edits: [
       [
-        'if (deps.mustAttach || store.note !== null)',
-        "if (store.lineage === null) return { kind: 'bootstrapAlone' };\nif (deps.mustAttach || store.note !== null)",
+        'if (deps.isRejoining || store.rejoinNote !== null)',
+        "if (store.lineage === null) return { kind: 'bootstrapAlone' };\nif (deps.isRejoining || store.rejoinNote !== null)",
       ],
     ],
   },
@@ -37,8 +37,8 @@ export const life = [
     file: 'src/server/lifecycle/node-instance.js',
     edits: [
       [
-        'retire(createRejoinNote(this.#deps, this.#lineage, through))',
-        'retire({ ...createRejoinNote(this.#deps, this.#lineage, through), nodeId: this.#node.id })',
+        'setAsideForRejoin(createRejoinNote(this.#deps, this.#lineage, joinAddresses))',
+        'setAsideForRejoin({ ...createRejoinNote(this.#deps, this.#lineage, joinAddresses), nodeId: this.#node.id })',
       ],
     ],
   },
@@ -79,7 +79,7 @@ export const life = [
     also: [
       {
         file: 'src/server/lifecycle/replica-instance.js',
-        edits: [['const replayed = this.#replayed();', 'const replayed = null;']],
+        edits: [['const replayed = this.#waitForReplay();', 'const replayed = null;']],
       },
     ],
   },
