@@ -4,9 +4,9 @@ import { limits } from './limits.ts';
 type AuthFailures = {
   /** The number of failures since this address's record last expired. */
   count: number;
-  lastMs: number;
+  lastFailureAtMs: number;
   /** When each delayed response is due. Past times are dropped on the next failure. */
-  pendingUntilMs: number[];
+  responsesDueAtMs: number[];
 };
 
 /**
@@ -22,14 +22,15 @@ type AuthFailures = {
  * `limits.wrongSecretAddressesMax` addresses.
  */
 export class AuthThrottle {
-  readonly #records = new Map<string, AuthFailures>();
+  readonly #failuresByAddress = new Map<string, AuthFailures>();
 
   /** Returns true if a secret from `address` may be checked now. */
   mayTry(address: string, nowMs: number): boolean {
-    const record = this.#records.get(toThrottleKey(address));
+    const record = this.#failuresByAddress.get(toThrottleKey(address));
     if (record === undefined) return true;
     return (
-      record.pendingUntilMs.filter((until) => until > nowMs).length < limits.wrongSecretsPendingMax
+      record.responsesDueAtMs.filter((until) => until > nowMs).length <
+      limits.wrongSecretsPendingMax
     );
   }
 
@@ -39,38 +40,39 @@ export class AuthThrottle {
    */
   recordFailure(address: string, nowMs: number): number {
     const key = toThrottleKey(address);
-    const before = this.#records.get(key);
-    const fresh = before === undefined || nowMs - before.lastMs > limits.wrongSecretResetMs;
+    const before = this.#failuresByAddress.get(key);
+    const fresh =
+      before === undefined || nowMs - before.lastFailureAtMs > limits.wrongSecretResetMs;
     const count = fresh ? 1 : before.count + 1;
     const delayMs = backoffMs(count - 1, limits.wrongSecretMsMin, limits.wrongSecretMsMax);
-    const pending = (before?.pendingUntilMs ?? []).filter((until) => until > nowMs);
+    const pending = (before?.responsesDueAtMs ?? []).filter((until) => until > nowMs);
     pending.push(nowMs + delayMs);
     // Delete first, so that the map stays ordered by last failure.
-    this.#records.delete(key);
-    this.#records.set(key, { count, lastMs: nowMs, pendingUntilMs: pending });
-    if (this.#records.size > limits.wrongSecretAddressesMax) this.#evictOldest();
+    this.#failuresByAddress.delete(key);
+    this.#failuresByAddress.set(key, { count, lastFailureAtMs: nowMs, responsesDueAtMs: pending });
+    if (this.#failuresByAddress.size > limits.wrongSecretAddressesMax) this.#evictOldest();
     return delayMs;
   }
 
   get size(): number {
-    return this.#records.size;
+    return this.#failuresByAddress.size;
   }
 
   #evictOldest(): void {
-    for (const key of this.#records.keys()) {
-      this.#records.delete(key);
+    for (const key of this.#failuresByAddress.keys()) {
+      this.#failuresByAddress.delete(key);
       return;
     }
   }
 }
 
 /** Converts an IPv4-mapped IPv6 address to plain IPv4. */
-export const plainAddress = (address: string): string =>
+export const unmapIpv4Address = (address: string): string =>
   address.replace(/^::ffff:(?=[0-9.]+$)/i, '');
 
 /** Groups IPv6 addresses by /64 prefix, because one machine can use a whole /64. */
 function toThrottleKey(given: string): string {
-  const address = plainAddress(given);
+  const address = unmapIpv4Address(given);
   if (!address.includes(':')) return address;
   const [head = '', tail = ''] = address.split('::');
   const groups = head === '' ? [] : head.split(':');

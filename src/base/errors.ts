@@ -141,5 +141,5 @@ export const errorMessage = (error: unknown): string =>
   isError(error) ? error.message : String(error);
 
 /** Returns the `code` of an error, such as `ENOENT`, or an empty string if it has none. */
-export const errorCodeOf = (error: unknown): string =>
+export const getErrorCode = (error: unknown): string =>
   isError(error) && 'code' in error && typeof error.code === 'string' ? error.code : '';

@@ -4,7 +4,7 @@
 // The texts in `refusal-details.ts` must never change.
 export { isAbortSignal } from './abort-signal.ts';
 export { AssertionError, assert, must, unreachable } from './assert.ts';
-export { AuthThrottle, plainAddress } from './auth-throttle.ts';
+export { AuthThrottle, unmapIpv4Address } from './auth-throttle.ts';
 export { backoffMs } from './backoff.ts';
 export {
   compareText,
@@ -25,9 +25,9 @@ export { parseDuration } from './durations.ts';
 export type { Effect, ErrorCode, Retry } from './errors.ts';
 export {
   ClusterError,
-  errorCodeOf,
   errorCodes,
   errorMessage,
+  getErrorCode,
   isDiskFull,
   isErrorCode,
 } from './errors.ts';
@@ -74,8 +74,8 @@ export {
   term,
 } from './ids.ts';
 export type { ErrorBoundary, ErrorSource } from './internal-errors.ts';
-export { InternalErrors, internalError, passTo } from './internal-errors.ts';
-export { isRecord, isTooDeep, parseRecord, tooDeep } from './json.ts';
+export { InternalErrors, internalError, passToBoundary } from './internal-errors.ts';
+export { isRecord, isTooDeep, jsonTooDeepMessage, parseRecord } from './json.ts';
 export type { KeyForm, KeySet } from './keys.ts';
 export { createKeyGetter, keyForms, keyRandomBits } from './keys.ts';
 export { limits } from './limits.ts';
@@ -117,10 +117,10 @@ export {
   editDistance,
   escapeControls,
   formatByteSize,
-  lineForShell,
+  formatShellCommand,
   parseByteSize,
-  programName,
   quoteForShell,
+  sanitiseProgramName,
   trimBlanks,
   truncateForMessage,
 } from './text.ts';

@@ -16,7 +16,7 @@ export type ErrorSource =
   | 'admin';
 
 /** Receives an exception thrown on behalf of one request, and fails that request. */
-export type ErrorBoundary = { readonly threw?: (error: unknown) => void };
+export type ErrorBoundary = { readonly onException?: (error: unknown) => void };
 
 export type InternalErrorsDeps = {
   readonly clock: { readonly now: () => number };
@@ -24,10 +24,10 @@ export type InternalErrorsDeps = {
     readonly error: (fields: Readonly<Record<string, string | number>>, message: string) => void;
   };
   /** Rethrow every exception, so that the simulator fails the run at the first one. */
-  readonly rethrows?: boolean | undefined;
+  readonly shouldRethrow?: boolean | undefined;
 };
 
-type Tally = { count: number; suppressed: number; nextLogMs: number };
+type ErrorTally = { count: number; unloggedCount: number; nextLogAtMs: number };
 
 /** Ids of the invariants of Raft, the disk and the replicated state in docs/internals/invariants.md. */
 const replicatedInvariant = /^[RDTSCK][0-9]+: /;
@@ -38,37 +38,44 @@ const replicatedInvariant = /^[RDTSCK][0-9]+: /;
  */
 export class InternalErrors {
   readonly #deps: InternalErrorsDeps;
-  readonly #tallies = new Map<ErrorSource, Tally>();
+  readonly #talliesBySource = new Map<ErrorSource, ErrorTally>();
 
   constructor(deps: InternalErrorsDeps) {
     this.#deps = deps;
   }
 
   get counts(): readonly (readonly [ErrorSource, number])[] {
-    return [...this.#tallies].map(([source, { count }]) => [source, count]);
+    return [...this.#talliesBySource].map(([source, { count }]) => [source, count]);
   }
 
   /** Counts `error` and logs it, at most once per source in `limits.internalErrorLogMs`. */
   report(source: ErrorSource, error: unknown, what: string): void {
-    const { clock, logger, rethrows } = this.#deps;
-    if (rethrows === true) throw error;
+    const { clock, logger, shouldRethrow } = this.#deps;
+    if (shouldRethrow === true) throw error;
     if (error instanceof AssertionError && replicatedInvariant.test(error.message)) throw error;
     const nowMs = clock.now();
-    const tally = this.#tallies.get(source) ?? { count: 0, suppressed: 0, nextLogMs: nowMs };
-    this.#tallies.set(source, tally);
+    const tally = this.#talliesBySource.get(source) ?? {
+      count: 0,
+      unloggedCount: 0,
+      nextLogAtMs: nowMs,
+    };
+    this.#talliesBySource.set(source, tally);
     tally.count += 1;
-    if (nowMs < tally.nextLogMs) {
-      tally.suppressed += 1;
+    if (nowMs < tally.nextLogAtMs) {
+      tally.unloggedCount += 1;
       return;
     }
-    const { suppressed } = tally;
-    tally.suppressed = 0;
-    tally.nextLogMs = nowMs + limits.internalErrorLogMs;
-    logger.error({ source, what, error: describe(error), suppressed }, 'internal error');
+    const { unloggedCount } = tally;
+    tally.unloggedCount = 0;
+    tally.nextLogAtMs = nowMs + limits.internalErrorLogMs;
+    logger.error(
+      { source, what, error: describe(error), suppressed: unloggedCount },
+      'internal error',
+    );
   }
 
   /** Runs `task`. If it throws, reports the exception, calls `fail` and returns its result. */
-  guard<T>(source: ErrorSource, what: string, task: () => T, fail: () => T): T {
+  runCatching<T>(source: ErrorSource, what: string, task: () => T, fail: () => T): T {
     try {
       return task();
     } catch (error) {
@@ -88,9 +95,9 @@ export const internalError = (effect: Effect): ClusterError =>
     : new ClusterError('ERR_INTERNAL', "Internal error: the request failed; see the node's log");
 
 /** Passes `error` to the boundary, or rethrows it if there is none. */
-export function passTo(boundary: ErrorBoundary, error: unknown): void {
-  if (boundary.threw === undefined) throw error;
-  boundary.threw(error);
+export function passToBoundary(boundary: ErrorBoundary, error: unknown): void {
+  if (boundary.onException === undefined) throw error;
+  boundary.onException(error);
 }
 
 /**

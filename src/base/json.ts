@@ -5,7 +5,7 @@ export const isRecord = (value: unknown): value is Readonly<Record<string, unkno
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** The error message for JSON that `isTooDeep` rejects. */
-export const tooDeep = `it is nested more than ${limits.jsonDepthMax} levels deep`;
+export const jsonTooDeepMessage = `it is nested more than ${limits.jsonDepthMax} levels deep`;
 
 /**
  * Returns true if the JSON in `text` nests deeper than `limits.jsonDepthMax`. `JSON.parse` accepts

@@ -16,7 +16,7 @@ export type MemoryBudget = {
   /** The cluster rejects writes that add data once the tree's estimated usage reaches this. */
   readonly quotaBytes: number;
   /** A replica stops reading the log once its tree is this large. */
-  readonly replicaBytes: number;
+  readonly replicaTreeBytesMax: number;
   /** The limit for the combined size of the current tree and a snapshot that is being received. */
   readonly treeAndSnapshotBytes: number;
   readonly historyBytes: number;
@@ -27,16 +27,16 @@ export type MemoryBudget = {
    * Once the log has grown by this much since the last snapshot, large writes wait until the
    * snapshot in progress is complete.
    */
-  readonly logBytes: number;
+  readonly logGrowthBytesMax: number;
   /** Limits pending writes and, separately, reads that wait for the leader. */
-  readonly pendingRequests: number;
+  readonly pendingRequestsMax: number;
   readonly proposalBytes: number;
   readonly uncommittedBytes: number;
-  readonly arrivedBytes: number;
+  readonly forwardedWriteBytes: number;
   readonly unsentBytes: number;
-  readonly unfinishedBytes: number;
-  readonly watches: number;
-  readonly connections: number;
+  readonly partialMessageBytes: number;
+  readonly watchesMax: number;
+  readonly connectionsMax: number;
 };
 
 export type BudgetOptions = {
@@ -75,25 +75,29 @@ export function memoryBudget(
   const writeBytes = 4 * limits.valueBytesMax;
   return {
     quotaBytes: quota,
-    replicaBytes: 2 * Math.max(quota, defaultQuota),
+    replicaTreeBytesMax: 2 * Math.max(quota, defaultQuota),
     treeAndSnapshotBytes: Math.max(3 * quota, 0.75 * buffers),
     historyBytes: share(Math.min(heap / 8, buffers / 12), limits.historyBytesMax, writeBytes),
     historyEventBytes: share(both / 32, limits.historyEventBytesMax),
     snapshotEveryBytes: share(both / 16, limits.snapshotEveryBytes, 2 * mib),
     logKeptBytes: share(both / 128, limits.logKeptBytes),
-    logBytes: share(Math.min(heap, buffers / 8), Number.POSITIVE_INFINITY, writeBytes),
-    pendingRequests: share(both / 8 / proposalCost, limits.proposalsMax),
+    logGrowthBytesMax: share(Math.min(heap, buffers / 8), Number.POSITIVE_INFINITY, writeBytes),
+    pendingRequestsMax: share(both / 8 / proposalCost, limits.proposalsMax),
     proposalBytes: share(buffers / 32, limits.proposalBytesMax, writeBytes),
     uncommittedBytes: share(
       Math.min(heap / 8, buffers / 32),
       limits.uncommittedBytesMax,
       writeBytes,
     ),
-    arrivedBytes: share(buffers / 32, limits.forwardedWriteBytesMax, writeBytes),
+    forwardedWriteBytes: share(buffers / 32, limits.forwardedWriteBytesMax, writeBytes),
     unsentBytes: share(buffers / 32, limits.unsentTotalBytesMax, writeBytes),
-    unfinishedBytes: share(buffers / 16, limits.partialMessageBytesMax, 2 * limits.frameBytesMax),
-    watches: share(both / 4 / watchCost, limits.watchersMax),
-    connections: share(both / 4 / connectionCost, limits.connectionsMax),
+    partialMessageBytes: share(
+      buffers / 16,
+      limits.partialMessageBytesMax,
+      2 * limits.frameBytesMax,
+    ),
+    watchesMax: share(both / 4 / watchCost, limits.watchersMax),
+    connectionsMax: share(both / 4 / connectionCost, limits.connectionsMax),
   };
 }
 

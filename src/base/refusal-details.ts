@@ -5,17 +5,23 @@
 export type RevisionMismatch = {
   readonly path: string;
   /** The file's revision; -2 for a directory. */
-  readonly current: number;
-  readonly guard: number;
+  readonly currentRevision: number;
+  readonly guardRevision: number;
 };
 
-export const formatRevisionMismatch = ({ path, current, guard }: RevisionMismatch): string =>
-  `"${path}" is at revision ${current}, newer than ${guard}`;
+export const formatRevisionMismatch = ({
+  path,
+  currentRevision,
+  guardRevision,
+}: RevisionMismatch): string =>
+  `"${path}" is at revision ${currentRevision}, newer than ${guardRevision}`;
 
 export function parseRevisionMismatch(text: string): RevisionMismatch | null {
   const [, path, current, guard] =
     /^"(.*)" is at revision (-?\d+), newer than (-?\d+)$/s.exec(text) ?? [];
-  return path === undefined ? null : { path, current: Number(current), guard: Number(guard) };
+  return path === undefined
+    ? null
+    : { path, currentRevision: Number(current), guardRevision: Number(guard) };
 }
 
 export const formatMembershipRefusal = (reason: string, detail: string): string =>

@@ -24,51 +24,54 @@ function createChunk<T>(): (T | null)[] {
 export class Ring<T> {
   readonly #chunks: (T | null)[][] = [];
   /** The offset of the oldest item in the first chunk. */
-  #from = 0;
+  #headOffset = 0;
   /** The offset of the next free slot in the last chunk. */
-  #to = chunkLength;
-  #first: number;
-  #end: number;
+  #tailOffset = chunkLength;
+  #firstIndex: number;
+  #endIndex: number;
 
-  constructor(first: number, ...items: readonly (T | null)[]) {
-    this.#first = first;
-    this.#end = first;
+  constructor(firstIndex: number, ...items: readonly (T | null)[]) {
+    this.#firstIndex = firstIndex;
+    this.#endIndex = firstIndex;
     for (const item of items) this.push(item);
   }
 
   /** The number of the oldest item. */
-  get first(): number {
-    return this.#first;
+  get firstIndex(): number {
+    return this.#firstIndex;
   }
 
   /** The number that the next item will get. */
-  get end(): number {
-    return this.#end;
+  get endIndex(): number {
+    return this.#endIndex;
   }
 
   push(item: T | null): void {
-    if (this.#to === chunkLength) {
+    if (this.#tailOffset === chunkLength) {
       this.#chunks.push(createChunk());
-      this.#to = 0;
+      this.#tailOffset = 0;
     }
     const last = this.#chunks[this.#chunks.length - 1];
     assert(last !== undefined, 'the ring must have a chunk to write to');
-    last[this.#to++] = item;
-    this.#end++;
+    last[this.#tailOffset++] = item;
+    this.#endIndex++;
   }
 
   /** Returns the item with this number, or `null` if it was evicted or never set. */
   at(number: number): T | null {
-    if (number < this.#first) return null;
-    const position = this.#from + number - this.#first;
+    if (number < this.#firstIndex) return null;
+    const position = this.#headOffset + number - this.#firstIndex;
     const chunk = this.#chunks[Math.floor(position / chunkLength)];
     return chunk?.[position % chunkLength] ?? null;
   }
 
   /** Replaces an item with `null` before it reaches the front of the queue. */
-  clear(number: number): void {
-    assert(number >= this.#first && number < this.#end, 'cannot clear an item outside the ring');
-    const position = this.#from + number - this.#first;
+  clearAt(number: number): void {
+    assert(
+      number >= this.#firstIndex && number < this.#endIndex,
+      'cannot clear an item outside the ring',
+    );
+    const position = this.#headOffset + number - this.#firstIndex;
     const chunk = this.#chunks[Math.floor(position / chunkLength)];
     if (chunk !== undefined) chunk[position % chunkLength] = null;
   }
@@ -76,13 +79,13 @@ export class Ring<T> {
   /** Removes and returns the oldest item. */
   shift(): T | null {
     const chunk = this.#chunks[0];
-    assert(chunk !== undefined && this.#first < this.#end, 'cannot shift an empty ring');
-    const oldest = chunk[this.#from] ?? null;
-    chunk[this.#from++] = null;
-    this.#first++;
-    if (this.#from === chunkLength) {
+    assert(chunk !== undefined && this.#firstIndex < this.#endIndex, 'cannot shift an empty ring');
+    const oldest = chunk[this.#headOffset] ?? null;
+    chunk[this.#headOffset++] = null;
+    this.#firstIndex++;
+    if (this.#headOffset === chunkLength) {
       this.#chunks.shift();
-      this.#from = 0;
+      this.#headOffset = 0;
     }
     return oldest;
   }

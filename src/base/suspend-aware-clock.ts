@@ -1,10 +1,10 @@
 type MachineClocks = {
   /** Monotonic time in fractional milliseconds. It stops while the machine is suspended. */
-  readonly steadyMs: () => number;
+  readonly monotonicMs: () => number;
   /** Wall-clock time. It advances during suspend, but can be adjusted. */
   readonly wallMs: () => number;
   /** Seconds since boot. It advances during suspend and is never adjusted, but is slow to read. */
-  readonly bootSeconds: () => number;
+  readonly uptimeSeconds: () => number;
 };
 
 /**
@@ -12,7 +12,7 @@ type MachineClocks = {
  * adjustment.
  */
 const driftMsMax = 20;
-/** The resolution of `bootSeconds`. */
+/** The resolution of `uptimeSeconds`. */
 const bootResolutionMs = 10;
 
 /**
@@ -21,19 +21,19 @@ const bootResolutionMs = 10;
  * ahead, never behind.
  */
 export function createSuspendAwareClock({
-  steadyMs,
+  monotonicMs,
   wallMs,
-  bootSeconds,
+  uptimeSeconds,
 }: MachineClocks): () => number {
-  const startMs = bootSeconds() * 1000 - steadyMs();
-  let aheadMs = wallMs() - steadyMs();
+  const startMs = uptimeSeconds() * 1000 - monotonicMs();
+  let aheadMs = wallMs() - monotonicMs();
   let sleptMs = 0;
   return () => {
-    const nowMs = steadyMs();
+    const nowMs = monotonicMs();
     const wallAheadMs = wallMs() - nowMs;
     if (Math.abs(wallAheadMs - aheadMs) > driftMsMax) {
       aheadMs = wallAheadMs;
-      sleptMs = Math.max(sleptMs, bootSeconds() * 1000 + bootResolutionMs - nowMs - startMs);
+      sleptMs = Math.max(sleptMs, uptimeSeconds() * 1000 + bootResolutionMs - nowMs - startMs);
     }
     return nowMs + sleptMs;
   };

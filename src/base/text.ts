@@ -64,7 +64,7 @@ export function diagnoseSecret(secret: string): string | null {
  * Sanitises a client's program name for display: truncates it and replaces terminal control
  * characters. The result is a copy, because a substring would retain the whole original in memory.
  */
-export const programName = (text: string): string =>
+export const sanitiseProgramName = (text: string): string =>
   Array.from(text.slice(0, limits.programNameMax), (char) =>
     /[\p{C}\p{Zl}\p{Zp}]/u.test(char) ? '?' : char,
   ).join('');
@@ -107,7 +107,7 @@ export function editDistance(a: string, b: string): number {
 export const quoteForShell = (word: string): string => `'${word.replaceAll("'", `'\\''`)}'`;
 
 /** Joins words into a shell command line, quoting only the words that need it. */
-export const lineForShell = (words: readonly string[]): string =>
+export const formatShellCommand = (words: readonly string[]): string =>
   words.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : quoteForShell(word))).join(' ');
 
 const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const;

@@ -13,7 +13,7 @@ export class TransferMeter {
   #unreportedBytes = 0;
   #reportedAtMs = 0;
   /** The previous message was slow. The next one probably is too, and is reported without delay. */
-  #wasSlow = false;
+  #wasLastMessageSlow = false;
 
   constructor(now: () => number) {
     this.#now = now;
@@ -25,20 +25,20 @@ export class TransferMeter {
   }
 
   /** Records a chunk. Returns true if progress should be reported now. */
-  received(bytes: number, endsMessage: boolean): boolean {
+  recordChunk(bytes: number, endsMessage: boolean): boolean {
     const isFirst = this.#pendingBytes === 0;
     this.#pendingBytes = endsMessage ? 0 : this.#pendingBytes + bytes;
     if (isFirst && this.#pendingBytes === 0) return false;
     const nowMs = this.#now();
     if (isFirst) {
-      if (!this.#wasSlow) this.#restart(nowMs);
-      this.#wasSlow = false;
+      if (!this.#wasLastMessageSlow) this.#restart(nowMs);
+      this.#wasLastMessageSlow = false;
     }
     this.#unreportedBytes += bytes;
     if (this.#unreportedBytes < limits.progressBytesMin) return false;
     if (nowMs - this.#reportedAtMs < limits.progressEveryMs) return false;
     this.#restart(nowMs);
-    this.#wasSlow = true;
+    this.#wasLastMessageSlow = true;
     return true;
   }
 

@@ -14,9 +14,9 @@ type StreamLike = { on(event: 'data', listener: (chunk: Uint8Array) => void): un
 export type ProgressOptions = {
   readonly now: () => number;
   /** A slow message made progress. */
-  readonly progress?: (direction: Direction) => void;
+  readonly onProgress?: (direction: Direction) => void;
   /** Called after each chunk with the size of the incomplete message, 0 if there is none. */
-  readonly pending?: (bytes: number) => void;
+  readonly onPendingBytes?: (bytes: number) => void;
 };
 
 /**
@@ -36,7 +36,7 @@ const controlHeaderBytes = 6;
 export function observeProgress(
   webSocket: WebSocketLike,
   stream: StreamLike,
-  { now, progress, pending }: ProgressOptions,
+  { now, onProgress, onPendingBytes }: ProgressOptions,
 ): void {
   const meter = new TransferMeter(now);
   let endsMessage = false;
@@ -49,17 +49,17 @@ export function observeProgress(
   });
   webSocket.on('pong', (payload) => {
     controlBytes += controlHeaderBytes + payload.length;
-    if (sameBytes(payload, progressPayload)) progress?.('outbound');
+    if (sameBytes(payload, progressPayload)) onProgress?.('outbound');
   });
   stream.on('data', (chunk) => {
-    const isProgress = meter.received(Math.max(0, chunk.length - controlBytes), endsMessage);
+    const isProgress = meter.recordChunk(Math.max(0, chunk.length - controlBytes), endsMessage);
     endsMessage = false;
     controlBytes = 0;
-    pending?.(meter.pendingBytes);
+    onPendingBytes?.(meter.pendingBytes);
     if (!isProgress) return;
     // A report queued behind unsent data would arrive too late, and reports would pile up if the
     // peer never reads.
     if (webSocket.bufferedAmount === 0) webSocket.pong(progressPayload);
-    progress?.('inbound');
+    onProgress?.('inbound');
   });
 }

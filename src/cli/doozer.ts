@@ -11,13 +11,13 @@ import { tlsVariables } from './arguments/variables.ts';
 import { subcommandHelp, usageText } from './doozer-help.ts';
 import { CliError, status } from './output/cli-error.ts';
 import { errorJson, errorText, exitStatusFor, formatErrorLine } from './output/errors.ts';
-import { escaping } from './output/escaping.ts';
+import { withEscapedOutput } from './output/escaping.ts';
 import { jsonLine } from './output/output.ts';
 import { ignoreDebugSignal } from './process/debug-signal.ts';
 import { hideSecrets, nameProcess } from './process/process-name.ts';
 import { processSignals } from './process/signals.ts';
 import { type CommandContext, formatArguments, takesArguments } from './subcommand.ts';
-import { commandGroups, verbs } from './subcommands.ts';
+import { allSubcommands, commandGroups } from './subcommands.ts';
 import { ClosedOutput, orInterrupted, processTerminal, type Terminal } from './terminal.ts';
 import { releaseVersion } from './version.ts';
 
@@ -38,7 +38,7 @@ export async function runDoozer(argv: readonly string[]): Promise<void> {
 
 /** Runs `doozer` on the given terminal and resolves with the exit status. */
 export async function doozer(argv: readonly string[], raw: Terminal): Promise<number> {
-  const terminal = escaping(raw);
+  const terminal = withEscapedOutput(raw);
   try {
     return await dispatch(argv, terminal);
   } catch (error) {
@@ -47,7 +47,7 @@ export async function doozer(argv: readonly string[], raw: Terminal): Promise<nu
     if (asksForJson(argv)) terminal.printError(JSON.stringify(errorJson(error)));
     else {
       const explanation = error instanceof CliError ? error.explanation : null;
-      const line = formatErrorLine(error, terminal.showLine !== undefined);
+      const line = formatErrorLine(error, terminal.showProgressLine !== undefined);
       terminal.printError(explanation === null ? line : `${line}\n${explanation}`);
     }
     return exitStatusFor(error);
@@ -55,20 +55,20 @@ export async function doozer(argv: readonly string[], raw: Terminal): Promise<nu
 }
 
 async function dispatch(argv: readonly string[], terminal: Terminal): Promise<number> {
-  const { flags, leading, name, verb } = readCommandLine(argv);
-  if (isFlagOn(leading, 'h') || (isFlagOn(flags, 'h') && verb !== undefined)) {
-    await terminal.write(subcommandHelp(commandGroups, verb?.name ?? ''));
+  const { flags, leadingFlags, name, subcommand } = readCommandLine(argv);
+  if (isFlagOn(leadingFlags, 'h') || (isFlagOn(flags, 'h') && subcommand !== undefined)) {
+    await terminal.write(subcommandHelp(commandGroups, subcommand?.name ?? ''));
     return status.done;
   }
-  if (isFlagOn(leading, 'v')) {
+  if (isFlagOn(leadingFlags, 'v')) {
     const version = releaseVersion();
-    const asJson = isFlagOn(leading, 'json');
+    const asJson = isFlagOn(leadingFlags, 'json');
     await terminal.write(asJson ? jsonLine({ program: 'doozer', version }) : `doozer ${version}\n`);
     return status.done;
   }
   if (flags.kind === 'bad') {
-    const command = verb === undefined ? 'doozer' : `doozer ${verb.name}`;
-    const advice = adviseOnOption(flags.unknown ?? '');
+    const command = subcommand === undefined ? 'doozer' : `doozer ${subcommand.name}`;
+    const advice = adviseOnOption(flags.unknownName ?? '');
     const reason =
       advice === null ? flags.reason : `${flags.reason.replace(/;.*/s, '')}; ${advice}`;
     throw new CliError(`doozer: ${reason} (see "${command} --help")`);
@@ -78,33 +78,33 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
     const explanation = usageText(commandGroups).trimEnd();
     throw new CliError('doozer: missing command', status.usage, { explanation });
   }
-  if (verb === undefined) {
+  if (subcommand === undefined) {
     const near = suggestName(name, verbNames);
-    const advice = adviseOnCommand(flags.rest) ?? (near && `did you mean "${near}"?`);
+    const advice = adviseOnCommand(flags.positionals) ?? (near && `did you mean "${near}"?`);
     const hint = advice === null ? '' : `; ${advice}`;
     throw new CliError(
       `doozer: unknown command "${name}"${hint} (see "doozer --help")`,
       status.usage,
     );
   }
-  for (const flag of usedFlags(verb)) flag.validate?.(flags);
-  if (!takesArguments(verb, flags.rest.length)) {
-    const use = `doozer ${name} [options] ${formatArguments(verb)}`.trimEnd();
+  for (const flag of usedFlags(subcommand)) flag.validate?.(flags);
+  if (!takesArguments(subcommand, flags.positionals.length)) {
+    const use = `doozer ${name} [options] ${formatArguments(subcommand)}`.trimEnd();
     throw new CliError(`doozer: wrong number of arguments; use: ${use}`, status.usage);
   }
   return withClient(`doozer ${name}`, flags, terminal, async (context) => {
-    for (const ignored of ignoredFlags(verb)) {
+    for (const ignored of ignoredFlags(subcommand)) {
       if (lastGiven(flags, ignored.name) === null) continue;
-      context.note(`doozer: ${spellFlag(ignored.name)} has no effect on ${name}`);
+      context.printNotice(`doozer: ${spellFlag(ignored.name)} has no effect on ${name}`);
     }
-    return (await verb.run(context, flags.rest)) ?? status.done;
+    return (await subcommand.run(context, flags.positionals)) ?? status.done;
   });
 }
 
-const verbNames = verbs.map(({ name }) => name);
+const verbNames = allSubcommands.map(({ name }) => name);
 
 export const readCommandLine = (argv: readonly string[]) =>
-  translateCommandLine(argv, (words) => parseCommandLine(words, verbs));
+  translateCommandLine(argv, (words) => parseCommandLine(words, allSubcommands));
 
 /**
  * Returns true if --json is among the options, so that errors in other options are also printed as
@@ -131,10 +131,13 @@ async function withClient(
     isJson,
     isForced: isFlagOn(flags, 'force'),
     print: (plain, value) => terminal.write(isJson ? jsonLine(value) : plain),
-    note: (what) => {
+    printNotice: (what) => {
       const isLine = typeof what === 'string';
       if (isJson) terminal.printError(JSON.stringify(isLine ? { message: what } : errorJson(what)));
-      else terminal.printError(isLine ? what : errorText(what, terminal.showLine !== undefined));
+      else
+        terminal.printError(
+          isLine ? what : errorText(what, terminal.showProgressLine !== undefined),
+        );
     },
     connect: async (signal = terminal.interrupted, where = flags) => {
       client ??= await open(program, where, terminal, signal);
@@ -151,9 +154,9 @@ async function withClient(
     timeoutMs: Math.max(0, getNumberFlag(flags, 't') ?? 0),
     uri: getUri(flags, terminal),
     bootUri: getBootUri(flags, terminal),
-    lengthMs: getNumberFlag(flags, 'length'),
+    leaseLengthMs: getNumberFlag(flags, 'length'),
     graceMs: getNumberFlag(flags, 'grace'),
-    verbs,
+    subcommands: allSubcommands,
     formatHelp: (name) => subcommandHelp(commandGroups, name),
   };
   try {

@@ -9,8 +9,8 @@ const everyMs = 5000;
 
 type ReachabilityOptions = {
   readonly client: Pick<Client, 'open'>;
-  readonly note: CommandContext['note'];
-  readonly everyMs?: number;
+  readonly printNotice: CommandContext['printNotice'];
+  readonly intervalMs?: number;
 };
 
 /** Help text for `wait` and `watch`. */
@@ -24,7 +24,7 @@ export async function reportReachability(
   plan: ReachabilityOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const { client, everyMs: pauseMs = everyMs, note } = plan;
+  const { client, intervalMs: pauseMs = everyMs, printNotice } = plan;
   let isUnreachable = false;
   while (!signal.aborted) {
     await sleep(pauseMs, null, { signal, ref: false }).catch(() => null);
@@ -35,10 +35,12 @@ export async function reportReachability(
     );
     if (signal.aborted || (failure !== null) === isUnreachable) continue;
     isUnreachable = failure !== null;
-    if (!isUnreachable) note('doozer: reconnected to the cluster');
+    if (!isUnreachable) printNotice('doozer: reconnected to the cluster');
     else {
       const reason = failure instanceof ClusterError ? failure.message : String(failure);
-      note(`doozer: no node has responded for ${durationText(pauseMs)} (${reason}); retrying`);
+      printNotice(
+        `doozer: no node has responded for ${durationText(pauseMs)} (${reason}); retrying`,
+      );
     }
   }
 }

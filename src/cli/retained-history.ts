@@ -21,7 +21,11 @@ const untimedChangesMax = 1000;
  * Returns the time of the first timestamped change at or after revision `from`, or `null` if none
  * is found.
  */
-export async function timeAt(client: Client, from: number, to: number): Promise<number | null> {
+export async function findTimeOfRevision(
+  client: Client,
+  from: number,
+  to: number,
+): Promise<number | null> {
   for await (const { by } of client.watch('/**', {
     from,
     to: Math.min(to, from + untimedChangesMax),
@@ -36,7 +40,7 @@ export async function timeAt(client: Client, from: number, to: number): Promise<
  *
  * @throws ERR_COMPACTED if compacted changes may also be later than `ms`.
  */
-export async function revisionAt(
+export async function findRevisionAtTime(
   client: Client,
   ms: number,
   { from, to }: { readonly from: number; readonly to: number },

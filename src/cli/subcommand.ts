@@ -33,7 +33,7 @@ export type CommandContext = {
   /** The boot cluster's URI, or an empty string if there is none. */
   readonly bootUri: string;
   /** `--length` and `--grace`, or `null` if not given. */
-  readonly lengthMs: number | null;
+  readonly leaseLengthMs: number | null;
   readonly graceMs: number | null;
   /** True if `--force` was given. */
   readonly isForced: boolean;
@@ -42,9 +42,9 @@ export type CommandContext = {
   /** Prints `plain` unchanged or, with --json, `value` on one line. Throws like `Terminal.write`. */
   readonly print: (plain: string | Uint8Array, value: Json) => Promise<void>;
   /** Writes a message or a non-fatal error to standard error. */
-  readonly note: (what: string | ClusterError) => void;
+  readonly printNotice: (what: string | ClusterError) => void;
   /** All subcommands. */
-  readonly verbs: readonly Subcommand[];
+  readonly subcommands: readonly Subcommand[];
   /** Returns the help text of the subcommand `name`. */
   readonly formatHelp: (name: string) => string;
 };
@@ -55,9 +55,9 @@ export type Subcommand = {
   /** The argument names. Brackets mark an optional argument, and trailing dots a variadic one. */
   readonly args: readonly string[];
   /** True if the first argument is an action. `--` then protects only the next word. */
-  readonly hasActions?: boolean;
+  readonly takesAction?: boolean;
   /** True if a program follows the first argument and `--`. */
-  readonly hasProgram?: boolean;
+  readonly takesProgram?: boolean;
   /** True if every word from the first argument on is an argument, even if it looks like an option. */
   readonly hasRawArguments?: boolean;
   /** The usage text, if the argument names alone are not enough. */
@@ -65,7 +65,7 @@ export type Subcommand = {
   /**
    * The possible values of each argument, for completion. Paths, globs and programs need no list.
    */
-  readonly words?: Readonly<Record<string, readonly string[]>>;
+  readonly choicesByArgument?: Readonly<Record<string, readonly string[]>>;
   /** The flags that the command reads, besides the global ones. */
   readonly flags?: readonly Flag[];
   /** One line for the list of commands. */

@@ -58,4 +58,6 @@ export const commandGroups: readonly CommandGroup[] = [
   { title: 'Get help', commands: [help, completion] },
 ];
 
-export const verbs: readonly Subcommand[] = commandGroups.flatMap(({ commands }) => commands);
+export const allSubcommands: readonly Subcommand[] = commandGroups.flatMap(
+  ({ commands }) => commands,
+);

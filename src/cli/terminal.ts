@@ -4,7 +4,7 @@ import { isatty, ReadStream } from 'node:tty';
 import { ClusterError, errorMessage } from '../base/index.ts';
 import { runEditor } from './files/editor.ts';
 import { CliError, status } from './output/cli-error.ts';
-import { type Child, startChild } from './process/child.ts';
+import { type ChildProgram, startChild } from './process/child.ts';
 import { maskSecrets } from './process/process-name.ts';
 import type { Signals, TerminatingSignal } from './process/signals.ts';
 
@@ -34,16 +34,16 @@ export type Terminal = {
    * Replaces the progress line on standard error, or erases it for `null`. Absent if standard error
    * is not a terminal.
    */
-  readonly showLine?: ((line: string | null) => void) | undefined;
+  readonly showProgressLine?: ((line: string | null) => void) | undefined;
   /**
    * Prints `question` and reads one line from the user. Absent if the session is not interactive.
    */
-  readonly ask?: ((question: string) => Promise<string>) | undefined;
+  readonly prompt?: ((question: string) => Promise<string>) | undefined;
   /**
-   * Returns a function like `ask` for a command whose standard input is data, or `undefined` if the
+   * Returns a function like `prompt` for a command whose standard input is data, or `undefined` if the
    * process has no terminal.
    */
-  readonly findTtyPrompt?: () => Terminal['ask'];
+  readonly findTtyPrompt?: () => Terminal['prompt'];
   /** Writes a line to standard error. */
   readonly printError: (line: string) => void;
   /** Aborted when the user presses Ctrl-C, unless `takeSignals` is active. */
@@ -55,13 +55,13 @@ export type Terminal = {
    *
    * @throws CliError with the exit status that a shell would use, if the program cannot be started.
    */
-  readonly start: (
+  readonly startProgram: (
     words: readonly string[],
     env: Readonly<Record<string, string | undefined>>,
     needsTerminal?: boolean,
-  ) => Promise<Child>;
+  ) => Promise<ChildProgram>;
   /** Runs the shell command `editor` on a local file, and resolves with its exit status. */
-  readonly edit: (editor: string, file: string) => Promise<number>;
+  readonly runEditor: (editor: string, file: string) => Promise<number>;
 };
 
 /** The reader closed standard output, as `head` does. The command then exits successfully. */
@@ -70,7 +70,7 @@ export class ClosedOutput extends Error {
 }
 
 /** Creates the terminal of this process. */
-export function processTerminal({ interrupted, take }: Signals): Terminal {
+export function processTerminal({ interrupted, takeSignals }: Signals): Terminal {
   const isStderrTty = isatty(2);
   let isShown = false;
   let failure: Error | null = null;
@@ -101,19 +101,19 @@ export function processTerminal({ interrupted, take }: Signals): Terminal {
         // Standard error is closed.
       }
     },
-    showLine: isStderrTty
+    showProgressLine: isStderrTty
       ? (line) => {
           writeSync(2, `${eraseLine}${line ?? ''}`);
           isShown = line !== null;
         }
       : undefined,
-    ask: isStderrTty && isatty(0) ? prompt : undefined,
+    prompt: isStderrTty && isatty(0) ? prompt : undefined,
     findTtyPrompt: () => (isStderrTty && hasControllingTty() ? promptOnTty : undefined),
     interrupted,
-    takeSignals: take,
-    start: (words, env, needsTerminal) =>
+    takeSignals,
+    startProgram: (words, env, needsTerminal) =>
       startChild(words, { ...process.env, ...env }, 'inherit', needsTerminal),
-    edit: (editor, file) => runEditor(editor, file, take),
+    runEditor: (editor, file) => runEditor(editor, file, takeSignals),
   };
 }
 

@@ -255,8 +255,8 @@ export class Admin {
    */
   async relay(command: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
     const request = { kind: 'relay', command: copyBody(command) } as const;
-    const size = request.command.length;
-    return (await this.#send('', request, options, { size })).reply;
+    const sizeBytes = request.command.length;
+    return (await this.#send('', request, options, { sizeBytes })).reply;
   }
 
   /**
@@ -285,8 +285,8 @@ export class Admin {
     return (await this.#send('', request, options)).leftMs;
   }
 
-  readonly #send: Requests['ask'] = (action, request, options, more) =>
-    this.#requests.ask(action, request, captureOptions(options, callRules), more);
+  readonly #send: Requests['send'] = (action, request, options, more) =>
+    this.#requests.send(action, request, captureOptions(options, callRules), more);
 
   async #requestMembers<Kind extends 'members' | 'join' | 'change' | 'transfer' | 'finishUpgrade'>(
     action: string,
@@ -295,7 +295,7 @@ export class Admin {
   ): Promise<Members> {
     const reply = (await this.#send(action, request, options)) as ReplyTo<'members'>;
     const { clusterName, lineage, membership, membershipAt } = reply;
-    this.#requests.deps.connections.learn([...membership.addresses.values()]);
+    this.#requests.deps.connections.setMemberAddresses([...membership.addresses.values()]);
     return { clusterName, lineage, membership, membershipAt };
   }
 }

@@ -28,7 +28,7 @@ import {
 } from './services/registration.ts';
 import { followService, type Service, type ServiceOptions } from './services/service.ts';
 import type { Requests } from './transport/requests.ts';
-import { sessionless } from './transport/session.ts';
+import { noSessionFields } from './transport/session.ts';
 import { withTimeout } from './transport/with-timeout.ts';
 import type {
   CallOptions,
@@ -69,11 +69,11 @@ export class Client extends Namespace {
   readonly admin: Admin;
   readonly #components: ClientComponents;
   readonly #requests: Requests;
-  readonly #keys: KeySpaces;
+  readonly #keySpaces: KeySpaces;
   readonly #registrations = new Set<ActiveRegistration>();
   readonly #onClosed: (() => void) | undefined;
-  #draining: Promise<void> | null = null;
-  #closing: Promise<void> | null = null;
+  #drainPromise: Promise<void> | null = null;
+  #closePromise: Promise<void> | null = null;
 
   static {
     // Programs that wrap a client enumerate its prototype, where earlier releases had every method.
@@ -86,7 +86,7 @@ export class Client extends Namespace {
     super(components, new PathPrefix());
     this.#components = components;
     this.#requests = components.requests;
-    this.#keys = new KeySpaces(components.requests);
+    this.#keySpaces = new KeySpaces(components.requests);
     this.admin = new Admin(components.requests);
     this.#onClosed = deps.closed;
   }
@@ -97,13 +97,13 @@ export class Client extends Namespace {
    */
   on<Name extends keyof ClientEvents>(event: Name, listener: ClientListener<Name>): this {
     checkFunction(listener, 'listener');
-    this.#components.listeners.of(event).add(listener);
+    this.#components.connectionEvents.getListeners(event).add(listener);
     return this;
   }
 
   /** Removes a listener that was added with `on`. */
   off<Name extends keyof ClientEvents>(event: Name, listener: ClientListener<Name>): this {
-    this.#components.listeners.of(event).delete(listener);
+    this.#components.connectionEvents.getListeners(event).delete(listener);
     return this;
   }
 
@@ -114,18 +114,18 @@ export class Client extends Namespace {
    * @throws ERR_UNREACHABLE, ERR_ACCESS_DENIED, ERR_WRONG_CLUSTER.
    */
   async open(options: CallOptions = {}): Promise<void> {
-    await this.#requests.ask('', { kind: 'ping' }, captureOptions(options, callRules));
+    await this.#requests.send('', { kind: 'ping' }, captureOptions(options, callRules));
   }
 
   /** Commits a write that changes no file, and returns its revision. */
   async nop(options: CallOptions = {}): Promise<number> {
     const captured = captureOptions(options, callRules);
-    return (await this.#requests.ask('Cannot commit a nop', { kind: 'nop' }, captured)).revision;
+    return (await this.#requests.send('Cannot commit a nop', { kind: 'nop' }, captured)).revision;
   }
 
   /** Returns the length, remaining time and paths of a lease, or `null` if it does not exist. */
   async lease(lease: Lease | number, options: CallOptions = {}): Promise<LeaseReport | null> {
-    return this.#components.leases.report(lease, captureOptions(options, callRules));
+    return this.#components.leases.getReport(lease, captureOptions(options, callRules));
   }
 
   /**
@@ -141,13 +141,13 @@ export class Client extends Namespace {
     space: string,
     options: KeysOptions<Form> = {},
   ): Keys<KeyOf<Form>> {
-    return this.#keys.of(space, options);
+    return this.#keySpaces.getGenerator(space, options);
   }
 
   /** Returns the id of the connected node. */
   async self(options: CallOptions = {}): Promise<NodeId> {
     const captured = captureOptions(options, callRules);
-    return (await this.#requests.ask('Cannot get the node id', { kind: 'self' }, captured)).nodeId;
+    return (await this.#requests.send('Cannot get the node id', { kind: 'self' }, captured)).nodeId;
   }
 
   /**
@@ -197,7 +197,7 @@ export class Client extends Namespace {
     onAbort(registered.lost, () => this.#registrations.delete(registered));
     const action = `Cannot register ${service}`;
     await withTimeout(this.#requests.deps.clock, action, captured, ({ signal }) =>
-      registered.startWithin(action, signal),
+      registered.startCancellable(action, signal),
     );
     return registered;
   }
@@ -254,8 +254,8 @@ export class Client extends Namespace {
   async drain(options: DrainOptions = {}): Promise<boolean> {
     const { timeoutMs = this.#requests.timeoutMs } = captureOptions(options, drainRules);
     checkDuration(timeoutMs, 'timeoutMs');
-    this.#components.draining.abort();
-    return this.#requests.pending.drain(timeoutMs);
+    this.#components.drainController.abort();
+    return this.#requests.pendingWork.drain(timeoutMs);
   }
 
   /**
@@ -268,12 +268,12 @@ export class Client extends Namespace {
   close(): Promise<void>;
   close(options?: CloseOptions): Promise<void> {
     const { drain, timeoutMs = this.#requests.timeoutMs } = captureCloseOptions(options);
-    if (drain === true && this.#closing === null) {
-      this.#draining ??= this.#drainAndClose(checkDuration(timeoutMs, 'timeoutMs'));
-      return this.#draining;
+    if (drain === true && this.#closePromise === null) {
+      this.#drainPromise ??= this.#drainAndClose(checkDuration(timeoutMs, 'timeoutMs'));
+      return this.#drainPromise;
     }
-    this.#closing ??= this.#close();
-    return this.#closing;
+    this.#closePromise ??= this.#close();
+    return this.#closePromise;
   }
 
   /** Supports `await using`, which calls `close`. */
@@ -282,7 +282,7 @@ export class Client extends Namespace {
   }
 
   async #drainAndClose(timeoutMs: number): Promise<void> {
-    if (!(await this.drain({ timeoutMs })) && this.#closing === null) {
+    if (!(await this.drain({ timeoutMs })) && this.#closePromise === null) {
       warn(
         `The client was closed with work still in progress after draining for ${timeoutMs} ms; raise "timeoutMs", or check the result of drain() before you call close()`,
       );
@@ -299,7 +299,7 @@ export class Client extends Namespace {
     this.#components.sessions.close();
     const leases = this.#components.keepAlives.close();
     await this.#requests.deps.connections.close(
-      leases.map((lease) => ({ kind: 'revoke', tag: 0, lease, ...sessionless })),
+      leases.map((lease) => ({ kind: 'revoke', tag: 0, lease, ...noSessionFields })),
     );
     this.#onClosed?.();
   }

@@ -1,8 +1,8 @@
 import { limits } from '../base/index.ts';
 import { checkDuration, checkLeaseLength, checkString } from './arguments/arguments.ts';
 import { ConnectionEvents } from './events.ts';
-import { KeepAlives } from './leases/keep-alives.ts';
-import { Leases } from './leases/leases.ts';
+import { ClientKeepAlives } from './leases/keep-alives.ts';
+import { ClientLeases } from './leases/leases.ts';
 import { Enqueuer } from './locks/enqueuer.ts';
 import { HeldLocks } from './locks/held-locks.ts';
 import { Cleanups } from './transport/cleanups.ts';
@@ -18,14 +18,14 @@ const connectTimeoutMs = 1500;
 export type ClientComponents = {
   readonly cleanups: Cleanups;
   /** Aborted by `drain`, to stop every `lead`. */
-  readonly draining: AbortController;
+  readonly drainController: AbortController;
   readonly enqueuer: Enqueuer;
   readonly heldLocks: HeldLocks;
-  readonly leases: Leases;
+  readonly leases: ClientLeases;
   /** Reports the first likely programming mistake, and ignores later ones. */
   readonly warnOnce: (text: string) => void;
-  readonly keepAlives: KeepAlives;
-  readonly listeners: ConnectionEvents;
+  readonly keepAlives: ClientKeepAlives;
+  readonly connectionEvents: ConnectionEvents;
   readonly requests: Requests;
   readonly sessions: SessionManager;
 };
@@ -43,17 +43,17 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
     checkString(options[name] ?? '', name, Number.POSITIVE_INFINITY);
   }
   const { clock, diagnostics = null, dial, logger = null, prng } = deps;
-  const listeners = new ConnectionEvents(clock, diagnostics);
+  const connectionEvents = new ConnectionEvents(clock, diagnostics);
   const connections = new ConnectionManager(
-    { dial, clock, prng, logger, events: listeners },
+    { dial, clock, prng, logger, events: connectionEvents },
     {
       addresses: options.addresses,
-      prefer: options.prefer ?? [],
-      onlyThese: options.onlyThese ?? false,
+      preferredAddresses: options.prefer ?? [],
+      isDiscoveryDisabled: options.onlyThese ?? false,
       clusterName: options.clusterName ?? null,
       lineage: options.lineage ?? null,
       secret: options.secret ?? '',
-      client: options.client ?? 'doozer',
+      programName: options.client ?? 'doozer',
       connectTimeoutMs: checkDuration(
         options.connectTimeoutMs ?? connectTimeoutMs,
         'connectTimeoutMs',
@@ -61,11 +61,11 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
     },
   );
   const common = { connections, clock, prng };
-  const keepAlives = new KeepAlives(common, timeoutMs);
-  const sessions = new SessionManager(common, { lengthMs, timeoutMs }, keepAlives);
-  const requests = new Requests({ ...common, numbers: sessions }, timeoutMs, diagnostics);
+  const keepAlives = new ClientKeepAlives(common, timeoutMs);
+  const sessions = new SessionManager(common, { sessionLengthMs: lengthMs, timeoutMs }, keepAlives);
+  const requests = new Requests({ ...common, requestNumbering: sessions }, timeoutMs, diagnostics);
   const cleanups = new Cleanups(common);
-  const leases = new Leases(requests, keepAlives, cleanups);
+  const leases = new ClientLeases(requests, keepAlives, cleanups);
   const enqueuer = new Enqueuer(requests, leases, lengthMs);
   let { warn } = deps;
   const warnOnce = (text: string): void => {
@@ -74,12 +74,12 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
   };
   return {
     cleanups,
-    draining: new AbortController(),
+    drainController: new AbortController(),
     enqueuer,
     heldLocks: new HeldLocks(deps.lockContext),
     keepAlives,
     leases,
-    listeners,
+    connectionEvents,
     requests,
     sessions,
     warnOnce,

@@ -21,13 +21,14 @@ export type ClientListener<Name extends keyof ClientEvents> = (what: ClientEvent
 
 /** The registered listeners for connection events. */
 export class ConnectionEvents {
-  readonly #all: { readonly [Name in keyof ClientEvents]: Set<ClientListener<Name>> } = {
-    connected: new Set(),
-    disconnected: new Set(),
-  };
+  readonly #listenersByEvent: { readonly [Name in keyof ClientEvents]: Set<ClientListener<Name>> } =
+    {
+      connected: new Set(),
+      disconnected: new Set(),
+    };
   readonly #clock: Clock;
   readonly #diagnostics: Diagnostics | null;
-  #address = '';
+  #connectedAddress = '';
 
   constructor(clock: Clock, diagnostics: Diagnostics | null) {
     this.#clock = clock;
@@ -35,8 +36,8 @@ export class ConnectionEvents {
   }
 
   /** @throws TypeError for an unknown event. */
-  of<Name extends keyof ClientEvents>(name: Name): Set<ClientListener<Name>> {
-    if (Object.hasOwn(this.#all, name)) return this.#all[name];
+  getListeners<Name extends keyof ClientEvents>(name: Name): Set<ClientListener<Name>> {
+    if (Object.hasOwn(this.#listenersByEvent, name)) return this.#listenersByEvent[name];
     throw new TypeError(
       `Unknown event "${String(name)}": a client emits "connected" and "disconnected"`,
     );
@@ -46,11 +47,11 @@ export class ConnectionEvents {
    * Calls the listeners asynchronously, so that an exception in one cannot corrupt the client's
    * state.
    */
-  tell<Name extends keyof ClientEvents>(name: Name, what: ClientEvents[Name]): void {
-    for (const listener of this.#all[name]) this.#clock.after(0, () => listener(what));
+  emit<Name extends keyof ClientEvents>(name: Name, what: ClientEvents[Name]): void {
+    for (const listener of this.#listenersByEvent[name]) this.#clock.after(0, () => listener(what));
     if (typeof what === 'string') {
-      this.#address = what;
+      this.#connectedAddress = what;
       this.#diagnostics?.connected(what);
-    } else this.#diagnostics?.disconnected(this.#address, what);
+    } else this.#diagnostics?.disconnected(this.#connectedAddress, what);
   }
 }

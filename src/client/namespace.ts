@@ -57,7 +57,7 @@ import {
   toLeaseId,
   toLiveLeaseId,
 } from './leases/lease.ts';
-import type { Leases } from './leases/leases.ts';
+import type { ClientLeases } from './leases/leases.ts';
 import {
   type CampaignOptions,
   campaign,
@@ -107,9 +107,9 @@ export class Namespace {
   readonly #components: ClientComponents;
   readonly #prefix: PathPrefix;
   readonly #requests: Requests;
-  readonly #leases: Leases;
+  readonly #leases: ClientLeases;
   readonly #watches: Watches;
-  readonly #queues: QueueClient;
+  readonly #queueClient: QueueClient;
 
   constructor(components: ClientComponents, prefix: PathPrefix) {
     const { cleanups, enqueuer, leases, requests, sessions } = components;
@@ -118,13 +118,13 @@ export class Namespace {
     this.#requests = requests;
     this.#leases = leases;
     this.#watches = new Watches(requests, sessions, prefix);
-    this.#queues = {
-      joins: new JoinLimiter(),
+    this.#queueClient = {
+      joinLimiter: new JoinLimiter(),
       cleanups,
       clock: requests.deps.clock,
-      floor: () => this.floor,
+      highestSeenRevision: () => this.floor,
       enqueue: (start, options) =>
-        enqueuer.enqueue(`Cannot create ${start}`, prefix.add(start), options),
+        enqueuer.enqueue(`Cannot create ${start}`, prefix.prepend(start), options),
       grant: (...args) => this.grant(...args),
       create: (...args) => this.create(...args),
       transact: (...args) => this.transact(...args),
@@ -141,7 +141,7 @@ export class Namespace {
    * older one.
    */
   get floor(): number {
-    return this.#requests.floor;
+    return this.#requests.highestSeenRevision;
   }
 
   /**
@@ -156,7 +156,7 @@ export class Namespace {
    */
   namespace(prefix: string): Namespace {
     checkString(prefix, 'prefix');
-    return new Namespace(this.#components, this.#prefix.below(prefix));
+    return new Namespace(this.#components, this.#prefix.nest(prefix));
   }
 
   /**
@@ -193,7 +193,7 @@ export class Namespace {
     const captured = captureOptions(options, readRules);
     const reply = await this.#requests.read(
       action,
-      { kind: 'get', path: this.#prefix.addToDirectory(path) },
+      { kind: 'get', path: this.#prefix.prependToDirectory(path) },
       captured,
     );
     const { ageMs, at } = reply;
@@ -238,16 +238,16 @@ export class Namespace {
     if (ifRevision !== null) {
       return this.#writeIfRevision(action, ifRevision, put(path, bytes, options), options);
     }
-    const size = estimateWriteSize(action, path, bytes);
+    const sizeBytes = estimateWriteSize(action, path, bytes);
     const lease = toLiveLeaseId(action, options.lease);
     const request = {
       kind: 'set',
-      path: this.#prefix.add(path),
+      path: this.#prefix.prepend(path),
       body: bytes,
       rev: guard,
       lease,
     } as const;
-    return (await this.#requests.ask(action, request, options, { size })).revision;
+    return (await this.#requests.send(action, request, options, { sizeBytes })).revision;
   }
 
   /**
@@ -285,8 +285,8 @@ export class Namespace {
   ): Promise<FileContent | null> {
     const captured = captureOptions(options, createRules);
     checkFunction(updater, 'updater');
-    const { deps, pending } = this.#requests;
-    return pending.track(() => updateFile(this, deps, { path, updater }, captured));
+    const { deps, pendingWork } = this.#requests;
+    return pendingWork.track(() => updateFile(this, deps, { path, updater }, captured));
   }
 
   /**
@@ -302,8 +302,8 @@ export class Namespace {
     const action = `Cannot delete ${checkString(path, 'path')}`;
     const { guard, ifRevision, options } = parseWriteArguments(terms);
     if (ifRevision !== null) return this.#writeIfRevision(action, ifRevision, del(path), options);
-    const request = { kind: 'delete', path: this.#prefix.add(path), rev: guard } as const;
-    return (await this.#requests.ask(action, request, options)).revision;
+    const request = { kind: 'delete', path: this.#prefix.prepend(path), rev: guard } as const;
+    return (await this.#requests.send(action, request, options)).revision;
   }
 
   /**
@@ -319,8 +319,8 @@ export class Namespace {
     const captured = captureOptions(options, deleteTreeRules);
     checkString(path, 'path');
     if (path === '/') this.#prefix.checkDeletable(captured.guard !== undefined);
-    const absolute = this.#prefix.addToDirectory(path);
-    return this.#requests.pending.track(() => deleteTree(this.#requests, absolute, captured));
+    const absolute = this.#prefix.prependToDirectory(path);
+    return this.#requests.pendingWork.track(() => deleteTree(this.#requests, absolute, captured));
   }
 
   /**
@@ -357,15 +357,15 @@ export class Namespace {
     const captured = captureOptions(options, createRules);
     const action = `Cannot create ${checkString(prefix, 'prefix')}`;
     const bytes = copyBody(body);
-    const size = estimateWriteSize(action, prefix, bytes);
+    const sizeBytes = estimateWriteSize(action, prefix, bytes);
     const lease = toLiveLeaseId(action, captured.lease);
     const request = {
       kind: 'create',
-      prefix: this.#prefix.add(prefix),
+      prefix: this.#prefix.prepend(prefix),
       body: bytes,
       lease,
     } as const;
-    const reply = await this.#requests.ask(action, request, captured, { size });
+    const reply = await this.#requests.send(action, request, captured, { sizeBytes });
     const { path, revision } = this.#prefix.strip(reply);
     return { path, revision };
   }
@@ -387,8 +387,8 @@ export class Namespace {
     const action = `Cannot count ${checkString(path, 'path')}`;
     checkInteger(delta, 'delta');
     const rev = checkInteger(captured.guard ?? -1, 'guard');
-    const request = { kind: 'count', path: this.#prefix.add(path), delta, rev } as const;
-    const { revision, value } = await this.#requests.ask(action, request, captured);
+    const request = { kind: 'count', path: this.#prefix.prepend(path), delta, rev } as const;
+    const { revision, value } = await this.#requests.send(action, request, captured);
     return { value, revision };
   }
 
@@ -405,9 +405,9 @@ export class Namespace {
     const F extends readonly Operation[] = readonly [],
   >(transaction: Transaction<T, F>, options: CallOptions = {}): Promise<Decision<T, F>> {
     const action = 'Cannot run the transaction';
-    const { bounds, branches, size } = captureTransaction(action, transaction, options);
-    const request = { kind: 'transact', ...this.#prefix.addToTransaction(branches) } as const;
-    const reply = await this.#requests.ask(action, request, bounds, { size });
+    const { callOptions, branches, sizeBytes } = captureTransaction(action, transaction, options);
+    const request = { kind: 'transact', ...this.#prefix.prependToTransaction(branches) } as const;
+    const reply = await this.#requests.send(action, request, callOptions, { sizeBytes });
     return toDecision(action, branches, reply) as Decision<T, F>;
   }
 
@@ -438,7 +438,12 @@ export class Namespace {
    */
   async renew(lease: Lease | number, options: CallOptions = {}): Promise<number | null> {
     const captured = captureOptions(options, callRules);
-    return this.#leases.leftMs(`Cannot renew lease ${toLeaseId(lease)}`, lease, true, captured);
+    return this.#leases.queryRemainingMs(
+      `Cannot renew lease ${toLeaseId(lease)}`,
+      lease,
+      true,
+      captured,
+    );
   }
 
   /**
@@ -455,8 +460,8 @@ export class Namespace {
    */
   async lock(path: string, options: LockOptions = {}): Promise<Lock> {
     this.#checkNotHeld(path);
-    return this.#acquire('the lock', path, options, (given) =>
-      acquireLock(this.#queues, path, given),
+    return this.#acquireLock('the lock', path, options, (given) =>
+      acquireLock(this.#queueClient, path, given),
     );
   }
 
@@ -473,15 +478,15 @@ export class Namespace {
   ): Promise<T> {
     checkFunction(work, 'work');
     const lock = await this.lock(path, options);
-    const held = { path: this.#prefix.addToDirectory(path || '/'), lock };
-    return this.#requests.pending.track(() =>
+    const held = { path: this.#prefix.prependToDirectory(path || '/'), lock };
+    return this.#requests.pendingWork.track(() =>
       this.#components.heldLocks.run(held, () => runWithLock(lock, work)),
     );
   }
 
   #checkNotHeld(path: string): void {
     checkString(path, 'path');
-    this.#components.heldLocks.checkNotHeld(this.#prefix.addToDirectory(path || '/'));
+    this.#components.heldLocks.checkNotHeld(this.#prefix.prependToDirectory(path || '/'));
   }
 
   /**
@@ -492,8 +497,8 @@ export class Namespace {
   async tryLock(path: string, options: LockOptions = {}): Promise<Lock | null> {
     const captured = captureLockOptions(options, tryLockRules);
     const action = `Cannot try the lock ${checkString(path, 'path')}`;
-    return this.#within(action, captured, (bounds) =>
-      tryLock(this.#queues, path, { ...captured, ...bounds }),
+    return this.#withTimeout(action, captured, (bounds) =>
+      tryLock(this.#queueClient, path, { ...captured, ...bounds }),
     );
   }
 
@@ -504,8 +509,8 @@ export class Namespace {
    * @throws The same errors as `lock`.
    */
   async readLock(path: string, options: LockOptions = {}): Promise<Lock> {
-    return this.#acquire('the read lock', path, options, (given) =>
-      acquireReadWriteLock(this.#queues, path, 'read', given),
+    return this.#acquireLock('the read lock', path, options, (given) =>
+      acquireReadWriteLock(this.#queueClient, path, 'read', given),
     );
   }
 
@@ -516,8 +521,8 @@ export class Namespace {
    * @throws The same errors as `lock`.
    */
   async writeLock(path: string, options: LockOptions = {}): Promise<Lock> {
-    return this.#acquire('the write lock', path, options, (given) =>
-      acquireReadWriteLock(this.#queues, path, 'write', given),
+    return this.#acquireLock('the write lock', path, options, (given) =>
+      acquireReadWriteLock(this.#queueClient, path, 'write', given),
     );
   }
 
@@ -529,12 +534,12 @@ export class Namespace {
    */
   async semaphore(path: string, permits: number, options: LockOptions = {}): Promise<Lock> {
     checkPermits(permits);
-    return this.#acquire('a permit of', path, options, (given) =>
-      acquirePermit(this.#queues, path, permits, given),
+    return this.#acquireLock('a permit of', path, options, (given) =>
+      acquirePermit(this.#queueClient, path, permits, given),
     );
   }
 
-  #acquire(
+  #acquireLock(
     what: string,
     path: string,
     options: LockOptions,
@@ -542,7 +547,7 @@ export class Namespace {
   ): Promise<Lock> {
     const captured = captureLockOptions(options, lockRules);
     const action = `Cannot get ${what} ${checkString(path, 'path')}`;
-    return this.#within(action, captured, (bounds) => acquire({ ...captured, ...bounds }));
+    return this.#withTimeout(action, captured, (bounds) => acquire({ ...captured, ...bounds }));
   }
 
   /**
@@ -561,13 +566,13 @@ export class Namespace {
     const id = toLeaseId(noted.lease);
     const leftMs = await this.renew(id, captured);
     const goodUntilMs = this.#requests.deps.clock.now() + (leftMs ?? 0);
-    const report = leftMs === null ? null : await this.#leases.report(id, captured);
+    const report = leftMs === null ? null : await this.#leases.getReport(id, captured);
     const file = report && (await this.get(path, captured));
     if (report === null || file?.created !== token) return null;
     return QueueEntry.resume(
-      this.#queues,
+      this.#queueClient,
       { path, token },
-      this.#leases.held(id, report.lengthMs, goodUntilMs, true),
+      this.#leases.createHeldLease(id, report.lengthMs, goodUntilMs, true),
     );
   }
 
@@ -587,8 +592,8 @@ export class Namespace {
     const action = `Cannot campaign at ${checkString(path, 'path')}`;
     const bytes = copyBody(value);
     this.#checkNotHeld(path);
-    return this.#within(action, captured, (bounds) =>
-      campaign(this.#queues, path, bytes, { ...captured, ...bounds }),
+    return this.#withTimeout(action, captured, (bounds) =>
+      campaign(this.#queueClient, path, bytes, { ...captured, ...bounds }),
     );
   }
 
@@ -613,14 +618,14 @@ export class Namespace {
     if (onRetry !== undefined) checkFunction(onRetry, 'onRetry option');
     const next = (signal: AbortSignal) =>
       this.campaign(path, bytes, { ...campaignOptions, signal });
-    const { deps, pending } = this.#requests;
-    const draining = this.#components.draining.signal;
-    return lead({ ...deps, draining, pending }, next, task, captured);
+    const { deps, pendingWork } = this.#requests;
+    const drainSignal = this.#components.drainController.signal;
+    return lead({ ...deps, drainSignal, pendingWork }, next, task, captured);
   }
 
   /** Returns the leader of the election at `path`, or `null` if there is none. */
   async leader(path: string, options: CallOptions = {}): Promise<Leader | null> {
-    return getLeader(this.#queues, path, captureOptions(options, readRules));
+    return getLeader(this.#queueClient, path, captureOptions(options, readRules));
   }
 
   /**
@@ -634,7 +639,7 @@ export class Namespace {
   ): AsyncIterableIterator<Leader | null, undefined> {
     checkString(path, 'path');
     return cancellableIterator(captureOptions(options, loopRules), (bounds) =>
-      observe(this.#queues, path, bounds),
+      observe(this.#queueClient, path, bounds),
     );
   }
 
@@ -671,7 +676,7 @@ export class Namespace {
     const captured = captureOptions(options, readRules);
     const reply = await this.#requests.read(
       action,
-      { kind: 'stat', path: this.#prefix.addToDirectory(path) },
+      { kind: 'stat', path: this.#prefix.prependToDirectory(path) },
       captured,
     );
     const { by, count, created, lease, revision, what } = reply;
@@ -689,11 +694,15 @@ export class Namespace {
   list(path: string, options: ListOptions = {}): Listing<string> {
     const captured = captureOptions(options, listRules);
     const action = `Cannot list ${checkString(path, 'path')}`;
-    return this.#requests.listing<string>(
+    return this.#requests.createListing<string>(
       captured,
       (name) => name,
       async (part, freshness) => {
-        const request = { kind: 'list', path: this.#prefix.addToDirectory(path), ...part } as const;
+        const request = {
+          kind: 'list',
+          path: this.#prefix.prependToDirectory(path),
+          ...part,
+        } as const;
         const page = await this.#requests.read(action, request, captured, freshness);
         return { ...page, items: page.names };
       },
@@ -712,12 +721,12 @@ export class Namespace {
     const captured = captureOptions(options, listRules);
     const action = `Cannot walk ${checkString(glob, 'glob')}`;
     const prefix = this.#prefix;
-    return this.#requests.listing<WalkedFile>(
+    return this.#requests.createListing<WalkedFile>(
       captured,
       (file) => file.path,
       async (part, freshness) => {
-        const after = part.after && prefix.add(part.after);
-        const request = { kind: 'walk', glob: prefix.add(glob), ...part, after } as const;
+        const after = part.after && prefix.prepend(part.after);
+        const request = { kind: 'walk', glob: prefix.prepend(glob), ...part, after } as const;
         const page = await this.#requests.read(action, request, captured, freshness);
         return { ...page, items: page.files.map((file) => new WalkedFile(prefix.strip(file))) };
       },
@@ -733,8 +742,8 @@ export class Namespace {
    */
   async wait(glob: string, from: number, options: WaitOptions = {}): Promise<Event> {
     const action = `Cannot wait for ${checkString(glob, 'glob')}`;
-    return this.#within(action, captureOptions(options, waitRules), (bounds) =>
-      this.#watches.first(action, glob, from, bounds),
+    return this.#withTimeout(action, captureOptions(options, waitRules), (bounds) =>
+      this.#watches.waitForFirstEvent(action, glob, from, bounds),
     );
   }
 
@@ -773,7 +782,7 @@ export class Namespace {
     );
   }
 
-  #within<T>(
+  #withTimeout<T>(
     action: string,
     options: WaitOptions,
     wait: (bounds: EventOptions) => Promise<T>,

@@ -1,4 +1,4 @@
-import { decodeText, isTooDeep, limits, parseRecord, tooDeep } from '../base/index.ts';
+import { decodeText, isTooDeep, jsonTooDeepMessage, limits, parseRecord } from '../base/index.ts';
 import { compileGlob } from '../core/paths/index.ts';
 import { operatorName } from '../core/tree/index.ts';
 
@@ -84,7 +84,7 @@ export function parseAccess(body: Uint8Array): AccessEntry | null {
 export function readAccess(body: Uint8Array): AccessEntry | string {
   const text = decodeText(body) ?? '';
   const value = parseRecord(text);
-  if (value === null) return isTooDeep(text) ? tooDeep : 'it is not a JSON object';
+  if (value === null) return isTooDeep(text) ? jsonTooDeepMessage : 'it is not a JSON object';
   const { read, write, secrets } = value;
   const { accessPatternsMax, accessSecretsMax } = limits;
   if (

@@ -25,8 +25,8 @@ export const { byKind, fields, kind, oneOf, record } = createTableHelpers<Writer
 
 /** A u64 from 0 to 2^53 - 1. */
 const unsigned = <Count extends number>(): BinaryCodec<Count> => ({
-  write: (to, value) => to.whole(value),
-  read: (from) => from.whole() as Count,
+  write: (to, value) => to.u64(value),
+  read: (from) => from.u64() as Count,
 });
 export const whole = unsigned<number>();
 export const bootNumber = unsigned<BootNumber>();
@@ -37,8 +37,8 @@ export const sessionId = unsigned<SessionId>();
 export const term = unsigned<Term>();
 /** i64, within +-(2^53 - 1). */
 export const signed: BinaryCodec<number> = {
-  write: (to, value) => to.signed(value),
-  read: (from) => from.signed(),
+  write: (to, value) => to.i64(value),
+  read: (from) => from.i64(),
 };
 export const u16: BinaryCodec<number> = {
   write: (to, value) => to.u16(value),
@@ -58,18 +58,18 @@ export const nodeId: BinaryCodec<NodeId> = {
 };
 /** UTF-8 with a u16 length prefix. */
 export const text: BinaryCodec<string> = {
-  write: (to, value) => to.short(encodeUtf8(value)),
+  write: (to, value) => to.bytesWithU16Length(encodeUtf8(value)),
   read: (from) => from.text(),
 };
 /** Bytes with a u16 length prefix. */
 export const shortBytes: BinaryCodec<Uint8Array> = {
-  write: (to, value) => to.short(value),
-  read: (from) => from.short(),
+  write: (to, value) => to.bytesWithU16Length(value),
+  read: (from) => from.bytesWithU16Length(),
 };
 /** Bytes with a u32 length prefix. */
 export const longBytes: BinaryCodec<Uint8Array> = {
-  write: (to, value) => to.long(value),
-  read: (from) => from.long(),
+  write: (to, value) => to.bytesWithU32Length(value),
+  read: (from) => from.bytesWithU32Length(),
 };
 
 /** An enum, encoded as its u8 index in `words` plus `first`. */
@@ -82,7 +82,10 @@ export const enumOf = <const Word extends string>(
     const number = from.u8();
     return (
       words[number - first] ??
-      from.fail(`invalid enum value ${number}, expected one of ${words.join(', ')}`, from.at - 1)
+      from.fail(
+        `invalid enum value ${number}, expected one of ${words.join(', ')}`,
+        from.offset - 1,
+      )
     );
   },
 });
@@ -107,9 +110,9 @@ export const list = <T>(
     for (const value of values) write(to, value);
   },
   read(from) {
-    const { at } = from;
-    const count = from.count(from[width](), 1);
-    if (count > countMax) from.fail(`${count} items exceed the limit of ${countMax}`, at);
+    const { offset } = from;
+    const count = from.checkItemCount(from[width](), 1);
+    if (count > countMax) from.fail(`${count} items exceed the limit of ${countMax}`, offset);
     const values: T[] = [];
     for (let i = 0; i < count; i++) values.push(read(from));
     return values;
@@ -121,8 +124,8 @@ export const nested = <T>(
   encode: (value: T) => Uint8Array,
   decode: (bytes: Uint8Array) => T,
 ): BinaryCodec<T> => ({
-  write: (to, value) => to.long(encode(value)),
-  read: (from) => decode(from.long()),
+  write: (to, value) => to.bytesWithU32Length(encode(value)),
+  read: (from) => decode(from.bytesWithU32Length()),
 });
 
 export const position: BinaryCodec<Position> = record({ index: logIndex, term });
@@ -132,7 +135,7 @@ export const lineage: BinaryCodec<Lineage> = record({
     write: (to: Writer, value: Lineage['clusterId']) => to.ascii(value),
     read: (from: Reader) =>
       parseClusterId(from.ascii(16)) ??
-      from.fail('a cluster id must be 16 characters of A-Z2-7', from.at - 16),
+      from.fail('a cluster id must be 16 characters of A-Z2-7', from.offset - 16),
   },
   epoch: whole,
   epochId: text,
@@ -142,6 +145,6 @@ export const lineage: BinaryCodec<Lineage> = record({
 export function decode<T>(bytes: Uint8Array, what: string, read: (from: Reader) => T): T {
   const from = new Reader(bytes, what);
   const value = read(from);
-  from.end();
+  from.expectEnd();
   return value;
 }

@@ -44,7 +44,7 @@ import {
   whole,
 } from './binary.ts';
 import { etcdAction } from './etcd-action.ts';
-import { isAsciiAt, nodeIdAt, Reader, wholeAt } from './reader.ts';
+import { isAsciiAt, Reader, readNodeIdAt, readU64At } from './reader.ts';
 import type { OneOf } from './table.ts';
 import { encode, type Writer } from './writer.ts';
 
@@ -84,12 +84,12 @@ function putAscii(to: Writer, value: string): void {
 
 /** Extends to the end of the command. */
 const body: BinaryCodec<Uint8Array> = {
-  write: (to, value) => to.raw(value),
-  read: (from) => from.restRetained(),
+  write: (to, value) => to.writeBytes(value),
+  read: (from) => from.restForRetention(),
 };
 const longBody: BinaryCodec<Uint8Array> = {
-  write: (to, value) => to.long(value),
-  read: (from) => from.long().slice(),
+  write: (to, value) => to.bytesWithU32Length(value),
+  read: (from) => from.bytesWithU32Length().slice(),
 };
 
 type ReadableCommand = Exclude<Command, { kind: 'unreadable' }>;
@@ -100,16 +100,16 @@ const writes = {
   set: {
     number: 1,
     write(to: Writer, command: PlainSet): void {
-      to.signed(command.guard);
+      to.i64(command.guard);
       putAscii(to, command.path);
-      to.raw(command.body);
+      to.writeBytes(command.body);
     },
     read(from: Reader): PlainSet {
       return {
         kind: 'set',
-        guard: from.signed(),
+        guard: from.i64(),
         path: path.read(from),
-        body: from.restRetained(),
+        body: from.restForRetention(),
       };
     },
   },
@@ -137,13 +137,13 @@ const operation: BinaryCodec<Operation> = {
     const it = value.kind === 'get' ? value : withLease(value);
     const { number, write } = operations.kindOf(it);
     to.u8(number);
-    to.long(encode((inner) => write(inner, it)));
+    to.bytesWithU32Length(encode((inner) => write(inner, it)));
   },
   read(from) {
     const number = from.u8();
-    const inner = from.within(from.u32());
+    const inner = from.subReader(from.u32());
     const it = operations.read(number, inner);
-    inner.end();
+    inner.expectEnd();
     return it.kind === 'leasedSet' ? { ...it, kind: 'set' } : it;
   },
 };
@@ -181,7 +181,7 @@ const commands = byKind({
     write(to: Writer, command: BootstrapCommand): void {
       bootstrapFields.write(to, { ...command, ...command.limits });
       if (command.behaviourVersion < sessionsVersion) return;
-      for (const name of laterLimits) to.whole(command.limits[name]);
+      for (const name of laterLimits) to.u64(command.limits[name]);
     },
     read(from: Reader, start: object): Omit<BootstrapCommand, 'kind'> {
       const { valueBytesMax, pathBytesMax, ...found } = bootstrapFields.read(from);
@@ -191,7 +191,7 @@ const commands = byKind({
         pathBytesMax,
       };
       if (found.behaviourVersion >= sessionsVersion) {
-        for (const name of laterLimits) limits[name] = from.whole();
+        for (const name of laterLimits) limits[name] = from.u64();
       }
       return { ...start, ...found, limits };
     },
@@ -252,12 +252,12 @@ export function encodeEnvelope(envelope: CommandEnvelope): Uint8Array {
     to.u8(formatVersion);
     to.u8(number | (session === noSession ? 0 : sessionFlag) | (by === null ? 0 : authorFlag));
     to.ascii(origin.node);
-    to.whole(origin.boot);
-    to.whole(origin.n);
+    to.u64(origin.boot);
+    to.u64(origin.n);
     if (session !== noSession) {
-      to.whole(session);
-      to.whole(envelope.seq);
-      to.whole(envelope.ackedBelow);
+      to.u64(session);
+      to.u64(envelope.seq);
+      to.u64(envelope.ackedBelow);
     }
     if (by !== null) {
       to.u32(envelope.wallSeconds);
@@ -287,10 +287,10 @@ export function decodeEnvelope(bytes: Uint8Array): CommandEnvelope {
 /** Decodes only the origin of a command. Returns `nilOrigin` if it is malformed. */
 export function decodeOrigin(bytes: Uint8Array): Origin {
   if (bytes.length < commandAt) return nilOrigin;
-  const node = nodeIdAt(bytes, originAt);
+  const node = readNodeIdAt(bytes, originAt);
   if (node === null) return nilOrigin;
-  const boot = wholeAt(bytes, originAt + 16);
-  const n = wholeAt(bytes, originAt + 24);
+  const boot = readU64At(bytes, originAt + 16);
+  const n = readU64At(bytes, originAt + 24);
   if (boot === null || n === null) return nilOrigin;
   return { node, boot: bootNumber(boot), n };
 }
@@ -302,13 +302,13 @@ function readEnvelope(bytes: Uint8Array, origin: Origin): CommandEnvelope {
   from.skip(commandAt - originAt);
   const inSession = (number & sessionFlag) !== 0;
   const session = inSession ? sessionId.read(from) : noSession;
-  const seq = inSession ? from.whole() : 0;
-  const ackedBelow = inSession ? from.whole() : 0;
+  const seq = inSession ? from.u64() : 0;
+  const ackedBelow = inSession ? from.u64() : 0;
   const hasAuthor = (number & authorFlag) !== 0;
   const wallSeconds = hasAuthor ? from.u32() : 0;
   const by = hasAuthor ? readAuthor(from) : null;
   const it = commands.read(number & ~(sessionFlag | authorFlag), from);
-  from.end();
+  from.expectEnd();
   const command: Command = it.kind === 'leasedSet' ? { ...it, kind: 'set' } : it;
   return { origin, session, seq, ackedBelow, by, wallSeconds, command };
 }

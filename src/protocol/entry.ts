@@ -4,7 +4,7 @@ import type { Entry, EntryPayload, SnapshotMeta } from '../core/raft/index.ts';
 import { clusterTime, decode, fields, logIndex, position, term } from './binary.ts';
 import { decodeMembership, encodeMembership } from './membership.ts';
 import { Reader } from './reader.ts';
-import { encode, putWhole, putWord, type Writer } from './writer.ts';
+import { encode, type Writer, writeU32At, writeU64At } from './writer.ts';
 
 /*
  * The encoding of a log entry, little-endian. The 32-byte header preserves 8-byte alignment.
@@ -59,11 +59,11 @@ export function putEntryHeader(
   { kind, index, term: ofTerm, time }: Entry,
   payloadLength: number,
 ): void {
-  putWord(into, at, formatVersion | (kinds[kind] << 8));
-  putWord(into, at + 4, payloadLength);
-  putWhole(into, at + 8, index);
-  putWhole(into, at + 16, ofTerm);
-  putWhole(into, at + 24, time);
+  writeU32At(into, at, formatVersion | (kinds[kind] << 8));
+  writeU32At(into, at + 4, payloadLength);
+  writeU64At(into, at + 8, index);
+  writeU64At(into, at + 16, ofTerm);
+  writeU64At(into, at + 24, time);
 }
 
 /**
@@ -91,7 +91,7 @@ export const decodeEntry = (bytes: Uint8Array): Entry =>
 
 /** Like `decodeEntry`, for the next `length` bytes of `reader`. */
 export function readEntry(reader: Reader, length: number): Entry {
-  const at = reader.at;
+  const at = reader.offset;
   reader.expectFormat(formatVersion);
   const kind = reader.u8();
   if (reader.u16() !== 0) reader.fail('bytes 2 and 3 are not zero', at + 2);
@@ -130,7 +130,7 @@ const snapshotMeta = fields({
   time: clusterTime,
   membershipAt: position,
   membership: {
-    write: (to: Writer, value: Membership) => to.raw(encodeMembership(value)),
+    write: (to: Writer, value: Membership) => to.writeBytes(encodeMembership(value)),
     read: (from: Reader) => decodeMembership(from.rest()),
   },
 });

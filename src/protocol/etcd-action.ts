@@ -26,18 +26,18 @@ const key: BinaryCodec<string> = {
 
 /** Values outlive the entry, and must not keep a large frame alive. */
 const value: BinaryCodec<Uint8Array> = {
-  write: (to, bytes) => to.long(bytes),
+  write: (to, bytes) => to.bytesWithU32Length(bytes),
   read(from) {
     const at = from.skip(from.u32());
-    return retainValue(from.bytes, at, from.at);
+    return retainValue(from.bytes, at, from.offset);
   },
 };
 
 /** Clamps to the safe integers, which no revision, version or TTL reaches, so comparisons are unaffected. */
 const integer: BinaryCodec<number> = {
   write: (to, number) =>
-    to.signed(Math.min(Math.max(number, Number.MIN_SAFE_INTEGER), Number.MAX_SAFE_INTEGER)),
-  read: (from) => from.signed(),
+    to.i64(Math.min(Math.max(number, Number.MIN_SAFE_INTEGER), Number.MAX_SAFE_INTEGER)),
+  read: (from) => from.i64(),
 };
 
 const lease: BinaryCodec<bigint> = {

@@ -56,7 +56,7 @@ export function decodeMembership(bytes: Uint8Array): Membership {
   const learners = readList(reader, members);
   const learnersNext = readList(reader, members);
   const parked = readList(reader, members);
-  reader.end();
+  reader.expectEnd();
   const joint = (flags & jointFlag) !== 0;
   if (!joint && outgoing.length + learnersNext.length > 0) {
     reader.fail('a final membership cannot have outgoing voters');
@@ -70,12 +70,12 @@ export function decodeMembership(bytes: Uint8Array): Membership {
 }
 
 function readList(reader: Reader, members: readonly NodeId[]): NodeId[] {
-  const count = reader.count(reader.u8(), 1);
+  const count = reader.checkItemCount(reader.u8(), 1);
   const list: NodeId[] = [];
   for (let i = 0; i < count; i++) {
     const index = reader.u8();
     list.push(
-      members[index] ?? reader.fail(`member index ${index} is out of range`, reader.at - 1),
+      members[index] ?? reader.fail(`member index ${index} is out of range`, reader.offset - 1),
     );
   }
   if (new Set(list).size !== count) reader.fail('duplicate member in a list');

@@ -17,68 +17,75 @@ export class OutputBuffer {
    * Caches `bytes.buffer`, because that getter would cost a tenth of the time of a small message.
    */
   #buffer = this.bytes.buffer;
-  protected at = 0;
-  protected start = 0;
+  protected writeOffset = 0;
+  protected messageStart = 0;
   /** The rest of the shared buffer, while an oversized message has a buffer of its own. */
-  #spare: { readonly bytes: Uint8Array<ArrayBuffer>; readonly start: number } | null = null;
+  #parkedSharedBuffer: {
+    readonly bytes: Uint8Array<ArrayBuffer>;
+    readonly messageStart: number;
+  } | null = null;
 
   /** Starts a message, discarding any unfinished one. */
-  begin(): this {
-    this.at = this.start;
+  beginMessage(): this {
+    this.writeOffset = this.messageStart;
     return this;
   }
 
   /** The length of the current message. */
   get length(): number {
-    return this.at - this.start;
+    return this.writeOffset - this.messageStart;
   }
 
   /** Returns the finished message. The caller owns the bytes. */
-  end(): Uint8Array {
-    const message = new Uint8Array(this.#buffer, this.start, this.at - this.start);
+  endMessage(): Uint8Array {
+    const message = new Uint8Array(
+      this.#buffer,
+      this.messageStart,
+      this.writeOffset - this.messageStart,
+    );
     // Align the next message to 8 bytes, and drop an oversized buffer so that the next message does
     // not retain it.
-    this.start = (this.at + 7) & ~7;
-    if (this.bytes.length > bufferBytes || this.start > this.bytes.length) {
-      this.#use(this.#spare?.bytes ?? new Uint8Array(0));
-      this.start = this.#spare?.start ?? 0;
-      this.#spare = null;
+    this.messageStart = (this.writeOffset + 7) & ~7;
+    if (this.bytes.length > bufferBytes || this.messageStart > this.bytes.length) {
+      this.#switchBuffer(this.#parkedSharedBuffer?.bytes ?? new Uint8Array(0));
+      this.messageStart = this.#parkedSharedBuffer?.messageStart ?? 0;
+      this.#parkedSharedBuffer = null;
     }
     return message;
   }
 
-  raw(bytes: Uint8Array): void {
+  writeBytes(bytes: Uint8Array): void {
     const at = this.skip(bytes.length);
     this.bytes.set(bytes, at);
   }
 
-  protected put(byte: number): void {
-    if (this.at === this.bytes.length) this.#grow(1);
-    this.bytes[this.at++] = byte;
+  protected writeByte(byte: number): void {
+    if (this.writeOffset === this.bytes.length) this.#grow(1);
+    this.bytes[this.writeOffset++] = byte;
   }
 
   /** Reserves `length` bytes and returns their offset. */
   skip(length: number): number {
-    if (this.at + length > this.bytes.length) this.#grow(length);
-    const { at } = this;
-    this.at = at + length;
-    return at;
+    if (this.writeOffset + length > this.bytes.length) this.#grow(length);
+    const { writeOffset } = this;
+    this.writeOffset = writeOffset + length;
+    return writeOffset;
   }
 
   /** Moves the current message to a new buffer with space for `length` more bytes. */
   #grow(length: number): void {
-    const partial = this.bytes.subarray(this.start, this.at);
+    const partial = this.bytes.subarray(this.messageStart, this.writeOffset);
     const size = Math.max(bufferBytes, 2 * partial.length + length + trailerBytes);
     if (size > bufferBytes && this.bytes.length === bufferBytes) {
-      this.#spare = { bytes: this.bytes, start: this.start };
+      this.#parkedSharedBuffer = { bytes: this.bytes, messageStart: this.messageStart };
     }
-    this.#use(new Uint8Array(size));
+    this.#switchBuffer(new Uint8Array(size));
     this.bytes.set(partial);
-    this.start = 0;
-    this.at = partial.length;
+    this.messageStart = 0;
+    this.writeOffset = partial.length;
   }
 
-  #use(bytes: Uint8Array<ArrayBuffer>): void {
+  #switchBuffer(bytes: Uint8Array<ArrayBuffer>): void {
     this.bytes = bytes;
     this.#buffer = this.bytes.buffer;
   }

@@ -14,24 +14,27 @@ const slash = 0x2f;
 export class Reader {
   /** The whole input, for callers that inspect a skipped range directly. */
   readonly bytes: Uint8Array;
-  readonly #what: string;
-  #at = 0;
+  readonly #inputName: string;
+  #offset = 0;
 
-  constructor(bytes: Uint8Array, what: string) {
+  constructor(bytes: Uint8Array, inputName: string) {
     this.bytes = bytes;
-    this.#what = what;
+    this.#inputName = inputName;
   }
 
-  get at(): number {
-    return this.#at;
+  get offset(): number {
+    return this.#offset;
   }
 
-  get left(): number {
-    return this.bytes.length - this.#at;
+  get remainingBytes(): number {
+    return this.bytes.length - this.#offset;
   }
 
-  fail(reason: string, at = this.#at): never {
-    throw new ClusterError('ERR_BAD_FRAME', `Cannot read ${this.#what} at byte ${at}: ${reason}`);
+  fail(reason: string, at = this.#offset): never {
+    throw new ClusterError(
+      'ERR_BAD_FRAME',
+      `Cannot read ${this.#inputName} at byte ${at}: ${reason}`,
+    );
   }
 
   u8(): number {
@@ -49,18 +52,18 @@ export class Reader {
 
   flag(): boolean {
     const value = this.u8();
-    if (value > 1) this.fail(`a flag must be 0 or 1, not ${value}`, this.#at - 1);
+    if (value > 1) this.fail(`a flag must be 0 or 1, not ${value}`, this.#offset - 1);
     return value === 1;
   }
 
   /** Reads an integer from 0 to 2^53 - 1. */
-  whole(): number {
+  u64(): number {
     const at = this.#advance(8);
-    return wholeAt(this.bytes, at) ?? this.fail('a number is above 2^53 - 1', at);
+    return readU64At(this.bytes, at) ?? this.fail('a number is above 2^53 - 1', at);
   }
 
   /** Reads an integer within +-(2^53 - 1). */
-  signed(): number {
+  i64(): number {
     const at = this.#advance(8);
     const high = readUint32LE(this.bytes, at + 4) | 0;
     const low = readUint32LE(this.bytes, at);
@@ -71,8 +74,8 @@ export class Reader {
   }
 
   nodeId(): NodeId {
-    const at = this.#at;
-    const id = nodeIdAt(this.bytes, this.#advance(16));
+    const at = this.#offset;
+    const id = readNodeIdAt(this.bytes, this.#advance(16));
     return id ?? this.fail('a node id must be 16 characters of A-Z2-7', at);
   }
 
@@ -93,20 +96,20 @@ export class Reader {
     return read();
   }
 
-  kind(): number {
+  recordKind(): number {
     return this.u8();
   }
 
   /** Reads a format version and fails unless it equals `version`. */
   expectFormat(version: number): void {
-    const at = this.#at;
+    const at = this.#offset;
     const actual = this.u8();
     if (actual !== version) this.fail(`unknown format ${actual}`, at);
   }
 
   /** Reads the magic string that identifies a record, and fails if it differs. */
-  magic(letters: string): void {
-    const at = this.#at;
+  expectMagic(letters: string): void {
+    const at = this.#offset;
     if (this.ascii(letters.length) !== letters) {
       this.fail(`it does not begin with "${letters}"`, at);
     }
@@ -118,17 +121,17 @@ export class Reader {
   }
 
   /** Returns a reader limited to the next `length` bytes. */
-  within(length: number): Reader {
-    return new Reader(this.take(length), this.#what);
+  subReader(length: number): Reader {
+    return new Reader(this.take(length), this.#inputName);
   }
 
   /** Reads bytes with a u16 length prefix. */
-  short(): Uint8Array {
+  bytesWithU16Length(): Uint8Array {
     return this.take(this.u16());
   }
 
   /** Reads bytes with a u32 length prefix. */
-  long(): Uint8Array {
+  bytesWithU32Length(): Uint8Array {
     return this.take(this.u32());
   }
 
@@ -162,35 +165,36 @@ export class Reader {
   }
 
   rest(): Uint8Array {
-    return this.take(this.left);
+    return this.take(this.remainingBytes);
   }
 
   /** Returns the remaining bytes of a command, copied unless they nearly fill its buffer. */
-  restRetained(): Uint8Array {
-    const from = this.#advance(this.left);
-    return retainValue(this.bytes, from, this.#at);
+  restForRetention(): Uint8Array {
+    const from = this.#advance(this.remainingBytes);
+    return retainValue(this.bytes, from, this.#offset);
   }
 
   /** Fails if any bytes remain. */
-  end(): void {
-    if (this.left > 0) this.fail(`${this.left} trailing bytes`);
+  expectEnd(): void {
+    if (this.remainingBytes > 0) this.fail(`${this.remainingBytes} trailing bytes`);
   }
 
   /**
    * Returns `count`, or fails if that many items of at least `sizeMin` bytes cannot fit in the
    * remaining input.
    */
-  count(count: number, sizeMin: number): number {
-    if (count * sizeMin > this.left) this.fail(`${count} items cannot fit in ${this.left} bytes`);
+  checkItemCount(count: number, sizeMin: number): number {
+    if (count * sizeMin > this.remainingBytes)
+      this.fail(`${count} items cannot fit in ${this.remainingBytes} bytes`);
     return count;
   }
 
   #advance(length: number): number {
-    const at = this.#at;
+    const at = this.#offset;
     if (length > this.bytes.length - at) {
       this.fail(`needed ${length} bytes, only ${this.bytes.length - at} left`);
     }
-    this.#at = at + length;
+    this.#offset = at + length;
     return at;
   }
 }
@@ -199,7 +203,7 @@ export class Reader {
  * Reads a little-endian u64, or returns `null` if it exceeds 2^53 - 1. Small values bypass the
  * arithmetic, because V8 would treat the result as a double and box it wherever it is stored.
  */
-export function wholeAt(bytes: Uint8Array, at: number): number | null {
+export function readU64At(bytes: Uint8Array, at: number): number | null {
   const high = readUint32LE(bytes, at + 4);
   if (high === 0) return readUint32LE(bytes, at);
   return high > 0x1fffff ? null : high * twoTo32 + readUint32LE(bytes, at);
@@ -212,7 +216,7 @@ export function wholeAt(bytes: Uint8Array, at: number): number | null {
 const nodeIdCache: NodeId[] = new Array(32).fill('');
 
 /** Reads a node id (sixteen characters of A-Z2-7), or returns `null` if it is invalid. */
-export function nodeIdAt(bytes: Uint8Array, at: number): NodeId | null {
+export function readNodeIdAt(bytes: Uint8Array, at: number): NodeId | null {
   const slot = (bytes[at + 15] ?? 0) & 31;
   const cached = nodeIdCache[slot] as NodeId;
   if (isAsciiAt(bytes, at, 16, cached)) return cached;

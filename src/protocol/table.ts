@@ -44,13 +44,13 @@ export type OneOf<K extends Kinds> = {
 /** The operations that a format needs for writing record headers. */
 type RecordWriter = {
   /** Announces a record of `length` fields. */
-  readonly list: (length: number) => void;
+  readonly beginList: (length: number) => void;
   /** Writes the kind or magic string that starts a record. */
-  readonly first: (item: number | string) => void;
+  readonly recordTag: (item: number | string) => void;
 };
 type RecordReader = {
   readonly list: <T>(read: () => T) => T;
-  readonly kind: () => number;
+  readonly recordKind: () => number;
   readonly fail: (reason: string) => never;
 };
 
@@ -81,9 +81,9 @@ export function createTableHelpers<To extends RecordWriter, From extends RecordR
        */
       write(to: To, value: RecordOf<F>, first?: string | number, second?: number): void {
         const length = parts.length - (last.length === 0 ? 0 : countOmitted(value, to));
-        to.list(length + (first === undefined ? 0 : 1) + (second === undefined ? 0 : 1));
-        if (first !== undefined) to.first(first);
-        if (second !== undefined) to.first(second);
+        to.beginList(length + (first === undefined ? 0 : 1) + (second === undefined ? 0 : 1));
+        if (first !== undefined) to.recordTag(first);
+        if (second !== undefined) to.recordTag(second);
         for (let i = 0; i < length; i++) {
           const part = parts[i] as (typeof parts)[number];
           part.write(to, value[part.name]);
@@ -158,7 +158,7 @@ export function createTableHelpers<To extends RecordWriter, From extends RecordR
           const { write, number } = kindOf(value as OneOf<K>);
           write(to, value as OneOf<K>, number);
         },
-        read: (from) => from.list(() => read(from.kind(), from)),
+        read: (from) => from.list(() => read(from.recordKind(), from)),
       };
     },
   };

@@ -6,27 +6,27 @@ const twoTo32 = 2 ** 32;
 /** Writes little-endian fields. */
 export class Writer extends OutputBuffer {
   u8(value: number): void {
-    this.put(value);
+    this.writeByte(value);
   }
 
   u16(value: number): void {
-    this.put(value);
-    this.put(value >>> 8);
+    this.writeByte(value);
+    this.writeByte(value >>> 8);
   }
 
   u32(value: number): void {
     const at = this.skip(4);
-    putWord(this.bytes, at, value);
+    writeU32At(this.bytes, at, value);
   }
 
   /** Writes an integer from 0 to 2^53 - 1 as a u64. */
-  whole(value: number): void {
+  u64(value: number): void {
     const at = this.skip(8);
-    putWhole(this.bytes, at, value);
+    writeU64At(this.bytes, at, value);
   }
 
   /** Writes a safe integer as an i64. */
-  signed(value: number): void {
+  i64(value: number): void {
     assert(Number.isSafeInteger(value), 'an encoded number must be a safe integer');
     this.u32(value >>> 0);
     this.u32(Math.floor(value / twoTo32));
@@ -40,23 +40,23 @@ export class Writer extends OutputBuffer {
   }
 
   /** Writes bytes with a u16 length prefix. */
-  short(bytes: Uint8Array): void {
+  bytesWithU16Length(bytes: Uint8Array): void {
     assert(bytes.length <= 0xffff, 'a short field cannot exceed 65535 bytes');
     this.u16(bytes.length);
-    this.raw(bytes);
+    this.writeBytes(bytes);
   }
 
   /** Writes bytes with a u32 length prefix. */
-  long(bytes: Uint8Array): void {
+  bytesWithU32Length(bytes: Uint8Array): void {
     this.u32(bytes.length);
-    this.raw(bytes);
+    this.writeBytes(bytes);
   }
 
   /** Records have no header in this format. */
-  list(): void {}
+  beginList(): void {}
 
   /** Writes the kind or magic string that starts a record. */
-  first(item: number | string): void {
+  recordTag(item: number | string): void {
     if (typeof item === 'string') this.ascii(item);
     else this.u8(item);
   }
@@ -71,16 +71,16 @@ let idle: Writer | null = null;
 export function encode(write: (to: Writer) => void): Uint8Array {
   const writer = idle ?? new Writer();
   idle = null;
-  write(writer.begin());
+  write(writer.beginMessage());
   idle = writer;
-  return writer.end();
+  return writer.endMessage();
 }
 
 /**
  * Writes a u32 byte by byte, because creating a DataView would cost as much as the rest of a small
  * message.
  */
-export function putWord(bytes: Uint8Array, at: number, value: number): void {
+export function writeU32At(bytes: Uint8Array, at: number, value: number): void {
   bytes[at] = value;
   bytes[at + 1] = value >>> 8;
   bytes[at + 2] = value >>> 16;
@@ -88,9 +88,9 @@ export function putWord(bytes: Uint8Array, at: number, value: number): void {
 }
 
 /** Writes an integer from 0 to 2^53 - 1 as a u64. */
-export function putWhole(bytes: Uint8Array, at: number, value: number): void {
-  putWord(bytes, at, value >>> 0);
-  putWord(bytes, at + 4, value < twoTo32 ? 0 : Math.floor(value / twoTo32));
+export function writeU64At(bytes: Uint8Array, at: number, value: number): void {
+  writeU32At(bytes, at, value >>> 0);
+  writeU32At(bytes, at + 4, value < twoTo32 ? 0 : Math.floor(value / twoTo32));
 }
 
 /** Encodes `text` as UTF-8. ASCII, the usual case, avoids a call into native code. */

@@ -15,13 +15,16 @@ import type { Machine } from './machine.ts';
  * @param wereRolledBack true if voters were restarted on outdated copies of their data directories.
  * They may have lost a whole membership change, and request votes from former members.
  */
-export function isBlockedByChange(core: readonly Machine[], wereRolledBack = false): boolean {
+export function isBlockedByMembershipChange(
+  core: readonly Machine[],
+  wereRolledBack = false,
+): boolean {
   const views: { readonly id: NodeId; readonly raft: RaftView; readonly members: Membership }[] =
     [];
-  for (const { id, node, isUp } of core) {
-    if (id === null || node === null || !isUp) continue;
-    const { raft, members } = node.status();
-    views.push({ id, raft, members });
+  for (const { nodeId, node, isUp } of core) {
+    if (nodeId === null || node === null || !isUp) continue;
+    const { raft, membership } = node.status();
+    views.push({ id: nodeId, raft, members: membership });
   }
   if (!wereRolledBack && !views.some(({ raft }) => raft.membership.outgoing !== null)) return false;
   return !views.some((candidate) => {
@@ -43,16 +46,16 @@ export function isBlockedByChange(core: readonly Machine[], wereRolledBack = fal
 }
 
 const isNewer = (
-  { last: a }: Pick<RaftView, 'last'>,
-  { last: b }: Pick<RaftView, 'last'>,
+  { lastPosition: a }: Pick<RaftView, 'lastPosition'>,
+  { lastPosition: b }: Pick<RaftView, 'lastPosition'>,
 ): boolean => a.term > b.term || (a.term === b.term && a.index > b.index);
 
 /**
  * Returns true if the voter may have lost entries newer than the candidate's log. Its vote then
  * counts only if the election is unanimous.
  */
-const mayHaveLostNewerEntries = ({ suspect }: RaftView, { last }: RaftView): boolean =>
-  suspect !== null && isNewer({ last: suspect }, { last });
+const mayHaveLostNewerEntries = ({ suspect }: RaftView, { lastPosition }: RaftView): boolean =>
+  suspect !== null && isNewer({ lastPosition: suspect }, { lastPosition });
 
 /**
  * Returns the voter sets in the most up-to-date log of any participating node: two sets for a joint
@@ -61,7 +64,7 @@ const mayHaveLostNewerEntries = ({ suspect }: RaftView, { last }: RaftView): boo
 export function votersInNewestLog(machines: readonly Machine[]): (readonly NodeId[])[] {
   const [newest] = machines
     .flatMap(({ node, isUp }) => (isUp && node !== null ? [node.status()] : []))
-    .filter(({ isOlderCopy }) => !isOlderCopy)
+    .filter(({ isDataDirectoryOutdated }) => !isDataDirectoryOutdated)
     .sort(({ raft: a }, { raft: b }) => (isNewer(a, b) ? -1 : 1));
   if (newest === undefined) return [];
   const { voters, outgoing } = newest.raft.membership;
@@ -74,7 +77,9 @@ export function votersInNewestLog(machines: readonly Machine[]): (readonly NodeI
  */
 export function areAllVotersAbsentOrRolledBack(core: readonly Machine[]): boolean {
   const known = getStatuses(core);
-  const copies = new Set(known.flatMap(({ id, isOlderCopy }) => (isOlderCopy ? [id] : [])));
+  const copies = new Set(
+    known.flatMap(({ id, isDataDirectoryOutdated }) => (isDataDirectoryOutdated ? [id] : [])),
+  );
   const away = (id: NodeId): boolean => known.every((other) => other.id !== id);
   return (
     copies.size > 0 &&
@@ -110,7 +115,7 @@ const getVoters = ({ raft: { membership } }: NodeStatus): readonly NodeId[] => [
  */
 export const isOutOfReach = (machine: Machine, core: readonly Machine[]): boolean => {
   const members = machine.node?.status().raft.membership.addresses.values() ?? [];
-  const known = [...machine.attach, ...members];
+  const known = [...machine.joinAddresses, ...members];
   return !core.some((one) => one !== machine && known.includes(one.address));
 };
 
@@ -127,8 +132,11 @@ export function isPermanentlyFull(core: readonly Machine[]): boolean {
 }
 
 /** Returns true if the machines that stay cannot take writes without an operator. */
-export const isBlocked = (core: readonly Machine[], wereRolledBack: boolean): boolean =>
-  isBlockedByChange(core, wereRolledBack) ||
+export const needsOperatorToProgress = (
+  core: readonly Machine[],
+  wereRolledBack: boolean,
+): boolean =>
+  isBlockedByMembershipChange(core, wereRolledBack) ||
   areAllVotersAbsentOrRolledBack(core) ||
   isSoleVoterDuplicated(core) ||
   isPermanentlyFull(core);

@@ -10,7 +10,7 @@ const bootstrapTimeoutMs = 20_000;
 export async function bootstrap(cluster: SimCluster): Promise<void> {
   const { checkers, machines, plan, world } = cluster;
   const { voters } = plan.shape;
-  if (cluster.store === null) await bootstrapFromFirst(cluster);
+  if (cluster.backupStore === null) await bootstrapFromFirst(cluster);
   else startAll(cluster);
   const isFull = (): boolean => checkers.membership.voters.length === voters;
   await until(world, isFull, 'all slots are filled', bootstrapTimeoutMs);
@@ -33,7 +33,7 @@ async function bootstrapFromFirst(cluster: SimCluster): Promise<void> {
     const machine = cluster.addMachine();
     if (machine === null) break;
     cluster.start(machine);
-    if (i < voters) await cluster.operator.set(slotPath(`${i}`), '', -1);
+    if (i < voters) await cluster.operatorClient.set(slotPath(`${i}`), '', -1);
   }
 }
 

@@ -3,16 +3,16 @@ import { Client, type ClientOptions } from '../client/index.ts';
 import type { CopyReport } from '../server/backup/index.ts';
 import { votersInNewestLog } from './blocked.ts';
 import { Checkers } from './checkers/checkers.ts';
-import { type KnownCopy, RollbackChecker } from './checkers/old-copies.ts';
+import { type ExpectedCopyState, RollbackChecker } from './checkers/old-copies.ts';
 import type { SimDirectory } from './disk/directory-tree.ts';
 import { SimDisk } from './disk/disk.ts';
 import type { PowerCutMode } from './disk/image.ts';
-import { History } from './history.ts';
+import { ClientHistory } from './history.ts';
 import { Machine, type MachineDeps } from './machine.ts';
-import { dialFrom } from './net/dial.ts';
+import { createSimDial } from './net/dial.ts';
 import { SimNet } from './net/net.ts';
 import type { PartitionShape } from './net/shapes.ts';
-import { firstAddresses, getNodeOptions, letters, toAddress } from './options.ts';
+import { firstAddresses, getNodeOptions, machineLetters, toAddress } from './options.ts';
 import { machinesMax, type Plan } from './plan.ts';
 import { SimProcess } from './process.ts';
 import { replicaAddresses } from './replica-plan.ts';
@@ -28,9 +28,9 @@ const everyAddress = [...firstAddresses, ...laterAddresses];
 /** Records when a machine lost durable data. */
 type DataLoss = {
   /** The number of process starts at that time. */
-  readonly starts: number;
+  readonly startCount: number;
   /** The highest index that any node had applied at that time. */
-  readonly committed: number;
+  readonly commitIndex: number;
 };
 
 /** A report from a node's backup copier that the backup is complete through this log index. */
@@ -40,7 +40,7 @@ export type BackupProgress = { readonly atMs: number; readonly index: number };
 export type OldCopy = {
   readonly disk: SimDirectory;
   /** The expected state of a node that starts on it. */
-  readonly known: KnownCopy;
+  readonly expectedState: ExpectedCopyState;
 };
 
 /**
@@ -51,20 +51,20 @@ export class SimCluster {
   readonly world: World;
   readonly plan: Plan;
   readonly net: SimNet;
-  readonly history: History;
+  readonly history: ClientHistory;
   readonly checkers: Checkers;
-  readonly oldCopies: RollbackChecker;
+  readonly rollbackChecker: RollbackChecker;
   readonly machines: Machine[] = [];
   /** The backup store, or `null` if the run has no backup. */
-  readonly store: SimStore | null;
+  readonly backupStore: SimStore | null;
   /** The progress reports from the backup copiers of the original machines. */
-  readonly stored: BackupProgress[] = [];
+  readonly backupProgress: BackupProgress[] = [];
   /** The replicas, which serve reads and are not members. */
-  readonly readers: Machine[] = [];
+  readonly replicaMachines: Machine[] = [];
   /** The machines that replaced lost ones. */
-  readonly heirs: Machine[] = [];
+  readonly replacementMachines: Machine[] = [];
   /** Coverage counters, in addition to those of the checkers. */
-  readonly happened = createTally([
+  readonly coverageCounts = createTally([
     'crashes',
     'moves',
     'powerCuts',
@@ -118,50 +118,50 @@ export class SimCluster {
     'excused',
   ]);
   readonly #prng;
-  readonly failed: (violation: unknown) => void;
+  readonly onViolation: (violation: unknown) => void;
   /** Machines with injected disk faults, whose process may therefore fail. */
-  readonly troubled = new Set<Machine>();
+  readonly machinesWithDiskFaults = new Set<Machine>();
   /** Machines that have ever lost durable data. */
-  readonly destroyed = new Set<Machine>();
+  readonly machinesThatLostData = new Set<Machine>();
   /** Nodes that may have lost acknowledged data. */
-  readonly #broken = new Set<NodeId>();
+  readonly #nodesThatLostData = new Set<NodeId>();
   /** Machines that lost durable data and have not yet been seen to recover. */
-  readonly hits = new Map<Machine, DataLoss>();
-  readonly clients = new Set<SimProcess>();
+  readonly unrecoveredLossByMachine = new Map<Machine, DataLoss>();
+  readonly clientProcesses = new Set<SimProcess>();
   /** The number of short-lived clients. */
-  visitors = 0;
+  shortLivedClientCount = 0;
   /** Machines that were ever affected by a fault. `hadNetworkFault` is the same for the network. */
-  readonly touched = new Set<Machine>();
+  readonly faultedMachines = new Set<Machine>();
   hadNetworkFault = false;
   /** True if any clock jumped, so timeouts may have fired early. */
-  clocksJumped = false;
+  hasClockJumped = false;
   /** True if an operator requested fewer voters, or may have. */
-  operatorShrinks = false;
+  hasOperatorShrunkCluster = false;
   /** True once fault injection has stopped. */
-  calm = false;
-  #operator: Client | null = null;
+  haveFaultsStopped = false;
+  #operatorClient: Client | null = null;
 
-  constructor(world: World, plan: Plan, failed: (violation: unknown) => void) {
+  constructor(world: World, plan: Plan, onViolation: (violation: unknown) => void) {
     this.world = world;
-    this.history = new History(() => world.nowMs);
+    this.history = new ClientHistory(() => world.nowMs);
     this.plan = plan;
-    this.failed = failed;
-    this.#prng = world.prng('cluster');
+    this.onViolation = onViolation;
+    this.#prng = world.createPrng('cluster');
     this.net = new SimNet(world);
-    this.store = plan.loss === undefined ? null : new SimStore(world);
+    this.backupStore = plan.loss === undefined ? null : new SimStore(world);
     const { shape } = plan;
     this.checkers = new Checkers({
       history: this.history,
       minVoters: shape.silenceMs === 0 ? 1 : shape.minVoters,
-      operatorShrinks: () => this.operatorShrinks,
-      wasCopied: (id) => this.oldCopies.wasCopied(id),
+      hasOperatorShrunkCluster: () => this.hasOperatorShrunkCluster,
+      wasRolledBack: (id) => this.rollbackChecker.wasRolledBack(id),
       isAlwaysReachable: (id) => this.#isAlwaysReachable(id),
-      lostByFault: (id) => this.#broken.has(id),
+      mayHaveLostData: (id) => this.#nodesThatLostData.has(id),
       // A node answers without a quorum after the request timeout, measured on a clock that may be
       // fast.
-      mayBeStale: ({ tookMs }) => this.clocksJumped || tookMs > limits.requestTimeoutMs / 1.3,
+      mayBeStale: ({ tookMs }) => this.hasClockJumped || tookMs > limits.requestTimeoutMs / 1.3,
       hasMonotonicRevisions: (workload) => workload.startsWith('l'),
-      clocks: () => this.#clocks(),
+      getClockBounds: () => this.#getClockBounds(),
       hasSession: (workload) =>
         plan.workloads.some(
           ({ name, kind, sessionLengthMs }) =>
@@ -169,59 +169,69 @@ export class SimCluster {
             (kind === 'caller' || (kind === 'library' && sessionLengthMs !== null)),
         ),
     });
-    this.oldCopies = new RollbackChecker(
+    this.rollbackChecker = new RollbackChecker(
       this.checkers,
       () => world.nowMs,
-      (id) => this.#savedWithinMs(id),
+      (id) => this.#getSaveDelayMsMax(id),
     );
-    this.net.tap = this.checkers.streams;
+    this.net.tap = this.checkers.streamChecker;
   }
 
   /** Adds a machine without starting it. Returns `null` if the cluster is at its maximum size. */
   addMachine(): Machine | null {
-    const { machines, net, stored, world } = this;
+    const { machines, net, backupProgress, world } = this;
     if (machines.length >= machinesMax) return null;
-    const name = letters.charAt(machines.length);
-    const copied = ({ index }: CopyReport): void => {
-      stored.push({ atMs: world.nowMs, index });
+    const name = machineLetters.charAt(machines.length);
+    const onCopyReport = ({ index }: CopyReport): void => {
+      backupProgress.push({ atMs: world.nowMs, index });
     };
-    const machine = this.#machine(name, { net, witness: this.oldCopies, copied });
+    const machine = this.#createMachine(name, {
+      net,
+      observer: this.rollbackChecker,
+      onCopyReport,
+    });
     machines.push(machine);
     return machine;
   }
 
   /** Creates a replacement for `before`, with its address and an empty disk. */
-  replace(before: Machine, deps: Pick<MachineDeps, 'net' | 'witness' | 'copied'>): Machine {
+  createReplacement(
+    before: Machine,
+    deps: Pick<MachineDeps, 'net' | 'observer' | 'onCopyReport'>,
+  ): Machine {
     const [letter, turn = '1'] = before.name;
-    const machine = this.#machine(`${letter}${Number(turn) + 1}`, deps);
-    this.heirs.push(machine);
+    const machine = this.#createMachine(`${letter}${Number(turn) + 1}`, deps);
+    this.replacementMachines.push(machine);
     return machine;
   }
 
-  #machine(name: string, deps: Pick<MachineDeps, 'net' | 'witness' | 'copied'>): Machine {
-    const { world, plan, store } = this;
+  #createMachine(
+    name: string,
+    deps: Pick<MachineDeps, 'net' | 'observer' | 'onCopyReport'>,
+  ): Machine {
+    const { world, plan, backupStore } = this;
     const { shape } = plan;
-    const i = letters.indexOf(name.charAt(0));
+    const i = machineLetters.indexOf(name.charAt(0));
     const pace = shape.paces[i] ?? { startMs: 0, rate: 1, pollMs: 0 };
     return new Machine(name, toAddress(name.charAt(0)), {
       ...deps,
       world,
-      store,
+      store: backupStore,
       disk: new SimDisk(world, name, shape.disks[i] ?? { slowMs: 0, tailMs: 0 }),
       options: getNodeOptions(plan),
-      pace: () => (this.calm ? { ...pace, pollMs: 0 } : pace),
-      ended: (ended, error) => this.#processEnded(ended, error),
-      failed: this.failed,
+      getClockPace: () => (this.haveFaultsStopped ? { ...pace, pollMs: 0 } : pace),
+      onExit: (ended, error) => this.#onProcessEnded(ended, error),
+      onViolation: this.onViolation,
     });
   }
 
   /** Returns the addresses of all other machines, through which this one attaches. */
-  others(machine: Machine): string[] {
+  getOtherAddresses(machine: Machine): string[] {
     return this.addresses.filter((address) => address !== machine.address);
   }
 
   start(machine: Machine): void {
-    machine.start(this.store === null ? this.others(machine) : []);
+    machine.start(this.backupStore === null ? this.getOtherAddresses(machine) : []);
   }
 
   startLater(machine: Machine, ms: number): void {
@@ -230,8 +240,8 @@ export class SimCluster {
 
   /** Kills the process or cuts the power, and restarts the machine after `afterMs`. */
   restart(machine: Machine, how: 'kill' | 'cutPower', afterMs: number): void {
-    this.touched.add(machine);
-    this.happened[how === 'kill' ? 'crashes' : 'powerCuts']++;
+    this.faultedMachines.add(machine);
+    this.coverageCounts[how === 'kill' ? 'crashes' : 'powerCuts']++;
     machine[how]();
     this.startLater(machine, afterMs);
   }
@@ -239,12 +249,12 @@ export class SimCluster {
   /** Blocks the directions in `shape` for `forMs`. */
   partition(shape: PartitionShape, forMs: number): void {
     this.hadNetworkFault = true;
-    this.happened.partitions++;
-    this.world.after(forMs, this.net.cut(shape));
+    this.coverageCounts.partitions++;
+    this.world.after(forMs, this.net.partition(shape));
   }
 
   /** The machine whose disk may lose durable data. */
-  get bad(): Machine | null {
+  get corruptibleMachine(): Machine | null {
     const { bad } = this.plan.shape;
     return bad === null ? null : (this.machines[bad] ?? null);
   }
@@ -257,7 +267,7 @@ export class SimCluster {
    * Kills the machines and changes their addresses. Exactly two machines swap addresses; otherwise
    * each gets a free one.
    */
-  move(machines: readonly Machine[]): void {
+  changeAddresses(machines: readonly Machine[]): void {
     const [first, second] = machines;
     for (const machine of machines) machine.kill();
     if (first !== undefined && second !== undefined && machines.length === 2) {
@@ -271,12 +281,12 @@ export class SimCluster {
   }
 
   /** Returns the machine whose node considers itself leader in the highest term. */
-  leader(): Machine | null {
+  findLeader(): Machine | null {
     let best: Machine | null = null;
     let bestTerm = -1;
     for (const machine of this.machines) {
       const { node } = machine;
-      if (node === null || machine.state === 'down' || !node.leads()) continue;
+      if (node === null || machine.state === 'down' || !node.isLeader()) continue;
       const { term } = node.status().raft;
       if (term <= bestTerm) continue;
       best = machine;
@@ -286,31 +296,31 @@ export class SimCluster {
   }
 
   /** Picks the leader one time in three, and otherwise any machine. */
-  victim(choice: number): Machine {
-    const leader = choice % 3 === 0 ? this.leader() : null;
+  pickVictim(choice: number): Machine {
+    const leader = choice % 3 === 0 ? this.findLeader() : null;
     const machine = leader ?? this.machines[Math.floor(choice / 3) % this.machines.length];
     if (machine === undefined) throw new TypeError('the cluster has no machines');
     return machine;
   }
 
   /** The operator's client, which is never cut off from any node. */
-  get operator(): Client {
-    this.#operator ??= this.client(new SimProcess(this.world), 'operator');
-    return this.#operator;
+  get operatorClient(): Client {
+    this.#operatorClient ??= this.createClient(new SimProcess(this.world), 'operator');
+    return this.#operatorClient;
   }
 
   /** Creates a client that runs in `process`. */
-  client(
+  createClient(
     process: SimProcess,
     name: string,
     options: Pick<ClientOptions, 'sessionLengthMs' | 'requestTimeoutMs'> = {},
   ): Client {
-    this.clients.add(process);
+    this.clientProcesses.add(process);
     return new Client(
       {
-        dial: dialFrom(this.net, process),
+        dial: createSimDial(this.net, process),
         clock: process,
-        prng: this.world.prng(`client ${name}`),
+        prng: this.world.createPrng(`client ${name}`),
       },
       // Includes addresses that machines will move to later, because a client learns the members
       // only when it connects, and all of those may be gone by the time it reconnects.
@@ -325,17 +335,17 @@ export class SimCluster {
 
   /** Ends every client process. */
   endClients(): void {
-    for (const process of this.clients) {
+    for (const process of this.clientProcesses) {
       process.end();
-      this.net.processEnded(process, 'reset');
+      this.net.onProcessEnded(process, 'reset');
     }
   }
 
   /** Runs an operator action and ignores cluster errors, because the cluster may reject it. */
-  attempt(action: (client: Client) => Promise<unknown>): void {
-    this.happened.operatorChanges++;
-    action(this.operator).catch((error: unknown) => {
-      if (!(error instanceof ClusterError)) this.failed(error);
+  tryOperatorAction(action: (client: Client) => Promise<unknown>): void {
+    this.coverageCounts.operatorChanges++;
+    action(this.operatorClient).catch((error: unknown) => {
+      if (!(error instanceof ClusterError)) this.onViolation(error);
     });
   }
 
@@ -344,66 +354,78 @@ export class SimCluster {
    * machines stay away. Nodes with suspect logs then count as lost too, since only the missing
    * nodes could repair them.
    */
-  isLost(away: ReadonlySet<Machine>): boolean {
+  isQuorumLost(away: ReadonlySet<Machine>): boolean {
     const gone = new Set<NodeId>();
     for (const machine of this.machines) {
-      const { ids, dataDirectoryOwner, isUp } = machine;
+      const { nodeIds, dataDirectoryOwner, isUp } = machine;
       // A node whose disk lost data may be unable to return under its id.
-      const isBroken = this.destroyed.has(machine) && (!isUp || machine.isInDoubt);
+      const isBroken =
+        this.machinesThatLostData.has(machine) && (!isUp || machine.mayHaveLostEntries);
       const isGone = away.has(machine) || isBroken;
-      for (const id of ids) if (id !== dataDirectoryOwner || isGone) gone.add(id);
+      for (const id of nodeIds) if (id !== dataDirectoryOwner || isGone) gone.add(id);
     }
-    const { cluster } = this.checkers;
+    const { clusterModel } = this.checkers;
     // After a permanent loss the checkers no longer track the voters, so query the nodes.
-    const isWhole = this.oldCopies.loss === null;
+    const isWhole = this.rollbackChecker.permanentLossReason === null;
     const effectiveVoters = isWhole
-      ? cluster.effectiveVoterSets()
+      ? clusterModel.effectiveVoterSets()
       : votersInNewestLog(this.machines);
     if (!effectiveVoters.flat().some((id) => gone.has(id))) return false;
     for (const machine of this.machines) {
-      if (machine.id !== null && machine.isInDoubt) gone.add(machine.id);
+      if (machine.nodeId !== null && machine.mayHaveLostEntries) gone.add(machine.nodeId);
     }
-    return !cluster.hasQuorumWithout(gone, effectiveVoters);
+    return !clusterModel.hasQuorumWithout(gone, effectiveVoters);
   }
 
   /** Records that the machine is about to lose durable data. */
-  hit(machine: Machine): void {
-    this.destroyed.add(machine);
-    for (const id of machine.ids) this.#broken.add(id);
-    this.hits.set(machine, { starts: machine.starts, committed: this.checkers.cluster.tip.index });
+  recordDataLoss(machine: Machine): void {
+    this.machinesThatLostData.add(machine);
+    for (const id of machine.nodeIds) this.#nodesThatLostData.add(id);
+    this.unrecoveredLossByMachine.set(machine, {
+      startCount: machine.startCount,
+      commitIndex: this.checkers.clusterModel.lastCommittedEntry.index,
+    });
   }
 
   /** Copies the machine's data directory, even while its node is running. */
-  copy({ disk, dataDirectoryOwner, name }: Machine, mode: PowerCutMode = 'all kept'): OldCopy {
-    const known = this.oldCopies.copy(dataDirectoryOwner, name);
-    return { disk: disk.names.copy(disk.prng, mode), known };
+  copyDataDirectory(
+    { disk, dataDirectoryOwner, name }: Machine,
+    mode: PowerCutMode = 'all kept',
+  ): OldCopy {
+    const expectedState = this.rollbackChecker.captureCopyState(dataDirectoryOwner, name);
+    return { disk: disk.directoryTree.copyAfterPowerCut(disk.prng, mode), expectedState };
   }
 
   /**
    * Replaces the data directory of a stopped machine with an outdated copy of its own or another
    * machine's.
    */
-  putBack(machine: Machine, { disk, known }: OldCopy): void {
-    machine.disk.names.putBack(disk);
-    machine.dataDirectoryOwner = known.of;
-    this.destroyed.add(machine);
-    this.oldCopies.putBack(machine.name, known);
+  restoreOldCopy(machine: Machine, { disk, expectedState }: OldCopy): void {
+    machine.disk.directoryTree.restoreCopy(disk);
+    machine.dataDirectoryOwner = expectedState.ownerId;
+    this.machinesThatLostData.add(machine);
+    this.rollbackChecker.onRolledBack(machine.name, expectedState);
   }
 
   /** Returns an upper bound on the time to save a small file with write and rename. */
-  #savedWithinMs(id: NodeId): number {
+  #getSaveDelayMsMax(id: NodeId): number {
     const i = this.machines.findIndex(({ dataDirectoryOwner }) => dataDirectoryOwner === id);
     const { slowMs = 0, tailMs = 0 } = this.plan.shape.disks[i] ?? {};
-    return this.calm ? 150 : 10 * slowMs + 2 * tailMs;
+    return this.haveFaultsStopped ? 150 : 10 * slowMs + 2 * tailMs;
   }
 
   #isAlwaysReachable(id: NodeId): boolean {
     const { net, disks, paces } = this.plan.shape;
-    if (this.calm || this.hadNetworkFault || net.lossPercent > 0 || net.tailPercent > 0)
+    if (
+      this.haveFaultsStopped ||
+      this.hadNetworkFault ||
+      net.lossPercent > 0 ||
+      net.tailPercent > 0
+    )
       return false;
     const i = this.machines.findIndex(({ dataDirectoryOwner }) => dataDirectoryOwner === id);
     const machine = this.machines[i];
-    if (machine === undefined || this.touched.has(machine)) return false;
+    if (machine === undefined || this.faultedMachines.has(machine)) return false;
     return disks[i]?.tailMs === 0 && paces[i]?.pollMs === 0;
   }
 
@@ -411,32 +433,32 @@ export class SimCluster {
    * Returns the fastest clock rate, and the furthest that a slow machine's clock was ever ahead of
    * simulated time.
    */
-  #clocks(): { readonly fastest: number; readonly aheadMs: number } {
+  #getClockBounds(): { readonly fastestRate: number; readonly aheadMs: number } {
     const { paces } = this.plan.shape;
-    let fastest = 1;
+    let fastestRate = 1;
     let aheadMs = 0;
     for (const [i, machine] of this.machines.entries()) {
-      fastest = Math.max(fastest, paces[i]?.rate ?? 1);
-      aheadMs = Math.max(aheadMs, machine.aheadMs);
+      fastestRate = Math.max(fastestRate, paces[i]?.rate ?? 1);
+      aheadMs = Math.max(aheadMs, machine.clockAheadMsMax);
     }
-    return { fastest, aheadMs };
+    return { fastestRate, aheadMs };
   }
 
-  observe(): void {
-    for (const some of [this.machines, this.heirs, this.readers]) {
-      for (const machine of some) machine.observe();
+  reportStateChanges(): void {
+    for (const some of [this.machines, this.replacementMachines, this.replicaMachines]) {
+      for (const machine of some) machine.reportStateChanges();
     }
   }
 
   /** Handles a process that exited on its own, and restarts it as a supervisor would. */
-  #processEnded(machine: Machine, error: unknown): void {
-    const { happened } = this;
-    this.touched.add(machine);
-    if (error !== null) happened.selfEnded++;
+  #onProcessEnded(machine: Machine, error: unknown): void {
+    const { coverageCounts } = this;
+    this.faultedMachines.add(machine);
+    if (error !== null) coverageCounts.selfEnded++;
     const restartMs = 50 + this.#prng.below(500);
     const code = error instanceof ClusterError ? error.code : null;
-    if (code === 'ERR_DISK_FAILED' && !this.troubled.has(machine)) {
-      return this.failed(
+    if (code === 'ERR_DISK_FAILED' && !this.machinesWithDiskFaults.has(machine)) {
+      return this.onViolation(
         new Violation(
           'disk',
           `${machine.name} reported a disk failure without an injected fault: ${error}`,
@@ -445,12 +467,12 @@ export class SimCluster {
     }
     if (code === 'ERR_STORE_REFUSED' || code === 'ERR_STORE_UNREACHABLE') {
       const message = `${machine.name} exited instead of waiting for the backup: ${error}`;
-      return this.failed(new Violation('return', message));
+      return this.onViolation(new Violation('return', message));
     }
     if (code === 'ERR_DISK_CORRUPT') {
-      happened.refusedToStart++;
-      if (!this.destroyed.has(machine)) {
-        return this.failed(
+      coverageCounts.refusedToStart++;
+      if (!this.machinesThatLostData.has(machine)) {
+        return this.onViolation(
           new Violation(
             'recovery',
             `${machine.name} cannot read its data, although no corruption was injected: ${error}`,
@@ -458,7 +480,7 @@ export class SimCluster {
         );
       }
       // Follow the advice in the error: delete the data directory and return as a new node.
-      this.oldCopies.givenUp();
+      this.rollbackChecker.onDataDirectoryAbandoned();
       machine.loseDataDirectory();
     }
     this.startLater(machine, restartMs);

@@ -12,7 +12,7 @@ export type SimCopierDeps = {
   readonly store: SimStore;
   readonly process: SimProcess;
   /** The name of the machine. */
-  readonly machine: string;
+  readonly machineName: string;
   /** The address of the node. */
   readonly address: string;
   readonly clusterName: string;
@@ -26,8 +26,8 @@ export function createSimCopier(deps: SimCopierDeps): {
   readonly copier: Copier;
   readonly backup: InstanceBackup;
 } {
-  const { store, process, machine, address, clusterName, logger, onReport } = deps;
-  const backupStore: BackupStore = { store: store.of(process, machine), key: null };
+  const { store, process, machineName, address, clusterName, logger, onReport } = deps;
+  const backupStore: BackupStore = { store: store.createView(process, machineName), key: null };
   let client: Promise<Client> | null = null;
   const open = (): Promise<Client> => {
     const options = { addresses: [address], onlyThese: true, clusterName, sessionLengthMs: null };
@@ -46,7 +46,7 @@ export function createSimCopier(deps: SimCopierDeps): {
     clock: process,
     logger,
     wallMs: store.wallMs,
-    everyMs: copyIntervalMs,
+    uploadIntervalMs: copyIntervalMs,
     address,
     onReport,
   });

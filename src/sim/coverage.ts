@@ -1,12 +1,12 @@
 // Coverage thresholds. A random generator cannot find bugs in states that it never reaches.
-import { etcdFloors } from './etcd/counts.ts';
+import { etcdCoverageMinimums } from './etcd/counts.ts';
 import type { PlanFeatures } from './plan.ts';
 
 /**
  * The minimum number of occurrences per thousand random runs. Smaller batches are held to a
  * proportional share, rounded down.
  */
-export const floors: Readonly<Record<string, number>> = {
+export const coverageMinimums: Readonly<Record<string, number>> = {
   elections: 2000,
   committed: 100_000,
   membershipChanges: 1000,
@@ -92,8 +92,8 @@ const countersUnusedWithOldCopies: readonly string[] = ['rots', 'foldersLost'];
 const faultsWithEtcd = ['elections', 'installs', 'crashes', 'powerCuts', 'pauses', 'partitions'];
 
 const floorsWithEtcd: CoverageCounts = Object.fromEntries([
-  ...faultsWithEtcd.map((name) => [name, floors[name]]),
-  ...Object.entries(etcdFloors).map(([name, floor]) => [`etcd.${name}`, floor]),
+  ...faultsWithEtcd.map((name) => [name, coverageMinimums[name]]),
+  ...Object.entries(etcdCoverageMinimums).map(([name, floor]) => [`etcd.${name}`, floor]),
 ]);
 
 /** Lists the thresholds that a batch of runs missed. */
@@ -103,7 +103,7 @@ export function findCoverageGaps(
   { oldCopies, backup, etcd }: PlanFeatures = {},
 ): string[] {
   const missed: string[] = [];
-  for (const [name, floor] of Object.entries(etcd === true ? floorsWithEtcd : floors)) {
+  for (const [name, floor] of Object.entries(etcd === true ? floorsWithEtcd : coverageMinimums)) {
     if (name === 'etcd.replicaConnections' && (oldCopies === true || backup === true)) continue;
     if (oldCopies === true && countersUnusedWithOldCopies.includes(name)) continue;
     // A small batch may miss rare events by chance, so require only a third of the share.

@@ -238,51 +238,51 @@ export type LeaseHolder = {
   readonly lease: number;
   readonly lengthMs: number;
   /** When the client learned of the grant. */
-  readonly grantedMs?: number;
+  readonly grantedAtMs?: number;
   /**
    * Returns the last acknowledged renewal: when it was sent, and how long the lease lasts from
    * then.
    */
-  readonly sign: () => { readonly sentMs: number; readonly holdsMs: number } | null;
+  readonly getLastRenewal: () => { readonly sentAtMs: number; readonly validForMs: number } | null;
 };
 
 /** A period in which a client believes that it holds a lock. */
 export type LockHold = {
   readonly workload: string;
   readonly path: string;
-  readonly token: number;
+  readonly fencingToken: number;
   readonly holder: LeaseHolder;
-  readonly fromMs: number;
+  readonly acquiredAtMs: number;
   /** When the client released the lock, or `null` if it never did. */
-  releasedMs: number | null;
+  releasedAtMs: number | null;
 };
 
 /** A write that only the lock holder may perform, protected by the library's guard. */
 export type GuardedWrite = {
   readonly operation: HistoryOperation;
-  readonly folder: string;
-  readonly token: number;
+  readonly lockDirectory: string;
+  readonly fencingToken: number;
 };
 
 /** Everything that clients observed in one run. */
-export class History {
+export class ClientHistory {
   readonly #nowMs: () => number;
   readonly operations: HistoryOperation[] = [];
   readonly watches: WatchRecord[] = [];
   /** The client that each lease was granted to. */
-  readonly holders = new Map<number, LeaseHolder>();
+  readonly holdersByLease = new Map<number, LeaseHolder>();
   /** Additional clients that renew a lease through a single node, by lease. */
-  readonly leans = new Map<number, LeaseHolder>();
-  readonly holds: LockHold[] = [];
-  readonly guarded: GuardedWrite[] = [];
-  readonly keys = new IssuedKeys();
+  readonly extraRenewersByLease = new Map<number, LeaseHolder>();
+  readonly lockHolds: LockHold[] = [];
+  readonly guardedWrites: GuardedWrite[] = [];
+  readonly issuedKeys = new IssuedKeys();
   /** The bodies of the run driver's writes that a node reported as having no effect. */
-  readonly notDone = new Set<string>();
-  #moment = 0;
+  readonly noEffectWriteBodies = new Set<string>();
+  #logicalTime = 0;
   /** The highest revision that any client has seen. */
-  #floor = 0;
+  #highestSeenRevision = 0;
   /** The highest revision that any node has applied. The observer of the nodes updates it. */
-  ceiling = 0;
+  highestAppliedRevision = 0;
 
   /** @param nowMs  returns the simulated time, which is used to measure request durations. */
   constructor(nowMs: () => number = () => 0) {
@@ -290,26 +290,26 @@ export class History {
   }
 
   /** Returns a new logical timestamp, which orders other events relative to the operations. */
-  moment(): number {
-    return this.#moment++;
+  nextLogicalTime(): number {
+    return this.#logicalTime++;
   }
 
   get nowMs(): number {
     return this.#nowMs();
   }
 
-  get floor(): number {
-    return this.#floor;
+  get highestSeenRevision(): number {
+    return this.#highestSeenRevision;
   }
 
-  began(workload: string, asked: ClientRequest): HistoryOperation {
+  recordRequest(workload: string, asked: ClientRequest): HistoryOperation {
     const operation: HistoryOperation = {
       workload,
       n: this.operations.length,
       asked,
-      beganAt: this.moment(),
+      beganAt: this.nextLogicalTime(),
       beganMs: this.#nowMs(),
-      floor: this.#floor,
+      floor: this.#highestSeenRevision,
       endedAt: null,
       tookMs: 0,
       told: null,
@@ -319,37 +319,43 @@ export class History {
     return operation;
   }
 
-  ended(operation: HistoryOperation, response: ClientResponse): void {
+  recordResponse(operation: HistoryOperation, response: ClientResponse): void {
     assert(operation.told === null, 'a request must have only one outcome');
-    operation.endedAt = this.moment();
+    operation.endedAt = this.nextLogicalTime();
     operation.told = response;
     operation.tookMs = this.#nowMs() - operation.beganMs;
-    operation.ceiling = this.ceiling;
+    operation.ceiling = this.highestAppliedRevision;
     const { asked, workload } = operation;
     if (asked.kind === 'keys' && response.kind === 'keys') {
-      this.keys.take(asked.form, response.keys, workload);
+      this.issuedKeys.record(asked.form, response.keys, workload);
     }
     const revision = getHighestRevision(response);
-    if (revision > this.#floor) this.#floor = revision;
+    if (revision > this.#highestSeenRevision) this.#highestSeenRevision = revision;
   }
 
   /** Records that a client closes, which revokes its leases and releases its locks. */
-  leaves(workload: string): void {
-    for (const hold of this.holds) {
-      if (hold.workload === workload) hold.releasedMs ??= this.nowMs;
+  recordClientClose(workload: string): void {
+    for (const hold of this.lockHolds) {
+      if (hold.workload === workload) hold.releasedAtMs ??= this.nowMs;
     }
   }
 
-  watching(workload: string, glob: string, from: number | null): WatchRecord {
-    const record: WatchRecord = { workload, glob, from, floor: this.#floor, notes: [] };
+  recordWatch(workload: string, glob: string, from: number | null): WatchRecord {
+    const record: WatchRecord = {
+      workload,
+      glob,
+      from,
+      floor: this.#highestSeenRevision,
+      notes: [],
+    };
     this.watches.push(record);
     return record;
   }
 
-  noted(watch: WatchRecord, note: WatchItem): void {
+  recordWatchItem(watch: WatchRecord, note: WatchItem): void {
     watch.notes.push(note);
-    if (note.kind === 'event' && note.event.revision > this.#floor) {
-      this.#floor = note.event.revision;
+    if (note.kind === 'event' && note.event.revision > this.#highestSeenRevision) {
+      this.#highestSeenRevision = note.event.revision;
     }
   }
 }

@@ -15,7 +15,7 @@ export { formatValue as shownBody } from './checkers/text.ts';
 export { checkWatch, findEventMismatch } from './checkers/watches.ts';
 export { WriteChecker } from './checkers/writes.ts';
 export type { CoverageCounts } from './coverage.ts';
-export { addCounts, findCoverageGaps, floors } from './coverage.ts';
+export { addCounts, coverageMinimums, findCoverageGaps } from './coverage.ts';
 export type {
   ClientEvent,
   ClientRequest,
@@ -23,18 +23,18 @@ export type {
   HistoryOperation,
   WatchRecord,
 } from './history.ts';
-export { History } from './history.ts';
+export { ClientHistory } from './history.ts';
 export type { Plan, PlanStep, PlanSubset, RunShape } from './plan.ts';
 export { drawPlan } from './plan.ts';
 export type { RunOptions, RunOutcome } from './run.ts';
 export { Run } from './run.ts';
-export { shrink, whole } from './shrink.ts';
+export { shrink, toFullSubset } from './shrink.ts';
 export { Violation } from './witness.ts';
 export {
-  isSingle,
+  isSingleLegacyRequest,
   legacyToClientResponse,
   toLegacyRequest,
   toUnansweredResponse,
 } from './workloads/doozer.ts';
-export { ask, shown } from './workloads/library-requests.ts';
+export { performRequest, toObservedEvent } from './workloads/library-requests.ts';
 export { errorToClientResponse } from './workloads/requester.ts';

@@ -8,17 +8,17 @@ import { Violation } from './witness.ts';
  */
 export class IssuedKeys {
   readonly #issued = new Set<string | number>();
-  #firstDuplicate: string | null = null;
-  sets = 0;
+  #firstDuplicateMessage: string | null = null;
+  batchCount = 0;
 
   /** @throws if a UUID is issued twice, which no data loss can excuse. */
-  take(form: KeyForm, keys: readonly (string | number)[], by: string): void {
-    this.sets++;
+  record(form: KeyForm, keys: readonly (string | number)[], by: string): void {
+    this.batchCount++;
     for (const key of keys) {
       if (this.#issued.has(key)) {
         const message = `${by} received the key ${key}, which was already issued`;
         if (form === 'uuid') throw new Violation('keys', message);
-        this.#firstDuplicate ??= message;
+        this.#firstDuplicateMessage ??= message;
       }
       this.#issued.add(key);
     }
@@ -29,6 +29,7 @@ export class IssuedKeys {
    * of acknowledged writes.
    */
   check(): void {
-    if (this.#firstDuplicate !== null) throw new Violation('keys', this.#firstDuplicate);
+    if (this.#firstDuplicateMessage !== null)
+      throw new Violation('keys', this.#firstDuplicateMessage);
   }
 }

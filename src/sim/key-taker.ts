@@ -7,7 +7,7 @@ import type { SimCluster } from './cluster.ts';
 import type { SimNet } from './net/net.ts';
 import { SimProcess } from './process.ts';
 import { until } from './until.ts';
-import { createVisitor } from './visitor.ts';
+import { createSessionlessClient } from './visitor.ts';
 import { Violation } from './witness.ts';
 
 const everyMs = 60;
@@ -24,8 +24,8 @@ export function takeKeys(
   given: (form: KeyForm) => void = () => {},
 ): void {
   const process = new SimProcess(cluster.world);
-  cluster.clients.add(process);
-  takeKeysForever(cluster, net, process, forms, given).catch(cluster.failed);
+  cluster.clientProcesses.add(process);
+  takeKeysForever(cluster, net, process, forms, given).catch(cluster.onViolation);
 }
 
 /**
@@ -57,14 +57,18 @@ async function takeKeysForever(
   forms: readonly KeyForm[],
   given: (form: KeyForm) => void,
 ): Promise<void> {
-  const { keys } = cluster.history;
+  const { issuedKeys } = cluster.history;
   for (let n = 0; ; n++) {
     // Use a new client each time, because a long-lived one would prefetch keys and rarely contact
     // the cluster.
-    const { client } = createVisitor(cluster, net, process);
+    const { client } = createSessionlessClient(cluster, net, process);
     try {
       for (const form of forms) {
-        keys.take(form, await client.keys(form, { form }).take(1 + (n % 5)), 'a key client');
+        issuedKeys.record(
+          form,
+          await client.keys(form, { form }).take(1 + (n % 5)),
+          'a key client',
+        );
         given(form);
       }
     } catch (error) {

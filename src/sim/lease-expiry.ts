@@ -56,7 +56,7 @@ export async function checkLeasesExpire(
     if (!hasDeadlines()) break;
     // A failed transfer only gives this leader more time.
     void cluster
-      .leader()
+      .findLeader()
       ?.node?.transferLeadership(null)
       .catch(() => {});
   }

@@ -31,32 +31,32 @@ import { SimListener } from './net/listener.ts';
 import type { SimNet } from './net/net.ts';
 import { type ClockPace, SimProcess } from './process.ts';
 import type { SimStore } from './store.ts';
-import { type InstanceId, Violation, type Witness } from './witness.ts';
+import { type InstanceId, type NodeObserver, Violation } from './witness.ts';
 import type { World } from './world.ts';
 
 export type MachineDeps = {
   readonly world: World;
   readonly net: SimNet;
   readonly disk: SimDisk;
-  readonly witness: Witness;
+  readonly observer: NodeObserver;
   readonly options: InstanceOptions;
   /** Returns the clock behaviour for a new process. Called at each start. */
-  readonly pace: () => ClockPace;
+  readonly getClockPace: () => ClockPace;
   /** Called when the process exits on its own. `error` is `null` after a requested shutdown. */
-  readonly ended: (machine: Machine, error: unknown) => void;
-  readonly failed: (violation: unknown) => void;
+  readonly onExit: (machine: Machine, error: unknown) => void;
+  readonly onViolation: (violation: unknown) => void;
   /** The backup store, or `null` if the run has no backup. */
   readonly store: SimStore | null;
   /** Receives the status reports of the node's backup copier. */
-  readonly copied: (report: CopyReport) => void;
+  readonly onCopyReport: (report: CopyReport) => void;
 };
 
 /** The observed state of a running node instance. */
 type ObservedInstance = {
-  readonly name: InstanceId;
+  readonly instanceId: InstanceId;
   readonly node: NodeHandle;
   view: TreeState | null;
-  statusDue: boolean;
+  isStatusReportDue: boolean;
 };
 
 const everything = must(compileGlob('/**'), 'the glob /** must compile');
@@ -69,44 +69,44 @@ export class Machine {
   address: string;
   readonly disk: SimDisk;
   /** Shared with its running node, so that a step can change the quota. */
-  readonly memory = { ...unlimitedBudget };
+  readonly memoryBudget = { ...unlimitedBudget };
   readonly #deps: MachineDeps;
   readonly #prng: Prng;
   #process: SimProcess | null = null;
   #instance: NodeInstance | ReplicaInstance | null = null;
-  #watched: ObservedInstance | null = null;
+  #observedInstance: ObservedInstance | null = null;
   /** The number of process starts. */
-  starts = 0;
+  startCount = 0;
   /** The addresses of other nodes (the `--join` flag) that the last process was started with. */
-  attach: readonly string[] = [];
-  #retired = false;
+  joinAddresses: readonly string[] = [];
+  #isRetired = false;
   #instanceCount = 0;
   /** The node whose data directory is on the disk, or `null` if no node has run on it. */
   dataDirectoryOwner: NodeId | null = null;
-  #aheadMs = 0;
+  #clockAheadMsMax = 0;
   /** Every node id that has run on this machine. */
-  readonly ids = new Set<NodeId>();
+  readonly nodeIds = new Set<NodeId>();
 
   constructor(name: string, address: string, deps: MachineDeps) {
     this.name = name;
     this.address = address;
     this.disk = deps.disk;
     this.#deps = deps;
-    this.#prng = deps.world.prng(`machine ${name}`);
+    this.#prng = deps.world.createPrng(`machine ${name}`);
   }
 
   /** The node, from its construction until its process ends. Its loop may not have started yet. */
   get node(): NodeHandle | null {
-    return this.#watched?.node ?? null;
+    return this.#observedInstance?.node ?? null;
   }
 
-  get id(): NodeId | null {
-    return this.#watched?.name.node ?? null;
+  get nodeId(): NodeId | null {
+    return this.#observedInstance?.instanceId.node ?? null;
   }
 
   /** The identity of the current node instance, as reported to the checkers. */
-  get life(): InstanceId | null {
-    return this.#watched?.name ?? null;
+  get instanceId(): InstanceId | null {
+    return this.#observedInstance?.instanceId ?? null;
   }
 
   get state(): 'runs' | 'paused' | 'down' {
@@ -120,22 +120,22 @@ export class Machine {
   }
 
   /** True if the node knows that it may have lost acknowledged entries. */
-  get isInDoubt(): boolean {
+  get mayHaveLostEntries(): boolean {
     const status = this.node?.status();
-    return status !== undefined && (status.raft.suspect !== null || status.isOlderCopy);
+    return status !== undefined && (status.raft.suspect !== null || status.isDataDirectoryOutdated);
   }
 
   /**
    * The furthest that the clock of any of its processes ran ahead of simulated time. Clocks run
    * ahead because each clock reading costs time on a slow machine.
    */
-  get aheadMs(): number {
-    this.#aheadMs = Math.max(this.#aheadMs, this.#process?.aheadMs ?? 0);
-    return this.#aheadMs;
+  get clockAheadMsMax(): number {
+    this.#clockAheadMsMax = Math.max(this.#clockAheadMsMax, this.#process?.aheadMs ?? 0);
+    return this.#clockAheadMsMax;
   }
 
   /** Calls `then` with the node if it is up. For a paused process the call is delayed. */
-  ask(then: (node: NodeHandle) => void): void {
+  callNode(then: (node: NodeHandle) => void): void {
     this.#process?.run('callers', () => {
       const { node } = this;
       if (node !== null && this.isUp) then(node);
@@ -143,8 +143,8 @@ export class Machine {
   }
 
   /** Runs `inspect` without advancing the clock of the process. */
-  observed<T>(inspect: () => T): T {
-    return this.#process === null ? inspect() : this.#process.observed(inspect);
+  inspectWithoutClockCost<T>(inspect: () => T): T {
+    return this.#process === null ? inspect() : this.#process.inspectWithoutClockCost(inspect);
   }
 
   /** The clock of the process, or 0 if there is no process. */
@@ -154,37 +154,37 @@ export class Machine {
 
   /** Starts `doozerd` with these attach addresses. */
   start(attach: readonly string[]): void {
-    if (this.#process !== null || this.#retired) return;
-    this.attach = attach;
-    const { world, pace } = this.#deps;
-    const process = new SimProcess(world, pace());
+    if (this.#process !== null || this.#isRetired) return;
+    this.joinAddresses = attach;
+    const { world, getClockPace } = this.#deps;
+    const process = new SimProcess(world, getClockPace());
     this.#process = process;
-    this.starts++;
-    world.say(() => `${this.name} start ${attach.join(' ')}`);
+    this.startCount++;
+    world.trace(() => `${this.name} start ${attach.join(' ')}`);
     void this.#run(process, attach);
   }
 
   /** Deletes the whole data directory, including the node's identity. */
   loseDataDirectory(): void {
-    this.disk.names.loseAll();
+    this.disk.directoryTree.loseAll();
     this.dataDirectoryOwner = null;
   }
 
   /** Kills the machine permanently. */
-  retire(): void {
+  killPermanently(): void {
     this.kill();
     this.preventRestart();
   }
 
   /** Prevents further starts, but leaves a running process alone. */
   preventRestart(): void {
-    this.#retired = true;
+    this.#isRetired = true;
   }
 
   /** Sends SIGTERM. The process exits after a graceful shutdown. */
   terminate(): void {
     const process = this.#process;
-    this.#deps.world.say(() => `${this.name} sigterm`);
+    this.#deps.world.trace(() => `${this.name} sigterm`);
     const instance = this.#instance;
     if (process === null || instance === null) return this.kill();
     process.run('signals', () => void instance.stop());
@@ -192,55 +192,55 @@ export class Machine {
 
   /** Sends SIGKILL. */
   kill(): void {
-    this.#deps.world.say(() => `${this.name} kill`);
-    this.#end('reset');
-    this.disk.processEnded();
+    this.#deps.world.trace(() => `${this.name} kill`);
+    this.#endProcess('reset');
+    this.disk.onProcessEnded();
   }
 
   /** Cuts the power. Unsynced data is kept or lost at random. */
   cutPower(): void {
-    this.#deps.world.say(() => `${this.name} power cut`);
-    this.#end('silence');
+    this.#deps.world.trace(() => `${this.name} power cut`);
+    this.#endProcess('silence');
     this.disk.powerCut();
   }
 
   /** Simulates SIGSTOP or the suspension of a virtual machine. */
   pause(clockStops: boolean): void {
-    this.#deps.world.say(() => `${this.name} pause${clockStops ? ', clock too' : ''}`);
+    this.#deps.world.trace(() => `${this.name} pause${clockStops ? ', clock too' : ''}`);
     this.#process?.pause(clockStops);
   }
 
   resume(): void {
-    this.#deps.world.say(() => `${this.name} resume`);
+    this.#deps.world.trace(() => `${this.name} resume`);
     this.#process?.resume(this.#prng);
   }
 
   /** Removes the disk faults and the slowness of the process. Lost data stays lost. */
   heal(): void {
     this.disk.heal();
-    this.#process?.hurry();
+    this.#process?.removeClockReadCost();
   }
 
   jumpClock(ms: number): void {
-    this.#deps.world.say(() => `${this.name} clock jumps ${ms} ms`);
-    this.#process?.jump(ms);
+    this.#deps.world.trace(() => `${this.name} clock jumps ${ms} ms`);
+    this.#process?.jumpClock(ms);
   }
 
   /** Reports the node's state changes to the checkers. Called between simulator actions. */
-  observe(): void {
-    const watched = this.#watched;
+  reportStateChanges(): void {
+    const watched = this.#observedInstance;
     if (watched === null) return;
-    const { witness, world } = this.#deps;
-    const { node, name } = watched;
+    const { observer, world } = this.#deps;
+    const { node, instanceId } = watched;
     const view = node.view();
     if (view !== watched.view) {
       watched.view = view;
-      world.mark(view.appliedIndex * 31 + view.revision);
-      witness.applied(name, view);
+      world.mixIntoFingerprint(view.appliedIndex * 31 + view.revision);
+      observer.onApplied(instanceId, view);
     }
-    if (watched.statusDue) {
-      watched.statusDue = false;
-      witness.status(name, node.status());
+    if (watched.isStatusReportDue) {
+      watched.isStatusReportDue = false;
+      observer.onStatus(instanceId, node.status());
     }
   }
 
@@ -258,9 +258,9 @@ export class Machine {
       for (;;) {
         const deps: InstanceDeps = {
           env: { ...this.#createEnvironment(process), ...(sidecar && { backup: sidecar.backup }) },
-          options: { ...this.#deps.options, attach, memory: this.memory },
+          options: { ...this.#deps.options, attach, memory: this.memoryBudget },
           address: this.address,
-          logger: this.#logger(process),
+          logger: this.#createLogger(process),
           joinAddresses,
           isRejoining,
           shutdownSignal: new AbortController().signal,
@@ -271,8 +271,8 @@ export class Machine {
         this.#instance = instance;
         sidecar?.copier.start();
         const end: InstanceEnd = await instance.ended;
-        if (end.kind === 'removed' && this.#watched !== null) {
-          this.#deps.witness.setsAside(this.#watched.name);
+        if (end.kind === 'removed' && this.#observedInstance !== null) {
+          this.#deps.observer.onDataSetAside(this.#observedInstance.instanceId);
         }
         this.#stopObserving();
         this.#instance = null;
@@ -286,67 +286,68 @@ export class Machine {
   }
 
   #createCopier(process: SimProcess): { copier: Copier; backup: InstanceBackup } | null {
-    const { copied, net, options, store, world } = this.#deps;
+    const { onCopyReport, net, options, store, world } = this.#deps;
     if (store === null) return null;
-    const prng = world.prng(`copier ${this.name} ${this.starts}`);
+    const prng = world.createPrng(`copier ${this.name} ${this.startCount}`);
     return createSimCopier({
       store,
       process,
-      machine: this.name,
+      machineName: this.name,
       address: this.address,
       clusterName: options.clusterName,
       connect: (clientOptions) => connectClient(net, process, prng, clientOptions),
-      logger: this.#logger(process),
+      logger: this.#createLogger(process),
       onReport: (report) => {
-        if (knowsSuccessor(report)) this.#instance?.node.superseded(report.successor?.why ?? null);
-        this.#instance?.node.copierReported(report.progress);
-        copied(report);
+        if (knowsSuccessor(report))
+          this.#instance?.node.setSuperseded(report.successor?.why ?? null);
+        this.#instance?.node.onCopierReport(report.progress);
+        onCopyReport(report);
       },
     });
   }
 
   #exit(process: SimProcess, error: unknown): void {
     if (this.#process !== process) return;
-    const { world, ended, failed } = this.#deps;
-    world.say(() => `${this.name} exit ${error instanceof Error ? error.message : ''}`);
-    this.#end('reset');
-    this.disk.processEnded();
+    const { world, onExit, onViolation } = this.#deps;
+    world.trace(() => `${this.name} exit ${error instanceof Error ? error.message : ''}`);
+    this.#endProcess('reset');
+    this.disk.onProcessEnded();
     if (
       error instanceof AssertionError ||
       error instanceof TypeError ||
       error instanceof RangeError
     ) {
-      failed(new Violation('assertion', `${this.name}: ${error.stack ?? error.message}`));
+      onViolation(new Violation('assertion', `${this.name}: ${error.stack ?? error.message}`));
     } else if (error instanceof Violation || (error !== null && !(error instanceof ClusterError))) {
-      failed(error);
+      onViolation(error);
     } else {
-      ended(this, error);
+      onExit(this, error);
     }
   }
 
-  #end(how: 'reset' | 'silence'): void {
+  #endProcess(how: 'reset' | 'silence'): void {
     const process = this.#process;
     if (process === null) return;
-    this.#aheadMs = this.aheadMs;
+    this.#clockAheadMsMax = this.clockAheadMsMax;
     this.#process = null;
     this.#instance = null;
     process.end();
     this.#stopObserving();
-    this.#deps.net.processEnded(process, how);
+    this.#deps.net.onProcessEnded(process, how);
   }
 
   #stopObserving(): void {
-    const watched = this.#watched;
-    this.#watched = null;
-    if (watched !== null) this.#deps.witness.ended(watched.name);
+    const watched = this.#observedInstance;
+    this.#observedInstance = null;
+    if (watched !== null) this.#deps.observer.onEnded(watched.instanceId);
   }
 
   // The node's environment
 
   #createEnvironment(process: SimProcess): Environment {
-    const { world, net, witness } = this.#deps;
-    const prng = world.prng(`life ${this.name} ${this.#instanceCount++}`);
-    const openedMs = world.nowMs;
+    const { world, net, observer } = this.#deps;
+    const prng = world.createPrng(`life ${this.name} ${this.#instanceCount++}`);
+    const openedAtMs = world.nowMs;
     let name: InstanceId | null = null;
     let links: SimLinks | null = null;
     const { address } = this;
@@ -360,56 +361,61 @@ export class Machine {
       rethrowsInternalErrors: true,
       openDisk: () => Promise.resolve(new MountedDisk(this.disk, process)),
       createLinks: (of) => {
-        name = { node: of.nodeId, boot: of.boot, on: this.name, openedMs };
+        name = { node: of.nodeId, boot: of.boot, machineName: this.name, openedAtMs };
         links = new SimLinks(net, { ...of, process });
         net.bindAddress(process, of.address);
-        return observedLinks(links, name, witness, process);
+        return observedLinks(links, name, observer, process);
       },
-      observeLog: (log) => (name === null ? log : observedLog(log, name, witness)),
+      observeLog: (log) => (name === null ? log : observedLog(log, name, observer)),
       createListener: ({ server, logger }) => {
         if (name === null) {
           const { boot, id } = server.node.status();
-          name = { node: id, boot, on: this.name, openedMs };
+          name = { node: id, boot, machineName: this.name, openedAtMs };
           net.bindAddress(process, address);
         }
-        this.#watch(process, name, server.node);
-        const peer = (end: Endpoint): boolean => links?.open(end) === true;
+        this.#startObserving(process, name, server.node);
+        const acceptPeer = (end: Endpoint): boolean => links?.acceptInbound(end) === true;
         const instance = name;
-        const listening = (): void => {
+        const onListening = (): void => {
           try {
-            if (this.#process === process) witness.listening?.(instance, server.node.view());
+            if (this.#process === process) observer.onListening?.(instance, server.node.view());
           } catch (violation) {
-            this.#deps.failed(violation);
+            this.#deps.onViolation(violation);
           }
         };
-        return new SimListener({ net, server, address, process, logger, peer, listening });
+        return new SimListener({ net, server, address, process, logger, acceptPeer, onListening });
       },
       connect: (clientOptions) => connectClient(net, process, prng, clientOptions),
     };
   }
 
-  #watch(process: SimProcess, name: InstanceId, node: NodeHandle): void {
+  #startObserving(process: SimProcess, instanceId: InstanceId, node: NodeHandle): void {
     if (this.#process !== process) return;
-    const { witness } = this.#deps;
+    const { observer } = this.#deps;
     // A node that waited for peers and now bootstraps starts again within the same process.
     this.#stopObserving();
-    const watched: ObservedInstance = { name, node, view: node.view(), statusDue: true };
-    this.ids.add(name.node);
-    this.dataDirectoryOwner = name.node;
+    const watched: ObservedInstance = {
+      instanceId,
+      node,
+      view: node.view(),
+      isStatusReportDue: true,
+    };
+    this.nodeIds.add(instanceId.node);
+    this.dataDirectoryOwner = instanceId.node;
     try {
-      witness.started(name, node.status(), node.view());
+      observer.onStarted(instanceId, node.status(), node.view());
     } catch (violation) {
-      return this.#deps.failed(violation);
+      return this.#deps.onViolation(violation);
     }
-    this.#watched = watched;
+    this.#observedInstance = watched;
     const follow = (): void => {
       node.watch(everything, node.oldestRevision(), {
-        event: (event) => {
-          if (this.#watched === watched) witness.event(name, event);
+        onEvent: (event) => {
+          if (this.#observedInstance === watched) observer.onEvent(instanceId, event);
         },
-        compacted: (oldest) => {
-          if (this.#watched !== watched) return;
-          witness.jumped(name, oldest);
+        onCompacted: (oldest) => {
+          if (this.#observedInstance !== watched) return;
+          observer.onSnapshotInstalled(instanceId, oldest);
           // This callback runs inside the watch hub, so register again after it returns.
           process.soon(() => follow());
         },
@@ -418,17 +424,17 @@ export class Machine {
     follow();
   }
 
-  #logger(process: SimProcess): Logger {
+  #createLogger(process: SimProcess): Logger {
     const { world } = this.#deps;
     const say =
       (level: string): Logger['info'] =>
       (fields, message) => {
         if (this.#process !== process) return;
         if (message === 'role changed' || message === 'voters changed') {
-          const watched = this.#watched;
-          if (watched !== null) watched.statusDue = true;
+          const watched = this.#observedInstance;
+          if (watched !== null) watched.isStatusReportDue = true;
         }
-        world.say(() => `${this.name} ${level} ${message} ${JSON.stringify(fields)}`);
+        world.trace(() => `${this.name} ${level} ${message} ${JSON.stringify(fields)}`);
       };
     const logger: Logger = {
       error: say('error'),
@@ -447,43 +453,43 @@ export class Machine {
 function observedLinks(
   links: PeerLinks,
   name: InstanceId,
-  witness: Witness,
+  witness: NodeObserver,
   process: SimProcess,
 ): PeerLinks {
   return {
     start: (events) =>
       links.start({
         ...events,
-        frame: (from, boot, frame) => {
-          witness.onReceive(name, from, process.cameMs);
-          events.frame(from, boot, frame);
+        onFrame: (from, boot, frame) => {
+          witness.onReceive(name, from, process.inputArrivedAtMs);
+          events.onFrame(from, boot, frame);
         },
-        reported: (peer, ...what) => {
-          witness.met(name, peer);
-          return events.reported(peer, ...what);
+        onHandshakeReport: (peer, ...what) => {
+          witness.onPeerStartsReceived(name, peer);
+          return events.onHandshakeReport(peer, ...what);
         },
       }),
     setPeers: (addresses) => links.setPeers(addresses),
-    versionOf: (peer) => links.versionOf(peer),
+    getProtocolVersion: (peer) => links.getProtocolVersion(peer),
     unsentBytes: (to) => links.unsentBytes(to),
     stop: () => links.stop(),
     send: (to, frame) => {
       // Without a link the frame is dropped.
-      if (links.versionOf(to) !== null) witness.sent(name, to, frame);
+      if (links.getProtocolVersion(to) !== null) witness.onSent(name, to, frame);
       links.send(to, frame);
     },
   };
 }
 
 /** Wraps a node's log store so that the checkers observe every write to it. */
-const observedLog = (log: LogStore, name: InstanceId, witness: Witness): LogStore => ({
+const observedLog = (log: LogStore, name: InstanceId, witness: NodeObserver): LogStore => ({
   save: async (batch) => {
-    witness.saving(name, batch);
+    witness.onSaveStarted(name, batch);
     await log.save(batch);
-    witness.saved(name);
+    witness.onSaved(name);
   },
   compact: (through) => log.compact(through),
   stop: () => log.stop(),
-  ...(log.upkeep && { upkeep: log.upkeep }),
+  ...(log.diskMaintenance && { diskMaintenance: log.diskMaintenance }),
   ...(log.read && { read: log.read.bind(log) }),
 });

@@ -13,22 +13,22 @@ export type MemoryStore = ObjectStore & {
   /**
    * Called before each call and for each listed object. Return a promise to slow the store down.
    */
-  fault: (call: StoreCall, name: string) => StoreFault | Promise<StoreFault>;
+  chooseFault: (call: StoreCall, name: string) => StoreFault | Promise<StoreFault>;
   /** The total capacity in bytes. */
   capacityBytes: number;
   /**
-   * If true, `claim` (create only if absent) overwrites an existing object, as it does on some
+   * If true, `createIfAbsent` (create only if absent) overwrites an existing object, as it does on some
    * servers.
    */
-  overwrites: boolean;
+  doesClaimOverwrite: boolean;
 };
 
 /** @param clock  returns the store's time in ms since the Unix epoch. */
-export function memoryStore(clock: () => number): MemoryStore {
+export function createMemoryObjectStore(clock: () => number): MemoryStore {
   const objects: MemoryStore['objects'] = new Map();
 
   const call = async <T>(kind: StoreCall, name: string, run: () => T): Promise<T> => {
-    const fault = await store.fault(kind, name);
+    const fault = await store.chooseFault(kind, name);
     if (fault === 'unreachable')
       throw new ClusterError('ERR_STORE_UNREACHABLE', 'The in-memory store is unreachable');
     if (fault === 'refused')
@@ -51,14 +51,15 @@ export function memoryStore(clock: () => number): MemoryStore {
   const store: MemoryStore = {
     name: 'memory',
     objects,
-    fault: () => null,
+    chooseFault: () => null,
     capacityBytes: Number.POSITIVE_INFINITY,
-    overwrites: false,
+    doesClaimOverwrite: false,
     create: (name, bytes) => call('create', name, () => put(name, bytes)),
-    claim: (name, bytes) =>
+    createIfAbsent: (name, bytes) =>
       call('claim', name, () => {
         const existing = objects.get(name);
-        if (existing !== undefined && !store.overwrites) return sameBytes(existing.bytes, bytes);
+        if (existing !== undefined && !store.doesClaimOverwrite)
+          return sameBytes(existing.bytes, bytes);
         put(name, bytes);
         return true;
       }),
@@ -77,10 +78,10 @@ export function memoryStore(clock: () => number): MemoryStore {
         await call('list', name, () => {});
         const object = objects.get(name);
         if (object !== undefined)
-          yield { name, bytes: object.bytes.length, storedMs: object.storedMs };
+          yield { name, sizeBytes: object.bytes.length, storedAtMs: object.storedMs };
       }
     },
-    folders: () =>
+    listTopDirectories: () =>
       call('list', '', () => {
         const segments = [...objects.keys()].map((name) => name.split('/'));
         const first = segments.flatMap(([segment = '', ...more]) =>

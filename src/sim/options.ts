@@ -2,9 +2,9 @@
 import type { InstanceOptions } from '../server/lifecycle/index.ts';
 import { machinesMax, type Plan } from './plan.ts';
 
-export const letters = 'ABCDEFGHIJ';
+export const machineLetters = 'ABCDEFGHIJ';
 export const toAddress = (name: string): string => `${name.toLowerCase()}:1`;
-export const firstAddresses = [...letters].slice(0, machinesMax).map(toAddress);
+export const firstAddresses = [...machineLetters].slice(0, machinesMax).map(toAddress);
 
 const smallSegments = {
   segmentBytes: 32 * 1024,

@@ -4,11 +4,11 @@ import { createPrng, type Prng } from '../base/index.ts';
 import type { Timing } from '../server/node/index.ts';
 import type { DiskSpeed } from './disk/disk.ts';
 import { type EtcdPlan, withEtcd } from './etcd/plan.ts';
-import { drawLoss, type LossPlan } from './faults/loss.ts';
+import { drawLossPlan, type LossPlan } from './faults/loss.ts';
 import type { NetSettings } from './net/network.ts';
 import type { ClockPace } from './process.ts';
-import { drawReplicas, type ReplicaPlan } from './replica-plan.ts';
-import { draw, type NamesOf, type Weights } from './weights.ts';
+import { drawReplicaPlan, type ReplicaPlan } from './replica-plan.ts';
+import { drawWeighted, type NamesOf, type Weights } from './weights.ts';
 import {
   drawKeyTasks,
   drawTasks,
@@ -148,7 +148,7 @@ export function drawPlan(
   if (backup) return withLoss(plan);
   if (oldCopies) return withOldCopies(plan);
   const hasReplicas = replicas || seed % 4 === 0;
-  return hasReplicas ? { ...plan, replicas: drawReplicas(seed, shape.lengthMs) } : plan;
+  return hasReplicas ? { ...plan, replicas: drawReplicaPlan(seed, shape.lengthMs) } : plan;
 }
 
 function drawShape(prng: Prng, seed: number): RunShape {
@@ -214,7 +214,7 @@ function drawSteps(prng: Prng, shape: RunShape): PlanStep[] {
   const meanMs = [120, 300, 800][below(3)] ?? 300;
   const steps: PlanStep[] = [];
   for (let atMs = below(meanMs); atMs < shape.lengthMs; atMs += 1 + below(2 * meanMs)) {
-    const kind = draw(enabledGroups, prng);
+    const kind = drawWeighted(enabledGroups, prng);
     steps.push(stepAt(prng, atMs, kind, cuts.has(kind) ? drawCut(below) : drawLength(below)));
   }
   return steps;
@@ -286,7 +286,7 @@ function withOldCopies(plan: Plan): Plan {
   const lengthMs = below(4) === 0 ? longRunMs : shape.lengthMs;
   const copies = Array.from({ length: 1 + below(3) }, () => {
     const atMs = below(Math.ceil(lengthMs / 2));
-    const kind = draw([{ oldCopy: 3, oldCopies: 1, clone: 1 }], prng);
+    const kind = drawWeighted([{ oldCopy: 3, oldCopies: 1, clone: 1 }], prng);
     return stepAt(prng, atMs, kind, below(lengthMs - atMs));
   });
   return {
@@ -328,7 +328,7 @@ function drawWorkloads({ below }: Prng, shape: RunShape): WorkloadPlan[] {
       kind,
       seed,
       tasks: drawTasks(createPrng(seed), tasks, meanPauseMs, nativePercents[kind] ?? 0),
-      diesMs: below(6) === 0 ? below(shape.lengthMs) : null,
+      killedAfterMs: below(6) === 0 ? below(shape.lengthMs) : null,
       waitMaxMs: below(3) === 0 ? 20_000 : 5500,
       sessionLengthMs: [1000, 1500, 4000, 30_000, 30_000, null][below(6)] ?? null,
     };
@@ -344,7 +344,7 @@ function drawLockers(seed: number, shape: RunShape): WorkloadPlan[] {
     kind: 'locker',
     seed: below(2 ** 30),
     tasks: [],
-    diesMs: below(6) === 0 ? below(shape.lengthMs) : null,
+    killedAfterMs: below(6) === 0 ? below(shape.lengthMs) : null,
     waitMaxMs: 5500,
     sessionLengthMs: [1500, 30_000, 30_000, null][below(4)] ?? null,
   }));
@@ -365,7 +365,7 @@ function drawKeyTakers(seed: number, shape: RunShape): WorkloadPlan[] {
       kind,
       seed: below(2 ** 30),
       tasks: drawKeyTasks(prng, Math.min(40, Math.ceil(shape.lengthMs / 50)), 30),
-      diesMs: below(6) === 0 ? below(shape.lengthMs) : null,
+      killedAfterMs: below(6) === 0 ? below(shape.lengthMs) : null,
       waitMaxMs: 5500,
       sessionLengthMs: [1000, 4000, 30_000][below(3)] ?? 30_000,
     };
@@ -382,6 +382,6 @@ function withLoss(plan: Plan): Plan {
     ...plan,
     shape: { ...shape, bad: null, bareCore: false, halfCut: false },
     steps: steps.filter(({ kind }) => kind !== 'move' && kind !== 'overrule'),
-    loss: drawLoss(seed, shape),
+    loss: drawLossPlan(seed, shape),
   };
 }

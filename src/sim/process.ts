@@ -10,7 +10,7 @@ export type ClockPace = {
   readonly pollMs: number;
 };
 
-export const steady: ClockPace = { startMs: 0, rate: 1, pollMs: 0 };
+export const steadyPace: ClockPace = { startMs: 0, rate: 1, pollMs: 0 };
 
 /** The minimum timer delay. Without it, code that waits out a rounding error would loop forever. */
 const timerMsMin = 0.001;
@@ -22,33 +22,33 @@ const timerMsMin = 0.001;
  */
 export class SimProcess implements Clock {
   readonly #world: World;
-  readonly #pace: ClockPace;
-  readonly #startedMs: number;
+  readonly #clockPace: ClockPace;
+  readonly #startedAtMs: number;
   #clockReadMs: number;
   #state: 'runs' | 'paused' | 'ended' = 'runs';
   /** Work that arrives before this time is queued. */
   #busyUntilMs = 0;
   /** The furthest that its clock was ever ahead of simulated time. */
   aheadMs = 0;
-  #jumpedMs = 0;
+  #clockJumpTotalMs = 0;
   #isObserved = false;
   /** Set while it is paused with its clock stopped, like a suspended virtual machine. */
-  #frozenAtMs: number | null = null;
+  #clockFrozenAtMs: number | null = null;
   /**
    * The local arrival time of the delayed input being handled, or `null` if the input was not
    * delayed.
    */
-  #arrivedMs: number | null = null;
-  readonly #pausedInput = new Map<string, (() => void)[]>();
+  #delayedInputAtMs: number | null = null;
+  readonly #pausedInputBySource = new Map<string, (() => void)[]>();
   /** The work that a busy process has not yet run, in order. */
-  #waiting: (() => void)[] = [];
-  #draining = false;
+  #queuedWork: (() => void)[] = [];
+  #isDraining = false;
 
-  constructor(world: World, pace = steady) {
+  constructor(world: World, clockPace = steadyPace) {
     this.#world = world;
-    this.#pace = pace;
-    this.#clockReadMs = pace.pollMs;
-    this.#startedMs = world.nowMs;
+    this.#clockPace = clockPace;
+    this.#clockReadMs = clockPace.pollMs;
+    this.#startedAtMs = world.nowMs;
   }
 
   get state(): 'runs' | 'paused' | 'ended' {
@@ -57,7 +57,7 @@ export class SimProcess implements Clock {
 
   readonly now = (): number => {
     if (this.#isObserved) return this.localMs;
-    const { startMs, rate } = this.#pace;
+    const { startMs, rate } = this.#clockPace;
     const pollMs = this.#clockReadMs;
     const world = this.#world;
     let atMs = world.nowMs;
@@ -66,26 +66,26 @@ export class SimProcess implements Clock {
       atMs = this.#busyUntilMs;
       this.aheadMs = Math.max(this.aheadMs, atMs - world.nowMs);
     }
-    return startMs + (atMs - this.#startedMs) * rate + this.#jumpedMs;
+    return startMs + (atMs - this.#startedAtMs) * rate + this.#clockJumpTotalMs;
   };
 
   /** Like `now`, but for outside observers: reading it costs the process no time. */
   get localMs(): number {
-    const { startMs, rate } = this.#pace;
+    const { startMs, rate } = this.#clockPace;
     const atMs = Math.max(this.#world.nowMs, this.#clockReadMs > 0 ? this.#busyUntilMs : 0);
-    return startMs + (atMs - this.#startedMs) * rate + this.#jumpedMs;
+    return startMs + (atMs - this.#startedAtMs) * rate + this.#clockJumpTotalMs;
   }
 
   /**
    * The local time at which the current input arrived. Input that waited during a pause keeps its
    * original time.
    */
-  get cameMs(): number {
-    return this.#arrivedMs ?? this.localMs;
+  get inputArrivedAtMs(): number {
+    return this.#delayedInputAtMs ?? this.localMs;
   }
 
   /** Runs `inspect` for an outside observer. Clock readings inside it cost the process no time. */
-  observed<T>(inspect: () => T): T {
+  inspectWithoutClockCost<T>(inspect: () => T): T {
     this.#isObserved = true;
     try {
       return inspect();
@@ -99,7 +99,9 @@ export class SimProcess implements Clock {
   };
 
   readonly after = (ms: number, then: () => void): Timer =>
-    this.#world.after(Math.max(timerMsMin, ms) / this.#pace.rate, () => this.run('timers', then));
+    this.#world.after(Math.max(timerMsMin, ms) / this.#clockPace.rate, () =>
+      this.run('timers', then),
+    );
 
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => this.after(ms, resolve));
@@ -111,15 +113,15 @@ export class SimProcess implements Clock {
     if (this.#state === 'paused') {
       const arrivedMs = this.localMs;
       const read = (): void => {
-        this.#arrivedMs = arrivedMs;
+        this.#delayedInputAtMs = arrivedMs;
         then();
-        this.#arrivedMs = null;
+        this.#delayedInputAtMs = null;
       };
-      const late = this.#pausedInput.get(source);
-      if (late === undefined) this.#pausedInput.set(source, [read]);
+      const late = this.#pausedInputBySource.get(source);
+      if (late === undefined) this.#pausedInputBySource.set(source, [read]);
       else late.push(read);
-    } else if (this.#waiting.length > 0 || this.#busyUntilMs > this.#world.nowMs) {
-      this.#waiting.push(then);
+    } else if (this.#queuedWork.length > 0 || this.#busyUntilMs > this.#world.nowMs) {
+      this.#queuedWork.push(then);
       this.#drainLater();
     } else {
       then();
@@ -133,49 +135,49 @@ export class SimProcess implements Clock {
   pause(clockStops = false): void {
     if (this.#state !== 'runs') return;
     this.#state = 'paused';
-    this.#frozenAtMs = clockStops ? this.#world.nowMs : null;
+    this.#clockFrozenAtMs = clockStops ? this.#world.nowMs : null;
   }
 
   /** Resumes the process and delivers the queued input, one source at a time in random order. */
   resume(prng: Prng): void {
     if (this.#state !== 'paused') return;
     this.#state = 'runs';
-    if (this.#frozenAtMs !== null) {
-      this.#jumpedMs -= (this.#world.nowMs - this.#frozenAtMs) * this.#pace.rate;
-      this.#frozenAtMs = null;
+    if (this.#clockFrozenAtMs !== null) {
+      this.#clockJumpTotalMs -= (this.#world.nowMs - this.#clockFrozenAtMs) * this.#clockPace.rate;
+      this.#clockFrozenAtMs = null;
     }
-    const sources = [...this.#pausedInput.values()];
-    this.#pausedInput.clear();
+    const sources = [...this.#pausedInputBySource.values()];
+    this.#pausedInputBySource.clear();
     while (sources.length > 0) {
-      this.#waiting.push(...(sources.splice(prng.below(sources.length), 1)[0] ?? []));
+      this.#queuedWork.push(...(sources.splice(prng.below(sources.length), 1)[0] ?? []));
     }
     this.#drainLater();
   }
 
   /** Removes the cost of clock readings. */
-  hurry(): void {
+  removeClockReadCost(): void {
     this.#clockReadMs = 0;
   }
 
   /** Moves the clock forward. A monotonic clock never goes back. */
-  jump(ms: number): void {
-    this.#jumpedMs += ms;
+  jumpClock(ms: number): void {
+    this.#clockJumpTotalMs += ms;
   }
 
   /** Ends the process and discards its pending work. */
   end(): void {
     this.#state = 'ended';
-    this.#pausedInput.clear();
-    this.#waiting = [];
+    this.#pausedInputBySource.clear();
+    this.#queuedWork = [];
   }
 
   #drainLater(): void {
-    if (this.#draining || this.#waiting.length === 0) return;
-    this.#draining = true;
+    if (this.#isDraining || this.#queuedWork.length === 0) return;
+    this.#isDraining = true;
     this.#world.at(this.#busyUntilMs, () => {
-      this.#draining = false;
+      this.#isDraining = false;
       if (this.#state !== 'runs') return;
-      this.#waiting.shift()?.();
+      this.#queuedWork.shift()?.();
       this.#drainLater();
     });
   }

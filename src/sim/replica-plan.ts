@@ -1,5 +1,5 @@
 import { createPrng, type Prng } from '../base/index.ts';
-import { draw } from './weights.ts';
+import { drawWeighted } from './weights.ts';
 
 const kinds = {
   kill: 4,
@@ -16,7 +16,7 @@ const kinds = {
 export type ReplicaStep = {
   readonly kind: keyof typeof kinds;
   readonly atMs: number;
-  readonly who: number;
+  readonly machineChoice: number;
   readonly forMs: number;
 };
 
@@ -32,7 +32,7 @@ export const replicaAddresses = [...replicaLetters].map((letter) => `${letter.to
 /**
  * Draws the replicas and their faults from a separate PRNG, so the rest of the plan is unaffected.
  */
-export function drawReplicas(seed: number, lengthMs: number): ReplicaPlan {
+export function drawReplicaPlan(seed: number, lengthMs: number): ReplicaPlan {
   const prng = createPrng(seed ^ 0x4ef11ca);
   const { below } = prng;
   const count = 1 + below(replicasMax);
@@ -40,9 +40,9 @@ export function drawReplicas(seed: number, lengthMs: number): ReplicaPlan {
   const steps: ReplicaStep[] = [];
   for (let atMs = below(meanMs); atMs < lengthMs; atMs += 1 + below(2 * meanMs)) {
     steps.push({
-      kind: draw([kinds], prng),
+      kind: drawWeighted([kinds], prng),
       atMs,
-      who: below(2 ** 20),
+      machineChoice: below(2 ** 20),
       forMs: drawDuration(below),
     });
   }

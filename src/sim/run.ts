@@ -1,5 +1,5 @@
 import type { NodeId } from '../base/index.ts';
-import { isBlocked, isOutOfReach } from './blocked.ts';
+import { isOutOfReach, needsOperatorToProgress } from './blocked.ts';
 import { bootstrap } from './bootstrap.ts';
 import { haveSameState } from './checkers/states.ts';
 import { SimCluster } from './cluster.ts';
@@ -16,7 +16,7 @@ import type { Plan, PlanSubset } from './plan.ts';
 import { SimProcess } from './process.ts';
 import { replicaAddresses } from './replica-plan.ts';
 import { SimReplicas } from './replicas.ts';
-import { sampleAges } from './sample-ages.ts';
+import { sampleStaleness } from './sample-ages.ts';
 import { sleep, until } from './until.ts';
 import { Violation } from './witness.ts';
 import { endWorkload, runWorkload } from './workloads/run-workload.ts';
@@ -74,18 +74,18 @@ export class Run {
   readonly #world: World;
   readonly #cluster: SimCluster;
   readonly #replicas: SimReplicas | null;
-  readonly #left: PlanSubset | null;
-  #over = false;
+  readonly #planSubset: PlanSubset | null;
+  #isOver = false;
   #failure: unknown = null;
-  #clientsBusy = 0;
-  #recoveredMs = 0;
+  #busyClientCount = 0;
+  #healedAtMs = 0;
   #coreLacksQuorum = false;
 
   constructor(plan: Plan, options: RunOptions) {
     this.#plan = plan;
-    this.#left = options.left ?? null;
+    this.#planSubset = options.left ?? null;
     this.#world = new World(plan.seed);
-    if (options.listener !== undefined) this.#world.listen(options.listener);
+    if (options.listener !== undefined) this.#world.setTraceListener(options.listener);
     this.#cluster = new SimCluster(this.#world, plan, (failure) => this.fail(failure));
     this.#replicas = plan.replicas ? new SimReplicas(this.#cluster, plan.replicas) : null;
     this.#runScenario().catch((error: unknown) => this.fail(error));
@@ -96,14 +96,14 @@ export class Run {
    * settle before the next call.
    */
   step(): boolean {
-    if (this.#over) return false;
+    if (this.#isOver) return false;
     try {
-      this.#cluster.observe();
-      const { nowMs, happened } = this.#world;
-      if (nowMs > runMsMax || happened > actionsMax) {
+      this.#cluster.reportStateChanges();
+      const { nowMs, actionCount } = this.#world;
+      if (nowMs > runMsMax || actionCount > actionsMax) {
         throw new Violation(
           'progress',
-          `still running after ${nowMs} simulated ms and ${happened} actions`,
+          `still running after ${nowMs} simulated ms and ${actionCount} actions`,
         );
       }
       if (!this.#world.step())
@@ -111,11 +111,11 @@ export class Run {
     } catch (error) {
       this.fail(error);
     }
-    return !this.#over;
+    return !this.#isOver;
   }
 
   outcome(): RunOutcome {
-    const { happened, checkers, machines, net } = this.#cluster;
+    const { coverageCounts, checkers, machines, net } = this.#cluster;
     const disks: Record<string, number> = {};
     for (const { disk } of machines) addCounts(disks, disk.counts);
     const failure = this.#failure;
@@ -124,13 +124,13 @@ export class Run {
       violation: failure === null ? null : describeFailure(failure),
       happened: {
         ...checkers.counts,
-        ...happened,
+        ...coverageCounts,
         ...prefixed('frames', net.counts),
         ...prefixed('disk', disks),
-        ...(this.#plan.etcd && prefixed('etcd', checkers.etcd.counts)),
+        ...(this.#plan.etcd && prefixed('etcd', checkers.etcdChecker.counts)),
       },
       madeUpMs: this.#world.nowMs,
-      actions: this.#world.happened,
+      actions: this.#world.actionCount,
       fingerprint: this.#world.fingerprint,
     };
   }
@@ -140,81 +140,81 @@ export class Run {
    * itself.
    */
   fail(failure: unknown): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#isOver) return;
+    this.#isOver = true;
     this.#failure = failure;
-    this.#world.say(() => `!! ${describeFailure(failure).message}`);
+    this.#world.trace(() => `!! ${describeFailure(failure).message}`);
   }
 
   // The scenario
 
   async #runScenario(): Promise<void> {
     const { shape, loss, etcd } = this.#plan;
-    const { store } = this.#cluster;
-    const total = loss && store && new TotalLoss(this.#cluster, loss, store);
+    const { backupStore } = this.#cluster;
+    const total = loss && backupStore && new TotalLoss(this.#cluster, loss, backupStore);
     // Await only when necessary, because the driver may start stepping immediately.
     if (total) await total.prepare();
     await bootstrap(this.#cluster);
     if (etcd !== undefined) await prepareEtcd(this.#cluster, etcd);
-    total?.begin();
-    this.#world.say(() => '-- founded');
+    total?.startStoreFaults();
+    this.#world.trace(() => '-- founded');
     this.#cluster.net.settings = shape.net;
     this.#replicas?.start();
     this.#startWorkloads();
-    this.#sampleAges();
+    this.#sampleStaleness();
     this.#plan.steps.forEach((step, i) => {
-      if (this.#left !== null && !this.#left.steps.has(i)) return;
+      if (this.#planSubset !== null && !this.#planSubset.steps.has(i)) return;
       this.#world.after(step.atMs, () => executeStep(this.#cluster, step));
     });
     await this.#sleep(shape.lengthMs);
     if (total) {
-      await total.run(loss?.isCalm === true && (await this.#isHealed()));
-      this.#over = true;
+      await total.run(loss?.isHealedFirst === true && (await this.#healAndCheckProgress()));
+      this.#isOver = true;
       return;
     }
-    this.#cluster.calm = true;
+    this.#cluster.haveFaultsStopped = true;
     let core = this.#heal();
     const isAlive = await this.#checkProgress(core);
-    if (isAlive && shape.halfCut) core = await this.#rejoin(core);
-    const isDrained = isAlive && (await this.#drained(core));
-    this.#cluster.observe();
+    if (isAlive && shape.halfCut) core = await this.#reconnectPartitioned(core);
+    const isDrained = isAlive && (await this.#tryDrain(core));
+    this.#cluster.reportStateChanges();
     this.#finish(isDrained);
     const checksSlowLink = this.#plan.seed % slowLinkEveryRuns === 3;
     if (checksSlowLink && isDrained && this.#hasNoLoss) await checkSlowLink(this.#cluster, core);
-    this.#over = true;
+    this.#isOver = true;
   }
 
-  #isHealed(): Promise<boolean> {
-    this.#cluster.calm = true;
+  #healAndCheckProgress(): Promise<boolean> {
+    this.#cluster.haveFaultsStopped = true;
     return this.#checkProgress(this.#heal());
   }
 
   #finish(isDrained: boolean): void {
-    const { checkers, oldCopies, happened } = this.#cluster;
-    if (oldCopies.loss === null) {
+    const { checkers, rollbackChecker, coverageCounts } = this.#cluster;
+    if (rollbackChecker.permanentLossReason === null) {
       checkers.finish(isDrained);
-      this.#cluster.history.keys.check();
-    } else happened.givenUp++;
+      this.#cluster.history.issuedKeys.check();
+    } else coverageCounts.givenUp++;
   }
 
   #startWorkloads(): void {
     for (const plan of this.#plan.workloads) {
       const process = new SimProcess(this.#world);
-      this.#cluster.clients.add(process);
-      this.#clientsBusy++;
+      this.#cluster.clientProcesses.add(process);
+      this.#busyClientCount++;
       let isBusy = true;
       const left = (): void => {
-        if (isBusy) this.#clientsBusy--;
+        if (isBusy) this.#busyClientCount--;
         isBusy = false;
       };
       runWorkload(this.#cluster, plan, process, this.#tasks(plan)).then(left, (error: unknown) =>
         this.fail(error),
       );
-      const { diesMs, kind } = plan;
-      if (diesMs === null || !mayDie.has(kind)) continue;
-      this.#world.after(diesMs, () => {
-        this.#world.say(() => `-- ${plan.name} is killed`);
-        this.#cluster.happened.clientsKilled++;
+      const { killedAfterMs, kind } = plan;
+      if (killedAfterMs === null || !mayDie.has(kind)) continue;
+      this.#world.after(killedAfterMs, () => {
+        this.#world.trace(() => `-- ${plan.name} is killed`);
+        this.#cluster.coverageCounts.clientsKilled++;
         endWorkload(this.#cluster, process);
         left();
       });
@@ -222,18 +222,18 @@ export class Run {
   }
 
   /** Samples the nodes' staleness periodically until the run ends. */
-  #sampleAges(): void {
+  #sampleStaleness(): void {
     this.#world.after(agesEveryMs, () => {
-      sampleAges(this.#cluster);
-      this.#sampleAges();
+      sampleStaleness(this.#cluster);
+      this.#sampleStaleness();
     });
   }
 
   /** Yields the tasks that the shrinker kept, and stops when the fault phase ends. */
   *#tasks({ name, tasks }: WorkloadPlan): Generator<Task> {
     for (const [i, task] of tasks.entries()) {
-      if (this.#cluster.calm) return;
-      if (this.#left !== null && !this.#left.tasks.has(`${name}.${i}`)) continue;
+      if (this.#cluster.haveFaultsStopped) return;
+      if (this.#planSubset !== null && !this.#planSubset.tasks.has(`${name}.${i}`)) continue;
       yield task;
     }
   }
@@ -247,8 +247,10 @@ export class Run {
     const { world, net, machines } = cluster;
     const { shape } = this.#plan;
     const isBare = shape.bareCore && this.#hasNoLoss;
-    const spare = isBare ? this.#dispensable() : new Set<Machine>();
-    world.say(() => `-- healed, without ${[...spare].map(({ name }) => name).join('') || 'none'}`);
+    const spare = isBare ? this.#pickDispensableMachines() : new Set<Machine>();
+    world.trace(
+      () => `-- healed, without ${[...spare].map(({ name }) => name).join('') || 'none'}`,
+    );
     net.healAll();
     const isCalm = shape.halfCut && spare.size > 0;
     // The network may stay slow, but not so slow that timeouts become meaningless.
@@ -259,7 +261,7 @@ export class Run {
       machine.heal();
       if (spare.has(machine)) {
         if (shape.halfCut) partitionPartly(cluster, machine);
-        else machine.retire();
+        else machine.killPermanently();
         continue;
       }
       machine.disk.speed = isCalm ? { slowMs: 0.2, tailMs: 0 } : { slowMs: 4, tailMs: 50 };
@@ -269,12 +271,12 @@ export class Run {
       if (machine.state === 'down') cluster.start(machine);
     }
     this.#replicas?.heal();
-    this.#recoveredMs = world.nowMs;
+    this.#healedAtMs = world.nowMs;
     // A membership change that started before the healed machines were chosen may need the machines
     // that were left down.
     const { tickMs, electionTimeoutTicks } = shape.timing;
     world.after(2.5 * electionTimeoutTicks * tickMs, () => {
-      this.#coreLacksQuorum = !this.#coreSuffices(core);
+      this.#coreLacksQuorum = !this.#coreHasQuorum(core);
     });
     return core;
   }
@@ -283,15 +285,15 @@ export class Run {
    * Returns true if the machine is not a member and none of its attach addresses is in use. An
    * operator must then restart it with new ones.
    */
-  #isStranded({ attach, dataDirectoryOwner }: Machine): boolean {
+  #isStranded({ joinAddresses, dataDirectoryOwner }: Machine): boolean {
     const { checkers, machines } = this.#cluster;
     if (dataDirectoryOwner !== null && checkers.membership.addresses.has(dataDirectoryOwner))
       return false;
-    return !machines.some(({ address }) => attach.includes(address));
+    return !machines.some(({ address }) => joinAddresses.includes(address));
   }
 
   /** Reconnects the partly partitioned machines, because a quorum may need them by now. */
-  async #rejoin(core: readonly Machine[]): Promise<readonly Machine[]> {
+  async #reconnectPartitioned(core: readonly Machine[]): Promise<readonly Machine[]> {
     const { machines, net } = this.#cluster;
     if (core.length === machines.length) return core;
     await this.#checkStability();
@@ -303,7 +305,7 @@ export class Run {
         machine.dataDirectoryOwner !== null &&
         checkers.membership.addresses.has(machine.dataDirectoryOwner);
       if (!core.includes(machine) && !isMember) {
-        machine.retire();
+        machine.killPermanently();
         continue;
       }
       whole.push(machine);
@@ -333,17 +335,17 @@ export class Run {
   }
 
   /** Picks machines without which every membership that may be in force keeps its quorum. */
-  #dispensable(): Set<Machine> {
+  #pickDispensableMachines(): Set<Machine> {
     const cluster = this.#cluster;
-    const prng = this.#world.prng('core');
+    const prng = this.#world.createPrng('core');
     const away = new Set<Machine>();
     const candidates = [...cluster.machines];
     while (candidates.length > 0) {
       const [machine] = candidates.splice(prng.below(candidates.length), 1);
       if (machine === undefined) break;
       away.add(machine);
-      const gone = getNodeIds([...away, ...cluster.destroyed]);
-      if (!cluster.checkers.cluster.hasQuorumWithout(gone)) away.delete(machine);
+      const gone = getNodeIds([...away, ...cluster.machinesThatLostData]);
+      if (!cluster.checkers.clusterModel.hasQuorumWithout(gone)) away.delete(machine);
     }
     return away;
   }
@@ -354,11 +356,11 @@ export class Run {
    */
   async #checkProgress(core: readonly Machine[]): Promise<boolean> {
     const { tickMs, electionTimeoutTicks } = this.#plan.shape.timing;
-    const settleMs = this.#cluster.happened.clones > 0 ? duplicateResolvedMs : 0;
+    const settleMs = this.#cluster.coverageCounts.clones > 0 ? duplicateResolvedMs : 0;
     const replicaAttemptsMs = this.#plan.replicas ? replicaAddresses.length * replicaMs : 0;
     const withinMs = 10 * 2 * electionTimeoutTicks * tickMs + settleMs + replicaAttemptsMs;
     const process = new SimProcess(this.#world);
-    const client = this.#cluster.client(process, 'progress');
+    const client = this.#cluster.createClient(process, 'progress');
     let alive = false;
     writeUntilAcknowledged(client, process, () => alive).then(
       () => {
@@ -371,43 +373,47 @@ export class Run {
     while (!alive && this.#world.nowMs < nowMs + withinMs) {
       await this.#sleep(25);
     }
-    if (!alive && this.#isExcused(core)) return false;
+    if (!alive && this.#isProgressImpossible(core)) return false;
     if (!alive) {
       throw new Violation(
         'progress',
         `${coreNames} accepted no write within ${withinMs} ms after healing`,
       );
     }
-    this.#world.say(
-      () => `-- alive after ${(this.#world.nowMs - this.#recoveredMs).toFixed(0)} ms`,
+    this.#world.trace(
+      () => `-- alive after ${(this.#world.nowMs - this.#healedAtMs).toFixed(0)} ms`,
     );
     return true;
   }
 
-  #away(core: readonly Machine[]): Set<Machine> {
+  #getMachinesOutsideCore(core: readonly Machine[]): Set<Machine> {
     return new Set(this.#cluster.machines.filter((machine) => !core.includes(machine)));
   }
 
   /** Returns true if no implementation could make progress (see docs/internals/simulator.md). */
-  #isExcused(core: readonly Machine[]): boolean {
-    const haveForgotten = this.#cluster.happened.oldCopies > 0;
-    const isLost = this.#cluster.isLost(this.#away(core)) || isBlocked(core, haveForgotten);
+  #isProgressImpossible(core: readonly Machine[]): boolean {
+    const haveForgotten = this.#cluster.coverageCounts.oldCopies > 0;
+    const isLost =
+      this.#cluster.isQuorumLost(this.#getMachinesOutsideCore(core)) ||
+      needsOperatorToProgress(core, haveForgotten);
     if (!this.#coreLacksQuorum && !isLost) return false;
-    this.#world.say(() => '-- the quorum is permanently lost');
-    this.#cluster.happened.excused++;
+    this.#world.trace(() => '-- the quorum is permanently lost');
+    this.#cluster.coverageCounts.excused++;
     return true;
   }
 
-  #coreSuffices(core: readonly Machine[]): boolean {
-    return this.#cluster.checkers.cluster.hasQuorumWithout(getNodeIds(this.#away(core)));
+  #coreHasQuorum(core: readonly Machine[]): boolean {
+    return this.#cluster.checkers.clusterModel.hasQuorumWithout(
+      getNodeIds(this.#getMachinesOutsideCore(core)),
+    );
   }
 
-  async #drained(core: readonly Machine[]): Promise<boolean> {
+  async #tryDrain(core: readonly Machine[]): Promise<boolean> {
     try {
       await this.#drain(core);
       return true;
     } catch (error) {
-      if (error instanceof Violation && this.#isExcused(core)) return false;
+      if (error instanceof Violation && this.#isProgressImpossible(core)) return false;
       throw error;
     }
   }
@@ -417,10 +423,10 @@ export class Run {
    */
   async #drain(all: readonly Machine[]): Promise<void> {
     const cluster = this.#cluster;
-    const hasClones = cluster.happened.clones > 0;
+    const hasClones = cluster.coverageCounts.clones > 0;
     const core = hasClones ? all.filter((one) => !isOutOfReach(one, all)) : all;
     await this.#until(
-      () => this.#clientsBusy === 0,
+      () => this.#busyClientCount === 0,
       'all clients have their responses',
       drainWithinMs,
     );
@@ -441,20 +447,21 @@ export class Run {
       // state is correct.
       const nodes = () => core.flatMap(({ node }) => node ?? []);
       const isSame = (): boolean =>
-        haveSameState(nodes()) || nodes().some((node) => node.status().digests.dispute !== null);
+        haveSameState(nodes()) ||
+        nodes().some((node) => node.status().digestComparison.dispute !== null);
       return this.#until(isSame, 'all nodes have the same state', drainWithinMs);
     }
     await this.#replicas?.awaitCaughtUp(core);
     await checkLeasesExpire(cluster, core);
     if (this.#plan.etcd !== undefined) await drainEtcdWatches(cluster);
     const { checkers } = cluster;
-    const areWatchesDrained = (): boolean => !this.#hasNoLoss || checkers.watchesDrained();
+    const areWatchesDrained = (): boolean => !this.#hasNoLoss || checkers.haveWatchesCaughtUp();
     await this.#until(areWatchesDrained, 'all watches have caught up', drainWithinMs);
   }
 
   /** True if no unavoidable data loss has occurred. */
   get #hasNoLoss(): boolean {
-    return this.#cluster.oldCopies.loss === null;
+    return this.#cluster.rollbackChecker.permanentLossReason === null;
   }
 
   #sleep(ms: number): Promise<void> {
@@ -467,7 +474,7 @@ export class Run {
 }
 
 const getNodeIds = (machines: Iterable<Machine>): ReadonlySet<NodeId> =>
-  new Set([...machines].flatMap(({ ids }) => [...ids]));
+  new Set([...machines].flatMap(({ nodeIds }) => [...nodeIds]));
 
 function describeFailure(failure: unknown): { checker: string; message: string } {
   if (failure instanceof Violation) return { checker: failure.checker, message: failure.message };

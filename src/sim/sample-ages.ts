@@ -1,26 +1,26 @@
 import type { SimCluster } from './cluster.ts';
 
 /** Queries every node for the staleness of its state, as a client would. */
-export function sampleAges(cluster: SimCluster): void {
-  const { checkers, machines, oldCopies, world } = cluster;
+export function sampleStaleness(cluster: SimCluster): void {
+  const { checkers, machines, rollbackChecker, world } = cluster;
   for (const machine of machines) {
-    const { life } = machine;
-    if (life === null || !oldCopies.isChecked(life)) continue;
-    machine.ask((node) => {
+    const { instanceId } = machine;
+    if (instanceId === null || !rollbackChecker.isChecked(instanceId)) continue;
+    machine.callNode((node) => {
       // A paused node runs this callback later, so check again.
-      if (!oldCopies.isChecked(life)) return;
+      if (!rollbackChecker.isChecked(instanceId)) return;
       const { leader, membership } = node.status().raft;
       const { revision } = node.view();
-      checkers.ages.sampled({
+      checkers.stalenessChecker.checkSample({
         node: node.status().id,
-        ageMs: node.ageMs(),
+        ageMs: node.stateAgeMs(),
         revision,
         leader,
         membership,
         localMs: machine.localMs,
-        aheadMs: machine.aheadMs,
+        clockAheadMsMax: machine.clockAheadMsMax,
         nowMs: world.nowMs,
-        lagMs: getLagMsMax(cluster),
+        allowedLagMs: getLagMsMax(cluster),
       });
     });
   }
@@ -31,9 +31,9 @@ export function sampleAges(cluster: SimCluster): void {
  * if there is no bound. A bound exists only if the network has no faults and no node was paused
  * with unread messages.
  */
-function getLagMsMax({ happened, hadNetworkFault, plan }: SimCluster): number | null {
+function getLagMsMax({ coverageCounts, hadNetworkFault, plan }: SimCluster): number | null {
   const { net, timing } = plan.shape;
   const isFair = !hadNetworkFault && net.lossPercent === 0 && net.tailPercent === 0;
-  if (!isFair || happened.pauses > 0) return null;
+  if (!isFair || coverageCounts.pauses > 0) return null;
   return 2 * timing.electionTimeoutTicks * timing.tickMs;
 }

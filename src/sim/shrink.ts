@@ -2,21 +2,21 @@
 import type { Plan, PlanSubset } from './plan.ts';
 
 /** Returns the subset that contains every step and task of a plan. */
-export const whole = (plan: Plan): PlanSubset => ({
+export const toFullSubset = (plan: Plan): PlanSubset => ({
   steps: new Set(plan.steps.keys()),
   tasks: new Set(plan.workloads.flatMap(({ name, tasks }) => tasks.map((_, i) => `${name}.${i}`))),
 });
 
-type Item =
+type PlanItem =
   | { readonly kind: 'step'; readonly at: number }
   | { readonly kind: 'task'; readonly at: string };
 
-const toItems = ({ steps, tasks }: PlanSubset): Item[] => [
+const toItems = ({ steps, tasks }: PlanSubset): PlanItem[] => [
   ...[...steps].map((at) => ({ kind: 'step' as const, at })),
   ...[...tasks].map((at) => ({ kind: 'task' as const, at })),
 ];
 
-const toSubset = (items: readonly Item[]): PlanSubset => ({
+const toSubset = (items: readonly PlanItem[]): PlanSubset => ({
   steps: new Set(items.flatMap((item) => (item.kind === 'step' ? [item.at] : []))),
   tasks: new Set(items.flatMap((item) => (item.kind === 'task' ? [item.at] : []))),
 });
@@ -31,12 +31,12 @@ export async function shrink(
   fails: (left: PlanSubset) => Promise<boolean>,
   triesMax: number,
 ): Promise<PlanSubset> {
-  let items = toItems(whole(plan));
+  let items = toItems(toFullSubset(plan));
   let tries = 0;
   let chunkCount = 2;
   while (items.length > 1 && tries < triesMax) {
     const size = Math.ceil(items.length / chunkCount);
-    let smaller: Item[] | null = null;
+    let smaller: PlanItem[] | null = null;
     for (let from = 0; from < items.length && tries < triesMax; from += size) {
       const without = [...items.slice(0, from), ...items.slice(from + size)];
       tries++;

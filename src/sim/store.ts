@@ -1,7 +1,7 @@
 // A simulated backup store with latency and fault injection.
 import { ClusterError, limits, type Prng } from '../base/index.ts';
 import type { ObjectStore, StoredObject } from '../io/interfaces/index.ts';
-import { type MemoryStore, memoryStore, type StoreCall } from './memory-store.ts';
+import { createMemoryObjectStore, type MemoryStore, type StoreCall } from './memory-store.ts';
 import type { SimProcess } from './process.ts';
 import type { World } from './world.ts';
 
@@ -20,30 +20,30 @@ export type ScheduledStoreFault = {
   readonly atMs: number;
   readonly forMs: number;
   /** The letter of the affected machine, or `null` for all machines. */
-  readonly who: string | null;
+  readonly machineLetter: string | null;
 };
 
 /** The wall-clock time at the start of a simulation. */
 const wallStartMs = 1_800_000_000_000;
 /** How long listings omit a new object during a `late` fault. */
-export const listedAfterMs = 1500;
+export const listingDelayMs = 1500;
 /** The maximum one-way latency of a call, which also bounds the wait for a lost response. */
-export const slowMs = 3000;
+export const storeLatencyMsMax = 3000;
 const pageNames = 1000;
 
 export class SimStore {
   /** Direct access to the stored objects, without faults. */
-  readonly memory: MemoryStore;
+  readonly memoryStore: MemoryStore;
   readonly #world: World;
   readonly #prng: Prng;
   #faults: readonly ScheduledStoreFault[] = [];
   /** The machines that cannot reach the store. */
-  readonly cutOff = new Set<string>();
+  readonly cutOffMachines = new Set<string>();
 
   constructor(world: World) {
     this.#world = world;
-    this.#prng = world.prng('store');
-    this.memory = memoryStore(this.wallMs);
+    this.#prng = world.createPrng('store');
+    this.memoryStore = createMemoryObjectStore(this.wallMs);
   }
 
   readonly wallMs = (): number => Math.floor(wallStartMs + this.#world.nowMs);
@@ -51,9 +51,9 @@ export class SimStore {
   /** Schedules faults relative to the current time. */
   scheduleFaults(faults: readonly ScheduledStoreFault[]): void {
     for (const problem of faults) {
-      const { kind, who, atMs, forMs } = problem;
+      const { kind, machineLetter, atMs, forMs } = problem;
       this.#world.after(atMs, () => {
-        this.#world.say(() => `store ${kind} for ${who ?? 'all'}, ${forMs} ms`);
+        this.#world.trace(() => `store ${kind} for ${machineLetter ?? 'all'}, ${forMs} ms`);
         this.#faults = [...this.#faults, problem];
       });
       this.#world.after(atMs + forMs, () => {
@@ -63,19 +63,19 @@ export class SimStore {
   }
 
   /** Returns the store as seen by one process on a machine. */
-  of(process: SimProcess, machine: string): ObjectStore {
-    const { memory } = this;
+  createView(process: SimProcess, machine: string): ObjectStore {
+    const { memoryStore } = this;
     const call = <T>(callKind: StoreCall, act: () => Promise<T>): Promise<T> =>
       this.#call(process, machine, callKind, act);
     const page = (prefix: string, after: string): Promise<StoredObject[]> =>
-      call('list', () => readPage(memory.list(prefix, after)));
-    const isListed = ({ storedMs }: StoredObject): boolean =>
-      !this.#has('late', machine) || storedMs + listedAfterMs <= this.wallMs();
+      call('list', () => readPage(memoryStore.list(prefix, after)));
+    const isListed = ({ storedAtMs }: StoredObject): boolean =>
+      !this.#hasFault('late', machine) || storedAtMs + listingDelayMs <= this.wallMs();
     return {
       name: 'made-up',
-      create: (name, bytes) => call('create', () => memory.create(name, bytes)),
-      claim: (name, bytes) => call('claim', () => memory.claim(name, bytes)),
-      read: (name, range) => call('read', () => memory.read(name, range)),
+      create: (name, bytes) => call('create', () => memoryStore.create(name, bytes)),
+      createIfAbsent: (name, bytes) => call('claim', () => memoryStore.createIfAbsent(name, bytes)),
+      read: (name, range) => call('read', () => memoryStore.read(name, range)),
       async *list(prefix, after = '') {
         for (let from = after; ; ) {
           const found = await page(prefix, from);
@@ -85,15 +85,16 @@ export class SimStore {
           from = last.name;
         }
       },
-      folders: () => call('list', () => memory.folders()),
-      remove: (names) => call('remove', () => memory.remove(names)),
-      nowMs: () => call('nowMs', () => memory.nowMs()),
+      listTopDirectories: () => call('list', () => memoryStore.listTopDirectories()),
+      remove: (names) => call('remove', () => memoryStore.remove(names)),
+      nowMs: () => call('nowMs', () => memoryStore.nowMs()),
     };
   }
 
-  #has(kind: ScheduledStoreFault['kind'], machine: string): boolean {
+  #hasFault(kind: ScheduledStoreFault['kind'], machine: string): boolean {
     return this.#faults.some(
-      (one) => one.kind === kind && (one.who === null || machine.startsWith(one.who)),
+      (one) =>
+        one.kind === kind && (one.machineLetter === null || machine.startsWith(one.machineLetter)),
     );
   }
 
@@ -104,23 +105,25 @@ export class SimStore {
     act: () => Promise<T>,
   ): Promise<T> {
     const { below } = this.#prng;
-    const isFull = this.#has('full', machine) && (callKind === 'create' || callKind === 'claim');
-    if (isFull || this.#has('refuses', machine)) {
+    const isFull =
+      this.#hasFault('full', machine) && (callKind === 'create' || callKind === 'claim');
+    if (isFull || this.#hasFault('refuses', machine)) {
       await process.sleep(1 + below(20));
       throw new ClusterError(
         'ERR_STORE_REFUSED',
         `The simulated store rejected the request (${callKind})`,
       );
     }
-    if (this.cutOff.has(machine) || this.#has('away', machine)) {
+    if (this.cutOffMachines.has(machine) || this.#hasFault('away', machine)) {
       await process.sleep(100 + below(limits.storeTryMs));
       throw new ClusterError('ERR_STORE_UNREACHABLE', 'The simulated store is unreachable');
     }
-    const losesResponse = this.#has('forgets', machine) && below(3) === 0;
-    const drawLatencyMs = (): number => 1 + below(this.#has('slow', machine) ? slowMs : 20);
+    const losesResponse = this.#hasFault('forgets', machine) && below(3) === 0;
+    const drawLatencyMs = (): number =>
+      1 + below(this.#hasFault('slow', machine) ? storeLatencyMsMax : 20);
     // A request in flight arrives even if its process has ended.
     const [requestMs, responseMs] = [
-      losesResponse ? below(slowMs) : drawLatencyMs(),
+      losesResponse ? below(storeLatencyMsMax) : drawLatencyMs(),
       drawLatencyMs(),
     ];
     const answer = new Promise<T>((resolve, reject) => {
@@ -133,7 +136,7 @@ export class SimStore {
     });
     if (!losesResponse) return answer;
     answer.catch(() => {});
-    await process.sleep(100 + below(slowMs));
+    await process.sleep(100 + below(storeLatencyMsMax));
     throw callKind === 'claim'
       ? new ClusterError('ERR_OUTCOME_UNKNOWN', 'The simulated store did not respond to a claim')
       : new ClusterError('ERR_STORE_UNREACHABLE', 'The simulated store did not respond');

@@ -1,6 +1,6 @@
 import { Client } from '../client/index.ts';
 import type { SimCluster } from './cluster.ts';
-import { dialFrom } from './net/dial.ts';
+import { createSimDial } from './net/dial.ts';
 import type { SimNet } from './net/net.ts';
 import { SimProcess } from './process.ts';
 
@@ -8,13 +8,13 @@ import { SimProcess } from './process.ts';
  * Creates a client without a session on `net`, which is the network of either the lost or the
  * restored cluster.
  */
-export function createVisitor(
+export function createSessionlessClient(
   { addresses, world }: SimCluster,
   net: SimNet,
   process = new SimProcess(world),
 ): { readonly client: Client; readonly process: SimProcess } {
   const client = new Client(
-    { dial: dialFrom(net, process), clock: process, prng: world.prng('steady') },
+    { dial: createSimDial(net, process), clock: process, prng: world.createPrng('steady') },
     { addresses, clusterName: 'sim', sessionLengthMs: null },
   );
   return { client, process };

@@ -7,7 +7,10 @@ export type Weights<Name extends string> = Readonly<Partial<Record<Name, number>
 export type NamesOf<Table> = Table extends unknown ? keyof Table : never;
 
 /** Draws one name from the tables, by weight. */
-export function draw<Name extends string>(tables: readonly Weights<Name>[], { below }: Prng): Name {
+export function drawWeighted<Name extends string>(
+  tables: readonly Weights<Name>[],
+  { below }: Prng,
+): Name {
   const weights = tables.flatMap((table) => Object.entries(table) as [Name, number][]);
   let left = below(weights.reduce((sum, [, weight]) => sum + weight, 0));
   for (const [name, weight] of weights) {

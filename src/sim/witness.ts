@@ -1,5 +1,5 @@
 import type { BootNumber, NodeId } from '../base/index.ts';
-import type { Persist } from '../core/raft/index.ts';
+import type { PersistRequest } from '../core/raft/index.ts';
 import type { Event, TreeState } from '../core/tree/index.ts';
 import type { PeerFrame } from '../protocol/index.ts';
 import type { NodeStatus } from '../server/node/index.ts';
@@ -9,54 +9,54 @@ export type InstanceId = {
   readonly node: NodeId;
   readonly boot: BootNumber;
   /** The machine it runs on. */
-  readonly on?: string;
+  readonly machineName?: string;
   /**
    * When the instance started to open its data directory. A copy of the directory taken after this
    * time may record that the instance started.
    */
-  readonly openedMs: number;
+  readonly openedAtMs: number;
 };
 
 /**
  * An observer of the nodes' actions, in order. Checkers implement it and machines call it. Each
  * call must be cheap, because a run makes thousands.
  */
-export type Witness = {
+export type NodeObserver = {
   /** The node has recovered and starts its loop. */
-  readonly started: (instance: InstanceId, status: NodeStatus, view: TreeState) => void;
+  readonly onStarted: (instance: InstanceId, status: NodeStatus, view: TreeState) => void;
   /** The node starts to accept clients. */
-  readonly listening?: (instance: InstanceId, view: TreeState) => void;
+  readonly onListening?: (instance: InstanceId, view: TreeState) => void;
   /** The node's process ended, for any reason. */
-  readonly ended: (instance: InstanceId) => void;
+  readonly onEnded: (instance: InstanceId) => void;
   /** The node started to save a batch to its log. */
-  readonly saving: (instance: InstanceId, batch: Persist) => void;
-  /** The batch of the last `saving` call is durable. */
-  readonly saved: (instance: InstanceId) => void;
+  readonly onSaveStarted: (instance: InstanceId, batch: PersistRequest) => void;
+  /** The batch of the last `onSaveStarted` call is durable. */
+  readonly onSaved: (instance: InstanceId) => void;
   /** The node sent a frame to a connected peer. */
-  readonly sent: (instance: InstanceId, to: NodeId, frame: PeerFrame) => void;
+  readonly onSent: (instance: InstanceId, to: NodeId, frame: PeerFrame) => void;
   /**
    * The node received a peer's list of the node starts that the peer knows of, which is used to
    * detect outdated data directories.
    */
-  readonly met: (instance: InstanceId, peer: NodeId) => void;
+  readonly onPeerStartsReceived: (instance: InstanceId, peer: NodeId) => void;
   /** The node received a frame from a peer, at `localMs` on its own clock. */
   readonly onReceive: (instance: InstanceId, from: NodeId, localMs: number) => void;
   /** The node's tree advanced. Called at most once per action. */
-  readonly applied: (instance: InstanceId, view: TreeState) => void;
+  readonly onApplied: (instance: InstanceId, view: TreeState) => void;
   /**
    * Called once for each event of the node's tree, from the oldest revision that it retained at
    * startup.
    */
-  readonly event: (instance: InstanceId, event: Event) => void;
+  readonly onEvent: (instance: InstanceId, event: Event) => void;
   /** The node installed a snapshot from its leader. Events resume at `oldest`. */
-  readonly jumped: (instance: InstanceId, oldest: number) => void;
+  readonly onSnapshotInstalled: (instance: InstanceId, oldest: number) => void;
   /** The node's role, term or membership changed. Also called once at startup. */
-  readonly status: (instance: InstanceId, status: NodeStatus) => void;
+  readonly onStatus: (instance: InstanceId, status: NodeStatus) => void;
   /**
    * The node is about to move its old data out of the way, because it believes that it was removed
    * from the cluster.
    */
-  readonly setsAside: (instance: InstanceId) => void;
+  readonly onDataSetAside: (instance: InstanceId) => void;
 };
 
 /** A broken rule. Checkers throw it, which ends the run. */

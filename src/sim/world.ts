@@ -1,7 +1,11 @@
 import { assert, createPrng, type Prng } from '../base/index.ts';
 import type { Timer } from '../io/interfaces/index.ts';
 
-type Action = { readonly atMs: number; readonly order: number; act: (() => void) | null };
+type ScheduledAction = {
+  readonly atMs: number;
+  readonly sequenceNumber: number;
+  run: (() => void) | null;
+};
 
 /**
  * The simulated clock and event queue. Everything in a simulated cluster runs here, one action at a
@@ -11,13 +15,13 @@ type Action = { readonly atMs: number; readonly order: number; act: (() => void)
 export class World {
   readonly seed: number;
   /** A binary min-heap, ordered by time and then by insertion. */
-  readonly #heap: Action[] = [];
+  readonly #actionHeap: ScheduledAction[] = [];
   #nowMs = 0;
-  #order = 0;
+  #nextSequenceNumber = 0;
   /** The number of actions run so far. */
-  happened = 0;
-  #listener: ((line: string) => void) | null = null;
-  #digest = 0;
+  actionCount = 0;
+  #traceListener: ((line: string) => void) | null = null;
+  #fingerprintHash = 0;
 
   constructor(seed: number) {
     this.seed = seed;
@@ -29,7 +33,7 @@ export class World {
   }
 
   /** Returns a separate PRNG for the named component, so that its draws do not affect any other. */
-  prng(component: string): Prng {
+  createPrng(component: string): Prng {
     let hash = this.seed >>> 0;
     for (let i = 0; i < component.length; i++) {
       hash = Math.imul(hash ^ component.charCodeAt(i), 0x01000193) >>> 0;
@@ -38,12 +42,16 @@ export class World {
     return createPrng(hash);
   }
 
-  at(atMs: number, act: () => void): Timer {
-    const action: Action = { atMs: Math.max(atMs, this.#nowMs), order: this.#order++, act };
+  at(atMs: number, run: () => void): Timer {
+    const action: ScheduledAction = {
+      atMs: Math.max(atMs, this.#nowMs),
+      sequenceNumber: this.#nextSequenceNumber++,
+      run,
+    };
     this.#push(action);
     return {
       cancel: () => {
-        action.act = null;
+        action.run = null;
       },
     };
   }
@@ -57,42 +65,42 @@ export class World {
     for (;;) {
       const next = this.#pop();
       if (next === undefined) return false;
-      if (next.act === null) continue;
+      if (next.run === null) continue;
       assert(next.atMs >= this.#nowMs, 'simulated time must not go back');
       this.#nowMs = next.atMs;
-      this.happened++;
-      next.act();
+      this.actionCount++;
+      next.run();
       return true;
     }
   }
 
   /** Sets the listener that receives the trace, one line per event. */
-  listen(listener: (line: string) => void): void {
-    this.#listener = listener;
+  setTraceListener(listener: (line: string) => void): void {
+    this.#traceListener = listener;
   }
 
   /** Writes a trace line. `text` is called only if there is a listener. */
-  say(text: () => string): void {
-    if (this.#listener === null) return;
-    this.#listener(`${this.#nowMs.toFixed(2).padStart(10)} ${text()}`);
+  trace(text: () => string): void {
+    if (this.#traceListener === null) return;
+    this.#traceListener(`${this.#nowMs.toFixed(2).padStart(10)} ${text()}`);
   }
 
   /** Mixes a value into the fingerprint, which must be identical for two runs of one seed. */
-  mark(value: number): void {
-    this.#digest = Math.imul(this.#digest ^ value, 0x01000193) >>> 0;
+  mixIntoFingerprint(value: number): void {
+    this.#fingerprintHash = Math.imul(this.#fingerprintHash ^ value, 0x01000193) >>> 0;
   }
 
   /** A hash that identifies the course of the run. */
   get fingerprint(): string {
-    return `${this.happened}-${this.#digest.toString(16)}`;
+    return `${this.actionCount}-${this.#fingerprintHash.toString(16)}`;
   }
 
-  #push(action: Action): void {
-    const heap = this.#heap;
+  #push(action: ScheduledAction): void {
+    const heap = this.#actionHeap;
     let at = heap.push(action) - 1;
     while (at > 0) {
       const parentIndex = (at - 1) >> 1;
-      const parent = heap[parentIndex] as Action;
+      const parent = heap[parentIndex] as ScheduledAction;
       if (!earlier(action, parent)) break;
       heap[at] = parent;
       at = parentIndex;
@@ -100,8 +108,8 @@ export class World {
     heap[at] = action;
   }
 
-  #pop(): Action | undefined {
-    const heap = this.#heap;
+  #pop(): ScheduledAction | undefined {
+    const heap = this.#actionHeap;
     const first = heap[0];
     const last = heap.pop();
     if (first === undefined || last === undefined || heap.length === 0) return first;
@@ -110,8 +118,8 @@ export class World {
       let childIndex = 2 * at + 1;
       if (childIndex >= heap.length) break;
       const right = heap[childIndex + 1];
-      if (right !== undefined && earlier(right, heap[childIndex] as Action)) childIndex++;
-      const child = heap[childIndex] as Action;
+      if (right !== undefined && earlier(right, heap[childIndex] as ScheduledAction)) childIndex++;
+      const child = heap[childIndex] as ScheduledAction;
       if (!earlier(child, last)) break;
       heap[at] = child;
       at = childIndex;
@@ -121,5 +129,5 @@ export class World {
   }
 }
 
-const earlier = (a: Action, b: Action): boolean =>
-  a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order);
+const earlier = (a: ScheduledAction, b: ScheduledAction): boolean =>
+  a.atMs < b.atMs || (a.atMs === b.atMs && a.sequenceNumber < b.sequenceNumber);

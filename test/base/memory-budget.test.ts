@@ -24,7 +24,7 @@ test('a tiny process can still accept the largest value and frame', () => {
   const budget = memoryBudget({ heapBytes: 16 * mib, processBytes: 64 * mib });
   expect(budget.quotaBytes).toBeGreaterThan(limits.valueBytesMax);
   expect(budget.uncommittedBytes).toBeGreaterThan(2 * limits.valueBytesMax);
-  expect(budget.unfinishedBytes).toBeGreaterThan(limits.frameBytesMax);
+  expect(budget.partialMessageBytes).toBeGreaterThan(limits.frameBytesMax);
   expect(budget.logKeptBytes).toBeLessThan(budget.snapshotEveryBytes);
 });
 
@@ -33,6 +33,6 @@ test('without a memory limit the fixed limits apply', () => {
     quotaBytes: Infinity,
     historyBytes: limits.historyBytesMax,
     snapshotEveryBytes: limits.snapshotEveryBytes,
-    connections: limits.connectionsMax,
+    connectionsMax: limits.connectionsMax,
   });
 });

@@ -18,7 +18,7 @@ test('matches a reference model across chunk boundaries', () => {
           expect(ring.shift()).toBe(expected.get(oldest));
           expected.delete(oldest);
         }
-        expect(ring.first).toBe(oldest);
+        expect(ring.firstIndex).toBe(oldest);
         for (const at of [oldest - 1, oldest, Math.floor((oldest + next) / 2), next - 1, next]) {
           expect(ring.at(at)).toBe(expected.get(at) ?? null);
         }
@@ -30,14 +30,14 @@ test('matches a reference model across chunk boundaries', () => {
 
 test('clears single items and can be empty', () => {
   const ring = new Ring<string>(5);
-  expect([ring.first, ring.end, ring.at(5)]).toEqual([5, 5, null]);
+  expect([ring.firstIndex, ring.endIndex, ring.at(5)]).toEqual([5, 5, null]);
   for (let i = 5; i < 3000; i++) ring.push(`${i}`);
-  for (let i = 5; i < 3000; i += 2) ring.clear(i);
-  expect([ring.at(1035), ring.at(1036), ring.end]).toEqual([null, '1036', 3000]);
+  for (let i = 5; i < 3000; i += 2) ring.clearAt(i);
+  expect([ring.at(1035), ring.at(1036), ring.endIndex]).toEqual([null, '1036', 3000]);
   for (let i = 5; i < 3000; i++) expect(ring.shift()).toBe(i % 2 === 1 ? null : `${i}`);
-  expect([ring.first, ring.end]).toEqual([3000, 3000]);
+  expect([ring.firstIndex, ring.endIndex]).toEqual([3000, 3000]);
   expect(() => ring.shift()).toThrow('an empty ring');
-  expect(() => ring.clear(3000)).toThrow('outside the ring');
+  expect(() => ring.clearAt(3000)).toThrow('outside the ring');
   ring.push('again');
   expect(ring.at(3000)).toBe('again');
 });

@@ -6,10 +6,10 @@ const hourMs = 3_600_000;
 function machine() {
   const clocks = { steady: 500, wall: 1_800_000_000_000, boot: 7_000_004 };
   const now = createSuspendAwareClock({
-    steadyMs: () => clocks.steady,
+    monotonicMs: () => clocks.steady,
     wallMs: () => Math.floor(clocks.wall),
     // The boot clock has a resolution of 10 ms.
-    bootSeconds: () => Math.floor(clocks.boot / 10) / 100,
+    uptimeSeconds: () => Math.floor(clocks.boot / 10) / 100,
   });
   const began = now() - clocks.boot;
   /** Advances the clocks and returns how far the tested clock is ahead of the true time. */

@@ -10,7 +10,7 @@ function reports(count, bytes, everyMs, endsMessage = false) {
   const meter = new TransferMeter(() => nowMs);
   return Array.from({ length: count }, () => {
     nowMs += everyMs;
-    return meter.received(bytes, endsMessage);
+    return meter.recordChunk(bytes, endsMessage);
   }).filter(Boolean).length;
 }
 
@@ -55,11 +55,11 @@ test('both ends of a WebSocket see the progress of a message, and pings are not 
   let pending = null;
   const seen = new Set();
   const now = () => (nowMs += 100);
-  observeProgress(sender, response.socket, { now, progress: (way) => seen.add(`sender ${way}`) });
+  observeProgress(sender, response.socket, { now, onProgress: (way) => seen.add(`sender ${way}`) });
   observeProgress(receiver, request.socket, {
     now,
-    progress: (way) => seen.add(`receiver ${way}`),
-    pending: (bytes) => (pending = bytes),
+    onProgress: (way) => seen.add(`receiver ${way}`),
+    onPendingBytes: (bytes) => (pending = bytes),
   });
   sender.ping();
   await vi.waitFor(() => expect(pending).toBe(0));

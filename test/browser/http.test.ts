@@ -72,7 +72,7 @@ describe.runIf(hasBrowser)('HTTP in a browser', () => {
     const { origin, page } = await otherPage();
     const { port } = new URL(origin);
     const none = { origins: [], hosts: [], webPort: () => null };
-    const refusing = await ServedNode.open({ browsers: none });
+    const refusing = await ServedNode.open({ browserRules: none });
     const at = (served: ServedNode) => `http://127.0.0.1:${served.port}/v1/tree/a`;
     expect(await putAndGet(page, at(refusing))).toEqual([null, null, undefined]);
     // A simple request, such as a form could send, which has no preflight.
@@ -85,7 +85,7 @@ describe.runIf(hasBrowser)('HTTP in a browser', () => {
     expect(status).toContain('TypeError');
     expect(refusing.node.proposed).toEqual([]);
     for (const rules of [{ origins: [origin] }, { webPort: () => Number(port) }]) {
-      const served = await ServedNode.open({ browsers: { ...none, ...rules } });
+      const served = await ServedNode.open({ browserRules: { ...none, ...rules } });
       served.node.found(2);
       expect(await putAndGet(page, at(served))).toEqual([201, 200, expect.any(String)]);
     }

@@ -24,8 +24,8 @@ const remove = (node: FakeNode, at: string) =>
 /** Copies the members from the node's log into its tree, so that slots can refer to them. */
 function withMembers(node: FakeNode): void {
   node.found(2);
-  const { members } = node.status();
-  node.state = { ...node.state, membership: members, membershipInForce: members };
+  const { membership } = node.status();
+  node.state = { ...node.state, membership, membershipInForce: membership };
 }
 
 /** Starts a node with sample files, and opens its web view at `urlPath`. */

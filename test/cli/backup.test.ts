@@ -52,7 +52,7 @@ async function createBackup(
     clock,
     logger: silentLogger,
     wallMs: () => runningCluster.wallFrom + clock.now(),
-    everyMs: 1000,
+    uploadIntervalMs: 1000,
     address: 'a:1',
     onReport: () => {},
   });

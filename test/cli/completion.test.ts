@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { shownSpellings } from '../../src/cli/arguments/flags.ts';
 import { doozer } from '../../src/cli/doozer.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
-import { verbs } from '../../src/cli/subcommands.ts';
+import { allSubcommands } from '../../src/cli/subcommands.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';
 import { FakeTerminal } from './fake-terminal.ts';
@@ -37,8 +37,10 @@ async function complete(line: string, uri = `doozer:?ca=${server.address}`): Pro
 
 describe('completion', () => {
   it('offers every command and option', async () => {
-    expect(await complete('doozer ')).toEqual(verbs.map(({ name }) => name).toSorted());
-    expect(await complete('doozer help ')).toEqual(verbs.map(({ name }) => name).toSorted());
+    expect(await complete('doozer ')).toEqual(allSubcommands.map(({ name }) => name).toSorted());
+    expect(await complete('doozer help ')).toEqual(
+      allSubcommands.map(({ name }) => name).toSorted(),
+    );
     const flags = await complete('doozer --');
     expect(flags).toEqual(['--address', '--boot', '--json', '--help', '--version']);
     const daemonCandidates = await complete('doozerd -');

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { quote, unquote } from '../../src/cli/arguments/quoted.ts';
 import { doozer } from '../../src/cli/doozer.ts';
-import { prettyLine } from '../../src/io/system/logger.ts';
+import { formatPrettyLine } from '../../src/io/system/logger.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
@@ -76,6 +76,6 @@ it('escaped output still parses to the stored value', async () => {
 });
 
 it('a log line on a terminal contains no control characters except its own colours', () => {
-  const line = prettyLine(JSON.stringify({ level: 'info', msg: text, reason: text }));
+  const line = formatPrettyLine(JSON.stringify({ level: 'info', msg: text, reason: text }));
   expect(line.slice(line.indexOf('"'))).not.toMatch(control);
 });

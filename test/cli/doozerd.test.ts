@@ -98,7 +98,7 @@ describe('doozerd', () => {
         silenceMs: 5000,
         listen: '127.0.0.1:8047',
         web: '127.0.0.1:8001',
-        webExplicit: true,
+        isWebAddressExplicit: true,
         attach: ['127.0.0.1:8046'],
         dataDirectory: './local.doozer/127.0.0.1-8047',
       },
@@ -113,8 +113,8 @@ describe('doozerd', () => {
     [['-l', '127.0.0.1:0'], { listen: '127.0.0.1:0' }],
     [['-l', ' ::1\r'], { listen: '[::1]:8046' }],
     [['-w', 'localhost'], { web: 'localhost:8000' }],
-    [['-w', 'false'], { web: null, webExplicit: true }],
-    [['-w', 'true'], { web: null, webExplicit: true }],
+    [['-w', 'false'], { web: null, isWebAddressExplicit: true }],
+    [['-w', 'true'], { web: null, isWebAddressExplicit: true }],
     [['-w', '0'], { web: null }],
     [['-pulse', '.5'], { pulseMs: 500 }],
     [['-audit', '/config/**', '-audit', '/a'], { audit: ['/config/**', '/a'] }],
@@ -284,8 +284,8 @@ describe('doozerd', () => {
       DOOZER_ROSECRET_OLD: 'r',
     };
     const secrets = { rw: 'new, "w" ', ro: 'r', oldRw: 'a,b ', oldRo: 'r' };
-    expect((await run([], env)).options?.secrets).toEqual(secrets);
-    expect((await run([], { DOOZER_RWSECRET_OLD: '' })).options?.secrets).toEqual({
+    expect((await run([], env)).options?.secretCount).toEqual(secrets);
+    expect((await run([], { DOOZER_RWSECRET_OLD: '' })).options?.secretCount).toEqual({
       rw: '',
       ro: '',
     });

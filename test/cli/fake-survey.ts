@@ -62,7 +62,7 @@ export const createSurvey = (...healths: (Health | string)[]) => {
       `n${i}:1`,
       typeof it === 'string'
         ? { kind: 'none', reason: it }
-        : { kind: 'health', health: it, clock: clocks[i] ?? null },
+        : { kind: 'health', health: it, clockOffset: clocks[i] ?? null },
     ]),
   );
   const first = healths.find((it) => typeof it !== 'string') ?? health(0);

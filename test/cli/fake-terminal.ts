@@ -1,18 +1,18 @@
-import type { Child } from '../../src/cli/process/child.ts';
+import type { ChildProgram } from '../../src/cli/process/child.ts';
 import type { TerminatingSignal } from '../../src/cli/process/signals.ts';
 import { ClosedOutput, type Terminal } from '../../src/cli/terminal.ts';
 
 /** A fake program that exits when the test calls `end`. */
-export class FakeChild implements Child {
+export class FakeChild implements ChildProgram {
   readonly identity = null;
-  readonly running = (): readonly number[] => [];
+  readonly listRunningPids = (): readonly number[] => [];
   readonly words: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   readonly signals: string[] = [];
   /** Called with each signal. */
   onSignal: (name: string) => void = () => undefined;
   end: (status: number) => void = () => undefined;
-  readonly ended = new Promise<number>((resolve) => {
+  readonly exitStatus = new Promise<number>((resolve) => {
     this.end = resolve;
   });
 
@@ -21,12 +21,12 @@ export class FakeChild implements Child {
     this.env = env;
   }
 
-  readonly signal = (name: NodeJS.Signals): void => {
+  readonly sendSignal = (name: NodeJS.Signals): void => {
     this.signals.push(name);
     this.onSignal(name);
   };
-  readonly forward = this.signal;
-  readonly close = (): void => undefined;
+  readonly forwardSignal = this.sendSignal;
+  readonly stopHelpers = (): void => undefined;
 }
 
 /** A fake terminal that records output and lets tests send input and signals. */
@@ -38,13 +38,13 @@ export class FakeTerminal implements Terminal {
   readonly errorMessages: string[] = [];
   readonly #interruption = new AbortController();
   /** Set this to `undefined` to simulate standard error being a file or pipe. */
-  showLine: Terminal['showLine'] = () => undefined;
+  showProgressLine: Terminal['showProgressLine'] = () => undefined;
   /** Simulates a closed standard output. */
   closed = false;
   inputsRead = 0;
   readonly children: FakeChild[] = [];
   #signalHandler: ((signal: TerminatingSignal) => void) | null = null;
-  /** If set, `start` throws this error. */
+  /** If set, `startProgram` throws this error. */
   startFailure: Error | null = null;
 
   constructor(input: string | Uint8Array = '', env: Record<string, string | undefined> = {}) {
@@ -87,7 +87,10 @@ export class FakeTerminal implements Terminal {
     };
   };
 
-  readonly start = async (words: readonly string[], env: Readonly<Record<string, string>>) => {
+  readonly startProgram = async (
+    words: readonly string[],
+    env: Readonly<Record<string, string>>,
+  ) => {
     if (this.startFailure !== null) throw this.startFailure;
     const child = new FakeChild(words, env);
     this.children.push(child);
@@ -95,7 +98,7 @@ export class FakeTerminal implements Terminal {
   };
 
   /** Replace this to simulate an editor. */
-  edit: Terminal['edit'] = async () => 0;
+  runEditor: Terminal['runEditor'] = async () => 0;
 
   /** Simulates a signal to the process. */
   receive(signal: TerminatingSignal): void {

@@ -6,7 +6,7 @@ import { usedFlags } from '../../src/cli/arguments/command-line.ts';
 import { shownSpellings } from '../../src/cli/arguments/flags.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
 import { status } from '../../src/cli/output/cli-error.ts';
-import { verbs } from '../../src/cli/subcommands.ts';
+import { allSubcommands } from '../../src/cli/subcommands.ts';
 import { releaseVersion } from '../../src/cli/version.ts';
 import { folder, pages } from '../../tools/man/pages.ts';
 import { body, escapeRoff } from '../../tools/man/roff.ts';
@@ -40,12 +40,12 @@ describe('the man pages', () => {
 
   it('doozer(1) documents every command, option and exit status', () => {
     const page = plain(read('doozer.1'));
-    for (const verb of verbs) {
+    for (const verb of allSubcommands) {
       expect(page).toContain(`.SS ${verb.name}`);
       const [first = ''] = verb.help.split('\n\n');
       expect(page).toContain(plain(first.replaceAll(/^ +/gm, '')).slice(0, 60));
     }
-    for (const flag of verbs.flatMap(usedFlags))
+    for (const flag of allSubcommands.flatMap(usedFlags))
       expect(page).toContain(`.TP ${shownSpellings(flag).join(', ')} `);
     for (const n of new Set(Object.values(status))) expect(page).toContain(`.TP ${n} `);
   });

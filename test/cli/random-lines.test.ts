@@ -63,8 +63,8 @@ class Tally {
 
 /** A terminal whose programs exit immediately or at the first signal. */
 class ShortTerminal extends FakeTerminal {
-  override readonly start: FakeTerminal['start'] = async (words, env) => {
-    const child = await new FakeTerminal().start(words, env);
+  override readonly startProgram: FakeTerminal['startProgram'] = async (words, env) => {
+    const child = await new FakeTerminal().startProgram(words, env);
     child.onSignal = () => child.end(130);
     if (words[0] === 'true') child.end(0);
     return child;

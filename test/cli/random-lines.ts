@@ -4,7 +4,7 @@ import type { Flag } from '../../src/cli/arguments/flags.ts';
 import { dataDirectoryCommands } from '../../src/cli/doozerd/doozerd-data-directory.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
 import type { Subcommand } from '../../src/cli/subcommand.ts';
-import { verbs } from '../../src/cli/subcommands.ts';
+import { allSubcommands } from '../../src/cli/subcommands.ts';
 
 /** Arbitrary argument text, as a typo, a broken script or an attacker might produce. */
 const anything = fc.oneof(
@@ -74,7 +74,7 @@ const uriArbitrary = (uri: string) =>
 /** Generates a loopback or invalid listen address for a gateway. */
 const listenAddressArbitrary = fc.constantFrom('127.0.0.1:0', '', '127.0.0.1:99999', 'a:b:c');
 
-type Shape = Pick<Flag, 'name' | 'value'>;
+type Shape = Pick<Flag, 'name' | 'valuePlaceholder'>;
 
 /**
  * Generates a flag in any spelling, usually a valid one. Help and version are rare, because they
@@ -95,7 +95,7 @@ const flagArbitrary = (
       fc.oneof({ weight: 30, arbitrary: fc.constantFrom(' ', '=') }, fc.constant('none')),
     )
     .chain(([flag, dashes, form]) => {
-      const isSwitch = flag.value === null;
+      const isSwitch = flag.valuePlaceholder === null;
       const values = isSwitch ? fc.constantFrom('true', 'F', '1', '0', 'maybe') : valueFor(flag);
       return values.map((value) => {
         const word = `${dashes}${flag.name}`;
@@ -116,11 +116,11 @@ const asArgv = (words: readonly string[]): string[] =>
 export function doozerLines(uri: string): fc.Arbitrary<string[]> {
   const where = uriArbitrary(uri);
   const flagOf = (verb: Subcommand) =>
-    flagArbitrary(usedFlags(verb), ({ value }) => {
-      if (value === 'uri') return where;
-      return value === 'addr' ? listenAddressArbitrary : valueOfKind(value);
+    flagArbitrary(usedFlags(verb), ({ valuePlaceholder }) => {
+      if (valuePlaceholder === 'uri') return where;
+      return valuePlaceholder === 'addr' ? listenAddressArbitrary : valueOfKind(valuePlaceholder);
     });
-  const line = fc.constantFrom(...verbs).chain((verb) => {
+  const line = fc.constantFrom(...allSubcommands).chain((verb) => {
     const flag = flagOf(verb);
     // The default admin port may belong to a real gateway on this machine.
     const admin = verb.flags?.some(({ name }) => name === 'admin') ? ['--admin=127.0.0.1:0'] : [];
@@ -138,7 +138,7 @@ export function doozerLines(uri: string): fc.Arbitrary<string[]> {
 function argumentArbitrary(verb: Subcommand, name: string): fc.Arbitrary<string> {
   const bare = name.replace(/^\[|\.{3}\]?$|\]$/g, '');
   // Avoid the debug level, because the node runs in this process and logs to the test's output.
-  const words = bare === 'level' ? ['error', 'loud'] : verb.words?.[bare];
+  const words = bare === 'level' ? ['error', 'loud'] : verb.choicesByArgument?.[bare];
   const right: Readonly<Record<string, fc.Arbitrary<string>>> = {
     path,
     glob: path,
@@ -150,7 +150,7 @@ function argumentArbitrary(verb: Subcommand, name: string): fc.Arbitrary<string>
     word: fc.oneof(duration, number),
     program: fc.constantFrom('--', 'true'),
     node: fc.constantFrom('nobody', '127.0.0.1:1'),
-    command: fc.constantFrom(...verbs.map((known) => known.name)),
+    command: fc.constantFrom(...allSubcommands.map((known) => known.name)),
     words: fc.constantFrom('doozer', 'doozerd', 'get', '/'),
     client: fc.constantFrom('deploy', 'Web'),
   };
@@ -163,8 +163,10 @@ function argumentArbitrary(verb: Subcommand, name: string): fc.Arbitrary<string>
 export function doozerdLines(directory: string): fc.Arbitrary<string[]> {
   const addresses = '127.0.0.1:0 :8046 h h:1 [::1]:1 h:99999 false a:1,b:2 ,'.split(' ');
   const address = fc.constantFrom(...addresses);
-  const flag = flagArbitrary(doozerdFlagTable, ({ value }) =>
-    value?.startsWith('addr') === true ? fc.oneof(address, anything) : valueOfKind(value),
+  const flag = flagArbitrary(doozerdFlagTable, ({ valuePlaceholder }) =>
+    valuePlaceholder?.startsWith('addr') === true
+      ? fc.oneof(address, anything)
+      : valueOfKind(valuePlaceholder),
   );
   const pathInDirectory = fc
     .constantFrom('x', 'y/z', '.', 'a b')

@@ -19,8 +19,8 @@ describe('reachability reports during a watch', () => {
       },
     };
     const over = new AbortController();
-    const note = (what: unknown): void => void notes.push(String(what));
-    const reporting = reportReachability({ client, note, everyMs: 1 }, over.signal);
+    const printNotice = (what: unknown): void => void notes.push(String(what));
+    const reporting = reportReachability({ client, printNotice, intervalMs: 1 }, over.signal);
     /** Waits for enough checks that a repeated report would have appeared. */
     const waitForChecks = async (): Promise<void> => {
       const then = requestCount;

@@ -3,7 +3,7 @@ import { createPrng } from '../../src/base/index.ts';
 import { AddressBook } from '../../src/client/transport/address-book.ts';
 
 const createBook = (...given: string[]): AddressBook => new AddressBook(given, createPrng(1));
-const sorted = (book: AddressBook): string[] => book.inOrder().sort();
+const sorted = (book: AddressBook): string[] => book.listBestFirst().sort();
 
 describe('AddressBook', () => {
   it('keeps the configured addresses and only the latest member list', () => {
@@ -36,24 +36,24 @@ describe('AddressBook', () => {
     book.setMembers(['a']);
     book.setHints(['b']);
     for (const address of ['a', 'b', 'given']) book.forget(address);
-    expect(book.inOrder()).toEqual(['given']);
+    expect(book.listBestFirst()).toEqual(['given']);
   });
 
   it('orders addresses without failures first, then by oldest failure', () => {
     const book = createBook('a', 'b', 'c');
     for (const address of ['a', 'c', 'a']) book.recordFailure(address);
-    expect(book.inOrder()).toEqual(['b', 'c', 'a']);
+    expect(book.listBestFirst()).toEqual(['b', 'c', 'a']);
     book.recordSuccess('a');
     book.recordFailure('b');
-    expect(book.inOrder()).toEqual(['a', 'c', 'b']);
+    expect(book.listBestFirst()).toEqual(['a', 'c', 'b']);
   });
 
   it('tries a preferred address first, unless its last attempt failed', () => {
     const book = new AddressBook(['a', 'b'], createPrng(1), ['near']);
-    expect(book.inOrder()[0]).toBe('near');
+    expect(book.listBestFirst()[0]).toBe('near');
     book.recordFailure('near');
-    expect(book.inOrder().at(-1)).toBe('near');
+    expect(book.listBestFirst().at(-1)).toBe('near');
     book.recordSuccess('near');
-    expect(book.inOrder()[0]).toBe('near');
+    expect(book.listBestFirst()[0]).toBe('near');
   });
 });

@@ -98,11 +98,15 @@ describe.each([
 
 it('gives up if every step finds only newer files', async () => {
   let steps = 0;
-  const step = async () => {
+  const sendDeleteStep = async () => {
     steps++;
     return { revision: 9, count: 0, kept: 8192, firstKept: '/a/b', next: '/a/c' };
   };
-  const deletion = new TreeDeletion({ isFile: async () => false, step } as any, '/a', null);
+  const deletion = new TreeDeletion(
+    { isFile: async () => false, sendDeleteStep } as any,
+    '/a',
+    null,
+  );
   await expect(deletion.run()).rejects.toMatchObject({ code: 'ERR_OVERLOADED' });
   expect(steps).toBe(limits.deleteTreeIdleStepsMax);
 });

@@ -339,9 +339,15 @@ export class FakeSession {
     const page = {
       entriesMax: limits.pageEntriesMax,
       acceptsEmptyPages: true,
-      isLate: () => false,
+      isPastDeadline: () => false,
     };
-    const read = { view, scope: null, cursors: new CursorCache(1), ageMs: () => ageMs, ...page };
+    const read = {
+      view,
+      scope: null,
+      cursors: new CursorCache(1),
+      getViewAgeMs: () => ageMs,
+      ...page,
+    };
     const reply = finish(scanNativeRead(request, read));
     return reply instanceof ClusterError ? refused(tag, reply) : reply;
   }

@@ -308,12 +308,12 @@ describe('an invalid or cancelled registration', () => {
     const parts = {
       clock: world.clock,
       prng: createPrng(1),
-      keepAlives: { add() {}, forget() {} },
+      keepAlives: { add() {}, remove() {} },
       leases: { async release() {} },
     };
     const instance = validateInstance('web', { address: '10.0.0.5:80' });
     const registered = new ActiveRegistration(world.client(), parts, 'web', instance);
-    const started = registered.startWithin('Cannot register web', AbortSignal.abort());
+    const started = registered.startCancellable('Cannot register web', AbortSignal.abort());
     await expect(started).rejects.toMatchObject({ code: 'ERR_CANCELLED' });
     expect(registered.lost.aborted).toBe(true);
   });

@@ -35,8 +35,8 @@ describe('the retry decision for a rejected attempt', () => {
   ])(
     'with a request number: %s, effect %s, rejection committed %s, earlier attempt may have run %s: %s',
     (...row) => {
-      const [code, effect, decided, mayHaveRun, decision] = row;
-      const refusal = { error: createError(code, effect), decided, mayHaveRun };
+      const [code, effect, isCommitted, mayHaveRun, decision] = row;
+      const refusal = { error: createError(code, effect), isCommitted, mayHaveRun };
       expect(decideRetry(refusal, true)).toBe(decision);
     },
   );
@@ -47,7 +47,7 @@ describe('the retry decision for a rejected attempt', () => {
     ['ERR_MEMBERSHIP_REFUSED', 'none', 'fail'],
     ['ERR_REV_MISMATCH', 'none', 'fail'],
   ])('without a request number: %s, effect %s: %s', (code, effect, decision) => {
-    const refusal = { error: createError(code, effect), decided: false, mayHaveRun: false };
+    const refusal = { error: createError(code, effect), isCommitted: false, mayHaveRun: false };
     expect(decideRetry(refusal, false)).toBe(decision);
   });
 });
@@ -55,34 +55,36 @@ describe('the retry decision for a rejected attempt', () => {
 describe('invariant S3: the request numbers of a session', () => {
   it('increase, stay within the window, and are acknowledged up to the oldest unfinished request', () => {
     const session = new Session(leaseId(7), 3);
-    expect([session.take(), session.take(), session.take()]).toEqual([1, 2, 3]);
+    expect([session.issueNumber(), session.issueNumber(), session.issueNumber()]).toEqual([
+      1, 2, 3,
+    ]);
     expect(session.hasCapacity).toBe(false);
-    session.close(2);
-    session.close(3);
+    session.closeNumber(2);
+    session.closeNumber(3);
     expect(session.hasCapacity).toBe(false);
-    expect(session.inSession(1)).toEqual({ session: 7, seq: 1, ackedBelow: 1 });
-    session.close(1);
-    expect(session.take()).toBe(4);
-    expect(session.inSession(4)).toMatchObject({ ackedBelow: 4 });
+    expect(session.toSessionFields(1)).toEqual({ session: 7, seq: 1, ackedBelow: 1 });
+    session.closeNumber(1);
+    expect(session.issueNumber()).toBe(4);
+    expect(session.toSessionFields(4)).toMatchObject({ ackedBelow: 4 });
   });
 
   it('are not issued until an abandoned number that may still run is acknowledged', () => {
     const session = new Session(leaseId(7), 9);
-    session.take();
-    session.take();
-    session.close(2, true);
+    session.issueNumber();
+    session.issueNumber();
+    session.closeNumber(2, true);
     expect(session.hasCapacity).toBe(false);
-    session.close(1);
-    expect(session.take()).toBe(3);
-    expect(session.inSession(3)).toMatchObject({ ackedBelow: 3 });
+    session.closeNumber(1);
+    expect(session.issueNumber()).toBe(3);
+    expect(session.toSessionFields(3)).toMatchObject({ ackedBelow: 3 });
   });
 
   it('are not issued beyond the window, and cannot be sent after their request has finished', () => {
     const session = new Session(leaseId(7), 1);
-    session.take();
-    expect(() => session.take()).toThrow('of a session must fit in its window');
-    session.close(1);
-    expect(() => session.inSession(1)).toThrow(
+    session.issueNumber();
+    expect(() => session.issueNumber()).toThrow('of a session must fit in its window');
+    session.closeNumber(1);
+    expect(() => session.toSessionFields(1)).toThrow(
       'a request must not be sent after its number was closed',
     );
   });

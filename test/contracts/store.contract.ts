@@ -53,15 +53,15 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
   test('grants a name to exactly one of many concurrent claims', async () => {
     const store = await open();
     const claims = await Promise.all(
-      Array.from({ length: 8 }, (_, i) => store.claim('epoch/1', utf8(`claim ${i}`))),
+      Array.from({ length: 8 }, (_, i) => store.createIfAbsent('epoch/1', utf8(`claim ${i}`))),
     );
     expect(claims.filter((won) => won)).toHaveLength(1);
     const winner = claims.indexOf(true);
     expect(await store.read('epoch/1')).toEqual(utf8(`claim ${winner}`));
     // A caller that lost the response retries its claim.
-    expect(await store.claim('epoch/1', utf8(`claim ${winner}`))).toBe(true);
-    expect(await store.claim('epoch/1', utf8('late'))).toBe(false);
-    expect(await store.claim('epoch/2', utf8('late'))).toBe(true);
+    expect(await store.createIfAbsent('epoch/1', utf8(`claim ${winner}`))).toBe(true);
+    expect(await store.createIfAbsent('epoch/1', utf8('late'))).toBe(false);
+    expect(await store.createIfAbsent('epoch/2', utf8('late'))).toBe(true);
   });
 
   test('passes the check that it supports exclusive claims, which leaves no objects behind', async () => {
@@ -79,10 +79,10 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
     const found = await listObjects(store);
     expect(found.map((object) => object.name)).toEqual(sorted);
     for (const object of found) {
-      expect(object.bytes).toBe(object.name.length);
+      expect(object.sizeBytes).toBe(object.name.length);
       // Some stores round times to whole seconds.
-      expect(object.storedMs).toBeGreaterThan(before - 2000);
-      expect(object.storedMs).toBeLessThan(before + 60_000);
+      expect(object.storedAtMs).toBeGreaterThan(before - 2000);
+      expect(object.storedAtMs).toBeLessThan(before + 60_000);
     }
     expect(await listNames(store, 'b')).toEqual(sorted.filter((name) => name.startsWith('b')));
     expect(await listNames(store, 'b/')).toEqual(['b/x', 'b/y/z']);
@@ -94,7 +94,7 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
   test('lists only the top-level directories', async () => {
     const store = await open();
     for (const name of ['b/x', 'b/y/z', 'a', 'c/d/e', 'B/x']) await store.create(name, utf8(name));
-    expect(await store.folders()).toEqual(['B', 'b', 'c']);
+    expect(await store.listTopDirectories()).toEqual(['B', 'b', 'c']);
   });
 
   test('lists the names that follow a given name, for random sets of names', async () => {

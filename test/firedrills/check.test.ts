@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { check } from '../../firedrills/support/history/check.ts';
 import {
   type ClientEvent,
+  ClientHistory,
   type ClientRequest,
   type ClientResponse,
-  History,
 } from '../../src/sim/history.ts';
 import { Violation } from '../../src/sim/witness.ts';
 
@@ -18,7 +18,7 @@ const unknown: ClientResponse = { kind: 'unknown', code: 'ERR_OUTCOME_UNKNOWN' }
 
 /** A small hand-built history, in which `a` and then `b` were written to one file. */
 class HistoryBuilder {
-  readonly history = new History();
+  readonly history = new ClientHistory();
   readonly changes: ClientEvent[] = [];
 
   constructor() {
@@ -31,7 +31,7 @@ class HistoryBuilder {
   }
 
   record(request: ClientRequest, response: ClientResponse, workload = 'lib-0'): void {
-    this.history.ended(this.history.began(workload, request), response);
+    this.history.recordResponse(this.history.recordRequest(workload, request), response);
   }
 
   final(node = 'a', changes: readonly ClientEvent[] = this.changes) {
@@ -106,9 +106,12 @@ describe('the history checker of the drills', () => {
     late.addChange('set', 'rev mismatch', '/ctl/err');
     expect(late.violatedRule()).toBe('guard');
     const shared = new HistoryBuilder();
-    const [one, other] = ['c', 'd'].map((body) => shared.history.began('lib-0', set(body, 1)));
+    const [one, other] = ['c', 'd'].map((body) =>
+      shared.history.recordRequest('lib-0', set(body, 1)),
+    );
     shared.addChange('set', 'rev mismatch', '/ctl/err');
-    for (const each of [one, other]) if (each !== undefined) shared.history.ended(each, mismatch);
+    for (const each of [one, other])
+      if (each !== undefined) shared.history.recordResponse(each, mismatch);
     expect(shared.violatedRule()).toBe('guard');
   });
 
@@ -120,11 +123,11 @@ describe('the history checker of the drills', () => {
 
   it('requires every watch and every node to report the same history', () => {
     const builder = new HistoryBuilder();
-    const watch = builder.history.watching('watch-0', '/drill/**', 1);
+    const watch = builder.history.recordWatch('watch-0', '/drill/**', 1);
     const [first, second] = builder.changes as [ClientEvent, ClientEvent];
-    builder.history.noted(watch, { kind: 'event', event: first, ceiling: 1 });
+    builder.history.recordWatchItem(watch, { kind: 'event', event: first, ceiling: 1 });
     expect(builder.violatedRule()).toBe('watch');
-    builder.history.noted(watch, { kind: 'event', event: second, ceiling: 2 });
+    builder.history.recordWatchItem(watch, { kind: 'event', event: second, ceiling: 2 });
     expect(builder.violatedRule(builder.final(), builder.final('b'))).toBe(null);
     expect(builder.violatedRule(builder.final(), builder.final('b', [first]))).toBe('revision');
     const forged = builder.final('b', [{ ...first, body: 'x' }, second]);

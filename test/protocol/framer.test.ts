@@ -28,7 +28,7 @@ describe('DoozerFramer', () => {
             at = to;
           }
           expect(seen).toEqual(bodies.map(hexOf));
-          expect(framer.broken).toBeNull();
+          expect(framer.error).toBeNull();
         },
       ),
     );
@@ -51,18 +51,18 @@ describe('DoozerFramer', () => {
     const framer = new DoozerFramer();
     const frames = framer.push(joined([framed(utf8('a')), fromHex('ffffffff'), framed(utf8('b'))]));
     expect(frames).toEqual([utf8('a')]);
-    expect(framer.broken).toBe('Invalid negative frame length -1');
+    expect(framer.error).toBe('Invalid negative frame length -1');
     expect(framer.push(framed(utf8('c')))).toEqual([]);
   });
 
   test('rejects a length above the limit before the body arrives', () => {
     const framer = new DoozerFramer(10);
     expect(framer.push(fromHex('0000000a'))).toEqual([]);
-    expect(framer.broken).toBeNull();
+    expect(framer.error).toBeNull();
     const other = new DoozerFramer(10);
     expect(other.push(fromHex('0000'))).toEqual([]);
     expect(other.push(fromHex('000b'))).toEqual([]);
-    expect(other.broken).toBe('A frame of 11 bytes exceeds the limit of 10');
+    expect(other.error).toBe('A frame of 11 bytes exceeds the limit of 10');
   });
 
   test('accepts a frame of exactly the limit, split across chunks', () => {

@@ -4,10 +4,10 @@ import { Writer } from '../../src/protocol/writer.ts';
 test('an oversized message gets a buffer that fits it, and the shared buffer stays in use', () => {
   const writer = new Writer();
   const write = (length: number, fill: number) => {
-    writer.begin().u8(fill);
-    writer.raw(new Uint8Array(length).fill(fill));
-    writer.raw(new Uint8Array(99).fill(fill));
-    return writer.end();
+    writer.beginMessage().u8(fill);
+    writer.writeBytes(new Uint8Array(length).fill(fill));
+    writer.writeBytes(new Uint8Array(99).fill(fill));
+    return writer.endMessage();
   };
   const lengths = [10, 100_000, 10, 65_000, 1_000_000, 10];
   const messages = lengths.map((length, i) => write(length, i + 1));

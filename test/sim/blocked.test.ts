@@ -2,7 +2,7 @@
 // change.
 import { expect, test } from 'vitest';
 import type { Membership } from '../../src/base/index.ts';
-import { isBlockedByChange } from '../../src/sim/blocked.ts';
+import { isBlockedByMembershipChange } from '../../src/sim/blocked.ts';
 import type { Machine } from '../../src/sim/machine.ts';
 import { id, members } from './checkers-support.ts';
 
@@ -31,15 +31,17 @@ test('reports that elections are blocked when a node with a newer log does not k
     machine('E', [55, 3], joint),
     machine('C', [55, 4], before),
   ];
-  expect(isBlockedByChange(core)).toBe(true);
+  expect(isBlockedByMembershipChange(core)).toBe(true);
 });
 
 test('reports that elections are not blocked if a node can win with the joint membership or with a newer log', () => {
   const behind = machine('C', [50, 3], before);
   const promoted = machine('E', [55, 3], joint);
-  expect(isBlockedByChange([machine('A', [40, 3], before), promoted, behind])).toBe(false);
+  expect(isBlockedByMembershipChange([machine('A', [40, 3], before), promoted, behind])).toBe(
+    false,
+  );
   const newer = machine('A', [56, 4], before);
-  expect(isBlockedByChange([newer, promoted, machine('C', [55, 4], before)])).toBe(false);
+  expect(isBlockedByMembershipChange([newer, promoted, machine('C', [55, 4], before)])).toBe(false);
 });
 
 test('lets a voter of the last committed membership campaign although a later one excludes it', () => {
@@ -49,20 +51,22 @@ test('lets a voter of the last committed membership campaign although a later on
     machine('B', [50, 3], before),
     machine('E', [50, 3], before),
   ];
-  expect(isBlockedByChange(core)).toBe(false);
+  expect(isBlockedByMembershipChange(core)).toBe(false);
 });
 
 test('reports that elections are not blocked when no membership change is in progress, even if voters are missing', () => {
-  expect(isBlockedByChange([machine('A', [40, 3], before)])).toBe(false);
+  expect(isBlockedByMembershipChange([machine('A', [40, 3], before)])).toBe(false);
 });
 
 test('after a rollback made voters forget a membership change, reports that elections are blocked only if one of them suspects data loss', () => {
   const intact = machine('B', [77, 3], before);
   const suspectVoter = machine('E', [77, 3], before, before, { index: 130, term: 3 });
   const newer = machine('F', [130, 3], members('BEC', { learners: 'F' }));
-  expect(isBlockedByChange([intact, suspectVoter, newer], true)).toBe(true);
-  expect(isBlockedByChange([intact, machine('E', [77, 3], before), newer], true)).toBe(false);
-  expect(isBlockedByChange([intact, suspectVoter, machine('A', [70, 3], before)], true)).toBe(
+  expect(isBlockedByMembershipChange([intact, suspectVoter, newer], true)).toBe(true);
+  expect(isBlockedByMembershipChange([intact, machine('E', [77, 3], before), newer], true)).toBe(
     false,
   );
+  expect(
+    isBlockedByMembershipChange([intact, suspectVoter, machine('A', [70, 3], before)], true),
+  ).toBe(false);
 });

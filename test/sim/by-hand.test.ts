@@ -11,5 +11,5 @@ test('a sole voter continues from an outdated copy of its data directory, and th
   scripted.putBack('A', copy);
   scripted.start('A');
   expect([await scripted.read('before'), await scripted.read('after')]).toEqual(['before', null]);
-  expect(scripted.cluster.oldCopies.loss).toMatch('no peer could detect');
+  expect(scripted.cluster.rollbackChecker.permanentLossReason).toMatch('no peer could detect');
 });

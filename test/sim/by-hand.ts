@@ -7,7 +7,7 @@ import { type OldCopy, SimCluster } from '../../src/sim/cluster.ts';
 import type { Machine } from '../../src/sim/machine.ts';
 import { calmSettings } from '../../src/sim/net/network.ts';
 import { drawPlan, type RunShape } from '../../src/sim/plan.ts';
-import { steady } from '../../src/sim/process.ts';
+import { steadyPace } from '../../src/sim/process.ts';
 import { Stage } from './stage.ts';
 
 export class ScriptedCluster extends Stage {
@@ -24,7 +24,7 @@ export class ScriptedCluster extends Stage {
       smallLogs: false,
       net: calmSettings,
       disks: plan.shape.disks.map(() => ({ slowMs: 0, tailMs: 0 })),
-      paces: plan.shape.paces.map(() => steady),
+      paces: plan.shape.paces.map(() => steadyPace),
       bad: null,
     };
     const calm = {
@@ -66,7 +66,7 @@ export class ScriptedCluster extends Stage {
   }
 
   get client(): Client {
-    return this.cluster.operator;
+    return this.cluster.operatorClient;
   }
 
   machine(name: string): Machine {
@@ -76,7 +76,7 @@ export class ScriptedCluster extends Stage {
   }
 
   protected override step(): boolean {
-    this.cluster.observe();
+    this.cluster.reportStateChanges();
     if (this.#failure !== null) throw this.#failure;
     return super.step();
   }
@@ -96,17 +96,17 @@ export class ScriptedCluster extends Stage {
   /** Starts a machine. By default it gets the addresses of all others as `-a`. */
   start(name: string, attach?: readonly string[]): void {
     const machine = this.machine(name);
-    machine.start(attach ?? this.cluster.others(machine));
+    machine.start(attach ?? this.cluster.getOtherAddresses(machine));
   }
 
   /** Copies a machine's data directory, even while its node is running. */
   copy(name: string): OldCopy {
-    return this.cluster.copy(this.machine(name));
+    return this.cluster.copyDataDirectory(this.machine(name));
   }
 
   /** Replaces the machine's data directory with the copy. */
   putBack(name: string, copy: OldCopy): void {
-    this.cluster.putBack(this.machine(name), copy);
+    this.cluster.restoreOldCopy(this.machine(name), copy);
   }
 
   /** Blocks all traffic between two groups of machines. */
@@ -137,7 +137,7 @@ export class ScriptedCluster extends Stage {
   async remove(name: string): Promise<void> {
     const id = this.id(name);
     const isMember = (): boolean =>
-      this.cluster.leader()?.node?.status().raft.membership.addresses.has(id) ?? true;
+      this.cluster.findLeader()?.node?.status().raft.membership.addresses.has(id) ?? true;
     while (isMember()) {
       await this.done(this.client.changeMembership({ kind: 'remove', id }, null)).catch(() => {});
     }
@@ -146,7 +146,7 @@ export class ScriptedCluster extends Stage {
   // Queries
 
   get leader(): string | null {
-    return this.cluster.leader()?.name ?? null;
+    return this.cluster.findLeader()?.name ?? null;
   }
 
   async read(prefix: string, i = 0): Promise<string | null> {
@@ -163,9 +163,11 @@ export class ScriptedCluster extends Stage {
 
   /** Returns true if the machine is up and is a voter in the leader's non-joint membership. */
   votes(name: string): boolean {
-    const { id, isUp } = this.machine(name);
-    const membership = this.cluster.leader()?.node?.status().raft.membership;
-    return isUp && id !== null && membership?.outgoing === null && membership.voters.includes(id);
+    const { nodeId, isUp } = this.machine(name);
+    const membership = this.cluster.findLeader()?.node?.status().raft.membership;
+    return (
+      isUp && nodeId !== null && membership?.outgoing === null && membership.voters.includes(nodeId)
+    );
   }
 
   /** Returns true if there is a leader and all running nodes have the same applied index. */

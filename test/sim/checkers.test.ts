@@ -21,14 +21,14 @@ import { LeaseChecker } from '../../src/sim/checkers/leases.ts';
 import { MembershipChecker } from '../../src/sim/checkers/membership.ts';
 import { ReferenceModel } from '../../src/sim/checkers/naive/model.ts';
 import { NaiveTree } from '../../src/sim/checkers/naive/tree.ts';
-import { NodeLog } from '../../src/sim/checkers/node-log.ts';
+import { NodeModel } from '../../src/sim/checkers/node-log.ts';
 import { OutcomeChecker } from '../../src/sim/checkers/outcomes.ts';
 import { ReadChecker } from '../../src/sim/checkers/reads.ts';
 import { SeenEntries } from '../../src/sim/checkers/seen-entries.ts';
 import { StartHistory } from '../../src/sim/checkers/start-history.ts';
 import { StateChecker } from '../../src/sim/checkers/states.ts';
 import { WriteChecker } from '../../src/sim/checkers/writes.ts';
-import { History } from '../../src/sim/history.ts';
+import { ClientHistory } from '../../src/sim/history.ts';
 import { envelopeOf } from '../support/envelope.ts';
 import { expectViolation, id, members } from './checkers-support.ts';
 
@@ -39,10 +39,15 @@ test('bounds: detects a membership with too many voters', () => {
   const first = (voters: string): void => {
     const at = { index: logIndex(1), term: term(voters.length), time: noTime };
     const entry = { ...at, kind: 'membership', membership: members(voters) } as const;
-    const { made } = entries.add(entry, entries.root, 'A');
-    const rules = { minVoters: 1, operatorShrinks: no, wasCopied: no, isAlwaysReachable: no };
-    const node = new NodeLog(id('A'), 1, entries.root);
-    new MembershipChecker(new ClusterModel(), createCounts(), rules).appended(node, made);
+    const { seenEntry } = entries.add(entry, entries.sentinel, 'A');
+    const rules = {
+      minVoters: 1,
+      hasOperatorShrunkCluster: no,
+      wasRolledBack: no,
+      isAlwaysReachable: no,
+    };
+    const node = new NodeModel(id('A'), 1, entries.sentinel);
+    new MembershipChecker(new ClusterModel(), createCounts(), rules).onAppended(node, seenEntry);
   };
   first('ABC');
   expectViolation('bounds', () => first('ABCDEFGHIJKLMNOP'));
@@ -50,9 +55,9 @@ test('bounds: detects a membership with too many voters', () => {
 
 test('lineage: detects the bootstrap of a second cluster', () => {
   const states = new StateChecker();
-  const { root } = new SeenEntries();
+  const { sentinel } = new SeenEntries();
   const start = (node: string, cluster: string) =>
-    states.started(new NodeLog(id(node), 1, root), {
+    states.onStarted(new NodeModel(id(node), 1, sentinel), {
       ...emptyTree(),
       lineage: { clusterId: clusterId(cluster.repeat(16)), epoch: 1, epochId: '' },
     });
@@ -70,11 +75,11 @@ test('logMatching: detects different payloads or predecessors at the same index 
     kind: 'command',
     bytes: utf8(text),
   });
-  const { made } = entries.add(entry(1, 1, 'x'), entries.root, 'A');
-  entries.add(entry(1, 1, 'x'), entries.root, 'B');
-  expectViolation('logMatching', () => entries.add(entry(1, 1, 'y'), entries.root, 'B'));
-  const other = entries.add(entry(1, 2, 'z'), entries.root, 'B').made;
-  entries.add(entry(2, 2, 'w'), made, 'A');
+  const { seenEntry } = entries.add(entry(1, 1, 'x'), entries.sentinel, 'A');
+  entries.add(entry(1, 1, 'x'), entries.sentinel, 'B');
+  expectViolation('logMatching', () => entries.add(entry(1, 1, 'y'), entries.sentinel, 'B'));
+  const other = entries.add(entry(1, 2, 'z'), entries.sentinel, 'B').seenEntry;
+  entries.add(entry(2, 2, 'w'), seenEntry, 'A');
   expectViolation('logMatching', () => entries.add(entry(2, 2, 'w'), other, 'B'));
 });
 
@@ -86,29 +91,29 @@ test('feed: detects gaps, uncommitted entries and rejected positions', () => {
     kind: 'noop',
   });
   const entries = new SeenEntries();
-  const first = entries.add(at(1), entries.root, 'A').made;
-  const second = entries.add(at(2), first, 'A').made;
+  const first = entries.add(at(1), entries.sentinel, 'A').seenEntry;
+  const second = entries.add(at(2), first, 'A').seenEntry;
   const copies = new FeedChecker(createCounts());
-  copies.take({ index: 0, term: 0 }, [at(1), at(2)]);
-  copies.check([entries.root, first, second]);
-  expectViolation('feed', () => copies.take({ index: 0, term: 0 }, [at(2)]));
-  expectViolation('feed', () => copies.refused({ index: 1, term: 1 }));
-  copies.take(first, [at(2, 3)]);
-  expectViolation('feed', () => copies.check([entries.root, first, second]));
+  copies.recordServed({ index: 0, term: 0 }, [at(1), at(2)]);
+  copies.check([entries.sentinel, first, second]);
+  expectViolation('feed', () => copies.recordServed({ index: 0, term: 0 }, [at(2)]));
+  expectViolation('feed', () => copies.onPositionRejected({ index: 1, term: 1 }));
+  copies.recordServed(first, [at(2, 3)]);
+  expectViolation('feed', () => copies.check([entries.sentinel, first, second]));
 });
 
 test('lock: detects overlapping holders and decreasing tokens', () => {
   /** Ann acquires the lock at 200, and her lease lasts until 1,100. */
-  const twoHolds = (fromMs: number, token: number, releasedMs: number | null) => {
-    const history = new History();
-    const sign = () => ({ sentMs: 100, holdsMs: 1000 });
-    const holder = { workload: 'ann', lease: 5, lengthMs: 1000, sign };
+  const twoHolds = (acquiredAtMs: number, fencingToken: number, releasedAtMs: number | null) => {
+    const history = new ClientHistory();
+    const getLastRenewal = () => ({ sentAtMs: 100, validForMs: 1000 });
+    const holder = { workload: 'ann', lease: 5, lengthMs: 1000, getLastRenewal };
     const lock = { path: '/lock', holder };
-    history.holds.push(
-      { ...lock, workload: 'ann', token: 10, fromMs: 200, releasedMs },
-      { ...lock, workload: 'bob', token, fromMs, releasedMs: null },
+    history.lockHolds.push(
+      { ...lock, workload: 'ann', fencingToken: 10, acquiredAtMs: 200, releasedAtMs },
+      { ...lock, workload: 'bob', fencingToken, acquiredAtMs, releasedAtMs: null },
     );
-    new LeaseChecker(history, createCounts(), () => ({ fastest: 1, aheadMs: 0 })).check();
+    new LeaseChecker(history, createCounts(), () => ({ fastestRate: 1, aheadMs: 0 })).check();
   };
   twoHolds(1100, 11, null);
   twoHolds(1000, 11, 990);
@@ -118,16 +123,16 @@ test('lock: detects overlapping holders and decreasing tokens', () => {
 
 test('outcome: allows an unknown outcome in a session only if the session was lost or the client gave up', () => {
   const checkResponse = (code: 'ERR_OUTCOME_UNKNOWN' | 'ERR_SESSION_LOST', hasSession = true) => {
-    const history = new History();
+    const history = new ClientHistory();
     const request = { kind: 'set', path: '/a', body: 'one', guard: -1 } as const;
-    history.ended(history.began('ann', request), { kind: 'unknown', code });
+    history.recordResponse(history.recordRequest('ann', request), { kind: 'unknown', code });
     const tree = new NaiveTree();
     new OutcomeChecker({
       history,
       tree,
       counts: createCounts(),
-      writes: new WriteChecker({ history, tree, isShared: no }),
-      endOfRange: (at) => at,
+      writeChecker: new WriteChecker({ history, tree, isWrittenExternally: no }),
+      getEntryEndRevision: (at) => at,
       mayBeStale: no,
       hasMonotonicRevisions: no,
       hasSession: () => hasSession,
@@ -141,13 +146,13 @@ test('outcome: allows an unknown outcome in a session only if the session was lo
 test('follower: detects a skipped revision in a sequence of waits', () => {
   const tree = new NaiveTree();
   for (const name of ['a', 'b']) tree.set(path(`/${name}`), utf8(name), 0);
-  const reads = new ReadChecker({ tree, endOfRange: (at) => at, mayBeStale: () => false });
-  const history = new History();
-  history.ceiling = 2;
+  const reads = new ReadChecker({ tree, getEntryEndRevision: (at) => at, mayBeStale: () => false });
+  const history = new ClientHistory();
+  history.highestAppliedRevision = 2;
   const checkResponse = (from: number) => {
-    const operation = history.began('bob', { kind: 'wait', glob: '/**', from });
+    const operation = history.recordRequest('bob', { kind: 'wait', glob: '/**', from });
     const event = { kind: 'set', path: '/b', body: 'b', revision: 2 } as const;
-    history.ended(operation, { kind: 'event', event });
+    history.recordResponse(operation, { kind: 'event', event });
     return reads.linearize(operation, 0);
   };
   expect(checkResponse(2)).toBe(2);
@@ -157,8 +162,8 @@ test('follower: detects a skipped revision in a sequence of waits', () => {
 test('counter: detects a wrong sum', () => {
   const counted = (value: number) => {
     const counts = createCounts();
-    const writes = { ran: () => {} };
-    const events = new EventTable();
+    const writeChecker = { recordExecuted: () => {} };
+    const eventTable = new EventTable();
     const command = { kind: 'count', path: path('/n'), delta: 5, guard: -1 } as const;
     const event = {
       kind: 'set',
@@ -169,17 +174,17 @@ test('counter: detects a wrong sum', () => {
     } as const;
     new CommandChecker({
       counts,
-      events,
-      writes,
-      book: new ReferenceModel(),
-      views: new Map(),
-    }).take({
+      eventTable,
+      writeChecker,
+      referenceModel: new ReferenceModel(),
+      finalStatesByNode: new Map(),
+    }).checkEntry({
       index: 1,
       term: 1,
       envelope: envelopeOf(command),
       reply: { kind: 'counted', value, revision: revision(1) },
-      before: 0,
-      after: 1,
+      revisionBefore: 0,
+      revisionAfter: 1,
       events: [{ ...event, revision: revision(1) }],
     });
   };
@@ -195,19 +200,19 @@ test('oldCopy: does not expect a peer to detect an outdated data directory befor
       () => 0,
     );
     const [a, b] = [id('A'), id('B')];
-    const createInstanceId = (boot: number, openedMs: number) => ({
+    const createInstanceId = (boot: number, openedAtMs: number) => ({
       node: a,
       boot: bootNumber(boot),
-      on: 'A',
-      openedMs,
+      machineName: 'A',
+      openedAtMs,
     });
-    starts.started(createInstanceId(1, 1));
-    for (nowMs of heardMs) starts.heard(b, a);
+    starts.onStarted(createInstanceId(1, 1));
+    for (nowMs of heardMs) starts.onReceive(b, a);
     starts.recordCopy('A', a, 0);
     const onCopy = createInstanceId(1, 20);
-    starts.started(onCopy);
-    starts.met(onCopy, b);
-    return starts.findDetector(onCopy);
+    starts.onStarted(onCopy);
+    starts.onPeerStartsReceived(onCopy, b);
+    return starts.findPeerDetectingRollback(onCopy);
   };
   expect(findDetector(2)).toBe(null);
   expect(findDetector(2, 3)).toBe(id('B'));

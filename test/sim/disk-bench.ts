@@ -1,7 +1,7 @@
 // A simulated disk with one process at a time, for tests that issue operations one by one.
 import { decodeUtf8, must, utf8 } from '../../src/base/index.ts';
 import type { Disk, DiskFile } from '../../src/io/interfaces/index.ts';
-import { eachFile } from '../../src/sim/disk/directory-tree.ts';
+import { forEachFile } from '../../src/sim/disk/directory-tree.ts';
 import { SimDisk } from '../../src/sim/disk/disk.ts';
 import { FileImage } from '../../src/sim/disk/image.ts';
 import { MountedDisk } from '../../src/sim/disk/mounted.ts';
@@ -47,7 +47,7 @@ export class DiskBench extends Stage {
 
   kill(): void {
     this.user.end();
-    this.sim.processEnded();
+    this.sim.onProcessEnded();
     this.#restartProcess();
   }
 
@@ -58,7 +58,7 @@ export class DiskBench extends Stage {
 
   /** Returns the contents that a process would read, or `null` if the file does not exist. */
   peek(path: string): Uint8Array | null {
-    const file = this.sim.names.find(path);
+    const file = this.sim.directoryTree.find(path);
     return file instanceof FileImage ? file.read(0, file.size) : null;
   }
 
@@ -69,7 +69,7 @@ export class DiskBench extends Stage {
 
   paths(): string[] {
     const paths: string[] = [];
-    eachFile(this.sim.names.root, (path) => paths.push(path));
+    forEachFile(this.sim.directoryTree.root, (path) => paths.push(path));
     return paths;
   }
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { must } from '../../src/base/index.ts';
-import { flipBit, loseName, truncateSnapshot } from '../../src/sim/disk/damage.ts';
+import { flipBit, loseDirectoryEntry, truncateSnapshot } from '../../src/sim/disk/damage.ts';
 import { DiskBench, filled, sector } from './disk-bench.ts';
 
 describe('damage to durable data', () => {
@@ -43,7 +43,7 @@ describe('damage to durable data', () => {
   test('removes a directory entry permanently', async () => {
     const bench = await createBench(1);
     const before = bench.paths();
-    const lost = must(loseName(bench.sim), 'a file was lost');
+    const lost = must(loseDirectoryEntry(bench.sim), 'a file was lost');
     bench.powerCut();
     expect(before.filter((path) => !bench.paths().includes(path))).toEqual([
       lost.replace('the name ', ''),

@@ -2,11 +2,11 @@ import { describe, expect, test } from 'vitest';
 import {
   flipBit,
   flipTailBit,
-  loseName,
+  loseDirectoryEntry,
   loseSector,
   truncateSnapshot,
 } from '../../src/sim/disk/damage.ts';
-import { eachFile } from '../../src/sim/disk/directory-tree.ts';
+import { forEachFile } from '../../src/sim/disk/directory-tree.ts';
 import { WalModel } from './wal-model.ts';
 
 /** To run other seeds: `SIM_DISK_SEEDS=1000-3000 npx vitest run test/sim/disk-rot.test.ts`. */
@@ -67,7 +67,7 @@ describe('D4: a damaged log', () => {
     expect(outcomes.suspect).toBe(0);
     // All acknowledged data must still exist, in case the page becomes readable again.
     for (const model of models) {
-      eachFile(model.disk.names.root, (_, file) => file.unreadable.clear());
+      forEachFile(model.disk.directoryTree.root, (_, file) => file.unreadablePages.clear());
       expect(await model.examine()).toBe('whole');
     }
   }, 600_000);
@@ -79,14 +79,14 @@ describe('D4: a damaged log', () => {
         await model.overrule(wal);
         if (model.prng.below(4) === 0) await model.act(wal);
       });
-      model.disk.processEnded();
+      model.disk.onProcessEnded();
       return flipTailBit(model.disk);
     });
     expect(outcomes.suspect).toBeGreaterThan(seeds / 4);
   }, 600_000);
 
   test('never loses data silently when a file vanishes', async () => {
-    const outcomes = await forAll((model) => loseName(model.disk));
+    const outcomes = await forAll((model) => loseDirectoryEntry(model.disk));
     expect(outcomes.refused).toBeGreaterThan(seeds / 4);
   }, 600_000);
 
@@ -104,7 +104,7 @@ describe('D4: a damaged log', () => {
       });
       // The process may run into the damage itself and fail.
       await running.catch((error) => expect(error.code).toBe('ERR_DISK_CORRUPT'));
-      model.disk.processEnded();
+      model.disk.onProcessEnded();
       return `${model.disk.counts.misdirected} misdirected`;
     });
     expect(outcomes.refused + outcomes.suspect).toBeGreaterThan(seeds / 20);
@@ -123,7 +123,7 @@ describe('D1: a log whose sync failed', () => {
           model.disk.failNext('sync');
           for (;;) await model.act(wal);
         });
-        model.disk.processEnded();
+        model.disk.onProcessEnded();
         await model.live(model.prng.below(200));
         model.disk.powerCut();
         await model.reopen();

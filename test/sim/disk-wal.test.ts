@@ -18,7 +18,7 @@ async function run(seed: number, alone: boolean, end: CrashKind): Promise<WalMod
     await model.live(model.prng.below(model.prng.below(3) === 0 ? 20 : 200));
     const cut = end === 'either' ? model.prng.below(2) === 0 : end === 'power cut';
     if (cut) model.disk.powerCut();
-    else model.disk.processEnded();
+    else model.disk.onProcessEnded();
   }
   await model.reopen();
   return model;

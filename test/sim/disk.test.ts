@@ -221,7 +221,7 @@ test('the disk completes an operation of a paused process, which gets the result
   await bench.pass(1000);
   expect(isSettled).toBe(false);
   expect(bench.sim.counts.syncs).toBe(1);
-  bench.user.resume(bench.world.prng('test'));
+  bench.user.resume(bench.world.createPrng('test'));
   await bench.done(synced);
 });
 
@@ -322,7 +322,9 @@ describe('a full disk', () => {
     const bench = new DiskBench(1);
     const file = await bench.durable('a', filled(1000, 1));
     bench.sim.capacityBytes = 1200;
-    expect(await bench.done(must(bench.disk.free, 'the disk reports its free space')())).toBe(200);
+    expect(
+      await bench.done(must(bench.disk.getFreeBytes, 'the disk reports its free space')()),
+    ).toBe(200);
     await bench.done(file.write(0, [filled(1000, 2)]));
     expect(isDiskFull(await failure(bench.done(file.write(1000, [filled(201, 3)]))))).toBe(true);
     const { length } = must(bench.peek('a'), 'the file exists');
@@ -333,7 +335,9 @@ describe('a full disk', () => {
     await bench.done(bench.disk.remove('a'));
     await bench.create('b');
     bench.sim.capacityBytes = null;
-    expect(await bench.done(must(bench.disk.free, 'the disk reports its free space')())).toBe(null);
-    expect(bench.sim.counts.full).toBe(2);
+    expect(
+      await bench.done(must(bench.disk.getFreeBytes, 'the disk reports its free space')()),
+    ).toBe(null);
+    expect(bench.sim.counts.createDiskFullError).toBe(2);
   });
 });

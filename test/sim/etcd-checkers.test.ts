@@ -16,8 +16,8 @@ function check(observe) {
   const checker = new EtcdChecker();
   const apply = (atMs, command) => {
     const { reply, events, state } = driver.command(command);
-    checker.applied(state.appliedIndex, atMs);
-    checker.replayed({ index: state.appliedIndex, envelope: { command }, reply, events }, state);
+    checker.onApplied(state.appliedIndex, atMs);
+    checker.onReplayed({ index: state.appliedIndex, envelope: { command }, reply, events }, state);
     return reply;
   };
   apply(100, { kind: 'etcd', action: txn(put('/a', 'one')) });
@@ -35,7 +35,7 @@ function check(observe) {
   checker.records.leases.push(lease('grant', 290, 2));
   observe(checker.records);
   try {
-    checker.finish({ fastest: 1, aheadMs: 0 });
+    checker.finish({ fastestRate: 1, aheadMs: 0 });
     return 'clean';
   } catch (error) {
     return error.checker ?? error;

@@ -9,14 +9,14 @@ const orders = ['ABC', 'BCA', 'CAB'];
 async function expectRecovered(script: ScriptedCluster): Promise<void> {
   const { machines } = script.cluster;
   const areAddressesKnown = () =>
-    machines.every(({ name, id, address }) => {
-      const membership = script.cluster.leader()?.node?.status().raft.membership;
-      return script.votes(name) && membership?.addresses.get(id) === address;
+    machines.every(({ name, nodeId, address }) => {
+      const membership = script.cluster.findLeader()?.node?.status().raft.membership;
+      return script.votes(name) && membership?.addresses.get(nodeId) === address;
     });
   const startMs = script.world.nowMs;
   await script.until(areAddressesKnown);
   expect(script.world.nowMs - startMs).toBeLessThan(6000);
-  for (const { id, address } of machines) {
+  for (const { nodeId: id, address } of machines) {
     const path = `/ctl/node/${id}/addr`;
     const readAddress = async () =>
       decodeUtf8((await script.done(script.client.get(path)))?.body ?? new Uint8Array());
@@ -27,7 +27,7 @@ async function expectRecovered(script: ScriptedCluster): Promise<void> {
 test.each(orders)('recovers when all nodes move and restart in the order %s', async (order) => {
   const script = await ScriptedCluster.of(3);
   await script.write('before', 5);
-  script.cluster.move(script.cluster.machines);
+  script.cluster.changeAddresses(script.cluster.machines);
   for (const name of order) {
     script.start(name);
     await script.pass(700);
@@ -43,12 +43,12 @@ test.each(orders)(
     const [off, ...others] = order;
     script.stop(off);
     await script.write('meanwhile');
-    script.cluster.move([script.machine(others[0])]);
+    script.cluster.changeAddresses([script.machine(others[0])]);
     script.start(others[0]);
-    script.cluster.move([script.machine(others[1])]);
+    script.cluster.changeAddresses([script.machine(others[1])]);
     script.start(others[1]);
     await script.until(() => script.leader !== null);
-    script.cluster.move([script.machine(off)]);
+    script.cluster.changeAddresses([script.machine(off)]);
     script.start(off);
     await expectRecovered(script);
     expect(await script.read('meanwhile')).toBe('meanwhile');
@@ -59,7 +59,7 @@ test('a node that moved after a power cut keeps its id through an outage of its 
   const script = await ScriptedCluster.of(3);
   const id = script.id('A');
   script.cutPower('A');
-  script.cluster.move([script.machine('A')]);
+  script.cluster.changeAddresses([script.machine('A')]);
   script.start('A');
   await script.pass(500);
   script.stop('B', 'C');
@@ -80,7 +80,7 @@ test('a moved node rejoins after all the members that it knew were replaced', as
   await script.remove('A');
   await script.remove('B');
   script.stop('B');
-  script.cluster.move([script.machine('C')]);
+  script.cluster.changeAddresses([script.machine('C')]);
   script.start('C', [script.machine('D').address]);
   await script.until(() => script.machine('C').node?.status().raft.leader != null);
   expect(script.id('C')).toBe(id);
@@ -93,7 +93,7 @@ test.each(orders)(
     const [a, b, off] = order;
     await script.write('before');
     script.stop(off);
-    script.cluster.move([script.machine(a), script.machine(b)]);
+    script.cluster.changeAddresses([script.machine(a), script.machine(b)]);
     // Start them without attach addresses.
     script.start(a, []);
     script.start(b, []);
@@ -113,9 +113,9 @@ test('a spare that was removed before receiving any data finds the sole voter at
   await script.remove('B');
   script.stop('A');
   script.heal();
-  script.cluster.move([script.machine('A')]);
+  script.cluster.changeAddresses([script.machine('A')]);
   script.start('A', [spare.address]);
-  const members = () => script.cluster.leader()?.node?.status().raft.membership.addresses;
+  const members = () => script.cluster.findLeader()?.node?.status().raft.membership.addresses;
   await script.until(() => members()?.has(script.id('B')) === true && script.haveCaughtUp());
 });
 
@@ -129,7 +129,7 @@ test('a removed voter rejoins under a new id after all the members that it knew 
     await script.remove(name);
   }
   script.start('C', [script.machine('D').address]);
-  const members = () => script.cluster.leader()?.node?.status().raft.membership.addresses;
+  const members = () => script.cluster.findLeader()?.node?.status().raft.membership.addresses;
   await script.until(() => members()?.has(script.id('C')) === true);
   expect(script.id('C')).not.toBe(id);
 });

@@ -187,13 +187,13 @@ test('the reference model matches the tree for 20,000 random commands', { timeou
       const { reply, events } = done;
       if (reply === null) throw new TypeError('the command produced no reply');
       if (reply.kind === 'granted' || reply.kind === 'enqueued') generator.leases.push(reply.lease);
-      const expected = model.take({ index, term: 1 }, envelope, reply);
+      const expected = model.apply({ index, term: 1 }, envelope, reply);
       const label = `${seed}.${n} ${JSON.stringify(envelope.command)}`;
       expect(describeReply(expected.reply), label).toBe(describeReply(reply));
       expect(matchesPartially(expected.reply, reply), label).toBe(true);
-      expect(matchesPartially(model.tree.events, events), label).toBe(true);
+      expect(matchesPartially(model.tree.lastCommandEvents, events), label).toBe(true);
       expect(model.leases.size, label).toBe(state.leases.size);
-      const key = `${expected.standing} ${reply.kind}`;
+      const key = `${expected.requestStatus} ${reply.kind}`;
       seen.set(key, (seen.get(key) ?? 0) + 1);
       if (n % 100 === 99) states.push(state);
     }

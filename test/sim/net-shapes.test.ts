@@ -3,8 +3,8 @@ import {
   buildPartition,
   drawPartition,
   type PartitionShape,
-  patterns,
-  split,
+  partitionPatterns,
+  splitPartition,
 } from '../../src/sim/net/shapes.ts';
 
 const five = ['a', 'b', 'c', 'd', 'e'];
@@ -22,13 +22,25 @@ test.each([
   ['chain', ['ab', 'abc', 'bcd', 'cde', 'de']],
   ['ring', ['abe', 'abc', 'bcd', 'cde', 'ade']],
 ] as const)('builds the %s partition', (name, expected) => {
-  expect(getSenders(buildPartition(five, patterns[name]))).toEqual(expected);
+  expect(getSenders(buildPartition(five, partitionPatterns[name]))).toEqual(expected);
 });
 
 test('splits off a side in both directions, outbound only or inbound only', () => {
-  expect(getSenders(split(five, ['b', 'd']))).toEqual(['ace', 'bd', 'ace', 'bd', 'ace']);
-  expect(getSenders(split(five, ['a'], 'out'))).toEqual(['abcde', 'bcde', 'bcde', 'bcde', 'bcde']);
-  expect(getSenders(split(five, ['a'], 'in'))).toEqual(['a', 'abcde', 'abcde', 'abcde', 'abcde']);
+  expect(getSenders(splitPartition(five, ['b', 'd']))).toEqual(['ace', 'bd', 'ace', 'bd', 'ace']);
+  expect(getSenders(splitPartition(five, ['a'], 'out'))).toEqual([
+    'abcde',
+    'bcde',
+    'bcde',
+    'bcde',
+    'bcde',
+  ]);
+  expect(getSenders(splitPartition(five, ['a'], 'in'))).toEqual([
+    'a',
+    'abcde',
+    'abcde',
+    'abcde',
+    'abcde',
+  ]);
 });
 
 test('draws the same partition for the same choice, and never an empty one for three nodes', () => {

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { type BootNumber, limits, type NodeId, noBytes } from '../../src/base/index.ts';
 import type { Logger } from '../../src/io/interfaces/index.ts';
 import type { PeerFrame } from '../../src/protocol/index.ts';
-import { dialFrom } from '../../src/sim/net/dial.ts';
+import { createSimDial } from '../../src/sim/net/dial.ts';
 import { SimLinks } from '../../src/sim/net/links.ts';
 import { SimNet } from '../../src/sim/net/net.ts';
 import { calmSettings } from '../../src/sim/net/network.ts';
@@ -63,7 +63,7 @@ class Host {
       nodeId: id(letter.toUpperCase()),
       boot: 1 as BootNumber,
       address,
-      elsewhere: () => elsewhere,
+      getExtraAddresses: () => elsewhere,
       clusterName,
       lineage: () => null,
       behaviourVersion: () => 0,
@@ -73,15 +73,15 @@ class Host {
     });
     stage.net.listen(address, {
       process: this.process,
-      accept: (end) => end.kind === 'peer' && this.links.open(end),
+      accept: (end) => end.kind === 'peer' && this.links.acceptInbound(end),
     });
     this.links.start({
-      frame: (_, __, { nodeMessages: [message] }) => {
+      onFrame: (_, __, { nodeMessages: [message] }) => {
         if (message?.kind === 'snapshotAck') this.numbers.push(message.position);
       },
-      report: () => noBytes,
-      reported: () => null,
-      closed: () => {
+      createHandshakeReport: () => noBytes,
+      onHandshakeReport: () => null,
+      onLinkClosed: () => {
         this.closed++;
       },
     });
@@ -106,12 +106,12 @@ class Host {
   }
 
   get peers(): readonly NodeId[] {
-    return this.links.linked();
+    return this.links.connectedPeers();
   }
 
   end(how: 'reset' | 'silence'): void {
     this.process.end();
-    this.stage.net.processEnded(this.process, how);
+    this.stage.net.onProcessEnded(this.process, how);
   }
 }
 
@@ -166,7 +166,7 @@ describe('when a process ends', () => {
 
   test('new connections are refused after a kill, and time out after a power cut', async () => {
     const stage = new Hosts();
-    const dial = dialFrom(stage.net, stage.process());
+    const dial = createSimDial(stage.net, stage.process());
     for (const [how, ms] of [
       ['reset', 0],
       ['silence', 1000],
@@ -186,7 +186,7 @@ test('a paused process keeps its links for a while, and receives its messages in
   a.sendNumbers('b', 1, 2, 3);
   await stage.pass(quietMs / 3);
   expect(b.numbers).toEqual([]);
-  b.process.resume(stage.world.prng('test'));
+  b.process.resume(stage.world.createPrng('test'));
   await stage.until(() => b.numbers.length === 3);
   expect([b.numbers, a.closed]).toEqual([[1, 2, 3], 0]);
 });
@@ -213,7 +213,7 @@ describe('a route between two machines', () => {
   test('delays later frames behind a clogged or slow one', async () => {
     const stage = new Hosts();
     const [a, b] = await stage.pair();
-    stage.net.clog('a:1', 'b:1', 100);
+    stage.net.stallRoute('a:1', 'b:1', 100);
     a.sendNumbers('b', 1);
     stage.net.settings = { ...calmSettings, delayMs: 200 };
     a.sendNumbers('b', 2);

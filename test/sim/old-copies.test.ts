@@ -37,7 +37,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     script.stop('B');
     await script.write('after');
     expect(await script.read('w', 99)).toBe('w');
-    expect(script.cluster.oldCopies.loss).toBe(null);
+    expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
   });
 
   test('does not form a quorum with a peer that detects the rollback', async () => {
@@ -52,7 +52,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     expect(script.leader).toBe(null);
     script.start('A');
     expect(await script.read('w')).toBe('w');
-    expect(script.cluster.oldCopies.loss).toBe(null);
+    expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
   });
 
   test('forms a quorum with a peer that cannot detect the rollback, which loses later writes', async () => {
@@ -107,7 +107,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     for (const name of ['A', 'D', 'E']) script.start(name);
     await script.until(() => votesUnderNewId(script, 'C', id));
     expect(await script.read('w')).toBe('w');
-    expect(script.cluster.oldCopies.loss).toBe(null);
+    expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
   });
 
   test('is detected as outdated from what its peers have persisted, even if it did not restart after the copy was taken', async () => {
@@ -123,7 +123,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     for (const name of ['A', 'B', 'C']) script.start(name);
     await script.until(() => votesUnderNewId(script, 'C', id));
     expect(await script.read('w2', 19)).toBe('w2');
-    expect(script.cluster.oldCopies.loss).toBe(null);
+    expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
   });
 
   test('keeps its vote but reports possible data loss if the only other voter needs it for a quorum', async () => {
@@ -136,7 +136,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     expect(script.leader).toBe('A');
     expect(script.id('B')).toBe(id);
     expect(await script.read('w', 19)).toBe('w');
-    expect(script.cluster.oldCopies.loss).toBe(null);
+    expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
   });
 
   test('waits for all voters if all were rolled back, and the longest log wins', async () => {
@@ -197,7 +197,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     restartOnCopy(script, 'A', copy);
     await script.until(() => votesUnderNewId(script, 'A', id));
     expect(await script.read('w')).toBe('w');
-    expect(script.cluster.oldCopies.loss).toBe(null);
+    expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
   });
 
   test('finds its peers through its attach addresses if it was the sole member and has moved', async () => {
@@ -206,14 +206,14 @@ describe('a voter on an outdated copy of its data directory', () => {
     const copy = await copyAndRestart(script, 'A');
     await script.join();
     await script.write('w');
-    script.cluster.move([script.machine('A')]);
+    script.cluster.changeAddresses([script.machine('A')]);
     script.putBack('A', copy);
     script.start('A');
     await script.until(
       () => script.machine('A').isUp && script.leader !== null && script.haveCaughtUp(),
     );
     expect(await script.read('w')).toBe('w');
-    expect(script.cluster.oldCopies.loss).toBe(null);
+    expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
   });
 
   test('gets a new id if it was the sole member and the original is still running', async () => {
@@ -239,7 +239,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     await script.write('w');
     await script.until(() => script.haveCaughtUp());
     script.stop('A', 'B');
-    script.cluster.move([script.machine('A'), script.machine('B')]);
+    script.cluster.changeAddresses([script.machine('A'), script.machine('B')]);
     script.putBack('A', copy);
     script.start('B');
     script.start('A');
@@ -247,7 +247,7 @@ describe('a voter on an outdated copy of its data directory', () => {
       script.lines.some((line) => / A error this data directory is/.test(line)),
     );
     expect(script.leader).toBe(null);
-    expect(script.cluster.oldCopies.loss).toBe(null);
+    expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
   });
 
   test.each([1, 7, 8, 12])(
@@ -270,7 +270,7 @@ describe('a voter on an outdated copy of its data directory', () => {
         () => script.machine('B').isUp && script.id('B') !== id && script.leader === 'A',
       );
       expect(await script.read('x')).toBe('x');
-      expect(script.cluster.oldCopies.loss).toBe(null);
+      expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
     },
   );
 
@@ -290,7 +290,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     restartOnCopy(script, 'C', copy);
     await script.until(() => votesUnderNewId(script, 'C', id));
     expect(await script.read('w')).toBe('w');
-    expect(script.cluster.oldCopies.loss).toBe(null);
+    expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
   });
 
   test('gets a new id on another machine while the running original keeps its vote', async () => {
@@ -307,7 +307,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     expect(script.votes('A')).toBe(true);
     expect(script.id('A')).toBe(id);
     expect(await script.read('w')).toBe('w');
-    expect(script.cluster.oldCopies.loss).toBe(null);
+    expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
   });
 
   test('does not block the cluster if the copy starts on another machine before the original node starts', async () => {
@@ -325,7 +325,7 @@ describe('a voter on an outdated copy of its data directory', () => {
 
 test('the checkers observe no frames from a node that has no peer links', async () => {
   const script = await ScriptedCluster.of(2);
-  const sent = vi.spyOn(script.cluster.oldCopies, 'sent');
+  const sent = vi.spyOn(script.cluster.rollbackChecker, 'onSent');
   await script.write('w');
   expect(sent).toHaveBeenCalled();
   script.stop('B');

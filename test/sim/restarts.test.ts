@@ -9,14 +9,16 @@ test('an unreplicated promotion of a node that is down does not block the next e
   await script.until(() => script.machine('D').isUp && script.haveCaughtUp());
   // The leader promotes only a node that keeps up.
   await script.write('before');
-  const { name, node } = script.cluster.leader() ?? expect.unreachable();
+  const { name, node } = script.cluster.findLeader() ?? expect.unreachable();
   script.cut(name, 'ABCD'.replace(name, ''));
   const promoted = node?.changeMembership({ kind: 'promote', id: script.id('D') }, null);
   promoted?.catch(() => {});
   await script.until(() => node?.status().raft.membership.outgoing !== null);
   await script.until(() => script.leader !== null && script.leader !== name);
   // The next leader must have a durable entry of its own term.
-  await script.until(() => script.cluster.leader()?.node?.status().raft.established === true);
+  await script.until(
+    () => script.cluster.findLeader()?.node?.status().raft.isEstablishedLeader === true,
+  );
   const next = script.leader ?? expect.unreachable();
   script.stop('A', 'B', 'C', 'D');
   script.heal();

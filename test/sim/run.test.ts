@@ -7,7 +7,7 @@ import {
   Run,
   type RunOutcome,
   shrink,
-  whole,
+  toFullSubset,
 } from '../../src/sim/index.ts';
 
 /** Drives a run to its end, as `tools/sim/drive.mjs` does. */
@@ -68,7 +68,7 @@ describe('a run', () => {
 describe('the shrinker', () => {
   test('keeps only the items that the failure needs', async () => {
     const plan = drawPlan(12);
-    const all = whole(plan);
+    const all = toFullSubset(plan);
     const needed = { step: [...all.steps].at(-1), task: [...all.tasks].at(0) };
     let tries = 0;
     const fails = (left: PlanSubset): Promise<boolean> => {

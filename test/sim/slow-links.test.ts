@@ -1,7 +1,7 @@
 // Members and clients behind links with little bandwidth.
 import { expect, test } from 'vitest';
 import { limits } from '../../src/base/index.ts';
-import { write } from '../../src/sim/faults/cut-off.ts';
+import { proposeWrites } from '../../src/sim/faults/cut-off.ts';
 import { checkSlowLink } from '../../src/sim/faults/slow-links.ts';
 import { calmSettings, clientsAddress } from '../../src/sim/net/network.ts';
 import { ScriptedCluster } from './by-hand.ts';
@@ -11,9 +11,9 @@ const rate = 32 * 1024;
 const size = 256 * 1024;
 const large = new Uint8Array(size);
 
-const getTerm = (script: ScriptedCluster) => script.cluster.leader()?.node?.status().raft.term;
+const getTerm = (script: ScriptedCluster) => script.cluster.findLeader()?.node?.status().raft.term;
 const getRoute = (script: ScriptedCluster, from: string, to: string) =>
-  script.cluster.net.way(script.machine(from).address, script.machine(to).address);
+  script.cluster.net.getRoute(script.machine(from).address, script.machine(to).address);
 const throttle = (script: ScriptedCluster, name: string, bytesPerSecond = rate) =>
   script.cluster.net.throttle(script.machine(name).address, bytesPerSecond);
 
@@ -22,7 +22,7 @@ test.each([2, 3])(
   async (voters) => {
     const script = await ScriptedCluster.of(voters, { silenceMs: 1500 });
     await script.done(checkSlowLink(script.cluster, script.cluster.machines));
-    expect(script.cluster.happened.slowLinkChecks).toBe(1);
+    expect(script.cluster.coverageCounts.slowLinkChecks).toBe(1);
     expect(script.votes('B')).toBe(true);
   },
 );
@@ -53,7 +53,7 @@ test('a large write through a slow follower is forwarded once, and succeeds', as
   const script = await ScriptedCluster.of(3);
   throttle(script, 'C');
   const before = getRoute(script, 'C', 'A').sentBytes;
-  write(script.cluster, script.machine('C'), 1, size);
+  proposeWrites(script.cluster, script.machine('C'), 1, size);
   const counts = () => script.machine('C').node?.counts();
   await script.until(() => counts()?.proposalsWaiting === 0, 20_000);
   expect(counts()?.proposalsFailed).toBe(0);
@@ -64,7 +64,7 @@ test('closes a link that stalls or trickles in the middle of a message', async (
   for (const trickles of [false, true]) {
     const script = await ScriptedCluster.of(3);
     throttle(script, 'C', trickles ? 500 : rate);
-    write(script.cluster, script.machine('A'), 1, size);
+    proposeWrites(script.cluster, script.machine('A'), 1, size);
     await script.pass(200);
     if (!trickles) script.cut('AB', 'C');
     const from = script.lines.length;
@@ -79,7 +79,7 @@ test('a client writes and reads a large value over a slow link', async () => {
   await script.done(script.client.set('/a', large, -1));
   expect((await script.done(script.client.get('/a')))?.body.length).toBe(size);
   expect(
-    script.cluster.net.way(clientsAddress, script.machine('A').address).sentBytes,
+    script.cluster.net.getRoute(clientsAddress, script.machine('A').address).sentBytes,
   ).toBeLessThan(1.1 * size);
 });
 
@@ -98,7 +98,7 @@ test('the log feed delivers a large entry over a slow link', async () => {
   const { lineage, raft } = script.machine('A').node.status();
   await script.done(script.client.set('/a', large, -1));
   script.cluster.net.throttle(clientsAddress, rate);
-  const after = { epochId: lineage.epochId, ...raft.last };
+  const after = { epochId: lineage.epochId, ...raft.lastPosition };
   let entries = [];
   // A response ends where the commit times differ, so read until the large entry arrives.
   while (!entries.some(({ length }) => length > size)) {

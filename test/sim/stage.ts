@@ -9,7 +9,7 @@ export class Stage {
 
   constructor(seed = 1) {
     this.world = new World(seed);
-    this.world.listen((line) => this.lines.push(line));
+    this.world.setTraceListener((line) => this.lines.push(line));
   }
 
   process(): SimProcess {

@@ -9,8 +9,8 @@ import {
   sameBytes,
   utf8,
 } from '../../src/base/index.ts';
-import type { Entry, HardState, Persist, Position } from '../../src/core/raft/index.ts';
-import type { Recovered } from '../../src/io/interfaces/index.ts';
+import type { Entry, HardState, PersistRequest, Position } from '../../src/core/raft/index.ts';
+import type { RecoveredState } from '../../src/io/interfaces/index.ts';
 import { decodeEntry } from '../../src/protocol/index.ts';
 import type { Wal } from '../../src/server/wal/index.ts';
 import { SimDisk } from '../../src/sim/disk/disk.ts';
@@ -52,7 +52,7 @@ export const getLastPosition = (state: LogState): Position => {
 };
 
 /** Returns the state after each step of a save, in write order. */
-function getSaveSteps(state: LogState, batch: Persist): LogState[] {
+function getSaveSteps(state: LogState, batch: PersistRequest): LogState[] {
   const steps: LogState[] = [];
   let now = state;
   const step = (next: Partial<LogState>) => {
@@ -79,7 +79,7 @@ const keyOf = (one: Entry): string => `${one.index}/${one.term}=${textIn(one)}`;
 const samePosition = (a: Position, b: Position): boolean =>
   a.index === b.index && a.term === b.term;
 
-const same = (state: LogState, recovered: Recovered): boolean => {
+const same = (state: LogState, recovered: RecoveredState): boolean => {
   const after = state.log.slice(state.snapshot.index);
   return (
     state.hardState.term === recovered.hardState.term &&
@@ -193,7 +193,7 @@ export class WalModel {
       this.disk.powerCut();
     }
     const recovered = await this.#recoverOnly(Number.POSITIVE_INFINITY);
-    this.disk.processEnded();
+    this.disk.onProcessEnded();
     if (recovered === null) throw new Error('recovery is waiting, but no action is scheduled');
     return recovered === 'refused' ? recovered : this.#classify(recovered);
   }
@@ -202,21 +202,21 @@ export class WalModel {
    * Runs a process that only recovers. Returns `null` if it does not finish within `actions`
    * actions.
    */
-  async #recoverOnly(actions: number): Promise<Recovered | 'refused' | null> {
+  async #recoverOnly(actions: number): Promise<RecoveredState | 'refused' | null> {
     const process = new SimProcess(this.world);
-    const recover = async (): Promise<Recovered> => {
+    const recover = async (): Promise<RecoveredState> => {
       const wal = await open(new MountedDisk(this.disk, process));
       // A used data directory must refuse a new identity.
       if (wal.identity === null) await wal.createIdentity(identity);
       const recovered = await wal.recover();
-      const newest = await wal.snapshots.newest();
+      const newest = await wal.snapshots.openLatest();
       if (newest !== null) {
         const { index, term } = newest.meta;
         expect(sameBytes(await readAll(newest), bodyOf(index, term))).toBe(true);
       }
       return recovered;
     };
-    let over: { readonly found: Recovered } | { readonly failure: unknown } | null = null;
+    let over: { readonly found: RecoveredState } | { readonly failure: unknown } | null = null;
     recover().then(
       (recovered) => {
         over = { found: recovered };
@@ -230,7 +230,7 @@ export class WalModel {
       if (over !== null || left <= 0 || !this.world.step()) break;
     }
     process.end();
-    const ended = over as { readonly found: Recovered } | { readonly failure: unknown } | null;
+    const ended = over as { readonly found: RecoveredState } | { readonly failure: unknown } | null;
     if (ended === null) return null;
     if ('found' in ended) return ended.found;
     const { failure } = ended;
@@ -238,7 +238,7 @@ export class WalModel {
     throw failure;
   }
 
-  #classify(recovered: Recovered): 'whole' | 'suspect' {
+  #classify(recovered: RecoveredState): 'whole' | 'suspect' {
     const { hardState, snapshot, entries, suspect } = recovered;
     const { state } = this;
     const end = getLastPosition(state);
@@ -277,7 +277,7 @@ export class WalModel {
   async reopen(): Promise<void> {
     const ending = await this.live(Number.POSITIVE_INFINITY, (wal) => wal.stop());
     expect(ending).toBe('done');
-    this.disk.processEnded();
+    this.disk.onProcessEnded();
   }
 
   async #recover(wal: Wal): Promise<void> {
@@ -286,7 +286,7 @@ export class WalModel {
       await wal.createIdentity(identity);
     }
     this.#check(await wal.recover());
-    const newest = await wal.snapshots.newest();
+    const newest = await wal.snapshots.openLatest();
     if (newest === null) return;
     const { index, term } = newest.meta;
     expect(index).toBe(this.state.snapshot.index);
@@ -294,7 +294,7 @@ export class WalModel {
     await newest.close();
   }
 
-  #check(recovered: Recovered): void {
+  #check(recovered: RecoveredState): void {
     const states = [...this.#statesWithRaisedTerm(), this.state, ...this.#inFlight].flatMap(
       (state) => [state, ...this.#statesWithReceivedSnapshot(state)],
     );
@@ -307,8 +307,8 @@ export class WalModel {
     const got = formatState(recovered.hardState, recovered.snapshot, recovered.entries);
     if (fits === undefined)
       throw new Error(`D1: recovered\n${got}\nexpected one of\n${candidates}`);
-    expect(recovered.boot).toBeGreaterThan(this.boot);
-    this.boot = recovered.boot;
+    expect(recovered.bootNumber).toBeGreaterThan(this.boot);
+    this.boot = recovered.bootNumber;
     if (this.#alone) expect(recovered.suspect).toBe(null);
     if (recovered.suspect !== null)
       expect(this.#possibleSuspectPositions).toContainEqual(recovered.suspect);
@@ -347,8 +347,8 @@ export class WalModel {
     if (this.prng.below(2) === 0) await this.#read(wal);
     const what = this.prng.below(20);
     // Allocate and spend the disk space reserve.
-    if (what < 5) await wal.log.upkeep?.checkSpace();
-    if (what === 19) await wal.log.upkeep?.spendReserve();
+    if (what < 5) await wal.log.diskMaintenance?.checkSpace();
+    if (what === 19) await wal.log.diskMaintenance?.releaseReservedSpace();
     if (what < 15) return this.#save(wal, null);
     if (what < 18) return this.#ownSnapshot(wal);
     return this.#install(wal);
@@ -383,7 +383,7 @@ export class WalModel {
     return this.#save(wal, null, true);
   }
 
-  async #save(wal: Wal, snapshot: Persist['snapshot'], overrules = false): Promise<void> {
+  async #save(wal: Wal, snapshot: PersistRequest['snapshot'], overrules = false): Promise<void> {
     const { below } = this.prng;
     const [restarted] = snapshot === null ? [] : getSaveSteps(this.state, persist({ snapshot }));
     const base = restarted ?? this.state;
@@ -408,8 +408,8 @@ export class WalModel {
     // After a truncation, recovery may also report possible data loss at the position just after
     // the old tail.
     if (truncate) this.#possibleSuspectPositions.push(at(end.index + 1, end.term));
-    const alone = this.#alone;
-    await wal.log.save({ ...batch, through: at(through.index, through.term), alone });
+    const isSoleVoter = this.#alone;
+    await wal.log.save({ ...batch, lastPosition: at(through.index, through.term), isSoleVoter });
     if (truncate) this.#truncatedLogs.push(base.log);
     this.state = this.#inFlight.at(-1) ?? this.state;
     this.#inFlight = [];

@@ -72,14 +72,14 @@ class TestNodeInstance {
   constructor(cluster: Cluster, letter: string, store: FakeNodeStore) {
     const { clock, board, options } = cluster;
     const id = idOf(letter);
-    const { recovered, state } = store.recover();
+    const { recovered, state: recoveredState } = store.recover();
     const events: NodeEvents = {
-      fatal: (error) => {
+      onFatalError: (error) => {
         this.fatal = error;
         cluster.fatals.push(`${letter}: ${error instanceof Error ? error.message : error}`);
       },
       onRemovalNotice: (by) => this.toldRemovedBy.push(by),
-      lineageKnown: (known) => {
+      onLineageChange: (known) => {
         this.lineage = known;
       },
     };
@@ -96,12 +96,12 @@ class TestNodeInstance {
         random: cluster.random(),
         logger: lineLogger(this.logged),
         log: store.log,
-        snapshots: store.snapshots,
-        links: board.links(id, recovered.boot),
+        snapshotStore: store.snapshots,
+        links: board.links(id, recovered.bootNumber),
         wallMs: () => cluster.wallAtZeroMs + clock.now(),
-        ...(options.copiers?.[letter] && { copier: options.copiers[letter] }),
+        ...(options.copiers?.[letter] && { backupCopier: options.copiers[letter] }),
         recovered,
-        state,
+        recoveredState,
         events,
       },
     );
@@ -267,12 +267,12 @@ export class Cluster {
   #compareDigests(): void {
     for (const letter of this.running()) {
       if (this.fail.has(letter)) continue;
-      const { appliedIndex, digests } = this.status(letter);
-      const { diverged, outvoted, dispute } = digests;
-      const isAlarmed = outvoted.length > 0 || dispute !== null;
-      if (diverged !== null || (isAlarmed && this.fail.size === 0)) {
+      const { appliedIndex, digestComparison } = this.status(letter);
+      const { ownDivergence, divergedPeers, dispute } = digestComparison;
+      const isAlarmed = divergedPeers.length > 0 || dispute !== null;
+      if (ownDivergence !== null || (isAlarmed && this.fail.size === 0)) {
         throw new Error(
-          `C1: ${letter} reports a divergence, but no node is corrupted: ${JSON.stringify(digests)}`,
+          `C1: ${letter} reports a divergence, but no node is corrupted: ${JSON.stringify(digestComparison)}`,
         );
       }
       const digest = formatStateDigest(this.node(letter).view());
@@ -298,7 +298,7 @@ export class Cluster {
       const leader = this.leader();
       if (leader === null) return false;
       const { appliedIndex, raft } = this.status(leader);
-      if (appliedIndex !== raft.last.index) return false;
+      if (appliedIndex !== raft.lastPosition.index) return false;
       return this.running().every((letter) => this.status(letter).appliedIndex === appliedIndex);
     }, 'all nodes have converged');
   }
@@ -308,11 +308,11 @@ export class Cluster {
   propose(letter: string, command: Command): Outcome<Reply> {
     const outcome: Outcome<Reply> = { value: null, error: null, calls: 0 };
     this.node(letter).propose(command, {
-      applied: (reply) => {
+      onApplied: (reply) => {
         outcome.value = reply;
         outcome.calls++;
       },
-      failed: (error) => {
+      onFailed: (error) => {
         outcome.error = error;
         outcome.calls++;
       },
@@ -339,11 +339,11 @@ export class Cluster {
   read(letter: string): Outcome<View> {
     const outcome: Outcome<View> = { value: null, error: null, calls: 0 };
     this.node(letter).read({
-      ready: (view) => {
+      onReady: (view) => {
         outcome.value = view;
         outcome.calls++;
       },
-      failed: (error) => {
+      onFailed: (error) => {
         outcome.error = error;
         outcome.calls++;
       },
@@ -355,11 +355,11 @@ export class Cluster {
   keepAlive(letter: string, leases: readonly number[], renew = true): Outcome<readonly number[]> {
     const outcome: Outcome<readonly number[]> = { value: null, error: null, calls: 0 };
     this.node(letter).keepAlive(leases.map(leaseId), renew, {
-      left: (leftMs) => {
+      onRemainingMs: (leftMs) => {
         outcome.value = leftMs;
         outcome.calls++;
       },
-      failed: (error) => {
+      onFailed: (error) => {
         outcome.error = error;
         outcome.calls++;
       },
@@ -386,7 +386,7 @@ export class Cluster {
     let found = '';
     await this.until(() => {
       const leader = this.leader();
-      if (leader === null || leader === except || !this.status(leader).raft.established)
+      if (leader === null || leader === except || !this.status(leader).raft.isEstablishedLeader)
         return false;
       found = leader;
       return true;
@@ -402,7 +402,7 @@ export class Cluster {
     const leader = this.leader();
     if (leader === null) return '';
     const { raft, appliedIndex } = this.status(leader);
-    if (raft.changePending || appliedIndex < raft.membershipAt.index) return '';
+    if (raft.isMembershipChanging || appliedIndex < raft.membershipAt.index) return '';
     return raft.membership.voters.map(letterOf).join('');
   }
 

@@ -8,9 +8,14 @@ import {
   noTerm,
   noTime,
 } from '../../src/base/index.ts';
-import type { Entry, HardState, Persist, SnapshotMeta } from '../../src/core/raft/index.ts';
+import type { Entry, HardState, PersistRequest, SnapshotMeta } from '../../src/core/raft/index.ts';
 import { createSnapshotDecoder, emptyTree, type TreeState } from '../../src/core/tree/index.ts';
-import type { Clock, LogStore, Recovered, SnapshotStore } from '../../src/io/interfaces/index.ts';
+import type {
+  Clock,
+  LogStore,
+  RecoveredState,
+  SnapshotStore,
+} from '../../src/io/interfaces/index.ts';
 import { decodeEntry, encodeEntry } from '../../src/protocol/index.ts';
 
 const noSnapshot: SnapshotMeta = {
@@ -109,7 +114,7 @@ export class FakeNodeStore {
         },
       };
     },
-    setAside: async (meta) => {
+    beginDivergedDump: async (meta) => {
       const parts: Uint8Array[] = [];
       return {
         write: async (bytes) => {
@@ -122,14 +127,14 @@ export class FakeNodeStore {
         abort: async () => {},
       };
     },
-    newest: async () => {
+    openLatest: async () => {
       if (this.#snapshot === null) return null;
       if (this.isSnapshotGone) throw new Error('it is gone');
       const { meta, parts } = this.#snapshot;
       const whole = joined(parts);
       return {
         meta,
-        bytes: whole.length,
+        sizeBytes: whole.length,
         read: async (position, length) => whole.slice(position, position + length),
         close: async () => {},
       };
@@ -143,7 +148,7 @@ export class FakeNodeStore {
   }
 
   /** Returns the recovered state, which shares no entries or tree with earlier starts. */
-  recover(): { readonly recovered: Recovered; readonly state: TreeState } {
+  recover(): { readonly recovered: RecoveredState; readonly state: TreeState } {
     this.#boot++;
     this.#writing = false;
     this.#saving = false;
@@ -153,7 +158,13 @@ export class FakeNodeStore {
     );
     const boot = bootNumber(this.#boot);
     return {
-      recovered: { hardState: this.#hardState, boot, snapshot: meta, entries, suspect: null },
+      recovered: {
+        hardState: this.#hardState,
+        bootNumber: boot,
+        snapshot: meta,
+        entries,
+        suspect: null,
+      },
       state: this.#state(),
     };
   }
@@ -185,7 +196,7 @@ export class FakeNodeStore {
     return decoder.finish();
   }
 
-  #save({ snapshot, hardState, truncateFrom, entries, through }: Persist): void {
+  #save({ snapshot, hardState, truncateFrom, entries, lastPosition }: PersistRequest): void {
     if (snapshot !== null) {
       assert(
         snapshot.index === this.#snapshot?.meta.index,
@@ -203,7 +214,10 @@ export class FakeNodeStore {
       this.#entries.push(entry);
     }
     const last = this.#entries.at(-1);
-    assert(last === undefined || last.index === through.index, 'the whole batch must be stored');
+    assert(
+      last === undefined || last.index === lastPosition.index,
+      'the whole batch must be stored',
+    );
   }
 
   /** Yields for one loop iteration, so that other work can interleave with disk operations. */

@@ -5,5 +5,5 @@ import { silentLogger } from '../server/api/rpc/support/silent.ts';
 export const strictErrors = new InternalErrors({
   clock: { now: () => 0 },
   logger: silentLogger,
-  rethrows: true,
+  shouldRethrow: true,
 });

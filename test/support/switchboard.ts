@@ -41,7 +41,7 @@ export class Switchboard {
       },
       peers: () => peers,
       send: (to, frame) => this.#send(self, boot, to, frame),
-      versionOf: (to) => (this.#endpoints.has(to) ? peerProtocol.newest : null),
+      getProtocolVersion: (to) => (this.#endpoints.has(to) ? peerProtocol.newest : null),
       unsentBytes: () => 0,
       stop: async () => this.unplug(self),
     };
@@ -50,15 +50,15 @@ export class Switchboard {
   /** Simulates a process exit by closing all of the node's links. */
   unplug(id: NodeId): void {
     if (!this.#endpoints.delete(id)) return;
-    for (const { events } of this.#endpoints.values()) events.closed(id);
+    for (const { events } of this.#endpoints.values()) events.onLinkClosed(id);
   }
 
   /**
    * Reports a closed link to both nodes. Frames continue to flow, as after an immediate reconnect.
    */
   close(a: NodeId, b: NodeId): void {
-    this.#endpoints.get(a)?.events.closed(b);
-    this.#endpoints.get(b)?.events.closed(a);
+    this.#endpoints.get(a)?.events.onLinkClosed(b);
+    this.#endpoints.get(b)?.events.onLinkClosed(a);
   }
 
   /** Silently drops all frames between two nodes. */
@@ -95,7 +95,7 @@ export class Switchboard {
     this.#clock.soon(() => {
       if (rounds > 0) return this.#deliver(from, boot, to, bytes, rounds - 1);
       if (this.#cut.has(`${from} ${to}`)) return;
-      this.#endpoints.get(to)?.events.frame(from, boot, decodePeerFrame(bytes));
+      this.#endpoints.get(to)?.events.onFrame(from, boot, decodePeerFrame(bytes));
     });
   }
 }

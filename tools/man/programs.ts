@@ -1,5 +1,6 @@
 // doozer(1) and doozerd(8): the programs' help texts, plus sections that are too long for the help.
 import {
+  allSubcommands,
   doozerdCommands,
   doozerdExamples,
   doozerdFlagTable,
@@ -11,7 +12,6 @@ import {
   globalFlags,
   type Subcommand,
   shownSpellings,
-  verbs,
 } from '../../src/cli/index.ts';
 import { body, bold, definition, escapeRoff, italic, page, type Section, seeAlso } from './roff.ts';
 
@@ -68,13 +68,13 @@ const doozerdNetwork = `One port serves all traffic: legacy clients (doozer-prot
 const flagList = (flags: readonly Flag[]): string =>
   flags
     .map((flag) => {
-      const { byDefault, text, value } = flag;
+      const { shownDefault, description, valuePlaceholder } = flag;
       const names = shownSpellings(flag)
         .map((name) => bold(name))
         .join(', ');
-      const term = value === null ? names : `${names} ${italic(value)}`;
-      const defaultSuffix = byDefault === undefined ? '' : ` (default: ${byDefault})`;
-      return definition(term, `${text}${defaultSuffix}.`);
+      const term = valuePlaceholder === null ? names : `${names} ${italic(valuePlaceholder)}`;
+      const defaultSuffix = shownDefault === undefined ? '' : ` (default: ${shownDefault})`;
+      return definition(term, `${description}${defaultSuffix}.`);
     })
     .join('\n');
 
@@ -114,7 +114,7 @@ export function doozerPage(version: string): string {
     synopsis('doozer', '[options] COMMAND [options] [args]'),
     ['DESCRIPTION', body(`${manner}\n\n${doozerDescription}`)],
     ['OPTIONS', flagList(globalFlags)],
-    ['COMMANDS', verbs.map(command).join('\n')],
+    ['COMMANDS', allSubcommands.map(command).join('\n')],
     ['EXIT STATUS', body(doozerStatuses)],
     ['ERRORS', body(doozerErrors)],
     ['ENVIRONMENT', body(environment)],

@@ -2,12 +2,12 @@ import { decodeUtf8, utf8 } from '../../../src/base/index.ts';
 import type { Path } from '../../../src/core/paths/index.ts';
 import {
   type ClientEvent,
+  type ClientHistory,
   checkWatch,
   createCounts,
   findEventMismatch,
   findFirstDifference,
   shownBody as formatValue,
-  type History,
   type HistoryOperation,
   matchesPartially,
   NaiveTree,
@@ -26,7 +26,7 @@ const drillDirectory = '/drill/';
 export const localRevMs = 4900;
 
 export type RecordedRun = {
-  readonly history: Pick<History, 'operations' | 'notDone' | 'watches'>;
+  readonly history: Pick<ClientHistory, 'operations' | 'noEffectWriteBodies' | 'watches'>;
   /** The final state of each node that was read. */
   readonly finals: readonly FinalState[];
   /** The revision before the drill. */
@@ -46,23 +46,30 @@ export function check({ history, finals, baseline, newest }: RecordedRun): void 
   const tree = replay({ history, finals, baseline, newest });
   for (const final of finals) checkFinal(final, tree, baseline);
   boundRevisions(history.operations, newest);
-  const writes = new WriteChecker({
+  const writeChecker = new WriteChecker({
     history,
     tree,
-    isShared: (path) => !path.startsWith(drillDirectory),
+    isWrittenExternally: (path) => !path.startsWith(drillDirectory),
   });
-  for (const { kind, path, body, revision } of tree.matching(`${drillDirectory}**`, 1)) {
+  for (const { kind, path, body, revision } of tree.matchingEvents(`${drillDirectory}**`, 1)) {
     if (kind !== 'set') continue;
     const command = { kind, path: path as Path, body: utf8(body), guard: -1 };
     const reply = { kind: 'applied', revision: revision as never } as const;
-    writes.ran({ command, reply, session: 0, by: null, before: revision - 1, after: revision });
+    writeChecker.recordExecuted({
+      command,
+      reply,
+      session: 0,
+      by: null,
+      revisionBefore: revision - 1,
+      revisionAfter: revision,
+    });
   }
   new OutcomeChecker({
     history,
     tree,
-    writes,
+    writeChecker,
     counts: createCounts(),
-    endOfRange: (revision) => revision,
+    getEntryEndRevision: (revision) => revision,
     mayBeStale: ({ tookMs }) => tookMs >= localRevMs,
     hasMonotonicRevisions: (client) => client.startsWith('lib'),
     hasSession: () => false,
@@ -98,8 +105,8 @@ function replay({ history, finals, baseline, newest }: RecordedRun): NaiveTree {
     const change = changes.get(revision);
     if (change !== undefined) {
       const { by = null } = change;
-      tree.begin({ by, wallSeconds: (by?.time ?? 0) / 1000 });
-      tree.follow({ ...change, path: change.path as Path, body: utf8(change.body) });
+      tree.beginCommand({ by, wallSeconds: (by?.time ?? 0) / 1000 });
+      tree.applyEvent({ ...change, path: change.path as Path, body: utf8(change.body) });
     } else if (revision <= baseline) tree.nop();
     else throw new Violation('revision', `no node or watch reports revision ${revision}`);
   }

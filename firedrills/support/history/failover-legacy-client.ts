@@ -3,7 +3,7 @@ import { doozerErrors } from '../../../src/protocol/legacy/index.ts';
 import {
   type ClientRequest,
   type ClientResponse,
-  isSingle,
+  isSingleLegacyRequest,
   legacyToClientResponse,
   toLegacyRequest,
   toUnansweredResponse,
@@ -32,7 +32,7 @@ export class FailoverLegacyClient {
 
   /** @throws ERR_UNREACHABLE if nothing was sent. */
   readonly ask = async (request: ClientRequest): Promise<ClientResponse> => {
-    if (!isSingle(request))
+    if (!isSingleLegacyRequest(request))
       throw new TypeError(`the legacy protocol does not support ${request.kind}`);
     const client = await this.#connected();
     const withinMs = request.kind === 'wait' ? waitTimeoutMs : timeoutMs;

@@ -6,12 +6,12 @@ import {
   oldestRevision,
 } from '../../../src/client/connect/index.ts';
 import {
-  ask,
   type ClientEvent,
   type ClientRequest,
   type ClientResponse,
   errorToClientResponse,
-  shown,
+  performRequest,
+  toObservedEvent,
   type WatchRecord,
 } from '../../../src/sim/index.ts';
 import { pause } from '../wait.ts';
@@ -76,7 +76,7 @@ export class CheckedLoad {
       const history = this.#recorder;
       const { signal } = new AbortController();
       const asking = { workload: name, client, history, leases: new Map(), signal };
-      const loadClient = { name, ask: (asked: ClientRequest) => ask(asking, asked) };
+      const loadClient = { name, ask: (asked: ClientRequest) => performRequest(asking, asked) };
       this.#run(this.#running, this.#runClient(loadClient, createPrng(seed * 1000 + i), i));
     }
     for (let i = 0; i < Math.ceil(clients / 3); i++) {
@@ -174,7 +174,8 @@ export class CheckedLoad {
   async #watch(name: string, client: Client, glob: string): Promise<void> {
     await this.#watchWithRestart(name, glob, async (watch, from) => {
       const options = { from, signal: this.#cancelWatches.signal };
-      for await (const event of client.watch(glob, options)) this.#recordEvent(watch, shown(event));
+      for await (const event of client.watch(glob, options))
+        this.#recordEvent(watch, toObservedEvent(event));
     });
   }
 
@@ -183,14 +184,14 @@ export class CheckedLoad {
     await this.#watchWithRestart(name, '/**', async (watch, from) => {
       for (let next = from; !this.#cancelWatches.signal.aborted; ) {
         const event = await client.wait('/**', next, { signal: this.#cancelWatches.signal });
-        this.#recordEvent(watch, shown(event));
+        this.#recordEvent(watch, toObservedEvent(event));
         next = event.revision + 1;
       }
     });
   }
 
   async #followLegacy(name: string, old: FailoverLegacyClient): Promise<void> {
-    const watch = this.#recorder.watching(name, '/**', this.#plan.baseline + 1);
+    const watch = this.#recorder.recordWatch(name, '/**', this.#plan.baseline + 1);
     for (let next = this.#plan.baseline + 1; !this.#cancelWatches.signal.aborted; ) {
       const response = await old
         .ask({ kind: 'wait', glob: '/**', from: next })
@@ -199,14 +200,14 @@ export class CheckedLoad {
         this.#recordEvent(watch, response.event);
         next = response.event.revision + 1;
       } else if (response.kind === 'refused' && response.code === 'ERR_COMPACTED') {
-        this.#recorder.noted(watch, { kind: 'compacted', oldest: null });
+        this.#recorder.recordWatchItem(watch, { kind: 'compacted', oldest: null });
         return;
       } else await pause(20);
     }
   }
 
   #recordEvent(watch: WatchRecord, event: ClientEvent): void {
-    this.#recorder.noted(watch, { kind: 'event', event, ceiling: event.revision });
+    this.#recorder.recordWatchItem(watch, { kind: 'event', event, ceiling: event.revision });
   }
 
   /** Runs a watch until it is cancelled, and restarts it if its history was compacted. */
@@ -216,7 +217,7 @@ export class CheckedLoad {
     run: (watch: WatchRecord, from: number) => Promise<void>,
   ): Promise<void> {
     for (let from: number | null = this.#plan.baseline + 1; from !== null; ) {
-      const watch = this.#recorder.watching(name, glob, from);
+      const watch = this.#recorder.recordWatch(name, glob, from);
       try {
         await run(watch, from);
         return;
@@ -225,7 +226,7 @@ export class CheckedLoad {
         if (error.code === 'ERR_CANCELLED') return;
         if (error.code !== 'ERR_COMPACTED') throw error;
         from = oldestRevision(error);
-        this.#recorder.noted(watch, { kind: 'compacted', oldest: from });
+        this.#recorder.recordWatchItem(watch, { kind: 'compacted', oldest: from });
       }
     }
   }

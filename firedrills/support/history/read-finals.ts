@@ -5,7 +5,7 @@ import {
   connect,
   oldestRevision,
 } from '../../../src/client/connect/index.ts';
-import { type ClientEvent, shown } from '../../../src/sim/index.ts';
+import { type ClientEvent, toObservedEvent } from '../../../src/sim/index.ts';
 
 /** The history and files of one node at the end of a drill. */
 export type FinalState = {
@@ -64,7 +64,7 @@ async function readHistory(
   try {
     const signal = AbortSignal.timeout(withinMs);
     for await (const event of client.watch('/**', { from, signal })) {
-      if (event.revision <= newest) changes.push(shown(event));
+      if (event.revision <= newest) changes.push(toObservedEvent(event));
       if (event.revision >= newest) return { oldest: from, changes };
     }
   } catch (error) {

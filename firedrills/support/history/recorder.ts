@@ -1,8 +1,8 @@
 import {
+  ClientHistory,
   type ClientRequest,
   type ClientResponse,
   errorToClientResponse,
-  History,
 } from '../../../src/sim/index.ts';
 import { nowMs } from '../wait.ts';
 
@@ -10,7 +10,7 @@ import { nowMs } from '../wait.ts';
  * Records the clients' requests and responses. All clients run in one process, so the records are
  * totally ordered.
  */
-export class Recorder extends History {
+export class Recorder extends ClientHistory {
   /** The last time that an operation that needs a quorum succeeded. */
   lastSuccessMs = nowMs();
 
@@ -27,9 +27,9 @@ export class Recorder extends History {
     request: ClientRequest,
     execute: (request: ClientRequest) => Promise<ClientResponse>,
   ): Promise<ClientResponse> {
-    const operation = this.began(client, request);
+    const operation = this.recordRequest(client, request);
     const response = await execute(request).catch(errorToClientResponse);
-    this.ended(operation, response);
+    this.recordResponse(operation, response);
     if (isQuorumSuccess(request, response)) this.lastSuccessMs = nowMs();
     return response;
   }

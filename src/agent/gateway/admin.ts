@@ -19,7 +19,7 @@ export class AdminPort {
     this.#table = table;
     this.#registry = registry;
     this.#catalog = new CatalogServer(table, systemClock());
-    table.onChange(() => this.#catalog.notify());
+    table.onChange(() => this.#catalog.notifyChange());
     this.#server = createServer((request, response) => {
       this.#handle(request, response).catch((error: unknown) => {
         errors.report('admin', error, request.method ?? '');
@@ -64,7 +64,7 @@ export class AdminPort {
       case '/livez':
         return sendText(response, 200, 'live\n');
       case '/readyz':
-        return this.#table.isKnown
+        return this.#table.isLoaded
           ? sendText(response, 200, 'ready\n')
           : sendText(response, 503, 'no table yet\n');
       case '/metrics':
@@ -89,9 +89,9 @@ export class AdminPort {
         return sendText(response, 400, text);
       }
       // An empty list would make a proxy remove its routes.
-      if (!this.#table.isKnown) return sendText(response, 503, 'no table yet\n');
-      const ageMs = () => this.#table.ageMs;
-      await this.#catalog.respond({ query, response, authorize: () => null, ageMs });
+      if (!this.#table.isLoaded) return sendText(response, 503, 'no table yet\n');
+      const stalenessMs = () => this.#table.ageMs;
+      await this.#catalog.respond({ query, response, authorize: () => null, stalenessMs });
     } catch (error) {
       if (!(error instanceof CatalogError)) throw error;
       sendText(response, error.status, `${error.message}\n`);
@@ -99,8 +99,8 @@ export class AdminPort {
   }
 
   #sendServices(response: ServerResponse): void {
-    const { ageMs, cluster, isKnown } = this.#table;
-    if (!isKnown) return sendText(response, 503, 'no table yet\n');
+    const { ageMs, cluster, isLoaded } = this.#table;
+    if (!isLoaded) return sendText(response, 503, 'no table yet\n');
     const services = Object.fromEntries(
       this.#table.list().map(([name, instances]) => [name, instances.map(listedToJson)]),
     );

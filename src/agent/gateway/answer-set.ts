@@ -9,7 +9,7 @@ export class AnswerSet {
   /** Empty if all weights are equal, which allows a cheaper uniform draw. */
   readonly #weights: readonly number[];
   /** The records, ordered by the hashes of their keys. Computed when a subset is first needed. */
-  #ring: readonly RingEntry[] | null = null;
+  #hashRing: readonly RingEntry[] | null = null;
 
   /**
    * @param keys identify the records across changes of the service.
@@ -22,8 +22,8 @@ export class AnswerSet {
   }
 
   /** Draws the index of the record to list first, in proportion to the weights. */
-  pickFirst(random: () => number): number {
-    const count = this.answer.records.ends.length;
+  pickFirstRecord(random: () => number): number {
+    const count = this.answer.records.endOffsets.length;
     if (count < 2) return 0;
     if (this.#weights.length === 0) return Math.floor(random() * count);
     let left = random() * this.#weights.reduce((sum, weight) => sum + weight, 0);
@@ -39,22 +39,22 @@ export class AnswerSet {
    * the client's IP address: a proxy that ignores truncation gets the same servers each time and
    * from every gateway, while different clients spread over all instances.
    */
-  fit(capacity: number, client: string): AnswerSet {
-    const { bytes, ends } = this.answer.records;
+  subsetThatFits(capacity: number, client: string): AnswerSet {
+    const { bytes, endOffsets } = this.answer.records;
     if (bytes.length <= capacity) return this;
-    this.#ring ??= ends
+    this.#hashRing ??= endOffsets
       .map((_, index) => ({ position: hash(this.#keys[index] ?? ''), index }))
       .sort((a, b) => a.position - b.position);
     const own = hash(client.replace(/^::ffff:/, ''));
     const start = Math.max(
       0,
-      this.#ring.findIndex(({ position }) => position >= own),
+      this.#hashRing.findIndex(({ position }) => position >= own),
     );
     const records: Uint8Array[] = [];
     const weights: number[] = [];
     for (let i = start, left = capacity; ; i++) {
-      const { index } = this.#ring[i % ends.length] as RingEntry;
-      const record = bytes.subarray(index === 0 ? 0 : ends[index - 1], ends[index]);
+      const { index } = this.#hashRing[i % endOffsets.length] as RingEntry;
+      const record = bytes.subarray(index === 0 ? 0 : endOffsets[index - 1], endOffsets[index]);
       left -= record.length;
       if (left < 0) break;
       records.push(record);

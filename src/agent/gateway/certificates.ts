@@ -52,7 +52,8 @@ export class CertificateSet {
 
   #select(name: string): Certificates {
     const host = name.replace(/\.$/, '');
-    const find = (wildcards: boolean) => this.#all.find((each) => each.covers(host, { wildcards }));
+    const find = (wildcards: boolean) =>
+      this.#all.find((each) => each.isValidForHost(host, { wildcards }));
     return find(false) ?? find(true) ?? this.#default;
   }
 }

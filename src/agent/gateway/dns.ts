@@ -29,10 +29,10 @@ export class DnsServer {
   readonly #zone: Zone;
   readonly #errors: InternalErrors;
   readonly #udpSockets: Datagrams[] = [];
-  readonly #servers: Server[] = [];
+  readonly #tcpServers: Server[] = [];
   /** Open connections, least recently active first. */
-  readonly #sockets = new Set<Socket>();
-  readonly #ips: string[] = [];
+  readonly #tcpSockets = new Set<Socket>();
+  readonly #listenIps: string[] = [];
   /** Response counts by transport and response code. */
   readonly #responseCounts = { udp: new Map<number, number>(), tcp: new Map<number, number>() };
 
@@ -43,7 +43,7 @@ export class DnsServer {
     this.#zone = new Zone({
       directory,
       domain,
-      servers: () => this.#ips,
+      nameServerAddresses: () => this.#listenIps,
       random: Math.random,
       datagramBytesMax,
     });
@@ -55,7 +55,7 @@ export class DnsServer {
    * @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT, with advice in the message.
    */
   async listen(text: string): Promise<string> {
-    const server = createServer((socket) => this.#serve(socket));
+    const server = createServer((socket) => this.#serveTcp(socket));
     // With port 0, retry until the port is free for both TCP and UDP.
     for (let tries = 0; ; tries++) {
       await listenOn(server, text).catch((error: unknown) => {
@@ -73,15 +73,15 @@ export class DnsServer {
     server.on('error', ({ message }) => {
       this.#deps.logger.error({ address: text, reason: message }, 'failed to accept a connection');
     });
-    this.#servers.push(server);
+    this.#tcpServers.push(server);
     const address = getBoundAddress(server);
     const { host } = parseHostPort(address);
-    if (isIP(host) > 0 && !/^(?:0\.0\.0\.0|::)$/.test(host)) this.#ips.push(host);
+    if (isIP(host) > 0 && !/^(?:0\.0\.0\.0|::)$/.test(host)) this.#listenIps.push(host);
     return address;
   }
 
   /** Yields the number of responses by transport and response code. */
-  *counts(): Generator<readonly [over: 'udp' | 'tcp', code: string, count: number], void> {
+  *responseCounts(): Generator<readonly [over: 'udp' | 'tcp', code: string, count: number], void> {
     for (const over of ['udp', 'tcp'] as const) {
       for (const [code, count] of this.#responseCounts[over])
         yield [over, responseCodeName(code), count];
@@ -90,8 +90,8 @@ export class DnsServer {
 
   close(): void {
     for (const socket of this.#udpSockets) socket.close();
-    for (const server of this.#servers) server.close();
-    for (const socket of this.#sockets) socket.destroy();
+    for (const server of this.#tcpServers) server.close();
+    for (const socket of this.#tcpSockets) socket.destroy();
   }
 
   async #bindUdp(address: string): Promise<Datagrams> {
@@ -113,7 +113,7 @@ export class DnsServer {
       this.#deps.logger.error({ address, reason: message }, 'failed to read a DNS query over UDP');
     });
     socket.on('message', (message, from) => {
-      this.#errors.guard(
+      this.#errors.runCatching(
         'dns',
         'response',
         () => this.#reply(socket, message, from),
@@ -150,20 +150,20 @@ export class DnsServer {
       this.#errors.report('dns', error, 'query');
     }
     try {
-      return this.#zone.fail(message);
+      return this.#zone.answerServerFailure(message);
     } catch {
       return null;
     }
   }
 
   /** Serves any number of length-prefixed queries on a TCP connection (RFC 7766). */
-  #serve(socket: Socket): void {
-    const [idlest] = this.#sockets;
-    if (idlest !== undefined && this.#sockets.size >= limits.dnsConnectionsMax) {
-      this.#sockets.delete(idlest);
+  #serveTcp(socket: Socket): void {
+    const [idlest] = this.#tcpSockets;
+    if (idlest !== undefined && this.#tcpSockets.size >= limits.dnsConnectionsMax) {
+      this.#tcpSockets.delete(idlest);
       idlest.destroy();
     }
-    this.#sockets.add(socket);
+    this.#tcpSockets.add(socket);
     let rest: Buffer = Buffer.alloc(0);
     const read = (): void => {
       let at = 0;
@@ -183,11 +183,11 @@ export class DnsServer {
     };
     socket.setTimeout(limits.dnsIdleTimeoutMs, () => socket.destroy());
     socket.on('error', () => socket.destroy());
-    socket.once('close', () => this.#sockets.delete(socket));
+    socket.once('close', () => this.#tcpSockets.delete(socket));
     socket.on('drain', read);
     socket.on('data', (chunk: Buffer) => {
-      this.#sockets.delete(socket);
-      this.#sockets.add(socket);
+      this.#tcpSockets.delete(socket);
+      this.#tcpSockets.add(socket);
       rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
       socket.cork();
       read();

@@ -11,7 +11,7 @@ type OutageDeps = {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Returns the reason why the cluster cannot be followed, if known. */
-  readonly reason: () => string | null;
+  readonly getOutageReason: () => string | null;
 };
 
 /**
@@ -27,10 +27,10 @@ export async function handleOutages(deps: OutageDeps, signal: AbortSignal): Prom
   let wasCurrent = true;
   while (!signal.aborted) {
     if (table.isStale && clock.now() >= probeAtMs) {
-      table.useOnly(await findReachable(table.addresses(), signal));
+      table.restrictToReachable(await findReachable(table.addresses(), signal));
       probeAtMs = clock.now() + limits.tableProbeMs;
     }
-    if (!table.isKnown) table.useSaved();
+    if (!table.isLoaded) table.useSaved();
     const isCurrent = table.ageMs !== null && table.ageMs < limits.tableStaleMs;
     if (isCurrent !== wasCurrent) logFreshness(deps, isCurrent);
     wasCurrent = isCurrent;
@@ -38,13 +38,13 @@ export async function handleOutages(deps: OutageDeps, signal: AbortSignal): Prom
   }
 }
 
-function logFreshness({ logger, reason, table }: OutageDeps, isCurrent: boolean): void {
+function logFreshness({ logger, getOutageReason, table }: OutageDeps, isCurrent: boolean): void {
   if (isCurrent) return logger.info({}, 'the table is current again');
   const ageSeconds = table.ageMs === null ? null : Math.round(table.ageMs / 1000);
-  const message = table.isKnown
+  const message = table.isLoaded
     ? 'the cluster is not responding; using the last known table'
     : 'the cluster is not responding and there is no table yet';
-  logger.error({ ageSeconds, reason: reason() ?? 'no response yet' }, message);
+  logger.error({ ageSeconds, reason: getOutageReason() ?? 'no response yet' }, message);
 }
 
 /** Returns the addresses that accept connections. */

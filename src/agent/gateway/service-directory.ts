@@ -3,7 +3,7 @@ import type { Endpoint, Route } from '../../core/services/index.ts';
 /** A read-only view of the services and routes that a gateway knows. */
 export type ServiceDirectory = {
   /** False until a table has been loaded from the cluster or from disk. */
-  readonly isKnown: boolean;
+  readonly isLoaded: boolean;
   /**
    * Returns the endpoints that may receive requests now, possibly none, or `null` if the service
    * does not exist.
@@ -13,16 +13,16 @@ export type ServiceDirectory = {
    * Like `endpoints`, but includes failing instances as a fallback. With a `tag`, returns only
    * instances that have it.
    */
-  readonly usable: (service: string, tag: string | null) => readonly Endpoint[] | null;
+  readonly usableEndpoints: (service: string, tag: string | null) => readonly Endpoint[] | null;
   /** Returns the IP:PORT of an instance in any state, or `null` if the instance does not exist. */
-  readonly address: (service: string, instance: string) => string | null;
+  readonly instanceAddress: (service: string, instance: string) => string | null;
   /**
    * Returns the route for a host (from `routeHost`) and path (from `routePath`), or `null`.
    * `allowsImplicit` is called only if the host names a service directly, as in NAME.localhost. If
    * it returns false, the result is `null` rather than the default route, which might lead to
    * another gateway that would serve the name.
    */
-  readonly route: (host: string, path: string, allowsImplicit: () => boolean) => Route | null;
+  readonly findRoute: (host: string, path: string, allowsImplicit: () => boolean) => Route | null;
   /**
    * Calls the listener after each change, but not when an instance merely expires. Returns a
    * function that unsubscribes.

@@ -8,7 +8,7 @@ import { DnsServer } from './dns.ts';
 import { createRegistry, type Metric } from './metrics.ts';
 import { handleOutages } from './outage.ts';
 import { AccessLog } from './proxy/access-log.ts';
-import { implicitPolicy } from './proxy/implicit.ts';
+import { createImplicitRoutePolicy } from './proxy/implicit.ts';
 import { proxyMetrics } from './proxy/metrics.ts';
 import { HttpProxy } from './proxy/proxy.ts';
 import { trustedProxyTest } from './proxy/trust.ts';
@@ -19,42 +19,42 @@ import { TableFile } from './table-file.ts';
 export type GatewayOptions = {
   readonly cluster: ConnectOptions;
   /** The HOST:PORT addresses for HTTP. */
-  readonly http: readonly string[];
+  readonly httpAddresses: readonly string[];
   /** The addresses and certificates for HTTPS. */
   readonly tls: {
-    readonly places: readonly string[];
+    readonly addresses: readonly string[];
     /** The first certificate is the default. */
     readonly certificates: readonly [CertificateFiles, ...CertificateFiles[]];
   } | null;
   /** The addresses or networks of proxies whose forwarding headers are trusted. */
-  readonly trusted: readonly string[];
+  readonly trustedProxies: readonly string[];
   /**
    * The values of `--implicit`: the clients that may reach a service by name without a route.
    * Default: private addresses.
    */
-  readonly implicit?: readonly string[];
+  readonly implicitRouteClients?: readonly string[];
   /** The file for the access log, or `-` for standard output. Default: no access log. */
   readonly accessLog?: string | null;
   /** The HOST:PORT addresses for DNS. */
-  readonly dns: readonly string[];
+  readonly dnsAddresses: readonly string[];
   /** The largest DNS response over UDP. Default: `limits.dnsDatagramBytes`. */
   readonly dnsDatagramBytes?: number;
   /** The file in which the table is cached. */
   readonly tableFile: string;
   /** The HOST:PORT of the admin port. */
-  readonly admin: string;
+  readonly adminAddress: string;
   /** Use a free port on the same host if `admin` is in use. */
-  readonly adminFallback?: boolean;
+  readonly allowsAdminPortFallback?: boolean;
   /** The DOMAIN in NAME.service.DOMAIN, in lower case. */
   readonly domain: string;
-  readonly logForm: 'json' | 'pretty';
+  readonly logFormat: 'json' | 'pretty';
   /** Replaces the process's logger in tests. */
   readonly logger?: Logger;
 };
 
 export type Gateway = {
   /** The bound HOST:PORT addresses, in the order HTTP, TLS, DNS, admin. */
-  readonly places: readonly string[];
+  readonly boundAddresses: readonly string[];
   /** Reloads the certificate files immediately, and reopens the access log. */
   readonly reload: () => void;
   /** Resolves when everything is closed. */
@@ -65,11 +65,11 @@ export type Gateway = {
 export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const { cluster, domain } = options;
   const clock = systemClock();
-  const { logger = pinoLogger('info', {}, options.logForm) } = options;
+  const { logger = pinoLogger('info', {}, options.logFormat) } = options;
   const errors = new InternalErrors({ clock, logger });
   const table = new GatewayTable({ clock, logger, errors, domain });
-  const isTrusted = trustedProxyTest(options.trusted);
-  const allowsImplicit = implicitPolicy(options.implicit);
+  const isTrustedProxy = trustedProxyTest(options.trustedProxies);
+  const allowsImplicitRoute = createImplicitRoutePolicy(options.implicitRouteClients);
   const { accessLog: logPath = null } = options;
   const accessLog = logPath === null ? null : new AccessLog(logPath, logger);
   const certificates = options.tls && new CertificateSet(options.tls.certificates, clock, logger);
@@ -78,8 +78,8 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     clock,
     logger,
     errors,
-    isTrusted,
-    allowsImplicit,
+    isTrustedProxy,
+    allowsImplicitRoute,
     accessLog,
     cookieKey: () => table.cluster?.id ?? '',
   });
@@ -102,14 +102,14 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     dns.close();
     admin.close();
   };
-  const places: string[] = [];
+  const boundAddresses: string[] = [];
   try {
-    for (const address of options.http) places.push(await proxy.listen(address));
-    for (const address of options.tls?.places ?? []) {
-      places.push(await proxy.listen(address, certificates));
+    for (const address of options.httpAddresses) boundAddresses.push(await proxy.listen(address));
+    for (const address of options.tls?.addresses ?? []) {
+      boundAddresses.push(await proxy.listen(address, certificates));
     }
-    for (const address of options.dns) places.push(await dns.listen(address));
-    places.push(await listenAdmin(admin, options, logger));
+    for (const address of options.dnsAddresses) boundAddresses.push(await dns.listen(address));
+    boundAddresses.push(await listenAdmin(admin, options, logger));
   } catch (error) {
     await stop();
     throw error;
@@ -123,11 +123,11 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
       reason = error?.message ?? null;
     }),
     file.saveOnChange(table, signal),
-    handleOutages({ table, clock, logger, reason: () => reason }, signal),
+    handleOutages({ table, clock, logger, getOutageReason: () => reason }, signal),
   ]);
-  logger.info({ listening: places, domain }, 'gateway started');
+  logger.info({ listening: boundAddresses, domain }, 'gateway started');
   return {
-    places,
+    boundAddresses,
     reload: () => {
       certificates?.reload();
       accessLog?.reopen();
@@ -146,16 +146,16 @@ async function listenAdmin(
   logger: Logger,
 ): Promise<string> {
   try {
-    return await admin.listen(options.admin);
+    return await admin.listen(options.adminAddress);
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    if (error.code !== 'ERR_ADDRESS_IN_USE' || options.adminFallback !== true) {
+    if (error.code !== 'ERR_ADDRESS_IN_USE' || options.allowsAdminPortFallback !== true) {
       const message = `${error.message}; use --admin to choose another address for the admin port`;
       throw new ClusterError(error.code, message, { cause: error });
     }
-    const address = await admin.listen(options.admin.replace(/\d+$/, '0'));
+    const address = await admin.listen(options.adminAddress.replace(/\d+$/, '0'));
     logger.info(
-      { default: options.admin, admin: address },
+      { default: options.adminAddress, admin: address },
       'the default admin port is in use, so the gateway uses a free one; set a fixed port with --admin',
     );
     return address;
@@ -164,9 +164,9 @@ async function listenAdmin(
 
 // biome-ignore format: one table row per line.
 export const gatewayMetrics = (table: GatewayTable, dns: DnsServer, errors: InternalErrors): readonly Metric[] => [
-  { name: 'doozer_gateway_ready', kind: 'gauge', help: '1 if the gateway has a table, as reported by /readyz', read: () => [[{}, table.isKnown ? 1 : 0]] },
+  { name: 'doozer_gateway_ready', kind: 'gauge', help: '1 if the gateway has a table, as reported by /readyz', read: () => [[{}, table.isLoaded ? 1 : 0]] },
   { name: 'doozer_gateway_table_age_seconds', kind: 'gauge', help: 'Time since the cluster last confirmed the table', read: () => (table.ageMs === null ? [] : [[{}, table.ageMs / 1000]]) },
   { name: 'doozer_gateway_services', kind: 'gauge', help: 'Services in the table', read: () => [[{}, table.list().length]] },
-  { name: 'doozer_gateway_dns_answers_total', kind: 'counter', help: 'DNS responses by transport and response code', labels: ['over', 'code'], read: () => [...dns.counts()].map(([over, code, count]) => [{ over, code }, count]) },
+  { name: 'doozer_gateway_dns_answers_total', kind: 'counter', help: 'DNS responses by transport and response code', labels: ['over', 'code'], read: () => [...dns.responseCounts()].map(([over, code, count]) => [{ over, code }, count]) },
   { name: 'doozer_gateway_internal_errors_total', kind: 'counter', help: 'Unexpected exceptions that failed one request or stored file', labels: ['source'], read: () => errors.counts.map(([source, count]) => [{ source }, count]) },
 ];

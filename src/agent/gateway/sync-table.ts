@@ -1,6 +1,6 @@
 import { ClusterError, formatEpoch } from '../../base/index.ts';
 import type { ConnectOptions } from '../../client/connect/index.ts';
-import { type Changes, type Client, changes } from '../../client/index.ts';
+import { type Client, type ListingOrEvent, streamChanges } from '../../client/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import { stayConnected } from '../registration/index.ts';
@@ -49,8 +49,8 @@ async function watchTable(
     id: lineage?.clusterId ?? '',
     epoch: lineage === null ? '' : formatEpoch(lineage),
   });
-  const feed = async (glob: string, apply: (change: Changes) => void): Promise<void> => {
-    for await (const change of changes(client, glob, { signal })) apply(change);
+  const feed = async (glob: string, apply: (change: ListingOrEvent) => void): Promise<void> => {
+    for await (const change of streamChanges(client, glob, { signal })) apply(change);
   };
   const all = [
     feed('/service/**', (change) => table.applyServices(change)),

@@ -58,7 +58,7 @@ export class TableFile {
       await pause(this.#clock, limits.tableRewriteMs, changed.signal);
       changed = new AbortController();
       // Skip the rate limit, so that the first table is written as soon as it exists.
-      if (!table.isKnown) continue;
+      if (!table.isLoaded) continue;
       const startMs = this.#clock.now();
       await this.#write(table);
       const tookMs = this.#clock.now() - startMs;
@@ -69,7 +69,7 @@ export class TableFile {
   }
 
   async #write(table: GatewayTable): Promise<void> {
-    const saved = table.saved(Date.now());
+    const saved = table.toSavedTable(Date.now());
     let failure = '';
     try {
       if (saved !== null) await replaceFile(this.#path, formatTable(saved));

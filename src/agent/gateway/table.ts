@@ -1,17 +1,17 @@
 import { InternalErrors, limits } from '../../base/index.ts';
-import { applyServiceChange, type Changes, type WalkedFile } from '../../client/index.ts';
+import { applyServiceChange, type ListingOrEvent, type WalkedFile } from '../../client/index.ts';
 import { baseName, parsePath } from '../../core/paths/index.ts';
 import {
   anyHost,
   type Endpoint,
   type HostRoutes,
+  inferServiceFromHost,
   type ListedInstance,
   matchRoute,
   parseRoutes,
   type Route,
   type ServiceFile,
   ServiceTable,
-  serviceOfHost,
   wildcardLabel,
 } from '../../core/services/index.ts';
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
@@ -42,7 +42,7 @@ export class GatewayTable implements ServiceDirectory {
   readonly #listeners = new Set<() => void>();
   /** The sections that the current cluster has not sent yet. */
   #pendingSections: ReadonlySet<TableSection> = new Set(['services', 'routes']);
-  #isKnown = false;
+  #isLoaded = false;
   #cluster: TableCluster | null = null;
   /**
    * When the cluster last confirmed that the table is current, on the local clock, or `null` if it
@@ -53,9 +53,9 @@ export class GatewayTable implements ServiceDirectory {
    * The addresses that responded to the last probe. `null` if no probe applies, so all addresses
    * are used.
    */
-  #reachable: ReadonlySet<string> | null = null;
-  /** Caches endpoint lists filtered by `#reachable`. */
-  #filtered = new WeakMap<readonly Endpoint[], readonly Endpoint[]>();
+  #reachableAddresses: ReadonlySet<string> | null = null;
+  /** Caches endpoint lists filtered by `#reachableAddresses`. */
+  #reachableEndpointsCache = new WeakMap<readonly Endpoint[], readonly Endpoint[]>();
 
   constructor(deps: TableDeps) {
     this.#deps = deps;
@@ -63,8 +63,8 @@ export class GatewayTable implements ServiceDirectory {
     this.#services = new ServiceTable(this.#errors);
   }
 
-  get isKnown(): boolean {
-    return this.#isKnown;
+  get isLoaded(): boolean {
+    return this.#isLoaded;
   }
 
   get cluster(): TableCluster | null {
@@ -78,20 +78,22 @@ export class GatewayTable implements ServiceDirectory {
 
   endpoints(service: string): readonly Endpoint[] | null {
     // A recent probe is better evidence than a stale health state.
-    if (this.#reachable !== null) return this.usable(service, null);
+    if (this.#reachableAddresses !== null) return this.usableEndpoints(service, null);
     return this.#services.endpoints(service, this.#deps.clock.now());
   }
 
-  usable(service: string, tag: string | null): readonly Endpoint[] | null {
-    const all = this.#services.usable(service, this.#deps.clock.now(), tag);
-    if (all === null || this.#reachable === null) return all;
-    const used = this.#filtered.get(all) ?? all.filter(({ address }) => this.#isReachable(address));
-    this.#filtered.set(all, used);
+  usableEndpoints(service: string, tag: string | null): readonly Endpoint[] | null {
+    const all = this.#services.usableEndpoints(service, this.#deps.clock.now(), tag);
+    if (all === null || this.#reachableAddresses === null) return all;
+    const used =
+      this.#reachableEndpointsCache.get(all) ??
+      all.filter(({ address }) => this.#isReachable(address));
+    this.#reachableEndpointsCache.set(all, used);
     return used;
   }
 
-  address(service: string, instance: string): string | null {
-    const address = this.#services.addressOf(service, instance);
+  instanceAddress(service: string, instance: string): string | null {
+    const address = this.#services.findInstanceAddress(service, instance);
     return address !== null && this.#isReachable(address) ? address : null;
   }
 
@@ -99,10 +101,10 @@ export class GatewayTable implements ServiceDirectory {
    * Finds the route for a request. Tries the routes configured for the host, then a service named
    * by the host (such as NAME.localhost), then the longest wildcard, then the default routes.
    */
-  route(host: string, path: string, allowsImplicit: () => boolean): Route | null {
+  findRoute(host: string, path: string, allowsImplicit: () => boolean): Route | null {
     const own = this.#hosts.get(host);
     if (own !== undefined) return matchRoute(own.routes, path);
-    const service = serviceOfHost(host, this.#deps.domain);
+    const service = inferServiceFromHost(host, this.#deps.domain);
     if (service !== null) return allowsImplicit() ? { service, tag: null } : null;
     for (let dot = host.indexOf('.'); dot !== -1; dot = host.indexOf('.', dot + 1)) {
       const wildcard = this.#hosts.get(wildcardLabel + host.slice(dot));
@@ -117,8 +119,8 @@ export class GatewayTable implements ServiceDirectory {
     return () => this.#listeners.delete(call);
   }
 
-  names(): Iterable<string> {
-    return this.#services.names();
+  serviceNames(): Iterable<string> {
+    return this.#services.serviceNames();
   }
 
   instances(service: string): readonly ListedInstance[] {
@@ -128,7 +130,9 @@ export class GatewayTable implements ServiceDirectory {
   /** Returns every service with its instances, sorted by name in byte order. */
   list(): readonly (readonly [name: string, instances: readonly ListedInstance[]])[] {
     this.#expireInstances();
-    return [...this.#services.names()].sort().map((name) => [name, this.#services.instances(name)]);
+    return [...this.#services.serviceNames()]
+      .sort()
+      .map((name) => [name, this.#services.instances(name)]);
   }
 
   /**
@@ -151,7 +155,7 @@ export class GatewayTable implements ServiceDirectory {
    */
   useSaved(): void {
     if (this.#confirmedAtMs === null) return;
-    this.#isKnown = true;
+    this.#isLoaded = true;
     this.#notify();
   }
 
@@ -159,15 +163,15 @@ export class GatewayTable implements ServiceDirectory {
    * Returns the table for saving at wall-clock time `atMs`, or `null` if there is nothing to save
    * yet.
    */
-  saved(atMs: number): SavedTable | null {
+  toSavedTable(atMs: number): SavedTable | null {
     const { ageMs } = this;
-    if (this.#cluster === null || ageMs === null || !this.#isKnown) return null;
+    if (this.#cluster === null || ageMs === null || !this.#isLoaded) return null;
     this.#expireInstances();
     return {
       cluster: this.#cluster,
       confirmedAtMs: Math.round(atMs - ageMs),
       services: [...this.#services.files()],
-      lapsing: [...this.#services.lapsing()],
+      lapsing: [...this.#services.deletedFallbackFiles()],
       routes: [...this.#hosts.values()].map(({ file }) => file),
     };
   }
@@ -186,10 +190,10 @@ export class GatewayTable implements ServiceDirectory {
   }
 
   /** Restricts a stale table to these addresses until the cluster confirms it again. */
-  useOnly(reachable: ReadonlySet<string>): void {
+  restrictToReachable(reachable: ReadonlySet<string>): void {
     if (!this.isStale) return;
-    this.#reachable = reachable;
-    this.#filtered = new WeakMap();
+    this.#reachableAddresses = reachable;
+    this.#reachableEndpointsCache = new WeakMap();
     this.#notify();
   }
 
@@ -207,7 +211,7 @@ export class GatewayTable implements ServiceDirectory {
     this.#pendingSections = new Set(['services', 'routes']);
   }
 
-  applyServices(change: Changes): void {
+  applyServices(change: ListingOrEvent): void {
     // Start empty, so that the instances of a stale table do not get the grace period of recently
     // deleted ones.
     if (change.kind === 'all' && this.isStale) this.#services = new ServiceTable(this.#errors);
@@ -215,7 +219,7 @@ export class GatewayTable implements ServiceDirectory {
     this.#onApplied('services', change);
   }
 
-  applyRoutes(change: Changes): void {
+  applyRoutes(change: ListingOrEvent): void {
     if (change.kind === 'all') {
       this.#hosts.clear();
       for (const file of change.files) this.#setHost(toRouteFile(file));
@@ -231,7 +235,7 @@ export class GatewayTable implements ServiceDirectory {
   confirm(atMs: number): void {
     if (this.#pendingSections.size > 0) return;
     this.#confirmedAtMs = Math.max(atMs, this.#confirmedAtMs ?? atMs);
-    this.#reachable = null;
+    this.#reachableAddresses = null;
   }
 
   /**
@@ -239,19 +243,19 @@ export class GatewayTable implements ServiceDirectory {
    */
   #expireInstances(): void {
     const now = this.#deps.clock.now();
-    for (const name of this.#services.names()) this.#services.endpoints(name, now);
+    for (const name of this.#services.serviceNames()) this.#services.endpoints(name, now);
   }
 
   #isReachable(address: string): boolean {
-    return this.#reachable?.has(address) ?? true;
+    return this.#reachableAddresses?.has(address) ?? true;
   }
 
-  #onApplied(section: TableSection, { kind }: Changes): void {
+  #onApplied(section: TableSection, { kind }: ListingOrEvent): void {
     if (kind === 'all' && this.#pendingSections.has(section)) {
       this.#pendingSections = new Set(
         [...this.#pendingSections].filter((other) => other !== section),
       );
-      if (this.#pendingSections.size === 0) this.#isKnown = true;
+      if (this.#pendingSections.size === 0) this.#isLoaded = true;
       this.confirm(this.#deps.clock.now());
     }
     this.#notify();
@@ -259,7 +263,7 @@ export class GatewayTable implements ServiceDirectory {
 
   #notify(): void {
     for (const call of this.#listeners)
-      this.#errors.guard('proxy', 'table changed', call, () => {});
+      this.#errors.runCatching('proxy', 'table changed', call, () => {});
   }
 
   #setHost(file: ServiceFile): void {
@@ -268,7 +272,7 @@ export class GatewayTable implements ServiceDirectory {
     const isTooMany = !this.#hosts.has(host) && this.#hosts.size >= limits.routeHostsMax;
     const read = isTooMany
       ? `there are more than ${limits.routeHostsMax} hosts`
-      : this.#errors.guard(
+      : this.#errors.runCatching(
           'file',
           path,
           () => parseRoutes(body),

@@ -2,11 +2,11 @@ import { type Endpoint, parseIp } from '../../core/services/index.ts';
 import { AnswerSet } from './answer-set.ts';
 import {
   addressRecord,
-  bareAnswer,
   type DnsAnswer,
   type DnsQuery,
   dnsCodes,
   dnsTypes,
+  emptyAnswer,
   hostInfoRecord,
   joinRecords,
   serviceRecord,
@@ -20,22 +20,22 @@ type Selection = {
   readonly service: string;
   readonly endpoints: readonly Endpoint[];
   /** The label of a named port, or `null` for the port of the instance's address. */
-  readonly port: string | null;
+  readonly portLabel: string | null;
   /** True for a name such as _web._tcp.service.DOMAIN, which has only SRV records. */
   readonly isRfc2782: boolean;
 };
 
-const positive: DnsAnswer = { ...bareAnswer(dnsCodes.NOERROR), isOurs: true };
+const positive: DnsAnswer = { ...emptyAnswer(dnsCodes.NOERROR), isAuthoritative: true };
 
 /** Answers a query with the SRV or address records of the selected instances. */
 export function endpointsAnswer(
   query: DnsQuery,
   domain: string,
-  { endpoints, isRfc2782, port, service }: Selection,
+  { endpoints, isRfc2782, portLabel, service }: Selection,
 ): AnswerSet {
   const targets = endpoints.flatMap(({ address, id, ports, weight }) => {
     const parsed = parseIpAndPort(address);
-    const number = port === null ? (parsed?.port ?? null) : findNamedPort(ports, port);
+    const number = portLabel === null ? (parsed?.port ?? null) : findNamedPort(ports, portLabel);
     if (parsed === null || number === null) return [];
     return [{ ip: parsed.ip, port: number, target: `${id}.${service}.service.${domain}`, weight }];
   });
@@ -104,9 +104,13 @@ export function addressAnswer(
   return selectRecords(query, domain, { [dnsTypes.A]: of(4), [dnsTypes.AAAA]: of(16) });
 }
 
-export const negativeAnswer = (query: DnsQuery, domain: string, code: number): DnsAnswer => ({
+export const negativeAnswer = (
+  query: DnsQuery,
+  domain: string,
+  responseCode: number,
+): DnsAnswer => ({
   ...positive,
-  code,
+  responseCode,
   authority: joinRecords([soaRecord(query, domain, `ns.${domain}`)]),
 });
 

@@ -2,13 +2,13 @@ import { limits } from '../../base/index.ts';
 import { type Endpoint, parseIp } from '../../core/services/index.ts';
 import { AnswerSet } from './answer-set.ts';
 import {
-  bareAnswer,
   type DnsAnswer,
   type DnsQuery,
   type DnsTransport,
   dnsClasses,
   dnsCodes,
   dnsTypes,
+  emptyAnswer,
   nameServerRecord,
   readQuery,
   recordCapacity,
@@ -26,11 +26,14 @@ import {
 } from './zone-records.ts';
 
 export type ZoneDeps = {
-  readonly directory: Pick<ServiceDirectory, 'isKnown' | 'endpoints' | 'usable' | 'address'>;
+  readonly directory: Pick<
+    ServiceDirectory,
+    'isLoaded' | 'endpoints' | 'usableEndpoints' | 'instanceAddress'
+  >;
   /** Lower case, without a leading or trailing dot. */
   readonly domain: string;
   /** Returns the known addresses of this server, which are served as ns.DOMAIN. */
-  readonly servers: () => readonly string[];
+  readonly nameServerAddresses: () => readonly string[];
   /** Returns a number in [0, 1). */
   readonly random: () => number;
   /** The largest UDP response. Default: `limits.dnsDatagramBytes`. */
@@ -72,21 +75,21 @@ export class Zone {
     if (query === null) return null;
     const transport = isDatagram ? this.#udp : this.#tcp;
     const all = this.#resolve(query);
-    const sent = all.fit(recordCapacity(query, all.answer, transport), client);
-    const first = sent.pickFirst(this.#deps.random);
+    const sent = all.subsetThatFits(recordCapacity(query, all.answer, transport), client);
+    const first = sent.pickFirstRecord(this.#deps.random);
     return writeAnswer(message, query, sent.answer, first, transport, Buffer.allocUnsafe);
   }
 
   /** Returns a SERVFAIL response, or `null` if the message must be ignored. */
-  fail(message: Uint8Array): Uint8Array | null {
+  answerServerFailure(message: Uint8Array): Uint8Array | null {
     const query = readQuery(message);
-    const failure = bareAnswer(dnsCodes.SERVFAIL);
+    const failure = emptyAnswer(dnsCodes.SERVFAIL);
     return query && writeAnswer(message, query, failure, 0, this.#udp, Buffer.allocUnsafe);
   }
 
   #resolve(query: DnsQuery): AnswerSet {
-    const { class: kind, fault, name, type } = query;
-    if (fault !== dnsCodes.NOERROR) return new AnswerSet(bareAnswer(fault));
+    const { class: kind, errorCode, name, type } = query;
+    if (errorCode !== dnsCodes.NOERROR) return new AnswerSet(emptyAnswer(errorCode));
     const { directory, domain } = this.#deps;
     const isSupportedClass = kind === dnsClasses.IN || kind === dnsClasses.ANY;
     const cached = this.#cache.get(name);
@@ -97,12 +100,12 @@ export class Zone {
     const isOurs = name === domain || name.endsWith(this.#suffix);
     const isTransfer = type === dnsTypes.AXFR || type === dnsTypes.IXFR;
     if (!isOurs || isTransfer || !isSupportedClass)
-      return new AnswerSet(bareAnswer(dnsCodes.REFUSED));
+      return new AnswerSet(emptyAnswer(dnsCodes.REFUSED));
     const inner = name === domain ? '' : name.slice(0, -this.#suffix.length);
     if (!inner.endsWith('.service')) return new AnswerSet(this.#resolveFixedName(query, inner));
     // No service table is loaded yet. Respond with SERVFAIL, because resolvers would cache an
     // NXDOMAIN.
-    if (!directory.isKnown) return new AnswerSet(bareAnswer(dnsCodes.SERVFAIL));
+    if (!directory.isLoaded) return new AnswerSet(emptyAnswer(dnsCodes.SERVFAIL));
     const labels = inner.split('.').slice(0, -1);
     const last = labels.pop() ?? '';
     // In _web._tcp.service.DOMAIN, the service comes first.
@@ -115,7 +118,7 @@ export class Zone {
       ? this.#resolveRfc2782(query, service, last.slice(1), endpoints)
       : this.#resolveService(query, service, labels.join('.'), endpoints);
     // Cache only existing names and common types, because clients can invent any number of others.
-    if (result.answer.code === dnsCodes.NOERROR && cachedTypes.has(type)) {
+    if (result.answer.responseCode === dnsCodes.NOERROR && cachedTypes.has(type)) {
       if (this.#cache.size >= limits.dnsCachedNamesMax) this.#cache.clear();
       const answers = isCacheValid ? cached.answers : new Map<number, AnswerSet>();
       this.#cache.set(name, { service, endpoints, answers: answers.set(type, result) });
@@ -125,7 +128,7 @@ export class Zone {
 
   /** Resolves the zone's fixed names, which do not depend on the table. */
   #resolveFixedName(query: DnsQuery, inner: string): DnsAnswer {
-    const { domain, servers } = this.#deps;
+    const { domain, nameServerAddresses } = this.#deps;
     const server = `ns.${domain}`;
     if (inner === '') {
       return selectRecords(query, domain, {
@@ -137,7 +140,7 @@ export class Zone {
       return addressAnswer(
         query,
         domain,
-        servers()
+        nameServerAddresses()
           .map(parseIp)
           .filter((ip) => ip !== null),
       );
@@ -153,12 +156,12 @@ export class Zone {
     all: readonly Endpoint[],
   ): AnswerSet {
     const endpoints =
-      protocol === 'tcp' ? all : this.#withTag(service, all, (tag) => tag === protocol);
+      protocol === 'tcp' ? all : this.#endpointsWithTag(service, all, (tag) => tag === protocol);
     if (endpoints === null) return this.#noSuchName(query);
     return endpointsAnswer(query, this.#deps.domain, {
       service,
       endpoints,
-      port: null,
+      portLabel: null,
       isRfc2782: true,
     });
   }
@@ -171,8 +174,13 @@ export class Zone {
     all: readonly Endpoint[],
   ): AnswerSet {
     const { directory, domain } = this.#deps;
-    const answer = (endpoints: readonly Endpoint[], port: string | null = null): AnswerSet =>
-      endpointsAnswer(query, domain, { service, endpoints, port, isRfc2782: port !== null });
+    const answer = (endpoints: readonly Endpoint[], portLabel: string | null = null): AnswerSet =>
+      endpointsAnswer(query, domain, {
+        service,
+        endpoints,
+        portLabel,
+        isRfc2782: portLabel !== null,
+      });
     if (prefix === '') return answer(all);
     if (prefix === '_tcp') {
       const hasPorts = all.some(({ ports }) => Object.keys(ports).length > 0);
@@ -183,12 +191,13 @@ export class Zone {
       const withPort = all.filter(({ ports }) => findNamedPort(ports, port) !== null);
       return withPort.length > 0 ? answer(withPort, port) : this.#noSuchName(query);
     }
-    const instance = parseIpAndPort(directory.address(service, prefix));
+    const instance = parseIpAndPort(directory.instanceAddress(service, prefix));
     if (instance !== null) return new AnswerSet(addressAnswer(query, domain, [instance.ip]));
-    const tagged = this.#withTag(service, all, (tag) => tag === prefix);
+    const tagged = this.#endpointsWithTag(service, all, (tag) => tag === prefix);
     if (tagged !== null) return answer(tagged);
     // The tag v1.2 makes 2.SERVICE.service.DOMAIN exist.
-    const isParent = this.#withTag(service, all, (tag) => tag.endsWith(`.${prefix}`)) !== null;
+    const isParent =
+      this.#endpointsWithTag(service, all, (tag) => tag.endsWith(`.${prefix}`)) !== null;
     return isParent ? this.#noRecords(query) : this.#noSuchName(query);
   }
 
@@ -196,12 +205,15 @@ export class Zone {
    * Returns the endpoints with a matching tag, or else the failing instances with one, or `null`.
    * Tags are compared in lower case, like all DNS names.
    */
-  #withTag(
+  #endpointsWithTag(
     service: string,
     endpoints: readonly Endpoint[],
     matches: (tag: string) => boolean,
   ): readonly Endpoint[] | null {
-    for (const candidates of [endpoints, this.#deps.directory.usable(service, null) ?? []]) {
+    for (const candidates of [
+      endpoints,
+      this.#deps.directory.usableEndpoints(service, null) ?? [],
+    ]) {
       const tagged = candidates.filter(({ tags }) =>
         tags.some((tag) => matches(tag.toLowerCase())),
       );

@@ -6,14 +6,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { limits, trimBlanks, truncateForMessage } from '../../base/index.ts';
 import { parseAddress } from '../../client/discovery/index.ts';
 import {
-  bareHost,
   formatHostPort,
-  hostOf,
+  getAddressHost,
+  getAddressPort,
   isLoopback,
   isWildcard,
   listLocalAddresses,
   listReachableAddresses,
-  portOf,
+  stripHostBrackets,
 } from '../../io/system/index.ts';
 
 /**
@@ -42,7 +42,7 @@ export function parseServiceAddress(input: string, localOnly = false): string {
   const isPort = /^:?[0-9]+$/.test(text);
   const address = isPort ? `0.0.0.0:${port}` : parseAddress(text);
   if (address === null) throw invalid('use HOST:PORT, or just a port for this machine');
-  if (localOnly && isWildcard(hostOf(address))) return `127.0.0.1:${port}`;
+  if (localOnly && isWildcard(getAddressHost(address))) return `127.0.0.1:${port}`;
   const [only, ...more] = listReachableAddresses(address);
   if (more.length === 0) return only;
   const all = [only, ...more];
@@ -53,8 +53,8 @@ const defaultPorts: Readonly<Record<string, string>> = { http: ':80', https: ':4
 
 /** Parses the value of --advertise. The port defaults to that of `hostPort`. @throws TypeError. */
 export function parseAdvertisedAddress(input: string, hostPort: string): string {
-  const address = parseAddress(input, portOf(hostPort));
-  if (address !== null && !isWildcard(hostOf(address))) return address;
+  const address = parseAddress(input, getAddressPort(hostPort));
+  if (address !== null && !isWildcard(getAddressHost(address))) return address;
   throw new TypeError(
     `Cannot advertise ${JSON.stringify(truncateForMessage(input))}: expected the HOST or HOST:PORT at which clients reach the service`,
   );
@@ -69,7 +69,7 @@ export async function resolveAddress(
   hostPort: string,
   last: string | null = null,
 ): Promise<string> {
-  const host = bareHost(hostOf(hostPort));
+  const host = stripHostBrackets(getAddressHost(hostPort));
   if (isIP(host) !== 0) return hostPort;
   const { checkTimeoutMs } = limits;
   const timeout = new AbortController();
@@ -81,7 +81,7 @@ export async function resolveAddress(
   if (result instanceof Error) {
     throw new Error(result.code === 'ENOTFOUND' ? `host ${host} was not found` : result.message);
   }
-  const all = result.map(({ address }) => formatHostPort(address, portOf(hostPort)));
+  const all = result.map(({ address }) => formatHostPort(address, getAddressPort(hostPort)));
   const [first] = all;
   if (first === undefined) throw new Error(`${host} has no address`);
   return last !== null && all.includes(last) ? last : first;
@@ -89,8 +89,8 @@ export async function resolveAddress(
 
 /** Returns a warning with advice if other machines may be unable to reach `address`, or `null`. */
 export function reachabilityWarning(address: string): string | null {
-  const host = bareHost(hostOf(address));
-  if (isLoopback(hostOf(address))) {
+  const host = stripHostBrackets(getAddressHost(address));
+  if (isLoopback(getAddressHost(address))) {
     return `${address} is not reachable from other machines; use --advertise HOST if they need it`;
   }
   if (!containerMarkerFiles.some((file) => existsSync(file)) || !isVirtual(host)) return null;
@@ -99,7 +99,7 @@ export function reachabilityWarning(address: string): string | null {
 
 /** Returns true if `address` is one of this machine's external addresses. */
 export const isOwnAddress = (address: string): boolean =>
-  listLocalAddresses().includes(bareHost(hostOf(address)));
+  listLocalAddresses().includes(stripHostBrackets(getAddressHost(address)));
 
 /** Docker and Podman create these files in their containers. */
 const containerMarkerFiles = ['/.dockerenv', '/run/.containerenv'];

@@ -2,7 +2,7 @@ import { type ClientRequest, get as getHttp, type IncomingMessage } from 'node:h
 import { get as getHttps } from 'node:https';
 import { connect, isIP, type Socket } from 'node:net';
 import { limits, trimBlanks, truncateForMessage } from '../../base/index.ts';
-import { bareHost, hostOf, portOf } from '../../io/system/index.ts';
+import { getAddressHost, getAddressPort, stripHostBrackets } from '../../io/system/index.ts';
 import { networkReasons } from '../../io/tls/index.ts';
 import { isOwnAddress } from './address.ts';
 
@@ -10,8 +10,8 @@ type NetworkCheck =
   | { readonly kind: 'tcp' }
   | { readonly kind: 'http' | 'https'; readonly path: string };
 
-/** A health check. `line` is a shell command. */
-export type HealthCheck = NetworkCheck | { readonly kind: 'cmd'; readonly line: string };
+/** A health check. `shellCommand` is a shell command. */
+export type HealthCheck = NetworkCheck | { readonly kind: 'cmd'; readonly shellCommand: string };
 
 /** `code` is the system's error code, if a socket error caused the failure. */
 type CheckFailure = { readonly reason: string; readonly code: string | undefined };
@@ -29,9 +29,10 @@ export function parseCheck(text: string): HealthCheck | null {
   const invalid = (reason: string): TypeError =>
     new TypeError(`Invalid check ${JSON.stringify(truncateForMessage(text))}: ${reason}`);
   if (/^cmd(?::|$)/.test(given)) {
-    const line = given.slice('cmd:'.length).trim();
-    if (line === '') throw invalid("the command is missing; use, for example, 'cmd:pg_isready -q'");
-    return { kind: 'cmd', line };
+    const shellCommand = given.slice('cmd:'.length).trim();
+    if (shellCommand === '')
+      throw invalid("the command is missing; use, for example, 'cmd:pg_isready -q'");
+    return { kind: 'cmd', shellCommand };
   }
   const [, kind, rest = ''] = /^(https?)(?::(.*))?$/s.exec(given) ?? [];
   if (kind !== 'http' && kind !== 'https') {
@@ -57,7 +58,7 @@ export function parseCheck(text: string): HealthCheck | null {
 
 type CheckOptions = {
   /** The HOST:PORT for the `Host` header, if it differs from the address. */
-  readonly name?: string;
+  readonly hostHeader?: string;
   /** Additional headers, by lower-case name. They replace the default ones. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly timeoutMs?: number;
@@ -82,7 +83,7 @@ export async function runCheck(
   // would succeed.
   const loopbackFailure = await attemptCheck(
     { kind: 'tcp' },
-    `localhost:${portOf(address)}`,
+    `localhost:${getAddressPort(address)}`,
     options,
   );
   return loopbackFailure === null
@@ -93,14 +94,14 @@ export async function runCheck(
 async function attemptCheck(
   check: NetworkCheck,
   address: string,
-  { headers, name = address, signal, timeoutMs = limits.checkTimeoutMs }: CheckOptions,
+  { headers, hostHeader = address, signal, timeoutMs = limits.checkTimeoutMs }: CheckOptions,
 ): Promise<CheckFailure | null> {
   const label = check.kind === 'tcp' ? address : `GET ${check.path}`;
   return new Promise((resolve) => {
     const started =
       check.kind === 'tcp'
         ? openTcp(address)
-        : sendGet(check, address, { host: name, 'user-agent': 'doozer-check', ...headers });
+        : sendGet(check, address, { host: hostHeader, 'user-agent': 'doozer-check', ...headers });
     const end = (reason: string | null, code?: string): void => {
       resolve(reason === null ? null : { reason: `${label}: ${reason}`, code });
     };
@@ -136,17 +137,17 @@ async function attemptCheck(
 }
 
 const openTcp = (address: string): Socket =>
-  connect({ host: bareHost(hostOf(address)), port: portOf(address) });
+  connect({ host: stripHostBrackets(getAddressHost(address)), port: getAddressPort(address) });
 
 function sendGet(
   { kind, path }: Extract<HealthCheck, { readonly path: string }>,
   address: string,
   headers: Readonly<Record<string, string>> & { readonly host: string },
 ): ClientRequest {
-  const servername = bareHost(headers.host.replace(/:[0-9]+$/, ''));
+  const servername = stripHostBrackets(headers.host.replace(/:[0-9]+$/, ''));
   const options = {
-    host: bareHost(hostOf(address)),
-    port: portOf(address),
+    host: stripHostBrackets(getAddressHost(address)),
+    port: getAddressPort(address),
     path,
     agent: false,
     headers,

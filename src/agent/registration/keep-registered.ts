@@ -13,19 +13,19 @@ export type RegisterPlan = {
   /** The instance's other attributes. */
   readonly instance: Omit<InstanceOptions, 'address' | 'state' | 'reason'>;
   /** The HOST:PORT to check. */
-  readonly place: string;
+  readonly checkAddress: string;
   /** The HOST:PORT at which clients reach the service. */
-  readonly advertised: string;
+  readonly advertisedAddress: string;
   readonly check: ScheduledCheck | null;
   /**
    * Set if the caller checks the service itself. Receives the function through which to report its
    * state.
    */
-  readonly watch?: (report: Registration['report']) => void;
+  readonly watchHealth?: (report: Registration['report']) => void;
   /** Called after each registration. The signal aborts when that registration ends. */
-  readonly beside?: (client: Client, id: string, connectionSignal: AbortSignal) => void;
+  readonly onRegistered?: (client: Client, id: string, connectionSignal: AbortSignal) => void;
   /** Logs a message for each state change. */
-  readonly note: (line: string) => void;
+  readonly log: (line: string) => void;
 };
 
 /**
@@ -33,16 +33,16 @@ export type RegisterPlan = {
  * `signal` aborts, marks the instance as draining and deregisters it.
  *
  * @throws only before the first registration: Error if an address does not resolve, and, without
- * `watch`, ClusterError for a permanent rejection.
+ * `watchHealth`, ClusterError for a permanent rejection.
  */
 export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): Promise<void> {
-  const { advertised, check, cluster, instance, note, service } = plan;
+  const { advertisedAddress, check, cluster, instance, log, service } = plan;
   let current: Pick<InstanceOptions, 'address' | 'state' | 'reason'> = {
-    address: await resolveAddress(advertised),
+    address: await resolveAddress(advertisedAddress),
   };
-  let checkAddress = await resolveAddress(plan.place);
+  let checkAddress = await resolveAddress(plan.checkAddress);
   const explanation = reachabilityWarning(current.address);
-  if (explanation !== null) note(explanation);
+  if (explanation !== null) log(explanation);
   let registration: Registration | null = null;
   let wasRegistered = false;
   const rejected = new AbortController();
@@ -50,14 +50,14 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
 
   const checkOnce = async (): Promise<string | null> => {
     try {
-      checkAddress = await resolveAddress(plan.place, checkAddress);
-      const address = await resolveAddress(advertised, current.address);
+      checkAddress = await resolveAddress(plan.checkAddress, checkAddress);
+      const address = await resolveAddress(advertisedAddress, current.address);
       if (address !== current.address) {
         current = { ...current, address };
         registration?.move(address);
-        note(`${service} moved to ${address}`);
+        log(`${service} moved to ${address}`);
       }
-      return check && (await check.probe(checkAddress, plan.place, ended));
+      return check && (await check.probe(checkAddress, plan.checkAddress, ended));
     } catch (error) {
       return errorMessage(error);
     }
@@ -74,8 +74,8 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
     own.move(current.address);
     own.report(current.state ?? 'passing', current.reason);
     wasRegistered = true;
-    note(`${service} is registered as ${own.id} at ${current.address}`);
-    plan.beside?.(client, own.id, AbortSignal.any([connectionSignal, own.lost]));
+    log(`${service} is registered as ${own.id} at ${current.address}`);
+    plan.onRegistered?.(client, own.id, AbortSignal.any([connectionSignal, own.lost]));
     await new Promise<void>((resolve) => {
       for (const end of [connectionSignal, own.lost]) onAbort(end, resolve);
     });
@@ -87,10 +87,10 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
   let isDisconnected = false;
   const onError = (reason: ClusterError | null): void => {
     // A supervised service keeps running, so keep retrying: the cluster may accept it later.
-    const isFinal = !wasRegistered && plan.watch === undefined && reason?.retry === 'never';
+    const isFinal = !wasRegistered && plan.watchHealth === undefined && reason?.retry === 'never';
     if (isFinal) return rejected.abort(reason);
-    if (reason !== null) note(`cannot use the cluster for ${service}: ${reason.message}; retrying`);
-    else if (isDisconnected) note(`the cluster of ${service} is available again`);
+    if (reason !== null) log(`cannot use the cluster for ${service}: ${reason.message}; retrying`);
+    else if (isDisconnected) log(`the cluster of ${service} is available again`);
     isDisconnected = reason !== null;
   };
 
@@ -102,17 +102,17 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
       current = { ...current, state, reason };
       registration?.report(state, reason);
       if (shouldLog)
-        note(state === 'failing' ? `${service} is failing: ${reason}` : `${service} is healthy`);
+        log(state === 'failing' ? `${service} is failing: ${reason}` : `${service} is healthy`);
       resolveFirst();
     };
-    // Run the loop even with `watch`, because it also detects address changes.
+    // Run the loop even with `watchHealth`, because it also detects address changes.
     void monitorHealth(
       checkOnce,
-      plan.watch ? () => undefined : report,
+      plan.watchHealth ? () => undefined : report,
       ended,
       check?.schedule,
     ).finally(resolveFirst);
-    plan.watch?.(report);
+    plan.watchHealth?.(report);
   });
   await firstResult;
   await stayConnected(cluster, ended, work, onError);

@@ -9,9 +9,9 @@ export type CheckSchedule = {
   /** The delay after a failed check. */
   readonly retryMs: number;
   /** The consecutive failures that make a service `failing`. */
-  readonly failures: number;
+  readonly failureThreshold: number;
   /** The consecutive successes that make a service `passing`. */
-  readonly successes: number;
+  readonly successThreshold: number;
 };
 
 export type ScheduledCheck = {
@@ -23,8 +23,8 @@ export type ScheduledCheck = {
 const defaultSchedule: CheckSchedule = {
   intervalMs: limits.checkEveryMs,
   retryMs: limits.checkRetryMs,
-  failures: limits.checksFailedMax,
-  successes: 1,
+  failureThreshold: limits.checksFailedMax,
+  successThreshold: 1,
 };
 
 /** The initial delay and its growth factor, used until the check first passes. */
@@ -43,8 +43,8 @@ export async function monitorHealth(
   schedule = defaultSchedule,
   clock = systemClock(),
 ): Promise<void> {
-  const { intervalMs, retryMs, successes } = schedule;
-  let failures = schedule.failures - 1;
+  const { intervalMs, retryMs, successThreshold } = schedule;
+  let failures = schedule.failureThreshold - 1;
   let last: string | null = null;
   let sameReasonCount = 0;
   // Poll quickly at first: a starting service is usually healthy soon, and a user may be waiting
@@ -60,13 +60,13 @@ export async function monitorHealth(
     last = reason;
     const isConfirmed =
       reason === null
-        ? sameReasonCount >= successes
-        : (reported ? sameReasonCount : failures) >= schedule.failures;
+        ? sameReasonCount >= successThreshold
+        : (reported ? sameReasonCount : failures) >= schedule.failureThreshold;
     if (isConfirmed && reason !== reported) {
       reported = reason;
       report(reason === null ? 'passing' : 'failing', reason ?? '');
     } else if (reported === undefined) {
-      reported = `waiting for ${successes} consecutive successful checks`;
+      reported = `waiting for ${successThreshold} consecutive successful checks`;
       report('failing', reported);
     }
     if (reason === null) startMs = retryMs;

@@ -17,28 +17,31 @@ import { stayConnected } from './stay-connected.ts';
 export type SingletonLockOptions = {
   readonly cluster: ConnectOptions;
   /** The lock's directory. */
-  readonly lock: string;
+  readonly lockPath: string;
   /**
    * The length of the lock's lease: another machine takes over this long after the last renewal.
    */
   readonly lengthMs: number;
   /** The human-readable content of the lock's file. */
-  readonly body: string;
+  readonly lockFileBody: string;
   /** The service to register, or `null` if the program is not a service. */
   readonly service: {
     readonly name: string;
-    readonly advertised: string;
+    readonly advertisedAddress: string;
     readonly instance: Omit<InstanceOptions, 'address' | 'state' | 'reason'>;
   } | null;
   /** Persists one line of text on this machine, so that a restarted process can resume the lock. */
-  readonly notes: { readonly read: () => string | null; readonly write: (line: string) => unknown };
+  readonly localRecord: {
+    readonly read: () => string | null;
+    readonly write: (line: string) => unknown;
+  };
   /**
    * Called each time the lock is acquired or resumed. The signal aborts when the lock or the client
    * is lost.
    */
-  readonly beside?: (client: Client, id: string, over: AbortSignal) => void;
+  readonly onAcquired?: (client: Client, id: string, over: AbortSignal) => void;
   /** Logs a message for each state change. */
-  readonly note: (line: string) => void;
+  readonly log: (line: string) => void;
 };
 
 /**
@@ -58,10 +61,10 @@ type StoredLock = {
 };
 
 type SingletonTenure = {
-  readonly token: number;
+  readonly fencingToken: number;
   readonly env: Readonly<Record<string, string>>;
-  readonly ending: AbortSignal;
-  readonly over: AbortSignal;
+  readonly stopSignal: AbortSignal;
+  readonly killSignal: AbortSignal;
 };
 
 const singletonId = 'one';
@@ -99,65 +102,74 @@ const nowMs = (): number => uptime() * 1000;
  * so that a successor on this machine can resume it.
  */
 export class SingletonLock {
-  readonly #plan: SingletonLockOptions;
+  readonly #options: SingletonLockOptions;
   readonly #closed = new AbortController();
   readonly #work: Promise<void>;
   readonly #timer: NodeJS.Timeout;
   readonly #startedAtMs = nowMs();
-  #stored: StoredLock | null;
+  #storedLock: StoredLock | null;
   /** Set while this process is connected and certain to hold the lock. */
   #lock: Lock | null = null;
-  #tenure: { ending: AbortController; over: AbortController; turn: SingletonTenure } | null = null;
-  #cluster = '';
+  #tenure: {
+    stopController: AbortController;
+    killController: AbortController;
+    tenure: SingletonTenure;
+  } | null = null;
+  #clusterId = '';
   #health: Pick<InstanceOptions, 'state' | 'reason'> | null = null;
-  #isOffered = false;
+  #isHandoverRequested = false;
   /** Release the lock to the next waiter once the program has exited. */
   #isHandingOver = false;
   #isDisconnected = false;
   #fatalError: unknown = null;
 
-  constructor(plan: SingletonLockOptions) {
-    this.#plan = plan;
-    this.#stored = parseStoredLock(plan.notes.read());
+  constructor(options: SingletonLockOptions) {
+    this.#options = options;
+    this.#storedLock = parseStoredLock(options.localRecord.read());
     this.#timer = setInterval(() => this.#poll(), pollIntervalMs);
     const { signal } = this.#closed;
     this.#work = stayConnected(
-      plan.cluster,
+      options.cluster,
       signal,
-      (client, over) => this.#hold(client, over),
+      (client, over) => this.#acquireAndHold(client, over),
       (reason) => this.#onError(reason),
     ).catch((error: unknown) => {
       this.#fatalError = error;
     });
   }
 
-  readonly tell = (state: 'passing' | 'failing' | 'draining', reason = ''): void => {
+  readonly reportHealth = (state: 'passing' | 'failing' | 'draining', reason = ''): void => {
     this.#health = { state, reason };
   };
 
-  readonly resumed = async (): Promise<SingletonTenure | null> => {
-    const waitMaxMs = (this.#stored?.lengthMs ?? 0) * 2 * killFraction;
-    while (this.#stored !== null && this.#lock === null && this.#leftMs() > waitMaxMs) {
+  readonly resumeTenure = async (): Promise<SingletonTenure | null> => {
+    const waitMaxMs = (this.#storedLock?.lengthMs ?? 0) * 2 * killFraction;
+    while (
+      this.#storedLock !== null &&
+      this.#lock === null &&
+      this.#remainingLeaseMs() > waitMaxMs
+    ) {
       await sleep(pollIntervalMs / 5);
     }
-    return this.#leftMs() > 0 ? this.#startTenure() : null;
+    return this.#remainingLeaseMs() > 0 ? this.#startTenure() : null;
   };
 
-  readonly next = async (signal: AbortSignal): Promise<SingletonTenure | null> => {
+  readonly waitForTenure = async (signal: AbortSignal): Promise<SingletonTenure | null> => {
     // The caller has already stopped the program.
     this.#tenure = null;
     if (this.#isHandingOver) this.#release();
     while (!signal.aborted) {
       if (this.#fatalError !== null) throw this.#fatalError;
       const isHeld = this.#lock !== null && !this.#lock.isLost;
-      if (isHeld && this.#leftMs() > this.#plan.lengthMs * stopFraction) return this.#startTenure();
+      if (isHeld && this.#remainingLeaseMs() > this.#options.lengthMs * stopFraction)
+        return this.#startTenure();
       await sleep(pollIntervalMs, null, { signal }).catch(() => null);
     }
     return null;
   };
 
-  readonly offer = (): void => {
-    this.#isOffered = true;
+  readonly offerHandover = (): void => {
+    this.#isHandoverRequested = true;
   };
 
   /** Releases the lock, which also deregisters the instance. */
@@ -171,98 +183,106 @@ export class SingletonLock {
   };
 
   #startTenure(): SingletonTenure {
-    const { path = '', token = 0 } = this.#stored ?? {};
-    const ending = new AbortController();
-    const over = new AbortController();
-    const env = { DOOZER_LOCK_PATH: path, DOOZER_LOCK_TOKEN: String(token) };
-    const tenure = { token, env, ending: ending.signal, over: over.signal };
-    this.#tenure = { ending, over, turn: tenure };
+    const { path = '', token: fencingToken = 0 } = this.#storedLock ?? {};
+    const stopController = new AbortController();
+    const killController = new AbortController();
+    const env = { DOOZER_LOCK_PATH: path, DOOZER_LOCK_TOKEN: String(fencingToken) };
+    const tenure = {
+      fencingToken,
+      env,
+      stopSignal: stopController.signal,
+      killSignal: killController.signal,
+    };
+    this.#tenure = { stopController, killController, tenure };
     return tenure;
   }
 
-  #leftMs(): number {
-    return this.#stored === null ? 0 : Math.max(0, this.#stored.endMs - nowMs());
+  #remainingLeaseMs(): number {
+    return this.#storedLock === null ? 0 : Math.max(0, this.#storedLock.endMs - nowMs());
   }
 
   /** Enforces all deadlines by polling the clock, because timers can fire late. */
   #poll(): void {
     if (this.#lock !== null && !this.#lock.isLost) this.#storeLock(this.#lock);
     if (this.#tenure === null) return;
-    const { ending, over } = this.#tenure;
-    const leftMs = this.#leftMs();
-    const { lengthMs } = this.#stored ?? this.#plan;
+    const { stopController, killController } = this.#tenure;
+    const leftMs = this.#remainingLeaseMs();
+    const { lengthMs } = this.#storedLock ?? this.#options;
     if (leftMs <= lengthMs * stopFraction) {
-      ending.abort(
-        this.#stored === null
+      stopController.abort(
+        this.#storedLock === null
           ? 'its lock was lost'
           : 'its lock may expire because the cluster is not responding',
       );
     }
-    if (leftMs <= lengthMs * killFraction) over.abort();
+    if (leftMs <= lengthMs * killFraction) killController.abort();
   }
 
   #storeLock({ lease, path, token }: Lock): void {
     const endMs = Math.floor(nowMs() + lease.leftMs());
     // Skip the write if the expiry time differs only by clock jitter. A renewal changes it by much
     // more.
-    if (this.#stored?.token === token && Math.abs(endMs - this.#stored.endMs) < pollIntervalMs)
+    if (
+      this.#storedLock?.token === token &&
+      Math.abs(endMs - this.#storedLock.endMs) < pollIntervalMs
+    )
       return;
     const { id, lengthMs } = lease;
-    this.#stored = { cluster: this.#cluster, path, token, lease: id, lengthMs, endMs };
-    this.#plan.notes.write(JSON.stringify(this.#stored));
+    this.#storedLock = { cluster: this.#clusterId, path, token, lease: id, lengthMs, endMs };
+    this.#options.localRecord.write(JSON.stringify(this.#storedLock));
   }
 
   /** Called when the lock was lost or released. */
   #clearLock(): void {
     this.#lock = null;
-    this.#stored = null;
-    this.#plan.notes.write('');
+    this.#storedLock = null;
+    this.#options.localRecord.write('');
     this.#poll();
   }
 
   #release(): void {
     const lock = this.#lock;
     this.#isHandingOver = false;
-    this.#isOffered = false;
+    this.#isHandoverRequested = false;
     this.#clearLock();
     void lock?.release().catch(() => undefined);
   }
 
   #onError(reason: ClusterError | null): void {
-    const { note } = this.#plan;
-    const isNew = this.#stored === null && nowMs() - this.#startedAtMs < failFastMs;
+    const { log } = this.#options;
+    const isNew = this.#storedLock === null && nowMs() - this.#startedAtMs < failFastMs;
     if (reason !== null && permanentErrorCodes.has(reason.code) && isNew) this.#fatalError = reason;
-    else if (reason?.code === 'ERR_QUOTA_EXCEEDED') note(`${reason.message}; retrying`);
-    else if (reason !== null) note(`cannot use the cluster: ${reason.message}; retrying`);
-    else if (this.#isDisconnected) note('the cluster is available again');
+    else if (reason?.code === 'ERR_QUOTA_EXCEEDED') log(`${reason.message}; retrying`);
+    else if (reason !== null) log(`cannot use the cluster: ${reason.message}; retrying`);
+    else if (this.#isDisconnected) log('the cluster is available again');
     this.#isDisconnected = reason !== null;
   }
 
-  async #hold(client: Client, over: AbortSignal): Promise<void> {
-    this.#cluster = (await client.members({ signal: over })).lineage?.clusterId ?? '';
-    if ((this.#stored?.cluster ?? this.#cluster) !== this.#cluster) this.#clearLock();
+  async #acquireAndHold(client: Client, over: AbortSignal): Promise<void> {
+    this.#clusterId = (await client.members({ signal: over })).lineage?.clusterId ?? '';
+    if ((this.#storedLock?.cluster ?? this.#clusterId) !== this.#clusterId) this.#clearLock();
     while (!over.aborted) {
-      const stored = this.#stored;
+      const stored = this.#storedLock;
       let lock = stored && (await client.resumeLock(stored, { signal: over }));
       if (stored !== null && lock === null) this.#clearLock();
       lock ??= await this.#acquire(client, over);
       if (lock === null) continue;
       this.#lock = lock;
       this.#storeLock(lock);
-      this.#plan.beside?.(client, singletonId, AbortSignal.any([over, lock.lost]));
-      await this.#serve(client, lock, over);
+      this.#options.onAcquired?.(client, singletonId, AbortSignal.any([over, lock.lost]));
+      await this.#publishWhileHeld(client, lock, over);
       // Keep the stored lock record if the lock may still exist in the cluster: after the client
       // was replaced, or after an outage longer than the lease.
-      if (over.aborted || this.#leftMs() <= 2 * pollIntervalMs) this.#lock = null;
+      if (over.aborted || this.#remainingLeaseMs() <= 2 * pollIntervalMs) this.#lock = null;
       else if (this.#lock === lock) this.#clearLock();
     }
   }
 
   /** Waits for the lock. Returns `null` if the position in the queue was lost. */
   async #acquire(client: Client, signal: AbortSignal): Promise<Lock | null> {
-    const { body, lengthMs, lock } = this.#plan;
+    const { lockFileBody, lengthMs, lockPath } = this.#options;
     try {
-      return await client.lock(lock, { lengthMs, body, signal });
+      return await client.lock(lockPath, { lengthMs, body: lockFileBody, signal });
     } catch (error) {
       if (error instanceof ClusterError && error.code === 'ERR_LOCK_LOST') return null;
       throw error;
@@ -273,8 +293,8 @@ export class SingletonLock {
    * While the lock is held, publishes the program's health. If the program does not become healthy,
    * releases the lock to a waiting machine.
    */
-  async #serve(client: Client, lock: Lock, over: AbortSignal): Promise<void> {
-    const { note, service } = this.#plan;
+  async #publishWhileHeld(client: Client, lock: Lock, over: AbortSignal): Promise<void> {
+    const { log, service } = this.#options;
     let address: string | null = null;
     let published = '';
     let loggedError = '';
@@ -284,8 +304,8 @@ export class SingletonLock {
       try {
         if (nowMs() - checkedAtMs > fileCheckIntervalMs) {
           checkedAtMs = nowMs();
-          if (this.#isOffered) await this.#handOverIfContended(client);
-          if (service !== null) address = await resolveAddress(service.advertised, address);
+          if (this.#isHandoverRequested) await this.#handOverIfContended(client);
+          if (service !== null) address = await resolveAddress(service.advertisedAddress, address);
           if (!(await this.#isPublished(client, lock))) published = '';
         }
         const text = this.#instanceText(address);
@@ -298,7 +318,7 @@ export class SingletonLock {
         const { message } = error as Error;
         const isTransient = error instanceof ClusterError && !permanentErrorCodes.has(error.code);
         if (!isTransient && message !== loggedError) {
-          note(`${service?.name} is not registered: ${message}`);
+          log(`${service?.name} is not registered: ${message}`);
           loggedError = message;
         }
         checkedAtMs = Number.NEGATIVE_INFINITY;
@@ -310,34 +330,39 @@ export class SingletonLock {
 
   /** Returns the content of the instance's file, or an empty string while its health is unknown. */
   #instanceText(address: string | null): string {
-    const { lengthMs, service } = this.#plan;
+    const { lengthMs, service } = this.#options;
     if (service === null || address === null || this.#health === null) return '';
     const options = { ...service.instance, ...this.#health, address, lengthMs };
     return formatInstance({ ...validateInstance(service.name, options).instance, isSingle: true });
   }
 
   /** The path is the same on every machine, so that there are never two instances. */
-  get #path(): string | null {
-    const { service } = this.#plan;
+  get #instancePath(): string | null {
+    const { service } = this.#options;
     return service && instanceFile(service.name, singletonId);
   }
 
   async #publish(client: Client, { guard, lease }: Lock, text: string): Promise<void> {
-    if (this.#path === null || text === '') return;
-    await client.transact({ compares: [guard], ifTrue: [put(this.#path, text, { lease })] });
+    if (this.#instancePath === null || text === '') return;
+    await client.transact({
+      compares: [guard],
+      ifTrue: [put(this.#instancePath, text, { lease })],
+    });
   }
 
   /** Checks that no other client has deleted or overwritten the instance's file. */
   async #isPublished(client: Client, { lease }: Lock): Promise<boolean> {
-    return this.#path !== null && (await client.get(this.#path))?.lease === lease.id;
+    return (
+      this.#instancePath !== null && (await client.get(this.#instancePath))?.lease === lease.id
+    );
   }
 
   async #handOverIfContended(client: Client): Promise<void> {
-    const lockDirectory = await client.stat(this.#plan.lock);
-    this.#isOffered = false;
+    const lockDirectory = await client.stat(this.#options.lockPath);
+    this.#isHandoverRequested = false;
     if (lockDirectory?.kind !== 'directory' || lockDirectory.count < 2) return;
     this.#isHandingOver = true;
-    this.#tenure?.ending.abort('it is not becoming healthy and other machines are waiting');
+    this.#tenure?.stopController.abort('it is not becoming healthy and other machines are waiting');
   }
 }
 

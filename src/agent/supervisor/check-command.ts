@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { limits, truncateForMessage } from '../../base/index.ts';
-import { lineThroughShell, originalEnvironment } from './environment.ts';
+import { originalEnvironment, prepareShellLine } from './environment.ts';
 import { readProcess, sendSignal, terminateRun } from './processes.ts';
 import { trySpawn } from './try-spawn.ts';
 import { supervisorVariables } from './watchdog.ts';
@@ -28,9 +28,9 @@ export async function runCheckCommand(
   if (signal.aborted) return cancelled;
   const env = { ...originalEnvironment() };
   for (const name of supervisorVariables) delete env[name];
-  const shell = lineThroughShell(env, line);
+  const shell = prepareShellLine(env, line);
   // The mark identifies descendants that have left the session and lost their parent.
-  const mark = `doozer-check-${randomUUID()}`;
+  const processMarker = `doozer-check-${randomUUID()}`;
   let finish: (failure: string | null) => void = () => undefined;
   const finished = new Promise<string | null>((resolve) => {
     finish = resolve;
@@ -39,7 +39,7 @@ export async function runCheckCommand(
     ['/bin/sh', '-c', shell.script],
     {
       cwd,
-      env: { ...shell.env, DOOZER_CHECK_ID: mark },
+      env: { ...shell.env, DOOZER_CHECK_ID: processMarker },
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
     },
@@ -53,7 +53,10 @@ export async function runCheckCommand(
   let killed: Promise<unknown> = Promise.resolve();
   const kill = (reason: string): void => {
     finish(reason);
-    killed = terminateRun({ leader: readProcess(pid), mark, name: mark }, 0).catch(() => null);
+    killed = terminateRun(
+      { sessionLeader: readProcess(pid), processMarker, lockSocketName: processMarker },
+      0,
+    ).catch(() => null);
   };
   const streams = [child.stdout, child.stderr];
   for (const stream of streams) {

@@ -1,7 +1,7 @@
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
-import { assert, errorCodeOf } from '../../base/index.ts';
+import { assert, getErrorCode } from '../../base/index.ts';
 import { isAlive, readProcess } from './processes.ts';
 
 /**
@@ -36,14 +36,14 @@ const unsupportedClaim: NameClaim = { fd: null, release: () => undefined };
  * Claims `name` by binding an abstract socket, which the kernel releases on exit. Returns `null` if
  * the name is taken.
  */
-export async function claim(name: string): Promise<NameClaim | null> {
+export async function acquireName(name: string): Promise<NameClaim | null> {
   if (process.platform !== 'linux') return unsupportedClaim;
   const server = createServer((socket) => socket.destroy());
   const listenError = await new Promise<unknown>((resolve) => {
     server.once('error', resolve);
     server.listen(`\0${name}`, () => resolve(null));
   });
-  if (errorCodeOf(listenError) === 'EADDRINUSE') return null;
+  if (getErrorCode(listenError) === 'EADDRINUSE') return null;
   if (listenError !== null) return unsupportedClaim;
   server.unref();
   return { fd: getServerFd(server), release: () => void server.close() };

@@ -1,4 +1,4 @@
-import { aborted } from '../../io/async/index.ts';
+import { waitForAbort } from '../../io/async/index.ts';
 import type { HealthState } from './record.ts';
 
 /**
@@ -7,9 +7,12 @@ import type { HealthState } from './record.ts';
  */
 export type RunCluster = {
   /** Reports the program's health. `draining` means that it accepts no new requests. */
-  readonly tell: (state: Exclude<HealthState, 'unknown'> | 'draining', reason?: string) => void;
+  readonly reportHealth: (
+    state: Exclude<HealthState, 'unknown'> | 'draining',
+    reason?: string,
+  ) => void;
   /** `null` if several machines may run the program at once. */
-  readonly turns: TenureSource | null;
+  readonly tenureSource: TenureSource | null;
   /** Deregisters the run after its program has exited. */
   readonly close: () => Promise<void>;
 };
@@ -20,37 +23,37 @@ export type TenureSource = {
    * Returns the tenure (the period of holding the lock) in which the running program was started,
    * or `null` if it has ended. Renews it if the cluster responds.
    */
-  readonly resumed: () => Promise<Tenure | null>;
+  readonly resumeTenure: () => Promise<Tenure | null>;
   /**
    * Resolves when the program may start here, or with `null` if `signal` aborts first. @throws
    * after a permanent rejection.
    */
-  readonly next: (signal: AbortSignal) => Promise<Tenure | null>;
+  readonly waitForTenure: (signal: AbortSignal) => Promise<Tenure | null>;
   /**
    * Releases the lock if other machines are waiting for it. Called when the program does not become
    * healthy.
    */
-  readonly offer: () => void;
+  readonly offerHandover: () => void;
 };
 
 /** The period during which this machine may run the program. */
 export type Tenure = {
   /** A fencing token that increases with each new holder. */
-  readonly token: number;
+  readonly fencingToken: number;
   /** Environment variables that pass the lock's path and token to the program. */
   readonly env: Readonly<Record<string, string>>;
   /** Aborted, with a string as the reason, when the program should stop. */
-  readonly ending: AbortSignal;
+  readonly stopSignal: AbortSignal;
   /** Aborted when the program must be killed immediately. */
-  readonly over: AbortSignal;
+  readonly killSignal: AbortSignal;
 };
 
 /**
  * Resolves with the reason once this machine has to stop the program and give up the lock. Never
  * resolves if `tenure` is `null`.
  */
-export async function untilEnding(tenure: Tenure | null): Promise<string> {
+export async function untilTenureEnds(tenure: Tenure | null): Promise<string> {
   if (tenure === null) return new Promise(() => {});
-  await aborted(tenure.ending);
-  return String(tenure.ending.reason);
+  await waitForAbort(tenure.stopSignal);
+  return String(tenure.stopSignal.reason);
 }

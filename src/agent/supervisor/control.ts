@@ -2,7 +2,7 @@ import { rmSync, statfsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { removeAliveFile } from './alive-file.ts';
 import {
-  claim,
+  acquireName,
   claimByFile,
   type NameClaim,
   programClaimName,
@@ -12,12 +12,12 @@ import { forwardSignals } from './forward.ts';
 import { isStopPending } from './init-shell.ts';
 import { type KeptView, readKeptViews } from './keep/views.ts';
 import {
-  ageMs,
   findProgramProcesses,
   findShellChild,
   findSocketHolders,
-  hasProc,
+  hasProcFileSystem,
   type ProcessInfo,
+  processAgeMs,
   readProcess,
   signalIfAlive,
   terminateRun,
@@ -48,13 +48,13 @@ export type RunView = {
 export function readRunView(runDirectory: RunDirectory): RunView | null {
   const record = readRecord(runDirectory);
   if (record === null && !runDirectory.read('keeper')) return null;
-  const main = findMainProcess(runDirectory.mark());
+  const main = findMainProcess(runDirectory.processMarker());
   const supervisors = findSupervisors(runDirectory);
   const all = main === null ? supervisors : [main, ...supervisors];
   return {
     name: runDirectory.name,
     record,
-    program: main && { pid: main.pid, ageMs: ageMs(main) },
+    program: main && { pid: main.pid, ageMs: processAgeMs(main) },
     keepers: supervisors.map(({ pid }) => pid),
     stopped: all.flatMap(({ isStopped, pid }) => (isStopped ? [pid] : [])),
     isDiskFull: statfsSync(runDirectory.path).bavail === 0,
@@ -70,8 +70,9 @@ function findMainProcess(mark: string): ProcessInfo | null {
   const shell = findWrapperShell(mark);
   if (shell !== null) return findShellChild(shell) ?? shell;
   return (
-    (hasProc ? findSocketHolders(programClaimName(mark)) : findProgramProcesses(mark, null))[0] ??
-    null
+    (hasProcFileSystem
+      ? findSocketHolders(programClaimName(mark))
+      : findProgramProcesses(mark, null))[0] ?? null
   );
 }
 
@@ -94,9 +95,9 @@ export async function supervise(
   plan: RunPlan,
   takeSignals: (stop: () => void) => void,
 ): Promise<number | null> {
-  const name = await claimSupervisor(plan.folder);
+  const name = await claimSupervisor(plan.runDirectory);
   if (name === null) return null;
-  const mark = plan.folder.mark();
+  const mark = plan.runDirectory.processMarker();
   const endForwarding = forwardSignals((signal) => {
     const shell = findWrapperShell(mark);
     const main = shell && findShellChild(shell);
@@ -122,7 +123,7 @@ async function claimSupervisor(runDirectory: RunDirectory): Promise<NameClaim | 
     const [other] = runDirectory.read('keeper')?.split(' ') ?? [];
     const isRunning = findSupervisors(runDirectory).some(({ pid }) => pid === Number(other));
     if (isRunning) return null;
-    const socket = await claim(supervisorClaimName(runDirectory.mark()));
+    const socket = await acquireName(supervisorClaimName(runDirectory.processMarker()));
     const name = socket?.fd === null ? claimByFile(runDirectory.path) : socket;
     if (name !== null) return name;
     // Random, so that two candidates do not keep colliding.
@@ -157,7 +158,7 @@ function unhealthyReason(record: RunRecord | null, shell: ProcessInfo): string |
   const { health } = record;
   if (health !== null)
     return health.state === 'passing' ? null : health.reason || 'no health check has passed';
-  return ageMs(shell) < startedMs ? 'it has only just started' : null;
+  return processAgeMs(shell) < startedMs ? 'it has only just started' : null;
 }
 
 /**
@@ -170,8 +171,8 @@ export async function sendOrder(
   requested: Exclude<RunOrder, 'run'>,
   { graceMs, stopMs }: { readonly graceMs: number; readonly stopMs: number },
 ): Promise<string | null> {
-  const mark = runDirectory.mark();
-  const before = findWrapperShell(mark);
+  const processMarker = runDirectory.processMarker();
+  const before = findWrapperShell(processMarker);
   runDirectory.write('order', requested);
   // Resume the supervisor in case it is suspended, or it would never read the stop or restart
   // command.
@@ -179,7 +180,7 @@ export async function sendOrder(
   const endMs = performance.now() + stopMs;
   let reason = 'it has not exited yet';
   while (performance.now() < endMs) {
-    const now = findWrapperShell(mark);
+    const now = findWrapperShell(processMarker);
     if (requested === 'restart') {
       const death = deathSinceOrder(runDirectory);
       if (death !== null) return `it ${death}`;
@@ -194,9 +195,14 @@ export async function sendOrder(
       const name = now && (await claimSupervisor(runDirectory));
       if (now !== null && name === null) continue;
       const record = readRecord(runDirectory);
-      const first = now && { shell: now, signal: record?.stopSignal ?? 'SIGTERM' };
+      const mainProcessStop = now && { shell: now, signal: record?.stopSignal ?? 'SIGTERM' };
       const survivors = await terminateRun(
-        { leader: now, first, mark, name: programClaimName(mark) },
+        {
+          sessionLeader: now,
+          mainProcessStop,
+          processMarker,
+          lockSocketName: programClaimName(processMarker),
+        },
         graceMs,
       );
       name?.release();

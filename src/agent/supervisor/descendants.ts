@@ -1,12 +1,12 @@
 import { hasMarkFile } from './mark-file.ts';
 import {
   allProcesses,
+  filterByEnvironment,
   findProgramProcesses,
-  hasProc,
+  hasProcFileSystem,
   type ProcessInfo,
   readProcess,
   sendSignal,
-  withEnvironment,
 } from './processes.ts';
 
 /**
@@ -14,31 +14,33 @@ import {
  * stays a member, even after its parent has exited. The program has either its own session or a mark file.
  */
 export class Descendants {
-  readonly #leader: number;
-  readonly #mark: string;
+  readonly #leaderPid: number;
+  readonly #processMarker: string;
   readonly #hasSession: boolean;
-  #known: readonly ProcessInfo[] = [];
+  #knownProcesses: readonly ProcessInfo[] = [];
 
-  constructor(leader: number, mark: string, hasSession: boolean) {
-    this.#leader = leader;
-    this.#mark = mark;
+  constructor(leaderPid: number, processMarker: string, hasSession: boolean) {
+    this.#leaderPid = leaderPid;
+    this.#processMarker = processMarker;
     this.#hasSession = hasSession;
     if (hasSession) return;
     try {
-      this.#known = [readProcess(leader) ?? []].flat();
+      this.#knownProcesses = [readProcess(leaderPid) ?? []].flat();
     } catch {
       // See `#scan`.
     }
   }
 
   /** Returns the ids of the running members. */
-  running(): readonly number[] {
+  runningPids(): readonly number[] {
     let found = this.#scan();
     // Scan again before concluding that none is left: a scan can miss a child whose parent forks
     // and exits during the scan.
     if (found?.length === 0) found = this.#scan();
     if (found !== null) return found.map(({ pid }) => pid);
-    return sendSignal(this.#hasSession ? -this.#leader : this.#leader, 0) ? [this.#leader] : [];
+    return sendSignal(this.#hasSession ? -this.#leaderPid : this.#leaderPid, 0)
+      ? [this.#leaderPid]
+      : [];
   }
 
   /** Sends a signal to each member, once. `skipsOwnGroup` omits those in this process's group. */
@@ -46,14 +48,14 @@ export class Descendants {
     // Scan first: the signal may end a parent, which is the only link to some of its children.
     const found = this.#scan();
     if (found === null) {
-      if (!skipsOwnGroup) sendSignal(this.#hasSession ? -this.#leader : this.#leader, name);
+      if (!skipsOwnGroup) sendSignal(this.#hasSession ? -this.#leaderPid : this.#leaderPid, name);
       return;
     }
     const skipped = skipsOwnGroup ? readProcess(process.pid)?.group : undefined;
-    const others = found.filter(({ group }) => group !== this.#leader && group !== skipped);
+    const others = found.filter(({ group }) => group !== this.#leaderPid && group !== skipped);
     const isForwarded = others.length > 0 && name !== 'SIGKILL' && name !== 'SIGCONT';
-    const nested = isForwarded ? this.#nested(found) : new Set();
-    sendSignal(-this.#leader, name);
+    const nested = isForwarded ? this.#findNestedPids(found) : new Set();
+    sendSignal(-this.#leaderPid, name);
     for (const { pid } of others) if (!nested.has(pid)) sendSignal(pid, name);
   }
 
@@ -62,10 +64,10 @@ export class Descendants {
    * marker in their environment. Those commands forward signals themselves, and many programs abort
    * a clean shutdown on a second signal.
    */
-  #nested(members: readonly ProcessInfo[]): ReadonlySet<number> {
+  #findNestedPids(members: readonly ProcessInfo[]): ReadonlySet<number> {
     let marked: readonly ProcessInfo[];
     try {
-      marked = withEnvironment(members, `${this.#mark} doozer-hold-`);
+      marked = filterByEnvironment(members, `${this.#processMarker} doozer-hold-`);
     } catch {
       return new Set();
     }
@@ -79,10 +81,17 @@ export class Descendants {
   /** Returns `null` if the system cannot list processes. Only the program or its group is reachable then. */
   #scan(): readonly ProcessInfo[] | null {
     try {
-      const candidates = this.#hasSession || !hasProc ? [] : allProcesses();
-      const known = [...this.#known, ...candidates.filter((one) => hasMarkFile(one, this.#mark))];
-      this.#known = findProgramProcesses(this.#mark, { pid: this.#leader }, known);
-      return this.#known;
+      const candidates = this.#hasSession || !hasProcFileSystem ? [] : allProcesses();
+      const known = [
+        ...this.#knownProcesses,
+        ...candidates.filter((one) => hasMarkFile(one, this.#processMarker)),
+      ];
+      this.#knownProcesses = findProgramProcesses(
+        this.#processMarker,
+        { pid: this.#leaderPid },
+        known,
+      );
+      return this.#knownProcesses;
     } catch {
       return null;
     }

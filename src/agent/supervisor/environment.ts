@@ -60,7 +60,7 @@ export function supervisorShellEnvironment(): Environment {
  * Prepares a shell to run `words` with exactly `env`. Returns the shell's environment, and the text to
  * put between `exec` and `"$@"` in its script. Values never appear in the shell's arguments.
  */
-export function throughShell(env: Environment, words: readonly string[]) {
+export function prepareShellExec(env: Environment, words: readonly string[]) {
   const names = Object.keys(env).filter((name) => !survivesShell(name));
   const carriers = toCarriers(env, names);
   const shellEnv: Environment = { ...without(env, names), ...carriers };
@@ -83,10 +83,10 @@ const simpleCommand = /^\s*([\w./][\w./-]*)(?:[ \t](?:[<>]&|[^;&|()`\n])*)?$/;
  * Prepares a shell to run a user's command line. Only a simple command can be given the variables
  * that the shell drops.
  */
-export function lineThroughShell(env: Environment, line: string) {
+export function prepareShellLine(env: Environment, line: string) {
   const [, program] = simpleCommand.exec(line) ?? [];
   if (program === undefined) return { env, script: line };
-  const { env: shellEnv, launcher } = throughShell(env, [program]);
+  const { env: shellEnv, launcher } = prepareShellExec(env, [program]);
   if (launcher === '') return { env, script: line };
   // A builtin or keyword has no path, and env cannot run it.
   const script = `case $(command -v ${program}) in\n*/*) ${launcher} ${line}\n;;\n*) ${line}\n;;\nesac`;

@@ -6,31 +6,31 @@ import type { StallDetector } from './stall-detector.ts';
 type ProbeSchedule = {
   readonly intervalMs: number;
   readonly retryMs: number;
-  readonly failures: number;
+  readonly failureThreshold: number;
 };
 
 const defaultSchedule: ProbeSchedule = {
   intervalMs: limits.checkEveryMs,
   retryMs: limits.checkRetryMs,
-  failures: limits.checksFailedMax,
+  failureThreshold: limits.checksFailedMax,
 };
 
 /** How to detect that a program hangs. */
 export type HangOptions = {
   /** A liveness probe. Resolves with the reason for a failure, or `null`. */
-  readonly ask: ((signal: AbortSignal) => Promise<string | null>) | null;
+  readonly livenessProbe: ((signal: AbortSignal) => Promise<string | null>) | null;
   /** When to probe, and after how many failures the program hangs. Default: as in `limits`. */
   readonly schedule?: ProbeSchedule | undefined;
   /** The program must touch its alive file at least this often. */
   readonly watchdogMs: number | null;
   /** The time allowed for the first sign of life. */
-  readonly startMs: number;
+  readonly startupTimeoutMs: number;
 };
 
-/** `ageMs` is the program's age when monitoring began. */
+/** `programAgeMs` is the program's age when monitoring began. */
 type HangContext = {
-  readonly ageMs: number;
-  readonly pace: StallDetector;
+  readonly programAgeMs: number;
+  readonly stallDetector: StallDetector;
   readonly signal: AbortSignal;
 };
 
@@ -39,12 +39,16 @@ type HangContext = {
  * `null` when `signal` aborts.
  */
 export const detectHangs = (
-  { ask, schedule, startMs, watchdogMs }: HangOptions,
+  { livenessProbe, schedule, startupTimeoutMs, watchdogMs }: HangOptions,
   aliveFile: string,
   context: HangContext,
 ): readonly Promise<string | null>[] => [
-  ...(ask === null ? [] : [untilUnresponsive(ask, startMs, context, schedule)]),
-  ...(watchdogMs === null ? [] : [untilUntouched(aliveFile, watchdogMs, startMs, context)]),
+  ...(livenessProbe === null
+    ? []
+    : [untilUnresponsive(livenessProbe, startupTimeoutMs, context, schedule)]),
+  ...(watchdogMs === null
+    ? []
+    : [untilUntouched(aliveFile, watchdogMs, startupTimeoutMs, context)]),
 ];
 
 /**
@@ -52,12 +56,12 @@ export const detectHangs = (
  * when `signal` aborts. Failures while this process itself was stalled do not count.
  */
 export async function untilUnresponsive(
-  ask: NonNullable<HangOptions['ask']>,
+  ask: NonNullable<HangOptions['livenessProbe']>,
   startMs: number,
-  { ageMs, pace, signal }: HangContext,
+  { programAgeMs, stallDetector, signal }: HangContext,
   schedule = defaultSchedule,
 ): Promise<string | null> {
-  const countsFromMs = performance.now() + startMs - ageMs;
+  const countsFromMs = performance.now() + startMs - programAgeMs;
   let hasResponded = false;
   let failures = 0;
   while (!signal.aborted) {
@@ -67,9 +71,12 @@ export async function untilUnresponsive(
     if (failure === null) {
       hasResponded = true;
       failures = 0;
-    } else if (pace.isOnTimeSince(probedAtMs) && (hasResponded || probedAtMs >= countsFromMs)) {
+    } else if (
+      stallDetector.hasNoStallSince(probedAtMs) &&
+      (hasResponded || probedAtMs >= countsFromMs)
+    ) {
       failures += 1;
-      if (failures >= schedule.failures) return failure;
+      if (failures >= schedule.failureThreshold) return failure;
     }
     await pause(failure === null ? schedule.intervalMs : schedule.retryMs, signal);
   }
@@ -81,10 +88,10 @@ export async function untilUntouched(
   file: string,
   watchdogMs: number,
   startMs: number,
-  { ageMs, pace, signal }: HangContext,
+  { programAgeMs, stallDetector, signal }: HangContext,
 ): Promise<string | null> {
   const everyMs = Math.min(1000, watchdogMs / 4);
-  const countsFromMs = performance.now() + startMs - ageMs;
+  const countsFromMs = performance.now() + startMs - programAgeMs;
   let touched = touchedAt(file);
   let wasTouched = false;
   let untouchedMs = 0;
@@ -96,7 +103,10 @@ export async function untilUntouched(
       touched = now;
       wasTouched = true;
       untouchedMs = 0;
-    } else if (pace.isOnTimeSince(checkedAtMs) && (wasTouched || checkedAtMs >= countsFromMs)) {
+    } else if (
+      stallDetector.hasNoStallSince(checkedAtMs) &&
+      (wasTouched || checkedAtMs >= countsFromMs)
+    ) {
       untouchedMs += performance.now() - checkedAtMs;
       if (untouchedMs >= watchdogMs) {
         return `it did not touch $DOOZER_ALIVE for ${(untouchedMs / 1000).toFixed(1)} s`;

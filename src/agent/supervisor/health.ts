@@ -1,4 +1,4 @@
-import { PortOwner } from './port-owner.ts';
+import { PortOwnerCheck } from './port-owner.ts';
 import type { ProcessInfo } from './processes.ts';
 import type { HealthState, RunRecord } from './record.ts';
 
@@ -21,17 +21,17 @@ export type HealthPlan = {
 };
 
 /** Tracks whether requests may be sent to the program. */
-export class Health {
+export class ProgramHealth {
   readonly #watchHealth: HealthPlan['watchHealth'];
-  readonly #port: PortOwner | null;
+  readonly #portOwnerCheck: PortOwnerCheck | null;
 
   constructor({ port, watchHealth }: HealthPlan) {
     this.#watchHealth = watchHealth;
-    this.#port = port === null ? null : new PortOwner(port);
+    this.#portOwnerCheck = port === null ? null : new PortOwnerCheck(port);
   }
 
   async beforeStart(): Promise<void> {
-    await this.#port?.beforeStart();
+    await this.#portOwnerCheck?.beforeStart();
   }
 
   /** Calls `onChange` at once and on each change until `signal`. `result` is null before the first check. */
@@ -55,7 +55,10 @@ export class Health {
       onChange(health, result);
     };
     const verify = async (failure: string | null) => {
-      const verified = this.#port === null ? failure : await this.#port.verify(failure, findOwn);
+      const verified =
+        this.#portOwnerCheck === null
+          ? failure
+          : await this.#portOwnerCheck.verify(failure, findOwn);
       isPortTaken = verified !== failure;
       return verified;
     };

@@ -3,14 +3,14 @@
 import { openSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { hasProc, type ProcessInfo } from './processes.ts';
+import { hasProcFileSystem, type ProcessInfo } from './processes.ts';
 
 /** The descriptor that the program gets. Shell scripts use the lower ones. */
 export const markFileFd = 63;
 
 /** Opens an empty, deleted file. Returns `null` if it cannot be created or found again. */
 export function openMarkFile(mark: string): number | null {
-  if (!hasProc) return null;
+  if (!hasProcFileSystem) return null;
   const path = join(tmpdir(), mark);
   try {
     const fd = openSync(path, 'wx', 0o600);

@@ -4,7 +4,7 @@ import { readdir, readFile, readlink } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { createInterface } from 'node:readline';
 import { limits, truncateForMessage } from '../../base/index.ts';
-import { allProcesses, hasProc, isAlive, type ProcessInfo } from './processes.ts';
+import { allProcesses, hasProcFileSystem, isAlive, type ProcessInfo } from './processes.ts';
 
 type ListeningProcess = {
   readonly pid: number;
@@ -23,10 +23,10 @@ const mayServeProgram = ({ isInContainer, name }: ListeningProcess): boolean =>
   isInContainer === true || forwarder.test(name);
 
 /** Verifies that a successful health check was answered by the program, not by another process. */
-export class PortOwner {
+export class PortOwnerCheck {
   readonly #port: number;
   /** The port accepted connections before the program started, and has done so since. */
-  #wasTaken = false;
+  #wasTakenBeforeStart = false;
   /**
    * A cheap test that the program still owns the port, which avoids searching all processes on each
    * health check. If null, the next check searches again.
@@ -40,7 +40,7 @@ export class PortOwner {
   /** Call when no process of the run exists, just before the program starts. */
   async beforeStart(): Promise<void> {
     this.#isStillOurs = null;
-    this.#wasTaken = await acceptsConnections(this.#port);
+    this.#wasTakenBeforeStart = await acceptsConnections(this.#port);
   }
 
   /** Takes the result of a check, and returns why the program is unhealthy, or null. */
@@ -50,7 +50,7 @@ export class PortOwner {
   ): Promise<string | null> {
     if (failure !== null) {
       this.#isStillOurs = null;
-      this.#wasTaken &&= await acceptsConnections(this.#port);
+      this.#wasTakenBeforeStart &&= await acceptsConnections(this.#port);
       return failure;
     }
     if (this.#isStillOurs?.() === true) return null;
@@ -60,16 +60,17 @@ export class PortOwner {
       processes.find(({ pid }) => listeners.some((one) => one.pid === pid)) ??
       (await findServer(processes));
     if (own !== undefined) {
-      this.#wasTaken = false;
+      this.#wasTakenBeforeStart = false;
       this.#isStillOurs = () => isAlive(own);
       return null;
     }
-    const other = listeners.find((one) => this.#wasTaken || !mayServeProgram(one));
+    const other = listeners.find((one) => this.#wasTakenBeforeStart || !mayServeProgram(one));
     if (other !== undefined) {
       return `port ${this.#port} is held by process ${other.pid} (${truncateForMessage(other.name)}), not by the program`;
     }
     // The listener belongs to another user and is invisible, or the port is forwarded.
-    if (this.#wasTaken) return `port ${this.#port} was in use before the program started`;
+    if (this.#wasTakenBeforeStart)
+      return `port ${this.#port} was in use before the program started`;
     this.#isStillOurs = () => true;
     return null;
   }
@@ -80,7 +81,7 @@ export class PortOwner {
  * owns the checked port is then assumed to be a proxy in front of it.
  */
 async function findServer(processes: readonly ProcessInfo[]): Promise<ProcessInfo | undefined> {
-  if (!hasProc) {
+  if (!hasProcFileSystem) {
     const listeners = await listenersFromLsof('-iTCP');
     return processes.find(({ pid }) => listeners.some((one) => one.pid === pid));
   }
@@ -105,7 +106,7 @@ function acceptsConnections(port: number): Promise<boolean> {
 
 /** Returns the processes that listen on a TCP port, as far as this user may see them. */
 async function findListeners(port: number): Promise<readonly ListeningProcess[]> {
-  if (!hasProc) return listenersFromLsof(`-iTCP:${port}`);
+  if (!hasProcFileSystem) return listenersFromLsof(`-iTCP:${port}`);
   const sockets = await tcpListeners(port);
   const listeners: ListeningProcess[] = [];
   for (const { pid } of sockets.length === 0 ? [] : allProcesses()) {

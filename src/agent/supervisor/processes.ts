@@ -17,7 +17,7 @@ export type ProcessInfo = {
 };
 
 /** Without /proc, processes are listed with `ps`. */
-export const hasProc = existsSync('/proc/self/stat');
+export const hasProcFileSystem = existsSync('/proc/self/stat');
 
 /**
  * How long a process may take to exit after SIGKILL. A survivor is stuck in the kernel or belongs
@@ -26,7 +26,7 @@ export const hasProc = existsSync('/proc/self/stat');
 const killTimeoutMs = 5000;
 
 export function readProcess(pid: number): ProcessInfo | null {
-  if (!hasProc) return pid > 0 ? (listProcessesWithPs(pid)[0] ?? null) : null;
+  if (!hasProcFileSystem) return pid > 0 ? (listProcessesWithPs(pid)[0] ?? null) : null;
   const stat = tryReadText(`/proc/${pid}/stat`);
   // The second field is the name in parentheses, which may contain any character.
   const [state = 'X', parent, group, session, ...rest] = stat
@@ -44,7 +44,7 @@ export const isAlive = ({ pid, start }: Pick<ProcessInfo, 'pid' | 'start'>): boo
   readProcess(pid)?.start === start;
 
 export function allProcesses(): readonly ProcessInfo[] {
-  if (!hasProc) return listProcessesWithPs();
+  if (!hasProcFileSystem) return listProcessesWithPs();
   return readdirSync('/proc').flatMap((name) => {
     const found = /^[0-9]+$/.test(name) ? readProcess(Number(name)) : null;
     return found === null ? [] : [found];
@@ -52,16 +52,16 @@ export function allProcesses(): readonly ProcessInfo[] {
 }
 
 /** Returns how long a process has run. With /proc, clock changes do not affect the result. */
-export function ageMs({ start }: Pick<ProcessInfo, 'start'>): number {
+export function processAgeMs({ start }: Pick<ProcessInfo, 'start'>): number {
   // `ps` rounds the start down to a second. Never report more than the real age.
-  if (!hasProc) return Math.max(0, Date.now() - (Number(start) + 1) * 1000);
+  if (!hasProcFileSystem) return Math.max(0, Date.now() - (Number(start) + 1) * 1000);
   // The start time is in hundredths of a second since boot on every system that Node supports.
   return Number.parseFloat(tryReadText('/proc/uptime')) * 1000 - Number(start) * 10;
 }
 
 /** Returns a process that has `word` among its arguments, or `null`. */
 export function findProcessByArgument(word: string): ProcessInfo | null {
-  if (!hasProc) {
+  if (!hasProcFileSystem) {
     const [pid] = pidsWithArgument(word);
     return pid === undefined ? null : readProcess(pid);
   }
@@ -80,11 +80,12 @@ export function findProgramProcesses(
   known: readonly ProcessInfo[] = [],
 ): readonly ProcessInfo[] {
   const all = allProcesses();
-  const own = new Set(hasProc ? [] : pidsWithEnvironment(mark));
+  const own = new Set(hasProcFileSystem ? [] : pidsWithEnvironment(mark));
   const starts = new Map(known.map(({ pid, start }) => [pid, start]));
   for (const { pid, session, start } of all) {
     const isMember = session === leader?.pid || starts.get(pid) === start;
-    if (isMember || (hasProc && tryReadText(`/proc/${pid}/environ`).includes(mark))) own.add(pid);
+    if (isMember || (hasProcFileSystem && tryReadText(`/proc/${pid}/environ`).includes(mark)))
+      own.add(pid);
   }
   own.delete(process.pid);
   for (let count = -1; count !== own.size; ) {
@@ -95,11 +96,11 @@ export function findProgramProcesses(
 }
 
 /** Returns those of `processes` that have `text` in their environment. */
-export function withEnvironment(
+export function filterByEnvironment(
   processes: readonly ProcessInfo[],
   text: string,
 ): readonly ProcessInfo[] {
-  if (hasProc)
+  if (hasProcFileSystem)
     return processes.filter(({ pid }) => tryReadText(`/proc/${pid}/environ`).includes(text));
   const pids = new Set(pidsWithEnvironment(text));
   return processes.filter(({ pid }) => pids.has(pid));
@@ -127,7 +128,7 @@ export function findSocketHolders(name: string): readonly ProcessInfo[] {
 }
 
 /** A program's wrapper shell, and the signal that asks the program to exit. */
-export type MainStop = { readonly shell: ProcessInfo; readonly signal: NodeJS.Signals };
+export type MainProcessStop = { readonly shell: ProcessInfo; readonly signal: NodeJS.Signals };
 
 /** Returns the program's main process, the only child of its wrapper shell. */
 export const findShellChild = (shell: ProcessInfo): ProcessInfo | null =>
@@ -135,7 +136,7 @@ export const findShellChild = (shell: ProcessInfo): ProcessInfo | null =>
 
 /** Signals only the main process and waits up to `timeoutMs` for its exit. Returns its id, if it was signalled. */
 async function stopMain(
-  { shell, signal }: MainStop,
+  { shell, signal }: MainProcessStop,
   timeoutMs: number,
   expediteSignal?: AbortSignal,
 ): Promise<number | undefined> {
@@ -161,7 +162,7 @@ async function terminateProcesses(
   find: (known: readonly ProcessInfo[]) => readonly ProcessInfo[],
   graceMs: number,
   expediteSignal?: AbortSignal,
-  first?: MainStop | null,
+  first?: MainProcessStop | null,
 ): Promise<readonly ProcessInfo[]> {
   const startedAtMs = performance.now();
   let remaining = find([]);
@@ -198,21 +199,22 @@ async function terminateProcesses(
  */
 export async function terminateRun(
   run: {
-    readonly leader: ProcessInfo | null;
-    readonly mark: string;
-    readonly name: string;
-    readonly first?: MainStop | null;
+    readonly sessionLeader: ProcessInfo | null;
+    readonly processMarker: string;
+    readonly lockSocketName: string;
+    readonly mainProcessStop?: MainProcessStop | null;
   },
   graceMs: number,
   expediteSignal?: AbortSignal,
 ): Promise<readonly ProcessInfo[]> {
-  const { first, leader, mark, name } = run;
-  const find = (known: readonly ProcessInfo[]) => findProgramProcesses(mark, leader, known);
-  const remaining = await terminateProcesses(find, graceMs, expediteSignal, first);
+  const { mainProcessStop, sessionLeader, processMarker, lockSocketName } = run;
+  const find = (known: readonly ProcessInfo[]) =>
+    findProgramProcesses(processMarker, sessionLeader, known);
+  const remaining = await terminateProcesses(find, graceMs, expediteSignal, mainProcessStop);
   const restMs = Math.min(graceMs, limits.runLeftoverGraceMs);
   return remaining.length > 0
     ? remaining
-    : terminateProcesses(() => findSocketHolders(name), restMs, expediteSignal);
+    : terminateProcesses(() => findSocketHolders(lockSocketName), restMs, expediteSignal);
 }
 
 /** Signals a process, unless it has exited or its pid has been reused. */

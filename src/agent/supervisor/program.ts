@@ -3,11 +3,11 @@ import { closeSync, openSync, statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NameClaim } from './claim.ts';
-import { throughShell } from './environment.ts';
+import { prepareShellExec } from './environment.ts';
 import type { OutputFds } from './output/output.ts';
 import {
   findProcessByArgument,
-  hasProc,
+  hasProcFileSystem,
   isAlive,
   type ProcessInfo,
   readProcess,
@@ -16,13 +16,13 @@ import type { RunDirectory } from './run-directory.ts';
 import { trySpawn } from './try-spawn.ts';
 
 /** How a program exited. `status` is as a shell reports it, or `null` if it is unknown. */
-export type ProgramExit = { readonly status: number | null; readonly why: string };
+export type ProgramExit = { readonly status: number | null; readonly reason: string };
 
 /** A program started by this supervisor or by a previous one. */
 export type SupervisedProgram = {
   /** The wrapper shell, which leads the program's session, or `null` if it is gone. */
-  readonly shell: ProcessInfo | null;
-  readonly ended: Promise<ProgramExit>;
+  readonly wrapperShell: ProcessInfo | null;
+  readonly exited: Promise<ProgramExit>;
 };
 
 /** The exit status for a configuration error (EX_CONFIG). The program is not restarted after it. */
@@ -47,7 +47,7 @@ const shellScript = (launcher: string): string =>
   ].join('; ');
 
 /** How often to poll a program that another supervisor started. */
-const pollIntervalMs = hasProc ? 50 : 1000;
+const pollIntervalMs = hasProcFileSystem ? 50 : 1000;
 
 /** The content of the file `status` once the exit has been recorded. */
 const statusRecorded = 'seen';
@@ -60,9 +60,9 @@ const noSignal = 'none';
 const shellArgument = (mark: string): string => `program-of-${mark}`;
 
 export type ProgramPlan = {
-  readonly folder: RunDirectory;
-  readonly mark: string;
-  readonly words: readonly string[];
+  readonly runDirectory: RunDirectory;
+  readonly processMarker: string;
+  readonly argv: readonly string[];
   readonly cwd: string;
   readonly env: Readonly<Record<string, string | undefined>>;
 };
@@ -72,11 +72,11 @@ export function startProgram(
   claim: NameClaim,
   output: OutputFds,
 ): SupervisedProgram {
-  const { cwd, folder, mark, words } = plan;
-  const { env, launcher } = throughShell(plan.env, words);
-  const signalFd = openSignalFile(folder);
-  folder.write('status', statusRunning);
-  const args = [`${folder.path}/status`, shellArgument(mark), ...words];
+  const { cwd, runDirectory, processMarker, argv } = plan;
+  const { env, launcher } = prepareShellExec(plan.env, argv);
+  const signalFd = openSignalFile(runDirectory);
+  runDirectory.write('status', statusRunning);
+  const args = [`${runDirectory.path}/status`, shellArgument(processMarker), ...argv];
   const options: SpawnOptions = {
     cwd,
     env,
@@ -84,23 +84,23 @@ export function startProgram(
     detached: true,
     stdio: ['ignore', output.stdout, signalFd, claim.fd ?? 'ignore', output.stderr],
   };
-  let shell: ProcessInfo | null = null;
-  const ended = new Promise<ProgramExit>((resolve) => {
+  let wrapperShell: ProcessInfo | null = null;
+  const exited = new Promise<ProgramExit>((resolve) => {
     const onSpawnError = ({ message }: Error): void => {
       const reason = isDirectory(cwd) ? message : `its directory ${cwd} does not exist`;
-      resolve({ status: null, why: `cannot start: ${reason}` });
+      resolve({ status: null, reason: `cannot start: ${reason}` });
     };
-    const title = `doozer run ${folder.name}`;
+    const title = `doozer run ${runDirectory.name}`;
     const child = trySpawn(
       ['/bin/sh', '-c', shellScript(launcher), title, ...args],
       options,
       onSpawnError,
     );
-    child?.once('exit', (status) => resolve(toProgramExit(status, folder)));
-    shell = child?.pid === undefined ? null : readProcess(child.pid);
+    child?.once('exit', (status) => resolve(toProgramExit(status, runDirectory)));
+    wrapperShell = child?.pid === undefined ? null : readProcess(child.pid);
   });
   if (signalFd !== 'ignore') closeSync(signalFd);
-  return { shell, ended };
+  return { wrapperShell, exited };
 }
 
 function openSignalFile(folder: RunDirectory): number | 'ignore' {
@@ -119,9 +119,12 @@ export const findWrapperShell = (mark: string): ProcessInfo | null =>
   findProcessByArgument(shellArgument(mark));
 
 /** Adopts a program that a previous supervisor started. */
-export const adoptProgram = (shell: ProcessInfo, folder: RunDirectory): SupervisedProgram => ({
-  shell,
-  ended: waitForExit(shell, folder),
+export const adoptProgram = (
+  wrapperShell: ProcessInfo,
+  folder: RunDirectory,
+): SupervisedProgram => ({
+  wrapperShell,
+  exited: waitForExit(wrapperShell, folder),
 });
 
 /** Returns how the last program exited, unless a supervisor has already recorded that. */
@@ -141,7 +144,7 @@ async function waitForExit(shell: ProcessInfo, folder: RunDirectory): Promise<Pr
 
 const toProgramExit = (status: number | null, folder: RunDirectory): ProgramExit => ({
   status,
-  why: describeExit(status, folder.read('signal') ?? ''),
+  reason: describeExit(status, folder.read('signal') ?? ''),
 });
 
 /** A shell gives the same status for `exit 137` and for SIGKILL, but prints a `report` only for the signal. */

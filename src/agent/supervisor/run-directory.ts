@@ -13,7 +13,7 @@ import {
 } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { errorCodeOf } from '../../base/index.ts';
+import { getErrorCode } from '../../base/index.ts';
 import { createDirectories } from '../../io/directories/index.ts';
 
 /**
@@ -55,7 +55,7 @@ export class RunDirectory {
   }
 
   /** Creates the directory and its files. @throws if the disk is full or permission is denied. */
-  make(): void {
+  create(): void {
     createDirectories(this.path, 0o700);
     closeSync(openSync(join(this.path, 'output'), 'a', 0o600));
     for (const file of files) this.#preallocate(file);
@@ -67,7 +67,7 @@ export class RunDirectory {
       accessSync(this.path, constants.R_OK + constants.X_OK);
       return false;
     } catch (error) {
-      return errorCodeOf(error) === 'EACCES';
+      return getErrorCode(error) === 'EACCES';
     }
   }
 
@@ -75,7 +75,7 @@ export class RunDirectory {
    * Returns the string that identifies this run's processes. It is the same for every path to this
    * directory.
    */
-  mark(): string {
+  processMarker(): string {
     const path = realpathSync(this.path);
     const { dev } = statSync(path);
     return `doozer-run-${createHash('sha256').update(`${dev} ${path}`).digest('hex').slice(0, 32)}`;
@@ -87,7 +87,7 @@ export class RunDirectory {
       const [line = ''] = readFileSync(join(this.path, file), 'utf8').split('\n', 1);
       return line.trimEnd();
     } catch (error) {
-      if (errorCodeOf(error) === 'ENOENT') return null;
+      if (getErrorCode(error) === 'ENOENT') return null;
       throw error;
     }
   }
@@ -98,10 +98,10 @@ export class RunDirectory {
       this.#overwrite(file, line);
       return true;
     } catch (error) {
-      if (errorCodeOf(error) !== 'ENOENT') return false;
+      if (getErrorCode(error) !== 'ENOENT') return false;
     }
     try {
-      this.make();
+      this.create();
       this.#preallocate(file);
       this.#overwrite(file, line);
       return true;
@@ -136,11 +136,11 @@ export class RunDirectory {
 }
 
 /** Returns the names of all runs that have a directory. */
-export function runNames(state: string): readonly string[] {
+export function listRunNames(state: string): readonly string[] {
   try {
     return readdirSync(join(state, 'run')).sort();
   } catch (error) {
-    if (errorCodeOf(error) === 'ENOENT') return [];
+    if (getErrorCode(error) === 'ENOENT') return [];
     throw error;
   }
 }

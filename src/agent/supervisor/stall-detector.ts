@@ -6,19 +6,22 @@ const stallMs = 1000;
  * stall every other process looks unresponsive, so timeouts from that period must be ignored.
  */
 export class StallDetector {
-  #last = readClocks();
+  #lastTick = readClocks();
   #stalledAtMs = Number.NEGATIVE_INFINITY;
 
   /** Call several times a second. */
   tick(): void {
     const now = readClocks();
-    const gaps = [now.sinceStartMs - this.#last.sinceStartMs, now.wallMs - this.#last.wallMs];
+    const gaps = [
+      now.sinceStartMs - this.#lastTick.sinceStartMs,
+      now.wallMs - this.#lastTick.wallMs,
+    ];
     if (gaps.some((gap) => Math.abs(gap) > stallMs)) this.#stalledAtMs = now.sinceStartMs;
-    this.#last = now;
+    this.#lastTick = now;
   }
 
   /** Returns true if there was no stall since the given `performance.now()` time. */
-  isOnTimeSince(sinceStartMs: number): boolean {
+  hasNoStallSince(sinceStartMs: number): boolean {
     this.tick();
     return this.#stalledAtMs < sinceStartMs;
   }

@@ -1,20 +1,20 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { backoffMs, limits } from '../../base/index.ts';
-import { aborted } from '../../io/async/index.ts';
+import { waitForAbort } from '../../io/async/index.ts';
 import { aliveFile, createAliveFile, removeAliveFile } from './alive-file.ts';
-import { claim, type NameClaim, programClaimName } from './claim.ts';
-import { type RunCluster, type Tenure, untilEnding } from './cluster.ts';
+import { acquireName, type NameClaim, programClaimName } from './claim.ts';
+import { type RunCluster, type Tenure, untilTenureEnds } from './cluster.ts';
 import { originalEnvironment } from './environment.ts';
 import { detectHangs, type HangOptions } from './hang.ts';
-import { Health, type HealthPlan } from './health.ts';
+import { type HealthPlan, ProgramHealth } from './health.ts';
 import type { DataSync } from './keep/data-sync.ts';
-import { linesSinceStart, startNote } from './output/last-lines.ts';
-import { Output, type OutputFds } from './output/output.ts';
+import { linesSinceStart, startMessage } from './output/last-lines.ts';
+import { type OutputFds, ProgramOutput } from './output/output.ts';
 import type { Print } from './output/printer.ts';
 import {
-  ageMs,
   findProgramProcesses,
   type ProcessInfo,
+  processAgeMs,
   readProcess,
   terminateRun,
 } from './processes.ts';
@@ -35,7 +35,7 @@ import { clearVariablesDigest, ProgramVariables, type VariableSource } from './v
 import { crashSupervisor, supervisorVariables, Watchdog } from './watchdog.ts';
 
 export type RunPlan = HealthPlan & {
-  readonly folder: RunDirectory;
+  readonly runDirectory: RunDirectory;
   readonly program: readonly string[];
   /**
    * The command line and the systemd unit that started the run, so that the status can show how to
@@ -50,19 +50,19 @@ export type RunPlan = HealthPlan & {
   /** Asks the main process to exit. */
   readonly stopSignal: NodeJS.Signals;
   /** The time between the stop signal and SIGKILL. */
-  readonly graceMs: number;
+  readonly stopGraceMs: number;
   /** The command that restarts this supervisor, or `null` to run without a watchdog. */
-  readonly again: readonly string[] | null;
+  readonly restartCommand: readonly string[] | null;
   readonly print: Print;
-  readonly hangSigns: HangOptions;
+  readonly hangOptions: HangOptions;
   /** Connects to the cluster, logging changes through `note`. `null` for a local run. */
-  readonly join: ((note: (line: string) => void) => RunCluster) | null;
+  readonly connectToCluster: ((note: (line: string) => void) => RunCluster) | null;
   /**
    * A program that stays unhealthy this long is handed over to a waiting machine, if there is one.
    */
   readonly unhealthyHandoverMs: number;
   /** The data that moves with the program, or `null`. */
-  readonly kept: DataSync | null;
+  readonly dataSync: DataSync | null;
 };
 
 /**
@@ -73,11 +73,11 @@ export type RunOrder = 'run' | 'stop' | 'restart';
 
 /** Why the current start of the program is over. */
 type RunOutcome =
-  | { readonly kind: 'ended'; readonly ending: ProgramExit }
-  | { readonly kind: 'hangs'; readonly ending: ProgramExit }
+  | { readonly kind: 'ended'; readonly exit: ProgramExit }
+  | { readonly kind: 'hangs'; readonly exit: ProgramExit }
   | { readonly kind: 'order' }
   | { readonly kind: 'variables' }
-  | { readonly kind: 'turn'; readonly why: string };
+  | { readonly kind: 'tenureEnding'; readonly reason: string };
 
 /**
  * The interval for polling output and stop or restart requests, and the interval between heartbeats
@@ -101,26 +101,26 @@ export const isSuccessor = (): boolean => process.env['DOOZER_RUN_SECOND'] !== u
  */
 export class Supervisor {
   readonly #plan: RunPlan;
-  readonly #mark: string;
-  readonly #output: Output;
-  readonly #note = (line: string): void => this.#output.note(line);
-  readonly #health: Health;
+  readonly #processMarker: string;
+  readonly #output: ProgramOutput;
+  readonly #log = (line: string): void => this.#output.addSupervisorMessage(line);
+  readonly #health: ProgramHealth;
   readonly #environment = originalEnvironment();
   readonly #watchdog: Watchdog | null;
   readonly #stallDetector = new StallDetector();
-  readonly #self = readProcess(process.pid);
+  readonly #ownProcess = readProcess(process.pid);
   /** Aborted to skip the grace period of a stop. */
-  readonly #expedite = new AbortController();
+  readonly #skipGrace = new AbortController();
   #record: RunRecord;
   /** Aborted when a stop or restart is requested. */
-  #ordered = new AbortController();
+  #stopOrRestartRequested = new AbortController();
   #stoppedAtMs: number | null = null;
-  #polls = 0;
+  #pollCount = 0;
   #heartbeatAtMs = Number.NEGATIVE_INFINITY;
-  #isOver = false;
+  #isFinished = false;
   #loggedSurvivors = '';
   /** Consecutive deaths without a healthy period between them. */
-  #failures = 0;
+  #consecutiveDeaths = 0;
   #healthySinceMs: number | null = null;
   /** The time of the previous supervisor's last heartbeat. */
   readonly #previousHeartbeatMs: number;
@@ -136,14 +136,14 @@ export class Supervisor {
    * supervisors.
    */
   constructor(plan: RunPlan) {
-    const { launchedBy, cwd, folder, program } = plan;
+    const { launchedBy, cwd, runDirectory, program } = plan;
     this.#plan = plan;
-    this.#previousHeartbeatMs = folder.writtenAtMs('keeper');
-    this.#mark = folder.mark();
-    this.#output = new Output(folder, plan.print, () => this.#writeHeartbeat());
+    this.#previousHeartbeatMs = runDirectory.writtenAtMs('keeper');
+    this.#processMarker = runDirectory.processMarker();
+    this.#output = new ProgramOutput(runDirectory, plan.print, () => this.#writeHeartbeat());
     this.#writeHeartbeat();
-    this.#health = new Health(plan);
-    const before = readRecord(folder);
+    this.#health = new ProgramHealth(plan);
+    const before = readRecord(runDirectory);
     this.#record = {
       format: 1,
       program,
@@ -157,18 +157,21 @@ export class Supervisor {
       deaths: isSuccessor() ? (before?.deaths ?? 0) : 0,
       lastDeath: before?.lastDeath ?? null,
     };
-    if (!isSuccessor()) folder.write('order', 'run');
-    this.#watchdog = plan.again && new Watchdog(folder, plan.again, cwd);
-    this.#cluster = plan.join?.(this.#note) ?? null;
+    if (!isSuccessor()) runDirectory.write('order', 'run');
+    this.#watchdog = plan.restartCommand && new Watchdog(runDirectory, plan.restartCommand, cwd);
+    this.#cluster = plan.connectToCluster?.(this.#log) ?? null;
     if (this.#cluster !== null) {
-      this.#record = { ...this.#record, among: this.#cluster.turns === null ? 'many' : 'one' };
+      this.#record = {
+        ...this.#record,
+        among: this.#cluster.tenureSource === null ? 'many' : 'one',
+      };
     }
     this.#variables =
       plan.variables &&
       new ProgramVariables(plan.variables, {
-        runDirectory: folder,
-        inherited: this.#environment,
-        note: this.#note,
+        runDirectory,
+        inheritedEnv: this.#environment,
+        log: this.#log,
         onProblem: (envProblem) => this.#updateRecord({ envProblem }),
       });
   }
@@ -177,9 +180,9 @@ export class Supervisor {
   stop(): void {
     // The terminal and an intermediate shell may both deliver the same Ctrl-C.
     this.#stoppedAtMs ??= performance.now();
-    if (performance.now() - this.#stoppedAtMs > duplicateStopMs) this.#expedite.abort();
-    this.#plan.folder.write('order', 'stop');
-    this.#ordered.abort();
+    if (performance.now() - this.#stoppedAtMs > duplicateStopMs) this.#skipGrace.abort();
+    this.#plan.runDirectory.write('order', 'stop');
+    this.#stopOrRestartRequested.abort();
   }
 
   /** Resolves with the exit status. */
@@ -188,38 +191,38 @@ export class Supervisor {
     const timer = setInterval(() => this.#poll(), pollIntervalMs);
     let status = 0;
     try {
-      status = await this.#keepAlive().catch(crashSupervisor);
-      await this.#plan.kept?.saveFinal(this.#note, this.#expedite.signal);
+      status = await this.#keepProgramRunning().catch(crashSupervisor);
+      await this.#plan.dataSync?.saveFinal(this.#log, this.#skipGrace.signal);
       return status;
     } finally {
       await Promise.all([this.#cluster?.close(), this.#variables?.close()]);
       await this.#output.close();
       clearInterval(timer);
-      removeAliveFile(this.#plan.folder);
+      removeAliveFile(this.#plan.runDirectory);
       const isMisconfigured = status === configErrorStatus;
       this.#updateRecord({ state: isMisconfigured ? 'misconfigured' : 'ended', health: null });
-      this.#isOver = true;
+      this.#isFinished = true;
       this.#writeHeartbeat();
       this.#watchdog?.end();
     }
   }
 
-  async #keepAlive(): Promise<number> {
-    const { folder, graceMs } = this.#plan;
-    let program = await this.#takeOver();
+  async #keepProgramRunning(): Promise<number> {
+    const { runDirectory, stopGraceMs } = this.#plan;
+    let program = await this.#adoptRunningProgram();
     for (;;) {
       const order = this.#readOrder();
       if (order !== 'run') {
         await this.#stopGracefully(program);
         program = null;
-        this.#output.note(`${folder.name} was stopped on request (${order})`);
+        this.#output.addSupervisorMessage(`${runDirectory.name} was stopped on request (${order})`);
         if (order === 'stop') return 0;
         // The operator may have made a different request meanwhile.
         if (this.#readOrder() !== order) continue;
-        folder.write('order', 'run');
-        this.#failures = 0;
+        runDirectory.write('order', 'run');
+        this.#consecutiveDeaths = 0;
       }
-      this.#ordered = new AbortController();
+      this.#stopOrRestartRequested = new AbortController();
       if (
         program === null &&
         (await this.#untilVariablesKnown()) &&
@@ -228,31 +231,35 @@ export class Supervisor {
         program = await this.#start();
       }
       if (program === null) continue;
-      const over = await this.#untilOver(program);
+      const over = await this.#waitForOutcome(program);
       if (over.kind === 'order') continue;
-      const { shell } = program;
+      const { wrapperShell } = program;
       if (over.kind === 'variables') {
-        this.#output.note(`restarting ${folder.name}, because its variables have changed`);
+        this.#output.addSupervisorMessage(
+          `restarting ${runDirectory.name}, because its variables have changed`,
+        );
         await this.#stopGracefully(program);
-        this.#failures = 0;
+        this.#consecutiveDeaths = 0;
         program = null;
         continue;
       }
       program = null;
       this.#variables?.endRestart();
-      if (over.kind === 'turn') {
-        this.#output.note(`${folder.name} must stop on this machine: ${over.why}`);
-        await this.#terminate(shell, graceMs);
-        await this.#plan.kept?.saveFinal(this.#note, this.#expedite.signal);
+      if (over.kind === 'tenureEnding') {
+        this.#output.addSupervisorMessage(
+          `${runDirectory.name} must stop on this machine: ${over.reason}`,
+        );
+        await this.#terminate(wrapperShell, stopGraceMs);
+        await this.#plan.dataSync?.saveFinal(this.#log, this.#skipGrace.signal);
         continue;
       }
-      await this.#recordDeath(over.ending, shell);
+      await this.#recordDeath(over.exit, wrapperShell);
       const isStillRunning = over.kind === 'hangs';
       await this.#terminate(
-        shell,
-        isStillRunning ? graceMs : Math.min(graceMs, limits.runLeftoverGraceMs),
+        wrapperShell,
+        isStillRunning ? stopGraceMs : Math.min(stopGraceMs, limits.runLeftoverGraceMs),
       );
-      if (over.ending.status !== configErrorStatus) await this.#backOff();
+      if (over.exit.status !== configErrorStatus) await this.#backOff();
       else if (this.#variables === null) return configErrorStatus;
       else await this.#untilVariablesCorrected(this.#variables);
     }
@@ -262,22 +269,22 @@ export class Supervisor {
     this.#updateRecord({ state: 'stopping' });
     if (program === null) return;
     await this.#drain();
-    await this.#terminate(program.shell, this.#plan.graceMs);
+    await this.#terminate(program.wrapperShell, this.#plan.stopGraceMs);
   }
 
   /** Returns false if a stop or restart is requested first. */
   async #untilVariablesKnown(): Promise<boolean> {
     if (this.#variables === null) return true;
     if (this.#record.state !== 'standby') this.#updateRecord({ state: 'waiting' });
-    return this.#variables.untilKnown(this.#ordered.signal);
+    return this.#variables.untilKnown(this.#stopOrRestartRequested.signal);
   }
 
   /** Ending the run instead would make one wrong value stop it on every machine for good. */
   async #untilVariablesCorrected(variables: ProgramVariables): Promise<void> {
     const envProblem = 'the program rejects its configuration';
     this.#updateRecord({ envProblem });
-    this.#output.note(`waiting for the variables to change: ${envProblem}`);
-    await variables.untilChanged(this.#interrupted);
+    this.#output.addSupervisorMessage(`waiting for the variables to change: ${envProblem}`);
+    await variables.untilChanged(this.#interruptSignal);
     if (this.#record.envProblem === envProblem) this.#updateRecord({ envProblem: null });
   }
 
@@ -285,15 +292,15 @@ export class Supervisor {
    * Adopts a program that is already running, if it is the configured one. Otherwise cleans up and
    * returns `null`.
    */
-  async #takeOver(): Promise<SupervisedProgram | null> {
-    const { cwd, folder, graceMs, program } = this.#plan;
-    const shell = findWrapperShell(this.#mark);
-    const before = readRecord(folder);
-    const turns = this.#cluster?.turns ?? null;
-    this.#tenure = shell && turns && (await turns.resumed());
+  async #adoptRunningProgram(): Promise<SupervisedProgram | null> {
+    const { cwd, runDirectory, stopGraceMs, program } = this.#plan;
+    const shell = findWrapperShell(this.#processMarker);
+    const before = readRecord(runDirectory);
+    const turns = this.#cluster?.tenureSource ?? null;
+    this.#tenure = shell && turns && (await turns.resumeTenure());
     if (shell !== null && turns !== null && this.#tenure === null) {
-      this.#output.note(
-        `${folder.name} must stop on this machine: its lock was lost while it was unsupervised`,
+      this.#output.addSupervisorMessage(
+        `${runDirectory.name} must stop on this machine: its lock was lost while it was unsupervised`,
       );
       await this.#terminate(shell, 0);
       return null;
@@ -301,20 +308,22 @@ export class Supervisor {
     const isSame =
       JSON.stringify([before?.program, before?.cwd]) === JSON.stringify([program, cwd]);
     if (shell !== null && (isSame || isSuccessor())) {
-      this.#output.note(`process ${process.pid} now supervises ${folder.name}`);
-      this.#plan.kept?.resume(this.#tenure, this.#note);
-      return adoptProgram(shell, folder);
+      this.#output.addSupervisorMessage(
+        `process ${process.pid} now supervises ${runDirectory.name}`,
+      );
+      this.#plan.dataSync?.resume(this.#tenure, this.#log);
+      return adoptProgram(shell, runDirectory);
     }
     const ranBefore = shell === null && (isSuccessor() || before?.state === 'running');
-    const ending = ranBefore ? readUnrecordedExit(folder) : null;
+    const ending = ranBefore ? readUnrecordedExit(runDirectory) : null;
     if (ending !== null) {
       await this.#recordDeath(
         ending,
         null,
-        Math.max(this.#previousHeartbeatMs, folder.writtenAtMs('status')),
+        Math.max(this.#previousHeartbeatMs, runDirectory.writtenAtMs('status')),
       );
     }
-    await this.#terminate(shell, shell === null ? limits.runLeftoverGraceMs : graceMs);
+    await this.#terminate(shell, shell === null ? limits.runLeftoverGraceMs : stopGraceMs);
     return null;
   }
 
@@ -323,18 +332,22 @@ export class Supervisor {
    * requested first.
    */
   async #acquireTenure(): Promise<boolean> {
-    const turns = this.#cluster?.turns ?? null;
+    const turns = this.#cluster?.tenureSource ?? null;
     if (turns === null) return true;
     const standbyTimer = setTimeout(() => this.#standBy(), standbyMs);
-    const before = this.#tenure?.token;
-    this.#tenure = await turns.next(this.#ordered.signal).finally(() => clearTimeout(standbyTimer));
-    if (this.#tenure?.token !== before) this.#stableAtMs = performance.now();
+    const before = this.#tenure?.fencingToken;
+    this.#tenure = await turns
+      .waitForTenure(this.#stopOrRestartRequested.signal)
+      .finally(() => clearTimeout(standbyTimer));
+    if (this.#tenure?.fencingToken !== before) this.#stableAtMs = performance.now();
     return this.#tenure !== null;
   }
 
   #standBy(): void {
     this.#updateRecord({ state: 'standby', health: null });
-    this.#output.note(`${this.#plan.folder.name} is on standby: another machine may be running it`);
+    this.#output.addSupervisorMessage(
+      `${this.#plan.runDirectory.name} is on standby: another machine may be running it`,
+    );
   }
 
   /**
@@ -342,37 +355,39 @@ export class Supervisor {
    * is about to be lost.
    */
   async #start(): Promise<SupervisedProgram | null> {
-    const { kept } = this.#plan;
+    const { dataSync } = this.#plan;
     this.#updateRecord({ state: 'waiting' });
-    const interrupted = this.#interrupted;
-    if (kept !== null && !(await kept.prepare(this.#tenure, this.#note, interrupted))) return null;
+    const interrupted = this.#interruptSignal;
+    if (dataSync !== null && !(await dataSync.prepare(this.#tenure, this.#log, interrupted)))
+      return null;
     await this.#health.beforeStart();
     // Start the output relays before taking the program's single-instance lock: while this process
     // holds that lock, the status command would mistake it for the program.
-    return this.#output.connect((fds) => this.#claimAndStart(fds, interrupted));
+    return this.#output.startWithRelays((fds) => this.#claimAndStart(fds, interrupted));
   }
 
   async #claimAndStart(
     fds: OutputFds,
     interrupted: AbortSignal,
   ): Promise<SupervisedProgram | null> {
-    const { cwd, folder, program } = this.#plan;
+    const { cwd, runDirectory, program } = this.#plan;
     const name = await this.#claimProgram(interrupted);
     if (name === null) return null;
-    if (this.#variables === null) clearVariablesDigest(folder);
+    if (this.#variables === null) clearVariablesDigest(runDirectory);
     const env: Record<string, string | undefined> = {
       ...this.#environment,
-      ...this.#variables?.take(),
+      ...this.#variables?.takeForStart(),
       ...this.#plan.env,
       ...this.#tenure?.env,
     };
     for (const variable of supervisorVariables) delete env[variable];
     // Append to the inherited id, so that the processes of a nested `doozer run` are also
     // recognised by the outer supervisor.
-    env['DOOZER_RUN_ID'] = [env['DOOZER_RUN_ID'], this.#mark].filter(Boolean).join(' ');
-    if (this.#plan.hangSigns.watchdogMs !== null) env['DOOZER_ALIVE'] = createAliveFile(folder);
-    const plan = { folder, mark: this.#mark, words: program, cwd, env };
-    this.#output.note(startNote(folder.name));
+    env['DOOZER_RUN_ID'] = [env['DOOZER_RUN_ID'], this.#processMarker].filter(Boolean).join(' ');
+    if (this.#plan.hangOptions.watchdogMs !== null)
+      env['DOOZER_ALIVE'] = createAliveFile(runDirectory);
+    const plan = { runDirectory, processMarker: this.#processMarker, argv: program, cwd, env };
+    this.#output.addSupervisorMessage(startMessage(runDirectory.name));
     const started = startProgram(plan, name, fds);
     name.release();
     return started;
@@ -384,7 +399,7 @@ export class Supervisor {
    */
   async #claimProgram(signal: AbortSignal): Promise<NameClaim | null> {
     while (!signal.aborted) {
-      const claimed = await claim(programClaimName(this.#mark));
+      const claimed = await acquireName(programClaimName(this.#processMarker));
       if (claimed !== null) return claimed;
       await this.#terminate(null, limits.runLeftoverGraceMs);
       await sleep(100, null, { signal }).catch(() => null);
@@ -392,12 +407,14 @@ export class Supervisor {
     return null;
   }
 
-  async #untilOver(program: SupervisedProgram): Promise<RunOutcome> {
+  async #waitForOutcome(program: SupervisedProgram): Promise<RunOutcome> {
     const over = new AbortController();
-    const ordered = aborted(this.#ordered.signal).then((): RunOutcome => ({ kind: 'order' }));
-    const ended = program.ended.then((ending): RunOutcome => ({ kind: 'ended', ending }));
-    const turn = untilEnding(this.#tenure).then(
-      (reason): RunOutcome => ({ kind: 'turn', why: reason }),
+    const ordered = waitForAbort(this.#stopOrRestartRequested.signal).then(
+      (): RunOutcome => ({ kind: 'order' }),
+    );
+    const ended = program.exited.then((exit): RunOutcome => ({ kind: 'ended', exit }));
+    const turn = untilTenureEnds(this.#tenure).then(
+      (reason): RunOutcome => ({ kind: 'tenureEnding', reason }),
     );
     const changed = this.#variables
       ?.untilRestart(over.signal)
@@ -411,27 +428,30 @@ export class Supervisor {
     }
   }
 
-  #watchHealth({ shell }: SupervisedProgram, signal: AbortSignal): void {
-    const findOwn = () => findProgramProcesses(this.#mark, shell);
+  #watchHealth({ wrapperShell }: SupervisedProgram, signal: AbortSignal): void {
+    const findOwn = () => findProgramProcesses(this.#processMarker, wrapperShell);
     this.#health.watch(findOwn, signal, (health, result) => {
       this.#updateRecord({ state: 'running', health });
       if (result === null) return;
       this.#healthySinceMs = result === 'passing' ? performance.now() : null;
-      this.#cluster?.tell(result, health?.reason);
+      this.#cluster?.reportHealth(result, health?.reason);
       if (result === 'passing') this.#variables?.endRestart();
     });
   }
 
-  #detectHangs({ shell }: SupervisedProgram, signal: AbortSignal): readonly Promise<RunOutcome>[] {
+  #detectHangs(
+    { wrapperShell }: SupervisedProgram,
+    signal: AbortSignal,
+  ): readonly Promise<RunOutcome>[] {
     const hangContext = {
-      ageMs: shell === null ? 0 : ageMs(shell),
-      pace: this.#stallDetector,
+      programAgeMs: wrapperShell === null ? 0 : processAgeMs(wrapperShell),
+      stallDetector: this.#stallDetector,
       signal,
     };
-    return detectHangs(this.#plan.hangSigns, aliveFile(this.#plan.folder), hangContext).map(
+    return detectHangs(this.#plan.hangOptions, aliveFile(this.#plan.runDirectory), hangContext).map(
       async (sign): Promise<RunOutcome> => {
-        const ending = { status: null, why: `hung: ${await sign}` };
-        return { kind: 'hangs', ending };
+        const exit = { status: null, reason: `hung: ${await sign}` };
+        return { kind: 'hangs', exit };
       },
     );
   }
@@ -439,37 +459,44 @@ export class Supervisor {
   /** Tells the cluster to stop sending requests, and gives those in flight time to finish. */
   async #drain(): Promise<void> {
     if (this.#cluster === null) return;
-    this.#cluster.tell('draining');
-    await sleep(drainMs, null, { signal: this.#expedite.signal }).catch(() => null);
+    this.#cluster.reportHealth('draining');
+    await sleep(drainMs, null, { signal: this.#skipGrace.signal }).catch(() => null);
   }
 
   /** Terminates all processes of the run. */
   async #terminate(shell: ProcessInfo | null, graceMs: number): Promise<void> {
     this.#healthySinceMs = null;
     // After a stall, the shell's pid may have been reused by another session.
-    const leader = this.#stallDetector.isOnTimeSince(performance.now() - 2000) ? shell : null;
-    const first = shell && { shell, signal: this.#plan.stopSignal };
-    const run = { leader, first, mark: this.#mark, name: programClaimName(this.#mark) };
+    const sessionLeader = this.#stallDetector.hasNoStallSince(performance.now() - 2000)
+      ? shell
+      : null;
+    const mainProcessStop = shell && { shell, signal: this.#plan.stopSignal };
+    const run = {
+      sessionLeader,
+      mainProcessStop,
+      processMarker: this.#processMarker,
+      lockSocketName: programClaimName(this.#processMarker),
+    };
     const expediteSignals = [
-      this.#expedite.signal,
-      ...(this.#tenure === null ? [] : [this.#tenure.over]),
+      this.#skipGrace.signal,
+      ...(this.#tenure === null ? [] : [this.#tenure.killSignal]),
     ];
     const survivors = await terminateRun(run, graceMs, AbortSignal.any(expediteSignals));
-    markExitRecorded(this.#plan.folder);
-    await this.#output.settle();
+    markExitRecorded(this.#plan.runDirectory);
+    await this.#output.waitForLastOutput();
     if (survivors.length > 0) this.#logSurvivors(survivors);
   }
 
   async #backOff(): Promise<void> {
-    this.#failures += 1;
+    this.#consecutiveDeaths += 1;
     const { respawnMsMax, respawnMsMin } = limits;
-    const longest = backoffMs(this.#failures - 2, respawnMsMin, respawnMsMax);
-    const pauseMs = this.#failures === 1 ? 0 : longest * (0.5 + Math.random() / 2);
+    const longest = backoffMs(this.#consecutiveDeaths - 2, respawnMsMin, respawnMsMax);
+    const pauseMs = this.#consecutiveDeaths === 1 ? 0 : longest * (0.5 + Math.random() / 2);
     if (pauseMs === 0) return;
     this.#updateRecord({ nextStart: new Date(Date.now() + pauseMs).toISOString() });
-    this.#output.note(`restarting in ${(pauseMs / 1000).toFixed(1)} s`);
+    this.#output.addSupervisorMessage(`restarting in ${(pauseMs / 1000).toFixed(1)} s`);
     const over = new AbortController();
-    const signal = AbortSignal.any([this.#interrupted, over.signal]);
+    const signal = AbortSignal.any([this.#interruptSignal, over.signal]);
     const paused = sleep(pauseMs, null, { signal }).catch(() => null);
     // New variables may be the fix.
     await Promise.race([paused, this.#variables?.untilChanged(signal) ?? paused]);
@@ -480,10 +507,10 @@ export class Supervisor {
   /**
    * Aborted when a stop or restart is requested, or this machine has to give up the cluster lock.
    */
-  get #interrupted(): AbortSignal {
+  get #interruptSignal(): AbortSignal {
     const interrupted = [
-      this.#ordered.signal,
-      ...(this.#tenure === null ? [] : [this.#tenure.ending]),
+      this.#stopOrRestartRequested.signal,
+      ...(this.#tenure === null ? [] : [this.#tenure.stopSignal]),
     ];
     return AbortSignal.any(interrupted);
   }
@@ -491,54 +518,54 @@ export class Supervisor {
   #poll(): void {
     this.#stallDetector.tick();
     this.#output.poll();
-    if (this.#readOrder() !== 'run') this.#ordered.abort();
+    if (this.#readOrder() !== 'run') this.#stopOrRestartRequested.abort();
     const now = performance.now();
     if (this.#healthySinceMs !== null && now - this.#healthySinceMs >= limits.respawnResetMs) {
-      this.#failures = 0;
+      this.#consecutiveDeaths = 0;
       this.#stableAtMs = now;
     }
     const isUnhealthy =
       this.#healthySinceMs === null && now - this.#stableAtMs > this.#plan.unhealthyHandoverMs;
-    if (isUnhealthy || this.#plan.kept?.isStuck === true) {
-      this.#cluster?.turns?.offer();
+    if (isUnhealthy || this.#plan.dataSync?.isStuck === true) {
+      this.#cluster?.tenureSource?.offerHandover();
     }
-    this.#polls += 1;
+    this.#pollCount += 1;
     // Go by time, not by count: on a busy machine, five polls can take as long as the watchdog's
     // timeout.
     if (now - this.#heartbeatAtMs < heartbeatIntervalMs - pollIntervalMs / 2) return;
     this.#heartbeatAtMs = now;
     const isWritten = this.#writeHeartbeat();
-    this.#watchdog?.check(isWritten && this.#stallDetector.isOnTimeSince(now - 1000));
+    this.#watchdog?.check(isWritten && this.#stallDetector.hasNoStallSince(now - 1000));
   }
 
   #writeHeartbeat(): boolean {
-    const beat = this.#isOver ? 'end' : this.#polls;
-    const line = `${process.pid} ${this.#self?.start} ${beat} ${this.#output.checkpoint}`;
-    return this.#plan.folder.write('keeper', line);
+    const beat = this.#isFinished ? 'end' : this.#pollCount;
+    const line = `${process.pid} ${this.#ownProcess?.start} ${beat} ${this.#output.checkpoint}`;
+    return this.#plan.runDirectory.write('keeper', line);
   }
 
   #readOrder(): RunOrder {
     // Check the in-memory flag first, because a full disk may have prevented writing the stop
     // request to its file.
     if (this.#stoppedAtMs !== null) return 'stop';
-    const order = this.#plan.folder.read('order');
+    const order = this.#plan.runDirectory.read('order');
     return order === 'stop' || order === 'restart' ? order : 'run';
   }
 
   async #recordDeath(
-    { why }: ProgramExit,
+    { reason }: ProgramExit,
     shell: ProcessInfo | null,
     atMs = Date.now(),
   ): Promise<void> {
-    const { folder } = this.#plan;
-    const ranMs = shell && Math.round(ageMs(shell));
-    this.#cluster?.tell('failing', `it ${why}`);
-    await this.#output.settle();
-    const lines = linesSinceStart(folder);
-    const lastDeath = { at: new Date(atMs).toISOString(), why, ranMs, lines };
+    const { runDirectory } = this.#plan;
+    const ranMs = shell && Math.round(processAgeMs(shell));
+    this.#cluster?.reportHealth('failing', `it ${reason}`);
+    await this.#output.waitForLastOutput();
+    const lines = linesSinceStart(runDirectory);
+    const lastDeath = { at: new Date(atMs).toISOString(), why: reason, ranMs, lines };
     this.#updateRecord({ state: 'waiting', deaths: this.#record.deaths + 1, lastDeath });
-    markExitRecorded(folder);
-    this.#output.note(`${folder.name} ${why}`);
+    markExitRecorded(runDirectory);
+    this.#output.addSupervisorMessage(`${runDirectory.name} ${reason}`);
   }
 
   /** Logs the processes that survived SIGKILL, once per distinct set. */
@@ -546,7 +573,7 @@ export class Supervisor {
     const pids = survivors.map(({ pid }) => pid).join(', ');
     if (pids === this.#loggedSurvivors) return;
     this.#loggedSurvivors = pids;
-    this.#output.note(
+    this.#output.addSupervisorMessage(
       `process ${pids} survived SIGKILL; it is stuck in the kernel or belongs to another user`,
     );
   }
@@ -558,6 +585,6 @@ export class Supervisor {
       ...(isChange && { since: new Date().toISOString() }),
       ...changes,
     };
-    writeRecord(this.#plan.folder, this.#record);
+    writeRecord(this.#plan.runDirectory, this.#record);
   }
 }

@@ -34,8 +34,8 @@ export function clearVariablesDigest(runDirectory: RunDirectory): void {
 type ProgramVariablesDeps = {
   readonly runDirectory: RunDirectory;
   /** The environment to which the variables are added. */
-  readonly inherited: Readonly<Record<string, string | undefined>>;
-  readonly note: (line: string) => void;
+  readonly inheritedEnv: Readonly<Record<string, string | undefined>>;
+  readonly log: (line: string) => void;
   readonly onProblem: (problem: string | null) => void;
 };
 
@@ -49,14 +49,14 @@ export class ProgramVariables {
   #latest: { readonly variables: Variables; readonly digest: string } | null = null;
   #startedDigest: string;
   #problem: string | null = null;
-  #unlock: (() => void) | null = null;
+  #releaseRestartLock: (() => void) | null = null;
 
   constructor(source: VariableSource, deps: ProgramVariablesDeps) {
     this.#source = source;
     this.#deps = deps;
     this.#startedDigest = deps.runDirectory.read(digestFile) ?? '';
     const { signal } = this.#closing;
-    this.#following = source.follow((state) => this.#update(state), deps.note, signal);
+    this.#following = source.follow((state) => this.#update(state), deps.log, signal);
   }
 
   /** Waits for the first valid set. Resolves with false if `signal` aborts first. */
@@ -72,23 +72,23 @@ export class ProgramVariables {
   /** Like `untilChanged`, but also waits for other machines. Call `endRestart` afterwards. */
   async untilRestart(signal: AbortSignal): Promise<boolean> {
     while (await this.untilChanged(signal)) {
-      if (this.#unlock !== null) return true;
+      if (this.#releaseRestartLock !== null) return true;
       const unlock = await this.#source.lockRestart(signal);
       // The change may have been undone meanwhile.
       if (signal.aborted || !this.#isChanged) unlock();
-      else this.#unlock = unlock;
+      else this.#releaseRestartLock = unlock;
     }
     return false;
   }
 
   /** Lets the next machine restart its program. */
   endRestart(): void {
-    this.#unlock?.();
-    this.#unlock = null;
+    this.#releaseRestartLock?.();
+    this.#releaseRestartLock = null;
   }
 
   /** Returns the variables for a program that is about to start. */
-  take(): Variables {
+  takeForStart(): Variables {
     this.#startedDigest = this.#latest?.digest ?? '';
     this.#deps.runDirectory.write(digestFile, this.#startedDigest);
     return this.#latest?.variables ?? {};
@@ -105,10 +105,12 @@ export class ProgramVariables {
   }
 
   #update(state: Variables | string): void {
-    const { inherited, note, onProblem } = this.#deps;
+    const { inheritedEnv, log, onProblem } = this.#deps;
     const problem = typeof state === 'string' ? state : null;
     if (typeof state !== 'string') {
-      const effective = Object.entries(state).filter(([name, value]) => inherited[name] !== value);
+      const effective = Object.entries(state).filter(
+        ([name, value]) => inheritedEnv[name] !== value,
+      );
       const lines = effective.map(([name, value]) => `${name}=${value}\0`).sort();
       const digest = createHash('sha256').update(lines.join('')).digest('hex');
       this.#latest = { variables: state, digest };
@@ -119,7 +121,7 @@ export class ProgramVariables {
     onProblem(problem);
     const effect =
       this.#latest === null ? 'waiting for the variables' : 'keeping the previous variables';
-    note(problem === null ? 'the variables are up to date' : `${effect}: ${problem}`);
+    log(problem === null ? 'the variables are up to date' : `${effect}: ${problem}`);
   }
 
   async #until(holds: () => boolean, signal: AbortSignal): Promise<boolean> {

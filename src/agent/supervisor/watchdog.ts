@@ -94,7 +94,7 @@ export class Watchdog {
   readonly #runDirectory: RunDirectory;
   readonly #env: Readonly<Record<string, string | undefined>>;
   #process: ProcessId | null;
-  #heartbeat = '';
+  #lastHeartbeat = '';
   #missedHeartbeats = 0;
 
   /** `restartCommand` is the command that starts this supervisor. */
@@ -117,9 +117,9 @@ export class Watchdog {
   check(isOnTime: boolean): void {
     if (this.#process === null || !isAlive(this.#process)) return this.#start();
     const heartbeat = this.#runDirectory.read('second') ?? '';
-    if (heartbeat !== this.#heartbeat || !isOnTime) this.#missedHeartbeats = 0;
+    if (heartbeat !== this.#lastHeartbeat || !isOnTime) this.#missedHeartbeats = 0;
     else this.#missedHeartbeats += 1;
-    this.#heartbeat = heartbeat;
+    this.#lastHeartbeat = heartbeat;
     if (this.#missedHeartbeats >= missedHeartbeatsMax) signalIfAlive(this.#process, 'SIGKILL');
   }
 

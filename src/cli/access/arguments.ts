@@ -86,7 +86,7 @@ export function parsePermissions({ flags }: CommandContext, name: string): Clien
 /** Warns about patterns that the shell may have expanded. */
 export function warnAboutLocalFiles(context: CommandContext): void {
   for (const path of permissionFlags(context).filter((given) => existsSync(given))) {
-    context.note(
+    context.printNotice(
       `${path} is also a local file; if you typed a pattern, quote it so that the shell does not expand it`,
     );
   }

@@ -6,7 +6,7 @@ import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { parseClientName, parsePermissions, warnAboutLocalFiles } from './arguments.ts';
 import { formatPermissions, listNamedClients } from './clients.ts';
-import { changedConcurrently, unknownClient } from './renew.ts';
+import { concurrentChangeError, unknownClientError } from './renew.ts';
 
 export async function changeAccess(context: CommandContext, text: string): Promise<void> {
   const name = parseClientName(text);
@@ -16,7 +16,7 @@ export async function changeAccess(context: CommandContext, text: string): Promi
   const file = await client.get(path);
   if (file === null) {
     const names = (await listNamedClients(client)).map((other) => other.name);
-    throw unknownClient(name, names);
+    throw unknownClientError(name, names);
   }
   const before = parseAccess(file.body);
   const secrets = before?.secrets ?? recoverSecrets(file.body);
@@ -30,9 +30,9 @@ export async function changeAccess(context: CommandContext, text: string): Promi
     compares: [when.changed(path, '=', file.revision)],
     ifTrue: [put(path, formatAccess({ ...permissions, secrets }))],
   });
-  if (!succeeded) throw changedConcurrently(name);
+  if (!succeeded) throw concurrentChangeError(name);
   await context.print(`${name} ${formatPermissions(permissions)}\n`, { name, ...permissions });
-  context.note(
+  context.printNotice(
     before === null
       ? `${path} was invalid and has been repaired; the client's secret works again`
       : `previous permissions: ${formatPermissions(before)}`,

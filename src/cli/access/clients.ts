@@ -17,13 +17,13 @@ export type ClientPermissions = Pick<AccessEntry, 'read' | 'write'>;
 export type NamedClient = {
   readonly name: string;
   /** `null` if the client's file is invalid, in which case it has no permissions. */
-  readonly rights: ClientPermissions | null;
+  readonly permissions: ClientPermissions | null;
   /** The reason why the client's file is ignored, or `null` if it is valid. */
-  readonly trouble: string | null;
+  readonly invalidReason: string | null;
   /** The number of valid secrets. */
-  readonly secrets: number;
+  readonly secretCount: number;
   /** `null` if the client has never connected. */
-  readonly seen: LastSeen | null;
+  readonly lastSeen: LastSeen | null;
 };
 
 /** Lists the named clients. `timeoutMs` overrides the default timeout of each request. */
@@ -37,34 +37,46 @@ export async function listNamedClients(client: Client, timeoutMs?: number): Prom
   for await (const { path, body } of client.walk(`${accessDirectory}/*`, requestOptions)) {
     const name = path.slice(accessDirectory.length + 1);
     const entry = isAccessName(name) ? readAccess(body) : 'its name is not a valid client name';
-    const [rights, trouble] = typeof entry === 'string' ? [null, entry] : [entry, null];
-    const secrets = rights?.secrets.length ?? 0;
-    clients.push({ name, rights, trouble, secrets, seen: seen.get(name) ?? null });
+    const [permissions, invalidReason] = typeof entry === 'string' ? [null, entry] : [entry, null];
+    const secretCount = permissions?.secrets.length ?? 0;
+    clients.push({
+      name,
+      permissions,
+      invalidReason,
+      secretCount,
+      lastSeen: seen.get(name) ?? null,
+    });
   }
   return clients;
 }
 
-export const clientJson = ({ name, rights, secrets, seen, trouble }: NamedClient): Json => ({
+export const clientJson = ({
   name,
-  read: rights?.read ?? [],
-  write: rights?.write ?? [],
-  lastSeen: seen?.at ?? null,
-  address: seen?.address ?? null,
-  oldSecrets: Math.max(0, secrets - 1),
-  oldLastSeen: seen?.old?.at ?? null,
-  ...(trouble !== null && { trouble }),
+  permissions,
+  secretCount,
+  lastSeen,
+  invalidReason,
+}: NamedClient): Json => ({
+  name,
+  read: permissions?.read ?? [],
+  write: permissions?.write ?? [],
+  lastSeen: lastSeen?.at ?? null,
+  address: lastSeen?.address ?? null,
+  oldSecrets: Math.max(0, secretCount - 1),
+  oldLastSeen: lastSeen?.old?.at ?? null,
+  ...(invalidReason !== null && { trouble: invalidReason }),
 });
 
 /** Formats the clients as a table, with one pattern per line so that it fits a terminal. */
 export function formatClientTable(clients: readonly NamedClient[], nowMs: number): string {
-  const rows = clients.flatMap(({ name, rights, seen }) => {
-    const { read, write } = rights ?? { read: [], write: [] };
+  const rows = clients.flatMap(({ name, permissions, lastSeen }) => {
+    const { read, write } = permissions ?? { read: [], write: [] };
     const first = [
       name,
       read[0] ?? '-',
       write[0] ?? '-',
-      seen === null ? 'never' : `${formatElapsed(nowMs - Date.parse(seen.at))} ago`,
-      seen?.address ?? '-',
+      lastSeen === null ? 'never' : `${formatElapsed(nowMs - Date.parse(lastSeen.at))} ago`,
+      lastSeen?.address ?? '-',
     ];
     const more = Array.from({ length: Math.max(read.length, write.length) - 1 }, (_, i) => [
       '',

@@ -38,16 +38,16 @@ export function generateSecret(name: string): {
 }
 
 /** Creates the error for an unknown client, with a suggestion from `names`. */
-export function unknownClient(name: string, names: readonly string[]): CliError {
+export function unknownClientError(name: string, names: readonly string[]): CliError {
   const near = closestName(name, names);
   const hint = near === null ? 'no clients have been added' : `the nearest name is ${near}`;
   return new CliError(`Error: there is no client ${name}; ${hint}`, status.not);
 }
 
-export async function renew(context: CommandContext, text: string): Promise<void> {
+export async function renewSecret(context: CommandContext, text: string): Promise<void> {
   const client = await context.connect();
   const stored = await readClient(client, text);
-  const { name, entry, seen } = stored;
+  const { name, entry, lastSeen } = stored;
   const { accessSecretsMax: max } = limits;
   if (entry.secrets.length >= max) {
     throw new CliError(
@@ -58,19 +58,19 @@ export async function renew(context: CommandContext, text: string): Promise<void
   const { secret, hash } = generateSecret(name);
   // Record the last connection as a use of the old secret, because the secret that it used is being
   // replaced.
-  const before = seen && { ...seen, old: { at: seen.at, address: seen.address } };
+  const before = lastSeen && { ...lastSeen, old: { at: lastSeen.at, address: lastSeen.address } };
   await writeSecrets(client, stored, [...entry.secrets, hash], before);
   await context.print(`${secret}\n`, { name, secret });
-  context.note(
+  context.printNotice(
     `${name} now has two secrets with the same permissions; once all its processes use the new one, run: doozer access drop-old ${name}`,
   );
-  context.note('the secret will not be shown again; clients pass it as sk= in the URI');
+  context.printNotice('the secret will not be shown again; clients pass it as sk= in the URI');
 }
 
-export async function dropOld(context: CommandContext, text: string): Promise<void> {
+export async function dropOldSecrets(context: CommandContext, text: string): Promise<void> {
   const client = await context.connect();
   const stored = await readClient(client, text);
-  const { name, entry, seen } = stored;
+  const { name, entry, lastSeen } = stored;
   const newest = entry.secrets.slice(-1);
   const dropped = entry.secrets.length - newest.length;
   if (dropped === 0) {
@@ -79,14 +79,14 @@ export async function dropOld(context: CommandContext, text: string): Promise<vo
       status.not,
     );
   }
-  const inUse = seen && describeOldSecretUse(seen);
+  const inUse = lastSeen && describeOldSecretUse(lastSeen);
   if (inUse !== null && !context.isForced) {
     throw new CliError(
       `Error: the old secret of ${name} was used ${inUse}; give that client the new one first, or use --force to revoke it anyway`,
       status.mismatch,
     );
   }
-  await writeSecrets(client, stored, newest, seen && { ...seen, old: null });
+  await writeSecrets(client, stored, newest, lastSeen && { ...lastSeen, old: null });
   await context.print(`the old secret of ${name} is revoked\n`, { name, dropped });
 }
 
@@ -107,7 +107,7 @@ type StoredClient = {
   readonly name: string;
   readonly revision: number;
   readonly entry: AccessEntry;
-  readonly seen: LastSeen | null;
+  readonly lastSeen: LastSeen | null;
 };
 
 /** @throws CliError if the client does not exist or its file is invalid. */
@@ -116,7 +116,7 @@ async function readClient(client: Client, text: string): Promise<StoredClient> {
   const file = await client.get(`${accessDirectory}/${name}`);
   if (file === null) {
     const names = (await listNamedClients(client)).map((other) => other.name);
-    throw unknownClient(name, names);
+    throw unknownClientError(name, names);
   }
   const entry = parseAccess(file.body);
   if (entry === null) {
@@ -125,7 +125,7 @@ async function readClient(client: Client, text: string): Promise<StoredClient> {
     );
   }
   const seen = await client.get(`${seenDirectory}/${name}`);
-  return { name, revision: file.revision, entry, seen: seen && parseSeen(seen.body) };
+  return { name, revision: file.revision, entry, lastSeen: seen && parseSeen(seen.body) };
 }
 
 async function writeSecrets(
@@ -143,10 +143,10 @@ async function writeSecrets(
       ...(seen === null ? [] : [put(`${seenDirectory}/${name}`, formatSeen(seen))]),
     ],
   });
-  if (!succeeded) throw changedConcurrently(name);
+  if (!succeeded) throw concurrentChangeError(name);
 }
 
-export const changedConcurrently = (name: string): CliError =>
+export const concurrentChangeError = (name: string): CliError =>
   new CliError(
     `Error: another command has just changed ${name}: check "doozer access", then retry`,
     status.mismatch,

@@ -20,21 +20,21 @@ type CheckName = 'check' | 'alive';
 
 // biome-ignore format: one table row per line.
 export const checkFlags: readonly Flag[] = [
-  { name: 'check', value: 'check', text: 'the readiness check: tcp, http:/path, https:/path, cmd:COMMAND or none (default tcp)' },
-  { name: 'check-host', value: 'name', text: "the Host header and TLS server name of HTTP checks (default the instance's address)" },
-  { name: 'check-header', value: 'header', text: "a header for HTTP checks, as 'NAME: VALUE', or @FILE with one on each line; may be repeated" },
-  { name: 'check-interval', value: 'duration', text: 'the delay between readiness checks (default 2s, and 1s after a failure)' },
-  { name: 'check-timeout', value: 'duration', text: 'how long a readiness check may take (default 2s)' },
-  { name: 'check-failures', value: 'count', text: 'the consecutive failures after which the instance is failing (default 3)' },
-  { name: 'check-successes', value: 'count', text: 'the consecutive successes after which the instance is passing (default 1)' },
+  { name: 'check', valuePlaceholder: 'check', description: 'the readiness check: tcp, http:/path, https:/path, cmd:COMMAND or none (default tcp)' },
+  { name: 'check-host', valuePlaceholder: 'name', description: "the Host header and TLS server name of HTTP checks (default the instance's address)" },
+  { name: 'check-header', valuePlaceholder: 'header', description: "a header for HTTP checks, as 'NAME: VALUE', or @FILE with one on each line; may be repeated" },
+  { name: 'check-interval', valuePlaceholder: 'duration', description: 'the delay between readiness checks (default 2s, and 1s after a failure)' },
+  { name: 'check-timeout', valuePlaceholder: 'duration', description: 'how long a readiness check may take (default 2s)' },
+  { name: 'check-failures', valuePlaceholder: 'count', description: 'the consecutive failures after which the instance is failing (default 3)' },
+  { name: 'check-successes', valuePlaceholder: 'count', description: 'the consecutive successes after which the instance is passing (default 1)' },
 ];
 
 // biome-ignore format: one table row per line.
 export const aliveFlags: readonly Flag[] = [
-  { name: 'alive', value: 'check', text: 'the liveness check; the program is restarted when it fails' },
-  { name: 'alive-interval', value: 'duration', text: 'the delay between liveness checks (default 2s, and 1s after a failure)' },
-  { name: 'alive-timeout', value: 'duration', text: 'how long a liveness check may take (default 2s)' },
-  { name: 'alive-failures', value: 'count', text: 'the consecutive failures after which the program is restarted (default 3)' },
+  { name: 'alive', valuePlaceholder: 'check', description: 'the liveness check; the program is restarted when it fails' },
+  { name: 'alive-interval', valuePlaceholder: 'duration', description: 'the delay between liveness checks (default 2s, and 1s after a failure)' },
+  { name: 'alive-timeout', valuePlaceholder: 'duration', description: 'how long a liveness check may take (default 2s)' },
+  { name: 'alive-failures', valuePlaceholder: 'count', description: 'the consecutive failures after which the program is restarted (default 3)' },
 ];
 
 type ParsedCheck = ScheduledCheck & { readonly needsPort: boolean };
@@ -70,13 +70,13 @@ export async function parseChecks(
     }
     const schedule = parseSchedule(flags, option);
     const timeoutMs = parseTime(flags, `${option}-timeout`) ?? limits.checkTimeoutMs;
-    const probe: ScheduledCheck['probe'] = async (address, name, signal) => {
+    const probe: ScheduledCheck['probe'] = async (address, hostHeader, signal) => {
       if (parsed.kind === 'cmd') {
         const { runCheckCommand } = await import('../../agent/supervisor/index.ts');
-        const failure = await runCheckCommand(parsed.line, { cwd, timeoutMs, signal });
+        const failure = await runCheckCommand(parsed.shellCommand, { cwd, timeoutMs, signal });
         return failure && maskSecrets(failure);
       }
-      const failure = await runCheck(parsed, address, { name, headers, timeoutMs, signal });
+      const failure = await runCheck(parsed, address, { hostHeader, headers, timeoutMs, signal });
       return failure?.endsWith(': status 400') && headers['host'] === undefined
         ? `${failure}; if the server accepts only certain host names, use --check-host`
         : failure;
@@ -91,8 +91,8 @@ function parseSchedule(flags: Flags, option: CheckName): CheckSchedule {
   return {
     intervalMs: intervalMs ?? limits.checkEveryMs,
     retryMs: intervalMs ?? limits.checkRetryMs,
-    failures: parseCount(flags, `${option}-failures`) ?? limits.checksFailedMax,
-    successes: parseCount(flags, `${option}-successes`) ?? 1,
+    failureThreshold: parseCount(flags, `${option}-failures`) ?? limits.checksFailedMax,
+    successThreshold: parseCount(flags, `${option}-successes`) ?? 1,
   };
 }
 

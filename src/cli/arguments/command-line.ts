@@ -20,13 +20,13 @@ const releasedFlags: readonly Flag[] = [
     watchdog advertise id tag port meta l tls tlscert tlskey trust dns table domain admin weight
     stop-time keep from before-save save load state by since`).map((name) => ({
     name,
-    value: 'value',
-    text: '',
+    valuePlaceholder: 'value',
+    description: '',
   })),
   ...split('status close remove local one stop restart unit recursive yes force').map((name) => ({
     name,
-    value: null,
-    text: '',
+    valuePlaceholder: null,
+    description: '',
   })),
 ];
 
@@ -45,21 +45,21 @@ export function ignoredFlags(verb: Subcommand): readonly Flag[] {
 
 function flagPlacement({
   args,
-  hasActions,
-  hasProgram,
+  takesAction,
+  takesProgram,
   hasRawArguments,
 }: Subcommand): FlagPlacement {
   if (hasRawArguments === true) return 'leading';
-  if (hasProgram === true) return args[0]?.startsWith('[') ? 'optional-name' : 'program';
-  return hasActions === true ? 'actions' : 'anywhere';
+  if (takesProgram === true) return args[0]?.startsWith('[') ? 'optional-name' : 'program';
+  return takesAction === true ? 'actions' : 'anywhere';
 }
 
 export type CommandLine = {
   /** The command's name as it was given, if there is one. */
   readonly name: string | undefined;
-  readonly verb: Subcommand | undefined;
-  /** The options before the command. `rest` starts with the command's name. */
-  readonly leading: ParsedFlags | BadGnuFlag;
+  readonly subcommand: Subcommand | undefined;
+  /** The options before the command. `positionals` starts with the command's name. */
+  readonly leadingFlags: ParsedFlags | BadGnuFlag;
   /** All options, and the command's arguments. */
   readonly flags: ParsedFlags | BadGnuFlag;
 };
@@ -71,17 +71,27 @@ export function parseCommandLine(
 ): CommandLine {
   // The command is not known yet, so any command's option is skipped on the way to its name.
   const everyFlag = [...globalFlags, ...releasedFlags, ...verbs.flatMap(({ flags = [] }) => flags)];
-  const leading = parseGnuFlags(words, everyFlag, 'leading');
-  const [name, ...later] = leading.kind === 'parsed' ? leading.rest : [];
-  const verb = verbs.find((known) => known.name === name);
-  if (verb === undefined) {
+  const leadingFlags = parseGnuFlags(words, everyFlag, 'leading');
+  const [name, ...later] = leadingFlags.kind === 'parsed' ? leadingFlags.positionals : [];
+  const subcommand = verbs.find((known) => known.name === name);
+  if (subcommand === undefined) {
     // The error for an unknown command obeys a --json that follows it.
     const { given } = parseGnuFlags(later, everyFlag, 'anywhere');
-    return { name, verb, leading, flags: { ...leading, given: [...leading.given, ...given] } };
+    return {
+      name,
+      subcommand,
+      leadingFlags,
+      flags: { ...leadingFlags, given: [...leadingFlags.given, ...given] },
+    };
   }
-  const table = [...usedFlags(verb), ...ignoredFlags(verb)];
+  const table = [...usedFlags(subcommand), ...ignoredFlags(subcommand)];
   const before = parseGnuFlags(words.slice(0, -later.length - 1), table, 'leading');
-  if (before.kind === 'bad') return { name, verb, leading, flags: before };
-  const after = parseGnuFlags([...before.rest, ...later], table, flagPlacement(verb));
-  return { name, verb, leading, flags: { ...after, given: [...before.given, ...after.given] } };
+  if (before.kind === 'bad') return { name, subcommand, leadingFlags, flags: before };
+  const after = parseGnuFlags([...before.positionals, ...later], table, flagPlacement(subcommand));
+  return {
+    name,
+    subcommand,
+    leadingFlags,
+    flags: { ...after, given: [...before.given, ...after.given] },
+  };
 }

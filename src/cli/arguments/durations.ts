@@ -19,7 +19,7 @@ const dayMs = 86_400_000;
  * Parses a duration like `parseDuration`, but also with leading weeks and days: `7d`, `1d12h`.
  * Returns `null` if it is invalid or negative.
  */
-export function parseSpan(text: string): number | null {
+export function parseLongDuration(text: string): number | null {
   const [, weeks = '0', days = '0', rest = ''] =
     /^(?:([0-9]+(?:\.[0-9]+)?)w)?(?:([0-9]+(?:\.[0-9]+)?)d)?(.*)$/s.exec(text) ?? [];
   const ms = rest === '' && text !== '' ? 0 : parseDuration(rest);
@@ -30,7 +30,7 @@ export function parseSpan(text: string): number | null {
 
 /** Parses the length of a lease. A bare number is seconds, as in etcdctl. @throws CliError */
 export function parseLeaseLength(text: string, name: string): number {
-  const ms = parseSpan(/^[0-9]+$/.test(text) ? `${text}s` : text);
+  const ms = parseLongDuration(/^[0-9]+$/.test(text) ? `${text}s` : text);
   const { leaseLengthMsMax: max, leaseLengthMsMin: min } = limits;
   if (ms !== null && ms >= min && ms <= max) return Math.ceil(ms);
   throw new CliError(
@@ -42,9 +42,9 @@ export function parseLeaseLength(text: string, name: string): number {
  * Parses a time ago, such as `1h` or `2d`, or a timestamp, such as `2026-12-01 10:00`. Returns Unix
  * time in ms, or `null` if invalid.
  */
-export function parseWhen(text: string): number | null {
-  const span = parseSpan(text);
-  return span === null ? (parseTimestamp(text)?.ms ?? null) : Date.now() - span;
+export function parsePastTime(text: string): number | null {
+  const span = parseLongDuration(text);
+  return span === null ? (parseTimestamp(text)?.unixMs ?? null) : Date.now() - span;
 }
 
 export const expectedTimeFormats =

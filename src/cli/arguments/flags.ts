@@ -11,16 +11,16 @@ export type Flag = {
    */
   readonly aliases?: readonly string[];
   /** The placeholder for the value, which also selects its completion, or `null` for a switch. */
-  readonly value: string | null;
+  readonly valuePlaceholder: string | null;
   /** The description, in lower case and without a final full stop. */
-  readonly text: string;
+  readonly description: string;
   /**
    * Runs before the command does anything. @throws CliError if the flag was given with an invalid
    * value.
    */
   readonly validate?: (flags: Pick<ParsedFlags, 'given'>) => void;
   /** The default value to show, unless the description mentions it. */
-  readonly byDefault?: string | undefined;
+  readonly shownDefault?: string | undefined;
 };
 
 export const flagNames = ({ aliases = [], name }: Flag): string[] => [name, ...aliases];
@@ -38,10 +38,10 @@ export function shownSpellings(flag: Flag): string[] {
 
 /** Converts a flag to a commander option. */
 export function toCommanderOption(flag: Flag): Option {
-  const { byDefault, text, value } = flag;
-  const words = value === null ? '' : ` <${value}>`;
-  const option = new Option(`${shownSpellings(flag).join(', ')}${words}`, text);
-  return byDefault === undefined ? option : option.default(byDefault, byDefault);
+  const { shownDefault, description, valuePlaceholder } = flag;
+  const words = valuePlaceholder === null ? '' : ` <${valuePlaceholder}>`;
+  const option = new Option(`${shownSpellings(flag).join(', ')}${words}`, description);
+  return shownDefault === undefined ? option : option.default(shownDefault, shownDefault);
 }
 
 // The result of parsing a command line, and the booleans of Go's `flag` package.
@@ -51,7 +51,7 @@ export type ParsedFlags = {
   /** The flags in order, including repeats. The value of a switch is `true` or `false`. */
   readonly given: readonly (readonly [name: string, value: string])[];
   /** The arguments after the flags. */
-  readonly rest: readonly string[];
+  readonly positionals: readonly string[];
 };
 export type BadFlag = {
   readonly kind: 'bad';
@@ -59,7 +59,7 @@ export type BadFlag = {
   /** The flags that precede the invalid one. */
   readonly given: ParsedFlags['given'];
   /** The name of the last flag if its value is missing, or `null` for any other error. */
-  readonly wants: string | null;
+  readonly flagMissingValue: string | null;
 };
 type GivenFlags = Pick<ParsedFlags, 'given'>;
 

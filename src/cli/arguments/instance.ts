@@ -18,14 +18,14 @@ export async function withUsageErrors<T>(work: () => Promise<T>): Promise<T> {
 
 /** Builds a service instance from the flags. @throws TypeError, CliError */
 export function parseInstanceFlags(
-  { flags, lengthMs }: CommandContext,
+  { flags, leaseLengthMs }: CommandContext,
   service: string,
   advertised: string,
   ports: readonly string[],
 ) {
   const instance = {
     id: lastGiven(flags, 'id') ?? toServiceName(advertised),
-    lengthMs: validateLeaseLength(lengthMs ?? limits.serviceLengthMs),
+    lengthMs: validateLeaseLength(leaseLengthMs ?? limits.serviceLengthMs),
     tags: allGiven(flags, 'tag'),
     ports: Object.fromEntries(
       parsePairs('port', ports).map(([name, text]) => [name, parsePort(text)]),

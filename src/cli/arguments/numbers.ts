@@ -14,7 +14,7 @@ const parseWhole = (text: string): number | null =>
   /^[0-9]/.test(text) ? parseRevision(text) : null;
 
 /** Parses a positive decimal integer. */
-export const parseLease = (text: string): number | null => parseWhole(text) || null;
+export const parseLeaseId = (text: string): number | null => parseWhole(text) || null;
 
 /** Parses a revision argument. @throws CliError */
 export function parseRevisionArgument(text: string): number {
@@ -35,7 +35,7 @@ const numericFlags = {
   length: duration,
   grace: duration,
   'min-hold': duration,
-  lease: { parse: parseLease, wanted: 'expected a positive integer' },
+  lease: { parse: parseLeaseId, wanted: 'expected a positive integer' },
   n: whole,
   start: whole,
   skip: whole,

@@ -97,10 +97,10 @@ export function translateCommandLine(
   parse: (words: readonly string[]) => CommandLine,
 ): CommandLine {
   const line = parse(words);
-  if (line.verb !== undefined || line.leading.kind === 'bad') return line;
-  const { rest } = line.leading;
-  const length = lookUp(equivalents, rest.slice(0, 2).join(' ')) === null ? 1 : 2;
-  const [foreign, later] = [rest.slice(0, length).join(' '), rest.slice(length)];
+  if (line.subcommand !== undefined || line.leadingFlags.kind === 'bad') return line;
+  const { positionals } = line.leadingFlags;
+  const length = lookUp(equivalents, positionals.slice(0, 2).join(' ')) === null ? 1 : 2;
+  const [foreign, later] = [positionals.slice(0, length).join(' '), positionals.slice(length)];
   let ours = lookUp(equivalents, foreign);
   if (ours === null) return line;
   if (later.some((word) => /^--?recurse(?:=true)?$/.test(word))) {
@@ -110,11 +110,15 @@ export function translateCommandLine(
   if (foreign === 'kv export' && words.some((word) => /^--?format(?:=|$)/.test(word)))
     ours = 'export';
   const own = foreign === 'kv import' ? toImportArguments(later) : later;
-  const translated = parse([...words.slice(0, -rest.length), ...ours.split(' '), ...own]);
+  const translated = parse([...words.slice(0, -positionals.length), ...ours.split(' '), ...own]);
   const { flags } = translated;
   if (!foreign.startsWith('kv ') || flags.kind === 'bad') return translated;
   // Consul's keys have no leading slash, and a missing prefix selects all keys.
-  const [key = foreign === 'kv export' || ours === 'get' ? '/' : undefined, ...others] = flags.rest;
+  const [key = foreign === 'kv export' || ours === 'get' ? '/' : undefined, ...others] =
+    flags.positionals;
   if (key === undefined) return translated;
-  return { ...translated, flags: { ...flags, rest: [key.replace(/^(?=[^/])/, '/'), ...others] } };
+  return {
+    ...translated,
+    flags: { ...flags, positionals: [key.replace(/^(?=[^/])/, '/'), ...others] },
+  };
 }

@@ -25,9 +25,9 @@ export type FlagPlacement =
   | 'optional-name';
 
 /** The result of an unknown option also has its name. */
-export type BadGnuFlag = BadFlag & { readonly unknown?: string };
+export type BadGnuFlag = BadFlag & { readonly unknownName?: string };
 
-type Given = ParsedFlags['given'][number];
+type GivenFlag = ParsedFlags['given'][number];
 
 /** A lone dash and a negative number are arguments. */
 const isOption = (word: string): boolean => /^-(?!\.?[0-9])./s.test(word);
@@ -40,7 +40,7 @@ export function parseGnuFlags(
 ): ParsedFlags | BadGnuFlag {
   const hasProgram = placement === 'program' || placement === 'optional-name';
   const argumentsMax = placement === 'leading' ? 1 : hasProgram ? 2 : Number.POSITIVE_INFINITY;
-  const given: Given[] = [];
+  const given: GivenFlag[] = [];
   const rest: string[] = [];
   let at = 0;
   while (at < words.length && rest.length < argumentsMax) {
@@ -51,17 +51,17 @@ export function parseGnuFlags(
       rest.push(...words.slice(at, ++at));
     } else if (isOption(word)) {
       const option = parseOption(word, words[at], table);
-      if ('reason' in option) return { kind: 'bad', wants: null, given, ...option };
+      if ('reason' in option) return { kind: 'bad', flagMissingValue: null, given, ...option };
       given.push(...option.given);
-      if (option.usesNext) at++;
+      if (option.consumesNextArgument) at++;
     } else rest.push(word);
   }
-  return { kind: 'parsed', given, rest: [...rest, ...words.slice(at)] };
+  return { kind: 'parsed', given, positionals: [...rest, ...words.slice(at)] };
 }
 
 type ParsedOption =
-  | { readonly given: readonly Given[]; readonly usesNext?: boolean }
-  | { readonly reason: string; readonly wants?: string; readonly unknown?: string };
+  | { readonly given: readonly GivenFlag[]; readonly consumesNextArgument?: boolean }
+  | { readonly reason: string; readonly flagMissingValue?: string; readonly unknownName?: string };
 
 function parseOption(word: string, next: string | undefined, table: readonly Flag[]): ParsedOption {
   const [, dashes, name = '', value] = /^(--?)([^-=][^=]*)(?:=(.*))?$/s.exec(word) ?? [];
@@ -70,14 +70,14 @@ function parseOption(word: string, next: string | undefined, table: readonly Fla
   const flag = find(name);
   if (flag === undefined) {
     const letters = dashes === '-' && value === undefined ? Array.from(name, find) : [undefined];
-    if (letters.every((one): one is Flag => one?.value === null)) {
+    if (letters.every((one): one is Flag => one?.valuePlaceholder === null)) {
       return { given: letters.map((one) => [one.name, 'true']) };
     }
     const near = suggestName(name, table.flatMap(flagNames));
     const hint = near === null ? '' : `; did you mean ${spellFlag(near)}?`;
-    return { reason: `unknown option ${dashes}${name}${hint}`, unknown: name };
+    return { reason: `unknown option ${dashes}${name}${hint}`, unknownName: name };
   }
-  if (flag.value === null) {
+  if (flag.valuePlaceholder === null) {
     const isOn = value === undefined || parseGoBoolean(value);
     return isOn === null
       ? { reason: `invalid value "${value}" for ${spellFlag(name)}: expected true or false` }
@@ -85,6 +85,6 @@ function parseOption(word: string, next: string | undefined, table: readonly Fla
   }
   const text = value ?? next;
   return text === undefined
-    ? { reason: `option ${spellFlag(name)} needs a value`, wants: flag.name }
-    : { given: [[flag.name, text]], usesNext: value === undefined };
+    ? { reason: `option ${spellFlag(name)} needs a value`, flagMissingValue: flag.name }
+    : { given: [[flag.name, text]], consumesNextArgument: value === undefined };
 }

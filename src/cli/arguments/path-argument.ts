@@ -33,25 +33,33 @@ export const slashHint = (text: string): string =>
   text === '' || /^[/*?]/.test(text) ? '' : `: ${missingSlashHint(text)}`;
 
 /** Warns about a path or glob without a leading slash, which is accepted for compatibility. */
-export function warnIfRelative({ note }: Pick<CommandContext, 'note'>, text: string): void {
+export function warnIfRelative(
+  { printNotice }: Pick<CommandContext, 'printNotice'>,
+  text: string,
+): void {
   const hint = slashHint(text);
-  if (hint !== '') note(`doozer: "${truncateForMessage(text)}" cannot match a file${hint}`);
+  if (hint !== '') printNotice(`doozer: "${truncateForMessage(text)}" cannot match a file${hint}`);
 }
 
 /**
  * Warns about an invalid path, such as "/a\r" in a script with CRLF line endings, for which the
  * command prints nothing.
  */
-export function warnIfInvalidPath(context: Pick<CommandContext, 'note'>, text: string): void {
+export function warnIfInvalidPath(
+  context: Pick<CommandContext, 'printNotice'>,
+  text: string,
+): void {
   if (!isAbsolutePath(text)) return warnIfRelative(context, text);
   if (parsePath(text) !== null) return;
   const hint = invalidPathHint(text);
-  context.note(`doozer: ${JSON.stringify(truncateForMessage(text))} cannot match a file; ${hint}`);
+  context.printNotice(
+    `doozer: ${JSON.stringify(truncateForMessage(text))} cannot match a file; ${hint}`,
+  );
 }
 
 /** Warns that a watch of `text` sees nothing if it is a directory, because only files change. */
 export async function warnIfDirectory(
-  { note }: Pick<CommandContext, 'note'>,
+  { printNotice }: Pick<CommandContext, 'printNotice'>,
   client: Pick<Client, 'stat'>,
   text: string,
   signal: AbortSignal,
@@ -62,7 +70,7 @@ export async function warnIfDirectory(
   const found = await client.stat(text, { local: true, signal }).catch(() => null);
   if (found?.kind !== 'directory') return;
   const directory = truncateForMessage(text);
-  note(
+  printNotice(
     `doozer: "${directory}" is a directory, and only files change; did you mean '${directory}/**'?`,
   );
 }

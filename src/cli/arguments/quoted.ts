@@ -1,5 +1,5 @@
 import { escapeControls, utf8 } from '../../base/index.ts';
-import { exactText } from '../output/output.ts';
+import { decodeExactUtf8 } from '../output/output.ts';
 
 /*
  * Quoting for byte strings. Text appears as is, with the escapes \" \\ \n \r \t, and \xNN for other
@@ -26,51 +26,57 @@ const escapes: Readonly<Record<string, string>> = {
  */
 export const typographicQuotes = '\\u2018-\\u201f\\u2039\\u203a\\u00ab\\u00bb\\uff02';
 
-export type Unquoted =
-  | { readonly kind: 'bytes'; readonly bytes: Uint8Array; readonly end: number }
-  /** `at` is the offset of the error. */
-  | { readonly kind: 'wrong'; readonly at: number; readonly reason: string };
+export type UnquoteResult =
+  | { readonly kind: 'bytes'; readonly bytes: Uint8Array; readonly endOffset: number }
+  /** `errorOffset` is the offset of the error. */
+  | { readonly kind: 'wrong'; readonly errorOffset: number; readonly reason: string };
 
 /**
- * Parses the quoted string that opens at `start`. The result's `end` is the offset after the
+ * Parses the quoted string that opens at `start`. The result's `endOffset` is the offset after the
  * closing quote.
  */
-export function unquote(line: string, start: number): Unquoted {
+export function unquote(line: string, start: number): UnquoteResult {
   let close = start + 1;
   while (close < line.length && line[close] !== '"') close += line[close] === '\\' ? 2 : 1;
   // A UTF-16 code unit takes at most three bytes.
   const bytes = Buffer.allocUnsafe(3 * (close - start));
   let length = 0;
   let plainFrom = start + 1;
-  let at = plainFrom;
-  while (at < line.length) {
-    const character = line.charAt(at);
+  let errorOffset = plainFrom;
+  while (errorOffset < line.length) {
+    const character = line.charAt(errorOffset);
     if (character === '"') {
-      length += bytes.write(line.slice(plainFrom, at), length);
-      return { kind: 'bytes', bytes: Buffer.from(bytes.subarray(0, length)), end: at + 1 };
+      length += bytes.write(line.slice(plainFrom, errorOffset), length);
+      return {
+        kind: 'bytes',
+        bytes: Buffer.from(bytes.subarray(0, length)),
+        endOffset: errorOffset + 1,
+      };
     }
     if (character !== '\\') {
-      at += 1;
+      errorOffset += 1;
       continue;
     }
-    if (at > plainFrom) length += bytes.write(line.slice(plainFrom, at), length);
-    const escaped = /^(?:x([0-9a-fA-F]{2})|([nrt"\\]))/.exec(line.slice(at + 1, at + 4));
+    if (errorOffset > plainFrom) length += bytes.write(line.slice(plainFrom, errorOffset), length);
+    const escaped = /^(?:x([0-9a-fA-F]{2})|([nrt"\\]))/.exec(
+      line.slice(errorOffset + 1, errorOffset + 4),
+    );
     if (escaped === null) {
       const reason = 'a backslash must be followed by n, r, t, a quote, a backslash, or xNN';
-      return { kind: 'wrong', at, reason };
+      return { kind: 'wrong', errorOffset, reason };
     }
     const [text, hex, name = ''] = escaped;
     bytes[length++] =
       hex === undefined ? (unescapes[name] ?? '').charCodeAt(0) : Number.parseInt(hex, 16);
-    at += 1 + text.length;
-    plainFrom = at;
+    errorOffset += 1 + text.length;
+    plainFrom = errorOffset;
   }
-  return { kind: 'wrong', at: line.length, reason: 'the closing quote is missing' };
+  return { kind: 'wrong', errorOffset: line.length, reason: 'the closing quote is missing' };
 }
 
 /** Quotes bytes. If they are not valid UTF-8, every non-ASCII byte is escaped. */
 export function quote(bytes: Uint8Array): string {
-  const text = exactText(bytes);
+  const text = decodeExactUtf8(bytes);
   const escaped = (character: string): string => {
     if (text === null) return hexEscape(character.charCodeAt(0));
     return escapeControls(character) === character

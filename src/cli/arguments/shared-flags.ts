@@ -9,136 +9,145 @@ export const globalFlags: readonly Flag[] = [
   {
     name: 'a',
     aliases: ['address', 'endpoints', 'http-addr'],
-    value: 'uri',
-    text: 'the cluster to use: HOST:PORT, http://HOST:PORT or https://HOST:PORT, a comma-separated list of them, or a URI such as "doozer:?ca=HOST:PORT&sk=SECRET"',
-    byDefault: '127.0.0.1:8046',
+    valuePlaceholder: 'uri',
+    description:
+      'the cluster to use: HOST:PORT, http://HOST:PORT or https://HOST:PORT, a comma-separated list of them, or a URI such as "doozer:?ca=HOST:PORT&sk=SECRET"',
+    shownDefault: '127.0.0.1:8046',
   },
   {
     name: 'b',
     aliases: ['boot'],
-    value: 'uri',
-    text: 'the boot cluster, in which the "cn" of --address is looked up',
+    valuePlaceholder: 'uri',
+    description: 'the boot cluster, in which the "cn" of --address is looked up',
   },
   {
     name: 'json',
-    value: null,
-    text: 'print results and errors as JSON, one value per line',
+    valuePlaceholder: null,
+    description: 'print results and errors as JSON, one value per line',
   },
   {
     name: 'h',
     aliases: ['help'],
-    value: null,
-    text: 'print this help or, after a command, the help of that command',
+    valuePlaceholder: null,
+    description: 'print this help or, after a command, the help of that command',
   },
-  { name: 'v', aliases: ['version'], value: null, text: 'print the version' },
+  { name: 'v', aliases: ['version'], valuePlaceholder: null, description: 'print the version' },
 ];
 
 export const revisionFlag: Flag = {
   name: 'r',
   aliases: ['revision', 'rev'],
-  value: 'rev',
-  text: 'the revision to start from (default -1, the current one)',
+  valuePlaceholder: 'rev',
+  description: 'the revision to start from (default -1, the current one)',
   validate: numberValidator('r'),
 };
 
 export const timeoutFlag: Flag = {
   name: 't',
   aliases: ['timeout'],
-  value: 'duration',
-  text: 'give up waiting after this time, such as 300ms or 1m30s (default 0, no limit; 15s for membership changes)',
+  valuePlaceholder: 'duration',
+  description:
+    'give up waiting after this time, such as 300ms or 1m30s (default 0, no limit; 15s for membership changes)',
   validate: numberValidator('t'),
 };
 
 export const lengthFlag: Flag = {
   name: 'length',
-  value: 'duration',
-  text: 'how long the lease lasts without a keep-alive (default 15s; 10s for register, and for run without --one)',
+  valuePlaceholder: 'duration',
+  description:
+    'how long the lease lasts without a keep-alive (default 15s; 10s for register, and for run without --one)',
   validate: numberValidator('length'),
 };
 
 export const graceFlag: Flag = {
   name: 'grace',
-  value: 'duration',
-  text: 'how long the program has to exit before it is killed (default a third of --length; run: 10s)',
+  valuePlaceholder: 'duration',
+  description:
+    'how long the program has to exit before it is killed (default a third of --length; run: 10s)',
   validate: numberValidator('grace'),
 };
 
 export const leaseFlag: Flag = {
   name: 'lease',
-  value: 'id',
-  text: 'attach the file to this lease, so that it is deleted when the lease ends',
+  valuePlaceholder: 'id',
+  description: 'attach the file to this lease, so that it is deleted when the lease ends',
   validate: numberValidator('lease'),
 };
 
 export const atFlag: Flag = {
   name: 'at',
-  value: 'when',
-  text: 'a time, such as "2026-12-01 10:00", or a revision (default the latest state)',
+  valuePlaceholder: 'when',
+  description: 'a time, such as "2026-12-01 10:00", or a revision (default the latest state)',
 };
 
 export const backupKeyFlag: Flag = {
   name: 'backup-key',
-  value: 'file',
-  text: 'the key that encrypts the backup or, for run, the store of --keep',
+  valuePlaceholder: 'file',
+  description: 'the key that encrypts the backup or, for run, the store of --keep',
 };
 
 export const startFlag: Flag = {
   name: 'start',
-  value: 'value',
-  text: 'the first key of a new key space in the "short" format (default 1); run: how long the program may take to start (default 5m)',
+  valuePlaceholder: 'value',
+  description:
+    'the first key of a new key space in the "short" format (default 1); run: how long the program may take to start (default 5m)',
 };
 
 export const advertiseFlag: Flag = {
   name: 'advertise',
-  value: 'host',
-  text: 'the address at which clients reach the instance, HOST or HOST:PORT (default its own address)',
+  valuePlaceholder: 'host',
+  description:
+    'the address at which clients reach the instance, HOST or HOST:PORT (default its own address)',
 };
 
 export const idFlag: Flag = {
   name: 'id',
-  value: 'name',
-  text: 'the id of the instance within its service (default derived from the address)',
+  valuePlaceholder: 'name',
+  description: 'the id of the instance within its service (default derived from the address)',
 };
 
 export const tagFlag: Flag = {
   name: 'tag',
-  value: 'tag',
-  text: 'an instance tag, such as blue (register, run: may be repeated)',
+  valuePlaceholder: 'tag',
+  description: 'an instance tag, such as blue (register, run: may be repeated)',
 };
 
 export const portFlag: Flag = {
   name: 'port',
-  value: 'name=port',
-  text: "an additional named port, such as metrics=9090; may be repeated; run: also the program's main port, such as 8080",
+  valuePlaceholder: 'name=port',
+  description:
+    "an additional named port, such as metrics=9090; may be repeated; run: also the program's main port, such as 8080",
 };
 
 export const metaFlag: Flag = {
   name: 'meta',
-  value: 'name=text',
-  text: 'a property of the instance, such as zone=a; may be repeated',
+  valuePlaceholder: 'name=text',
+  description: 'a property of the instance, such as zone=a; may be repeated',
 };
 
 export const adminFlag: Flag = {
   name: 'admin',
-  value: 'addr',
-  text: "the gateway's admin address, for /services, /metrics, /livez, and /readyz, which returns 200 once the services are loaded (default 127.0.0.1:8047; a gateway uses a free port if that is in use)",
+  valuePlaceholder: 'addr',
+  description:
+    "the gateway's admin address, for /services, /metrics, /livez, and /readyz, which returns 200 once the services are loaded (default 127.0.0.1:8047; a gateway uses a free port if that is in use)",
 };
 
 export const yesFlag: Flag = {
   name: 'yes',
-  value: null,
-  text: 'do not ask for confirmation; backup: encrypt the objects instead of listing them',
+  valuePlaceholder: null,
+  description: 'do not ask for confirmation; backup: encrypt the objects instead of listing them',
 };
 
 export const forceFlag: Flag = {
   name: 'force',
-  value: null,
-  text: 'proceed even if the cluster may lose its majority, or a client its access',
+  valuePlaceholder: null,
+  description: 'proceed even if the cluster may lose its majority, or a client its access',
 };
 
 export const prefixFlag: Flag = {
   name: 'prefix',
   aliases: ['recurse'],
-  value: null,
-  text: 'select every file whose path starts with the argument; end it with a slash for one directory',
+  valuePlaceholder: null,
+  description:
+    'select every file whose path starts with the argument; end it with a slash for one directory',
 };

@@ -31,86 +31,86 @@ const plainWord = new RegExp(`[^${blanks}"#]+`, 'y');
 const typographicQuote = new RegExp(`[${typographicQuotes}]`);
 
 /** Reads the tokens of one line from left to right. */
-class LineReader {
-  readonly #number: number;
-  readonly #words: readonly Token[];
+class TokenReader {
+  readonly #lineNumber: number;
+  readonly #tokens: readonly Token[];
   /** The 1-based column after the last character. */
   readonly #endColumn: number;
-  #next = 0;
+  #nextTokenIndex = 0;
 
-  constructor(text: string, number: number) {
-    this.#number = number;
+  constructor(text: string, lineNumber: number) {
+    this.#lineNumber = lineNumber;
     this.#endColumn = text.length + 1;
-    this.#words = this.#tokenise(text);
+    this.#tokens = this.#tokenise(text);
   }
 
   get isEmpty(): boolean {
-    return this.#words.length === 0;
+    return this.#tokens.length === 0;
   }
 
   get hasMore(): boolean {
-    return this.#next < this.#words.length;
+    return this.#nextTokenIndex < this.#tokens.length;
   }
 
   /** Reads an unquoted token. */
-  plain(expected: string): string {
-    const word = this.#take(expected);
+  readUnquoted(expected: string): string {
+    const word = this.#takeToken(expected);
     return word.kind === 'plain' ? word.text : this.#failAt(word.column, `expected ${expected}`);
   }
 
-  body(): Uint8Array {
-    const word = this.#take('a quoted string');
+  readBody(): Uint8Array {
+    const word = this.#takeToken('a quoted string');
     if (word.kind === 'quoted') return word.bytes;
     return this.#failAt(word.column, `expected a quoted string, not ${word.text}`);
   }
 
-  path(): string {
-    const path = this.plain('a path');
+  readPath(): string {
+    const path = this.readUnquoted('a path');
     return path.startsWith('/')
       ? path
       : this.fail(`invalid path ${path}: paths begin with a slash`);
   }
 
-  integer(expected: string): number {
-    const text = this.plain(expected);
+  readInteger(expected: string): number {
+    const text = this.readUnquoted(expected);
     return parseRevision(text) ?? this.fail(`${expected} must be an integer, not ${text}`);
   }
 
-  relation(): Relation {
-    const text = this.plain('a relation');
+  readRelation(): Relation {
+    const text = this.readUnquoted('a relation');
     if (text === '=' || text === '!=' || text === '<' || text === '>') return text;
     return this.fail(`expected one of = != < >, not ${text}`);
   }
 
   /** Reads an optional revision guard, which defaults to -1. */
-  guard(): number {
-    const word = this.#words[this.#next];
-    return word?.kind === 'plain' && word.text !== 'lease' ? this.integer('a guard') : -1;
+  readGuard(): number {
+    const word = this.#tokens[this.#nextTokenIndex];
+    return word?.kind === 'plain' && word.text !== 'lease' ? this.readInteger('a guard') : -1;
   }
 
   /** Reads an optional `lease ID` at the end of the line. */
-  optionalLease(): { lease: number } | Record<never, never> {
+  readOptionalLease(): { lease: number } | Record<never, never> {
     if (!this.hasMore) return {};
-    if (this.plain('"lease" or the end of the line') !== 'lease')
+    if (this.readUnquoted('"lease" or the end of the line') !== 'lease')
       return this.fail('only "lease ID" may follow');
-    const lease = this.integer('a lease');
+    const lease = this.readInteger('a lease');
     return lease > 0 ? { lease } : this.fail('a lease must be positive');
   }
 
-  end(): void {
-    const word = this.#words[this.#next];
+  expectEnd(): void {
+    const word = this.#tokens[this.#nextTokenIndex];
     if (word !== undefined) this.#failAt(word.column, 'expected the end of the line');
   }
 
   /** Throws a syntax error at the last token that was read. */
   fail(reason: string): never {
-    return this.#failAt(this.#words[this.#next - 1]?.column ?? 1, reason);
+    return this.#failAt(this.#tokens[this.#nextTokenIndex - 1]?.column ?? 1, reason);
   }
 
-  #take(expected: string): Token {
-    const word = this.#words[this.#next];
+  #takeToken(expected: string): Token {
+    const word = this.#tokens[this.#nextTokenIndex];
     if (word === undefined) return this.#failAt(this.#endColumn, `expected ${expected}`);
-    this.#next += 1;
+    this.#nextTokenIndex += 1;
     return word;
   }
 
@@ -129,11 +129,11 @@ class LineReader {
         const quoted = unquote(text, at);
         if (quoted.kind === 'wrong') {
           // The user may have closed the string with a typographic quote.
-          if (quoted.at === text.length) this.#rejectTypographicQuotes(text.slice(at), at);
-          return this.#failAt(quoted.at + 1, quoted.reason);
+          if (quoted.errorOffset === text.length) this.#rejectTypographicQuotes(text.slice(at), at);
+          return this.#failAt(quoted.errorOffset + 1, quoted.reason);
         }
         words.push({ kind: 'quoted', bytes: quoted.bytes, column: at + 1 });
-        at = quoted.end;
+        at = quoted.endOffset;
       } else at += 1;
     }
     return words;
@@ -146,7 +146,7 @@ class LineReader {
   }
 
   #failAt(column: number, reason: string): never {
-    throw new CliError(`Error: line ${this.#number}, column ${column}: ${reason}`);
+    throw new CliError(`Error: line ${this.#lineNumber}, column ${column}: ${reason}`);
   }
 }
 
@@ -163,15 +163,15 @@ export function parseTransaction(text: string, make: TransactionBuilders): Parse
   // Old editors end lines with a carriage return alone.
   for (const content of text.split(text.includes('\n') ? '\n' : '\r')) {
     number += 1;
-    const line = new LineReader(content, number);
+    const line = new TokenReader(content, number);
     if (line.isEmpty) continue;
-    const word = line.plain('a word');
+    const word = line.readUnquoted('a word');
     if (word === 'then' && section === 'if') section = 'then';
     else if (word === 'else' && section === 'then') section = 'else';
     else if (word === 'then' || word === 'else') line.fail(`unexpected "${word}"`);
     else if (section === 'if') compares.push(readCompare(word, line, make));
     else (section === 'then' ? ifTrue : ifFalse).push(readOperation(word, line, make));
-    line.end();
+    line.expectEnd();
   }
   if (section === 'if') {
     throw new CliError(`Error: line ${number}, column 1: missing "then" line`);
@@ -179,24 +179,24 @@ export function parseTransaction(text: string, make: TransactionBuilders): Parse
   return { compares, ifTrue, ifFalse };
 }
 
-function readCompare(word: string, line: LineReader, { when }: TransactionBuilders): Compare {
+function readCompare(word: string, line: TokenReader, { when }: TransactionBuilders): Compare {
   switch (word) {
     case 'exists':
-      return when.exists(line.path());
+      return when.exists(line.readPath());
     case 'absent':
-      return when.absent(line.path());
+      return when.absent(line.readPath());
     case 'created':
-      return when.created(line.path(), line.relation(), line.integer('a revision'));
+      return when.created(line.readPath(), line.readRelation(), line.readInteger('a revision'));
     case 'changed':
-      return when.changed(line.path(), line.relation(), line.integer('a revision'));
+      return when.changed(line.readPath(), line.readRelation(), line.readInteger('a revision'));
     case 'value':
-      return when.value(line.path(), line.relation(), line.body());
+      return when.value(line.readPath(), line.readRelation(), line.readBody());
     case 'lease': {
-      const path = line.path();
-      const relation = line.relation();
+      const path = line.readPath();
+      const relation = line.readRelation();
       if (relation !== '=' && relation !== '!=')
         return line.fail('leases can only be compared with = or !=');
-      const lease = line.integer('a lease (0 for none)');
+      const lease = line.readInteger('a lease (0 for none)');
       if (lease < 0) return line.fail('a lease cannot be negative');
       return when.lease(path, relation, lease === 0 ? null : lease);
     }
@@ -207,23 +207,23 @@ function readCompare(word: string, line: LineReader, { when }: TransactionBuilde
   }
 }
 
-function readOperation(word: string, line: LineReader, make: TransactionBuilders): Operation {
+function readOperation(word: string, line: TokenReader, make: TransactionBuilders): Operation {
   switch (word) {
     case 'set': {
-      const path = line.path();
-      const guard = line.guard();
-      return make.put(path, line.body(), { guard, ...line.optionalLease() });
+      const path = line.readPath();
+      const guard = line.readGuard();
+      return make.put(path, line.readBody(), { guard, ...line.readOptionalLease() });
     }
     case 'del':
-      return make.del(line.path(), { guard: line.guard() });
+      return make.del(line.readPath(), { guard: line.readGuard() });
     case 'get':
-      return make.get(line.path());
+      return make.get(line.readPath());
     case 'create': {
-      const prefix = line.path();
-      return make.create(prefix, line.body(), line.optionalLease());
+      const prefix = line.readPath();
+      return make.create(prefix, line.readBody(), line.readOptionalLease());
     }
     case 'count':
-      return make.count(line.path(), line.integer('a difference'));
+      return make.count(line.readPath(), line.readInteger('a difference'));
     default:
       return line.fail(`unknown operation "${word}": expected count, create, del, get or set`);
   }

@@ -26,10 +26,10 @@ export const encrypt: BackupAction = {
       await context.print(`${outcome} ${name}\n`, { name, outcome });
     }
     if (remaining === 0) {
-      context.note(`${store.name} has no unencrypted objects`);
+      context.printNotice(`${store.name} has no unencrypted objects`);
       return status.done;
     }
-    context.note(
+    context.printNotice(
       isConfirmed
         ? `damaged objects that cannot be encrypted: ${remaining}; delete them`
         : `unencrypted objects: ${remaining}; anyone who can write to the store could have created them. If you trust them, add --yes`,

@@ -32,38 +32,46 @@ export const get: BackupAction = {
     const { state, wallMs } = await readBackupState(context, url);
     const { walkRestoredFiles, formatWallTime } = await import('../../server/backup/index.ts');
     const moment = `${formatWallTime(wallMs)}, revision ${state.revision}`;
-    const { isJson, note, terminal } = context;
+    const { isJson, printNotice, terminal } = context;
     let lines: string[] = [];
     let count = 0;
     for (const file of walkRestoredFiles(state, glob)) {
       count += 1;
-      if (glob.exact !== null && !isJson) await terminal.write(file.body);
+      if (glob.exactPath !== null && !isJson) await terminal.write(file.body);
       else lines.push(isJson ? jsonLine(fileToJson(file)) : `${file.path}\n`);
       if (lines.length < linesPerWrite) continue;
       await terminal.write(lines.join(''));
       lines = [];
     }
     if (lines.length > 0) await terminal.write(lines.join(''));
-    note(count > 0 ? `as of ${moment}` : `no file matched ${text} as of ${moment}${hint(glob)}`);
+    printNotice(
+      count > 0 ? `as of ${moment}` : `no file matched ${text} as of ${moment}${hint(glob)}`,
+    );
     return count > 0 ? status.done : status.not;
   },
 };
 
 async function readBackupState(context: CommandContext, url: string): Promise<RestoredState> {
-  const { flags, note, terminal } = context;
-  const wanted = parseRestorePoint(lastGiven(flags, 'at'), note, invalidInput);
+  const { flags, printNotice, terminal } = context;
+  const restoreTarget = parseRestorePoint(lastGiven(flags, 'at'), printNotice, invalidInput);
   const keyFile = lastGiven(flags, 'backup-key');
   const cluster = lastGiven(flags, 'c');
   const { readBackupState: readState } = await import('./stored-state.ts');
-  const request = { url, keyFile, cluster, wanted, progress: throttleProgress(note) };
+  const request = {
+    url,
+    keyFile,
+    cluster,
+    restoreTarget,
+    onProgress: throttleProgress(printNotice),
+  };
   const { restored: found } = await readState(request, terminal.env);
-  for (const what of found.damage) note(`${what}; restored without it`);
-  if (found.clockWarning !== null) note(`warning: ${found.clockWarning}`);
+  for (const what of found.damageWarnings) printNotice(`${what}; restored without it`);
+  if (found.clockWarning !== null) printNotice(`warning: ${found.clockWarning}`);
   return found;
 }
 
-const hint = ({ exact }: Glob): string =>
-  exact === null ? '' : `; to list a directory, use ${exact === '/' ? '' : exact}/**`;
+const hint = ({ exactPath }: Glob): string =>
+  exactPath === null ? '' : `; to list a directory, use ${exactPath === '/' ? '' : exactPath}/**`;
 
 const invalidInput = (reason: string): CliError => new CliError(`doozer: ${reason}`, status.failed);
 
@@ -82,7 +90,7 @@ export const put: BackupAction = {
     const { parseExportedFiles } = await import('./exported-files.ts');
     const files = parseExportedFiles(input);
     if (files.length === 0)
-      context.note('doozer: warning: standard input lists no files, so nothing was written');
+      context.printNotice('doozer: warning: standard input lists no files, so nothing was written');
     const client = await context.connect();
     let isComplete = true;
     for (let at = 0; at < files.length; at += concurrentPutsMax) {
@@ -93,7 +101,7 @@ export const put: BackupAction = {
       );
       await context.terminal.write(lines.join(''));
       for (const { error } of done) {
-        if (error !== null) context.note(error);
+        if (error !== null) context.printNotice(error);
         isComplete &&= error === null;
       }
     }

@@ -20,10 +20,11 @@ export function parseRestorePoint(
       `invalid --at "${at}": expected a revision or a valid time, such as "2026-12-01 10:00"`,
     );
   }
-  const { ms, zone } = moment;
-  if (zone !== null) report(`interpreting ${at} as ${at}${zone}, in this machine's time zone`);
-  if (ms > Date.now()) throw createError(`--at "${at}" is in the future`);
-  return { kind: 'time', wallMs: ms };
+  const { unixMs, assumedZone } = moment;
+  if (assumedZone !== null)
+    report(`interpreting ${at} as ${at}${assumedZone}, in this machine's time zone`);
+  if (unixMs > Date.now()) throw createError(`--at "${at}" is in the future`);
+  return { kind: 'time', wallMs: unixMs };
 }
 
 const progressIntervalMs = 2000;

@@ -2,7 +2,7 @@
 // the store.
 import { limits } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
-import { collectHealth, type Survey, survey } from '../operators/survey.ts';
+import { type ClusterSurvey, collectHealth, surveyCluster } from '../operators/survey.ts';
 import { formatElapsed } from '../operators/table.ts';
 import { formatTitledRows, wrapText } from '../operators/wrap-text.ts';
 import type { BackupAction } from './action.ts';
@@ -10,7 +10,7 @@ import type { BackupAction } from './action.ts';
 export const backupStatus: BackupAction = {
   args: [],
   run: async (context) => {
-    const found = summariseBackup(await survey(context));
+    const found = summariseBackup(await surveyCluster(context));
     await context.print(formatBackupStatus(found), found);
     return exitStatuses[found.verdict];
   },
@@ -51,7 +51,10 @@ export type BackupStatus = {
 
 type CopierStatus = NonNullable<Health['backup']> & Pick<Health, 'address' | 'clockMs'>;
 
-export function summariseBackup({ best, answers: rows }: Survey): BackupStatus {
+export function summariseBackup({
+  freshestHealth,
+  responsesByAddress: rows,
+}: ClusterSurvey): BackupStatus {
   // Replicas do not take part in backups.
   const healths = collectHealth(rows).filter(({ replica }) => !replica);
   const copiers = healths.flatMap(({ backup, address, clockMs }): CopierStatus[] =>
@@ -68,7 +71,7 @@ export function summariseBackup({ best, answers: rows }: Survey): BackupStatus {
   const verdict =
     working === undefined ? 'unhealthy' : problems.length > 0 || isBehind ? 'degraded' : 'healthy';
   return {
-    cluster: best.clusterName,
+    cluster: freshestHealth.clusterName,
     verdict,
     store: copiers.find(({ store }) => store !== '')?.store ?? null,
     newest: toIsoTime(newestMs),

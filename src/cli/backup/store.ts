@@ -1,6 +1,6 @@
 // `doozer backup init` and `list`: initialise a backup store and list its contents.
 
-import { formatByteSize, lineForShell } from '../../base/index.ts';
+import { formatByteSize, formatShellCommand } from '../../base/index.ts';
 import type { BackupStore, StoredCluster, StoredEpoch } from '../../server/backup/index.ts';
 import { formatTable } from '../operators/table.ts';
 import { jsonLine } from '../output/output.ts';
@@ -34,7 +34,7 @@ export const init: BackupAction = {
         : 'this store does not support conditional writes: after losing all machines, run doozerd restore',
       ...((await isWritableOnlyByRoot(store))
         ? [
-            `only root can write to it: unless the nodes run as root, run ${lineForShell(['chown', '-R', 'USER:', store.name])}`,
+            `only root can write to it: unless the nodes run as root, run ${formatShellCommand(['chown', '-R', 'USER:', store.name])}`,
           ]
         : []),
     ];
@@ -48,11 +48,11 @@ export const list: BackupAction = {
   args: ['store'],
   run: async (context, [url = '']) => {
     const backupStore = await openBackupStoreAt(url, context);
-    const { checkReadable, hasMarker, lostMarkerText, listClusters } = await import(
+    const { checkReadable, hasMarker, describeLostMarker, listClusters } = await import(
       '../../server/backup/index.ts'
     );
     await checkReadable(backupStore);
-    if (!(await hasMarker(backupStore))) context.note(lostMarkerText(backupStore));
+    if (!(await hasMarker(backupStore))) context.printNotice(describeLostMarker(backupStore));
     const listings: EpochListing[] = [];
     for (const cluster of await listClusters(backupStore)) {
       for (const epoch of cluster.epochs)
@@ -61,7 +61,7 @@ export const list: BackupAction = {
     if (context.isJson) await context.terminal.write(listings.map(jsonLine).join(''));
     else if (listings.length > 0) await context.terminal.write(formatEpochTable(listings));
     else
-      context.note(
+      context.printNotice(
         `${backupStore.store.name} contains no backups yet; start the nodes with --backup`,
       );
     return undefined;
@@ -92,8 +92,8 @@ async function describeEpoch(
     clusterId: cluster.clusterId,
     epoch: epoch.claim.lineage.epoch,
     state: epoch.state,
-    from: extent && formatWallTime(extent.firstMs),
-    to: extent && formatWallTime(extent.lastMs),
+    from: extent && formatWallTime(extent.firstWallMs),
+    to: extent && formatWallTime(extent.lastWallMs),
     bytes: extent?.bytes ?? 0,
   };
 }

@@ -2,7 +2,7 @@
  * A Unix time in ms. `zone` is the local offset that was assumed, or `null` if the text included
  * one.
  */
-export type ParsedTimestamp = { readonly ms: number; readonly zone: string | null };
+export type ParsedTimestamp = { readonly unixMs: number; readonly assumedZone: string | null };
 
 const timestampPattern =
   /^(\d{4})-(\d{2})-(\d{2})(?:[T ](\d{2}):(\d{2})(?::(\d{2})(?:[.,](\d{1,3}))?)?)? ?(Z|UTC|[+-]\d{2}:?\d{2})?$/i;
@@ -23,12 +23,12 @@ export function parseTimestamp(text: string): ParsedTimestamp | null {
   const isValidDate =
     asUtc.toISOString() === `${formatFields(numbers)}.${String(milliseconds).padStart(3, '0')}Z`;
   if (!isValidDate) return null;
-  if (zone !== undefined) return { ms: asUtc.getTime() - offsetMs(zone), zone: null };
+  if (zone !== undefined) return { unixMs: asUtc.getTime() - offsetMs(zone), assumedZone: null };
   const local = new Date(y, m - 1, d, h, min, s, milliseconds);
   const minutes = -local.getTimezoneOffset();
   const pad = (n: number) => String(n).padStart(2, '0');
   const offset = `${minutes < 0 ? '-' : '+'}${pad(Math.floor(Math.abs(minutes) / 60))}:${pad(Math.abs(minutes) % 60)}`;
-  return { ms: local.getTime(), zone: offset };
+  return { unixMs: local.getTime(), assumedZone: offset };
 }
 
 const formatFields = ([y = 0, ...rest]: readonly number[]): string => {

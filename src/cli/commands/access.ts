@@ -14,7 +14,12 @@ import {
   formatPermissions,
   listNamedClients,
 } from '../access/clients.ts';
-import { dropOld, generateSecret, renew, unknownClient } from '../access/renew.ts';
+import {
+  dropOldSecrets,
+  generateSecret,
+  renewSecret,
+  unknownClientError,
+} from '../access/renew.ts';
 import { forceFlag } from '../arguments/shared-flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
@@ -25,22 +30,26 @@ const actions: Readonly<Record<string, (context: CommandContext, text: string) =
     add,
     change: changeAccess,
     remove,
-    renew,
-    'drop-old': dropOld,
+    renew: renewSecret,
+    'drop-old': dropOldSecrets,
   };
 
 export const access: Subcommand = {
   name: 'access',
   args: ['[action]', '[client...]'],
-  hasActions: true,
+  takesAction: true,
   usage: '[add|change NAME --read GLOB --write GLOB | remove NAME | renew NAME | drop-old NAME]',
-  words: { action: Object.keys(actions) },
+  choicesByArgument: { action: Object.keys(actions) },
   flags: [
-    { name: 'read', value: 'glob', text: 'a pattern that the client may read; may be repeated' },
+    {
+      name: 'read',
+      valuePlaceholder: 'glob',
+      description: 'a pattern that the client may read; may be repeated',
+    },
     {
       name: 'write',
-      value: 'glob',
-      text: 'a pattern that the client may read and write; may be repeated',
+      valuePlaceholder: 'glob',
+      description: 'a pattern that the client may read and write; may be repeated',
     },
     forceFlag,
   ],
@@ -87,20 +96,20 @@ renew {"name", "secret"}; and drop-old {"name", "dropped"}.`,
   },
 };
 
-async function print({ connect, isJson, note, terminal }: CommandContext): Promise<number> {
+async function print({ connect, isJson, printNotice, terminal }: CommandContext): Promise<number> {
   const clients = await listNamedClients(await connect());
   if (isJson) await terminal.write(clients.map((one) => jsonLine(clientJson(one))).join(''));
   else if (clients.length > 0) await terminal.write(formatClientTable(clients, Date.now()));
-  else note(`no clients have been added; see "doozer help access"`);
-  for (const { name, secrets, trouble } of clients) {
-    if (secrets > 1) {
-      note(
+  else printNotice(`no clients have been added; see "doozer help access"`);
+  for (const { name, secretCount, invalidReason } of clients) {
+    if (secretCount > 1) {
+      printNotice(
         `${name} also has an old secret; "doozer status" shows which clients use it and what to do next`,
       );
     }
-    if (trouble !== null) {
-      note(
-        `${name} has no permissions because ${accessDirectory}/${name} is invalid: ${trouble}; repair it with "doozer access change"`,
+    if (invalidReason !== null) {
+      printNotice(
+        `${name} has no permissions because ${accessDirectory}/${name} is invalid: ${invalidReason}; repair it with "doozer access change"`,
       );
     }
   }
@@ -132,14 +141,16 @@ async function add(context: CommandContext, text: string): Promise<void> {
       status.mismatch,
     );
   }
-  const { note } = context;
+  const { printNotice } = context;
   await context.print(`${secret}\n`, { name, read, write, secret });
-  note(`${name} ${formatPermissions({ read, write })}`);
+  printNotice(`${name} ${formatPermissions({ read, write })}`);
   warnAboutLocalFiles(context);
   if (others.length === 0) {
-    note('this is the first named client, so clients without a secret no longer have access');
+    printNotice(
+      'this is the first named client, so clients without a secret no longer have access',
+    );
   }
-  note('the secret will not be shown again; clients pass it as sk= in the URI');
+  printNotice('the secret will not be shown again; clients pass it as sk= in the URI');
 }
 
 async function remove(context: CommandContext, text: string): Promise<void> {
@@ -153,10 +164,10 @@ async function remove(context: CommandContext, text: string): Promise<void> {
     compares: [when.exists(file)],
     ifTrue: [del(file), del(`${seenDirectory}/${name}`)],
   });
-  if (!succeeded) throw unknownClient(name, names);
+  if (!succeeded) throw unknownClientError(name, names);
   await context.print(`${name} is removed and no longer has access\n`, { removed: name });
   if (names.length === 1) {
-    context.note(
+    context.printNotice(
       'this was the last named client, so clients without a secret can read again, unless DOOZER_ROSECRET is set',
     );
   }

@@ -21,16 +21,16 @@ const names = Object.keys(actions);
 export const backup: Subcommand = {
   name: 'backup',
   args: ['action', '[store]', '[glob]'],
-  hasActions: true,
+  takesAction: true,
   usage: 'init STORE | status | list STORE | get STORE GLOB | put | encrypt STORE',
-  words: { action: names },
+  choicesByArgument: { action: names },
   flags: [
     atFlag,
     {
       name: 'c',
       aliases: ['cluster'],
-      value: 'name',
-      text: 'the name or id of the cluster; required if the store contains several',
+      valuePlaceholder: 'name',
+      description: 'the name or id of the cluster; required if the store contains several',
     },
     backupKeyFlag,
     yesFlag,

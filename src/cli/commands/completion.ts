@@ -16,7 +16,7 @@ export const completion: Subcommand = {
   args: ['shell', '[words...]'],
   hasRawArguments: true,
   usage: shells.join(' | '),
-  words: { shell: shells },
+  choicesByArgument: { shell: shells },
   summary: 'print a shell completion script for doozer and doozerd',
   help: `Prints a script that completes options, commands and cluster paths for doozer and doozerd. Paths come from the
 cluster given by --address on the command line or by DOOZER_URI, provided that it responds within a second.
@@ -43,7 +43,7 @@ async function printCandidates(
   words: readonly string[],
 ): Promise<number> {
   const offer =
-    program === 'doozerd' ? completeDoozerd(words) : completeDoozer(words, context.verbs);
+    program === 'doozerd' ? completeDoozerd(words) : completeDoozer(words, context.subcommands);
   const lines = await resolveCandidates(offer, context).catch(() => []);
   await context.terminal.write(lines.map((line) => `${line}\n`).join(''));
   return status.done;
@@ -63,11 +63,11 @@ async function resolveCandidates(
       return listPaths(await connect(signal, flags), prefix, signal);
     }
     case 'names': {
-      const { flags, folder, prefix } = offer;
+      const { flags, directory, prefix } = offer;
       const signal = AbortSignal.timeout(lookupTimeoutMs);
       const client = await connect(signal, flags);
-      const files = await listPaths(client, `${folder}/${prefix}`, signal);
-      return files.map((file) => file.slice(folder.length + 1).replace(/\/$/, ''));
+      const files = await listPaths(client, `${directory}/${prefix}`, signal);
+      return files.map((file) => file.slice(directory.length + 1).replace(/\/$/, ''));
     }
     default:
       return [`:${offer.kind}`];

@@ -15,7 +15,7 @@ import {
   walkPrefix,
   walkPrefixResuming,
 } from '../files/listing.ts';
-import { applySteps, type Step } from '../files/steps.ts';
+import { applySteps, type FileChangeStep } from '../files/steps.ts';
 import { type BulkChange, withUndo } from '../files/undo.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../output/errors.ts';
@@ -24,14 +24,14 @@ import type { CommandContext, Subcommand } from '../subcommand.ts';
 const targetFlags: readonly Flag[] = [
   {
     name: 'if-absent',
-    value: null,
-    text: 'change nothing, and exit with 1, if a file would be replaced',
+    valuePlaceholder: null,
+    description: 'change nothing, and exit with 1, if a file would be replaced',
   },
   {
     name: 'no-target-directory',
     aliases: ['T'],
-    value: null,
-    text: 'use <target> as the new name even if it is a directory, and merge the two',
+    valuePlaceholder: null,
+    description: 'use <target> as the new name even if it is a directory, and merge the two',
   },
 ];
 
@@ -47,8 +47,8 @@ export const cp: Subcommand = {
     {
       name: 'recursive',
       aliases: ['r', 'R'],
-      value: null,
-      text: 'copy a directory and everything below it',
+      valuePlaceholder: null,
+      description: 'copy a directory and everything below it',
     },
     ...targetFlags,
   ],
@@ -72,7 +72,11 @@ export const mv: Subcommand = {
   args: ['source', 'target'],
   flags: [
     ...targetFlags,
-    { name: 'yes', value: null, text: 'accept a source with a trailing slash without asking' },
+    {
+      name: 'yes',
+      valuePlaceholder: null,
+      description: 'accept a source with a trailing slash without asking',
+    },
   ],
   summary: 'move or rename a file or directory',
   help: `Moves <source> to <target>. A file keeps its lease. In a script, a <source> with a trailing slash needs --yes, because it
@@ -93,7 +97,7 @@ async function transfer(
   from: string,
   to: string,
 ): Promise<number> {
-  const { flags, note } = context;
+  const { flags, printNotice } = context;
   const isMove = verb === 'mv';
   const source = parsePathArgument(from);
   const given = parsePathArgument(to);
@@ -115,24 +119,30 @@ async function transfer(
   const target = isInside
     ? `${directoryPrefix(given)}${source.slice(source.lastIndexOf('/') + 1)}`
     : given;
-  const rename = (path: string): string =>
+  const toTargetPath = (path: string): string =>
     isDirectory
       ? `${directoryPrefix(target)}${path.slice(directoryPrefix(source).length)}`
       : target;
   const omitsLeased = isDirectory && !isMove;
-  const { existing, wanted } = await checkTarget(context, source, target, { omitsLeased, rename });
-  await guard?.confirm(`Move ${formatFileCount(wanted.length)} from ${source} to ${target}`, false);
+  const { existingRevisionByPath, targetPaths } = await checkTarget(context, source, target, {
+    omitsLeased,
+    toTargetPath,
+  });
+  await guard?.confirm(
+    `Move ${formatFileCount(targetPaths.length)} from ${source} to ${target}`,
+    false,
+  );
   const change: BulkChange =
-    isMove && existing.size === 0
+    isMove && existingRevisionByPath.size === 0
       ? { moved: { source, target } }
       : {
           ...(isMove && { deletedGlob: `${directoryPrefix(source)}**` }),
-          overwritten: wanted.filter((path) => existing.has(path)),
-          added: wanted.filter((path) => !existing.has(path)),
+          overwrittenPaths: targetPaths.filter((path) => existingRevisionByPath.has(path)),
+          addedPaths: targetPaths.filter((path) => !existingRevisionByPath.has(path)),
         };
   let leased = 0;
 
-  async function* steps(): AsyncGenerator<Step> {
+  async function* steps(): AsyncGenerator<FileChangeStep> {
     for await (const [path, { body, lease, revision }] of readSource(client, source, {
       isDirectory,
       isMove,
@@ -141,25 +151,31 @@ async function transfer(
         leased++;
         continue;
       }
-      const write = { path: rename(path), body, revision: existing.get(rename(path)) ?? 0 };
+      const write = {
+        path: toTargetPath(path),
+        body,
+        revision: existingRevisionByPath.get(toTargetPath(path)) ?? 0,
+      };
       rejectClusterPath(write.path);
       yield isMove ? { write: { ...write, lease }, remove: { path, revision } } : { write };
     }
   }
-  const { atomic, count } = await withUndo(context, isDirectory ? change : {}, () =>
+  const { isAtomic, count } = await withUndo(context, isDirectory ? change : {}, () =>
     applySteps(context, steps(), {
       name: isMove ? 'the move' : 'the copy',
-      resume: `run: doozer ${isMove ? 'mv -T' : 'cp -rT'} ${source} ${target}`,
+      resumeAdvice: `run: doozer ${isMove ? 'mv -T' : 'cp -rT'} ${source} ${target}`,
     }),
   );
   if (count + leased === 0) throw new CliError(missingPathLine(source), status.not);
-  if (leased > 0) note(`doozer: warning: omitted ${formatFileCount(leased)} with a lease`);
+  if (leased > 0) printNotice(`doozer: warning: omitted ${formatFileCount(leased)} with a lease`);
   if (top.kind === 'file' && top.lease !== 0 && !isMove)
-    note(`doozer: warning: ${source} has a lease, but its copy has none and will not expire`);
-  await context.print('', { source, target, files: count, atomic });
+    printNotice(
+      `doozer: warning: ${source} has a lease, but its copy has none and will not expire`,
+    );
+  await context.print('', { source, target, files: count, atomic: isAtomic });
   if (!isMove || !isDirectory) return status.done;
   if ((await client.stat(source).catch(rethrowWithUnknownEffect)) === null) return status.done;
-  note(
+  printNotice(
     `doozer: files were written below ${source} during the move; "doozer find ${source}" lists them`,
   );
   return status.mismatch;
@@ -175,9 +191,12 @@ async function checkTarget(
   target: string,
   {
     omitsLeased,
-    rename,
-  }: { readonly omitsLeased: boolean; readonly rename: (path: string) => string },
-): Promise<{ readonly wanted: readonly string[]; readonly existing: ReadonlyMap<string, number> }> {
+    toTargetPath,
+  }: { readonly omitsLeased: boolean; readonly toTargetPath: (path: string) => string },
+): Promise<{
+  readonly targetPaths: readonly string[];
+  readonly existingRevisionByPath: ReadonlyMap<string, number>;
+}> {
   if (directoryPrefix(target).startsWith(directoryPrefix(source))) {
     throw new CliError(
       `Error: the target ${target} is ${target === source ? 'the same as' : 'inside'} the source ${source}`,
@@ -187,9 +206,9 @@ async function checkTarget(
   const wanted = new Set(
     (await listFiles(terminal, client, source))
       .filter(({ lease }) => !(omitsLeased && lease))
-      .map(({ path }) => rename(path)),
+      .map(({ path }) => toTargetPath(path)),
   );
-  const existing = new Map(
+  const existingRevisionByPath = new Map(
     (await listFiles(terminal, client, target)).map(({ path, revision }) => [path, revision]),
   );
   for (const path of wanted) {
@@ -202,13 +221,13 @@ async function checkTarget(
     if (directoryPrefix(path).startsWith(directoryPrefix(source))) {
       throw new CliError(`Error: the target ${path} would be inside the source ${source}`);
     }
-    if (existing.has(path) && isFlagOn(flags, 'if-absent')) {
+    if (existingRevisionByPath.has(path) && isFlagOn(flags, 'if-absent')) {
       throw new CliError(`Error: ${path} already exists; nothing was changed`, status.mismatch);
     }
   }
-  const [obstacle] = findObstacles(new Set(existing.keys()), wanted);
+  const [obstacle] = findObstacles(new Set(existingRevisionByPath.keys()), wanted);
   if (obstacle !== undefined) throw obstacleError(obstacle, 'delete it or choose another target');
-  return { wanted: [...wanted], existing };
+  return { targetPaths: [...wanted], existingRevisionByPath };
 }
 
 async function* readSource(

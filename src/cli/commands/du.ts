@@ -15,9 +15,9 @@ export const du: Subcommand = {
     {
       name: 'depth',
       aliases: ['d'],
-      value: 'count',
-      text: 'list this many levels below <path>; 0 prints only the total',
-      byDefault: '1',
+      valuePlaceholder: 'count',
+      description: 'list this many levels below <path>; 0 prints only the total',
+      shownDefault: '1',
       validate: numberValidator('depth'),
     },
   ],
@@ -34,7 +34,7 @@ The node does the counting, in pages that each read the latest state. Exit statu
 
 With --json, each line is {"path", "kind", "bytes", "valueBytes", "files"}, where "kind" is "file" or "directory".`,
   examples: ['doozer du', 'doozer du /etcd/registry', 'doozer du --depth 3 | head'],
-  run: async ({ connect, flags, isJson, note, terminal }, [given = '/']) => {
+  run: async ({ connect, flags, isJson, printNotice, terminal }, [given = '/']) => {
     const path = parsePathArgument(given);
     const client = await connect();
     const depth = getNumberFlag(flags, 'depth') ?? 1;
@@ -43,7 +43,7 @@ With --json, each line is {"path", "kind", "bytes", "valueBytes", "files"}, wher
       .catch(explainOlderNode('get the memory usage'));
     const [total] = found;
     if (total === undefined) {
-      note(missingPathLine(path));
+      printNotice(missingPathLine(path));
       return status.not;
     }
     const entries = found.toSorted((a, b) => b.bytes - a.bytes || compareText(a.path, b.path));

@@ -1,14 +1,14 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ClusterError, lineForShell } from '../../base/index.ts';
+import { ClusterError, formatShellCommand } from '../../base/index.ts';
 import type { FileContent } from '../../client/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { parseFileArgument } from '../arguments/path-argument.ts';
 import { readEnvVariable } from '../arguments/variables.ts';
 import { readLocalFile } from '../files/input.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import { exactText } from '../output/output.ts';
+import { decodeExactUtf8 } from '../output/output.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 export const edit: Subcommand = {
@@ -24,49 +24,52 @@ other failure, your text remains in a local file, which the error names.
 Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
   examples: ['doozer edit /config/nginx.conf', "EDITOR='code --wait' doozer edit /config/web.json"],
   run: async (context, [given = '']) => {
-    const { note, terminal } = context;
+    const { printNotice, terminal } = context;
     const path = parseFileArgument(given);
     const editor =
       readEnvVariable(terminal.env, 'VISUAL') ??
       readEnvVariable(terminal.env, 'EDITOR') ??
-      (terminal.ask && 'vi');
+      (terminal.prompt && 'vi');
     if (editor === undefined)
       throw new CliError(
         'Error: there is no terminal for an editor; set EDITOR, or use "doozer put"',
       );
     const file = await (await context.connect()).get(path);
     const original = file?.body ?? new Uint8Array(0);
-    if (original.includes(0) || exactText(original) === null) {
+    if (original.includes(0) || decodeExactUtf8(original) === null) {
       throw new CliError(
         `Error: ${path} is not UTF-8 text; use "doozer cat" and "doozer put" to change it`,
       );
     }
     // Only this user can read the directory. The name's ending selects the editor's syntax.
     const directory = await mkdtemp(join(tmpdir(), 'doozer-edit-'));
-    const draft = join(
+    const draftPath = join(
       directory,
       `edit-${path
         .slice(path.lastIndexOf('/') + 1)
         .slice(-100)
         .replaceAll(':', '_')}`,
     );
-    await writeFile(draft, original, { mode: 0o600 });
-    const exit = await terminal.edit(editor, draft);
-    const body = removeAddedNewline(original, await readLocalFile(draft, valueBytesMaxAt(path)));
+    await writeFile(draftPath, original, { mode: 0o600 });
+    const exit = await terminal.runEditor(editor, draftPath);
+    const body = removeAddedNewline(
+      original,
+      await readLocalFile(draftPath, valueBytesMaxAt(path)),
+    );
     const isChanged = Buffer.compare(body, original) !== 0;
     if (isChanged && exit === 0) {
       // The draft must be exactly what "put @FILE" should write if this write fails.
-      await writeFile(draft, body);
-      await save(context, { path, body, file, draft });
+      await writeFile(draftPath, body);
+      await save(context, { path, body, original: file, draftPath });
     }
     if (!isChanged || exit === 0) await rm(directory, { recursive: true, force: true });
     if (exit !== 0) {
-      const kept = isChanged ? `; your text is in ${draft}` : '';
+      const kept = isChanged ? `; your text is in ${draftPath}` : '';
       throw new CliError(
         `Error: the editor "${editor}" exited with status ${exit}, so nothing was written${kept}`,
       );
     }
-    if (!isChanged) note(`doozer: ${path} is unchanged`);
+    if (!isChanged) printNotice(`doozer: ${path} is unchanged`);
   },
 };
 
@@ -80,27 +83,30 @@ function removeAddedNewline(original: Uint8Array, edited: Uint8Array): Uint8Arra
   );
 }
 
-type Edited = {
+type EditedFile = {
   readonly path: string;
   readonly body: Uint8Array;
   /** The file as it was when the editor started. */
-  readonly file: FileContent | null;
-  readonly draft: string;
+  readonly original: FileContent | null;
+  readonly draftPath: string;
 };
 
 async function save(
-  { connect, note, print }: CommandContext,
-  { body, draft, file, path }: Edited,
+  { connect, printNotice, print }: CommandContext,
+  { body, draftPath, original, path }: EditedFile,
 ): Promise<void> {
   const client = await connect();
-  const terms = { ifRevision: file?.revision ?? 0, ...(file?.lease ? { lease: file.lease } : {}) };
+  const terms = {
+    ifRevision: original?.revision ?? 0,
+    ...(original?.lease ? { lease: original.lease } : {}),
+  };
   const revision = await client.set(path, body, terms).catch((error: unknown) => {
-    const kept = `your text is in ${draft}; to write it anyway, run: ${lineForShell(['doozer', 'put', path, `@${draft}`])}`;
+    const kept = `your text is in ${draftPath}; to write it anyway, run: ${formatShellCommand(['doozer', 'put', path, `@${draftPath}`])}`;
     if (error instanceof ClusterError && error.code === 'ERR_REV_MISMATCH') {
       const line = `Error: another client changed ${path} while you were editing it, so nothing was written; ${kept}`;
       throw new CliError(line, status.mismatch);
     }
-    note(`doozer: ${kept}`);
+    printNotice(`doozer: ${kept}`);
     throw error;
   });
   await print(`${revision}\n`, { path, revision });

@@ -13,7 +13,7 @@ import type { CommandContext, Subcommand } from '../subcommand.ts';
 export const elect: Subcommand = {
   name: 'elect',
   args: ['name', '[program...]'],
-  hasProgram: true,
+  takesProgram: true,
   usage: '<name> [-- <program> [args]]',
   flags: [
     timeoutFlag,
@@ -21,8 +21,8 @@ export const elect: Subcommand = {
     graceFlag,
     {
       name: 'value',
-      value: 'text',
-      text: 'the value that the leader publishes (default: host name and process id)',
+      valuePlaceholder: 'text',
+      description: 'the value that the leader publishes (default: host name and process id)',
     },
   ],
   summary: 'run a program as leader, or print the leader',
@@ -47,23 +47,23 @@ ${holdHelp.replace('as above', 'as "doozer help lock" shows')}`,
     if (words.length === 0) return printLeader(context, directory);
     const value = lastGiven(context.flags, 'value') ?? describeThisProcess();
     return runWithHold(context, words, {
-      verb: 'elect',
-      name: `leadership "${directory}"`,
-      prefix: 'DOOZER_LEADER',
-      take: (client, options) => client.campaign(directory, value, options),
+      subcommand: 'elect',
+      description: `leadership "${directory}"`,
+      envPrefix: 'DOOZER_LEADER',
+      acquire: (client, options) => client.campaign(directory, value, options),
       release: (leadership) => leadership.resign(),
     });
   },
 };
 
 async function printLeader(
-  { connect, note, print }: CommandContext,
+  { connect, printNotice, print }: CommandContext,
   directory: string,
 ): Promise<number> {
   const client = await connect();
   const leader = await client.leader(directory);
   if (leader === null) {
-    note(`doozer: ${directory} has no leader`);
+    printNotice(`doozer: ${directory} has no leader`);
     return status.not;
   }
   const { path, token, value } = leader;

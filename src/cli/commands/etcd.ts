@@ -4,10 +4,16 @@ import type { Subcommand } from '../subcommand.ts';
 export const etcd: Subcommand = {
   name: 'etcd',
   args: ['action', '[file]'],
-  hasActions: true,
+  takesAction: true,
   usage: 'import FILE | history-limit [SIZE]',
-  words: { action: ['import', 'history-limit'] },
-  flags: [{ name: 'skip-hash-check', value: null, text: 'accept a database without a checksum' }],
+  choicesByArgument: { action: ['import', 'history-limit'] },
+  flags: [
+    {
+      name: 'skip-hash-check',
+      valuePlaceholder: null,
+      description: 'accept a database without a checksum',
+    },
+  ],
   summary: 'import a snapshot of etcd, or limit the etcd history',
   help: `"import" loads the output of "etcdctl snapshot save" into a cluster that serves the etcd API and has no etcd keys yet. Keys keep
 their revisions, versions and leases. History is not imported, and the revision jumps by 1,000,000,000. Users and roles
@@ -28,8 +34,8 @@ a SIZE such as 512M, from 1M to half the memory quota, it first changes the limi
 With --json: {"historyBytes", "historyBytesMax", "compactRevision", "revision"}.`,
   run: async (context, [action = '', file = null]) => {
     if (action === 'history-limit') {
-      const { historyLimit } = await import('../etcd/history-limit.ts');
-      return void (await historyLimit(context, file));
+      const { runHistoryLimit } = await import('../etcd/history-limit.ts');
+      return void (await runHistoryLimit(context, file));
     }
     if (action !== 'import' || file === null) {
       const problem = action === 'import' ? 'missing FILE' : `unknown action "${action}"`;

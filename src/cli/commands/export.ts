@@ -10,7 +10,7 @@ import { atFlag, prefixFlag } from '../arguments/shared-flags.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { directoryPrefix, formatFileCount, isClusterPath, walkPrefix } from '../files/listing.ts';
 import { parseFormatName, printers } from '../formats/document.ts';
-import type { Entry } from '../formats/format.ts';
+import type { DocumentEntry } from '../formats/format.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { Subcommand } from '../subcommand.ts';
 import { readPastFiles } from './history-at.ts';
@@ -19,11 +19,16 @@ export const exportTree: Subcommand = {
   name: 'export',
   args: ['path'],
   flags: [
-    { name: 'format', value: 'format', text: 'json, yaml, env or consul', byDefault: 'json' },
+    {
+      name: 'format',
+      valuePlaceholder: 'format',
+      description: 'json, yaml, env or consul',
+      shownDefault: 'json',
+    },
     atFlag,
     {
       ...prefixFlag,
-      text: 'with --format consul, export every file whose path starts with <path>',
+      description: 'with --format consul, export every file whose path starts with <path>',
     },
   ],
   summary: 'print a directory as JSON, YAML or .env',
@@ -39,7 +44,7 @@ Files with a lease, such as locks, are omitted, because importing them would mak
 /ctl. Exit status 1 if <path> does not exist. After any other failure the output is incomplete, and the status is 2.
 "doozer import" rejects such output, because the first and last lines of YAML and .env are markers.`,
   examples: ['doozer export /config >config.json', 'doozer export /config/web --format env >.env'],
-  run: async ({ connect, flags, note, terminal }, [given = '']) => {
+  run: async ({ connect, flags, printNotice, terminal }, [given = '']) => {
     const name = parseFormatName(lastGiven(flags, 'format') ?? 'json', printers);
     const isPrefix = isFlagOn(flags, 'prefix');
     if (isPrefix && name !== 'consul')
@@ -53,7 +58,7 @@ Files with a lease, such as locks, are omitted, because importing them would mak
     if (files === null) throw new CliError(missingPathLine(path), status.not);
     const nameStart = name === 'consul' ? 1 : directoryPrefix(path).length;
     let leased = 0;
-    async function* entries(all: Files): AsyncGenerator<Entry> {
+    async function* entries(all: Files): AsyncGenerator<DocumentEntry> {
       for await (const file of all) {
         if (file.path === path && name !== 'consul')
           throw new CliError(`Error: ${path} is a file; export its directory, or use "doozer cat"`);
@@ -62,7 +67,7 @@ Files with a lease, such as locks, are omitted, because importing them would mak
       }
     }
     const print = await printers[name]();
-    const warn = (warning: string): void => note(`doozer: warning: ${warning}`);
+    const warn = (warning: string): void => printNotice(`doozer: warning: ${warning}`);
     const bytes = await writeBuffered(terminal, print(entries(files), warn));
     if (leased > 0) warn(`omitted ${formatFileCount(leased)} with a lease`);
     const bytesMax = name === 'yaml' ? limits.importYamlBytesMax : limits.importBytesMax;

@@ -26,7 +26,7 @@ error. After any other failure the list may be incomplete, and the status is not
 With --json, each line is {"path": PATH, "kind": "directory"} or {"path": PATH, "kind": "file", "revision": REV,
 "size": LEN}.
 ${byHelp}`,
-  run: async ({ connect, isJson, note, revision, terminal }, [path = '']) => {
+  run: async ({ connect, isJson, printNotice, revision, terminal }, [path = '']) => {
     const client = await connect();
     const at = revision ?? (await client.rev());
     const lines: string[] = [];
@@ -49,10 +49,10 @@ ${byHelp}`,
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       await print();
-      if (count > 0) note(`doozer: the list is incomplete: it ends after ${count} lines`);
+      if (count > 0) printNotice(`doozer: the list is incomplete: it ends after ${count} lines`);
       // As in the legacy client, a missing path gives an empty list.
       if (error.code !== 'ERR_NO_ENTRY' || count > 0) throw error;
-      note(error);
+      printNotice(error);
     }
   },
 };

@@ -15,54 +15,65 @@ export const gateway: Subcommand = {
     {
       name: 'l',
       aliases: ['listen'],
-      value: 'addr',
-      text: 'the address to listen on for HTTP, HOST:PORT or :80; may be repeated',
+      valuePlaceholder: 'addr',
+      description: 'the address to listen on for HTTP, HOST:PORT or :80; may be repeated',
     },
-    { name: 'tls', value: 'addr', text: 'the address to listen on for HTTPS; may be repeated' },
+    {
+      name: 'tls',
+      valuePlaceholder: 'addr',
+      description: 'the address to listen on for HTTPS; may be repeated',
+    },
     {
       name: 'tlscert',
-      value: 'file',
-      text: 'a certificate for --tls; may be repeated to select by server name (SNI), with the first as the default; may be replaced without a restart',
+      valuePlaceholder: 'file',
+      description:
+        'a certificate for --tls; may be repeated to select by server name (SNI), with the first as the default; may be replaced without a restart',
     },
     {
       name: 'tlskey',
-      value: 'file',
-      text: 'the key of each --tlscert, in the same order; may be replaced without a restart',
+      valuePlaceholder: 'file',
+      description:
+        'the key of each --tlscert, in the same order; may be replaced without a restart',
     },
     {
       name: 'trust',
-      value: 'addr',
-      text: 'the address or network of a trusted proxy, whose X-Forwarded headers are passed on; may be repeated',
+      valuePlaceholder: 'addr',
+      description:
+        'the address or network of a trusted proxy, whose X-Forwarded headers are passed on; may be repeated',
     },
     {
       name: 'implicit',
-      value: 'clients',
-      text: 'clients that may use NAME.localhost and NAME.service.DOMAIN: private (default), loopback, none, all, or an address or network; may be repeated',
+      valuePlaceholder: 'clients',
+      description:
+        'clients that may use NAME.localhost and NAME.service.DOMAIN: private (default), loopback, none, all, or an address or network; may be repeated',
     },
     {
       name: 'access-log',
-      value: 'file',
-      text: 'append one JSON line per HTTP request to this file, or - for standard output; SIGHUP reopens the file',
+      valuePlaceholder: 'file',
+      description:
+        'append one JSON line per HTTP request to this file, or - for standard output; SIGHUP reopens the file',
     },
     {
       name: 'dns',
-      value: 'addr',
-      text: 'the address to serve DNS on, over UDP and TCP, HOST:PORT; may be repeated',
+      valuePlaceholder: 'addr',
+      description: 'the address to serve DNS on, over UDP and TCP, HOST:PORT; may be repeated',
     },
     {
       name: 'dns-udp-size',
-      value: 'bytes',
-      text: 'the largest DNS response over UDP, for clients that accept it, such as HAProxy (default 1232)',
+      valuePlaceholder: 'bytes',
+      description:
+        'the largest DNS response over UDP, for clients that accept it, such as HAProxy (default 1232)',
     },
     {
       name: 'table',
-      value: 'file',
-      text: 'the file that caches the services, for starting while the cluster is unreachable; use one per cluster (default gateway-table in $STATE_DIRECTORY, $XDG_STATE_HOME/doozer or ~/.local/state/doozer)',
+      valuePlaceholder: 'file',
+      description:
+        'the file that caches the services, for starting while the cluster is unreachable; use one per cluster (default gateway-table in $STATE_DIRECTORY, $XDG_STATE_HOME/doozer or ~/.local/state/doozer)',
     },
     {
       name: 'domain',
-      value: 'name',
-      text: 'the domain in service names, NAME.service.DOMAIN (default doozer)',
+      valuePlaceholder: 'name',
+      description: 'the domain in service names, NAME.service.DOMAIN (default doozer)',
     },
     adminFlag,
   ],
@@ -76,21 +87,21 @@ private addresses. In a forwarded request the proxy and every address in its hea
 TCP load balancer or NAT, where all clients look private, use --implicit none.`,
   run: async ({ connectOptions, flags, terminal }) => {
     const { startGateway } = await import('../../agent/gateway/index.ts');
-    const admin = lastGiven(flags, 'admin') ?? '127.0.0.1:8047';
+    const adminAddress = lastGiven(flags, 'admin') ?? '127.0.0.1:8047';
     const running = await startGateway({
       cluster: await connectOptions(),
-      http: allGiven(flags, 'l'),
+      httpAddresses: allGiven(flags, 'l'),
       tls: parseTlsFlags(flags),
-      trusted: allGiven(flags, 'trust'),
-      implicit: allGiven(flags, 'implicit'),
+      trustedProxies: allGiven(flags, 'trust'),
+      implicitRouteClients: allGiven(flags, 'implicit'),
       accessLog: lastGiven(flags, 'access-log'),
-      dns: allGiven(flags, 'dns'),
+      dnsAddresses: allGiven(flags, 'dns'),
       dnsDatagramBytes: parseDatagramBytes(flags),
       tableFile: lastGiven(flags, 'table') ?? defaultTableFile(terminal.env),
-      admin,
-      adminFallback: lastGiven(flags, 'admin') === null,
+      adminAddress,
+      allowsAdminPortFallback: lastGiven(flags, 'admin') === null,
       domain: parseDomain(lastGiven(flags, 'domain') ?? 'doozer'),
-      logForm: process.stderr.isTTY ? 'pretty' : 'json',
+      logFormat: process.stderr.isTTY ? 'pretty' : 'json',
     }).catch((error: unknown) => {
       // Report a bad address or certificate like any other command-line error.
       if (!(error instanceof ClusterError)) throw error;
@@ -108,14 +119,14 @@ TCP load balancer or NAT, where all clients look private, use --implicit none.`,
 };
 
 function parseTlsFlags(flags: CommandContext['flags']) {
-  const places = allGiven(flags, 'tls');
+  const addresses = allGiven(flags, 'tls');
   const [certFiles, keyFiles] = [allGiven(flags, 'tlscert'), allGiven(flags, 'tlskey')];
-  if (places.length + certFiles.length + keyFiles.length === 0) return null;
+  if (addresses.length + certFiles.length + keyFiles.length === 0) return null;
   const [first, ...others] = certFiles.map((certFile, i) => ({
     certFile,
     keyFile: keyFiles[i] ?? keyFiles[0] ?? '',
   }));
-  if (places.length === 0 || !first?.certFile || !first.keyFile) {
+  if (addresses.length === 0 || !first?.certFile || !first.keyFile) {
     throw new CliError('Error: --tls, --tlscert and --tlskey must be given together', status.usage);
   }
   if (keyFiles.length !== 1 && keyFiles.length !== certFiles.length) {
@@ -124,7 +135,7 @@ function parseTlsFlags(flags: CommandContext['flags']) {
       status.usage,
     );
   }
-  return { places, certificates: [first, ...others] as const };
+  return { addresses, certificates: [first, ...others] as const };
 }
 
 function parseDatagramBytes(flags: CommandContext['flags']): number {

@@ -2,10 +2,10 @@
 // the change history.
 import { ClusterError } from '../../base/index.ts';
 import { type Client, type Event, oldestRevision, type WalkedFile } from '../../client/index.ts';
-import { expectedTimeFormats, parseWhen } from '../arguments/durations.ts';
+import { expectedTimeFormats, parsePastTime } from '../arguments/durations.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
-import { findOldestRevision, revisionAt } from '../retained-history.ts';
+import { findOldestRevision, findRevisionAtTime } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 /** A past version of a file. `lease` is 0 if the file had none or the lease is unknown. */
@@ -22,7 +22,7 @@ export async function printPastFiles(
   path: string,
   when: string,
 ): Promise<number> {
-  const { isJson, note, terminal } = context;
+  const { isJson, printNotice, terminal } = context;
   const { files, revision } = await readPastFiles(await context.connect(), path, when);
   const isGlob = /[*?]/.test(path);
   for (const [at, { body, lease }] of files) {
@@ -30,7 +30,7 @@ export async function printPastFiles(
     else await terminal.write(isGlob ? `${at}\n` : body);
   }
   if (files.length > 0) return status.done;
-  note(`doozer: ${path} did not exist at revision ${revision}`);
+  printNotice(`doozer: ${path} did not exist at revision ${revision}`);
   return status.not;
 }
 
@@ -48,7 +48,7 @@ export async function readPastFiles(client: Client, glob: string, when: string) 
   const known = { from: to === 0 ? 1 : await findOldestRevision(client), to };
   const revision = /^[0-9]+$/.test(when)
     ? Math.min(Number(when), to)
-    : await revisionAt(client, parseAtTime(when), known);
+    : await findRevisionAtTime(client, parseAtTime(when), known);
   if (revision < known.from - 1) {
     throw new ClusterError(
       'ERR_COMPACTED',
@@ -59,7 +59,7 @@ export async function readPastFiles(client: Client, glob: string, when: string) 
 }
 
 function parseAtTime(text: string): number {
-  const ms = parseWhen(text);
+  const ms = parsePastTime(text);
   if (ms !== null) return ms;
   throw new CliError(`Error: invalid --at "${text}": expected a revision, ${expectedTimeFormats}`);
 }

@@ -1,13 +1,13 @@
 import type { Event } from '../../client/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
-import { expectedTimeFormats, parseWhen } from '../arguments/durations.ts';
+import { expectedTimeFormats, parsePastTime } from '../arguments/durations.ts';
 import { allGiven, lastGiven } from '../arguments/flags.ts';
 import { checkPathArgument } from '../arguments/path-argument.ts';
 import { atFlag } from '../arguments/shared-flags.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { byHelp, recordJson } from '../output/records.ts';
-import { findOldestRevision, timeAt } from '../retained-history.ts';
+import { findOldestRevision, findTimeOfRevision } from '../retained-history.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 import { printPastFiles } from './history-at.ts';
 
@@ -18,13 +18,13 @@ export const history: Subcommand = {
     atFlag,
     {
       name: 'by',
-      value: 'name',
-      text: 'show only changes by the client with this name or address; may be repeated',
+      valuePlaceholder: 'name',
+      description: 'show only changes by the client with this name or address; may be repeated',
     },
     {
       name: 'since',
-      value: 'time',
-      text: 'show only changes since this time: 1h, 2d, or "2026-12-01 10:00"',
+      valuePlaceholder: 'time',
+      description: 'show only changes since this time: 1h, 2d, or "2026-12-01 10:00"',
     },
   ],
   summary: 'show who changed what, and when',
@@ -45,7 +45,7 @@ The nodes' --history sets how much history is retained, by default a day. Standa
 With --json, prints one line per change, in the format of "doozer watch".
 ${byHelp}`,
   run: async (context, [given = '']) => {
-    const { connect, isJson, note, print } = context;
+    const { connect, isJson, printNotice, print } = context;
     const path = checkPathArgument(given);
     const at = lastGiven(context.flags, 'at');
     if (at !== null) return printPastFiles(context, path, at);
@@ -69,16 +69,16 @@ ${byHelp}`,
       else rows.push(toRow(event));
     }
     if (!isJson) await print(formatTable(rows), null);
-    if (count === 0) note(`doozer: no matching changes to ${path} in the retained history`);
+    if (count === 0) printNotice(`doozer: no matching changes to ${path} in the retained history`);
     const command = restoreCommand(isGlob ? path : root, deleted);
-    if (command !== null) note(`doozer: to restore it, run: ${command}`);
+    if (command !== null) printNotice(`doozer: to restore it, run: ${command}`);
     if (from > 1) {
-      const sinceMs = await timeAt(client, from, to);
+      const sinceMs = await findTimeOfRevision(client, from, to);
       const when =
         sinceMs === null
           ? ''
           : `: ${formatElapsed(Date.now() - sinceMs)} ago, at ${formatTimestamp(sinceMs)}`;
-      note(`doozer: the retained history starts at revision ${from}${when}`);
+      printNotice(`doozer: the retained history starts at revision ${from}${when}`);
     }
     return status.done;
   },
@@ -120,7 +120,7 @@ function createEventFilter({ flags }: CommandContext): (event: Event) => boolean
 }
 
 function parseSince(text: string): number {
-  const ms = parseWhen(text);
+  const ms = parsePastTime(text);
   if (ms !== null) return ms;
   throw new CliError(`Error: invalid --since "${text}": expected ${expectedTimeFormats}`);
 }

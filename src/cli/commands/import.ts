@@ -3,12 +3,12 @@ import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
-import { type Change, describeChange, planImport } from '../files/import-plan.ts';
+import { describeChange, type ImportChange, planImport } from '../files/import-plan.ts';
 import { readLocalFile } from '../files/input.ts';
 import { directoryPrefix, formatFileCount, rejectClusterPath } from '../files/listing.ts';
-import { applySteps, isAtomic, notAtomicReason, type Step } from '../files/steps.ts';
+import { applySteps, type FileChangeStep, isAtomic, notAtomicReason } from '../files/steps.ts';
 import { withUndo } from '../files/undo.ts';
-import type { Contents } from '../formats/collector.ts';
+import type { DocumentContents } from '../formats/collector.ts';
 import {
   type Document,
   formatOfFile,
@@ -32,29 +32,37 @@ export const importTree: Subcommand = {
   flags: [
     {
       name: 'format',
-      value: 'format',
-      text: "json, yaml, env or properties (default: by the file's name, or else its first line)",
+      valuePlaceholder: 'format',
+      description:
+        "json, yaml, env or properties (default: by the file's name, or else its first line)",
     },
     {
       name: 'document',
-      value: 'number',
-      text: 'import this document of a YAML or properties file that has several, counting from 1',
+      valuePlaceholder: 'number',
+      description:
+        'import this document of a YAML or properties file that has several, counting from 1',
     },
     {
       name: 'escape-keys',
-      value: null,
-      text: 'store each key as one name, with =XX for "/", "=" and the bytes that a name cannot contain',
+      valuePlaceholder: null,
+      description:
+        'store each key as one name, with =XX for "/", "=" and the bytes that a name cannot contain',
     },
-    { name: 'dry-run', value: null, text: 'print the changes as a diff, and write nothing' },
+    {
+      name: 'dry-run',
+      valuePlaceholder: null,
+      description: 'print the changes as a diff, and write nothing',
+    },
     {
       name: 'prune',
-      value: null,
-      text: 'delete the files below <path> that are not in the input, unless they have a lease',
+      valuePlaceholder: null,
+      description:
+        'delete the files below <path> that are not in the input, unless they have a lease',
     },
     {
       name: 'yes',
-      value: null,
-      text: 'do not ask for confirmation, and accept a suspicious path or input',
+      valuePlaceholder: null,
+      description: 'do not ask for confirmation, and accept a suspicious path or input',
     },
   ],
   summary: 'write the keys of a JSON, YAML, .env or properties file to a directory',
@@ -80,7 +88,7 @@ another client writes an affected file meanwhile.`,
     'doozer export /config | doozer import /config --address 10.0.1.1:8046',
   ],
   run: async (context, [given = '', file = '-']) => {
-    const { flags, isJson, note, terminal } = context;
+    const { flags, isJson, printNotice, terminal } = context;
     if (!given.startsWith('/') && formatOfFile(given) !== null) {
       throw new CliError(
         `doozer: the directory in the cluster comes first; use: doozer import PATH ${given}`,
@@ -90,62 +98,66 @@ another client writes an affected file meanwhile.`,
     const path = parsePathArgument(given);
     rejectClusterPath(path);
     const [isDryRun, prunes] = [isFlagOn(flags, 'dry-run'), isFlagOn(flags, 'prune')];
-    const ask = file === '-' ? terminal.findTtyPrompt?.() : undefined;
-    const guard = prunes && !isDryRun ? new DeletionGuard(context, given, { ask }) : null;
+    const prompt = file === '-' ? terminal.findTtyPrompt?.() : undefined;
+    const guard = prunes && !isDryRun ? new DeletionGuard(context, given, { prompt }) : null;
     const contents = await readInput(context, file, path);
     const changes = await planImport(await context.connect(), path, contents, { isDryRun, prunes });
     const steps = changes.map(toStep);
     const pathsOf = (word: string): string[] =>
       changes.filter((change) => describeChange(change) === word).map((change) => change.path);
-    const [added, overwritten, deleted] = [
+    const [addedPaths, overwrittenPaths, deletedPaths] = [
       pathsOf('added'),
       pathsOf('changed'),
       pathsOf('deleted'),
     ];
-    const kept = contents.files.size - added.length;
-    const summary = `${added.length} added, ${overwritten.length} changed, ${deleted.length} deleted, ${kept - overwritten.length} unchanged`;
-    const suspicion = findSuspicion(contents, path, kept === 0 && deleted.length > 0);
+    const kept = contents.files.size - addedPaths.length;
+    const summary = `${addedPaths.length} added, ${overwrittenPaths.length} changed, ${deletedPaths.length} deleted, ${kept - overwrittenPaths.length} unchanged`;
+    const suspicion = findSuspicion(contents, path, kept === 0 && deletedPaths.length > 0);
     if (suspicion !== null) {
-      const lost = overwritten.length + deleted.length;
+      const lost = overwrittenPaths.length + deletedPaths.length;
       if (lost > 0 && !isDryRun && !isFlagOn(flags, 'yes')) {
         throw new CliError(
           `Error: the input ${suspicion}; nothing was written. To delete or overwrite ${formatFileCount(lost)} anyway, add --yes`,
         );
       }
-      note(`doozer: warning: the input ${suspicion}`);
+      printNotice(`doozer: warning: the input ${suspicion}`);
     }
     if (isDryRun) {
       await writeBuffered(terminal, formatDiff(changes, isJson));
-      if (!(await isAtomic(steps))) note(`doozer: warning: the import ${notAtomicReason}`);
-      note(`doozer: dry run, so nothing was written: ${summary}`);
+      if (!(await isAtomic(steps))) printNotice(`doozer: warning: the import ${notAtomicReason}`);
+      printNotice(`doozer: dry run, so nothing was written: ${summary}`);
       return;
     }
-    if (deleted.length > 0) {
-      const question = `Delete ${deleted.length} of ${formatFileCount(deleted.length + kept)} at ${path}`;
-      await guard?.confirm(question, deleted.length > kept);
+    if (deletedPaths.length > 0) {
+      const question = `Delete ${deletedPaths.length} of ${formatFileCount(deletedPaths.length + kept)} at ${path}`;
+      await guard?.confirm(question, deletedPaths.length > kept);
     }
-    await withUndo(context, { added, deleted, overwritten }, async (repeatUndo) => {
-      await applySteps(context, steps, { name: 'the import', resume: 'run it again' });
+    await withUndo(context, { addedPaths, deletedPaths, overwrittenPaths }, async (repeatUndo) => {
+      await applySteps(context, steps, { name: 'the import', resumeAdvice: 'run it again' });
       await writeBuffered(terminal, formatChanges(changes, isJson));
       if (terminal.isOutputTty && changes.length > screenLines) repeatUndo();
     });
-    note(`doozer: imported: ${summary}`);
+    printNotice(`doozer: imported: ${summary}`);
   },
 };
 
-async function readInput(context: CommandContext, file: string, path: string): Promise<Contents> {
-  const { flags, note, terminal } = context;
+async function readInput(
+  context: CommandContext,
+  file: string,
+  path: string,
+): Promise<DocumentContents> {
+  const { flags, printNotice, terminal } = context;
   const name = lastGiven(flags, 'format');
   const given = name === null ? null : parseFormatName(name, parsers);
   const options = {
-    prefix: directoryPrefix(path),
+    pathPrefix: directoryPrefix(path),
     documentNumber: parseDocumentNumber(lastGiven(flags, 'document')),
     escapesKeys: isFlagOn(flags, 'escape-keys'),
   };
   const { bytes, format, source } = await readSource(terminal, file);
   const contents = await readDocument({ source, bytes, format: given ?? format }, options);
   for (const one of contents.files.keys()) rejectClusterPath(one);
-  for (const warning of contents.warnings) note(`doozer: warning: ${warning}`);
+  for (const warning of contents.warnings) printNotice(`doozer: warning: ${warning}`);
   return contents;
 }
 
@@ -170,36 +182,42 @@ function parseDocumentNumber(text: string | null): number | null {
 }
 
 /** A key such as "message" is suspicious only if the input `replacesAll` files of the directory. */
-function findSuspicion(contents: Contents, path: string, replacesAll: boolean): string | null {
-  if (contents.suspicion !== null || !replacesAll) return contents.suspicion;
+function findSuspicion(
+  contents: DocumentContents,
+  path: string,
+  replacesAll: boolean,
+): string | null {
+  if (contents.likelyMistake !== null || !replacesAll) return contents.likelyMistake;
   const names = Array.from(contents.files.keys(), (one) => one.slice(directoryPrefix(path).length));
   return isErrorResponse(names)
     ? `looks like an error message, and has none of the keys in ${path}`
     : null;
 }
 
-const toStep = ({ body, path, revision }: Change): Step =>
-  body === null ? { remove: { path, revision } } : { write: { path, body, revision } };
+const toStep = ({ body, path, existingRevision }: ImportChange): FileChangeStep =>
+  body === null
+    ? { remove: { path, revision: existingRevision } }
+    : { write: { path, body, revision: existingRevision } };
 
-function* formatChanges(changes: readonly Change[], isJson: boolean): Generator<string> {
+function* formatChanges(changes: readonly ImportChange[], isJson: boolean): Generator<string> {
   for (const change of changes) {
     const [path, word] = [change.path, describeChange(change)];
     yield isJson ? jsonLine({ path, change: word }) : `${word} ${path}\n`;
   }
 }
 
-function* formatDiff(changes: readonly Change[], isJson: boolean): Generator<string> {
+function* formatDiff(changes: readonly ImportChange[], isJson: boolean): Generator<string> {
   for (const change of changes) {
-    const { body, path, previous } = change;
+    const { body, path, previousBody } = change;
     if (isJson) {
       const bodies = {
-        ...(previous && bytesField('previous', previous)),
+        ...(previousBody && bytesField('previous', previousBody)),
         ...(body && bytesField('body', body)),
       };
       yield jsonLine({ path, change: describeChange(change), ...bodies });
       continue;
     }
-    if (previous !== null) yield `- ${path} ${formatBody(previous)}\n`;
+    if (previousBody !== null) yield `- ${path} ${formatBody(previousBody)}\n`;
     if (body !== null) yield `+ ${path} ${formatBody(body)}\n`;
   }
 }

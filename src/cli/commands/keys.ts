@@ -20,32 +20,33 @@ export const keys: Subcommand = {
     {
       name: 'n',
       aliases: ['count'],
-      value: 'count',
-      text: 'how many keys to take (default 1)',
+      valuePlaceholder: 'count',
+      description: 'how many keys to take (default 1)',
       validate: numberValidator('n'),
     },
     {
       name: 'form',
-      value: 'form',
-      text: 'the key format of a new key space: uuid, number or short (default uuid)',
+      valuePlaceholder: 'form',
+      description: 'the key format of a new key space: uuid, number or short (default uuid)',
     },
     { ...startFlag, validate: numberValidator('start') },
     {
       name: 'skip',
-      value: 'number',
-      text: 'for the "short" format, how many keys to skip after a restore (default 10000)',
+      valuePlaceholder: 'number',
+      description: 'for the "short" format, how many keys to skip after a restore (default 10000)',
       validate: numberValidator('skip'),
     },
     {
       name: 'begin',
-      value: 'number',
-      text: 'where the key space resumes: the next key for the "short" format, or the next epoch for "number"',
+      valuePlaceholder: 'number',
+      description:
+        'where the key space resumes: the next key for the "short" format, or the next epoch for "number"',
       validate: numberValidator('begin'),
     },
     {
       name: 'status',
-      value: null,
-      text: 'print the state of the key space instead of taking keys',
+      valuePlaceholder: null,
+      description: 'print the state of the key space instead of taking keys',
     },
   ],
   summary: 'generate unique keys',
@@ -126,9 +127,9 @@ async function print(context: CommandContext, name: string | undefined): Promise
   } else if (spaces.length > 0) await context.terminal.write(formatSpaceTable(spaces));
   if (spaces.length > 0) return status.done;
   const names = all.map(({ space }) => space).join(', ');
-  if (name === undefined) context.note('there are no key spaces; see "doozer help keys"');
+  if (name === undefined) context.printNotice('there are no key spaces; see "doozer help keys"');
   else
-    context.note(
+    context.printNotice(
       `there is no key space ${truncateForMessage(name)}${names && `; existing spaces: ${truncateForMessage(names)}`}`,
     );
   return name === undefined ? status.done : status.not;

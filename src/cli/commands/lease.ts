@@ -3,7 +3,7 @@ import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { parseLeaseLength } from '../arguments/durations.ts';
 import { type Flag, lastGiven, spellFlag } from '../arguments/flags.ts';
-import { parseLease } from '../arguments/numbers.ts';
+import { parseLeaseId } from '../arguments/numbers.ts';
 import { filterFlags } from '../leases/filter.ts';
 import { listLeases } from '../leases/list.ts';
 import { revokeOne, revokeSelected } from '../leases/revoke.ts';
@@ -53,8 +53,12 @@ const etcdActions: ReadonlyMap<string, string> = new Map([
 
 const flags: readonly Flag[] = [
   ...filterFlags,
-  { name: 'summary', value: null, text: 'list: print only the number of leases per client' },
-  { name: 'yes', value: null, text: 'revoke: do not ask for confirmation' },
+  {
+    name: 'summary',
+    valuePlaceholder: null,
+    description: 'list: print only the number of leases per client',
+  },
+  { name: 'yes', valuePlaceholder: null, description: 'revoke: do not ask for confirmation' },
 ];
 
 const usage = 'grant <length> | keep <id> | list | revoke [id] | show <id>';
@@ -62,7 +66,7 @@ const usage = 'grant <length> | keep <id> | list | revoke [id] | show <id>';
 export const lease: Subcommand = {
   name: 'lease',
   args: ['act', '[word]'],
-  words: { act: Object.keys(actions) },
+  choicesByArgument: { act: Object.keys(actions) },
   usage,
   flags,
   summary: 'grant, keep alive, list, revoke or show leases',
@@ -111,7 +115,9 @@ The exit status is 1 if the lease does not exist. With --json, grant prints {"le
     }
     for (const { name } of hasWord ? flags : []) {
       if (lastGiven(context.flags, name) === null) continue;
-      context.note(`doozer: ${spellFlag(name)} has no effect on lease ${act} with an argument`);
+      context.printNotice(
+        `doozer: ${spellFlag(name)} has no effect on lease ${act} with an argument`,
+      );
     }
     return run(context, words);
   },
@@ -157,7 +163,7 @@ async function tryRenew(client: Client, id: number, signal: AbortSignal): Promis
 }
 
 function parseLeaseArgument(text: string): number {
-  const id = parseLease(text);
+  const id = parseLeaseId(text);
   if (id !== null) return id;
   throw new CliError(`Error: invalid lease "${text}": expected a positive integer`);
 }

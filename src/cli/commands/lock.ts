@@ -16,18 +16,19 @@ const tryTimeoutMs = 30_000;
 export const lock: Subcommand = {
   name: 'lock',
   args: ['name', 'program...'],
-  hasProgram: true,
+  takesProgram: true,
   usage: '<name> -- <program> [args]',
   flags: [
     {
       name: 'try',
-      value: null,
-      text: 'exit with status 122 instead of waiting if another process holds the lock; --timeout then defaults to 30s',
+      valuePlaceholder: null,
+      description:
+        'exit with status 122 instead of waiting if another process holds the lock; --timeout then defaults to 30s',
     },
     {
       name: 'min-hold',
-      value: 'duration',
-      text: 'hold the lock for at least this long, even if the program exits sooner',
+      valuePlaceholder: 'duration',
+      description: 'hold the lock for at least this long, even if the program exits sooner',
       validate: numberValidator('min-hold'),
     },
     timeoutFlag,
@@ -66,10 +67,10 @@ ${holdHelp}`,
     // A cron job must not start hours late, when an outage ends.
     const timeoutMs = context.timeoutMs || (isTry ? tryTimeoutMs : 0);
     return runWithHold({ ...context, timeoutMs }, words, {
-      verb: 'lock',
-      name: `lock "${directory}"`,
-      prefix: 'DOOZER_LOCK',
-      take: (client, options) =>
+      subcommand: 'lock',
+      description: `lock "${directory}"`,
+      envPrefix: 'DOOZER_LOCK',
+      acquire: (client, options) =>
         client[isTry ? 'tryLock' : 'lock'](directory, { ...options, body: describeThisProcess() }),
       release: (held) => held.release(),
       minHoldMs,

@@ -1,4 +1,4 @@
-import { decodeUtf8, programName } from '../../base/index.ts';
+import { decodeUtf8, sanitiseProgramName } from '../../base/index.ts';
 import type { WalkedFile } from '../../client/index.ts';
 import { writtenByField } from '../../protocol/native/index.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
@@ -26,7 +26,7 @@ Exit status 1 if no lock is held.
 
 With --json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a value that is not UTF-8 is in "valueBase64".
 "by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the requesting client is known.`,
-  run: async ({ connect, isJson, note, print }, [name]) => {
+  run: async ({ connect, isJson, printNotice, print }, [name]) => {
     const directory = name === undefined ? '/lock' : resolveHoldDirectory(name, '/lock');
     const client = await connect();
     const rows: string[][] = [];
@@ -44,7 +44,7 @@ With --json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a valu
       } else rows.push(toRow(file, isHeld));
     }
     if (count === 0) {
-      note(`doozer: no locks are held below ${directory}`);
+      printNotice(`doozer: no locks are held below ${directory}`);
       return status.not;
     }
     if (!isJson)
@@ -58,7 +58,7 @@ function toRow({ body, by, path }: WalkedFile, isHeld: boolean): string[] {
     path,
     isHeld ? 'held' : 'waits',
     formatElapsed(by ? Date.now() - by.time : null),
-    programName(decodeUtf8(body)) || '-',
+    sanitiseProgramName(decodeUtf8(body)) || '-',
     !by ? '-' : [by.name, by.address].filter((part) => part !== '').join(' at '),
   ];
 }

@@ -14,8 +14,8 @@ import type { CommandContext, Subcommand } from '../subcommand.ts';
 /** The number of entries whose metadata is requested concurrently. */
 const concurrentStatsMax = 64;
 
-type Entry = { readonly name: string; readonly path: string; readonly stat: FileStat };
-type Snapshot = { readonly client: Client; readonly revision: number };
+type DirectoryEntry = { readonly name: string; readonly path: string; readonly stat: FileStat };
+type TreeAtRevision = { readonly client: Client; readonly revision: number };
 
 export const ls: Subcommand = {
   name: 'ls',
@@ -24,8 +24,8 @@ export const ls: Subcommand = {
     {
       name: 'long',
       aliases: ['l'],
-      value: null,
-      text: "also print each file's revision, size and author",
+      valuePlaceholder: null,
+      description: "also print each file's revision, size and author",
     },
   ],
   summary: 'list a directory',
@@ -56,8 +56,8 @@ export const tree: Subcommand = {
     {
       name: 'depth',
       aliases: ['L'],
-      value: 'count',
-      text: 'show only this many levels',
+      valuePlaceholder: 'count',
+      description: 'show only this many levels',
       validate: numberValidator('depth'),
     },
   ],
@@ -80,16 +80,16 @@ export const tree: Subcommand = {
 };
 
 async function printListing(
-  { connect, note, terminal }: CommandContext,
+  { connect, printNotice, terminal }: CommandContext,
   given: string,
-  format: (snapshot: Snapshot, top: Entry) => AsyncIterable<string>,
+  format: (snapshot: TreeAtRevision, top: DirectoryEntry) => AsyncIterable<string>,
 ): Promise<number> {
   const path = parsePathArgument(given);
   const client = await connect();
   const revision = await client.revision();
   const stat = await client.stat(path, { revision });
   if (stat === null) {
-    note(missingPathLine(path));
+    printNotice(missingPathLine(path));
     return status.not;
   }
   await writeBuffered(terminal, format({ client, revision }, { name: path, path, stat }));
@@ -97,11 +97,11 @@ async function printListing(
 }
 
 async function* readDirectory(
-  { client, revision }: Snapshot,
+  { client, revision }: TreeAtRevision,
   directory: string,
-): AsyncGenerator<Entry> {
+): AsyncGenerator<DirectoryEntry> {
   const names: string[] = [];
-  const readEntry = async (name: string): Promise<Entry[]> => {
+  const readEntry = async (name: string): Promise<DirectoryEntry[]> => {
     const path = `${directoryPrefix(directory)}${name}`;
     const stat = await client.stat(path, { revision });
     return stat === null ? [] : [{ name, path, stat }];
@@ -115,11 +115,11 @@ async function* readDirectory(
 
 /** Yields the entries below `parent`, each with the lines that are drawn before its name. */
 async function* walkBranches(
-  snapshot: Snapshot,
-  parent: Entry,
+  snapshot: TreeAtRevision,
+  parent: DirectoryEntry,
   indent: string,
   depth: number,
-): AsyncGenerator<readonly [string, Entry]> {
+): AsyncGenerator<readonly [string, DirectoryEntry]> {
   if (parent.stat.kind === 'file' || depth === 0) return;
   const entries = readDirectory(snapshot, parent.path);
   for (let next = await entries.next(); next.done !== true; ) {
@@ -130,9 +130,10 @@ async function* walkBranches(
   }
 }
 
-const formatName = ({ name, stat }: Entry): string => (stat.kind === 'file' ? name : `${name}/`);
+const formatName = ({ name, stat }: DirectoryEntry): string =>
+  stat.kind === 'file' ? name : `${name}/`;
 
-function formatLong(entry: Entry): string {
+function formatLong(entry: DirectoryEntry): string {
   const { stat } = entry;
   const numbers = stat.kind === 'file' ? [stat.revision, stat.size] : ['-', stat.count];
   const author = stat.kind === 'file' && stat.by ? formatWrittenBy(stat.by) : '';
@@ -140,7 +141,7 @@ function formatLong(entry: Entry): string {
   return [...columns, formatName(entry).padEnd(24), author].join('  ').trimEnd();
 }
 
-function formatJson({ path, stat }: Entry): string {
+function formatJson({ path, stat }: DirectoryEntry): string {
   if (stat.kind === 'directory') return jsonLine({ path, ...stat });
   const { by, ...file } = stat;
   return jsonLine({ path, ...file, ...writtenByField(by) });

@@ -18,15 +18,21 @@ export const put: Subcommand = {
   flags: [
     {
       name: 'if-revision',
-      value: 'rev',
-      text: 'write only if the file was last written at this revision; 0 means that it must not exist',
+      valuePlaceholder: 'rev',
+      description:
+        'write only if the file was last written at this revision; 0 means that it must not exist',
       validate: numberValidator('if-revision'),
     },
-    { name: 'if-absent', value: null, text: 'write only if the file does not exist' },
+    {
+      name: 'if-absent',
+      valuePlaceholder: null,
+      description: 'write only if the file does not exist',
+    },
     {
       name: 'ttl',
-      value: 'duration',
-      text: 'delete the file after this time (1s to 24h), unless it is written again; a bare number is seconds',
+      valuePlaceholder: 'duration',
+      description:
+        'delete the file after this time (1s to 24h), unless it is written again; a bare number is seconds',
     },
     leaseFlag,
   ],

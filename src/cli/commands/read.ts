@@ -24,8 +24,8 @@ import type { CommandContext, Subcommand } from '../subcommand.ts';
 const atRevisionFlag: Flag = {
   name: 'rev',
   aliases: ['revision'],
-  value: 'rev',
-  text: 'read the files as they were at this revision',
+  valuePlaceholder: 'rev',
+  description: 'read the files as they were at this revision',
   validate: numberValidator('rev'),
 };
 
@@ -45,11 +45,11 @@ ${fileJsonHelp}
 ${byHelp}`,
   examples: ['doozer cat /config/colour', 'doozer cat /config/logo >logo.png'],
   run: async (context, given) => {
-    const { note, print, terminal } = context;
+    const { printNotice, print, terminal } = context;
     let exit: number = status.done;
     for await (const [path, file] of readFiles(context, given.map(parsePathArgument))) {
       if (file === null) {
-        note(missingPathLine(path));
+        printNotice(missingPathLine(path));
         exit = status.not;
         continue;
       }
@@ -70,8 +70,12 @@ export const get: Subcommand = {
   usage: '<path>...',
   flags: [
     prefixFlag,
-    { name: 'keys-only', value: null, text: 'print only the paths' },
-    { name: 'print-value-only', value: null, text: 'with --prefix, print only the bodies' },
+    { name: 'keys-only', valuePlaceholder: null, description: 'print only the paths' },
+    {
+      name: 'print-value-only',
+      valuePlaceholder: null,
+      description: 'with --prefix, print only the bodies',
+    },
     atRevisionFlag,
   ],
   summary: 'print files, or all files with a prefix, ignoring missing ones',

@@ -36,26 +36,27 @@ registration expires after --length.
 In a container, use --advertise HOST:PORT to register the port that is published on the host. A host name is resolved
 again at each check.`,
   run: async (context, [service = '', address = '']) => {
-    const { note, terminal } = context;
+    const { printNotice, terminal } = context;
     // Imported lazily, like all networking code.
     const registrar = await import('../../agent/registration/index.ts');
     const plan = await withUsageErrors(async () => {
       const given = lastGiven(context.flags, 'advertise');
-      const place = registrar.parseServiceAddress(address, given !== null);
-      const advertised = given === null ? place : registrar.parseAdvertisedAddress(given, place);
+      const checkAddress = registrar.parseServiceAddress(address, given !== null);
+      const advertisedAddress =
+        given === null ? checkAddress : registrar.parseAdvertisedAddress(given, checkAddress);
       // As in 0.2.0, --alive is accepted and ignored.
       const checkOptions = context.flags.given.filter(([name]) => name !== 'alive');
       const { check } = await parseChecks({ given: checkOptions }, 'tcp', '.');
       const instance = parseInstanceFlags(
         context,
         service,
-        advertised,
+        advertisedAddress,
         allGiven(context.flags, 'port'),
       );
       return {
         service,
-        place,
-        advertised,
+        checkAddress,
+        advertisedAddress,
         check,
         instance,
         cluster: await context.connectOptions(),
@@ -65,7 +66,10 @@ again at each check.`,
     const releaseSignals = terminal.takeSignals(() => stop.abort());
     try {
       await withUsageErrors(() =>
-        registrar.keepRegistered({ ...plan, note: (line) => note(`doozer: ${line}`) }, stop.signal),
+        registrar.keepRegistered(
+          { ...plan, log: (line) => printNotice(`doozer: ${line}`) },
+          stop.signal,
+        ),
       );
     } finally {
       releaseSignals();

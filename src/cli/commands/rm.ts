@@ -18,24 +18,24 @@ export const rm: Subcommand = {
     {
       name: 'recursive',
       aliases: ['r', 'R'],
-      value: null,
-      text: 'delete directories and everything below them',
+      valuePlaceholder: null,
+      description: 'delete directories and everything below them',
     },
     {
       name: 'force',
       aliases: ['f'],
-      value: null,
-      text: 'ignore missing paths, and never ask for confirmation',
+      valuePlaceholder: null,
+      description: 'ignore missing paths, and never ask for confirmation',
     },
     {
       name: 'yes',
-      value: null,
-      text: 'like --force, and also accept a directory with a trailing slash',
+      valuePlaceholder: null,
+      description: 'like --force, and also accept a directory with a trailing slash',
     },
     {
       name: 'if-revision',
-      value: 'rev',
-      text: 'delete one file only if it was last written at this revision',
+      valuePlaceholder: 'rev',
+      description: 'delete one file only if it was last written at this revision',
       validate: numberValidator('if-revision'),
     },
   ],
@@ -70,7 +70,7 @@ With --json, prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]} for e
         ? removal.catch(rethrowWithUnknownEffect)
         : removal);
       hasDeleted ||= result !== null;
-      if (result === null && !isForced) context.note(missingPathLine(path));
+      if (result === null && !isForced) context.printNotice(missingPathLine(path));
       worst = Math.max(worst, result ?? (isForced ? status.done : status.not));
     }
     return worst;
@@ -101,7 +101,7 @@ async function removeTree(
   path: string,
   guard: DeletionGuard,
 ): Promise<number | null> {
-  if (!guard.hasQuestion) return deleteWithoutListing(context, path);
+  if (!guard.needsConfirmation) return deleteWithoutListing(context, path);
   const listed = await listFiles(context.terminal, await context.connect(), path);
   return listed.length === 0 ? null : deleteFiles(context, listed, guard, { path });
 }

@@ -16,12 +16,12 @@ import {
   formatRoutes,
   type HostRoutes,
   normaliseRouteHost,
+  normaliseRoutePrefix,
   parseRouteFile,
   parseRoutes,
   type Route,
   routeFile,
   routeOptions,
-  routePrefix,
   routesDirectory,
   serviceDirectory,
   wildcardLabel,
@@ -41,15 +41,24 @@ export const route: Subcommand = {
   args: ['[host/path]', '[service]'],
   flags: [
     tagFlag,
-    { name: 'sticky', value: null, text: 'send each client to the same instance, using a cookie' },
-    { name: 'https', value: null, text: 'redirect plain HTTP requests to HTTPS' },
-    { name: 'strip', value: null, text: 'remove the path prefix before forwarding a request' },
+    {
+      name: 'sticky',
+      valuePlaceholder: null,
+      description: 'send each client to the same instance, using a cookie',
+    },
+    { name: 'https', valuePlaceholder: null, description: 'redirect plain HTTP requests to HTTPS' },
+    {
+      name: 'strip',
+      valuePlaceholder: null,
+      description: 'remove the path prefix before forwarding a request',
+    },
     {
       name: 'close',
-      value: null,
-      text: 'never reuse a connection to an instance; for servers that may leave a request body unread',
+      valuePlaceholder: null,
+      description:
+        'never reuse a connection to an instance; for servers that may leave a request body unread',
     },
-    { name: 'remove', value: null, text: 'remove the route' },
+    { name: 'remove', valuePlaceholder: null, description: 'remove the route' },
   ],
   summary: 'route requests for a host and path to a service',
   help: `Sets the service to which "doozer gateway" forwards requests for a host, or for a path prefix on that host. The longest
@@ -101,7 +110,7 @@ Without arguments, lists all routes. With --json, each line is {"host", "path", 
     const text = now === null ? `removed, was ${was}` : was === null ? now : `${now}, was ${was}`;
     await context.print(`${host}${prefix}  ${text}\n`, { host, path: prefix, ...routeToJson(to) });
     if (to !== null && !(await isRegistered(client, to.service))) {
-      context.note(`doozer: no instance of "${to.service}" is registered yet`);
+      context.printNotice(`doozer: no instance of "${to.service}" is registered yet`);
     }
     return status.done;
   },
@@ -137,7 +146,7 @@ function parseHostAndPath(text: string): { readonly host: string; readonly prefi
   // Browsers send international host names in Punycode.
   const host = named === anyHost ? anyHost : normaliseRouteHost(domainToASCII(domain));
   if (host === null) throw invalid('the host name is invalid');
-  const prefix = routePrefix(text.slice(slash) || '/');
+  const prefix = normaliseRoutePrefix(text.slice(slash) || '/');
   if (prefix === null)
     throw invalid('the path cannot contain "?", "#", spaces, or "." and ".." segments');
   return { host: wildcard + host, prefix };
@@ -212,7 +221,7 @@ async function print(context: CommandContext): Promise<number> {
     const host = name.startsWith(`${wildcardLabel}.`) ? `*${name.slice(1)}` : name;
     const routes = parseRouteFile(name, body);
     if (typeof routes === 'string') {
-      context.note(`doozer: ${path} is not a valid route file: ${routes}`);
+      context.printNotice(`doozer: ${path} is not a valid route file: ${routes}`);
       continue;
     }
     for (const [prefix, to] of [...routes].sort(([a], [b]) => (a < b ? -1 : 1))) {
@@ -221,7 +230,7 @@ async function print(context: CommandContext): Promise<number> {
       if (context.isJson) await context.terminal.write(json);
     }
   }
-  if (rows.length === 0) context.note('there are no routes; see "doozer help route"');
+  if (rows.length === 0) context.printNotice('there are no routes; see "doozer help route"');
   else if (!context.isJson) {
     const columns = rows.some((row) => row[4] !== '') ? 5 : 4;
     const table = [['HOST', 'PATH', 'SERVICE', 'TAG', 'OPTIONS'], ...rows];

@@ -6,8 +6,8 @@ import type { RunDirectory, RunView } from '../../agent/supervisor/index.ts';
 import {
   ClusterError,
   errorMessage,
+  formatShellCommand,
   limits,
-  lineForShell,
   parseDuration,
   truncateForMessage,
 } from '../../base/index.ts';
@@ -31,7 +31,7 @@ import { formatTitledRows } from '../operators/wrap-text.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { maskArguments } from '../process/process-name.ts';
 import { createChecks, givenStartMs } from '../run/checks.ts';
-import { choose } from '../run/choose.ts';
+import { chooseDataVersion } from '../run/choose.ts';
 import { checkCluster, createClusterPlan } from '../run/cluster.ts';
 import {
   type ClusterRunState,
@@ -42,7 +42,7 @@ import {
 } from '../run/cluster-state.ts';
 import { createVariableSource } from '../run/env-from.ts';
 import { createDataSync } from '../run/kept.ts';
-import { forget, printLogs, signalProgram } from '../run/manage.ts';
+import { forgetRun, printLogs, signalProgram } from '../run/manage.ts';
 import { parseRunAction } from '../run/options.ts';
 import { checkProgram } from '../run/program-file.ts';
 import { restartAll } from '../run/restarts.ts';
@@ -59,7 +59,7 @@ export const run: Subcommand = {
   name: 'run',
   args: ['[name]', '[program...]'],
   usage: '[name] [-- program [args]]',
-  hasProgram: true,
+  takesProgram: true,
   flags: [
     lengthFlag,
     graceFlag,
@@ -69,8 +69,9 @@ export const run: Subcommand = {
     ...aliveFlags,
     {
       name: 'watchdog',
-      value: 'duration',
-      text: 'restart the program if it does not touch the file $DOOZER_ALIVE within this time',
+      valuePlaceholder: 'duration',
+      description:
+        'restart the program if it does not touch the file $DOOZER_ALIVE within this time',
     },
     advertiseFlag,
     idFlag,
@@ -79,90 +80,112 @@ export const run: Subcommand = {
     metaFlag,
     {
       name: 'local',
-      value: null,
-      text: 'supervise the program on this machine only, without a cluster',
+      valuePlaceholder: null,
+      description: 'supervise the program on this machine only, without a cluster',
     },
     {
       name: 'one',
-      value: null,
-      text: 'run the program on only one of the machines that run this command, with the others on standby',
+      valuePlaceholder: null,
+      description:
+        'run the program on only one of the machines that run this command, with the others on standby',
     },
-    { name: 'stop', value: null, text: 'stop the program without restarting it' },
-    { name: 'restart', value: null, text: 'stop the program and start it again' },
-    { name: 'logs', value: null, text: "print the program's recent output" },
+    { name: 'stop', valuePlaceholder: null, description: 'stop the program without restarting it' },
+    { name: 'restart', valuePlaceholder: null, description: 'stop the program and start it again' },
+    { name: 'logs', valuePlaceholder: null, description: "print the program's recent output" },
     {
       name: 'follow',
       aliases: ['f'],
-      value: null,
-      text: 'with --logs, also print new output until the run stops',
+      valuePlaceholder: null,
+      description: 'with --logs, also print new output until the run stops',
     },
     {
       name: 'signal',
-      value: 'name',
-      text: "send a signal, such as HUP, to the program's main process on this machine",
+      valuePlaceholder: 'name',
+      description: "send a signal, such as HUP, to the program's main process on this machine",
     },
-    { name: 'forget', value: null, text: 'delete the state and the output of a stopped run' },
-    { name: 'force', value: null, text: 'with --forget, proceed even if data may be unsaved' },
+    {
+      name: 'forget',
+      valuePlaceholder: null,
+      description: 'delete the state and the output of a stopped run',
+    },
+    {
+      name: 'force',
+      valuePlaceholder: null,
+      description: 'with --forget, proceed even if data may be unsaved',
+    },
     {
       name: 'env-from',
-      value: 'path',
-      text: 'pass the files below this directory in the cluster as environment variables, and restart the program when they change; may be repeated',
+      valuePlaceholder: 'path',
+      description:
+        'pass the files below this directory in the cluster as environment variables, and restart the program when they change; may be repeated',
     },
     {
       name: 'env-allow',
-      value: 'name',
-      text: 'let --env-from set a protected variable, such as NODE_OPTIONS; may be repeated',
+      valuePlaceholder: 'name',
+      description: 'let --env-from set a protected variable, such as NODE_OPTIONS; may be repeated',
     },
     {
       name: 'unit',
-      value: null,
-      text: 'print a systemd unit that runs this command at boot',
+      valuePlaceholder: null,
+      description: 'print a systemd unit that runs this command at boot',
     },
     {
       name: 'stop-signal',
-      value: 'name',
-      text: 'the signal that asks the main process to exit, such as INT or QUIT (default TERM)',
+      valuePlaceholder: 'name',
+      description:
+        'the signal that asks the main process to exit, such as INT or QUIT (default TERM)',
     },
-    { name: 'stop-time', value: 'duration', text: 'how long a stop may take (default 90s)' },
+    {
+      name: 'stop-time',
+      valuePlaceholder: 'duration',
+      description: 'how long a stop may take (default 90s)',
+    },
     {
       name: 'keep',
-      value: 'dir=store',
-      text: 'a data directory that follows the program between machines, and the store that it is saved to; may be repeated',
+      valuePlaceholder: 'dir=store',
+      description:
+        'a data directory that follows the program between machines, and the store that it is saved to; may be repeated',
     },
     {
       name: 'from',
-      value: 'dir=store',
-      text: 'start an additional instance with a copy of the data that --keep has saved; its changes are not saved',
+      valuePlaceholder: 'dir=store',
+      description:
+        'start an additional instance with a copy of the data that --keep has saved; its changes are not saved',
     },
     {
       name: 'exclude',
-      value: 'path',
-      text: 'a file or directory inside the --keep directory that is not saved; may be repeated',
+      valuePlaceholder: 'path',
+      description:
+        'a file or directory inside the --keep directory that is not saved; may be repeated',
     },
     {
       name: 'choose',
-      value: 'choice',
-      text: 'if the run is waiting for a decision, which data to use for its --keep directory: consistent, newest, local or store',
+      valuePlaceholder: 'choice',
+      description:
+        'if the run is waiting for a decision, which data to use for its --keep directory: consistent, newest, local or store',
     },
     {
       name: 'before-save',
-      value: 'command',
-      text: 'a command that prepares the --keep directory for copying while the program runs; without it, the program is paused briefly',
+      valuePlaceholder: 'command',
+      description:
+        'a command that prepares the --keep directory for copying while the program runs; without it, the program is paused briefly',
     },
     {
       name: 'save',
-      value: 'command',
-      text: 'instead of --keep, a command that saves the data every minute and after a stop',
+      valuePlaceholder: 'command',
+      description: 'instead of --keep, a command that saves the data every minute and after a stop',
     },
     {
       name: 'load',
-      value: 'command',
-      text: 'a command that loads the data saved by --save if another machine ran the program last; needs --one',
+      valuePlaceholder: 'command',
+      description:
+        'a command that loads the data saved by --save if another machine ran the program last; needs --one',
     },
     {
       name: 'state',
-      value: 'folder',
-      text: 'the directory for the state of runs on this machine (default ~/.local/state/doozer)',
+      valuePlaceholder: 'folder',
+      description:
+        'the directory for the state of runs on this machine (default ~/.local/state/doozer)',
     },
   ],
   summary: 'supervise a program',
@@ -247,7 +270,7 @@ inconsistent, or if a choice is needed. With --json it prints {"name", "record",
       throw runUsageError(`missing name; for example: ${orderExample} web`);
     }
     if (name === undefined || name === '--') {
-      const program = words.length === 0 ? 'node server.js' : lineForShell(words);
+      const program = words.length === 0 ? 'node server.js' : formatShellCommand(words);
       throw runUsageError(
         `missing name; for example: doozer run --local web -- ${truncateForMessage(program)}`,
       );
@@ -265,7 +288,7 @@ inconsistent, or if a choice is needed. With --json it prints {"name", "record",
     }
     if (action === 'choose') {
       if (words.length > 0) throw runUsageError('--choose takes the name of a run, and no program');
-      return choose(context, folder, lastGiven(flags, 'choose') ?? '');
+      return chooseDataVersion(context, folder, lastGiven(flags, 'choose') ?? '');
     }
     if (order === null && (action === 'start' || words.length > 0)) {
       return start(context, folder, words);
@@ -286,18 +309,22 @@ inconsistent, or if a choice is needed. With --json it prints {"name", "record",
     }
     if (order === 'stop' || order === 'restart') return sendRunRequest(context, folder, order);
     if (order === 'logs') return printLogs(context, folder);
-    if (order === 'forget') return forget(context, folder, view);
+    if (order === 'forget') return forgetRun(context, folder, view);
     if (signal !== null) return signalProgram(context, view, signal);
     return show(context, folder, view, others);
   },
 };
 
 /** The cluster settings of a `--local` run. */
-const localOnly = { place: null, join: null, env: {} };
+const localOnly = { serviceAddress: null, connectToCluster: null, env: {} };
 
 const usageExample = 'doozer run --local NAME -- PROGRAM';
 
-async function start(context: CommandContext, folder: RunDirectory, words: readonly string[]) {
+async function start(
+  context: CommandContext,
+  runDirectory: RunDirectory,
+  words: readonly string[],
+) {
   const { flags, terminal } = context;
   const [separator, ...program] = words;
   const [file] = program;
@@ -309,21 +336,21 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
         ? '--one '
         : '--port 8080 ';
     throw runUsageError(
-      `missing "--" and program; for example: doozer run ${how}${folder.name} -- ${truncateForMessage(typed)}`,
+      `missing "--" and program; for example: doozer run ${how}${runDirectory.name} -- ${truncateForMessage(typed)}`,
     );
   }
   const times = parseStopTimes(context);
-  const { graceMs } = times;
+  const { graceMs: stopGraceMs } = times;
   const stopSignal = parseStopSignal(flags);
   const cluster = isFlagOn(flags, 'local')
     ? localOnly
-    : await createClusterPlan(context, folder, times);
+    : await createClusterPlan(context, runDirectory, times);
   const cwd = getWorkingDirectory(terminal.env);
-  const checks = await createChecks(flags, cluster.place, cwd);
-  const variables = await createVariableSource(context, folder.name, times.stopMs);
-  const kept = await createDataSync(context, folder, cluster.env);
+  const checks = await createChecks(flags, cluster.serviceAddress, cwd);
+  const variables = await createVariableSource(context, runDirectory.name, times.stopMs);
+  const dataSync = await createDataSync(context, runDirectory, cluster.env);
   const {
-    hasProc,
+    hasProcFileSystem,
     isSupervised,
     isSuccessor,
     isRestartedExternally,
@@ -333,36 +360,38 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
   } = await import('../../agent/supervisor/index.ts');
   if (!isSuccessor()) {
     checkProgram(file, terminal.env['PATH'], cwd);
-    if (isFlagOn(flags, 'unit')) return printUnit(context, folder, cwd, times.stopMs);
+    if (isFlagOn(flags, 'unit')) return printUnit(context, runDirectory, cwd, times.stopMs);
     if (isFlagOn(flags, 'one')) await checkCluster(context);
   }
   const restartCommand = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
-  createStateDirectory(folder);
+  createStateDirectory(runDirectory);
   // Write the "run" request to the state directory first, so that a replacement supervisor still
   // finds it if this one is killed while starting.
-  if (!isSuccessor() && !isSupervised(folder)) folder.write('order', 'run');
+  if (!isSuccessor() && !isSupervised(runDirectory)) runDirectory.write('order', 'run');
   if (!(await execInitShell(restartCommand))) {
     const hint = 'start the container with --init, or use Node 22.15 or later';
-    context.note(`doozer: orphaned processes will remain as zombies in this container; ${hint}`);
+    context.printNotice(
+      `doozer: orphaned processes will remain as zombies in this container; ${hint}`,
+    );
   }
   // Not process.stdout, which would block this process on a stopped terminal.
   const print = promisify(write);
   let releaseSignals = (): void => undefined;
   const ended = await supervise(
     {
-      folder,
+      runDirectory,
       program,
       launchedBy: { line: maskArguments(process.argv.slice(2)), unit: unitName() },
       cwd,
-      graceMs,
+      stopGraceMs,
       stopSignal,
       ...checks,
       env: cluster.env,
       variables,
-      join: cluster.join,
+      connectToCluster: cluster.connectToCluster,
       unhealthyHandoverMs: Math.max(limits.runUnhealthyMs, givenStartMs(flags) ?? 0),
-      kept,
-      again: hasProc && !isRestartedExternally() ? restartCommand : null,
+      dataSync,
+      restartCommand: hasProcFileSystem && !isRestartedExternally() ? restartCommand : null,
       print: async (bytes, stream) =>
         (await print(stream === 'stdout' ? 1 : 2, bytes)).bytesWritten,
     },
@@ -381,8 +410,8 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
   if (ended !== null) return ended;
   // The watchdog started this supervisor, but another one took over first.
   if (isSuccessor()) return status.done;
-  const what = `${folder.name} is already running on this machine`;
-  const usageHint = `"doozer run ${folder.name}" shows it, and "doozer run --stop ${folder.name}" stops it`;
+  const what = `${runDirectory.name} is already running on this machine`;
+  const usageHint = `"doozer run ${runDirectory.name}" shows it, and "doozer run --stop ${runDirectory.name}" stops it`;
   throw new CliError(`Error: ${what}: ${usageHint}`);
 }
 
@@ -390,7 +419,7 @@ async function printUnit(
   context: CommandContext,
   folder: RunDirectory,
   cwd: string,
-  stopMs: number,
+  stopTimeoutMs: number,
 ) {
   const { env } = context.terminal;
   const { name } = folder;
@@ -398,12 +427,12 @@ async function printUnit(
   const view = readRunView(folder);
   if (view !== null && view.keepers.length > 0 && !view.record?.unit) {
     const hint = `before you start the unit: doozer run --stop ${name}`;
-    context.note(`doozer: ${name} is running; stop it ${hint}`);
+    context.printNotice(`doozer: ${name} is running; stop it ${hint}`);
   }
-  const line = [process.execPath, ...removeUnitFlag(process.argv.slice(1))];
-  const text = formatUnit({ name, line, cwd, env, stopMs });
-  if (containsSecret({ env, line })) {
-    context.note(
+  const commandLine = [process.execPath, ...removeUnitFlag(process.argv.slice(1))];
+  const text = formatUnit({ name, commandLine, cwd, env, stopTimeoutMs });
+  if (containsSecret({ env, commandLine })) {
+    context.printNotice(
       'doozer: the unit contains a secret, and units are world-readable; use chmod 0600, or move DOOZER_URI to an EnvironmentFile= and headers to --check-header @FILE',
     );
   }
@@ -412,7 +441,7 @@ async function printUnit(
   if (missing.length > 0) {
     const hint =
       'write them to a file that only root can read, and reference it with EnvironmentFile=';
-    context.note(`doozer: the unit omits ${missing.join(', ')}; ${hint}`);
+    context.printNotice(`doozer: the unit omits ${missing.join(', ')}; ${hint}`);
   }
   await context.print(text, { name, unit: text });
   return status.done;
@@ -420,7 +449,7 @@ async function printUnit(
 
 function createStateDirectory(folder: RunDirectory): void {
   try {
-    folder.make();
+    folder.create();
   } catch (error) {
     // After an earlier run, most state files already have their space, so a full disk need not
     // prevent the start.
@@ -517,7 +546,7 @@ async function restartEverywhere(
 ): Promise<number> {
   const { stopMs } = parseStopTimes(context);
   const ids = await withTemporaryClient(context, (client) =>
-    restartAll(client, name, others, stopMs, context.note),
+    restartAll(client, name, others, stopMs, context.printNotice),
   );
   await context.print(`${name} was restarted\n`, { name, restarted: true, ids });
   return status.done;
@@ -525,14 +554,14 @@ async function restartEverywhere(
 
 async function list(context: CommandContext, state: string): Promise<number> {
   const runs = await import('../../agent/supervisor/index.ts');
-  const runDirectories = runs.runNames(state).map((name) => new runs.RunDirectory(state, name));
+  const runDirectories = runs.listRunNames(state).map((name) => new runs.RunDirectory(state, name));
   const others = runDirectories.filter((folder) => folder.belongsToOtherUser());
-  for (const { name } of others) context.note(`${name} belongs to another user`);
+  for (const { name } of others) context.printNotice(`${name} belongs to another user`);
   const views = runDirectories.flatMap((one) =>
     others.includes(one) ? [] : (runs.readRunView(one) ?? []),
   );
   if (views.length === 0)
-    context.note(`no runs on this machine (${state}); start one with: ${usageExample}`);
+    context.printNotice(`no runs on this machine (${state}); start one with: ${usageExample}`);
   else
     await context.print(formatTable(views.map((view) => [view.name, formatRunState(view)])), views);
   return status.done;
@@ -565,7 +594,7 @@ async function sendRunRequest(
     );
   }
   for (const { folder: data, problem } of isSaved ? (readRunView(folder)?.kept ?? []) : []) {
-    if (problem !== null) context.note(`NOT SAVED: ${data}: ${problem}`);
+    if (problem !== null) context.printNotice(`NOT SAVED: ${data}: ${problem}`);
   }
   const done = order === 'stop' ? 'is stopped' : 'was restarted';
   await context.print(`${name} ${done}\n`, {

@@ -32,8 +32,9 @@ export const services: Subcommand = {
     adminFlag,
     {
       name: 'weight',
-      value: 'number',
-      text: "the instance's share of requests, from 0 (none) to 1000; instances start at 100",
+      valuePlaceholder: 'number',
+      description:
+        "the instance's share of requests, from 0 (none) to 1000; instances start at 100",
     },
   ],
   summary: 'print services and their instances',
@@ -83,7 +84,7 @@ async function loadServices(
     const answer = await fetchGatewayTable(admin);
     if (answer === null) throw error;
     const age = answer.ageMs === null ? 'before it started' : `${formatElapsed(answer.ageMs)} ago`;
-    context.note(
+    context.printNotice(
       `doozer: the cluster does not respond (${error.message}); showing what the gateway at ${admin} cached ${age}`,
     );
     return answer.services;
@@ -96,7 +97,7 @@ async function readServices(client: Client, service: string | undefined): Promis
   const directory = service === undefined ? `${servicesDirectory}/*` : serviceDirectory(service);
   for await (const file of client.walk(`${directory}/*`)) files.push(file);
   applyServiceChange(table, { kind: 'all', files }, 0);
-  return new Map([...table.names()].sort().map((name) => [name, table.instances(name)]));
+  return new Map([...table.serviceNames()].sort().map((name) => [name, table.instances(name)]));
 }
 
 /** Fetches the gateway's service table, or returns `null` if that fails. */
@@ -174,7 +175,8 @@ async function setWeight(
 async function printAll(context: CommandContext, all: Services): Promise<number> {
   if (context.isJson) {
     for (const [service, instances] of all) await printJson(context, service, instances);
-  } else if (all.size === 0) context.note('there are no services; see "doozer help register"');
+  } else if (all.size === 0)
+    context.printNotice('there are no services; see "doozer help register"');
   else {
     const rows = [...all].map(([name, instances]) => serviceRow(name, instances));
     const problemRank = (row: readonly string[]): number => (row.at(-1) === '' ? 0 : 1);

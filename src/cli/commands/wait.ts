@@ -19,8 +19,8 @@ If the connected node fails, the command continues on another one.
 ${reconnectHelp}
 
 ${globAndRecordHelp}`,
-  run: async ({ connect, note, print, revision, terminal, timeoutMs }, [glob = '']) => {
-    warnIfRelative({ note }, glob);
+  run: async ({ connect, printNotice, print, revision, terminal, timeoutMs }, [glob = '']) => {
+    warnIfRelative({ printNotice }, glob);
     // The timeout includes connecting, because the user expects it to bound the whole command.
     const deadline = timeoutMs > 0 ? signalAfter(timeoutMs) : null;
     const signal = deadline ?? terminal.interrupted;
@@ -29,9 +29,9 @@ ${globAndRecordHelp}`,
       const client = await connect(signal);
       const from = revision ?? (await client.rev({ signal }));
       isWatched = true;
-      await warnIfDirectory({ note }, client, glob, signal);
+      await warnIfDirectory({ printNotice }, client, glob, signal);
       const wait = () => client.wait(glob, from, { signal });
-      const event = await withReachabilityReports({ client, note }, wait);
+      const event = await withReachabilityReports({ client, printNotice }, wait);
       await print(formatRecord(event), recordJson(event));
     } catch (error) {
       if (deadline?.aborted !== true) throw error;

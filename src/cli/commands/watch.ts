@@ -11,7 +11,7 @@ import { prefixFlag, revisionFlag } from '../arguments/shared-flags.ts';
 import { toText } from '../formats/format.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { formatRecord, globAndRecordHelp, recordJson } from '../output/records.ts';
-import { type Child, statusOfSignal } from '../process/child.ts';
+import { type ChildProgram, statusOfSignal } from '../process/child.ts';
 import type { TerminatingSignal } from '../process/signals.ts';
 import { reconnectHelp, withReachabilityReports } from '../reachable.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
@@ -22,16 +22,21 @@ const debounceMsMax = 3_600_000;
 export const watch: Subcommand = {
   name: 'watch',
   args: ['glob', '[program...]'],
-  hasProgram: true,
+  takesProgram: true,
   usage: '<glob> [-- <program> [args]]',
   flags: [
     revisionFlag,
     prefixFlag,
-    { name: 'initial', value: null, text: 'also run the program once at the start' },
+    {
+      name: 'initial',
+      valuePlaceholder: null,
+      description: 'also run the program once at the start',
+    },
     {
       name: 'debounce',
-      value: 'duration',
-      text: 'run the program once per burst of changes, when none has followed for this time',
+      valuePlaceholder: 'duration',
+      description:
+        'run the program once per burst of changes, when none has followed for this time',
     },
   ],
   summary: 'print changes as they happen, or run a program for each',
@@ -63,7 +68,7 @@ ${globAndRecordHelp}`,
     'doozer watch /config/nginx --initial --debounce 1s -- nginx -s reload',
   ],
   run: async (context, [given = '', separator, ...program]) => {
-    const { connect, flags, note, print, revision, terminal } = context;
+    const { connect, flags, printNotice, print, revision, terminal } = context;
     if (separator !== undefined && (separator !== '--' || program.length === 0)) {
       const line =
         'doozer: watch takes one glob, in quotes; to run a program, use: doozer watch GLOB -- PROGRAM';
@@ -73,7 +78,7 @@ ${globAndRecordHelp}`,
     const { debounceMs, isInitial } = parseProgramFlags(flags, hasProgram);
     const isPrefix = isFlagOn(flags, 'prefix');
     const glob = isPrefix ? `${parsePrefixArgument(given)}**` : given;
-    warnIfRelative({ note }, glob);
+    warnIfRelative({ printNotice }, glob);
     const client = await connect();
     const signal = terminal.interrupted;
     // The change at the current revision has already happened. Only the plain form repeats it.
@@ -81,7 +86,7 @@ ${globAndRecordHelp}`,
     if (!hasProgram) await warnIfDirectory(context, client, glob, signal);
     let last: number | null = null;
     try {
-      return await withReachabilityReports({ client, note }, async () => {
+      return await withReachabilityReports({ client, printNotice }, async () => {
         if (!hasProgram) {
           for await (const event of client.watch(glob, { from, signal })) {
             await print(formatRecord(event), recordJson(event));
@@ -108,7 +113,7 @@ ${globAndRecordHelp}`,
       if (last !== null && error instanceof ClusterError && error.code === 'ERR_COMPACTED') {
         const oldest = oldestRevision(error);
         const left = oldest === null ? '' : `; the oldest available revision is ${oldest}`;
-        note(`doozer: changes after revision ${last} have been compacted${left}`);
+        printNotice(`doozer: changes after revision ${last} have been compacted${left}`);
       }
       throw error;
     }
@@ -161,7 +166,7 @@ type InitialRun = { readonly kind: 'initial'; readonly revision: number };
  * an exit status if a signal arrived meanwhile.
  */
 async function runForChange(
-  { bootUri, note, terminal, uri }: CommandContext,
+  { bootUri, printNotice, terminal, uri }: CommandContext,
   program: readonly string[],
   cause: Change | InitialRun,
 ): Promise<number | null> {
@@ -178,22 +183,22 @@ async function runForChange(
     DOOZER_WATCH_VALUE: (hasValue ? toText(cause.body) : null) ?? undefined,
   };
   const received: TerminatingSignal[] = [];
-  let child: Child | null = null;
+  let child: ChildProgram | null = null;
   const forward = (): void => {
     const [first, second] = received;
-    if (first !== undefined) child?.signal(second === undefined ? first : 'SIGKILL');
+    if (first !== undefined) child?.sendSignal(second === undefined ? first : 'SIGKILL');
   };
   const release = terminal.takeSignals((signal) => {
     received.push(signal);
     forward();
   });
   try {
-    child = await terminal.start(program, env);
+    child = await terminal.startProgram(program, env);
     forward();
-    const exit = await child.ended;
+    const exit = await child.exitStatus;
     if (received[0] !== undefined) return statusOfSignal(received[0]);
     if (exit !== 0)
-      note(
+      printNotice(
         `doozer: warning: ${program[0]} exited with status ${exit} for ${path ?? 'the initial run'} at revision ${revision}`,
       );
     return null;

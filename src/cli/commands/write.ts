@@ -46,7 +46,7 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
 
 /** Writes standard input to the file at `path`. */
 async function write(
-  { connect, flags, note, print, terminal }: CommandContext,
+  { connect, flags, printNotice, print, terminal }: CommandContext,
   path: string,
   guard: number,
 ): Promise<undefined> {
@@ -56,7 +56,7 @@ async function write(
   const lease = getNumberFlag(flags, 'lease');
   const warning = body.length === 0 ? await checkEmptyBody(client, path, guard) : null;
   const revision = await client.set(path, body, guard, lease === null ? {} : { lease });
-  if (warning !== null) note(warning);
+  if (warning !== null) printNotice(warning);
   await print(`${revision}\n`, { path, revision });
 }
 
@@ -93,7 +93,11 @@ export const del: Subcommand = {
   args: ['path', '[rev]'],
   usage: '<path> <rev>',
   flags: [
-    { name: 'recursive', value: null, text: 'also delete everything below the path' },
+    {
+      name: 'recursive',
+      valuePlaceholder: null,
+      description: 'also delete everything below the path',
+    },
     prefixFlag,
     yesFlag,
   ],

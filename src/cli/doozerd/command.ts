@@ -19,18 +19,22 @@ export type CommandSpec = {
   readonly description: string;
   readonly flags: readonly Flag[];
   /** The settings of the node that the command uses, besides the data directory. */
-  readonly settings: readonly string[];
+  readonly settingNames: readonly string[];
 };
 
-export type CommandLine = {
-  readonly directory: string;
+export type DoozerdCommandLine = {
+  readonly dataDirectory: string;
   readonly flags: ParsedFlags;
   readonly settings: Settings;
 };
 
 /** The flags that all commands have. */
 export const commandFlags: readonly Flag[] = [
-  { name: 'data-dir', value: 'dir', text: 'the data directory, instead of the argument DIR' },
+  {
+    name: 'data-dir',
+    valuePlaceholder: 'dir',
+    description: 'the data directory, instead of the argument DIR',
+  },
   configFlag,
   helpFlag,
 ];
@@ -39,7 +43,7 @@ export const commandFlags: readonly Flag[] = [
 export const recoverySettings = ['backup', 'backup-key', 'secret', 'tls-ca', 'tls-cert', 'tls-key'];
 
 export const recoveryFlags: readonly Flag[] = [
-  { name: 'backup-key', value: 'file', text: 'the key that encrypts the backup' },
+  { name: 'backup-key', valuePlaceholder: 'file', description: 'the key that encrypts the backup' },
   ...settingSpecs.filter(({ name }) => name === 'secret-file'),
   ...commandFlags,
 ];
@@ -52,22 +56,22 @@ export async function parseCommand(
   spec: CommandSpec,
   words: readonly string[],
   terminal: Terminal,
-): Promise<CommandLine | null> {
+): Promise<DoozerdCommandLine | null> {
   const flags = parseGnuFlags(words, spec.flags, 'anywhere');
   if (flags.kind === 'bad') throw commandUsageError(spec, flags.reason);
   if (isFlagOn(flags, 'help')) {
     await terminal.write(formatHelp(spec.usage, spec.description, spec.flags));
     return null;
   }
-  const settings = await loadSettings(flags, terminal, ['data-dir', ...spec.settings]);
-  const [argument, more] = flags.rest;
+  const settings = await loadSettings(flags, terminal, ['data-dir', ...spec.settingNames]);
+  const [argument, more] = flags.positionals;
   const extra = settings.get('data-dir')?.source === 'flag' ? argument : more;
   if (extra !== undefined) throw commandUsageError(spec, `unexpected argument "${extra}"`);
   const configured = settingValue(settings, 'data-dir');
-  const directory = argument ?? (configured === 'none' ? null : configured);
-  if (!directory) throw commandUsageError(spec, 'a directory is required');
+  const dataDirectory = argument ?? (configured === 'none' ? null : configured);
+  if (!dataDirectory) throw commandUsageError(spec, 'a directory is required');
   if (argument === undefined) checkDataDirectory(settings);
-  return { directory, flags, settings };
+  return { dataDirectory, flags, settings };
 }
 
 /** The client's TLS variables take precedence over the node's own certificate. */

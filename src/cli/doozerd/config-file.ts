@@ -7,9 +7,9 @@ import {
   printParseErrorCode,
 } from 'jsonc-parser';
 import { isAlias, isMap, isScalar, isSeq, parseDocument } from 'yaml';
-import { isTooDeep, tooDeep } from '../../base/index.ts';
+import { isTooDeep, jsonTooDeepMessage } from '../../base/index.ts';
 
-type Entry = {
+type ConfigEntry = {
   readonly key: string;
   readonly line: number;
   /** `null` if the value is missing, and `undefined` if it is nested. */
@@ -17,7 +17,7 @@ type Entry = {
 };
 
 export type ParsedConfig =
-  | { readonly kind: 'entries'; readonly entries: readonly Entry[] }
+  | { readonly kind: 'entries'; readonly entries: readonly ConfigEntry[] }
   | { readonly kind: 'invalid'; readonly line: number; readonly reason: string };
 
 /** A reason never quotes the file, which may contain secrets. */
@@ -30,11 +30,11 @@ export function parseConfigFile(text: string, format: 'json' | 'yaml'): ParsedCo
 
 const invalid = (line: number, reason: string): ParsedConfig => ({ kind: 'invalid', line, reason });
 
-const toList = (items: readonly Entry['value'][]): Entry['value'] =>
+const toList = (items: readonly ConfigEntry['value'][]): ConfigEntry['value'] =>
   items.every((item) => typeof item === 'string') ? items : undefined;
 
 function parseJson(text: string, lineAt: (offset: number) => number): ParsedConfig {
-  if (isTooDeep(text)) return invalid(1, tooDeep);
+  if (isTooDeep(text)) return invalid(1, jsonTooDeepMessage);
   const errors: ParseError[] = [];
   const root = parseTree(text, errors, { allowTrailingComma: true });
   const [error] = errors;
@@ -45,7 +45,7 @@ function parseJson(text: string, lineAt: (offset: number) => number): ParsedConf
     return invalid(lineAt(error.offset), `invalid JSON: ${cause}${hint}`);
   }
   if (root?.type !== 'object') return invalid(1, 'expected an object, such as {"cluster": "prod"}');
-  const toValue = (node: JsonNode | undefined): Entry['value'] => {
+  const toValue = (node: JsonNode | undefined): ConfigEntry['value'] => {
     if (node === undefined || node.type === 'null') return null;
     if (node.type === 'object') return undefined;
     if (node.type === 'array') return toList((node.children ?? []).map(toValue));
@@ -80,7 +80,7 @@ function parseYaml(text: string, lineAt: (offset: number) => number): ParsedConf
   if (root === null) return { kind: 'entries', entries: [] };
   if (!isMap(root))
     return invalid(lineAt(root.range[0]), 'expected lines of the form "key: value"');
-  const toScalar = (given: unknown): Entry['value'] => {
+  const toScalar = (given: unknown): ConfigEntry['value'] => {
     const node = isAlias(given) ? given.resolve(document) : given;
     if (node === null || node === undefined) return null;
     if (!isScalar(node)) return undefined;

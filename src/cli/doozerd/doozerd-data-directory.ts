@@ -1,5 +1,5 @@
 // `doozerd check` and `doozerd new-epoch`, which operate on the data directory of a stopped node.
-import { ClusterError, formatByteSize, formatEpoch, lineForShell } from '../../base/index.ts';
+import { ClusterError, formatByteSize, formatEpoch, formatShellCommand } from '../../base/index.ts';
 import type { DataDirReport, EpochPlan, MemberProbe } from '../../server/daemon/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { describeHeldSpaces } from '../held-keys.ts';
@@ -7,9 +7,9 @@ import { CliError } from '../output/cli-error.ts';
 import { withProgress } from '../output/progress.ts';
 import type { Terminal } from '../terminal.ts';
 import {
-  type CommandLine,
   type CommandSpec,
   commandFlags,
+  type DoozerdCommandLine,
   parseCommand,
   probeCredentials,
   recoveryFlags,
@@ -27,8 +27,8 @@ export const checkCommand: CommandSpec = {
   name: 'check',
   usage: 'check [--json] DIR',
   description: 'Reports the contents of a data directory and any damage, without changing it.',
-  flags: [{ name: 'json', value: null, text: 'print JSON' }, ...commandFlags],
-  settings: [],
+  flags: [{ name: 'json', valuePlaceholder: null, description: 'print JSON' }, ...commandFlags],
+  settingNames: [],
 };
 
 export const newEpochCommand: CommandSpec = {
@@ -36,11 +36,19 @@ export const newEpochCommand: CommandSpec = {
   usage: 'new-epoch [--yes] [--backup STORE [--backup-key FILE]] DIR',
   description: 'Makes a stopped node the only voter of a new epoch of its cluster.',
   flags: [
-    { name: 'yes', value: null, text: 'start the new epoch instead of only showing the plan' },
-    { name: 'backup', value: 'store', text: 'the backup store of the cluster, if it has one' },
+    {
+      name: 'yes',
+      valuePlaceholder: null,
+      description: 'start the new epoch instead of only showing the plan',
+    },
+    {
+      name: 'backup',
+      valuePlaceholder: 'store',
+      description: 'the backup store of the cluster, if it has one',
+    },
     ...recoveryFlags,
   ],
-  settings: recoverySettings,
+  settingNames: recoverySettings,
 };
 
 export const dataDirectoryCommands: ReadonlySet<string> = new Set(['check', 'new-epoch']);
@@ -56,14 +64,14 @@ export async function runDataDirectoryCommand(
     throw error instanceof CliError ? new CliError(error.message, checkStatus.unusable) : error;
   });
   if (line === null) return 0;
-  const { directory } = line;
+  const { dataDirectory } = line;
   try {
-    if (name === 'check') return await check(directory, isFlagOn(line.flags, 'json'), terminal);
+    if (name === 'check') return await check(dataDirectory, isFlagOn(line.flags, 'json'), terminal);
     await startNewEpoch(line, terminal);
     return 0;
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    const what = error.code === 'ERR_LOCKED' ? `a node is running on "${directory}": ` : '';
+    const what = error.code === 'ERR_LOCKED' ? `a node is running on "${dataDirectory}": ` : '';
     terminal.printError(`doozerd: ${what}${error.message}`);
     return checkStatus.unusable;
   }
@@ -83,28 +91,28 @@ async function check(directory: string, isJson: boolean, terminal: Terminal): Pr
 }
 
 async function startNewEpoch(
-  { directory, flags, settings }: CommandLine,
+  { dataDirectory, flags, settings }: DoozerdCommandLine,
   terminal: Terminal,
 ): Promise<void> {
   const [url, keyFile] = [settingValue(settings, 'backup'), settingValue(settings, 'backup-key')];
   if (url === null && keyFile !== null)
     throw new CliError('doozerd: --backup-key needs --backup', checkStatus.unusable);
   const { newEpoch } = await import('../../server/daemon/index.ts');
-  const isSure = isFlagOn(flags, 'yes');
-  const { plan, others } = await newEpoch(directory, {
-    isSure,
+  const isConfirmed = isFlagOn(flags, 'yes');
+  const { plan, otherMembers } = await newEpoch(dataDirectory, {
+    isConfirmed,
     ...probeCredentials(settings, terminal),
     backup: url === null ? null : { url, keyFile },
   });
   const repeated = flags.given.flatMap(([name, value]) =>
     ['yes', 'help', 'data-dir'].includes(name) ? [] : [`--${name}`, value],
   );
-  const command = lineForShell(['doozerd', 'new-epoch', '--yes', ...repeated, directory]);
-  const isRefused = others.some(({ answers }) => answers !== null);
-  const last = isSure
+  const command = formatShellCommand(['doozerd', 'new-epoch', '--yes', ...repeated, dataDirectory]);
+  const isRefused = otherMembers.some(({ responderDescription }) => responderDescription !== null);
+  const last = isConfirmed
     ? `this node is now the only voter; start it as before, and the others with empty data directories and --seed or --join`
     : `no epoch was started; ${isRefused ? 'stop the members that respond, then ' : ''}run "${command}" to start it, which cannot be undone`;
-  await terminal.write(`${formatLines([...planLines(plan, others), ['', last]])}`);
+  await terminal.write(`${formatLines([...planLines(plan, otherMembers), ['', last]])}`);
 }
 
 type ReportLine = readonly [kind: string, text: string];
@@ -121,9 +129,9 @@ function planLines(plan: EpochPlan, others: readonly MemberProbe[]): ReportLine[
     ['voters', voters],
     ['holds', describeRetainedWrites(plan)],
     ...others.map(
-      ({ nodeId: id, address, answers }): ReportLine => [
+      ({ nodeId: id, address, responderDescription }): ReportLine => [
         'other',
-        `${id} at ${address}: ${answers === null ? 'does not answer' : `ANSWERS: ${answers}`}`,
+        `${id} at ${address}: ${responderDescription === null ? 'does not answer' : `ANSWERS: ${responderDescription}`}`,
       ],
     ),
     ['becomes', `epoch ${formatEpoch(to)}, revision ${plan.revisionAfter}, one voter`],

@@ -11,7 +11,10 @@ export const doozerdExamples = `  doozerd
 
 const secretVariables = settingSpecs
   .filter(({ secret }) => secret === 'whole')
-  .map(({ name, text, variable }) => `  ${variableName(name).padEnd(30)}${text}; also ${variable}`);
+  .map(
+    ({ name, description, variable }) =>
+      `  ${variableName(name).padEnd(30)}${description}; also ${variable}`,
+  );
 
 const oldNames = settingSpecs.flatMap(({ aliases: [old = ''] = [], name }) =>
   old.length > 1 ? [`  ${`--${old}`.padEnd(14)}--${name}`] : [],

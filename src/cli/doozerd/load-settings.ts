@@ -8,7 +8,13 @@ import { readEnvVariable } from '../arguments/variables.ts';
 import type { Terminal } from '../terminal.ts';
 import { nearestSetting, settingSpecs, variableName, variablePrefix } from './names.ts';
 import { resolveSetting } from './resolve-setting.ts';
-import { badUsage, describeSetting, rejected, type Setting, type Settings } from './setting.ts';
+import {
+  badUsageError,
+  describeSetting,
+  type Setting,
+  type Settings,
+  unusableOptionError,
+} from './setting.ts';
 
 type Environment = Terminal['env'];
 
@@ -40,7 +46,10 @@ export async function loadSettings(
   ];
   const settings = new Map<string, Setting>();
   let isBackupOff = false;
-  for (const spec of [...settingSpecs, { name: 'fill', value: 'time', secret: undefined }]) {
+  for (const spec of [
+    ...settingSpecs,
+    { name: 'fill', valuePlaceholder: 'time', secret: undefined },
+  ]) {
     const { name, secret } = spec;
     // `readSecret` reads the file of a secret.
     if (only?.includes(name) === false || name.endsWith('-file')) continue;
@@ -113,7 +122,7 @@ function reportUnknownVariables(
     const near = nearestSetting(name.slice(variablePrefix.length));
     const hint = near === null ? '' : `; did you mean ${variableName(near)}?`;
     if (isOpen && (near === 'secret' || near === 'secret-file'))
-      throw badUsage(`unknown variable ${name}, and no secret is set${hint}`);
+      throw badUsageError(`unknown variable ${name}, and no secret is set${hint}`);
     terminal.printError(`doozerd: warning: ignoring the unknown variable ${name}${hint}`);
   }
 }
@@ -140,7 +149,7 @@ async function fromFile(file: string): Promise<Settings> {
   // Imported lazily, because the parsers would slow down every start.
   const { parseConfigFile } = await import('./config-file.ts');
   const parsed = parseConfigFile(text, /\.jsonc?$/i.test(file) ? 'json' : 'yaml');
-  const fail = (line: number, reason: string) => badUsage(`${file}, line ${line}: ${reason}`);
+  const fail = (line: number, reason: string) => badUsageError(`${file}, line ${line}: ${reason}`);
   if (parsed.kind === 'invalid') throw fail(parsed.line, parsed.reason);
   const settings = new Map<string, Setting>();
   for (const { key, line, value } of parsed.entries) {
@@ -175,12 +184,17 @@ async function readSecret(
   if (file === undefined) return direct;
   const label = describeSetting(file);
   if (direct !== undefined)
-    throw rejected(`${describeSetting(direct)} cannot be combined with ${label}: remove one`);
-  const path = resolveSetting({ name, value: 'file' }, file, terminal)?.values.at(-1) ?? '';
+    throw unusableOptionError(
+      `${describeSetting(direct)} cannot be combined with ${label}: remove one`,
+    );
+  const path =
+    resolveSetting({ name, valuePlaceholder: 'file' }, file, terminal)?.values.at(-1) ?? '';
   const secret = (await readText(path, `the file of ${label}`)).trim();
   if (secret !== '' && !secret.includes('\n')) return { ...file, values: [secret] };
   const problem = secret === '' ? 'is empty' : 'has several lines';
-  throw rejected(`${label}: "${path}" ${problem}; it must contain the value on one line`);
+  throw unusableOptionError(
+    `${label}: "${path}" ${problem}; it must contain the value on one line`,
+  );
 }
 
 async function readText(path: string, what: string): Promise<string> {
@@ -189,11 +203,11 @@ async function readText(path: string, what: string): Promise<string> {
   try {
     bytes = await buffer(createReadStream(path, { end: max }));
   } catch (error) {
-    throw rejected(`cannot read ${what}, "${path}": ${(error as Error).message}`);
+    throw unusableOptionError(`cannot read ${what}, "${path}": ${(error as Error).message}`);
   }
   if (bytes.length > max)
-    throw rejected(`${what}, "${path}", is larger than ${formatByteSize(max)}`);
+    throw unusableOptionError(`${what}, "${path}", is larger than ${formatByteSize(max)}`);
   const decoded = decodeTextFile(bytes);
   if (decoded.kind === 'text') return decoded.text;
-  throw badUsage(`${path}, line ${decoded.line}: ${decoded.reason}`);
+  throw badUsageError(`${path}, line ${decoded.line}: ${decoded.reason}`);
 }

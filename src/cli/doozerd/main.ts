@@ -7,7 +7,7 @@ import { parseGnuFlags } from '../arguments/parse.ts';
 import { suggestName } from '../arguments/suggest-name.ts';
 import { CliError } from '../output/cli-error.ts';
 import { oneLine } from '../output/errors.ts';
-import { escaping } from '../output/escaping.ts';
+import { withEscapedOutput } from '../output/escaping.ts';
 import { ignoreDebugSignal } from '../process/debug-signal.ts';
 import { hideSecrets, nameProcess } from '../process/process-name.ts';
 import { noSignals } from '../process/signals.ts';
@@ -21,7 +21,7 @@ import { doozerdFlagTable, settingSpecs, variableName } from './names.ts';
 import { daemonOptions } from './options.ts';
 import { formatSettings } from './print-config.ts';
 import { runRestore } from './restore.ts';
-import { badUsage } from './setting.ts';
+import { badUsageError } from './setting.ts';
 
 /**
  * Runs `doozerd` with the given arguments until it is stopped. Calls `onStarted` when the node has
@@ -53,7 +53,7 @@ export async function doozerd(
   raw: Terminal,
   run: (options: DaemonOptions) => Promise<void>,
 ): Promise<number> {
-  const terminal = escaping(raw);
+  const terminal = withEscapedOutput(raw);
   try {
     // `doozerd copier` is an internal command: a node starts it to write the backup.
     if (argv[0] === 'copier') {
@@ -65,7 +65,8 @@ export async function doozerd(
     if (dataDirectoryCommands.has(argv[0] ?? ''))
       return await runDataDirectoryCommand(argv, terminal);
     const flags = parseGnuFlags(argv, doozerdFlagTable, 'leading');
-    if (flags.kind === 'bad') throw badUsage(explainSecretFlag(flags.unknown) ?? flags.reason);
+    if (flags.kind === 'bad')
+      throw badUsageError(explainSecretFlag(flags.unknownName) ?? flags.reason);
     if (isFlagOn(flags, 'help')) {
       await terminal.write(doozerdUsage());
       return 0;
@@ -74,11 +75,11 @@ export async function doozerd(
       await terminal.write(`doozerd ${releaseVersion()}\n`);
       return 0;
     }
-    const [stray] = flags.rest;
+    const [stray] = flags.positionals;
     if (stray !== undefined) {
       const near = suggestName(stray, [...dataDirectoryCommands, 'restore']);
       const hint = near === null ? '' : `: did you mean "doozerd ${near}"?`;
-      throw badUsage(`unexpected argument "${stray}"${hint}`);
+      throw badUsageError(`unexpected argument "${stray}"${hint}`);
     }
     const settings = await loadSettings(flags, terminal);
     const options = daemonOptions(settings, releaseVersion());
@@ -107,13 +108,13 @@ async function runDaemon(options: DaemonOptions, onStarted: () => void): Promise
   // Imported lazily, so that help and usage errors print immediately.
   const { startDaemon, tuneGarbageCollection } = await import('../../server/daemon/index.ts');
   const signals = new DaemonSignals(options.tls !== null);
-  const logForm = process.stderr.isTTY ? 'pretty' : 'json';
-  const daemon = await startDaemon({ ...options, logForm });
-  signals.stopWith(daemon);
+  const logFormat = process.stderr.isTTY ? 'pretty' : 'json';
+  const daemon = await startDaemon({ ...options, logFormat });
+  signals.attachDaemon(daemon);
   onStarted();
   // This comes last, because V8 rejects a code cache that was saved with other flags.
   tuneGarbageCollection();
-  await daemon.done;
+  await daemon.stopped;
 }
 
 /**
@@ -123,7 +124,7 @@ async function runDaemon(options: DaemonOptions, onStarted: () => void): Promise
  */
 class DaemonSignals {
   #daemon: Daemon | null = null;
-  #stopping = false;
+  #isStopping = false;
   /** Toggled by each SIGUSR2 that arrives before the node has started. */
   #isDebugRequested = false;
 
@@ -136,9 +137,9 @@ class DaemonSignals {
       for (const fd of terminals) if (!isatty(fd)) closeSync(fd);
     });
     process.on('SIGHUP', () => {
-      if (hasCertificates) this.#daemon?.reload();
+      if (hasCertificates) this.#daemon?.reloadCertificates();
       // A closing terminal may send SIGHUP twice.
-      else if (terminals.length > 0 && !this.#stopping) this.#received(129);
+      else if (terminals.length > 0 && !this.#isStopping) this.#onStopSignal(129);
     });
     process.on('SIGUSR2', () => {
       this.#isDebugRequested = !this.#isDebugRequested;
@@ -147,11 +148,11 @@ class DaemonSignals {
       ['SIGTERM', 15],
       ['SIGINT', 2],
     ] as const) {
-      process.on(name, () => this.#received(128 + number));
+      process.on(name, () => this.#onStopSignal(128 + number));
     }
   }
 
-  stopWith(daemon: Daemon): void {
+  attachDaemon(daemon: Daemon): void {
     this.#daemon = daemon;
     const normalLevel = daemon.logLevel() === 'debug' ? 'info' : daemon.logLevel();
     const toggleDebug = (): void => {
@@ -161,9 +162,9 @@ class DaemonSignals {
     process.on('SIGUSR2', toggleDebug);
   }
 
-  #received(immediateStatus: number): void {
-    if (this.#daemon === null || this.#stopping) process.exit(immediateStatus);
-    this.#stopping = true;
+  #onStopSignal(immediateStatus: number): void {
+    if (this.#daemon === null || this.#isStopping) process.exit(immediateStatus);
+    this.#isStopping = true;
     const shutdownTimer = setTimeout(() => {
       const words = `shutdown did not finish within ${limits.stopMs / 1000} s; exiting immediately, which is safe`;
       process.stderr.write(`doozerd: ${words}\n`);

@@ -10,7 +10,13 @@ import {
   settingSpecs,
   variableName,
 } from './names.ts';
-import { badUsage, describeSetting, type Setting, type Settings, settingValue } from './setting.ts';
+import {
+  badUsageError,
+  describeSetting,
+  type Setting,
+  type Settings,
+  settingValue,
+} from './setting.ts';
 
 /** `${NAME}`, `$NAME`, `$(NAME)`, `%NAME%` and `{{ name }}`, as shells and templates write them. */
 const placeholder =
@@ -31,21 +37,28 @@ export function reportMistakes(
   ];
   for (const mistake of mistakes) {
     if (mistake === null) continue;
-    if (dataDirectory === null || !existsSync(join(dataDirectory, 'node'))) throw badUsage(mistake);
+    if (dataDirectory === null || !existsSync(join(dataDirectory, 'node')))
+      throw badUsageError(mistake);
     printError(`doozerd: warning: ${mistake}`);
   }
 }
 
 /** Keeps a command such as `restore` from creating a directory whose name is a mistake. */
 export function checkDataDirectory(settings: Settings): void {
-  const mistake = findLiteral({ name: 'data-dir', value: 'dir' }, settings.get('data-dir'));
+  const mistake = findLiteral(
+    { name: 'data-dir', valuePlaceholder: 'dir' },
+    settings.get('data-dir'),
+  );
   if (mistake !== null && !existsSync(settingValue(settings, 'data-dir') ?? ''))
-    throw badUsage(mistake);
+    throw badUsageError(mistake);
 }
 
 /** The message never quotes a value, which may be a secret. */
-function findLiteral(spec: Omit<SettingSpec, 'text'>, setting: Setting | undefined): string | null {
-  const isSwitch = spec.value === null && spec.secret === undefined;
+function findLiteral(
+  spec: Omit<SettingSpec, 'description'>,
+  setting: Setting | undefined,
+): string | null {
+  const isSwitch = spec.valuePlaceholder === null && spec.secret === undefined;
   if (setting === undefined || isSwitch) return null;
   // A secret that was read from a file is exempt, so that any text can be a secret.
   if (/[-_]file$/i.test(setting.name)) return null;

@@ -47,28 +47,42 @@ function formatDefault(spec: OptionSpec): string | undefined {
 
 export const settingSpecs: readonly SettingSpec[] = optionEntries.flatMap(
   ([, spec]): SettingSpec[] => {
-    const { aliases = [], flag: name, help: text, placeholder = null, secret, variable } = spec;
-    if (text === undefined) return [];
+    const {
+      aliases = [],
+      flag: name,
+      help: description,
+      placeholder = null,
+      secret,
+      variable,
+    } = spec;
+    if (description === undefined) return [];
     const own = {
       name,
       aliases,
-      value: placeholder,
-      text,
-      byDefault: formatDefault(spec),
+      valuePlaceholder: placeholder,
+      description,
+      shownDefault: formatDefault(spec),
       isList: spec.type === 'list',
     };
     if (secret === undefined) return [own];
     const contents =
-      secret === 'whole' ? text : `the value of --${name}, which may include a secret`;
+      secret === 'whole' ? description : `the value of --${name}, which may include a secret`;
     return [
       { ...own, secret, ...(variable !== undefined && { variable }) },
-      { name: `${name}-file`, value: 'file', text: `a file that contains ${contents}` },
+      {
+        name: `${name}-file`,
+        valuePlaceholder: 'file',
+        description: `a file that contains ${contents}`,
+      },
     ];
   },
 );
 
 /** Returns true if `text`, as the value of this setting, is a path. */
-export const isPathSetting = ({ value: kind }: Pick<SettingSpec, 'value'>, text: string): boolean =>
+export const isPathSetting = (
+  { valuePlaceholder: kind }: Pick<SettingSpec, 'valuePlaceholder'>,
+  text: string,
+): boolean =>
   kind === 'file' ||
   (kind === 'dir' && text !== 'none') ||
   (kind === 'store' && !/^[a-z][a-z0-9+.-]+:/i.test(text));
@@ -96,26 +110,30 @@ export function nearestSetting(text: string): string | null {
 
 export const configFlag: Flag = {
   name: 'config',
-  value: 'file',
-  text: 'read options from this YAML or JSON file',
+  valuePlaceholder: 'file',
+  description: 'read options from this YAML or JSON file',
 };
 
 export const helpFlag: Flag = {
   name: 'help',
   aliases: ['h'],
-  value: null,
-  text: 'print this help',
+  valuePlaceholder: null,
+  description: 'print this help',
 };
 
 export const doozerdFlagTable: readonly Flag[] = [
   configFlag,
   {
     name: 'print-config',
-    value: null,
-    text: 'validate the options, print each value and its source, and exit',
+    valuePlaceholder: null,
+    description: 'validate the options, print each value and its source, and exit',
   },
   ...settingSpecs.filter(({ secret }) => secret !== 'whole'),
-  { name: 'fill', value: 'time', text: 'accepted for compatibility; has no effect' },
-  { name: 'version', aliases: ['v'], value: null, text: 'print the version' },
+  {
+    name: 'fill',
+    valuePlaceholder: 'time',
+    description: 'accepted for compatibility; has no effect',
+  },
+  { name: 'version', aliases: ['v'], valuePlaceholder: null, description: 'print the version' },
   helpFlag,
 ];

@@ -1,9 +1,9 @@
 // Parses the settings of `doozerd`. The rules that it shares with `startNode` are in daemon/config.
 import { parseByteSize } from '../../base/index.ts';
 import {
-  type FrontEnd,
   type NumberSpec,
   nodeOptions,
+  type OptionFrontEnd,
   type OptionName,
   type OptionSpec,
   type OptionValues,
@@ -11,10 +11,16 @@ import {
   resolveConfig,
 } from '../../server/daemon/config/index.ts';
 import type { DaemonOptions } from '../../server/daemon/index.ts';
-import { parseSpan } from '../arguments/durations.ts';
+import { parseLongDuration } from '../arguments/durations.ts';
 import { parseGoBoolean } from '../arguments/flags.ts';
 import { formatFlagNumber, variableName } from './names.ts';
-import { badUsage, describeSetting, rejected, type Setting, type Settings } from './setting.ts';
+import {
+  badUsageError,
+  describeSetting,
+  type Setting,
+  type Settings,
+  unusableOptionError,
+} from './setting.ts';
 
 const wholeNumber = /^[+-]?[0-9]+$/;
 
@@ -33,7 +39,7 @@ export function daemonOptions(settings: Settings, version: string): DaemonOption
     web === undefined || (web.source !== 'flag' && parseSwitch(lastValue(web)) === true);
   return {
     ...config,
-    ...(isDefaultWeb && { web: 'default', webExplicit: false }),
+    ...(isDefaultWeb && { web: 'default', isWebAddressExplicit: false }),
     ...(!settings.has('data-dir') && {
       dataDirectory: defaultDataDirectory(config.clusterName, config.listen),
     }),
@@ -51,13 +57,13 @@ function defaultDataDirectory(clusterName: string, listen: string): string {
 const lastValue = ({ values }: Setting): string => values.at(-1) ?? '';
 
 const badValue = (setting: Setting, expected: string): Error =>
-  badUsage(
+  badUsageError(
     `invalid value "${lastValue(setting)}" for ${describeSetting(setting)}: expected ${expected}`,
   );
 
-function createFrontEnd(settings: Settings): FrontEnd {
+function createFrontEnd(settings: Settings): OptionFrontEnd {
   const usesOldVariables = [...settings.values()].some(({ source }) => source === 'old-variable');
-  const label = (name: OptionName): string => {
+  const formatOptionName = (name: OptionName): string => {
     const { flag, secret, variable = '' }: OptionSpec = nodeOptions[name];
     const setting = settings.get(flag);
     if (setting !== undefined) return describeSetting(setting);
@@ -66,18 +72,18 @@ function createFrontEnd(settings: Settings): FrontEnd {
   };
   return {
     isCommandLine: true,
-    label,
+    formatOptionName,
     formatNumber: formatFlagNumber,
-    invalid: (name, value, expected) => {
+    createInvalidValueError: (name, value, expected) => {
       const setting = settings.get(nodeOptions[name].flag);
       if (setting !== undefined && name === 'logLevel') return badValue(setting, expected);
       const text = typeof value === 'number' ? setting?.values.at(-1) : `"${value}"`;
       const place = setting?.place === undefined ? '' : `${setting.place}: `;
-      return rejected(
-        `${place}${setting?.name ?? label(name)} ${text}: must be ${expected}${hints[name] ?? ''}`,
+      return unusableOptionError(
+        `${place}${setting?.name ?? formatOptionName(name)} ${text}: must be ${expected}${hints[name] ?? ''}`,
       );
     },
-    error: (_kind, message) => rejected(message),
+    createError: (_kind, message) => unusableOptionError(message),
   };
 }
 
@@ -157,7 +163,7 @@ function parseNumber(
 }
 
 function parseHistoryMs(setting: Setting): number {
-  const ms = parseSpan(lastValue(setting));
+  const ms = parseLongDuration(lastValue(setting));
   if (ms !== null) return Math.round(ms / 1000) * 1000;
   throw badValue(setting, 'a duration such as 12h or 7d, or a whole number of revisions');
 }
@@ -167,7 +173,7 @@ function parseRetention(setting: Setting): number[] {
   const times = lastValue(setting)
     .split(',')
     .map((time) =>
-      parseSpan(
+      parseLongDuration(
         time
           .trim()
           .toLowerCase()
@@ -182,7 +188,7 @@ function parseRetention(setting: Setting): number[] {
 function parseIntervalMs(setting: Setting): number {
   const text = lastValue(setting);
   const isNumber = /^[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)(e[+-]?[0-9]+)?$/i.test(text);
-  const ms = isNumber ? Number(text) * 1000 : parseSpan(text);
+  const ms = isNumber ? Number(text) * 1000 : parseLongDuration(text);
   if (ms !== null) return ms;
   throw badValue(setting, 'a number of seconds, or a duration such as 5m');
 }
@@ -200,7 +206,7 @@ function checkFill(setting: Setting | undefined): void {
   const ms = parseIntervalMs(setting);
   const max = nodeOptions.pulseMs.flagMax;
   if (ms >= 0 && ms <= max) return;
-  throw rejected(
+  throw unusableOptionError(
     `--fill ${lastValue(setting)}: must be from 0 to ${formatFlagNumber(max, 'duration')}`,
   );
 }

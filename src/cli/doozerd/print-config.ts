@@ -28,10 +28,10 @@ export function formatSettings(settings: Settings, options: DaemonOptions): stri
     // The whole URI is masked, because its secret can be spelt in several ways.
     'boot-uri': options.bootUri === null ? '(not set)' : '***',
   };
-  const formatValue = ({ byDefault, isList, name, secret }: SettingSpec): string => {
+  const formatValue = ({ shownDefault, isList, name, secret }: SettingSpec): string => {
     const values = settings.get(name)?.values;
     const given = secret ? values && '***' : isList ? values?.join() : values?.at(-1);
-    return computed[name] ?? (given || automatic[name] || byDefault || '(not set)');
+    return computed[name] ?? (given || automatic[name] || shownDefault || '(not set)');
   };
   // A secret has one line, whose source is its file setting if that was used.
   const shown = settingSpecs.filter(

@@ -4,7 +4,7 @@ import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { Terminal } from '../terminal.ts';
 import { isPathSetting, type SettingSpec } from './names.ts';
-import { badUsage, describeSetting, type Setting } from './setting.ts';
+import { badUsageError, describeSetting, type Setting } from './setting.ts';
 
 const optionalFeatures = ['backup', 'etcd'];
 
@@ -16,7 +16,7 @@ const optionalFeatures = ['backup', 'etcd'];
  * release may have stored its data there.
  */
 export function resolveSetting(
-  spec: Pick<SettingSpec, 'name' | 'value'>,
+  spec: Pick<SettingSpec, 'name' | 'valuePlaceholder'>,
   setting: Setting,
   { env, printError }: Pick<Terminal, 'env' | 'printError'>,
 ): Setting | null {
@@ -35,5 +35,5 @@ export function resolveSetting(
   }
   if (isOff) return null;
   if (/^~($|[/\\])/.test(text)) return withPath(join(env['HOME'] || homedir(), text.slice(1)));
-  throw badUsage(`${label}: cannot expand "${text}"; write the full path`);
+  throw badUsageError(`${label}: cannot expand "${text}"; write the full path`);
 }

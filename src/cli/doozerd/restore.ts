@@ -1,5 +1,5 @@
 // `doozerd restore`: creates a data directory from a backup.
-import { ClusterError, lineForShell } from '../../base/index.ts';
+import { ClusterError, formatShellCommand } from '../../base/index.ts';
 import { parseAddress, parseListenAddress } from '../../client/discovery/index.ts';
 import { nodeOptions } from '../../server/daemon/config/index.ts';
 import type { RestoreSummary } from '../../server/daemon/index.ts';
@@ -22,31 +22,36 @@ import { describeSetting, type Settings, settingValue } from './setting.ts';
 const flagTable: readonly Flag[] = [
   {
     name: 'from',
-    value: 'store',
-    text: 'the backup store: a directory or s3://BUCKET/PREFIX (default: the "backup" setting)',
+    valuePlaceholder: 'store',
+    description:
+      'the backup store: a directory or s3://BUCKET/PREFIX (default: the "backup" setting)',
   },
   {
     name: 'cluster',
     aliases: ['c'],
-    value: 'name',
-    text: 'the name or id of the cluster in the store',
+    valuePlaceholder: 'name',
+    description: 'the name or id of the cluster in the store',
   },
   {
     name: 'at',
-    value: 'when',
-    text: 'the time or revision to restore (default: the latest state)',
+    valuePlaceholder: 'when',
+    description: 'the time or revision to restore (default: the latest state)',
   },
-  { name: 'replace', value: null, text: 'replace the original cluster, which is permanently lost' },
+  {
+    name: 'replace',
+    valuePlaceholder: null,
+    description: 'replace the original cluster, which is permanently lost',
+  },
   {
     name: 'force',
-    value: null,
-    text: 'with --replace, proceed even if the original cluster appears to be running',
+    valuePlaceholder: null,
+    description: 'with --replace, proceed even if the original cluster appears to be running',
   },
   {
     name: 'listen',
     aliases: ['l'],
-    value: 'addr',
-    text: 'the address that the node will listen on',
+    valuePlaceholder: 'addr',
+    description: 'the address that the node will listen on',
   },
   ...recoveryFlags,
 ];
@@ -56,7 +61,7 @@ export const restoreCommand: CommandSpec = {
   usage: 'restore DIR --from STORE --cluster NAME [--at TIME | --at REVISION] [--replace]',
   description: 'Creates a data directory from a backup.',
   flags: flagTable,
-  settings: ['cluster', 'listen', 'advertise', ...recoverySettings],
+  settingNames: ['cluster', 'listen', 'advertise', ...recoverySettings],
 };
 const usageError = (reason: string): CliError => commandUsageError(restoreCommand, reason);
 
@@ -64,15 +69,15 @@ const usageError = (reason: string): CliError => commandUsageError(restoreComman
 export async function runRestore(words: readonly string[], terminal: Terminal): Promise<number> {
   const line = await parseCommand(restoreCommand, words, terminal);
   if (line === null) return 0;
-  const { directory: folder, flags, settings } = line;
+  const { dataDirectory: folder, flags, settings } = line;
   const url = lastGiven(flags, 'from') ?? settingValue(settings, 'backup');
   const cluster = settingValue(settings, 'cluster');
   if (!url || !cluster) throw usageError('--from and --cluster are required');
-  const [replaces, isForced] = [isFlagOn(flags, 'replace'), isFlagOn(flags, 'force')];
+  const [replacesCluster, isForced] = [isFlagOn(flags, 'replace'), isFlagOn(flags, 'force')];
   // Otherwise a hurried operator could start a second cluster with the same name.
-  if (isForced && !replaces) throw usageError('--force needs --replace');
+  if (isForced && !replacesCluster) throw usageError('--force needs --replace');
   const report = (text: string) => terminal.printError(`doozerd: ${text}`);
-  const wanted = parseRestorePoint(lastGiven(flags, 'at'), report, usageError);
+  const restoreTarget = parseRestorePoint(lastGiven(flags, 'at'), report, usageError);
   const address = restoredAddress(settings);
   const { restoreInto } = await import('../../server/daemon/index.ts');
   try {
@@ -80,15 +85,15 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
       url,
       keyFile: settingValue(settings, 'backup-key'),
       cluster,
-      wanted,
+      restoreTarget,
       address,
-      replaces,
+      replacesCluster,
       isForced,
       ...probeCredentials(settings, terminal),
-      progress: throttleProgress(report),
+      onProgress: throttleProgress(report),
     });
     if (done.clockWarning !== null) report(`warning: ${done.clockWarning}`);
-    await terminal.write(formatRestoreReport(folder, done, replaces));
+    await terminal.write(formatRestoreReport(folder, done, replacesCluster));
     return 0;
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
@@ -114,16 +119,25 @@ function restoredAddress(settings: Settings): string {
 }
 
 function formatRestoreReport(folder: string, done: RestoreSummary, replaces: boolean): string {
-  const { clusterName, clusterId, epoch, revision, revisionAfter, files, wallMs, damage } = done;
-  const data = lineForShell(['--data-dir', folder]);
-  const start = lineForShell(['doozerd', '--cluster', clusterName, '--data-dir', folder]);
+  const {
+    clusterName,
+    clusterId,
+    epoch,
+    restoredRevision,
+    firstNewRevision,
+    fileCount,
+    wallMs,
+    damageWarnings,
+  } = done;
+  const data = formatShellCommand(['--data-dir', folder]);
+  const start = formatShellCommand(['doozerd', '--cluster', clusterName, '--data-dir', folder]);
   const lines = [
-    `restored  cluster "${clusterName}" as of ${new Date(wallMs).toISOString()}, revision ${revision}, ${files} files`,
-    ...damage.map((what) => `damaged   ${what}; restored without it`),
+    `restored  cluster "${clusterName}" as of ${new Date(wallMs).toISOString()}, revision ${restoredRevision}, ${fileCount} files`,
+    ...damageWarnings.map((what) => `damaged   ${what}; restored without it`),
     replaces
-      ? `becomes   epoch ${epoch} of that cluster, from revision ${revisionAfter} on`
-      : `becomes   an independent cluster, ${clusterId}, from revision ${revisionAfter} on`,
-    ...describeHeldSpaces(done.heldSpaces).map((text) => `keys      ${text}`),
+      ? `becomes   epoch ${epoch} of that cluster, from revision ${firstNewRevision} on`
+      : `becomes   an independent cluster, ${clusterId}, from revision ${firstNewRevision} on`,
+    ...describeHeldSpaces(done.heldKeySpaces).map((text) => `keys      ${text}`),
     replaces
       ? `next      start this node as before with ${data}, and the others with empty data directories and --seed or --join`
       : `next      ${start} --listen 127.0.0.1:PORT`,

@@ -25,8 +25,9 @@ export const describeSetting = ({ name, place }: Setting): string =>
   place === undefined ? name : `"${name}" (${place})`;
 
 /** Creates the error for options that can be parsed but not used. */
-export const rejected = (reason: string): CliError => new CliError(`doozerd: ${reason}`, 1);
+export const unusableOptionError = (reason: string): CliError =>
+  new CliError(`doozerd: ${reason}`, 1);
 
 /** Creates the error for options that cannot be parsed, which exits with status 2 as in Go. */
-export const badUsage = (reason: string): CliError =>
+export const badUsageError = (reason: string): CliError =>
   new CliError(`doozerd: ${reason} (see "doozerd --help")`, 2);

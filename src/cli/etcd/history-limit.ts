@@ -6,7 +6,7 @@ import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 
-export async function historyLimit(context: CommandContext, size: string | null): Promise<void> {
+export async function runHistoryLimit(context: CommandContext, size: string | null): Promise<void> {
   const bytes = size === null ? null : parseLimit(size);
   const client = await context.connect();
   const { etcd, memory } = await readHealth(client);

@@ -4,9 +4,9 @@ import type { Client } from '../../client/index.ts';
 import { etcdDirectory, etcdKeyToPath, etcdLeaseKeysMax } from '../../core/paths/index.ts';
 import { importedRevisionMax, overheadBytes } from '../../core/tree/index.ts';
 import {
+  EtcdSnapshotReader,
   type KeyValue,
   SnapshotFileError,
-  SnapshotReader,
   type SnapshotSummary,
 } from '../../protocol/etcd/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
@@ -44,7 +44,7 @@ export async function importSnapshot(context: CommandContext, path: string): Pro
   try {
     const opened = new SnapshotFile(path);
     file = opened;
-    const reader = new SnapshotReader(opened);
+    const reader = new EtcdSnapshotReader(opened);
     const result = await withProgress(context.terminal, async (show) => {
       const progress: Progress = (label, total) => (done) =>
         show(() => `${label} ${formatBar(done, total)}`);

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
-import { errorCodeOf, errorMessage } from '../../base/index.ts';
+import { errorMessage, getErrorCode } from '../../base/index.ts';
 import { type RandomAccessFile, SnapshotFileError } from '../../protocol/etcd/index.ts';
 
 const hashBytes = 32;
@@ -73,7 +73,7 @@ function attempt<T>(operation: () => T): T {
   try {
     return operation();
   } catch (error) {
-    const isMissing = errorCodeOf(error) === 'ENOENT';
+    const isMissing = getErrorCode(error) === 'ENOENT';
     throw new SnapshotFileError(isMissing ? 'it does not exist' : errorMessage(error));
   }
 }

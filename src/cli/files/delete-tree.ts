@@ -68,30 +68,30 @@ async function deleteOnServer(
 ): Promise<number | null> {
   const client = await context.connect();
   const startedAt = await client.revision();
-  let deleted = 0;
+  let deletedCount = 0;
   try {
     await withProgress(context.terminal, (show) => {
       const onProgress = (total: number): void => {
-        deleted = total;
+        deletedCount = total;
         show(() => `${formatFileCount(total)} deleted`);
       };
       return client.deleteTree(path, { guard, onProgress });
     });
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'ERR_REV_MISMATCH') throw error;
-    if (deleted === 0) {
+    if (deletedCount === 0) {
       const message = `Error: ${error.message}; nothing was deleted (REV_MISMATCH)`;
       throw new CliError(message, status.mismatch);
     }
   }
-  const { changed, isEmpty } = await findRemaining(client, path, startedAt).catch(
+  const { changed: changedPaths, isEmpty } = await findRemaining(client, path, startedAt).catch(
     rethrowWithUnknownEffect,
   );
-  if (deleted === 0 && isEmpty) return null;
+  if (deletedCount === 0 && isEmpty) return null;
   // As in `deleteFiles`, new files anywhere in the tree are not worth a warning.
   return report(
     context,
-    { path, parent: path, deleted, changed },
+    { path, parentDirectory: path, deletedCount, changedPaths },
     async () => isEmpty || path === '/',
   );
 }
@@ -114,8 +114,8 @@ async function findRemaining(client: Client, path: string, startedAt: number) {
   return { changed, isEmpty };
 }
 
-function reportNoFiles({ note }: CommandContext, shown: string): number {
-  note(`doozer: no files at ${shown}`);
+function reportNoFiles({ printNotice }: CommandContext, shown: string): number {
+  printNotice(`doozer: no files at ${shown}`);
   return status.done;
 }
 
@@ -130,14 +130,14 @@ export async function deletePrefix(context: CommandContext, given: string): Prom
 }
 
 /** The path or prefix that selected the files. */
-type Selection = { readonly path: string; readonly isPrefix?: boolean };
+type DeletionTarget = { readonly path: string; readonly isPrefix?: boolean };
 
 /** Deletes the files, each only if it is unchanged since it was listed. */
 export async function deleteFiles(
   context: CommandContext,
   listed: readonly ListedFile[],
   guard: DeletionGuard,
-  { isPrefix = false, path }: Selection,
+  { isPrefix = false, path }: DeletionTarget,
 ): Promise<number> {
   const shown = isPrefix ? `${path}**` : path;
   if (listed.length === 0) return reportNoFiles(context, shown);
@@ -146,45 +146,47 @@ export async function deleteFiles(
   await guard.confirm(`Delete ${formatFileCount(listed.length)} at ${shown}${how}`, true);
   const client = await context.connect();
   const glob = isPrefix || listed[0]?.path === path ? shown : `${directoryPrefix(path)}**`;
-  const changed = await withUndo(context, { deletedGlob: glob }, () =>
+  const changedPaths = await withUndo(context, { deletedGlob: glob }, () =>
     deleteAll(context, client, listed),
   );
-  const deleted = listed.length - changed.length;
-  const parent = isPrefix ? path.slice(0, path.lastIndexOf('/')) || '/' : path;
+  const deletedCount = listed.length - changedPaths.length;
+  const parentDirectory = isPrefix ? path.slice(0, path.lastIndexOf('/')) || '/' : path;
   const isEmpty = async (): Promise<boolean> =>
     isPrefix
       ? (await collectFiles(context.terminal, walkPrefixResuming(client, path))).length === 0
       : path === '/' || (await client.stat(path)) === null;
-  return report(context, { path, parent, deleted, changed }, isEmpty);
+  return report(context, { path, parentDirectory, deletedCount, changedPaths }, isEmpty);
 }
 
 type DeletionResult = {
   readonly path: string;
   /** The directory that contained the files. */
-  readonly parent: string;
-  readonly deleted: number;
-  readonly changed: readonly string[];
+  readonly parentDirectory: string;
+  readonly deletedCount: number;
+  readonly changedPaths: readonly string[];
 };
 
 /** Prints the result and returns the exit status. */
 async function report(
-  { note, print }: CommandContext,
-  { path, parent, deleted, changed }: DeletionResult,
+  { printNotice, print }: CommandContext,
+  { path, parentDirectory, deletedCount, changedPaths }: DeletionResult,
   isEmpty: () => Promise<boolean>,
 ): Promise<number> {
-  await print('', { path, deleted, changed });
-  note(`doozer: ${formatFileCount(deleted)} deleted`);
+  await print('', { path, deleted: deletedCount, changed: changedPaths });
+  printNotice(`doozer: ${formatFileCount(deletedCount)} deleted`);
   const more =
-    changed.length > reportedPathsMax ? ` and ${changed.length - reportedPathsMax} more` : '';
-  if (changed.length > 0) {
-    note(
-      `doozer: not deleted because of a concurrent write: ${changed.slice(0, reportedPathsMax).join(', ')}${more}`,
+    changedPaths.length > reportedPathsMax
+      ? ` and ${changedPaths.length - reportedPathsMax} more`
+      : '';
+  if (changedPaths.length > 0) {
+    printNotice(
+      `doozer: not deleted because of a concurrent write: ${changedPaths.slice(0, reportedPathsMax).join(', ')}${more}`,
     );
     return status.mismatch;
   }
   if (await isEmpty().catch(rethrowWithUnknownEffect)) return status.done;
-  note(
-    `doozer: files were written below ${parent} during the deletion; "doozer find ${parent}" lists them`,
+  printNotice(
+    `doozer: files were written below ${parentDirectory} during the deletion; "doozer find ${parentDirectory}" lists them`,
   );
   return status.mismatch;
 }
@@ -194,7 +196,7 @@ async function report(
  * they changed.
  */
 async function deleteAll(
-  { note, terminal }: CommandContext,
+  { printNotice, terminal }: CommandContext,
   client: Client,
   listed: readonly ListedFile[],
 ): Promise<string[]> {
@@ -210,7 +212,9 @@ async function deleteAll(
     });
   } catch (error) {
     if (done === 0) throw error;
-    note(`doozer: ${done} of ${formatFileCount(listed.length)} were deleted before this error:`);
+    printNotice(
+      `doozer: ${done} of ${formatFileCount(listed.length)} were deleted before this error:`,
+    );
     rethrowWithUnknownEffect(error);
   }
   return changed;

@@ -1,22 +1,22 @@
 // The checks that every command makes before it deletes many files. In a script, a path such as
 // "/$APP" or "/tenants/$NAME" selects far too much if the variable is empty.
-import { lineForShell } from '../../base/index.ts';
+import { formatShellCommand } from '../../base/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { Terminal } from '../terminal.ts';
 
-type GuardOptions = {
+type DeletionGuardOptions = {
   /** A prefix normally ends with a slash, because `/app` also selects `/apple`. */
   readonly isPrefix?: boolean;
-  /** Replaces `terminal.ask`. */
-  readonly ask?: Terminal['ask'];
+  /** Replaces `terminal.prompt`. */
+  readonly prompt?: Terminal['prompt'];
   /** True if a script must pass --yes for any path. */
   readonly needsConfirmation?: boolean;
 };
 
 export class DeletionGuard {
-  readonly #ask: Terminal['ask'];
+  readonly #prompt: Terminal['prompt'];
   /** True if the deletion must not run without confirmation. */
   readonly #isRisky: boolean;
   /** True if --yes or --force has answered all questions. */
@@ -31,22 +31,26 @@ export class DeletionGuard {
   constructor(
     { flags, terminal }: CommandContext,
     given: string,
-    { ask = terminal.ask, isPrefix = false, needsConfirmation = false }: GuardOptions = {},
+    {
+      prompt = terminal.prompt,
+      isPrefix = false,
+      needsConfirmation = false,
+    }: DeletionGuardOptions = {},
   ) {
     const isRoot = given === '/';
     const endsInEmptyName = !isRoot && given.endsWith(isPrefix ? '//' : '/');
     const isForced = isFlagOn(flags, 'force');
     // Scripts pass -f out of habit, so it does not show that a trailing slash is intended.
     this.isConfirmed = isFlagOn(flags, 'yes') || (isForced && !endsInEmptyName);
-    this.#ask = isForced ? undefined : ask;
+    this.#prompt = isForced ? undefined : prompt;
     this.#isRisky = isRoot || endsInEmptyName || needsConfirmation;
-    if (given.endsWith('//') || (endsInEmptyName && !this.isConfirmed && !this.#ask)) {
-      const intended = lineForShell([given.replace(/\/+$/, isPrefix ? '/' : '')]);
+    if (given.endsWith('//') || (endsInEmptyName && !this.isConfirmed && !this.#prompt)) {
+      const intended = formatShellCommand([given.replace(/\/+$/, isPrefix ? '/' : '')]);
       throw new CliError(
         `Error: "${given}" ends in an empty name, as when a variable is not set; nothing was changed. If you mean all of it, write ${intended}`,
       );
     }
-    if (isRoot && !this.isConfirmed && !this.#ask) {
+    if (isRoot && !this.isConfirmed && !this.#prompt) {
       throw new CliError(
         'Error: "/" selects every file of the cluster, including the etcd keys, as when a variable is not set; nothing was changed. If you mean that, add --yes',
       );
@@ -54,8 +58,8 @@ export class DeletionGuard {
   }
 
   /** True if `confirm` asks or fails for the deletion of a whole directory. */
-  get hasQuestion(): boolean {
-    return !this.isConfirmed && (this.#isRisky || this.#ask !== undefined);
+  get needsConfirmation(): boolean {
+    return !this.isConfirmed && (this.#isRisky || this.#prompt !== undefined);
   }
 
   /**
@@ -65,13 +69,13 @@ export class DeletionGuard {
    * @throws CliError if the user declines, or if confirmation is required and there is no terminal.
    */
   async confirm(action: string, isMost: boolean): Promise<void> {
-    if (!this.hasQuestion || !(isMost || this.#isRisky)) return;
-    if (this.#ask === undefined) {
+    if (!this.needsConfirmation || !(isMost || this.#isRisky)) return;
+    if (this.#prompt === undefined) {
       throw new CliError(
         `Error: there is no terminal to confirm "${action}"; nothing was deleted; add --yes`,
       );
     }
-    const answer = await this.#ask(`${action}? [y/N] `);
+    const answer = await this.#prompt(`${action}? [y/N] `);
     if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('doozer: nothing was deleted');
   }
 }

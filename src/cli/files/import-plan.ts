@@ -1,20 +1,23 @@
 // Compares the input of `doozer import` with the cluster.
 import type { Client } from '../../client/index.ts';
-import type { Contents } from '../formats/collector.ts';
+import type { DocumentContents } from '../formats/collector.ts';
 import { directoryPrefix, findObstacles, obstacleError, walkPrefixResuming } from './listing.ts';
 
-export type Change = {
+export type ImportChange = {
   readonly path: string;
   /** `null` for a deletion. */
   readonly body: Uint8Array | null;
   /** The revision of the existing file, or 0. */
-  readonly revision: number;
+  readonly existingRevision: number;
   /** The existing body, which is retained only for a dry run. */
-  readonly previous: Uint8Array | null;
+  readonly previousBody: Uint8Array | null;
 };
 
-export const describeChange = ({ body, revision }: Change): 'added' | 'changed' | 'deleted' =>
-  body === null ? 'deleted' : revision === 0 ? 'added' : 'changed';
+export const describeChange = ({
+  body,
+  existingRevision,
+}: ImportChange): 'added' | 'changed' | 'deleted' =>
+  body === null ? 'deleted' : existingRevision === 0 ? 'added' : 'changed';
 
 /** Returns true if `path` is in a numbered item of one of the lists. */
 function isInList(path: string, lists: ReadonlySet<string>): boolean {
@@ -28,24 +31,25 @@ function isInList(path: string, lists: ReadonlySet<string>): boolean {
 export async function planImport(
   client: Client,
   directory: string,
-  { files, lists }: Contents,
+  { files, listPaths }: DocumentContents,
   { isDryRun, prunes }: { readonly isDryRun: boolean; readonly prunes: boolean },
-): Promise<Change[]> {
+): Promise<ImportChange[]> {
   if ((await client.stat(directory))?.kind === 'file')
     throw obstacleError(directory, 'delete it or import elsewhere');
-  const writes = new Map<string, Change>();
-  for (const [path, body] of files) writes.set(path, { path, body, revision: 0, previous: null });
+  const writes = new Map<string, ImportChange>();
+  for (const [path, body] of files)
+    writes.set(path, { path, body, existingRevision: 0, previousBody: null });
   const others = new Set<string>();
-  const deletions = new Map<string, Change>();
-  for await (const { body: stored, lease, path, revision } of walkPrefixResuming(
+  const deletions = new Map<string, ImportChange>();
+  for await (const { body: stored, lease, path, revision: existingRevision } of walkPrefixResuming(
     client,
     directoryPrefix(directory),
   )) {
     const body = files.get(path) ?? null;
-    const change = { path, body, revision, previous: isDryRun ? stored : null };
+    const change = { path, body, existingRevision, previousBody: isDryRun ? stored : null };
     if (body === null) {
       others.add(path);
-      if (lease === 0 && (prunes || isInList(path, lists))) deletions.set(path, change);
+      if (lease === 0 && (prunes || isInList(path, listPaths))) deletions.set(path, change);
     } else if (lease === 0 && Buffer.compare(body, stored) === 0) writes.delete(path);
     else writes.set(path, change);
   }

@@ -8,25 +8,25 @@ import type { CommandContext } from '../subcommand.ts';
 import { formatFileCount, type ListedFile } from './listing.ts';
 
 /** The change to one file: a write, a deletion, or both for a move. */
-export type Step = {
+export type FileChangeStep = {
   /** `revision` is that of the file to replace, or 0 if there must be none. */
   readonly write?: ListedFile & { readonly body: Uint8Array; readonly lease?: number };
   readonly remove?: ListedFile;
 };
 
-type Steps = AsyncIterable<Step> | Iterable<Step>;
+type Steps = AsyncIterable<FileChangeStep> | Iterable<FileChangeStep>;
 
 /** A move also compares its source, so that only one of two concurrent moves succeeds. */
-const countOperations = ({ remove, write }: Step): number => (remove && write ? 3 : 1);
+const countOperations = ({ remove, write }: FileChangeStep): number => (remove && write ? 3 : 1);
 
-const countBytes = ({ remove, write }: Step): number =>
+const countBytes = ({ remove, write }: FileChangeStep): number =>
   (write ? write.path.length + write.body.length : 0) +
   (remove?.path.length ?? 0) * (write ? 2 : 1);
 
-type Batch = { readonly steps: readonly Step[]; readonly isLast: boolean };
+type Batch = { readonly steps: readonly FileChangeStep[]; readonly isLast: boolean };
 
 async function* toBatches(all: Steps): AsyncGenerator<Batch> {
-  let steps: Step[] = [];
+  let steps: FileChangeStep[] = [];
   let [operations, bytes] = [0, 0];
   for await (const step of all) {
     operations += countOperations(step);
@@ -44,7 +44,8 @@ async function* toBatches(all: Steps): AsyncGenerator<Batch> {
 }
 
 /** A body of nearly the maximum size fits in a plain write, but not in a transaction. */
-const isOversized = (step: Step): boolean => countBytes(step) > limits.transactionBytesMax;
+const isOversized = (step: FileChangeStep): boolean =>
+  countBytes(step) > limits.transactionBytesMax;
 
 const isWhole = ({ isLast, steps }: Batch): boolean =>
   isLast && !steps.some((step) => step.remove !== undefined && isOversized(step));
@@ -57,11 +58,11 @@ export async function isAtomic(steps: Steps): Promise<boolean> {
 
 export const notAtomicReason = `exceeds one transaction (${limits.transactionOperationsMax} operations or 1 MiB), so it is not atomic`;
 
-export type Operation = {
+export type BulkOperation = {
   /** Such as "the import". */
   readonly name: string;
   /** Completes "if it fails, ...". */
-  readonly resume: string;
+  readonly resumeAdvice: string;
 };
 
 /**
@@ -70,19 +71,19 @@ export type Operation = {
  * @throws CliError with status 1 if another client has changed one of the files.
  */
 export async function applySteps(
-  { connect, note, terminal }: CommandContext,
+  { connect, printNotice, terminal }: CommandContext,
   steps: Steps,
-  { name, resume }: Operation,
-): Promise<{ readonly count: number; readonly atomic: boolean }> {
+  { name, resumeAdvice }: BulkOperation,
+): Promise<{ readonly count: number; readonly isAtomic: boolean }> {
   const client = await connect();
   let count = 0;
-  let atomic = true;
+  let isAtomic = true;
   try {
     await withProgress(terminal, async (show) => {
       for await (const batch of toBatches(steps)) {
-        if (atomic && !isWhole(batch)) {
-          atomic = false;
-          note(`doozer: warning: ${name} ${notAtomicReason}; if it fails, ${resume}`);
+        if (isAtomic && !isWhole(batch)) {
+          isAtomic = false;
+          printNotice(`doozer: warning: ${name} ${notAtomicReason}; if it fails, ${resumeAdvice}`);
         }
         await applyBatch(client, batch.steps);
         count += batch.steps.length;
@@ -90,20 +91,20 @@ export async function applySteps(
       }
     });
   } catch (error) {
-    if (count > 0) note(`doozer: ${name} stopped after ${formatFileCount(count)}`);
+    if (count > 0) printNotice(`doozer: ${name} stopped after ${formatFileCount(count)}`);
     if (!(error instanceof ClusterError) || error.code !== 'ERR_REV_MISMATCH') {
-      if (atomic) throw error;
+      if (isAtomic) throw error;
       rethrowWithUnknownEffect(error);
     }
-    const outcome = atomic ? 'nothing was changed' : `to finish, ${resume}`;
+    const outcome = isAtomic ? 'nothing was changed' : `to finish, ${resumeAdvice}`;
     const line = `Error: another client changed a file during ${name}; ${outcome} (${error.message})`;
-    throw new CliError(line, status.mismatch, { effect: atomic ? 'none' : 'unknown' });
+    throw new CliError(line, status.mismatch, { effect: isAtomic ? 'none' : 'unknown' });
   }
-  return { count, atomic };
+  return { count, isAtomic };
 }
 
-async function applyBatch(client: Client, steps: readonly Step[]): Promise<void> {
-  const terms = ({ lease, revision }: NonNullable<Step['write']>) => ({
+async function applyBatch(client: Client, steps: readonly FileChangeStep[]): Promise<void> {
+  const terms = ({ lease, revision }: NonNullable<FileChangeStep['write']>) => ({
     guard: revision,
     ...(lease ? { lease } : {}),
   });

@@ -1,5 +1,5 @@
 // Prints the command that undoes a change to many files. It reads the old values from the history.
-import { ClusterError, lineForShell } from '../../base/index.ts';
+import { ClusterError, formatShellCommand } from '../../base/index.ts';
 import { lastGiven } from '../arguments/flags.ts';
 import { maskSecrets } from '../process/process-name.ts';
 import { findOldestRevision } from '../retained-history.ts';
@@ -10,9 +10,9 @@ import { directoryPrefix } from './listing.ts';
 export type BulkChange = {
   /** A path or glob whose files are all deleted. */
   readonly deletedGlob?: string;
-  readonly deleted?: readonly string[];
-  readonly overwritten?: readonly string[];
-  readonly added?: readonly string[];
+  readonly deletedPaths?: readonly string[];
+  readonly overwrittenPaths?: readonly string[];
+  readonly addedPaths?: readonly string[];
   /** A move to a target that did not exist. */
   readonly moved?: { readonly source: string; readonly target: string };
 };
@@ -29,13 +29,13 @@ export async function withUndo<T>(
   change: BulkChange,
   work: (repeatUndo: () => void) => Promise<T>,
 ): Promise<T> {
-  const { deleted = [], deletedGlob, moved, overwritten = [] } = change;
-  if (deleted.length + overwritten.length === 0 && !deletedGlob && !moved)
+  const { deletedPaths = [], deletedGlob, moved, overwrittenPaths = [] } = change;
+  if (deletedPaths.length + overwrittenPaths.length === 0 && !deletedGlob && !moved)
     return work(() => undefined);
   const client = await context.connect();
   const revision = await client.revision();
   const advice = formatUndo(context, change, revision);
-  const printUndo = (): void => context.note(`doozer: ${advice}`);
+  const printUndo = (): void => context.printNotice(`doozer: ${advice}`);
   printUndo();
   const result = await work(printUndo);
   if (moved) return result;
@@ -45,7 +45,7 @@ export async function withUndo<T>(
     throw error;
   });
   if (oldest > revision + 1) {
-    context.note(
+    context.printNotice(
       `doozer: warning: the history no longer reaches back to revision ${revision}, so only a backup can undo this; see "doozer backup --help"`,
     );
   }
@@ -54,31 +54,32 @@ export async function withUndo<T>(
 
 function formatUndo(
   { flags }: CommandContext,
-  { added = [], deleted = [], deletedGlob, moved, overwritten = [] }: BulkChange,
+  { addedPaths = [], deletedPaths = [], deletedGlob, moved, overwrittenPaths = [] }: BulkChange,
   revision: number,
 ): string {
   const cluster = ['a', 'b'].flatMap((name) => {
     const value = lastGiven(flags, name);
     return value === null ? [] : [`-${name}`, maskSecrets(value)];
   });
-  const doozer = (...words: string[]): string => lineForShell(['doozer', ...cluster, ...words]);
+  const doozer = (...words: string[]): string =>
+    formatShellCommand(['doozer', ...cluster, ...words]);
   if (moved) return `to undo this, run: ${doozer('mv', '-T', moved.target, moved.source)}`;
   const at = ['--at', String(revision)];
   // Restoring only the missing files leaves the later changes of other clients alone.
   const restoreMissing = (glob: string): string =>
     `${doozer('history', '--json', ...at, glob)} | ${doozer('backup', 'put')}`;
   const commands = deletedGlob ? [restoreMissing(deletedGlob)] : [];
-  const changed = [...deleted, ...overwritten, ...added];
+  const changed = [...deletedPaths, ...overwrittenPaths, ...addedPaths];
   let keepsAdded = false;
   for (const scope of findScopes(changed)) {
     const has = (paths: readonly string[]): boolean =>
       paths.some((path) => isAtOrBelow(path, scope));
     const isFile = changed.includes(scope);
-    const hasLost = has(deleted) || has(overwritten);
-    const prunes = has(added) && hasLost && scope !== '/';
-    keepsAdded ||= has(added) && !prunes;
+    const hasLost = has(deletedPaths) || has(overwrittenPaths);
+    const prunes = has(addedPaths) && hasLost && scope !== '/';
+    keepsAdded ||= has(addedPaths) && !prunes;
     if (!hasLost) continue;
-    if (!has(overwritten) && !prunes) {
+    if (!has(overwrittenPaths) && !prunes) {
       commands.push(restoreMissing(isFile ? scope : `${directoryPrefix(scope)}**`));
       continue;
     }

@@ -2,25 +2,25 @@
 import { limits, utf8 } from '../../base/index.ts';
 import { parsePath, valueBytesMaxAt } from '../../core/paths/index.ts';
 import { findFileAbove } from '../files/listing.ts';
-import { type Entry, InputError, quoteKey } from './format.ts';
+import { type DocumentEntry, InputError, quoteKey } from './format.ts';
 
-export type ReadOptions = {
+export type DocumentReadOptions = {
   /** The text with which every path starts, such as `/config/`. */
-  readonly prefix: string;
+  readonly pathPrefix: string;
   /** Selects one of several documents, counting from 1. */
   readonly documentNumber?: number | null;
   readonly escapesKeys?: boolean;
 };
 
 /** The result of reading a document. */
-export type Contents = {
+export type DocumentContents = {
   /** The bodies by path. */
   readonly files: ReadonlyMap<string, Uint8Array>;
   /** The paths of the lists, including empty ones. */
-  readonly lists: ReadonlySet<string>;
+  readonly listPaths: ReadonlySet<string>;
   readonly warnings: readonly string[];
   /** Why the input looks like the result of a mistake, or `null`. Completes "the input ...". */
-  readonly suspicion: string | null;
+  readonly likelyMistake: string | null;
 };
 
 const isName = (text: string): boolean => text !== '' && parsePath(`/${text}`) !== null;
@@ -40,25 +40,25 @@ function describeInvalidKey(key: string): string {
 }
 
 /** Every method that takes an offset in the text throws an InputError for a mistake there. */
-export class Collector implements Contents {
+export class DocumentCollector implements DocumentContents {
   readonly files = new Map<string, Uint8Array>();
-  readonly lists = new Set<string>();
+  readonly listPaths = new Set<string>();
   readonly warnings: string[] = [];
-  suspicion: string | null = null;
+  likelyMistake: string | null = null;
   /** The reason for each key that is not a valid name, by offset, so that all are reported at once. */
-  readonly invalidKeys = new Map<number, string>();
-  readonly prefix: string;
-  readonly #options: ReadOptions;
+  readonly keyErrorsByOffset = new Map<number, string>();
+  readonly pathPrefix: string;
+  readonly #options: DocumentReadOptions;
   readonly #text: string;
-  readonly #offsets = new Map<string, number>();
+  readonly #offsetsByPath = new Map<string, number>();
   #lineStarts: readonly number[] | null = null;
   #bytesLeft: number = limits.importBytesMax;
-  #hasSelected = false;
+  #hasSelectedDocument = false;
 
-  constructor(text: string, options: ReadOptions) {
+  constructor(text: string, options: DocumentReadOptions) {
     this.#text = text;
     this.#options = options;
-    this.prefix = options.prefix;
+    this.pathPrefix = options.pathPrefix;
   }
 
   /** Returns the offset at which a line starts. Lines count from 1. */
@@ -91,13 +91,13 @@ export class Collector implements Contents {
     const relative = key.replace(/^\//, '');
     if (!this.#options.escapesKeys) {
       if (isName(relative)) return relative;
-      this.invalidKeys.set(offset, describeInvalidKey(key));
+      this.keyErrorsByOffset.set(offset, describeInvalidKey(key));
     }
     return relative.split('/').map(escapeName).join('/');
   }
 
-  add({ body, name }: Entry, offset: number): void {
-    const path = `${this.prefix}${name}`;
+  add({ body, name }: DocumentEntry, offset: number): void {
+    const path = `${this.pathPrefix}${name}`;
     const reason = this.#checkFile(path, name, body);
     if (reason !== null) throw new InputError(offset, reason);
     this.#bytesLeft -= body.length + name.length;
@@ -108,12 +108,12 @@ export class Collector implements Contents {
       );
     }
     this.files.set(path, body);
-    this.#offsets.set(path, offset);
+    this.#offsetsByPath.set(path, offset);
   }
 
   /** Returns the reason for which a file cannot be written, or `null`. */
   #checkFile(path: string, name: string, body: Uint8Array): string | null {
-    const earlier = this.#offsets.get(path);
+    const earlier = this.#offsetsByPath.get(path);
     if (earlier !== undefined)
       return `${quoteKey(name)} is already set on line ${this.lineAt(earlier)}`;
     if (path.length > limits.pathBytesMax)
@@ -123,12 +123,12 @@ export class Collector implements Contents {
   }
 
   addList(name: string): void {
-    this.lists.add(`${this.prefix}${name}`);
+    this.listPaths.add(`${this.pathPrefix}${name}`);
   }
 
   /** Returns the only document, or the one that the user chose. The caller omits empty ones. */
   selectDocument<T>(documents: readonly T[], offsetOf: (document: T) => number): T | undefined {
-    this.#hasSelected = true;
+    this.#hasSelectedDocument = true;
     const { documentNumber = null } = this.#options;
     const [first, second] = documents;
     if (documentNumber === null) {
@@ -147,11 +147,11 @@ export class Collector implements Contents {
 
   /** Runs the checks that need the whole document. @throws InputError */
   finish(): void {
-    if (!this.#hasSelected) this.selectDocument([0], (offset) => offset);
-    for (const [path, offset] of this.#offsets) {
-      const above = findFileAbove(path, this.#offsets);
+    if (!this.#hasSelectedDocument) this.selectDocument([0], (offset) => offset);
+    for (const [path, offset] of this.#offsetsByPath) {
+      const above = findFileAbove(path, this.#offsetsByPath);
       if (above === null) continue;
-      const line = this.lineAt(this.#offsets.get(above) ?? 0);
+      const line = this.lineAt(this.#offsetsByPath.get(above) ?? 0);
       throw new InputError(
         offset,
         `${above} cannot be a directory, because line ${line} gives it a value`,

@@ -1,7 +1,7 @@
 // The format of `consul kv export`: a JSON list of whole keys with base64 values.
 import type { Node } from 'jsonc-parser';
-import type { Collector } from './collector.ts';
-import { decodeBase64, type Entry, encodeBase64, InputError } from './format.ts';
+import type { DocumentCollector } from './collector.ts';
+import { type DocumentEntry, decodeBase64, encodeBase64, InputError } from './format.ts';
 import { findProperty } from './json-tree.ts';
 
 export const notAnObject = ({ offset }: Node): InputError =>
@@ -11,7 +11,7 @@ export const notAnObject = ({ offset }: Node): InputError =>
   );
 
 /** A key that ends with a slash and has no value is a directory. */
-export function readConsulExport({ children = [] }: Node, collector: Collector): void {
+export function readConsulExport({ children = [] }: Node, collector: DocumentCollector): void {
   let hasFlags = false;
   for (const item of children) {
     const [key, value, flags] = ['key', 'value', 'flags'].map((name) => findProperty(item, name));
@@ -23,10 +23,12 @@ export function readConsulExport({ children = [] }: Node, collector: Collector):
   }
   if (hasFlags) collector.warnings.push("Consul's flags are not imported");
   if (collector.files.size === 0)
-    collector.suspicion = 'is a list without keys, as Consul prints for a mistyped prefix';
+    collector.likelyMistake = 'is a list without keys, as Consul prints for a mistyped prefix';
 }
 
-export async function* printConsulExport(entries: AsyncIterable<Entry>): AsyncGenerator<string> {
+export async function* printConsulExport(
+  entries: AsyncIterable<DocumentEntry>,
+): AsyncGenerator<string> {
   let separator = '';
   yield '[';
   for await (const { body, name } of entries) {

@@ -2,12 +2,12 @@
 import { basename } from 'node:path';
 import { decodeTextFile, limits } from '../../base/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import { Collector, type Contents, type ReadOptions } from './collector.ts';
+import { DocumentCollector, type DocumentContents, type DocumentReadOptions } from './collector.ts';
 import { isIncompleteExport } from './export-markers.ts';
 import { InputError, lineError, type Printer } from './format.ts';
 
 /** @throws InputError */
-type Parser = (text: string, collector: Collector) => void;
+type Parser = (text: string, collector: DocumentCollector) => void;
 
 /** Each format is loaded on demand, together with its library. */
 export const parsers = {
@@ -77,8 +77,8 @@ export type Document = {
 /** @throws CliError with the line and the cause of the first mistake, or with all invalid keys. */
 export async function readDocument(
   { bytes, format: given, source }: Document,
-  options: ReadOptions,
-): Promise<Contents> {
+  options: DocumentReadOptions,
+): Promise<DocumentContents> {
   const decoded = decodeTextFile(bytes);
   if (decoded.kind === 'invalid') throw lineError(source, decoded.line, decoded.reason);
   const { text } = decoded;
@@ -94,10 +94,10 @@ export async function readDocument(
       `Error: ${source} is an incomplete export, because its end marker is missing; nothing was written. Export again or, if you shortened it on purpose, remove its first line`,
     );
   }
-  const collector = new Collector(text, options);
+  const collector = new DocumentCollector(text, options);
   try {
     (await parsers[format]())(text, collector);
-    if (collector.invalidKeys.size > 0) throw invalidKeysError(source, collector);
+    if (collector.keyErrorsByOffset.size > 0) throw invalidKeysError(source, collector);
     collector.finish();
   } catch (error) {
     throw error instanceof InputError
@@ -113,9 +113,9 @@ export async function readDocument(
   return collector;
 }
 
-function invalidKeysError(source: string, collector: Collector): CliError {
-  const { size } = collector.invalidKeys;
-  const lines = [...collector.invalidKeys]
+function invalidKeysError(source: string, collector: DocumentCollector): CliError {
+  const { size } = collector.keyErrorsByOffset;
+  const lines = [...collector.keyErrorsByOffset]
     .sort(([a], [b]) => a - b)
     .slice(0, limits.importReportedKeysMax)
     .map(([offset, reason]) => `\n  line ${collector.lineAt(offset)}: ${reason}`);

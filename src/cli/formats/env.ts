@@ -4,12 +4,12 @@ import { parse as parseDotenv } from 'dotenv';
 import { quoteForShell } from '../../base/index.ts';
 import { typographicQuotes } from '../arguments/quoted.ts';
 import { CliError } from '../output/cli-error.ts';
-import type { Collector } from './collector.ts';
+import type { DocumentCollector } from './collector.ts';
 import { toRelativePath, toVariableName } from './env-names.ts';
 import { anyMarker, envMarkers } from './export-markers.ts';
 import {
+  type DocumentEntry,
   decodeBase64,
-  type Entry,
   encodeBase64,
   encodeText,
   fragileCharacter,
@@ -31,7 +31,7 @@ function endOfLine(text: string, from: number): number {
   return end < 0 ? text.length : end;
 }
 
-export function parseEnv(text: string, collector: Collector): void {
+export function parseEnv(text: string, collector: DocumentCollector): void {
   for (let start = 0, end = 0; start < text.length; start = end + 1) {
     end = endOfLine(text, start);
     const line = text.slice(start, end);
@@ -149,7 +149,7 @@ function formatValue(body: Uint8Array): readonly [text: string, caveat: Caveat |
 const unmarkedBytesMax = 32 * 1024;
 
 export async function* printEnv(
-  entries: AsyncIterable<Entry>,
+  entries: AsyncIterable<DocumentEntry>,
   warn: (warning: string) => void,
 ): AsyncGenerator<string> {
   let held: string | null = '';
@@ -169,7 +169,7 @@ export async function* printEnv(
 }
 
 async function* formatLines(
-  entries: AsyncIterable<Entry>,
+  entries: AsyncIterable<DocumentEntry>,
   warn: (warning: string) => void,
 ): AsyncGenerator<string> {
   const affected = new Map<Caveat, { count: number; readonly names: string[] }>();

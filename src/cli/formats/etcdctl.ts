@@ -2,7 +2,7 @@
 import type { Node } from 'jsonc-parser';
 import { etcdDirectory, etcdKeyToPath } from '../../core/paths/index.ts';
 import { formatFileCount } from '../files/listing.ts';
-import type { Collector } from './collector.ts';
+import type { DocumentCollector } from './collector.ts';
 import { decodeBase64, InputError, toText } from './format.ts';
 import { findProperty } from './json-tree.ts';
 
@@ -17,7 +17,7 @@ export function isEtcdctlOutput(root: Node): boolean {
   return term.type === 'number' || findProperty(root, 'kvs')?.type === 'array';
 }
 
-export function readEtcdctlOutput(root: Node, collector: Collector): void {
+export function readEtcdctlOutput(root: Node, collector: DocumentCollector): void {
   const items = findProperty(root, 'kvs')?.children ?? [];
   let leased = 0;
   for (const item of items) {
@@ -36,19 +36,19 @@ export function readEtcdctlOutput(root: Node, collector: Collector): void {
   }
   if (leased > 0) collector.warnings.push(`omitted ${formatFileCount(leased)} with a lease`);
   if (items.length === 0)
-    collector.suspicion = 'has no keys, as etcdctl prints for a mistyped prefix';
+    collector.likelyMistake = 'has no keys, as etcdctl prints for a mistyped prefix';
   else if (findProperty(root, 'more')?.value === true)
-    collector.suspicion = 'has only some of the keys, as etcdctl prints with --limit';
+    collector.likelyMistake = 'has only some of the keys, as etcdctl prints with --limit';
   else if (!items.some((item) => findProperty(item, 'value')))
-    collector.suspicion = 'has no values, as etcdctl prints with --keys-only';
+    collector.likelyMistake = 'has no values, as etcdctl prints with --keys-only';
 }
 
 /** An import into /etcd writes the files that etcd clients see under the same keys. */
-function toName({ offset, value }: Node, collector: Collector): string {
-  const { prefix } = collector;
+function toName({ offset, value }: Node, collector: DocumentCollector): string {
+  const { pathPrefix } = collector;
   const bytes = decodeBase64(value, offset);
-  if (prefix === `${etcdDirectory}/`)
-    return etcdKeyToPath(Buffer.from(bytes).toString('latin1')).slice(prefix.length);
+  if (pathPrefix === `${etcdDirectory}/`)
+    return etcdKeyToPath(Buffer.from(bytes).toString('latin1')).slice(pathPrefix.length);
   const key = toText(bytes);
   if (key !== null) return collector.toName(key, offset);
   throw new InputError(offset, `a key is binary, so it can only be imported into ${etcdDirectory}`);

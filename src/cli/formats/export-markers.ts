@@ -3,9 +3,9 @@
 // part of an export can pass for a hand-written file. JSON needs none, because it ends with a bracket,
 // and neither does a small .env export, which is printed in one write.
 
-type Markers = { readonly start: string; readonly end: string };
+type ExportMarkers = { readonly start: string; readonly end: string };
 
-export const yamlMarkers: Markers = {
+export const yamlMarkers: ExportMarkers = {
   start: '# doozer export: start',
   end: '# doozer export: end',
 };
@@ -15,7 +15,7 @@ export const yamlMarkers: Markers = {
  * split an export into words, as `eval $(doozer export ...)` and `xargs` do, and a tab would break
  * `--env-file` in Node 20.
  */
-export const envMarkers: Markers = { start: ' '.repeat(131), end: ' '.repeat(139) };
+export const envMarkers: ExportMarkers = { start: ' '.repeat(131), end: ' '.repeat(139) };
 
 const allMarkers = [yamlMarkers, envMarkers];
 

@@ -1,14 +1,14 @@
 // What the formats of `import` and `export` have in common.
 import { truncateForMessage, utf8 } from '../../base/index.ts';
 import { CliError } from '../output/cli-error.ts';
-import { exactText } from '../output/output.ts';
+import { decodeExactUtf8 } from '../output/output.ts';
 
 /** A file in a document. `name` is its path relative to the directory, such as `db/host`. */
-export type Entry = { readonly name: string; readonly body: Uint8Array };
+export type DocumentEntry = { readonly name: string; readonly body: Uint8Array };
 
 /** Formats files that arrive in walk order, without holding them in memory. */
 export type Printer = (
-  entries: AsyncIterable<Entry>,
+  entries: AsyncIterable<DocumentEntry>,
   warn: (warning: string) => void,
 ) => AsyncIterable<string>;
 
@@ -56,7 +56,7 @@ export function encodeText(text: string, offset: number): Uint8Array {
 
 /** Returns a body as text, or `null` if it is binary. */
 export const toText = (body: Uint8Array): string | null =>
-  body.includes(0) ? null : exactText(body);
+  body.includes(0) ? null : decodeExactUtf8(body);
 
 /** Characters that editors, terminals or parsers change or drop, unless they are escaped. */
 export const fragileCharacter = /(?![\n\t])[\p{Cc}\u2028-\u202e\u2066-\u2069\ufeff\ufffe\uffff]/u;
@@ -69,23 +69,25 @@ export const quoteText = (text: string): string =>
   );
 
 /** An entry's position in a nested document, relative to the previous entry. */
-export type Nesting = {
+export type NestedEntry = {
   /** The number of directories that stay open. */
   readonly depth: number;
   /** The directories that begin with this entry. */
-  readonly opened: readonly string[];
+  readonly openedDirectories: readonly string[];
   readonly key: string;
   readonly body: Uint8Array;
 };
 
-export async function* nest(entries: AsyncIterable<Entry>): AsyncGenerator<Nesting> {
+export async function* nestEntries(
+  entries: AsyncIterable<DocumentEntry>,
+): AsyncGenerator<NestedEntry> {
   let open: readonly string[] = [];
   for await (const { body, name } of entries) {
     const directories = name.split('/');
     const key = directories.pop() ?? '';
     let depth = 0;
     while (depth < open.length && open[depth] === directories[depth]) depth++;
-    yield { depth, opened: directories.slice(depth), key, body };
+    yield { depth, openedDirectories: directories.slice(depth), key, body };
     open = directories;
   }
 }

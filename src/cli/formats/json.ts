@@ -1,21 +1,21 @@
 import type { Node } from 'jsonc-parser';
-import type { Collector } from './collector.ts';
+import type { DocumentCollector } from './collector.ts';
 import { notAnObject, readConsulExport } from './consul.ts';
 import { isEtcdctlOutput, readEtcdctlOutput } from './etcdctl.ts';
 import {
   base64Key,
+  type DocumentEntry,
   decodeBase64,
-  type Entry,
   encodeBase64,
   encodeText,
   indent,
-  nest,
+  nestEntries,
   quoteText,
   toText,
 } from './format.ts';
 import { findProperty, parseJsonTree } from './json-tree.ts';
 
-export function parseJson(text: string, collector: Collector): void {
+export function parseJson(text: string, collector: DocumentCollector): void {
   const root = parseJsonTree(text);
   if (root.type === 'array') return readConsulExport(root, collector);
   if (root.type !== 'object') throw notAnObject(root);
@@ -45,7 +45,7 @@ export function parseJson(text: string, collector: Collector): void {
   visit(root, '', 0);
 }
 
-export async function* printJson(entries: AsyncIterable<Entry>): AsyncGenerator<string> {
+export async function* printJson(entries: AsyncIterable<DocumentEntry>): AsyncGenerator<string> {
   let level = 0;
   let separator = '';
   const closeTo = (depth: number): string => {
@@ -54,9 +54,9 @@ export async function* printJson(entries: AsyncIterable<Entry>): AsyncGenerator<
     return braces;
   };
   yield '{';
-  for await (const { body, depth, key, opened } of nest(entries)) {
+  for await (const { body, depth, key, openedDirectories } of nestEntries(entries)) {
     yield `${closeTo(depth)}${separator}`;
-    for (const name of opened) yield `\n${indent(++level)}"${name}": {`;
+    for (const name of openedDirectories) yield `\n${indent(++level)}"${name}": {`;
     const text = toText(body);
     const value = text === null ? `{ "${base64Key}": "${encodeBase64(body)}" }` : quoteText(text);
     yield `\n${indent(level + 1)}"${key}": ${value}`;

@@ -1,9 +1,9 @@
 // Java's `.properties` format, with Spring's `#---` between documents. Keys keep their dots.
 import { Properties, type PropertiesNode, type PropertyNode } from 'properties-file/parser';
-import type { Collector } from './collector.ts';
+import type { DocumentCollector } from './collector.ts';
 import { encodeText, InputError } from './format.ts';
 
-export function parseProperties(text: string, collector: Collector): void {
+export function parseProperties(text: string, collector: DocumentCollector): void {
   const documents: PropertyNode[][] = [[]];
   for (const node of parseNodes(text)) {
     if (node.type === 'property') documents.at(-1)?.push(node);

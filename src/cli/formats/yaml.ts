@@ -9,24 +9,24 @@ import {
   visit,
 } from 'yaml';
 import { limits } from '../../base/index.ts';
-import type { Collector } from './collector.ts';
+import type { DocumentCollector } from './collector.ts';
 import { anyMarker, yamlMarkers } from './export-markers.ts';
 import {
   base64Key,
+  type DocumentEntry,
   decodeBase64,
-  type Entry,
   encodeBase64,
   encodeText,
   fragileCharacter,
   InputError,
   indent,
-  nest,
+  nestEntries,
   quoteText,
   toText,
   withDepthCheck,
 } from './format.ts';
 
-export const parseYaml = (text: string, collector: Collector): void =>
+export const parseYaml = (text: string, collector: DocumentCollector): void =>
   withDepthCheck(() => parse(text, collector));
 
 const standardTag = /^tag:yaml\.org,2002:(?:str|int|float|bool|null|timestamp|binary|map|seq)$/;
@@ -45,7 +45,7 @@ const causes: Readonly<Record<string, string>> = {
 /** Returns true for the contents of a document that has only `---` and comments. */
 const isBlank = (node: Node): boolean => isScalar(node) && node.range?.[0] === node.range?.[1];
 
-function parse(text: string, collector: Collector): void {
+function parse(text: string, collector: DocumentCollector): void {
   if (text.length > limits.importYamlBytesMax) {
     throw new InputError(
       0,
@@ -101,13 +101,13 @@ function parse(text: string, collector: Collector): void {
   addNode(contents, '', 0);
 }
 
-type Child = { readonly key: string; readonly value: Node | null; readonly offset: number };
+type YamlChild = { readonly key: string; readonly value: Node | null; readonly offset: number };
 
 /** Reads the children of mappings and sequences, following aliases and merge keys. */
 class MappingReader {
-  readonly #targets = new Map<Alias, Node>();
+  readonly #targetsByAlias = new Map<Alias, Node>();
   /** Aliases can make a small document expand exponentially. */
-  #childrenLeft: number = limits.importKeysMax;
+  #childBudget: number = limits.importKeysMax;
 
   /** Resolves all aliases in one pass, since the library searches the document for each. */
   constructor(root: Node) {
@@ -116,7 +116,7 @@ class MappingReader {
       Alias: (_, alias, ancestors) => {
         const target = anchors.get(alias.source);
         if (target !== undefined && !ancestors.includes(target))
-          return void this.#targets.set(alias, target);
+          return void this.#targetsByAlias.set(alias, target);
         const cause = target
           ? 'is inside its own anchor'
           : 'has no anchor; put text that starts with "*" in quotes';
@@ -133,31 +133,33 @@ class MappingReader {
     });
   }
 
-  children(node: Node): Child[] {
-    const children = isSeq(node) ? this.#items(node.items, node) : this.#pairs(node);
-    this.#childrenLeft -= children.length;
-    if (this.#childrenLeft >= 0) return children;
+  children(node: Node): YamlChild[] {
+    const children = isSeq(node)
+      ? this.#readSequenceItems(node.items, node)
+      : this.#readMappingPairs(node);
+    this.#childBudget -= children.length;
+    if (this.#childBudget >= 0) return children;
     throw new InputError(offsetOf(node), `the document has more than ${limits.importKeysMax} keys`);
   }
 
-  #resolve(node: unknown): Node | null {
-    return (isAlias(node) ? this.#targets.get(node) : (node as Node | null)) ?? null;
+  #resolveAlias(node: unknown): Node | null {
+    return (isAlias(node) ? this.#targetsByAlias.get(node) : (node as Node | null)) ?? null;
   }
 
-  #items(items: readonly unknown[], parent: Node): Child[] {
+  #readSequenceItems(items: readonly unknown[], parent: Node): YamlChild[] {
     return items.map((item, index) => {
-      const value = this.#resolve(item);
+      const value = this.#resolveAlias(item);
       return { key: String(index), value, offset: offsetOf(value ?? parent) };
     });
   }
 
-  #pairs(node: Node): Child[] {
+  #readMappingPairs(node: Node): YamlChild[] {
     if (!isMap(node))
       throw new InputError(offsetOf(node), '"<<" needs a mapping, or a list of mappings');
-    const own: Child[] = [];
+    const own: YamlChild[] = [];
     const bases: Node[] = [];
     for (const pair of node.items) {
-      const [key, value] = [this.#resolve(pair.key), this.#resolve(pair.value)];
+      const [key, value] = [this.#resolveAlias(pair.key), this.#resolveAlias(pair.value)];
       if (!isScalar(key))
         throw new InputError(
           offsetOf(key ?? node),
@@ -166,7 +168,7 @@ class MappingReader {
       if (key.value !== '<<') own.push({ key: String(key.value), value, offset: offsetOf(key) });
       else
         for (const base of isSeq(value) ? value.items : [value])
-          bases.push(this.#resolve(base) ?? key);
+          bases.push(this.#resolveAlias(base) ?? key);
     }
     const keys = new Set(own.map(({ key }) => key));
     for (const child of bases.flatMap((base) => this.children(base))) {
@@ -201,12 +203,12 @@ function formatKey(name: string, depth: number): string {
   return name.length > implicitKeyLengthMax ? `${margin}? ${key}\n${margin}:` : `${margin}${key}:`;
 }
 
-export async function* printYaml(entries: AsyncIterable<Entry>): AsyncGenerator<string> {
+export async function* printYaml(entries: AsyncIterable<DocumentEntry>): AsyncGenerator<string> {
   let isEmpty = true;
-  for await (const { body, depth, key, opened } of nest(entries)) {
+  for await (const { body, depth, key, openedDirectories } of nestEntries(entries)) {
     if (isEmpty) yield `${yamlMarkers.start}\n`;
     let level = depth;
-    for (const name of opened) yield `${formatKey(name, level++)}\n`;
+    for (const name of openedDirectories) yield `${formatKey(name, level++)}\n`;
     yield `${formatKey(key, level)} ${formatValue(body, level)}\n`;
     isEmpty = false;
   }

@@ -57,7 +57,7 @@ export class CodeCache {
   /** Returns `null` unless the file is private, intact, and made for this source and this Node. */
   read(): CachedCode | null {
     try {
-      const { name, key } = this.#identify();
+      const { name, key } = this.#getNameAndKey();
       const bytes = readPrivateFile(join(resolvePrivateDirectory(this.#directory), name));
       if (bytes.readUInt32LE() !== crc32(bytes.subarray(checksumBytes))) return null;
       const end = bytes.indexOf('\n', checksumBytes);
@@ -71,7 +71,7 @@ export class CodeCache {
   /** Replaces the file atomically. Calls `createData`, which is slow, only if it can be written. */
   write(uses: readonly string[], createData: () => Buffer): void {
     try {
-      const { name, key } = this.#identify();
+      const { name, key } = this.#getNameAndKey();
       createPrivateDirectory(this.#directory, true);
       const directory = resolvePrivateDirectory(this.#directory);
       deleteOldestFiles(directory, name);
@@ -87,7 +87,7 @@ export class CodeCache {
   }
 
   /** An upgrade of doozer or Node changes the key but not the name, so it replaces the file. */
-  #identify(): { name: string; key: string } {
+  #getNameAndKey(): { name: string; key: string } {
     const { arch, env, execArgv, execPath, version } = process;
     const setup = JSON.stringify([this.#programPath, execPath, execArgv, env['NODE_OPTIONS']]);
     const name = crc32(setup).toString(16).padStart(8, '0');

@@ -6,6 +6,6 @@ import { readCommandLine } from '../doozer.ts';
 export { runDoozer as run } from '../doozer.ts';
 
 export function nameCommand(argv: readonly string[]): string {
-  const { flags, verb } = readCommandLine(argv);
-  return verb === undefined || isFlagOn(flags, 'h') ? 'help' : verb.name;
+  const { flags, subcommand } = readCommandLine(argv);
+  return subcommand === undefined || isFlagOn(flags, 'h') ? 'help' : subcommand.name;
 }

@@ -1,6 +1,6 @@
 // The options that select leases for `doozer lease list` and `doozer lease revoke`.
 import { isIP, SocketAddress } from 'node:net';
-import { plainAddress, truncateForMessage } from '../../base/index.ts';
+import { truncateForMessage, unmapIpv4Address } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
 import type { Flag } from '../arguments/flags.ts';
@@ -12,17 +12,21 @@ import type { CommandContext } from '../subcommand.ts';
 export const filterFlags: readonly Flag[] = [
   {
     name: 'owner',
-    value: 'name',
-    text: 'select the leases of this client name, or of none with "-"',
+    valuePlaceholder: 'name',
+    description: 'select the leases of this client name, or of none with "-"',
   },
   {
     name: 'from',
-    value: 'ip',
-    text: 'select the leases from this address, or from an unknown one with "-"',
+    valuePlaceholder: 'ip',
+    description: 'select the leases from this address, or from an unknown one with "-"',
   },
-  { name: 'kind', value: 'kind', text: 'select one kind: lease, session or etcd' },
-  { name: 'length', value: 'duration', text: 'select the leases of this length' },
-  { name: 'empty', value: null, text: 'select the leases without files' },
+  {
+    name: 'kind',
+    valuePlaceholder: 'kind',
+    description: 'select one kind: lease, session or etcd',
+  },
+  { name: 'length', valuePlaceholder: 'duration', description: 'select the leases of this length' },
+  { name: 'empty', valuePlaceholder: null, description: 'select the leases without files' },
 ];
 
 /** A field that is `null` matches every lease. */
@@ -39,7 +43,7 @@ const none = '-';
 export const orNone = (text: string | null): string => text || none;
 
 /** @throws CliError */
-export function parseFilter({ flags, lengthMs }: CommandContext): LeaseFilter {
+export function parseFilter({ flags, leaseLengthMs }: CommandContext): LeaseFilter {
   const owner = lastGiven(flags, 'owner');
   const from = lastGiven(flags, 'from');
   const kind = lastGiven(flags, 'kind');
@@ -52,7 +56,7 @@ export function parseFilter({ flags, lengthMs }: CommandContext): LeaseFilter {
     owner: owner === none ? '' : owner,
     address: from === null ? null : parseAddress(from),
     kind,
-    lengthMs,
+    lengthMs: leaseLengthMs,
     files: isFlagOn(flags, 'empty') ? 0 : null,
   };
 }
@@ -63,7 +67,7 @@ function parseAddress(text: string): string {
   if (family === 0) throw invalid('from', text, `an IP address without a port, or "${none}"`);
   // An IPv6 address has many spellings, so convert it to the one that the nodes use.
   const { address } = new SocketAddress({ address: text, family: family === 6 ? 'ipv6' : 'ipv4' });
-  return plainAddress(address);
+  return unmapIpv4Address(address);
 }
 
 const invalid = (flag: string, text: string, expected: string): CliError =>

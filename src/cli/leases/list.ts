@@ -10,11 +10,11 @@ import type { CommandContext } from '../subcommand.ts';
 import { findLeases, orNone, parseFilter } from './filter.ts';
 import { formatGroups, formatLeakAdvice, groupLeases } from './summary.ts';
 
-type LiveLease = LeaseEntry & { readonly leftMs: number };
+type LiveLease = LeaseEntry & { readonly remainingMs: number };
 
 /** Runs `doozer lease list`. */
 export async function listLeases(context: CommandContext): Promise<number> {
-  const { connect, flags, isJson, note, terminal } = context;
+  const { connect, flags, isJson, printNotice, terminal } = context;
   const filter = parseFilter(context);
   const client = await connect();
   const found = await findLeases(client, filter);
@@ -22,7 +22,7 @@ export async function listLeases(context: CommandContext): Promise<number> {
   const live = isSummary ? [] : await addTimeLeft(client, found);
   const groups = groupLeases(isSummary ? found : live);
   const [largest] = groups;
-  if (largest === undefined) note('doozer: no leases found');
+  if (largest === undefined) printNotice('doozer: no leases found');
   else if (isJson) await writeBuffered(terminal, (isSummary ? groups : live).map(jsonLine));
   else if (isSummary) {
     await writeBuffered(terminal, [formatGroups(groups), '\n', formatLeakAdvice(largest, filter)]);
@@ -38,8 +38,8 @@ async function addTimeLeft(client: Client, leases: readonly LeaseEntry[]): Promi
     const ids = batch.map(({ id }) => id);
     const times = await client.admin.leftOf(ids, false);
     for (const [i, lease] of batch.entries()) {
-      const leftMs = times[i] ?? 0;
-      if (leftMs > 0) live.push({ ...lease, leftMs });
+      const remainingMs = times[i] ?? 0;
+      if (remainingMs > 0) live.push({ ...lease, remainingMs });
     }
   }
   return live;
@@ -54,7 +54,7 @@ const formatLeases = (leases: readonly LiveLease[]): string =>
       orNone(lease.owner),
       orNone(lease.address),
       formatElapsed(lease.lengthMs),
-      formatElapsed(lease.leftMs),
+      formatElapsed(lease.remainingMs),
       String(lease.files),
       orNone(lease.firstPath),
     ]),

@@ -29,7 +29,7 @@ export async function revokeSelected(context: CommandContext): Promise<number> {
   }
   const leases = await findLeases(await context.connect(), filter);
   if (leases.length === 0) {
-    context.note('doozer: no leases found');
+    context.printNotice('doozer: no leases found');
     return status.not;
   }
   if (!isFlagOn(context.flags, 'yes')) await confirm(context, leases);
@@ -44,18 +44,18 @@ const formatCount = (count: number, noun: string): string =>
 async function confirm({ terminal }: CommandContext, leases: readonly LeaseEntry[]): Promise<void> {
   const files = leases.reduce((sum, lease) => sum + lease.files, 0);
   const what = `${formatCount(leases.length, 'lease')} with ${formatCount(files, 'file')}`;
-  if (terminal.ask === undefined) {
+  if (terminal.prompt === undefined) {
     throw new CliError(
       `Error: ${what} would be revoked, and there is no terminal to confirm this; add --yes`,
     );
   }
-  const answer = await terminal.ask(`Revoke ${what}? [y/N] `);
+  const answer = await terminal.prompt(`Revoke ${what}? [y/N] `);
   if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('doozer: nothing was revoked');
 }
 
 /** Returns the number of leases that still existed. */
 function revokeAll(
-  { note, terminal }: CommandContext,
+  { printNotice, terminal }: CommandContext,
   client: Client,
   leases: readonly LeaseEntry[],
 ): Promise<number> {
@@ -66,7 +66,8 @@ function revokeAll(
       revoked += results.filter((one) => one.status === 'fulfilled' && one.value === null).length;
       const failure = results.find((one) => one.status === 'rejected');
       if (failure !== undefined) {
-        if (revoked > 0) note(`doozer: stopped after revoking ${formatCount(revoked, 'lease')}`);
+        if (revoked > 0)
+          printNotice(`doozer: stopped after revoking ${formatCount(revoked, 'lease')}`);
         throw failure.reason;
       }
       done += batch.length;

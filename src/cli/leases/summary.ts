@@ -1,5 +1,5 @@
 // Groups leases by the client that holds them, so that a leak stands out.
-import { lineForShell } from '../../base/index.ts';
+import { formatShellCommand } from '../../base/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { formatFilter, type LeaseFilter, orNone } from './filter.ts';
@@ -65,7 +65,7 @@ export function formatLeakAdvice(group: LeaseGroup, given: LeaseFilter): string 
   const files = 2 * group.empty > count ? 0 : given.files;
   const filter = formatFilter({ kind, owner, address, lengthMs, files });
   return `If the first line is a leak, find and stop the program, and then end its leases:
-  ${lineForShell(['doozer', 'clients', ...(address === '' ? [] : [address])])}
-  ${lineForShell(['doozer', 'lease', 'revoke', ...filter])}
+  ${formatShellCommand(['doozer', 'clients', ...(address === '' ? [] : [address])])}
+  ${formatShellCommand(['doozer', 'lease', 'revoke', ...filter])}
 `;
 }

@@ -4,12 +4,12 @@ import type { ClockOffset } from './survey.ts';
 /** Returns how far `one` is ahead of `other`, less the uncertainty caused by network delay. */
 export function getClockAheadMs(one: ClockOffset, other: ClockOffset): number {
   const differenceMs = one.aheadMs - other.aheadMs;
-  const withinMs = one.withinMs + other.withinMs;
+  const withinMs = one.uncertaintyMs + other.uncertaintyMs;
   if (Math.abs(differenceMs) <= withinMs) return 0;
   return Math.round(differenceMs - Math.sign(differenceMs) * withinMs);
 }
 
-const localClock: ClockOffset = { aheadMs: 0, withinMs: 0 };
+const localClock: ClockOffset = { aheadMs: 0, uncertaintyMs: 0 };
 
 /**
  * Returns the clock that the most members agree with, since the leader's may be the wrong one. Ties

@@ -10,13 +10,18 @@ import {
   firstObstacle,
   formatObstacle,
   formatRestartAdvice,
-  votersNamedBy,
+  listVotersInAlarm,
 } from '../../core/health/index.ts';
 import { getClockAheadMs, selectReferenceClock } from './clocks.ts';
 import { type OldSecretStatus, oldSecretsOfNodes } from './old-secrets.ts';
 import { listReplicas, type ReplicaStatus } from './replicas.ts';
-import { explainStrangers, listStrangers, type Stranger, strangerProblems } from './strangers.ts';
-import type { ClockOffset, NodeResponse, Survey } from './survey.ts';
+import {
+  explainForeignNodes,
+  type ForeignNode,
+  foreignNodeProblems,
+  listForeignNodes,
+} from './strangers.ts';
+import type { ClockOffset, ClusterSurvey, NodeResponse } from './survey.ts';
 import { collectHealth } from './survey.ts';
 import { listBlockingReplicas, listOlderMembers } from './upgrade-blockers.ts';
 
@@ -92,48 +97,50 @@ export type ClusterStatus = {
 };
 
 /** Combines the responses of all nodes into the status of the cluster. */
-export function summariseCluster(survey: Survey): ClusterStatus {
-  const { best, answers } = survey;
-  const healths = collectHealth(answers);
-  const strangers = listStrangers(answers);
+export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
+  const { freshestHealth, responsesByAddress } = survey;
+  const healths = collectHealth(responsesByAddress);
+  const strangers = listForeignNodes(responsesByAddress);
   const clock = selectReferenceClock(
     [
-      { id: best.nodeId, address: best.address },
-      ...best.members.filter(({ id }) => id !== best.nodeId),
+      { id: freshestHealth.nodeId, address: freshestHealth.address },
+      ...freshestHealth.members.filter(({ id }) => id !== freshestHealth.nodeId),
     ]
-      .map((member) => getMemberResponse(answers, member))
-      .flatMap((answer) => (answer.kind === 'health' && answer.clock) || []),
+      .map((member) => getMemberResponse(responsesByAddress, member))
+      .flatMap((answer) => (answer.kind === 'health' && answer.clockOffset) || []),
   );
   const commitIndex = Math.max(...healths.map((health) => health.commitIndex));
-  const hasLeader = best.role === 'leader';
-  const members = best.members
-    .map((member) => memberStatus(member, { best, answers, commitIndex, clock }))
+  const hasLeader = freshestHealth.role === 'leader';
+  const members = freshestHealth.members
+    .map((member) =>
+      memberStatus(member, { freshestHealth, responsesByAddress, commitIndex, clock }),
+    )
     .sort(bySlot);
   const view: ClusterView = {
-    ...best,
-    leaderAddress: hasLeader ? best.address : null,
+    ...freshestHealth,
+    leaderAddress: hasLeader ? freshestHealth.address : null,
     // Without a leader, no node tracks all the others, so treat those that responded to the survey
     // as live.
-    members: best.members.map((member) => {
-      const answer = getMemberResponse(answers, member);
+    members: freshestHealth.members.map((member) => {
+      const answer = getMemberResponse(responsesByAddress, member);
       const problem = answer.kind === 'none' ? answer.reason : null;
       if (hasLeader) return { ...member, trouble: problem };
       return { ...member, trouble: problem, silentMs: problem === null ? 0 : null, behindMs: null };
     }),
   };
   const evaluation = evaluateCluster(view);
-  const reported = evaluation.alarms.flatMap(({ name }) => votersNamedBy(name, view));
+  const reported = evaluation.alarms.flatMap(({ name }) => listVotersInAlarm(name, view));
   const { writes, failureTolerance } = evaluation;
   const alarms = evaluation.alarms.map((alarm) => ({
     ...alarm,
     next: adviceForAlarm(alarm, members, view, strangers),
   }));
-  const replicas = listReplicas(answers, commitIndex);
+  const replicas = listReplicas(responsesByAddress, commitIndex);
   const olderMembers = listOlderMembers(survey);
-  const isUpgrading = best.upgradeWaits === true || olderMembers.length > 0;
+  const isUpgrading = freshestHealth.upgradeWaits === true || olderMembers.length > 0;
   const upgradeBlockers = isUpgrading ? [...olderMembers, ...listBlockingReplicas(survey)] : [];
   const problems = [
-    ...strangerProblems(best, strangers),
+    ...foreignNodeProblems(freshestHealth, strangers),
     ...alarms.map((alarm): StatusProblem => ({ ...alarm, at: null })),
     ...unresponsiveMemberProblems(members, reported, strangers),
     ...catchingUpProblems(hasLeader, members, reported),
@@ -143,30 +150,32 @@ export function summariseCluster(survey: Survey): ClusterStatus {
     ...clockSkewProblems(members),
   ];
   const reason = [
-    ...explainStrangers(best, strangers),
-    ...summaryReasons(hasLeader, members, best.emptySlots, alarms),
+    ...explainForeignNodes(freshestHealth, strangers),
+    ...summaryReasons(hasLeader, members, freshestHealth.emptySlots, alarms),
     ...catchingUpProblems(hasLeader, members, reported).map(({ cause }) => cause),
     ...replicas.flatMap(explainUnreadyReplica),
   ];
   return {
-    cluster: best.clusterName,
+    cluster: freshestHealth.clusterName,
     verdict: writes ? (reason.length === 0 ? 'healthy' : 'degraded') : 'unhealthy',
     why: reason,
     writes,
-    sinceCommitMs: best.sinceCommitMs,
+    sinceCommitMs: freshestHealth.sinceCommitMs,
     failureTolerance,
     problems,
-    leader: hasLeader ? best.nodeId : null,
-    term: best.term,
+    leader: hasLeader ? freshestHealth.nodeId : null,
+    term: freshestHealth.term,
     commitIndex,
     revision: Math.max(...healths.map((health) => health.revision)),
-    changePending: best.changePending,
-    emptySlots: best.emptySlots,
-    upgradeWaits: best.upgradeWaits === true && upgradeBlockers.length === 0,
+    changePending: freshestHealth.changePending,
+    emptySlots: freshestHealth.emptySlots,
+    upgradeWaits: freshestHealth.upgradeWaits === true && upgradeBlockers.length === 0,
     upgradeBlockers,
     members,
     replicas,
-    memory: [best, ...healths].find(({ memory, replica }) => memory && !replica)?.memory ?? null,
+    memory:
+      [freshestHealth, ...healths].find(({ memory, replica }) => memory && !replica)?.memory ??
+      null,
     oldSecrets: oldSecretsOfNodes(
       healths,
       [...members, ...replicas].map(({ address }) => address),
@@ -177,19 +186,22 @@ export function summariseCluster(survey: Survey): ClusterStatus {
 function memberStatus(
   member: Health['members'][number],
   {
-    best,
-    answers,
+    freshestHealth,
+    responsesByAddress,
     commitIndex,
     clock,
-  }: Survey & { readonly commitIndex: number; readonly clock: ClockOffset | null },
+  }: ClusterSurvey & { readonly commitIndex: number; readonly clock: ClockOffset | null },
 ): MemberStatus {
-  const answer = getMemberResponse(answers, member);
+  const answer = getMemberResponse(responsesByAddress, member);
   const own = answer.kind === 'health' ? answer.health : null;
   const index = own?.appliedIndex ?? member.matchedIndex;
   return {
     node: member.id,
     address: member.address,
-    part: best.role === 'leader' && member.id === best.nodeId ? 'leader' : member.part,
+    part:
+      freshestHealth.role === 'leader' && member.id === freshestHealth.nodeId
+        ? 'leader'
+        : member.part,
     slot: member.slot,
     state: own === null ? 'no answer' : getState(own),
     reason: answer.kind === 'none' ? answer.reason : null,
@@ -201,8 +213,8 @@ function memberStatus(
     dataBytes: own?.dataBytes ?? null,
     syncMs: own?.syncMs ?? null,
     clockAheadMs:
-      answer.kind === 'health' && answer.clock && clock
-        ? getClockAheadMs(answer.clock, clock)
+      answer.kind === 'health' && answer.clockOffset && clock
+        ? getClockAheadMs(answer.clockOffset, clock)
         : null,
     uptimeMs: own?.uptimeMs ?? null,
     logLevel: own?.logLevel ?? null,
@@ -240,7 +252,7 @@ function listOwnAlarms({ alarms }: MemberStatus, hasLeader: boolean): readonly A
 function adviceIfReplaced(
   one: MemberStatus,
   members: readonly MemberStatus[],
-  strangers: readonly Stranger[],
+  strangers: readonly ForeignNode[],
 ): string | null {
   if (strangers.some(({ address }) => address === one.address)) {
     return `start ${one.node} with its data directory at another address; ${kickAdvice(one)}`;
@@ -258,10 +270,10 @@ function adviceForAlarm(
   { name, next }: ClusterAlarm,
   members: readonly MemberStatus[],
   view: ClusterView,
-  strangers: readonly Stranger[],
+  strangers: readonly ForeignNode[],
 ): string {
   if (name !== 'voter-silent') return next;
-  const named = votersNamedBy(name, view);
+  const named = listVotersInAlarm(name, view);
   const silent = members.filter(({ node, reason }) => reason !== null && named.includes(node));
   const replaced = silent.flatMap((one) => adviceIfReplaced(one, members, strangers) ?? []);
   // Keep the alarm's own advice unless all unresponsive voters were replaced. Both lists are empty
@@ -277,7 +289,7 @@ function adviceForAlarm(
 function unresponsiveMemberProblems(
   members: readonly MemberStatus[],
   reported: readonly string[],
-  strangers: readonly Stranger[],
+  strangers: readonly ForeignNode[],
 ): readonly StatusProblem[] {
   const silent = members.filter(({ node, reason }) => reason !== null && !reported.includes(node));
   return silent.map((one) => ({

@@ -3,7 +3,7 @@ import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { ConnectionReport } from '../../protocol/native/index.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { survey, withNodeClient } from './survey.ts';
+import { surveyCluster, withNodeClient } from './survey.ts';
 
 /** A client connection, with its request rate and the address of the node that serves it. */
 export type ClientConnection = ConnectionReport & {
@@ -26,21 +26,21 @@ export type ClientGroup = Pick<ClientConnection, 'address' | 'protocol' | 'progr
 const sampleMs = 1000;
 
 /** Runs `work` on every member and replica, and reports the nodes on which it failed. */
-export async function onAllNodes<T>(
+export async function runOnAllNodes<T>(
   context: CommandContext,
   work: (client: Client, address: string) => Promise<readonly T[]>,
-): Promise<{ readonly found: readonly T[]; readonly isWhole: boolean }> {
-  const { answers } = await survey(context);
+): Promise<{ readonly results: readonly T[]; readonly isComplete: boolean }> {
+  const { responsesByAddress } = await surveyCluster(context);
   // Close our own connection, which would otherwise appear in the list.
   await (await context.connect()).close();
   const queried = new Set<string>();
-  let isWhole = true;
+  let isComplete = true;
   const skip = (address: string, reason: string): readonly T[] => {
-    isWhole = false;
-    context.note(`doozer: skipping ${address}: ${reason}`);
+    isComplete = false;
+    context.printNotice(`doozer: skipping ${address}: ${reason}`);
     return [];
   };
-  const all = [...answers].map(async ([address, answer]) => {
+  const all = [...responsesByAddress].map(async ([address, answer]) => {
     if (answer.kind === 'none') return skip(address, answer.reason);
     // One node may be known by two addresses.
     if (queried.has(answer.health.nodeId)) return [];
@@ -54,7 +54,7 @@ export async function onAllNodes<T>(
       return skip(address, error.message);
     }
   });
-  return { found: (await Promise.all(all)).flat(), isWhole };
+  return { results: (await Promise.all(all)).flat(), isComplete };
 }
 
 /** Lists a node's connections, sampling twice to measure their request rates. */

@@ -57,9 +57,9 @@ const problem = (name: string, cause: string, next: string): StatusProblem => ({
   at: null,
 });
 
-function invalidAccess({ name, trouble }: NamedClient): StatusProblem[] {
-  if (trouble === null) return [];
-  const cause = `${accessDirectory}/${truncateForMessage(name)} is invalid, so this client has no access: ${trouble}`;
+function invalidAccess({ name, invalidReason }: NamedClient): StatusProblem[] {
+  if (invalidReason === null) return [];
+  const cause = `${accessDirectory}/${truncateForMessage(name)} is invalid, so this client has no access: ${invalidReason}`;
   const next = isAccessName(name)
     ? `set its permissions again: \`doozer access change ${name} --read GLOB --write GLOB\``
     : 'remove the client: `doozer access remove NAME`';

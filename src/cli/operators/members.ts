@@ -120,7 +120,8 @@ export async function retryWithLeaderView<T>(
       return find(health);
     } catch (error) {
       if (!(error instanceof RetryableCliError)) throw error;
-      if (!isReported) context.note(`doozer: waiting for ${what}, up to ${durationText(withinMs)}`);
+      if (!isReported)
+        context.printNotice(`doozer: waiting for ${what}, up to ${durationText(withinMs)}`);
       if (performance.now() + pollIntervalMs >= endMs) throw error;
     }
     await new Promise((done) => setTimeout(done, pollIntervalMs));
@@ -156,7 +157,7 @@ export function checkQuorum(what: string, voters: readonly Member[], isForced: b
 
 /** Prints a membership change, and warns if it leaves exactly two voters. */
 export async function printChange(
-  { note, print }: CommandContext,
+  { printNotice, print }: CommandContext,
   after: Health,
   line: string,
   change: { readonly [key: string]: string | null },
@@ -165,7 +166,7 @@ export async function printChange(
   const voters = getVoters(after).length;
   await print(`${line}\n`, { ...change, voters });
   if (voters === 2 && isOfVoters)
-    note('Two voters cannot tolerate a failure: writes stop if either one is lost.');
+    printNotice('Two voters cannot tolerate a failure: writes stop if either one is lost.');
 }
 
 /**
@@ -188,7 +189,7 @@ export async function waitUntil(
     const health = leftMs <= 0 ? null : await healthWithin(client, leftMs);
     if (health !== null && holds(health)) return health;
     if (!isReported && performance.now() - startMs >= noteAfterMs) {
-      context.note(`doozer: waiting for ${what}, up to ${durationText(withinMs)}`);
+      context.printNotice(`doozer: waiting for ${what}, up to ${durationText(withinMs)}`);
       isReported = true;
     }
     if (performance.now() + pollIntervalMs >= endMs) {

@@ -69,10 +69,10 @@ function mergeUsers(all: readonly SecretUser[]): SecretUser[] {
 }
 
 export const oldSecretsOfClients = (clients: readonly NamedClient[]): OldSecretStatus[] =>
-  clients.filter(({ secrets }) => secrets > 1).map(clientSecretStatus);
+  clients.filter(({ secretCount }) => secretCount > 1).map(clientSecretStatus);
 
-function clientSecretStatus({ name, seen }: NamedClient): OldSecretStatus {
-  const old = seen?.old ?? null;
+function clientSecretStatus({ name, lastSeen }: NamedClient): OldSecretStatus {
+  const old = lastSeen?.old ?? null;
   const agoMs = old === null ? 0 : Math.max(0, Date.now() - parseTimestamp(old.at));
   return {
     secret: name,

@@ -1,19 +1,19 @@
 import type { Health } from '../../client/index.ts';
 import type { ClusterAlarm } from '../../core/health/index.ts';
-import type { Survey } from './survey.ts';
+import type { ClusterSurvey } from './survey.ts';
 
 /** A node of another cluster that responds at an address of this one, or at one in the URI. */
-export type Stranger = { readonly address: string; readonly clusterName: string };
+export type ForeignNode = { readonly address: string; readonly clusterName: string };
 
-export const listStrangers = (answers: Survey['answers']): Stranger[] =>
+export const listForeignNodes = (answers: ClusterSurvey['responsesByAddress']): ForeignNode[] =>
   [...answers].flatMap(([address, answer]) =>
-    answer.kind === 'none' && answer.stranger
-      ? [{ address, clusterName: answer.stranger.clusterName }]
+    answer.kind === 'none' && answer.foreignNodeHealth
+      ? [{ address, clusterName: answer.foreignNodeHealth.clusterName }]
       : [],
   );
 
 /** Returns short reasons for the summary line. */
-export const explainStrangers = (best: Health, strangers: readonly Stranger[]): string[] => [
+export const explainForeignNodes = (best: Health, strangers: readonly ForeignNode[]): string[] => [
   ...new Set(
     strangers.map(({ address, clusterName }) =>
       clusterName === best.clusterName
@@ -24,9 +24,9 @@ export const explainStrangers = (best: Health, strangers: readonly Stranger[]): 
 ];
 
 /** The advice never discards data, because the other cluster may be in use. */
-export function strangerProblems(
+export function foreignNodeProblems(
   best: Health,
-  strangers: readonly Stranger[],
+  strangers: readonly ForeignNode[],
 ): readonly (ClusterAlarm & { readonly at: null })[] {
   const names = new Set(strangers.map(({ clusterName }) => clusterName));
   // That cluster is probably the successor, and the alarm says how to choose between the two.

@@ -8,29 +8,29 @@ const queryTimeoutMs = 2000;
 
 /** A node's response, or the reason why there was none. */
 export type NodeResponse =
-  | { readonly kind: 'health'; readonly health: Health; readonly clock: ClockOffset | null }
+  | { readonly kind: 'health'; readonly health: Health; readonly clockOffset: ClockOffset | null }
   | {
       readonly kind: 'none';
       readonly reason: string;
       /** The node of another cluster that responded instead. */
-      readonly stranger?: Health;
+      readonly foreignNodeHealth?: Health;
     };
 
 /**
  * How far the node's clock is ahead of the local one, and the uncertainty caused by network delay.
  */
-export type ClockOffset = { readonly aheadMs: number; readonly withinMs: number };
+export type ClockOffset = { readonly aheadMs: number; readonly uncertaintyMs: number };
 
 /** The responses of all known nodes, by address. */
-export type Survey = {
+export type ClusterSurvey = {
   /**
    * The most up-to-date response: the leader's, or that of the member with the highest commit
    * index.
    */
-  readonly best: Health;
-  readonly answers: ReadonlyMap<string, NodeResponse>;
+  readonly freshestHealth: Health;
+  readonly responsesByAddress: ReadonlyMap<string, NodeResponse>;
   /** True if the command's own connection leads to a node of another cluster. */
-  readonly isConnectedElsewhere?: boolean;
+  readonly isConnectedToOtherCluster?: boolean;
 };
 
 /** Runs `work` with a client that connects only to the node at `address`. */
@@ -60,7 +60,7 @@ const roundsMax = 8;
  *
  * @throws if no node responds.
  */
-export async function survey(context: CommandContext): Promise<Survey> {
+export async function surveyCluster(context: CommandContext): Promise<ClusterSurvey> {
   const answer = await queryHealth(await context.connect(), {});
   const { health: first } = answer;
   const responses = new Map<string, NodeResponse>([[first.address, answer]]);
@@ -75,9 +75,9 @@ export async function survey(context: CommandContext): Promise<Survey> {
     return unqueried.size > 0;
   };
   for (let round = 0; round < roundsMax; round++) {
-    const named = collectHealth(toSurvey(first, responses, given, clusterName).answers).flatMap(
-      ({ members, replicas }) => [...members, ...(replicas ?? [])],
-    );
+    const named = collectHealth(
+      toSurvey(first, responses, given, clusterName).responsesByAddress,
+    ).flatMap(({ members, replicas }) => [...members, ...(replicas ?? [])]);
     if (!(await query([...named.map(({ address }) => address), ...given]))) break;
   }
   return toSurvey(first, responses, given, clusterName);
@@ -100,7 +100,7 @@ export function toSurvey(
   responses: ReadonlyMap<string, NodeResponse>,
   given: readonly string[],
   clusterName: string | null = null,
-): Survey {
+): ClusterSurvey {
   const healths = collectHealth(responses);
   const respondents = collectHealth(new Map([...responses].filter(([at]) => given.includes(at))));
   const countListed = ({ members }: Health): number =>
@@ -113,19 +113,19 @@ export function toSurvey(
   // The anchor may have an outdated list of members, so also accept nodes that a peer of it lists.
   const peers = healths.filter((one) => one.members.length > 0 && isSameCluster(anchor, one));
   const isOwn = (health: Health) => [anchor, ...peers].some((peer) => isSameCluster(peer, health));
-  const answers = new Map(
+  const responsesByAddress = new Map(
     [...responses].map(([address, answer]): [string, NodeResponse] => {
       if (answer.kind === 'none' || isOwn(answer.health)) return [address, answer];
-      const { health: stranger } = answer;
-      const reason = `a node of another cluster, "${stranger.clusterName}", responds at that address`;
-      return [address, { kind: 'none', reason, stranger }];
+      const { health: foreignNodeHealth } = answer;
+      const reason = `a node of another cluster, "${foreignNodeHealth.clusterName}", responds at that address`;
+      return [address, { kind: 'none', reason, foreignNodeHealth }];
     }),
   );
-  const members = collectHealth(answers).filter(({ replica }) => !replica);
+  const members = collectHealth(responsesByAddress).filter(({ replica }) => !replica);
   return {
-    best: mostUpToDate(members, isOwn(first) ? first : anchor),
-    answers,
-    isConnectedElsewhere: !isOwn(first),
+    freshestHealth: mostUpToDate(members, isOwn(first) ? first : anchor),
+    responsesByAddress,
+    isConnectedToOtherCluster: !isOwn(first),
   };
 }
 
@@ -146,10 +146,11 @@ async function queryNode(context: CommandContext, address: string): Promise<Node
 async function queryHealth(client: Client, options: { readonly timeoutMs?: number }) {
   const startMs = Date.now();
   const health = await client.health(options);
-  const withinMs = Math.abs(Date.now() - startMs) / 2;
+  const uncertaintyMs = Math.abs(Date.now() - startMs) / 2;
   const { clockMs } = health;
-  const clock = clockMs === null ? null : { aheadMs: clockMs - startMs - withinMs, withinMs };
-  return { kind: 'health', health, clock } as const;
+  const clockOffset =
+    clockMs === null ? null : { aheadMs: clockMs - startMs - uncertaintyMs, uncertaintyMs };
+  return { kind: 'health', health, clockOffset } as const;
 }
 
 /** Strips prefixes that repeat the address, which is printed next to the reason. */

@@ -1,16 +1,16 @@
 import { limits } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
-import { collectHealth, type Survey } from './survey.ts';
+import { type ClusterSurvey, collectHealth } from './survey.ts';
 
 /** The native protocol version identifies a release, as it does when nodes admit each other. */
 const getLatestProtocol = (healths: readonly Health[]): number =>
   Math.max(...healths.filter(({ replica }) => !replica).map(({ protocol }) => protocol));
 
 /** Describes each responding member that runs an older release than another member. */
-export function listOlderMembers({ best, answers }: Survey): string[] {
-  const healths = collectHealth(answers);
+export function listOlderMembers({ freshestHealth, responsesByAddress }: ClusterSurvey): string[] {
+  const healths = collectHealth(responsesByAddress);
   const latest = getLatestProtocol(healths);
-  return best.members.flatMap(({ id, address }) => {
+  return freshestHealth.members.flatMap(({ id, address }) => {
     const health = healths.find(({ nodeId }) => nodeId === id);
     if (health === undefined || health.protocol >= latest) return [];
     return [`${id} at ${address} runs the older release ${health.version}`];
@@ -21,8 +21,8 @@ export function listOlderMembers({ best, answers }: Survey): string[] {
  * Describes each replica that would, or might, stop serving if the upgrade were finished now. No
  * member can tell, because a node knows only the replicas that read from it directly.
  */
-export function listBlockingReplicas({ answers }: Survey): string[] {
-  const healths = collectHealth(answers);
+export function listBlockingReplicas({ responsesByAddress }: ClusterSurvey): string[] {
+  const healths = collectHealth(responsesByAddress);
   const latest = getLatestProtocol(healths);
   const older = healths
     .filter(({ replica, protocol }) => replica && protocol < latest)
@@ -30,7 +30,7 @@ export function listBlockingReplicas({ answers }: Survey): string[] {
   const unknown = healths
     .flatMap(({ replicas }) => replicas ?? [])
     .flatMap(({ address }) => {
-      const answer = answers.get(address);
+      const answer = responsesByAddress.get(address);
       if (answer?.kind === 'health') return [];
       const reason = answer?.reason ?? 'the chain of replicas is too long';
       return [`the release of the replica at ${address} is unknown (${reason})`];

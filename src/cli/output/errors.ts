@@ -139,8 +139,8 @@ function describeError({ code, message: given }: ClusterError): string {
       : reason;
   }
   const mismatch = parseRevisionMismatch(message);
-  if (mismatch?.guard === 0 && mismatch.current > 0) {
-    return `"${mismatch.path}" already exists, written at revision ${mismatch.current}`;
+  if (mismatch?.guardRevision === 0 && mismatch.currentRevision > 0) {
+    return `"${mismatch.path}" already exists, written at revision ${mismatch.currentRevision}`;
   }
   const next = advice[code];
   // A message that ends with a question already contains a suggestion.

@@ -7,8 +7,8 @@ const layout = '\n\t';
  * Wraps a terminal so that stored text cannot control it. Strings are always escaped. Bytes are file contents, which
  * are escaped only on a TTY: a pipe or file gets them unchanged.
  */
-export function escaping(terminal: Terminal): Terminal {
-  const { showLine } = terminal;
+export function withEscapedOutput(terminal: Terminal): Terminal {
+  const { showProgressLine } = terminal;
   const overrides: Partial<Terminal> = {
     write: (output) => {
       if (typeof output === 'string') return terminal.write(escapeControls(output, layout));
@@ -17,7 +17,8 @@ export function escaping(terminal: Terminal): Terminal {
       return terminal.write(escapeControls(text, layout));
     },
     printError: (line) => terminal.printError(escapeControls(line, layout)),
-    showLine: showLine && ((line) => showLine(line && escapeControls(line))),
+    showProgressLine:
+      showProgressLine && ((line) => showProgressLine(line && escapeControls(line))),
   };
   return { ...terminal, interrupted: terminal.interrupted, ...overrides };
 }

@@ -15,7 +15,7 @@ const utf8Text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
  * Decodes bytes losslessly, keeping any byte order mark. Returns `null` if they are not valid
  * UTF-8.
  */
-export function exactText(bytes: Uint8Array): string | null {
+export function decodeExactUtf8(bytes: Uint8Array): string | null {
   try {
     return utf8Text.decode(bytes);
   } catch {
@@ -28,7 +28,7 @@ export function exactText(bytes: Uint8Array): string | null {
  * `nameBase64`.
  */
 export function bytesField(name: string, bytes: Uint8Array): { readonly [key: string]: string } {
-  const text = exactText(bytes);
+  const text = decodeExactUtf8(bytes);
   if (text !== null) return { [name]: text };
   return { [`${name}Base64`]: Buffer.from(bytes).toString('base64') };
 }

@@ -6,20 +6,20 @@ const refreshIntervalMs = 200;
 
 /** Runs `work` with a progress line, which is shown only on a terminal and is erased at the end. */
 export async function withProgress<T>(
-  { showLine }: Pick<Terminal, 'showLine'>,
+  { showProgressLine }: Pick<Terminal, 'showProgressLine'>,
   work: (show: (line: () => string) => void) => Promise<T>,
 ): Promise<T> {
   let nextMs = performance.now() + initialDelayMs;
   let isShown = false;
   try {
     return await work((line) => {
-      if (showLine === undefined || performance.now() < nextMs) return;
-      showLine(line());
+      if (showProgressLine === undefined || performance.now() < nextMs) return;
+      showProgressLine(line());
       isShown = true;
       nextMs = performance.now() + refreshIntervalMs;
     });
   } finally {
-    if (isShown) showLine?.(null);
+    if (isShown) showProgressLine?.(null);
   }
 }
 

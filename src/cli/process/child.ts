@@ -6,27 +6,27 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { CliError, status } from '../output/cli-error.ts';
 
 /** A child program and its descendants. */
-export type Child = {
+export type ChildProgram = {
   /** How other processes can find it. `null` for a fake in tests. */
   readonly identity: {
     readonly pid: number;
     /** The id in its environment. */
-    readonly id: string;
-    readonly hasSession: boolean;
+    readonly holdId: string;
+    readonly hasOwnSession: boolean;
   } | null;
   /**
    * Resolves with the exit status, which as in a shell is 128 plus the signal number if it was
    * killed.
    */
-  readonly ended: Promise<number>;
+  readonly exitStatus: Promise<number>;
   /** Sends a signal to the program and all its descendants. */
-  readonly signal: (name: NodeJS.Signals) => void;
+  readonly sendSignal: (name: NodeJS.Signals) => void;
   /** Like `signal`, for a signal that this process received and that some of them may have too. */
-  readonly forward: (name: NodeJS.Signals) => void;
+  readonly forwardSignal: (name: NodeJS.Signals) => void;
   /** Stops the helpers that a program on the terminal needs. */
-  readonly close: () => void;
+  readonly stopHelpers: () => void;
   /** The ids of its running processes, including descendants that outlived it. */
-  readonly running: () => readonly number[];
+  readonly listRunningPids: () => readonly number[];
 };
 
 /** How long a signal that has been sent may take to reach its handler. */
@@ -49,21 +49,25 @@ export async function startChild(
   env: Readonly<Record<string, string | undefined>>,
   streams: 'inherit' | 'ignore',
   needsTerminal = false,
-): Promise<Child> {
+): Promise<ChildProgram> {
   const [program = '', ...args] = words;
   const { canOpenTerminal, Descendants, markFileFd, openMarkFile } = await import(
     '../../agent/supervisor/index.ts'
   );
-  const id = randomUUID();
+  const holdId = randomUUID();
   // Append to the inherited value, so that a program under nested locks is found as a descendant of
   // each.
   const marks = (own: string) => [env['DOOZER_HOLD_ID'], holdMark(own)].filter(Boolean).join(' ');
-  const hasSession = !(needsTerminal && canOpenTerminal());
-  const markFile = hasSession ? null : openMarkFile(holdMark(id));
+  const hasOwnSession = !(needsTerminal && canOpenTerminal());
+  const markFile = hasOwnSession ? null : openMarkFile(holdMark(holdId));
   const stdio: (typeof streams | number)[] = [streams, streams, streams];
   if (markFile !== null) stdio.push(...Array(markFileFd - stdio.length).fill('ignore'), markFile);
   return new Promise((started, failed) => {
-    const options = { env: { ...env, DOOZER_HOLD_ID: marks(id) }, stdio, detached: hasSession };
+    const options = {
+      env: { ...env, DOOZER_HOLD_ID: marks(holdId) },
+      stdio,
+      detached: hasOwnSession,
+    };
     const child = spawn(program, args, options);
     if (markFile !== null) closeSync(markFile);
     child.once('error', (error: NodeJS.ErrnoException) => {
@@ -79,22 +83,22 @@ export async function startChild(
     });
     child.once('spawn', () => {
       const { pid = 0 } = child;
-      const descendants = new Descendants(pid, holdMark(id), hasSession);
+      const descendants = new Descendants(pid, holdMark(holdId), hasOwnSession);
       // With a mark of its own, the witness gets no signals from an outer `doozer lock`.
-      const group = hasSession
+      const group = hasOwnSession
         ? null
         : observeSharedGroup(marks('witness'), () => descendants.signal('SIGCONT'));
       started({
-        identity: { pid, id, hasSession },
+        identity: { pid, holdId, hasOwnSession },
         // A signal to the group may end the program before this process has handled its own copy.
-        ended: group === null ? ended : ended.then((exit) => sleep(signalLagMs, exit)),
-        signal: (name) => descendants.signal(name),
-        forward: (name) => {
+        exitStatus: group === null ? ended : ended.then((exit) => sleep(signalLagMs, exit)),
+        sendSignal: (name) => descendants.signal(name),
+        forwardSignal: (name) => {
           if (group === null) descendants.signal(name);
           else void group.wasSignalled().then((was) => descendants.signal(name, was));
         },
-        close: () => group?.close(),
-        running: () => descendants.running(),
+        stopHelpers: () => group?.close(),
+        listRunningPids: () => descendants.runningPids(),
       });
     });
   });
@@ -104,7 +108,7 @@ export async function startChild(
 // The terminal then signals both of them, and doozer must neither repeat such a signal nor be
 // suspended by it.
 
-export type SharedGroup = {
+export type SharedProcessGroup = {
   /** Resolves with true if a terminating signal was sent to the whole group since the last call. */
   readonly wasSignalled: () => Promise<boolean>;
   readonly close: () => void;
@@ -150,7 +154,7 @@ function startWitness(marks: string) {
  * Starts observing the group. `resume` is called after the terminal has suspended it. `marks` is the
  * witness's `DOOZER_HOLD_ID`.
  */
-function observeSharedGroup(marks: string, resume: () => void): SharedGroup {
+function observeSharedGroup(marks: string, resume: () => void): SharedProcessGroup {
   let witness = startWitness(marks);
   let isClosed = false;
   let latest = Promise.resolve(false);

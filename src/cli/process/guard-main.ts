@@ -19,7 +19,7 @@ if (performance.now() < killAtMs) {
   descendants.signal('SIGTERM');
   descendants.signal('SIGCONT');
 }
-while (descendants.running().length > 0 && performance.now() < killAtMs + giveUpMs) {
+while (descendants.runningPids().length > 0 && performance.now() < killAtMs + giveUpMs) {
   if (performance.now() >= killAtMs) descendants.signal('SIGKILL');
   await sleep(pollMs);
 }

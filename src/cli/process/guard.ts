@@ -1,13 +1,13 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import type { Child } from './child.ts';
+import type { ChildProgram } from './child.ts';
 
 /** A helper process that terminates the program under a lock if this process is killed. */
-export type Guard = {
+export type GuardProcess = {
   /** Tells the guard to skip the grace period from now on. */
-  readonly hurry: () => void;
+  readonly skipGracePeriod: () => void;
   /** Stops the guard once the program has exited. */
-  readonly end: () => void;
+  readonly stop: () => void;
 };
 
 /**
@@ -34,14 +34,14 @@ done
 kill -STOP "$target" 2>/dev/null && { wait; kill -KILL "$target"; }`;
 
 /** Starts the guard: a shell in its own session, which needs far less memory than a second Node. */
-export function startGuard(
-  { hasSession, id, pid }: NonNullable<Child['identity']>,
+export function startGuardProcess(
+  { hasOwnSession, holdId, pid }: NonNullable<ChildProgram['identity']>,
   graceMs: number,
-): Guard {
+): GuardProcess {
   const tenths = String(Math.floor((graceMs * graceFraction) / 100));
   const main = fileURLToPath(new URL('./guard-main.js', import.meta.url));
-  const target = String(hasSession ? -pid : pid);
-  const args = [target, tenths, process.execPath, main, target, id];
+  const target = String(hasOwnSession ? -pid : pid);
+  const args = [target, tenths, process.execPath, main, target, holdId];
   const shell = spawn('/bin/sh', ['-c', script, 'doozer: guard', ...args], {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
@@ -51,9 +51,9 @@ export function startGuard(
   shell.stdin.on('error', () => undefined);
   shell.unref();
   return {
-    hurry: () => void shell.stdin.write('\n'),
+    skipGracePeriod: () => void shell.stdin.write('\n'),
     // Kill the guard before its input closes, because it would then terminate the program's
     // processes.
-    end: () => void shell.kill('SIGKILL'),
+    stop: () => void shell.kill('SIGKILL'),
   };
 }

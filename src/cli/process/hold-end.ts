@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Lock } from '../../client/index.ts';
 import { durationText } from '../arguments/durations.ts';
 import { status } from '../output/cli-error.ts';
-import type { Child } from './child.ts';
-import type { Guard } from './guard.ts';
+import type { ChildProgram } from './child.ts';
+import type { GuardProcess } from './guard.ts';
 
 /**
  * The fraction of the grace period that the program gets when the lease is at risk. The rest is a
@@ -20,34 +20,34 @@ export type Hold = Pick<Lock, 'path' | 'token' | 'lease' | 'lost' | 'isLost'>;
 
 /** A program that runs while a lock or leadership is held. */
 type HeldProgram = {
-  readonly child: Child;
+  readonly child: ChildProgram;
   /** The program's name, for messages. */
-  readonly program: string;
+  readonly programName: string;
   readonly graceMs: number;
-  readonly note: (line: string) => void;
+  readonly printNotice: (line: string) => void;
 };
 
 /** The signals that doozer has passed on to the program. */
 type ReceivedSignals = {
   /** Aborted at the first signal of any kind. */
-  readonly any: AbortSignal;
+  readonly anySignal: AbortSignal;
   /** Aborted at the first SIGTERM or SIGINT. Many programs handle SIGHUP or SIGQUIT and continue. */
-  readonly stop: AbortSignal;
+  readonly stopSignal: AbortSignal;
 };
 
 /** Resolves with the program's exit status once the lock or leadership can safely be released. */
-export async function untilEnd(
+export async function waitForProgramEnd(
   running: HeldProgram,
   received: ReceivedSignals,
   held: Hold,
-  guard: Guard | null,
+  guard: GuardProcess | null,
 ): Promise<number> {
   const over = new AbortController();
   const atRisk = untilLeaseAtRisk(held, running.graceMs, over.signal);
   const end = await Promise.race([untilFinished(running, received, over.signal), atRisk]);
   over.abort();
   if (end !== null) return end;
-  guard?.hurry();
+  guard?.skipGracePeriod();
   await endBeforeLease(running, held);
   return status.lost;
 }
@@ -61,16 +61,16 @@ async function untilFinished(
   received: ReceivedSignals,
   cancelled: AbortSignal,
 ): Promise<number> {
-  const { child, graceMs, note, program } = running;
-  await Promise.race([child.ended, untilAborted(received.stop)]);
-  if (!received.any.aborted) return child.ended;
+  const { child, graceMs, printNotice, programName } = running;
+  await Promise.race([child.exitStatus, untilAborted(received.stopSignal)]);
+  if (!received.anySignal.aborted) return child.exitStatus;
   const isGone = await withTimeout(graceMs, cancelled, (signal) => untilGone(child, signal));
-  if (isGone || cancelled.aborted) return child.ended;
-  note(
-    `is still in use after --grace ${durationText(graceMs)}; killing the processes of "${program}"`,
+  if (isGone || cancelled.aborted) return child.exitStatus;
+  printNotice(
+    `is still in use after --grace ${durationText(graceMs)}; killing the processes of "${programName}"`,
   );
   if (!(await kill(running, cancelled))) await untilGone(child, cancelled);
-  return child.ended;
+  return child.exitStatus;
 }
 
 /**
@@ -78,17 +78,17 @@ async function untilFinished(
  * SIGKILL follows at once.
  */
 async function endBeforeLease(running: HeldProgram, held: Hold): Promise<void> {
-  const { child, graceMs, note, program } = running;
+  const { child, graceMs, printNotice, programName } = running;
   const leftMs = held.isLost ? 0 : Math.min(graceMs, held.lease.leftMs());
   const reason = held.isLost
     ? `was lost: ${getLossReason(held)}`
     : `expires in ${durationText(Math.round(leftMs))} because the cluster does not respond`;
-  note(`${reason}; terminating "${program}"`);
+  printNotice(`${reason}; terminating "${programName}"`);
   // Listing processes takes time, which must not postpone SIGKILL.
   const isGone = await withTimeout(leftMs * graceFraction, held.lost, (signal) => {
-    child.signal('SIGTERM');
+    child.sendSignal('SIGTERM');
     // A stopped process cannot handle SIGTERM until it is resumed.
-    child.signal('SIGCONT');
+    child.sendSignal('SIGCONT');
     return untilGone(child, signal);
   });
   if (isGone || (await kill(running, new AbortController().signal))) return;
@@ -96,11 +96,13 @@ async function endBeforeLease(running: HeldProgram, held: Hold): Promise<void> {
 }
 
 /** Kills all processes of the program. Resolves with `false`, and reports them, if some survive. */
-async function kill({ child, note }: HeldProgram, cancelled: AbortSignal): Promise<boolean> {
+async function kill({ child, printNotice }: HeldProgram, cancelled: AbortSignal): Promise<boolean> {
   if (await withTimeout(killTimeoutMs, cancelled, (signal) => killAll(child, signal))) return true;
   if (cancelled.aborted) return false;
   const cause = 'it is stuck in the kernel or belongs to another user';
-  note(`is not released while process ${child.running().join(', ')} survives SIGKILL: ${cause}`);
+  printNotice(
+    `is not released while process ${child.listRunningPids().join(', ')} survives SIGKILL: ${cause}`,
+  );
   return false;
 }
 
@@ -122,20 +124,20 @@ async function untilLeaseAtRisk(held: Hold, graceMs: number, over: AbortSignal):
 }
 
 /** Waits until the program and all its descendants have exited. Resolves with `false` if `signal` aborts first. */
-async function untilGone(child: Child, signal: AbortSignal): Promise<boolean> {
+async function untilGone(child: ChildProgram, signal: AbortSignal): Promise<boolean> {
   // No need to scan the process table while the main process runs.
-  await Promise.race([child.ended, untilAborted(signal)]);
+  await Promise.race([child.exitStatus, untilAborted(signal)]);
   for (let pauseMs = 5; !signal.aborted; pauseMs = Math.min(pollMsMax, pauseMs * 2)) {
-    if (child.running().length === 0) return true;
+    if (child.listRunningPids().length === 0) return true;
     await sleep(pauseMs, null, { signal }).catch(() => null);
   }
   return false;
 }
 
 /** Sends SIGKILL until no process is left, since one may fork meanwhile. Resolves with `false` if `signal` aborts first. */
-async function killAll(child: Child, signal: AbortSignal): Promise<boolean> {
+async function killAll(child: ChildProgram, signal: AbortSignal): Promise<boolean> {
   do {
-    child.signal('SIGKILL');
+    child.sendSignal('SIGKILL');
     if (await withTimeout(pollMsMax, signal, (round) => untilGone(child, round))) return true;
   } while (!signal.aborted);
   return false;

@@ -5,20 +5,20 @@ import type { Client } from '../../client/index.ts';
 import { durationText, signalAfter } from '../arguments/durations.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { type Child, statusOfSignal } from './child.ts';
-import { type Guard, startGuard } from './guard.ts';
-import { type Hold, untilEnd } from './hold-end.ts';
+import { type ChildProgram, statusOfSignal } from './child.ts';
+import { type GuardProcess, startGuardProcess } from './guard.ts';
+import { type Hold, waitForProgramEnd } from './hold-end.ts';
 import type { TerminatingSignal } from './signals.ts';
 
 /** Describes how to acquire and release a lock or leadership. */
 type HoldPlan<H extends Hold> = {
-  readonly verb: 'lock' | 'elect';
+  readonly subcommand: 'lock' | 'elect';
   /** The description used in messages, such as `lock "/lock/a"`. */
-  readonly name: string;
+  readonly description: string;
   /** The prefix of the environment variables that pass the path and token to the program. */
-  readonly prefix: string;
+  readonly envPrefix: string;
   /** Resolves with `null` if another process holds it and this one should not wait. */
-  readonly take: (
+  readonly acquire: (
     client: Client,
     options: { readonly lengthMs: number; readonly signal: AbortSignal },
   ) => Promise<H | null>;
@@ -26,7 +26,7 @@ type HoldPlan<H extends Hold> = {
   /** How long to hold it at least, counted from the program's start. */
   readonly minHoldMs?: number;
 };
-type HoldTimes = { readonly lengthMs: number; readonly graceMs: number };
+type HoldTimes = { readonly leaseLengthMs: number; readonly graceMs: number };
 
 const defaultLengthMs = 15_000;
 /**
@@ -60,10 +60,10 @@ export const resolveHoldDirectory = (name: string, home: string): string =>
 export const describeThisProcess = (): string => `${hostname()} ${process.pid}`;
 
 /** Returns `--length` and `--grace`, or their defaults. */
-function parseHoldTimes({ graceMs, lengthMs }: CommandContext): HoldTimes {
-  const length = validateLeaseLength(lengthMs ?? defaultLengthMs);
+function parseHoldTimes({ graceMs, leaseLengthMs }: CommandContext): HoldTimes {
+  const length = validateLeaseLength(leaseLengthMs ?? defaultLengthMs);
   const grace = Math.ceil(graceMs ?? length / 3);
-  if (grace >= 0 && grace < length) return { lengthMs: length, graceMs: grace };
+  if (grace >= 0 && grace < length) return { leaseLengthMs: length, graceMs: grace };
   const bound = `must be less than --length, ${durationText(length)}`;
   throw new CliError(`Error: --grace ${durationText(grace)}: ${bound}`);
 }
@@ -96,26 +96,28 @@ export async function runWithHold<H extends Hold>(
 ): Promise<number> {
   const { bootUri, terminal, uri } = context;
   const times = parseHoldTimes(context);
-  const command = parseProgram(plan.verb, words);
+  const command = parseProgram(plan.subcommand, words);
   const waiting = new AbortController();
   const [any, stop] = [new AbortController(), new AbortController()];
   let signalled: TerminatingSignal | null = null;
-  let child: Child | null = null;
-  let guard: Guard | null = null;
+  let child: ChildProgram | null = null;
+  let guard: GuardProcess | null = null;
   let hasEnded = false;
   const releaseSignals = terminal.takeSignals((signal) => {
     signalled = signal;
     if (child === null) waiting.abort();
-    else if (!hasEnded) child.forward(signal);
+    else if (!hasEnded) child.forwardSignal(signal);
     any.abort();
     if (signal === 'SIGTERM' || signal === 'SIGINT') stop.abort();
   });
   try {
-    const held = await acquire(context, plan, times.lengthMs, waiting.signal);
+    const held = await acquire(context, plan, times.leaseLengthMs, waiting.signal);
     if (held === null) {
       // Cron mails any output, so report this only on a terminal or as JSON.
-      if (context.isJson || terminal.showLine !== undefined) {
-        context.note(`doozer: ${plan.name} is held by another process; the program was not run`);
+      if (context.isJson || terminal.showProgressLine !== undefined) {
+        context.printNotice(
+          `doozer: ${plan.description} is held by another process; the program was not run`,
+        );
       }
       return status.busy;
     }
@@ -125,23 +127,29 @@ export async function runWithHold<H extends Hold>(
       const env = {
         DOOZER_URI: uri,
         ...(bootUri && { DOOZER_BOOT_URI: bootUri }),
-        [`${plan.prefix}_PATH`]: held.path,
-        [`${plan.prefix}_TOKEN`]: String(held.token),
+        [`${plan.envPrefix}_PATH`]: held.path,
+        [`${plan.envPrefix}_TOKEN`]: String(held.token),
       };
-      child = await terminal.start(command, env, true);
-      guard = child.identity && startGuard(child.identity, times.graceMs);
-      if (signalled !== null) child.signal(signalled);
-      const note = (line: string): void => context.note(`doozer: ${plan.name} ${line}`);
-      const running = { child, program: command[0] ?? '', graceMs: times.graceMs, note };
-      const exit = await untilEnd(running, { any: any.signal, stop: stop.signal }, held, guard);
+      child = await terminal.startProgram(command, env, true);
+      guard = child.identity && startGuardProcess(child.identity, times.graceMs);
+      if (signalled !== null) child.sendSignal(signalled);
+      const printNotice = (line: string): void =>
+        context.printNotice(`doozer: ${plan.description} ${line}`);
+      const running = { child, programName: command[0] ?? '', graceMs: times.graceMs, printNotice };
+      const exit = await waitForProgramEnd(
+        running,
+        { anySignal: any.signal, stopSignal: stop.signal },
+        held,
+        guard,
+      );
       hasEnded = true;
-      guard?.end();
+      guard?.stop();
       await holdUntil(heldUntilMs, AbortSignal.any([any.signal, held.lost]));
       return exit;
     } finally {
-      child?.close();
-      guard?.end();
-      await release(context, plan, times.lengthMs, held);
+      child?.stopHelpers();
+      guard?.stop();
+      await release(context, plan, times.leaseLengthMs, held);
     }
   } catch (error) {
     if (signalled !== null && child === null) return statusOfSignal(signalled);
@@ -161,7 +169,7 @@ async function holdUntil(endMs: number, signal: AbortSignal): Promise<void> {
 /** Acquires the lock or leadership, giving up after `--timeout`. */
 async function acquire<H extends Hold>(
   { connect, timeoutMs }: CommandContext,
-  { name, take }: HoldPlan<H>,
+  { description, acquire: take }: HoldPlan<H>,
   lengthMs: number,
   stopped: AbortSignal,
 ): Promise<H | null> {
@@ -172,7 +180,7 @@ async function acquire<H extends Hold>(
   } catch (error) {
     if (deadline?.aborted !== true) throw error;
     throw new CliError(
-      `Error: ${name} timeout: not acquired within ${durationText(timeoutMs)}; another process holds it, or the cluster does not respond`,
+      `Error: ${description} timeout: not acquired within ${durationText(timeoutMs)}; another process holds it, or the cluster does not respond`,
     );
   }
 }
@@ -181,7 +189,7 @@ async function acquire<H extends Hold>(
  * Releases the lock or leadership. If the cluster does not respond, it ends when its lease expires.
  */
 async function release<H extends Hold>(
-  { note }: CommandContext,
+  { printNotice }: CommandContext,
   plan: HoldPlan<H>,
   lengthMs: number,
   held: H,
@@ -192,7 +200,7 @@ async function release<H extends Hold>(
   const failure = await Promise.race([released, late]);
   done.abort();
   if (failure === null) return;
-  note(
-    `doozer: ${plan.name} could not be released (${failure}); it will expire within ${durationText(lengthMs)}`,
+  printNotice(
+    `doozer: ${plan.description} could not be released (${failure}); it will expire within ${durationText(lengthMs)}`,
   );
 }

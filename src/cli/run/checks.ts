@@ -25,21 +25,21 @@ export async function createChecks(
   flags: Pick<ParsedFlags, 'given'>,
   address: string | null,
   cwd: string,
-): Promise<Pick<RunPlan, 'watchHealth' | 'hangSigns' | 'port'>> {
+): Promise<Pick<RunPlan, 'watchHealth' | 'hangOptions' | 'port'>> {
   const port = mainPort(flags);
   const watchdogMs = getDurationFlag(flags, 'watchdog');
-  const startMs = givenStartMs(flags) ?? defaultStartMs;
+  const startupTimeoutMs = givenStartMs(flags) ?? defaultStartMs;
   if (port !== null && (!/^[0-9]{1,5}$/.test(port) || Number(port) < 1 || Number(port) > 65_535)) {
     throw runUsageError(
       `invalid --port ${truncateForMessage(port)}: expected a number from 1 to 65535, such as 8080`,
     );
   }
-  const hangSigns = { ask: null, watchdogMs, startMs };
+  const hangOptions = { livenessProbe: null, watchdogMs, startupTimeoutMs };
   if (
     port === null &&
     !flags.given.some(([name, value]) => value && /^(?:check|alive)/.test(name))
   ) {
-    return { watchHealth: null, hangSigns, port: null };
+    return { watchHealth: null, hangOptions, port: null };
   }
   const { alive, check } = await parseChecks(flags, port === null ? 'none' : 'tcp', cwd).catch(
     (error: unknown) => {
@@ -65,9 +65,9 @@ export async function createChecks(
         return monitorHealth(probe, reportState, signal, check.schedule);
       }),
     port: check === null || port === null ? null : Number(port),
-    hangSigns: {
-      ...hangSigns,
-      ask: alive && ((signal) => alive.probe(here, here, signal)),
+    hangOptions: {
+      ...hangOptions,
+      livenessProbe: alive && ((signal) => alive.probe(here, here, signal)),
       schedule: alive?.schedule,
     },
   };

@@ -8,7 +8,7 @@ import { runUsageError } from './usage-error.ts';
  * Implements `--choose`: tells a waiting supervisor which version of the data to use for its `--keep`
  * directory.
  */
-export async function choose(
+export async function chooseDataVersion(
   context: CommandContext,
   runDirectory: RunDirectory,
   given: string,

@@ -26,8 +26,8 @@ export async function createClusterPlan(
   context: CommandContext,
   runDirectory: RunDirectory,
   times: { readonly graceMs: number; readonly stopMs: number },
-): Promise<Pick<RunPlan, 'env' | 'join'> & { readonly place: string | null }> {
-  const { bootUri, flags, lengthMs, uri } = context;
+): Promise<Pick<RunPlan, 'env' | 'connectToCluster'> & { readonly serviceAddress: string | null }> {
+  const { bootUri, flags, leaseLengthMs, uri } = context;
   const { name } = runDirectory;
   const isSingleton = isFlagOn(flags, 'one');
   const port = mainPort(flags);
@@ -40,32 +40,36 @@ export async function createClusterPlan(
   const cluster = await context.connectOptions();
   const env = { DOOZER_URI: uri, ...(bootUri && { DOOZER_BOOT_URI: bootUri }) };
   const service = port === null ? null : await parseService(context, name, port);
-  const place = service?.place ?? null;
+  const serviceAddress = service?.checkAddress ?? null;
   const { sendOrder } = await import('../../agent/supervisor/index.ts');
   const restart = () => sendOrder(runDirectory, 'restart', times);
-  const beside: RegisterPlan['beside'] = (client, id, over) =>
+  const onRegistered: RegisterPlan['onRegistered'] = (client, id, over) =>
     void handleRestartRequests(client, { name, id }, restart, over);
   if (!isSingleton) {
     if (service === null) throw new Error('a run without --one must have a port');
-    return { place, join: (note) => startRegistration({ ...service, cluster, beside, note }), env };
+    return {
+      serviceAddress,
+      connectToCluster: (log) => startRegistration({ ...service, cluster, onRegistered, log }),
+      env,
+    };
   }
   const plan = {
     cluster,
-    beside,
-    lock: runLockPath(name),
-    lengthMs: validateLeaseLength(lengthMs ?? singletonLeaseMs),
-    body: describeThisProcess(),
+    onAcquired: onRegistered,
+    lockPath: runLockPath(name),
+    lengthMs: validateLeaseLength(leaseLengthMs ?? singletonLeaseMs),
+    lockFileBody: describeThisProcess(),
     service: service && { name, ...service },
-    notes: {
+    localRecord: {
       read: () => runDirectory.read('lock'),
       write: (line: string) => runDirectory.write('lock', line),
     },
   };
-  const join = (note: SingletonLockOptions['note']): RunCluster => {
-    const one = new registrar.SingletonLock({ ...plan, note });
-    return { tell: one.tell, turns: one, close: one.close };
+  const connectToCluster = (log: SingletonLockOptions['log']): RunCluster => {
+    const one = new registrar.SingletonLock({ ...plan, log });
+    return { reportHealth: one.reportHealth, tenureSource: one, close: one.close };
   };
-  return { place, join, env };
+  return { serviceAddress, connectToCluster, env };
 }
 
 /** @throws CliError if no cluster was specified and none responds at the default address. */
@@ -92,34 +96,35 @@ async function parseService(context: CommandContext, name: string, port: string)
   );
   const given = lastGiven(context.flags, 'advertise');
   return withUsageErrors(async () => {
-    const place = parseServiceAddress(port, given !== null);
-    const advertised = given === null ? place : parseAdvertisedAddress(given, place);
+    const checkAddress = parseServiceAddress(port, given !== null);
+    const advertisedAddress =
+      given === null ? checkAddress : parseAdvertisedAddress(given, checkAddress);
     const ports = allGiven(context.flags, 'port').filter((one) => one.includes('='));
-    const instance = parseInstanceFlags(context, name, advertised, ports);
-    return { service: name, place, advertised, instance };
+    const instance = parseInstanceFlags(context, name, advertisedAddress, ports);
+    return { service: name, checkAddress, advertisedAddress, instance };
   });
 }
 
 /** Keeps the program registered as one of several instances. */
-function startRegistration(plan: Omit<RegisterPlan, 'check' | 'watch'>): RunCluster {
+function startRegistration(plan: Omit<RegisterPlan, 'check' | 'watchHealth'>): RunCluster {
   const stop = new AbortController();
   const { signal } = stop;
-  let last: Parameters<RunCluster['tell']> | null = null;
-  let report: RunCluster['tell'] = () => undefined;
+  let last: Parameters<RunCluster['reportHealth']> | null = null;
+  let report: RunCluster['reportHealth'] = () => undefined;
   const keep = async (): Promise<void> => {
     const { keepRegistered } = await import('../../agent/registration/index.ts');
-    const watch: RegisterPlan['watch'] = (lastMessage) => {
+    const watchHealth: RegisterPlan['watchHealth'] = (lastMessage) => {
       report = lastMessage;
       if (last !== null) lastMessage(...last);
     };
     let lastLoggedMessage = '';
     while (!signal.aborted) {
       try {
-        return await keepRegistered({ ...plan, check: null, watch }, signal);
+        return await keepRegistered({ ...plan, check: null, watchHealth }, signal);
       } catch (error) {
         const { message } = error as Error;
         if (message !== lastLoggedMessage)
-          plan.note(`${plan.service} is not registered: ${message}`);
+          plan.log(`${plan.service} is not registered: ${message}`);
         lastLoggedMessage = message;
         // The host name may resolve later.
         await sleep(retryDelayMs, null, { signal }).catch(() => null);
@@ -128,11 +133,11 @@ function startRegistration(plan: Omit<RegisterPlan, 'check' | 'watch'>): RunClus
   };
   const kept = keep();
   return {
-    tell: (...how) => {
+    reportHealth: (...how) => {
       last = how;
       report(...how);
     },
-    turns: null,
+    tenureSource: null,
     close: () => {
       stop.abort();
       return kept;

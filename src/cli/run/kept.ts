@@ -4,7 +4,7 @@ import { dirname, isAbsolute, join, normalize, resolve, sep } from 'node:path';
 import type {
   DataSync,
   KeptDirectorySpec,
-  LastStart,
+  LastStartRecord,
   RunDirectory,
   Tenure,
 } from '../../agent/supervisor/index.ts';
@@ -34,10 +34,10 @@ export async function createDataSync(
     );
   }
   const commands = parseSaveCommands(flags, given.length > 0);
-  const beforeSave = lastGiven(flags, 'before-save');
+  const beforeSaveCommand = lastGiven(flags, 'before-save');
   const keyFile = lastGiven(flags, 'backup-key');
-  const excluded = allGiven(flags, 'exclude').map(parseExcluded);
-  if (excluded.length > 0 && given.length === copied.length) {
+  const excludedPaths = allGiven(flags, 'exclude').map(parseExcluded);
+  if (excludedPaths.length > 0 && given.length === copied.length) {
     throw runUsageError(`--exclude needs --keep, as in: ${example}`);
   }
   const { DataSync: DataSyncClass, keptObjectBytesMax } = await import(
@@ -45,9 +45,10 @@ export async function createDataSync(
   );
   const cwd = terminal.env['DOOZER_RUN_CWD'] ?? process.cwd();
   const lastStart = isFlagOn(flags, 'one') ? createLastStart(context, runDirectory.name) : null;
-  const plan = { places: [], commands, beforeSave, cwd, env, lastStart };
+  const plan = { directories: [], commands, beforeSaveCommand, cwd, env, lastStart };
   if (given.length === 0) {
-    const stray = beforeSave !== null ? '--before-save' : keyFile !== null ? '--backup-key' : null;
+    const stray =
+      beforeSaveCommand !== null ? '--before-save' : keyFile !== null ? '--backup-key' : null;
     if (stray === null) return commands && new DataSyncClass(runDirectory, plan);
     throw runUsageError(`${stray} needs --keep, as in: ${example}`);
   }
@@ -61,7 +62,7 @@ export async function createDataSync(
     seal: (name: string, body: Uint8Array) => seal(name, body, key),
     unseal: (name: string, bytes: Uint8Array) => unseal(name, bytes, key, keptObjectBytesMax),
   };
-  const places = await Promise.all(
+  const directories = await Promise.all(
     given.map(async (text) => {
       const [, path, url] = /^([^=]+)=(.+)$/s.exec(text) ?? [];
       if (path === undefined || url === undefined) {
@@ -79,7 +80,7 @@ export async function createDataSync(
       const isCopy = copied.length > 0;
       return {
         root: resolveExisting(resolve(cwd, path)),
-        excluded,
+        excludedPaths,
         store,
         isBucket: url.startsWith('s3:'),
         sealing: encryption,
@@ -87,8 +88,8 @@ export async function createDataSync(
       };
     }),
   );
-  checkKeptDirectories(places, runDirectory);
-  return new DataSyncClass(runDirectory, { ...plan, places });
+  checkKeptDirectories(directories, runDirectory);
+  return new DataSyncClass(runDirectory, { ...plan, directories });
 }
 
 /**
@@ -175,7 +176,7 @@ function resolveExisting(path: string): string {
  */
 const createLastStart =
   (context: CommandContext, name: string) =>
-  (turn: Tenure): LastStart => {
+  (turn: Tenure): LastStartRecord => {
     const path = `/run/${name}/data`;
     return {
       read: () =>
@@ -187,7 +188,7 @@ const createLastStart =
         withTemporaryClient(context, async (client) => {
           const { DOOZER_LOCK_PATH: lock = '' } = turn.env;
           const done = await client.transact({
-            compares: [when.created(lock, '=', turn.token)],
+            compares: [when.created(lock, '=', turn.fencingToken)],
             ifTrue: [put(path, describeThisProcess())],
           });
           if (!done.succeeded) throw new Error(`the lock of ${name} was lost`);

@@ -45,8 +45,8 @@ export async function signalProgram(
   return status.done;
 }
 
-export async function forget(
-  { isForced, note, print }: CommandContext,
+export async function forgetRun(
+  { isForced, printNotice, print }: CommandContext,
   folder: RunDirectory,
   { keepers, kept, name, program, record }: RunView,
 ): Promise<number> {
@@ -66,7 +66,9 @@ export async function forget(
     throw new CliError(`Error: ${name} is still running; ${hint}`, status.not);
   }
   if (record?.unit) {
-    note(`doozer: to keep ${name} from starting at boot: sudo systemctl disable ${record.unit}`);
+    printNotice(
+      `doozer: to keep ${name} from starting at boot: sudo systemctl disable ${record.unit}`,
+    );
   }
   await print(`${name} is forgotten\n`, { name, forgotten: true });
   return status.done;

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { choiceCommands, RunView } from '../../agent/supervisor/index.ts';
-import { lineForShell } from '../../base/index.ts';
+import { formatShellCommand } from '../../base/index.ts';
 import { formatElapsed } from '../operators/table.ts';
 import { formatTitledRows, wrapText } from '../operators/wrap-text.ts';
 import { type ClusterRunState, clusterRunRows } from './cluster-state.ts';
@@ -39,7 +39,7 @@ export function formatRunStatus(run: RunStatus, listChoices: typeof choiceComman
       rows.push(['choice', `to ${effect}: \`${command}\``]);
   }
   rows.push(['next', formatNextStep(run)]);
-  const program = record === null ? '' : `program      ${lineForShell(record.program)}\n`;
+  const program = record === null ? '' : `program      ${formatShellCommand(record.program)}\n`;
   const parts = [
     `${wrapText(`${name} on ${host} ${formatRunState(run)}`, 0)}\n`,
     program + formatTitledRows(rows),
@@ -109,7 +109,7 @@ function formatNextStep({
   }
   const first = record?.state === 'misconfigured' ? 'fix its configuration, then ' : '';
   if (record?.unit) return `${first}start its unit: \`sudo systemctl start ${record.unit}\``;
-  const line = lineForShell(record?.line ?? ['run', '--local', name, '--', 'PROGRAM']);
+  const line = formatShellCommand(record?.line ?? ['run', '--local', name, '--', 'PROGRAM']);
   // A backquote would break the formatting of the command.
   const typed = line.includes('`') ? `the original command of ${name}` : `\`doozer ${line}\``;
   return `${first}start it again from its directory: ${typed}`;

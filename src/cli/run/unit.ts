@@ -1,13 +1,13 @@
 import { userInfo } from 'node:os';
 import { maskArguments } from '../process/process-name.ts';
 
-export type UnitPlan = {
+export type SystemdUnitPlan = {
   readonly name: string;
   /** The command line, starting with the absolute paths of Node and doozer. */
-  readonly line: readonly string[];
+  readonly commandLine: readonly string[];
   readonly cwd: string;
   readonly env: Readonly<Record<string, string | undefined>>;
-  readonly stopMs: number;
+  readonly stopTimeoutMs: number;
   /** Overrides the current user, for tests. */
   readonly user?: string;
 };
@@ -28,15 +28,18 @@ export function removeUnitFlag(words: readonly string[]): string[] {
 }
 
 /** Returns true if the unit would contain a secret. */
-export const containsSecret = ({ env, line }: Pick<UnitPlan, 'env' | 'line'>): boolean =>
-  maskArguments(line).some((word, i) => word !== line[i]) ||
+export const containsSecret = ({
+  env,
+  commandLine,
+}: Pick<SystemdUnitPlan, 'env' | 'commandLine'>): boolean =>
+  maskArguments(commandLine).some((word, i) => word !== commandLine[i]) ||
   copiedVariables.map((name) => env[name] ?? '').some((text) => /[?&;]sk=[^&;]/.test(text));
 
 /**
  * Returns the store-related variables that are omitted from the unit, because most of them are
  * secrets.
  */
-export const omittedVariables = ({ env }: Pick<UnitPlan, 'env'>): readonly string[] =>
+export const omittedVariables = ({ env }: Pick<SystemdUnitPlan, 'env'>): readonly string[] =>
   Object.keys(env).filter((name) => /^(?:AWS_|DOOZER_S3_|(?:HTTPS?|NO)_PROXY$)/i.test(name));
 
 /**
@@ -47,11 +50,11 @@ export const omittedVariables = ({ env }: Pick<UnitPlan, 'env'>): readonly strin
 export function formatUnit({
   cwd,
   env,
-  line,
+  commandLine,
   name,
-  stopMs,
+  stopTimeoutMs,
   user = userInfo().username,
-}: UnitPlan): string {
+}: SystemdUnitPlan): string {
   const variables = copiedVariables.flatMap((key) => {
     const value = env[key];
     return value === undefined || value === ''
@@ -71,13 +74,13 @@ WorkingDirectory=${cwd.replaceAll('%', '%%')}
 ${variables.join('\n')}
 Environment=DOOZER_RUN_UNIT=%n
 SyslogIdentifier=%N
-ExecStart=${line.map((each) => quoteForSystemd(each).replaceAll('$', () => '$$')).join(' ')}
+ExecStart=${commandLine.map((each) => quoteForSystemd(each).replaceAll('$', () => '$$')).join(' ')}
 KillMode=mixed
 Restart=always
 RestartSec=1
 RestartPreventExitStatus=0 78
 OOMPolicy=continue
-TimeoutStopSec=${Math.ceil(stopMs / 1000) + spareSeconds}
+TimeoutStopSec=${Math.ceil(stopTimeoutMs / 1000) + spareSeconds}
 
 [Install]
 WantedBy=multi-user.target

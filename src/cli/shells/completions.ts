@@ -20,10 +20,10 @@ export type Completions =
   | { readonly kind: 'files' | 'folders' | 'programs' }
   /** Cluster paths that start with `prefix`. `flags` identify the cluster. */
   | { readonly kind: 'paths'; readonly prefix: string; readonly flags: ParsedFlags }
-  /** The names of the files in `folder` that start with `prefix`. */
+  /** The names of the files in `directory` that start with `prefix`. */
   | {
       readonly kind: 'names';
-      readonly folder: Path;
+      readonly directory: Path;
       readonly prefix: string;
       readonly flags: ParsedFlags;
     };
@@ -36,21 +36,25 @@ const nothing: Completions = { kind: 'words', words: [] };
  */
 export function completeDoozer(
   words: readonly string[],
-  verbs: readonly Subcommand[],
+  subcommands: readonly Subcommand[],
 ): Completions {
-  const typed = words.at(-1) ?? '';
-  const { flags, name, verb } = parseCommandLine(words.slice(0, -1), verbs);
-  const table = verb === undefined ? globalFlags : usedFlags(verb);
+  const partialWord = words.at(-1) ?? '';
+  const { flags, name, subcommand } = parseCommandLine(words.slice(0, -1), subcommands);
+  const table = subcommand === undefined ? globalFlags : usedFlags(subcommand);
   if (flags.kind === 'bad') {
-    return completeFlagValue(flags, [...table, ...verbs.flatMap((one) => one.flags ?? [])], typed);
+    return completeFlagValue(
+      flags,
+      [...table, ...subcommands.flatMap((one) => one.flags ?? [])],
+      partialWord,
+    );
   }
-  if (verb === undefined && name !== undefined) return nothing;
-  if (typed.startsWith('-') && !words.slice(0, -1).includes('--')) {
-    return filterByPrefix(typed, flagCandidates(table));
+  if (subcommand === undefined && name !== undefined) return nothing;
+  if (partialWord.startsWith('-') && !words.slice(0, -1).includes('--')) {
+    return filterByPrefix(partialWord, flagCandidates(table));
   }
-  return verb === undefined
-    ? filterByPrefix(typed, subcommandCandidates(verbs))
-    : completeArgument(verb, flags.rest.length, { flags, typed, verbs });
+  return subcommand === undefined
+    ? filterByPrefix(partialWord, subcommandCandidates(subcommands))
+    : completeArgument(subcommand, flags.positionals.length, { flags, partialWord, subcommands });
 }
 
 /** Completes a `doozerd` command line, like `completeDoozer`. */
@@ -61,7 +65,7 @@ export function completeDoozerd(words: readonly string[]): Completions {
   const before = parseGnuFlags(words.slice(command === undefined ? 0 : 1, -1), table, 'anywhere');
   if (before.kind === 'bad') return completeFlagValue(before, table, typed);
   if (typed.startsWith('-')) return filterByPrefix(typed, flagCandidates(table));
-  if (command !== undefined) return before.rest.length === 0 ? { kind: 'folders' } : nothing;
+  if (command !== undefined) return before.positionals.length === 0 ? { kind: 'folders' } : nothing;
   const commands = doozerdCommands.map(
     ({ name }): Candidate => [name, 'operate on a data directory'],
   );
@@ -70,13 +74,13 @@ export function completeDoozerd(words: readonly string[]): Completions {
 
 /** Completes the value of the flag before the cursor. */
 function completeFlagValue(
-  { given, wants }: BadFlag,
+  { given, flagMissingValue }: BadFlag,
   table: readonly Flag[],
   typed: string,
 ): Completions {
-  const flag = table.find(({ name }) => name === wants);
+  const flag = table.find(({ name }) => name === flagMissingValue);
   const choice = { level: logLevels, form: keyForms, format: ['json', 'yaml', 'env'] }[
-    flag?.value ?? ''
+    flag?.valuePlaceholder ?? ''
   ];
   if (choice !== undefined) {
     return filterByPrefix(
@@ -84,32 +88,34 @@ function completeFlagValue(
       choice.map((word): Candidate => [word, '']),
     );
   }
-  if (flag?.value === 'glob') {
-    return { kind: 'paths', prefix: typed, flags: { kind: 'parsed', given, rest: [] } };
+  if (flag?.valuePlaceholder === 'glob') {
+    return { kind: 'paths', prefix: typed, flags: { kind: 'parsed', given, positionals: [] } };
   }
-  if (flag?.value === 'file') return { kind: 'files' };
-  return ['dir', 'folder', 'store'].includes(flag?.value ?? '') ? { kind: 'folders' } : nothing;
+  if (flag?.valuePlaceholder === 'file') return { kind: 'files' };
+  return ['dir', 'folder', 'store'].includes(flag?.valuePlaceholder ?? '')
+    ? { kind: 'folders' }
+    : nothing;
 }
 
 type CursorContext = {
-  readonly typed: string;
+  readonly partialWord: string;
   readonly flags: ParsedFlags;
-  readonly verbs: readonly Subcommand[];
+  readonly subcommands: readonly Subcommand[];
 };
 
 /** Completes argument number `at` of a command, based on the argument's name. */
 function completeArgument(
   verb: Subcommand,
   at: number,
-  { flags, typed, verbs }: CursorContext,
+  { flags, partialWord, subcommands }: CursorContext,
 ): Completions {
   const last = verb.args.at(-1) ?? '';
   const given = verb.args[at] ?? (/\.\.\.\]?$/.test(last) ? last : '');
   const name = given.replace(/^\[|\.{3}\]?$|\]$/g, '');
-  const choice = verb.words?.[name];
+  const choice = verb.choicesByArgument?.[name];
   if (choice !== undefined)
     return filterByPrefix(
-      typed,
+      partialWord,
       choice.map((word): Candidate => [word, '']),
     );
   switch (name) {
@@ -118,17 +124,17 @@ function completeArgument(
     case 'source':
     case 'target':
     case 'glob':
-      return { kind: 'paths', prefix: typed, flags };
+      return { kind: 'paths', prefix: partialWord, flags };
     case 'space':
-      return { kind: 'names', folder: keysDirectory, prefix: typed, flags };
+      return { kind: 'names', directory: keysDirectory, prefix: partialWord, flags };
     case 'service':
-      return { kind: 'names', folder: servicesDirectory, prefix: typed, flags };
+      return { kind: 'names', directory: servicesDirectory, prefix: partialWord, flags };
     case 'client':
-      return flags.rest[0] === 'add'
+      return flags.positionals[0] === 'add'
         ? nothing
-        : { kind: 'names', folder: accessDirectory, prefix: typed, flags };
+        : { kind: 'names', directory: accessDirectory, prefix: partialWord, flags };
     case 'command':
-      return filterByPrefix(typed, subcommandCandidates(verbs));
+      return filterByPrefix(partialWord, subcommandCandidates(subcommands));
     case 'file':
       return { kind: 'files' };
     case 'store':
@@ -150,4 +156,4 @@ const subcommandCandidates = (verbs: readonly Subcommand[]): Candidate[] =>
 
 /** Returns the flags as they are spelled in the help. */
 const flagCandidates = (table: readonly Flag[]): Candidate[] =>
-  table.flatMap((flag) => shownSpellings(flag).map((word): Candidate => [word, flag.text]));
+  table.flatMap((flag) => shownSpellings(flag).map((word): Candidate => [word, flag.description]));

@@ -1,6 +1,6 @@
 import { ClusterError, errorMessage, isBytes, limits, utf8 } from '../../base/index.ts';
 import { decodeRequests, encodeRequests, type NativeRequest } from '../../protocol/native/index.ts';
-import { sessionless } from '../transport/session.ts';
+import { noSessionFields } from '../transport/session.ts';
 
 /*
  * Argument validation. Invalid arguments are rejected before anything is sent, so the request has
@@ -23,7 +23,7 @@ export function checkString(text: string, name: string, max = stringLengthMax): 
   if (typeof text !== 'string')
     throw new TypeError(`The ${name} must be a string, not ${typeof text}`);
   if (text.length <= max) return JSON.stringify(text);
-  throw tooLarge(`The ${name} is too long`, `it has ${text.length} characters`);
+  throw tooLargeError(`The ${name} is too long`, `it has ${text.length} characters`);
 }
 
 export function checkInteger(n: unknown, name: string): number {
@@ -51,7 +51,7 @@ export function checkDuration(ms: number, name: string): number {
  */
 export function checkDecodable(action: string, request: object): void {
   try {
-    decodeRequests(encodeRequests([{ ...request, ...sessionless, tag: 1 } as NativeRequest]));
+    decodeRequests(encodeRequests([{ ...request, ...noSessionFields, tag: 1 } as NativeRequest]));
   } catch (error) {
     throw new TypeError(`${action}: ${errorMessage(error)}`, { cause: error });
   }
@@ -64,7 +64,7 @@ export function copyBody(body: Uint8Array | string): Uint8Array {
   return new Uint8Array(body);
 }
 
-export const tooLarge = (action: string, reason: string): ClusterError =>
+export const tooLargeError = (action: string, reason: string): ClusterError =>
   new ClusterError('ERR_TOO_LARGE', `${action}: ${reason}`);
 
 /** Validates the length of a lease or session: the time that it lasts without a keep-alive. */
@@ -81,5 +81,5 @@ export function checkLeaseLength(lengthMs: number, name: string): number {
 export function estimateWriteSize(action: string, path: string, body: Uint8Array): number {
   const size = body.length + path.length * 3 + frameOverheadBytes;
   if (size <= limits.frameBytesMax / 2) return size;
-  throw tooLarge(action, `a body of ${body.length} bytes does not fit in a message`);
+  throw tooLargeError(action, `a body of ${body.length} bytes does not fit in a message`);
 }

@@ -11,23 +11,23 @@ import { transactionBytes } from '../../protocol/native/index.ts';
 import type { Branches, Compare, Operation, Transaction } from '../data/transaction.ts';
 import type { CallOptions } from '../types.ts';
 import { warn } from '../warnings.ts';
-import { frameOverheadBytes, tooLarge } from './arguments.ts';
+import { frameOverheadBytes, tooLargeError } from './arguments.ts';
 import {
   asksForExpiry,
   callRules,
   captureOptions,
   isCondition,
   type OptionRules,
-  useCompare,
+  useCompareAdvice,
 } from './options.ts';
 
-type Part = Compare | Operation;
+type TransactionPart = Compare | Operation;
 
 type CapturedTransaction = {
   readonly branches: Branches;
   /** The approximate encoded size in bytes. */
-  readonly size: number;
-  readonly bounds: CallOptions;
+  readonly sizeBytes: number;
+  readonly callOptions: CallOptions;
 };
 
 const compareKinds: readonly unknown[] = ['changed', 'created', 'value', 'lease', 'exists'];
@@ -65,31 +65,33 @@ export function captureTransaction(
   const parts = [...compares, ...ifTrue, ...ifFalse];
   const options = captureOptions(givenOptions, optionRulesFor(parts));
   checkNothingIsIgnored(transaction, parts, options);
-  const size = estimateTransactionSize(action, parts);
+  const sizeBytes = estimateTransactionSize(action, parts);
   const branches = {
     compares: compares.map(copyPart),
     ifTrue: ifTrue.map(copyPart),
     ifFalse: ifFalse.map(copyPart),
   };
-  return { branches, size, bounds: options };
+  return { branches, sizeBytes, callOptions: options };
 }
 
 /**
  * Returns the rules for the options of `transact`. Conditions and leases must be part of the
  * transaction, not options. A `ttl` option is tolerated if every new file has a lease.
  */
-const optionRulesFor = (parts: readonly Part[]): OptionRules<keyof CallOptions> => ({
+const optionRulesFor = (parts: readonly TransactionPart[]): OptionRules<keyof CallOptions> => ({
   ...callRules,
-  rejected: (name, value) => {
+  explainRejected: (name, value) => {
     if (Array.isArray(value)) {
       return ignoredParts(value, parts).some(isCompare)
         ? 'pass it in the first argument'
         : undefined;
     }
-    return isCondition(name, value) && !parts.includes(value as Part) ? useCompare : undefined;
+    return isCondition(name, value) && !parts.includes(value as TransactionPart)
+      ? useCompareAdvice
+      : undefined;
   },
-  ignored: (name) => {
-    const lacksLease = (part: Part): boolean =>
+  explainIgnored: (name) => {
+    const lacksLease = (part: TransactionPart): boolean =>
       (part.kind === 'set' || part.kind === 'create') && part.lease === noLease;
     return asksForExpiry(name) && parts.some(lacksLease)
       ? 'pass it to put() or create()'
@@ -106,7 +108,7 @@ const ignoredParts = (values: readonly unknown[], parts: readonly unknown[]): un
  */
 function checkNothingIsIgnored(
   transaction: Transaction,
-  parts: readonly Part[],
+  parts: readonly TransactionPart[],
   options: CallOptions,
 ): void {
   for (const [name, value] of Object.entries(transaction) as [string, unknown][]) {
@@ -125,25 +127,25 @@ function checkNothingIsIgnored(
       advice = 'did you mean "ifFalse"?';
     } else if ((name === 'signal' || name === 'timeoutMs') && options[name] === undefined) {
       warn(`A transaction has no "${name}", so it is ignored; pass it in the second argument`);
-    } else if (name === 'ifRevision' || name === 'ifAbsent') advice = useCompare;
+    } else if (name === 'ifRevision' || name === 'ifAbsent') advice = useCompareAdvice;
     if (advice !== undefined)
       throw new TypeError(`A transaction has no "${truncateForMessage(name)}"; ${advice}`);
   }
 }
 
-function estimateTransactionSize(action: string, parts: readonly Part[]): number {
+function estimateTransactionSize(action: string, parts: readonly TransactionPart[]): number {
   const { transactionBytesMax, transactionOperationsMax } = limits;
   if (parts.length > transactionOperationsMax) {
     const limitText = `a transaction may have at most ${transactionOperationsMax} compares and operations`;
-    throw tooLarge(action, `${limitText}, but this one has ${parts.length}`);
+    throw tooLargeError(action, `${limitText}, but this one has ${parts.length}`);
   }
   const bytes = transactionBytes(parts);
   if (bytes > transactionBytesMax) {
     const limitText = `the paths and bodies of a transaction may total at most ${transactionBytesMax} bytes`;
-    throw tooLarge(action, `${limitText}, but these total ${bytes}`);
+    throw tooLargeError(action, `${limitText}, but these total ${bytes}`);
   }
   return bytes + frameOverheadBytes;
 }
 
-const copyPart = <Kind extends Part>(part: Kind): Kind =>
+const copyPart = <Kind extends TransactionPart>(part: Kind): Kind =>
   'body' in part && isBytes(part.body) ? { ...part, body: new Uint8Array(part.body) } : { ...part };

@@ -10,15 +10,15 @@ export type OptionRules<Name extends string = string> = {
   /** The method has no default timeout, so a number in place of the options must not be ignored. */
   readonly waitsForever?: true;
   /** Common property names that only resemble an option. */
-  readonly unrelated?: readonly string[];
+  readonly unrelatedNames?: readonly string[];
   /** Returns advice if the property is a condition that the method cannot apply. It is rejected. */
-  readonly rejected?: (name: string, value: unknown) => string | undefined;
+  readonly explainRejected?: (name: string, value: unknown) => string | undefined;
   /** Returns advice if the property asks for anything else that the method cannot do. It causes a warning. */
-  readonly ignored?: (name: string, value: unknown) => string | undefined;
+  readonly explainIgnored?: (name: string, value: unknown) => string | undefined;
 };
 
 /** Fails to compile if `Options` gains an option that the rules do not name, which would be dropped. */
-type Naming<Options, Name> = [keyof Options] extends [Name] ? unknown : never;
+type AllOptionsNamed<Options, Name> = [keyof Options] extends [Name] ? unknown : never;
 
 type Properties = Readonly<Record<string, unknown>>;
 
@@ -47,7 +47,7 @@ const protectedOptions: ReadonlySet<string> = new Set([
  */
 export function captureOptions<Options extends object, Name extends string>(
   given: Options | undefined,
-  rules: OptionRules<Name> & Naming<NoInfer<Options>, NoInfer<Name>>,
+  rules: OptionRules<Name> & AllOptionsNamed<NoInfer<Options>, NoInfer<Name>>,
 ): Options {
   const captured: Record<string, unknown> = {};
   if (given === undefined || isStrayArgument(given, rules)) return captured as Options;
@@ -86,9 +86,9 @@ export function checkOptionNames(given: object, rules: OptionRules): void {
 function findMistake(
   name: string,
   given: Properties,
-  { ignored, names, rejected, unrelated }: OptionRules,
+  { explainIgnored, names, explainRejected, unrelatedNames }: OptionRules,
 ): { readonly advice: string; readonly isFatal: boolean } | null {
-  if (unrelated?.includes(name) || isFieldOfResult(name, given)) return null;
+  if (unrelatedNames?.includes(name) || isFieldOfResult(name, given)) return null;
   const value = given[name];
   if (value === undefined || value === null) return null;
   const intended = intendedOption(name, names);
@@ -98,8 +98,8 @@ function findMistake(
     if (given[intended] !== undefined) return null;
     return { advice: `did you mean "${intended}"?`, isFatal: protectedOptions.has(intended) };
   }
-  const rejection = rejected?.(name, value);
-  const advice = rejection ?? ignored?.(name, value);
+  const rejection = explainRejected?.(name, value);
+  const advice = rejection ?? explainIgnored?.(name, value);
   return advice === undefined ? null : { advice, isFatal: rejection !== undefined };
 }
 
@@ -185,10 +185,10 @@ export const asksForExpiry = (name: string): boolean =>
   name !== 'lease' && intendedOption(name, ['lease']) !== null;
 
 const compareAdvice = 'a compare in a transaction, such as when.changed() or when.absent()';
-export const useCompare = `use ${compareAdvice}`;
+export const useCompareAdvice = `use ${compareAdvice}`;
 
 /** Returns advice for an unsupported condition option on an operation that accepts `guard`. */
-export const otherConditions = (name: string, value: unknown): string | undefined =>
+export const adviseOnCondition = (name: string, value: unknown): string | undefined =>
   isCondition(name, value) ? `use "guard", or ${compareAdvice}` : undefined;
 
 export const counterAdvice = (name: string): string | undefined =>
@@ -199,7 +199,7 @@ export const counterAdvice = (name: string): string | undefined =>
  * numbered file is always new.
  */
 export const creationAdvice = (name: string, value: unknown): string | undefined =>
-  name !== 'ifAbsent' && isCondition(name, value) ? useCompare : undefined;
+  name !== 'ifAbsent' && isCondition(name, value) ? useCompareAdvice : undefined;
 
 export const callRules = { names: callOptionNames } as const satisfies OptionRules;
 
@@ -212,13 +212,13 @@ export const loopRules = { names: ['signal'] } as const satisfies OptionRules;
 
 export const readRules = {
   names: [...freshness, ...callOptionNames],
-  unrelated: ['locale', 'locals'],
+  unrelatedNames: ['locale', 'locals'],
 } as const satisfies OptionRules;
 
 export const listRules = {
   ...readRules,
   names: ['after', 'limit', ...readRules.names],
-  ignored: (name) =>
+  explainIgnored: (name) =>
     name === 'offset' ? 'use "after" with the last item of the previous page' : undefined,
 } as const satisfies OptionRules;
 
@@ -233,13 +233,13 @@ export const writeRules = {
 
 export const createRules = {
   names: ['lease', ...callOptionNames],
-  rejected: creationAdvice,
+  explainRejected: creationAdvice,
 } as const satisfies OptionRules;
 
 export const countRules = {
   names: ['guard', ...callOptionNames],
-  rejected: otherConditions,
-  ignored: counterAdvice,
+  explainRejected: adviseOnCondition,
+  explainIgnored: counterAdvice,
 } as const satisfies OptionRules;
 
 export const grantRules = { names: ['keep', ...callOptionNames] } as const satisfies OptionRules;
@@ -251,7 +251,10 @@ export const campaignRules = {
 export const lockRules = { names: [...campaignRules.names, 'body'] } as const satisfies OptionRules;
 
 /** `tryLock` never waits, so a `wait` property is ignored. */
-export const tryLockRules = { ...lockRules, unrelated: ['wait'] } as const satisfies OptionRules;
+export const tryLockRules = {
+  ...lockRules,
+  unrelatedNames: ['wait'],
+} as const satisfies OptionRules;
 
 export const leadRules = {
   names: ['lengthMs', 'onRetry', 'signal'],
@@ -276,7 +279,7 @@ export const serviceRules = { names: ['tag', ...callOptionNames] } as const sati
 
 export const instanceRules = {
   names: ['address', 'id', 'ports', 'tags', 'version', 'meta', 'state', 'reason', 'lengthMs'],
-  unrelated: ['port', 'stage', 'stats'],
+  unrelatedNames: ['port', 'stage', 'stats'],
 } as const satisfies OptionRules;
 
 export const disconnectRules = {

@@ -5,25 +5,28 @@ import type { Branches } from '../data/transaction.ts';
 /** Converts between the paths of a namespace and those of the tree. */
 export class PathPrefix {
   /** The namespace's directory, or the empty string for the whole tree. */
-  readonly #text: string;
+  readonly #directory: string;
   /** The prefix was given with a trailing slash, as `/tenants/${id}` is for an empty id. */
   readonly #endsInEmptyName: boolean;
 
-  constructor(text = '', endsInEmptyName = false) {
-    this.#text = text;
+  constructor(directory = '', endsInEmptyName = false) {
+    this.#directory = directory;
     this.#endsInEmptyName = endsInEmptyName;
   }
 
   /** Returns the prefix of a nested namespace. A trailing slash is optional. */
-  below(directory: string): PathPrefix {
+  nest(directory: string): PathPrefix {
     const path = directory.replace(/(?<=.)\/$/, '');
-    if (parsePath(path) === null) throw badPath(directory, pathSyntaxHint);
-    return new PathPrefix(path === '/' ? this.#text : this.#text + path, directory.endsWith('/'));
+    if (parsePath(path) === null) throw badPathError(directory, pathSyntaxHint);
+    return new PathPrefix(
+      path === '/' ? this.#directory : this.#directory + path,
+      directory.endsWith('/'),
+    );
   }
 
   /** @throws ERR_BAD_PATH if an empty variable may have made this the directory to delete. */
   checkDeletable(hasGuard: boolean): void {
-    const directory = truncateForMessage(this.#text);
+    const directory = truncateForMessage(this.#directory);
     if (directory === '' && !hasGuard) {
       const message =
         'Cannot delete "/": to delete the whole tree, pass a guard, such as { guard: -1 }';
@@ -36,34 +39,36 @@ export class PathPrefix {
   }
 
   /** Prefixes a path or glob. A relative one is rejected, because it would name a sibling of the namespace. */
-  add(path: string): string {
-    if (this.#text === '') return path;
-    if (!path.startsWith('/')) throw badPath(path, 'it must start with a slash');
-    return this.#text + path;
+  prepend(path: string): string {
+    if (this.#directory === '') return path;
+    if (!path.startsWith('/')) throw badPathError(path, 'it must start with a slash');
+    return this.#directory + path;
   }
 
   /** Like `add`, but `/` stands for the namespace's own directory. */
-  addToDirectory(path: string): string {
-    return path === '/' && this.#text !== '' ? this.#text : this.add(path);
+  prependToDirectory(path: string): string {
+    return path === '/' && this.#directory !== '' ? this.#directory : this.prepend(path);
   }
 
-  addToTransaction(branches: Branches): Branches {
-    if (this.#text === '') return branches;
+  prependToTransaction(branches: Branches): Branches {
+    if (this.#directory === '') return branches;
     const add = <Part extends { readonly path: string } | { readonly prefix: string }>(
       part: Part,
     ): Part =>
       'path' in part
-        ? { ...part, path: this.add(part.path) }
-        : { ...part, prefix: this.add(part.prefix) };
+        ? { ...part, path: this.prepend(part.path) }
+        : { ...part, prefix: this.prepend(part.prefix) };
     const { compares, ifFalse, ifTrue } = branches;
     return { compares: compares.map(add), ifTrue: ifTrue.map(add), ifFalse: ifFalse.map(add) };
   }
 
   /** Returns a file or event of a response with its path relative to the namespace. */
   strip<Item extends { readonly path: string }>(item: Item): Item {
-    return this.#text === '' ? item : { ...item, path: item.path.slice(this.#text.length) };
+    return this.#directory === ''
+      ? item
+      : { ...item, path: item.path.slice(this.#directory.length) };
   }
 }
 
-export const badPath = (path: string, reason: string): ClusterError =>
+export const badPathError = (path: string, reason: string): ClusterError =>
   new ClusterError('ERR_BAD_PATH', `"${truncateForMessage(path)}" is not a valid path: ${reason}`);

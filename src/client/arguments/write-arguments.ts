@@ -75,7 +75,7 @@ export function parseWriteArguments(
 function optionsAfterGuard(guard: number, options: LeaseOptions): LeaseOptions {
   return captureOptions(options, {
     names: createRules.names,
-    rejected: (name, value) =>
+    explainRejected: (name, value) =>
       isCondition(name, value) && value !== guard && !(name === 'ifAbsent' && guard === 0)
         ? `the guard ${guard} is the condition of this write: pass the options in its place`
         : undefined,

@@ -5,8 +5,8 @@ import { uptime } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { ClusterError, createPrng, createSuspendAwareClock } from '../../base/index.ts';
 import type { Clock, TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
-import { clientTls } from '../../io/tls/index.ts';
-import { locate, NotAnnouncedError, parseAddress, parseUri } from '../discovery/index.ts';
+import { createClientTlsLoader } from '../../io/tls/index.ts';
+import { locateCluster, NotAnnouncedError, parseAddress, parseUri } from '../discovery/index.ts';
 import type { Diagnostics } from '../index.ts';
 import {
   Client,
@@ -32,7 +32,7 @@ setWarningHandler(emitWarning);
 
 /** The resolved client options and TLS settings. */
 type ResolvedOptions = {
-  readonly client: ClientOptions;
+  readonly clientOptions: ClientOptions;
   readonly tls: (() => TlsTexts) | null;
 };
 
@@ -61,7 +61,7 @@ export async function connect(where: string | ConnectOptions, extra?: unknown): 
   const { openTimeoutMs: timeoutMs = openTimeoutMs, signal } = options;
   const endMs = performance.now() + checkDuration(timeoutMs, 'openTimeoutMs');
   const leftMs = () => Math.max(1, Math.ceil(endMs - performance.now()));
-  const { client: clientOptions, tls } = await resolveOptions(options, leftMs);
+  const { clientOptions, tls } = await resolveOptions(options, leftMs);
   const client = openClient(clientOptions, tls);
   try {
     await client.open({ timeoutMs: leftMs(), ...(signal && { signal }) });
@@ -92,7 +92,10 @@ async function resolveOptions(
   if (text === undefined) {
     if (addresses.length === 0)
       throw new TypeError('A client needs an address, but "addresses" is empty');
-    return { client: { ...rest, addresses, prefer }, tls: resolveTls(tlsOption ?? false, {}) };
+    return {
+      clientOptions: { ...rest, addresses, prefer },
+      tls: resolveTls(tlsOption ?? false, {}),
+    };
   }
   const uri = parseUriOrThrow(text);
   const parsedBootUri =
@@ -113,7 +116,7 @@ async function resolveOptions(
         'Invalid uri: "cn" without "ca" needs a boot cluster to look the name up in',
       );
     }
-    return { client: { ...withSecret, addresses: [...addresses, ...uri.addresses] }, tls };
+    return { clientOptions: { ...withSecret, addresses: [...addresses, ...uri.addresses] }, tls };
   }
   const { clusterName } = uri;
   const bounds = signal && { signal };
@@ -138,8 +141,8 @@ async function resolveOptions(
   }).catch(rethrowBootError);
   try {
     const within = { ...bounds, timeoutMs: leftMs() };
-    const located = await locate(boot, clusterName, within).catch(rethrowBootError);
-    return { client: { clusterName, ...withSecret, addresses: located }, tls };
+    const located = await locateCluster(boot, clusterName, within).catch(rethrowBootError);
+    return { clientOptions: { clusterName, ...withSecret, addresses: located }, tls };
   } finally {
     await boot.close();
   }
@@ -157,7 +160,7 @@ function resolveTls(
     );
   }
   if (typeof option === 'function') return checkedTlsTexts(option);
-  return clientTls(option === true ? uriFiles : captureTlsFiles(option, uriFiles));
+  return createClientTlsLoader(option === true ? uriFiles : captureTlsFiles(option, uriFiles));
 }
 
 function parseAddresses(given: readonly string[]): string[] {
@@ -213,7 +216,7 @@ const steadyMs = () => performance.now();
 const processClock: Clock = {
   now:
     process.platform === 'linux'
-      ? createSuspendAwareClock({ steadyMs, wallMs: Date.now, bootSeconds: uptime })
+      ? createSuspendAwareClock({ monotonicMs: steadyMs, wallMs: Date.now, uptimeSeconds: uptime })
       : steadyMs,
   after: (ms, then) => {
     const timer = setTimeout(then, ms).unref();

@@ -5,9 +5,9 @@ import { ClusterError, limits, observeProgress } from '../../base/index.ts';
 import type { Dial, Socket, TlsTexts } from '../../io/interfaces/index.ts';
 import {
   connectionOptions,
-  handshakeReason,
+  describeHandshakeError,
+  describeSystemError,
   networkReasons,
-  systemReason,
 } from '../../io/tls/index.ts';
 import { clearTimeout, setTimeout } from './timers.ts';
 
@@ -51,10 +51,10 @@ export const webSocketDial = (tls: (() => TlsTexts) | null): Dial => ({
 function unreachable(address: string, error: NodeJS.ErrnoException): ClusterError {
   const timeoutReason = error.message.includes('timed out') ? 'no response' : null;
   const reason =
-    handshakeReason(error) ??
+    describeHandshakeError(error) ??
     timeoutReason ??
     networkReasons[error.code ?? ''] ??
-    systemReason(error);
+    describeSystemError(error);
   return new ClusterError('ERR_UNREACHABLE', `Cannot reach ${address}: ${reason || 'failed'}`, {
     cause: error,
   });
@@ -72,7 +72,10 @@ function wrapWebSocket(socket: WebSocket, stream: Duplex): Socket {
     else listener(data);
   });
   let progressed: (() => void) | null = null;
-  observeProgress(socket, stream, { now: () => performance.now(), progress: () => progressed?.() });
+  observeProgress(socket, stream, {
+    now: () => performance.now(),
+    onProgress: () => progressed?.(),
+  });
   socket.on('error', (error) => {
     reason = error.message;
   });

@@ -54,12 +54,17 @@ function captureConnectOptions(given: ConnectOptions): ConnectOptions {
   // Objects with application settings often have a `url` or an `address`. These are reported as
   // mistakes only if neither `uri` nor `addresses` is given.
   const hasAddress = uri !== undefined || addresses !== undefined;
-  const unrelated = ['timeoutMs', 'secrets', 'clients', ...(hasAddress ? ['url', 'address'] : [])];
+  const unrelatedNames = [
+    'timeoutMs',
+    'secrets',
+    'clients',
+    ...(hasAddress ? ['url', 'address'] : []),
+  ];
   // A misnamed TLS option is harmless only if TLS is already on, through `tls` or a `doozers:` URI.
   // So treat `tls: false` as unset for this check.
   const tls = given.tls || (typeof uri === 'string' && uri.startsWith('doozers:')) || undefined;
-  checkOptionNames({ ...given, uri, addresses, tls }, { names, unrelated });
-  const options = captureOptions(given, { names, unrelated: Object.keys(given) });
+  checkOptionNames({ ...given, uri, addresses, tls }, { names, unrelatedNames });
+  const options = captureOptions(given, { names, unrelatedNames: Object.keys(given) });
   return { ...options, ...(options.lineage && { lineage: { ...options.lineage } }) };
 }
 

@@ -13,7 +13,7 @@ export type ChangesClient = {
 export type KnownFile = WalkedFile | Event;
 
 /** Either all matching files, or one change to them. */
-export type Changes = { readonly kind: 'all'; readonly files: readonly KnownFile[] } | Event;
+export type ListingOrEvent = { readonly kind: 'all'; readonly files: readonly KnownFile[] } | Event;
 
 /** A long listing fetches the events that it has missed after this many files, or bytes of values. */
 const catchUpFiles = 5000;
@@ -23,16 +23,16 @@ const catchUpBytes = 4 * 1024 * 1024;
  * Yields the files that match `glob`, then every change to them. If missed changes have been
  * compacted, yields all files again. Ends only when the signal is aborted or on a permanent error.
  */
-export async function* changes(
+export async function* streamChanges(
   client: ChangesClient,
   glob: string,
   options: EventOptions,
-): AsyncGenerator<Changes, undefined> {
+): AsyncGenerator<ListingOrEvent, undefined> {
   const isAborted = (): boolean => options.signal?.aborted === true;
   while (!isAborted()) {
     try {
       const scan = new ConsistentScan(client, glob, options);
-      const files = await scan.all();
+      const files = await scan.readAll();
       if (isAborted()) return;
       yield { kind: 'all', files };
       yield* client.watch(glob, { ...options, from: scan.revision + 1 });
@@ -52,9 +52,9 @@ class ConsistentScan {
   readonly #glob: string;
   readonly #options: EventOptions;
   readonly #files: WalkedFile[] = [];
-  /** The last event of each path, after the first revision and up to `#replayedTo`. */
-  readonly #events = new Map<string, Event>();
-  #replayedTo: number | null = null;
+  /** The last event of each path, after the first revision and up to `#replayedThroughRevision`. */
+  readonly #lastEventByPath = new Map<string, Event>();
+  #replayedThroughRevision: number | null = null;
 
   constructor(client: ChangesClient, glob: string, options: EventOptions) {
     this.#client = client;
@@ -62,15 +62,15 @@ class ConsistentScan {
     this.#options = options;
   }
 
-  /** The revision of the files that `all` returned. */
+  /** The revision of the files that `readAll` returned. */
   get revision(): number {
-    return this.#replayedTo ?? 0;
+    return this.#replayedThroughRevision ?? 0;
   }
 
   /** @throws ERR_COMPACTED if events were lost, in which case the scan must start again. */
-  async all(): Promise<readonly KnownFile[]> {
+  async readAll(): Promise<readonly KnownFile[]> {
     while (!(await this.#walk()));
-    const events = this.#events;
+    const events = this.#lastEventByPath;
     const written = [...events.values()].filter(({ kind }) => kind === 'set');
     return [...this.#files.filter(({ path }) => !events.has(path)), ...written];
   }
@@ -88,8 +88,8 @@ class ConsistentScan {
         return false;
       }
       const at = listing.at ?? 0;
-      this.#replayedTo ??= at;
-      if (at > this.#replayedTo) await this.#replay(at);
+      this.#replayedThroughRevision ??= at;
+      if (at > this.#replayedThroughRevision) await this.#replay(at);
       if (next.done === true) return true;
       this.#files.push(next.value);
       bytes += next.value.body.length;
@@ -113,8 +113,8 @@ class ConsistentScan {
     const from = this.revision + 1;
     if (to < from) return;
     for await (const event of this.#client.watch(this.#glob, { ...this.#options, from, to })) {
-      if (event.kind !== 'nop') this.#events.set(event.path, event);
+      if (event.kind !== 'nop') this.#lastEventByPath.set(event.path, event);
     }
-    this.#replayedTo = to;
+    this.#replayedThroughRevision = to;
   }
 }

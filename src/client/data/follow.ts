@@ -2,7 +2,7 @@ import { ClusterError } from '../../base/index.ts';
 import type { Added } from '../added.ts';
 import type { EventOptions } from '../types.ts';
 import type { Event, WalkedFile } from './bodies.ts';
-import { type ChangesClient, changes } from './changes.ts';
+import { type ChangesClient, streamChanges } from './changes.ts';
 
 /** A file in the map that `Namespace.follow` yields. */
 export type FollowedFile = Pick<
@@ -36,7 +36,7 @@ export async function* followFiles(
   let latest: readonly FileChange[] = [];
   const result = Object.defineProperty(files, 'changes', { get: () => latest });
   try {
-    for await (const change of changes(client, glob, options)) {
+    for await (const change of streamChanges(client, glob, options)) {
       if (change.kind === 'all') latest = replaceAll(files, change.files);
       else {
         const { path } = change;

@@ -43,7 +43,7 @@ type KeyWaiter<Key> = {
 type KeyBatch<Key> = {
   readonly keyAt: (place: number) => Key;
   readonly count: number;
-  next: number;
+  nextIndex: number;
 };
 
 /** Reserves `count` keys. If `begin` is given, the space continues from there. */
@@ -60,14 +60,14 @@ export class Keys<Key extends string | number = string | number> {
   readonly #reserve: ReserveKeys;
   readonly #batches: KeyBatch<Key>[] = [];
   /** The number of unused keys in all batches. */
-  #available = 0;
+  #availableCount = 0;
   /** The next batch is prefetched when fewer keys than this remain. */
   #lowWatermark = 0;
-  readonly #waiting: KeyWaiter<Key>[] = [];
+  readonly #waiters: KeyWaiter<Key>[] = [];
   #isRefilling = false;
   /** `null` until the first response. */
   #form: KeyForm | null = null;
-  #issued = 0;
+  #issuedSinceRefill = 0;
   #refilledAtMs = 0;
   #backoffUntilMs = 0;
 
@@ -87,7 +87,7 @@ export class Keys<Key extends string | number = string | number> {
    */
   async next(options?: WaitOptions): Promise<Key> {
     const bounds = options === undefined ? undefined : captureOptions(options, callRules);
-    if (this.#available > 0 && this.#waiting.length === 0) return this.#issue();
+    if (this.#availableCount > 0 && this.#waiters.length === 0) return this.#issueKey();
     const [key] = await this.take(1, bounds);
     return key as Key;
   }
@@ -116,15 +116,15 @@ export class Keys<Key extends string | number = string | number> {
       return await new Promise<Key[]>((resolve, reject) => {
         const waiter = { count, resolve, reject };
         abort = () => {
-          const at = this.#waiting.indexOf(waiter);
-          if (at !== -1) this.#waiting.splice(at, 1);
+          const at = this.#waiters.indexOf(waiter);
+          if (at !== -1) this.#waiters.splice(at, 1);
           const details = { cause: signal?.reason, effect: 'none' } as const;
           reject(new ClusterError('ERR_CANCELLED', 'Cannot get keys: cancelled', details));
         };
         if (signal?.aborted === true) return abort();
         onAbort(signal, abort);
-        this.#waiting.push(waiter);
-        this.#serve();
+        this.#waiters.push(waiter);
+        this.#serveWaiters();
       });
     } finally {
       offAbort(signal, abort);
@@ -141,34 +141,34 @@ export class Keys<Key extends string | number = string | number> {
   async begin(at: number, options?: CallOptions): Promise<void> {
     await this.#reserve(0, at, captureOptions(options, callRules));
     this.#batches.length = 0;
-    this.#available = 0;
+    this.#availableCount = 0;
   }
 
-  #issue(): Key {
+  #issueKey(): Key {
     const batch = this.#batches[0] as KeyBatch<Key>;
-    const key = batch.keyAt(batch.next++);
-    if (batch.next === batch.count) this.#batches.shift();
-    this.#available -= 1;
-    this.#issued += 1;
-    if (this.#available < this.#lowWatermark && !this.#isRefilling) this.#refill(0);
+    const key = batch.keyAt(batch.nextIndex++);
+    if (batch.nextIndex === batch.count) this.#batches.shift();
+    this.#availableCount -= 1;
+    this.#issuedSinceRefill += 1;
+    if (this.#availableCount < this.#lowWatermark && !this.#isRefilling) this.#refill(0);
     return key;
   }
 
   /** Serves the waiters in arrival order. */
-  #serve(): void {
+  #serveWaiters(): void {
     let served = 0;
-    for (const { count, resolve } of this.#waiting) {
-      if (count > this.#available) break;
+    for (const { count, resolve } of this.#waiters) {
+      if (count > this.#availableCount) break;
       served++;
-      resolve(Array.from({ length: count }, () => this.#issue()));
+      resolve(Array.from({ length: count }, () => this.#issueKey()));
     }
     // Remove them in one step: there may be 100,000 waiters, and each `shift` would move the rest.
-    this.#waiting.splice(0, served);
-    if (this.#waiting.length > 0 && !this.#isRefilling) this.#refill(this.#shortfall());
+    this.#waiters.splice(0, served);
+    if (this.#waiters.length > 0 && !this.#isRefilling) this.#refill(this.#countMissingKeys());
   }
 
-  #shortfall(): number {
-    return this.#waiting.reduce((sum, { count }) => sum + count, -this.#available);
+  #countMissingKeys(): number {
+    return this.#waiters.reduce((sum, { count }) => sum + count, -this.#availableCount);
   }
 
   /** Requests the missing keys and, for forms that tolerate gaps, prefetches more. */
@@ -186,23 +186,23 @@ export class Keys<Key extends string | number = string | number> {
         this.#batches.push({
           keyAt: createKeyGetter(set) as (place: number) => Key,
           count,
-          next: 0,
+          nextIndex: 0,
         });
-        this.#available += count;
-        this.#serve();
+        this.#availableCount += count;
+        this.#serveWaiters();
       },
       (error: unknown) => {
         this.#isRefilling = false;
         this.#backoffUntilMs = this.#clock.now() + prefetchBackoffMs;
-        for (const { reject } of this.#waiting.splice(0)) reject(error);
+        for (const { reject } of this.#waiters.splice(0)) reject(error);
       },
     );
   }
 
   /** Prefetches nothing with the first key, because many processes need only one. */
   #prefetchCount(nowMs: number): number {
-    const perMs = this.#issued / Math.max(1, nowMs - this.#refilledAtMs);
-    this.#issued = 0;
+    const perMs = this.#issuedSinceRefill / Math.max(1, nowMs - this.#refilledAtMs);
+    this.#issuedSinceRefill = 0;
     this.#refilledAtMs = nowMs;
     if (this.#form === null || this.#form === 'short') return 0;
     return Math.min(limits.keysPerSetMax, Math.max(prefetchMin, Math.ceil(perMs * prefetchMs)));
@@ -216,30 +216,30 @@ export class KeySpaces {
    * Cached by options and space, so that repeated calls of `Client.keys` do not each reserve a
    * batch.
    */
-  readonly #keys = new Map<string, Keys>();
+  readonly #generatorCache = new Map<string, Keys>();
 
   constructor(requests: Requests) {
     this.#requests = requests;
   }
 
   /** Implements `Client.keys`. */
-  of<Form extends KeyForm>(space: string, options: KeysOptions<Form>): Keys<KeyOf<Form>> {
+  getGenerator<Form extends KeyForm>(space: string, options: KeysOptions<Form>): Keys<KeyOf<Form>> {
     const { form = null, skip = null, start = null } = captureOptions(options, keysRules);
     const action = `Cannot get keys from ${checkString(space, 'space')}`;
     if (form !== null && !keyForms.includes(form)) {
       throw new TypeError(`The form must be one of ${keyForms.join(', ')}, not ${String(form)}`);
     }
     const name = `${form} ${start} ${skip} ${space}`;
-    let keys = this.#keys.get(name);
+    let keys = this.#generatorCache.get(name);
     if (keys === undefined) {
       const of = { kind: 'keys', space, form, start, skip } as const;
       keys = new Keys(this.#requests.deps.clock, (count, begin, bounds = {}) =>
-        this.#requests.ask(action, { ...of, count, begin }, bounds),
+        this.#requests.send(action, { ...of, count, begin }, bounds),
       );
       // Bounds the cache. A cluster cannot have more spaces, so some of these names must be
       // invalid.
-      if (this.#keys.size === limits.keySpacesMax) this.#keys.clear();
-      this.#keys.set(name, keys);
+      if (this.#generatorCache.size === limits.keySpacesMax) this.#generatorCache.clear();
+      this.#generatorCache.set(name, keys);
     }
     return keys as unknown as Keys<KeyOf<Form>>;
   }

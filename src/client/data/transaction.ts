@@ -10,11 +10,11 @@ import {
 } from '../../protocol/native/index.ts';
 import { checkInteger, checkString, copyBody } from '../arguments/arguments.ts';
 import {
+  adviseOnCondition,
   captureOptions,
   counterAdvice,
   creationAdvice,
   type OptionRules,
-  otherConditions,
 } from '../arguments/options.ts';
 import { isArrayCallback } from '../bind-methods.ts';
 import { type Lease, toLeaseId, toLiveLeaseId } from '../leases/lease.ts';
@@ -134,21 +134,21 @@ type WriteTerms = {
 
 const putRules = {
   names: ['guard', 'ifAbsent', 'lease'],
-  rejected: otherConditions,
+  explainRejected: adviseOnCondition,
 } as const satisfies OptionRules;
 const delRules = {
   names: ['guard'],
-  rejected: otherConditions,
-  ignored: (name) => (name === 'recursive' ? 'del() deletes one file' : undefined),
+  explainRejected: adviseOnCondition,
+  explainIgnored: (name) => (name === 'recursive' ? 'del() deletes one file' : undefined),
 } as const satisfies OptionRules;
 const createRules = {
   names: ['lease'],
-  rejected: creationAdvice,
+  explainRejected: creationAdvice,
 } as const satisfies OptionRules;
 const countRules = {
   names: ['guard'],
-  rejected: otherConditions,
-  ignored: counterAdvice,
+  explainRejected: adviseOnCondition,
+  explainIgnored: counterAdvice,
 } as const satisfies OptionRules;
 
 const leaseIdForWrite = (path: string, lease: Lease | number | undefined): LeaseId =>

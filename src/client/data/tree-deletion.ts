@@ -2,7 +2,7 @@
 import { ClusterError, type ErrorCode, limits } from '../../base/index.ts';
 import { controlDirectory, parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
 import { checkFunction, checkInteger, checkString } from '../arguments/arguments.ts';
-import { badPath } from '../arguments/path-prefix.ts';
+import { badPathError } from '../arguments/path-prefix.ts';
 import type { Requests } from '../transport/requests.ts';
 import type { ReplyTo, RequestFields } from '../transport/retry.ts';
 import type { DeleteTreeOptions } from '../types.ts';
@@ -12,7 +12,7 @@ type ListedFile = { readonly path: string; readonly revision: number };
 /** The requests of a deletion. Paths are absolute, and failures are `ClusterError`s. */
 export type TreeDeletionDeps = {
   readonly isFile: (path: string) => Promise<boolean>;
-  readonly step: (request: RequestFields<'deleteTree'>) => Promise<ReplyTo<'deleteTree'>>;
+  readonly sendDeleteStep: (request: RequestFields<'deleteTree'>) => Promise<ReplyTo<'deleteTree'>>;
   /** Returns fewer than `limit` files only if no more follow. `at` is the revision that was read. */
   readonly walk: (
     glob: string,
@@ -24,7 +24,7 @@ export type TreeDeletionDeps = {
   readonly onProgress?: ((deleted: number) => void) | undefined;
 };
 
-type Step = {
+type DeletionStep = {
   readonly revision: number;
   readonly count: number;
   readonly kept: number;
@@ -57,15 +57,15 @@ const isInControl = (path: string): boolean => `${path}/`.startsWith(`${controlD
  */
 export class TreeDeletion {
   /** The files known to be deleted. After an error with an unknown effect, there may be more. */
-  deleted = 0;
+  deletedCount = 0;
   /** The newer files that the deletion passed. */
-  kept = 0;
+  keptCount = 0;
   /** The tree's revision after the last step. */
   revision = 0;
   readonly #deps: TreeDeletionDeps;
   readonly #path: string;
   readonly #hasGuard: boolean;
-  #upTo: number;
+  #revisionMax: number;
   #isFile = false;
   #usesTransactions = false;
 
@@ -74,12 +74,12 @@ export class TreeDeletion {
    * @throws ERR_BAD_PATH.
    */
   constructor(deps: TreeDeletionDeps, path: string, guard: number | null) {
-    if (parsePath(path) === null) throw badPath(path, pathSyntaxHint);
-    if (isInControl(path)) throw badPath(path, `the cluster manages ${controlDirectory}`);
+    if (parsePath(path) === null) throw badPathError(path, pathSyntaxHint);
+    if (isInControl(path)) throw badPathError(path, `the cluster manages ${controlDirectory}`);
     this.#deps = deps;
     this.#path = path;
     this.#hasGuard = guard !== null;
-    this.#upTo = guard ?? Number.POSITIVE_INFINITY;
+    this.#revisionMax = guard ?? Number.POSITIVE_INFINITY;
   }
 
   /** @throws ClusterError, whose effect is unknown if any file was deleted. */
@@ -88,29 +88,29 @@ export class TreeDeletion {
       this.#isFile = this.#path !== '/' && (await this.#deps.isFile(this.#path));
       this.#usesTransactions = this.#isFile;
       // Check the whole subtree first, so that an existing conflict leaves it intact.
-      const conflict = this.#hasGuard ? await this.#pass(true) : null;
-      const firstKept = conflict ?? (await this.#pass(false));
+      const conflict = this.#hasGuard ? await this.#runPass(true) : null;
+      const firstKept = conflict ?? (await this.#runPass(false));
       if (!this.#hasGuard || firstKept === null) return;
-      const message = `"${firstKept}" was written after revision ${this.#upTo}`;
+      const message = `"${firstKept}" was written after revision ${this.#revisionMax}`;
       throw new ClusterError('ERR_REV_MISMATCH', message);
     } catch (cause) {
-      if (this.deleted === 0 || !(cause instanceof ClusterError)) throw cause;
-      const message = `Cannot delete the rest of "${this.#path}" after ${this.deleted} files: ${cause.message}`;
+      if (this.deletedCount === 0 || !(cause instanceof ClusterError)) throw cause;
+      const message = `Cannot delete the rest of "${this.#path}" after ${this.deletedCount} files: ${cause.message}`;
       throw new ClusterError(cause.code, message, { cause, effect: 'unknown' });
     }
   }
 
   /** Goes through the subtree once, and returns the first newer file. A check stops at that file. */
-  async #pass(isCheck: boolean): Promise<string | null> {
+  async #runPass(isCheck: boolean): Promise<string | null> {
     let firstKept: string | null = null;
     let idleSteps = 0;
     for (let cursor: string | null = null; ; ) {
-      const step: Step = await this.#step(cursor, isCheck);
+      const step: DeletionStep = await this.#runStep(cursor, isCheck);
       this.revision = step.revision;
-      this.deleted += step.count;
-      this.kept += step.kept;
+      this.deletedCount += step.count;
+      this.keptCount += step.kept;
       firstKept ??= step.firstKept;
-      if (step.count > 0) this.#deps.onProgress?.(this.deleted);
+      if (step.count > 0) this.#deps.onProgress?.(this.deletedCount);
       if (step.next === null || (isCheck && firstKept !== null)) return firstKept;
       if (step.count === 0 && step.kept > 0 && ++idleSteps >= limits.deleteTreeIdleStepsMax) {
         const message = `Files are written below "${this.#path}" faster than the deletion advances; stop the writers and retry`;
@@ -120,18 +120,18 @@ export class TreeDeletion {
     }
   }
 
-  async #step(cursor: string | null, isCheck: boolean): Promise<Step> {
+  async #runStep(cursor: string | null, isCheck: boolean): Promise<DeletionStep> {
     if (this.#usesTransactions) return this.#stepWithTransaction(cursor, isCheck);
     try {
-      const step = await this.#deps.step({
+      const step = await this.#deps.sendDeleteStep({
         kind: 'deleteTree',
         path: this.#path,
         from: cursor,
-        upTo: Number.isFinite(this.#upTo) ? this.#upTo : null,
+        upTo: Number.isFinite(this.#revisionMax) ? this.#revisionMax : null,
         limit: limits.deleteTreeStepFilesMax,
         isCheck,
       });
-      this.#upTo = Math.min(this.#upTo, step.revision - step.count);
+      this.#revisionMax = Math.min(this.#revisionMax, step.revision - step.count);
       return step;
     } catch (error) {
       if (cursor !== null || !isRejection(error, fallbackCodes)) throw error;
@@ -141,13 +141,13 @@ export class TreeDeletion {
   }
 
   /** Each step is a new listing, so that the node need not retain the deleted files. */
-  async #stepWithTransaction(after: string | null, isCheck: boolean): Promise<Step> {
+  async #stepWithTransaction(after: string | null, isCheck: boolean): Promise<DeletionStep> {
     const glob = this.#isFile ? this.#path : this.#path.replace(/\/?$/, '/**');
     const limit = limits.transactionOperationsMax;
     for (;;) {
       const { at, files } = await this.#deps.walk(glob, after, limit);
-      const rev = Math.min(this.#upTo, at);
-      this.#upTo = rev;
+      const rev = Math.min(this.#revisionMax, at);
+      this.#revisionMax = rev;
       const own = files.filter(({ path }) => !isInControl(path));
       const newer = own.filter(({ revision }) => revision > rev);
       const ifTrue = own
@@ -180,10 +180,10 @@ export async function deleteTree(
   const deps: TreeDeletionDeps = {
     isFile: async (at) =>
       (await requests.read(action, { kind: 'stat', path: at }, options)).what === 'file',
-    step: (request) => requests.ask(action, request, options),
-    transact: (request) => requests.ask(action, request, options),
+    sendDeleteStep: (request) => requests.send(action, request, options),
+    transact: (request) => requests.send(action, request, options),
     walk: async (glob, after, limit) => {
-      const listing = requests.listing<{ readonly path: string; readonly revision: number }>(
+      const listing = requests.createListing<{ readonly path: string; readonly revision: number }>(
         { after: after ?? undefined, limit },
         (file) => file.path,
         async (part, freshness) => {
@@ -200,5 +200,5 @@ export async function deleteTree(
   const upTo = checkInteger(guard, 'guard') === -1 ? null : Math.max(0, guard);
   const deletion = new TreeDeletion(deps, path, upTo);
   await deletion.run();
-  return deletion.deleted;
+  return deletion.deletedCount;
 }

@@ -28,21 +28,21 @@ const leaseProtocolVersion = 8;
 
 type WatchPlan = {
   /** The prefix of error messages. The watch appends its current revision. */
-  readonly action: string;
+  readonly errorPrefix: string;
   /** Includes the prefix. */
   readonly glob: string;
   readonly prefix: PathPrefix;
   /** See `watchCapacity`. A wait for a single event uses 1. */
-  readonly capacity: number;
-  readonly previous: boolean;
-  /** The first revision to include, or `null` for the one after `now`. */
-  readonly from: number | null;
+  readonly bufferedEventsMax: number;
+  readonly includesPreviousBody: boolean;
+  /** The first revision to include, or `null` for the one after `getCurrentRevision`. */
+  readonly fromRevision: number | null;
   /** The last revision to include, or `null` for no end. */
-  readonly to: number | null;
-  readonly now: () => Promise<number>;
+  readonly throughRevision: number | null;
+  readonly getCurrentRevision: () => Promise<number>;
   readonly signal: AbortSignal | undefined;
   /** Called with every revision that was seen. */
-  readonly seen: (revision: number) => void;
+  readonly onRevision: (revision: number) => void;
 };
 
 type WatchDeps = {
@@ -64,15 +64,15 @@ type PendingNext = {
  * new connection. Earlier events are dropped, and a lagging node waits until it has caught up.
  */
 export class Watch implements PendingRequest, AsyncIterableIterator<Event, undefined> {
-  readonly prompt = false;
-  readonly size = 0;
+  readonly expectsPromptReply = false;
+  readonly sizeBytes = 0;
   readonly #deps: WatchDeps;
   readonly #plan: WatchPlan;
-  readonly #last: number;
+  readonly #throughRevision: number;
   /** All matching events below this revision have been queued or delivered. It never decreases. */
-  #next: number;
-  readonly #queue: Event[] = [];
-  readonly #readers: PendingNext[] = [];
+  #nextRevision: number;
+  readonly #bufferedEvents: Event[] = [];
+  readonly #waitingReaders: PendingNext[] = [];
   /** The connection and tag of the active request. */
   #inFlight: { readonly connection: Connection; readonly tag: number } | null = null;
   /**
@@ -80,25 +80,25 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
    * capacity.
    */
   #credits = 0;
-  #retries = 0;
+  #retryCount = 0;
   #retryTimer: Timer | null = null;
   /** Set when the watch ends, with the error or `null`. Queued events are delivered first. */
-  #ended: { readonly why: ClusterError | null } | null = null;
+  #ended: { readonly error: ClusterError | null } | null = null;
 
   constructor(deps: WatchDeps, plan: WatchPlan) {
     this.#deps = deps;
     this.#plan = plan;
-    this.#last = plan.to ?? Number.POSITIVE_INFINITY;
-    this.#next = plan.from ?? 1;
+    this.#throughRevision = plan.throughRevision ?? Number.POSITIVE_INFINITY;
+    this.#nextRevision = plan.fromRevision ?? 1;
     bindMethods(this, ['next', 'return']);
   }
 
   start(): this {
     const { signal } = this.#plan;
-    if (signal?.aborted === true || this.#next > this.#last) this.#end(null);
+    if (signal?.aborted === true || this.#nextRevision > this.#throughRevision) this.#end(null);
     else {
-      onAbort(signal, this.#abort);
-      if (this.#plan.from !== null) this.#deps.connections.submit(this);
+      onAbort(signal, this.#onAbort);
+      if (this.#plan.fromRevision !== null) this.#deps.connections.submit(this);
       else void this.#startFromNow();
     }
     return this;
@@ -106,7 +106,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
 
   async #startFromNow(): Promise<void> {
     try {
-      this.#advance((await this.#plan.now()) + 1);
+      this.#advance((await this.#plan.getCurrentRevision()) + 1);
       if (this.#ended === null) this.#deps.connections.submit(this);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
@@ -119,49 +119,56 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
   }
 
   next(): Promise<IteratorResult<Event, undefined>> {
-    const event = this.#queue.shift();
+    const event = this.#bufferedEvents.shift();
     if (event !== undefined) {
       this.#giveCredit();
       return Promise.resolve({ value: event, done: false });
     }
-    if (this.#ended !== null) return this.#finalResult(this.#ended.why);
+    if (this.#ended !== null) return this.#finalResult(this.#ended.error);
     return new Promise<IteratorResult<Event, undefined>>((resolve, reject) =>
-      this.#readers.push({ resolve, reject }),
+      this.#waitingReaders.push({ resolve, reject }),
     ).catch(rethrowWithCallerStack);
   }
 
   /** Called when the consumer leaves its loop. Cancels the watch and drops queued events. */
   return(): Promise<IteratorResult<Event, undefined>> {
-    this.#queue.length = 0;
+    this.#bufferedEvents.length = 0;
     this.#end(null);
     return Promise.resolve({ value: undefined, done: true });
   }
 
-  request(tag: number, connection: Connection): NativeRequest {
-    const { capacity, glob, previous } = this.#plan;
-    const credits = capacity - this.#queue.length;
+  createRequest(tag: number, connection: Connection): NativeRequest {
+    const { bufferedEventsMax, glob, includesPreviousBody } = this.#plan;
+    const credits = bufferedEventsMax - this.#bufferedEvents.length;
     assert(credits >= 0, 'N3: a watch must not buffer more events than its capacity');
     this.#inFlight = { connection, tag };
     this.#credits = credits;
-    return { kind: 'watch', tag, glob, from: this.#next, credits, previous };
+    return {
+      kind: 'watch',
+      tag,
+      glob,
+      from: this.#nextRevision,
+      credits,
+      previous: includesPreviousBody,
+    };
   }
 
-  reply(reply: NativeReply): 'more' | 'done' {
+  onReply(reply: NativeReply): 'more' | 'done' {
     if (reply.kind === 'events') {
-      this.#retries = 0;
+      this.#retryCount = 0;
       for (const event of reply.events) this.#onEvent(event);
       this.#advance(reply.progress + 1);
       return 'more';
     }
     const connection = this.#inFlight?.connection;
     this.#inFlight = null;
-    const action = `${this.#plan.action} from revision ${this.#next}`;
+    const action = `${this.#plan.errorPrefix} from revision ${this.#nextRevision}`;
     if (reply.kind === 'error') {
       this.#onRejection(toClusterError(reply, action));
       // Switch nodes, or the retry would go to the same one. This comes last because it may close
-      // the connection, which calls `lost`.
+      // the connection, which calls `onConnectionLost`.
       const isNodeLocal = reply.code === 'ERR_CONDEMNED' || reply.code === 'ERR_NO_LEADER';
-      if (isNodeLocal) connection?.avoid();
+      if (isNodeLocal) connection?.markUnhealthy();
     } else
       this.#end(
         new ClusterError('ERR_BAD_FRAME', `${action}: unexpected response "${reply.kind}"`),
@@ -169,23 +176,23 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     return 'done';
   }
 
-  lost(): void {
+  onConnectionLost(): void {
     this.#inFlight = null;
     if (this.#ended === null && this.#retryTimer === null) this.#deps.connections.submit(this);
   }
 
-  refused(failure: ClusterError): void {
+  onRefused(failure: ClusterError): void {
     this.#end(failure);
   }
 
   #onEvent(sent: NativeEvent): void {
     // Drop events below the requested revision, which the consumer would see as duplicates.
-    if (sent.revision < this.#next) return;
-    if (sent.revision > this.#last) return this.#end(null);
+    if (sent.revision < this.#nextRevision) return;
+    if (sent.revision > this.#throughRevision) return this.#end(null);
     const event = new Event(this.#plan.prefix.strip(sent), this.#reportsLeases);
     this.#credits -= 1;
-    const reader = this.#readers.shift();
-    if (reader === undefined) this.#queue.push(event);
+    const reader = this.#waitingReaders.shift();
+    if (reader === undefined) this.#bufferedEvents.push(event);
     else {
       reader.resolve({ value: event, done: false });
       this.#giveCredit();
@@ -203,17 +210,17 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
   }
 
   #advance(next: number): void {
-    if (next <= this.#next) return;
-    this.#next = next;
-    this.#plan.seen(next - 1);
-    if (next > this.#last) this.#end(null);
+    if (next <= this.#nextRevision) return;
+    this.#nextRevision = next;
+    this.#plan.onRevision(next - 1);
+    if (next > this.#throughRevision) this.#end(null);
   }
 
   #giveCredit(): void {
-    const more = this.#plan.capacity - this.#queue.length - this.#credits;
+    const more = this.#plan.bufferedEventsMax - this.#bufferedEvents.length - this.#credits;
     if (this.#inFlight === null || more < creditBatchMin) return;
     this.#credits += more;
-    this.#inFlight.connection.notify({ kind: 'credit', tag: this.#inFlight.tag, more });
+    this.#inFlight.connection.sendWithoutReply({ kind: 'credit', tag: this.#inFlight.tag, more });
   }
 
   #onRejection(failure: ClusterError): void {
@@ -223,27 +230,27 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
       return;
     }
     const { clock, connections, prng } = this.#deps;
-    this.#retryTimer = clock.after(retryDelayMs(this.#retries++, prng), () => {
+    this.#retryTimer = clock.after(retryDelayMs(this.#retryCount++, prng), () => {
       this.#retryTimer = null;
       connections.submit(this);
     });
   }
 
-  readonly #abort = (): void => {
-    this.#queue.length = 0;
+  readonly #onAbort = (): void => {
+    this.#bufferedEvents.length = 0;
     this.#end(null);
   };
 
   #end(failure: ClusterError | null): void {
     if (this.#ended !== null) return;
-    this.#ended = { why: failure };
+    this.#ended = { error: failure };
     this.#retryTimer?.cancel();
-    offAbort(this.#plan.signal, this.#abort);
+    offAbort(this.#plan.signal, this.#onAbort);
     this.#deps.connections.withdraw(this);
     const inFlight = this.#inFlight;
     this.#inFlight = null;
-    inFlight?.connection.forget(inFlight.tag);
-    for (const reader of this.#readers.splice(0)) {
+    inFlight?.connection.abandonRequest(inFlight.tag);
+    for (const reader of this.#waitingReaders.splice(0)) {
       if (failure === null) reader.resolve({ value: undefined, done: true });
       else reader.reject(failure);
     }
@@ -269,28 +276,33 @@ export class Watches {
   }
 
   start(
-    action: string,
+    errorPrefix: string,
     glob: string,
-    { from, previous = false, signal, to }: WatchOptions,
-    capacity = watchCapacity,
+    { from, previous: includesPreviousBody = false, signal, to }: WatchOptions,
+    bufferedEventsMax = watchCapacity,
   ): Watch {
     const plan = {
-      action,
-      glob: this.#prefix.add(glob),
+      errorPrefix,
+      glob: this.#prefix.prepend(glob),
       prefix: this.#prefix,
-      capacity,
-      previous,
-      from: from === undefined ? null : Math.max(1, checkInteger(from, 'from')),
-      to: to === undefined ? null : checkInteger(to, 'to'),
-      now: () => this.#currentRevision(signal ? { signal } : {}),
+      bufferedEventsMax,
+      includesPreviousBody,
+      fromRevision: from === undefined ? null : Math.max(1, checkInteger(from, 'from')),
+      throughRevision: to === undefined ? null : checkInteger(to, 'to'),
+      getCurrentRevision: () => this.#currentRevision(signal ? { signal } : {}),
       signal,
-      seen: this.#requests.seen,
+      onRevision: this.#requests.onRevision,
     };
     return new Watch(this.#requests.deps, plan).start();
   }
 
   /** Waits for the first event, across failovers. @throws ERR_CANCELLED. */
-  async first(action: string, glob: string, from: number, options: EventOptions): Promise<Event> {
+  async waitForFirstEvent(
+    action: string,
+    glob: string,
+    from: number,
+    options: EventOptions,
+  ): Promise<Event> {
     const watch = this.start(action, glob, { ...options, from }, 1);
     const { value: event } = await watch.next();
     if (event === undefined) {

@@ -11,13 +11,13 @@ export type BootClient = Pick<Client, 'rev' | 'walk' | 'get' | 'transact' | 'gra
 export type BootRecord = {
   readonly path: string;
   /** The node id, which is the file's name. */
-  readonly id: string;
+  readonly nodeId: string;
   /** host:port, or `null` if the body is not a valid address. */
   readonly address: string | null;
   /** Written by a node that has data; `null` until then. */
   readonly clusterId: string | null;
   /** The revision that created the file. */
-  readonly created: number;
+  readonly createdRevision: number;
   /** True if the file is attached to a lease, and so expires automatically. */
   readonly isLeased: boolean;
 };
@@ -25,13 +25,13 @@ export type BootRecord = {
 /** All records of a cluster, as of one revision. */
 export type BootRecords = {
   /** The running voters. */
-  readonly announced: readonly BootRecord[];
+  readonly runningVoters: readonly BootRecord[];
   /**
    * The nodes whose data directories contain the cluster's data, whether they are running or not.
    */
-  readonly kept: readonly BootRecord[];
+  readonly nodesWithData: readonly BootRecord[];
   /** The node that is bootstrapping the cluster, or that did so and is still running. */
-  readonly founder: { readonly id: string; readonly isLeased: boolean } | null;
+  readonly bootstrapNode: { readonly id: string; readonly isLeased: boolean } | null;
 };
 
 /** Reads the current records of the cluster `name`. @throws Any read error. */
@@ -41,11 +41,11 @@ export async function readBootRecords(
   options: CallOptions = {},
 ): Promise<BootRecords> {
   const at = { ...options, revision: await client.rev(options) };
-  const announced = await readRecords(client, nameServiceClusterPath(name), at);
-  const kept = await readRecords(client, dataHoldersDirectory(name), at);
+  const runningVoters = await readRecords(client, nameServiceClusterPath(name), at);
+  const nodesWithData = await readRecords(client, dataHoldersDirectory(name), at);
   const boot = await client.get(bootFile(name), at);
-  const founder = boot && { id: decodeUtf8(boot.body).trim(), isLeased: boot.lease !== 0 };
-  return { announced, kept, founder };
+  const bootstrapNode = boot && { id: decodeUtf8(boot.body).trim(), isLeased: boot.lease !== 0 };
+  return { runningVoters, nodesWithData, bootstrapNode };
 }
 
 async function readRecords(
@@ -54,14 +54,17 @@ async function readRecords(
   at: CallOptions & { readonly revision: number },
 ): Promise<BootRecord[]> {
   const entries: BootRecord[] = [];
-  for await (const { body, created, lease, path } of client.walk(`${directory}/*`, at)) {
+  for await (const { body, created: createdRevision, lease, path } of client.walk(
+    `${directory}/*`,
+    at,
+  )) {
     const [address = '', clusterId = null] = decodeUtf8(body).trim().split(/\s+/);
     entries.push({
       path,
-      id: path.slice(directory.length + 1),
+      nodeId: path.slice(directory.length + 1),
       address: parseAddress(address),
       clusterId,
-      created,
+      createdRevision,
       isLeased: lease !== 0,
     });
   }

@@ -1,5 +1,5 @@
 // Finds a cluster: parses addresses and `doozer:` URIs (`parseAddress`, `parseUri`), and looks
-// cluster names up in a boot cluster (`locate`). Error messages never include a URI's secret.
+// cluster names up in a boot cluster (`locateCluster`). Error messages never include a URI's secret.
 export {
   defaultPort,
   defaultWebPort,
@@ -12,6 +12,6 @@ export {
 } from './address.ts';
 export type { BootClient, BootRecord, BootRecords } from './boot-records.ts';
 export { readBootRecords } from './boot-records.ts';
-export { locate, NotAnnouncedError } from './locate.ts';
+export { locateCluster, NotAnnouncedError } from './locate.ts';
 export type { ClusterUri, InvalidUri } from './uri.ts';
 export { cleanUri, parseUri, uriWithAddress } from './uri.ts';

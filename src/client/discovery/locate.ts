@@ -10,7 +10,7 @@ import { parseAddress } from './address.ts';
  * @throws ERR_UNREACHABLE if no such cluster is announced; ERR_CANCELLED if the signal is aborted;
  * any read error.
  */
-export async function locate(
+export async function locateCluster(
   boot: Client,
   name: string,
   options: CallOptions = {},

@@ -11,23 +11,23 @@ export type RenewableLease = {
   readonly lengthMs: number;
   /** The time until which the lease is guaranteed to exist, on the client's clock. */
   readonly goodUntilMs: number;
-  readonly renewed: (goodUntilMs: number, sentAtMs: number) => void;
+  readonly onRenewed: (goodUntilMs: number, sentAtMs: number) => void;
   /** Keeps renewing the lease after its expiry time, until the cluster responds. */
   readonly renewsAfterExpiry?: boolean;
   /**
    * Called when the cluster reports that the lease is gone or does not respond for its whole
    * length, or when the client gives it up.
    */
-  readonly end: (reason: string) => void;
+  readonly markLost: (reason: string) => void;
 };
 
 type RenewalState = {
   readonly lease: RenewableLease;
   goodUntilMs: number;
   /** The time of the next renewal. */
-  dueMs: number;
+  renewAtMs: number;
   /** The pending renewal, or `null` if there is none or all pending ones are overdue. */
-  renewal: Renewal | null;
+  pendingRenewal: Renewal | null;
 };
 
 /** A keep-alive request that remembers the connection it was last sent over. */
@@ -35,9 +35,9 @@ class Renewal extends Call<'keepAlive'> {
   readonly isUrgent = true;
   connection: Connection | null = null;
 
-  override request(tag: number, connection: Connection): NativeRequest {
+  override createRequest(tag: number, connection: Connection): NativeRequest {
     this.connection = connection;
-    return super.request(tag, connection);
+    return super.createRequest(tag, connection);
   }
 }
 
@@ -51,13 +51,13 @@ const slowMs = 250;
  * request. A request that is overdue is repeated at another node but stays open: if the leader is what is slow,
  * the first response is the one that arrives in time.
  */
-export class KeepAlives {
+export class ClientKeepAlives {
   readonly #deps: CallDeps;
   readonly #timeoutMs: number;
-  readonly #states = new Map<LeaseId, RenewalState>();
+  readonly #statesByLease = new Map<LeaseId, RenewalState>();
   #timer: { readonly atMs: number; readonly timer: Timer } | null = null;
-  #retries = 0;
-  #closed = false;
+  #retryCount = 0;
+  #isClosed = false;
 
   constructor(deps: CallDeps, timeoutMs: number) {
     this.#deps = deps;
@@ -65,29 +65,29 @@ export class KeepAlives {
   }
 
   add(lease: RenewableLease): void {
-    if (this.#closed) return;
+    if (this.#isClosed) return;
     const { goodUntilMs, id, lengthMs } = lease;
-    const dueMs = goodUntilMs - lengthMs + lengthMs / 3;
-    this.#states.set(id, { lease, goodUntilMs, dueMs, renewal: null });
-    this.#wakeAt(dueMs);
+    const renewAtMs = goodUntilMs - lengthMs + lengthMs / 3;
+    this.#statesByLease.set(id, { lease, goodUntilMs, renewAtMs, pendingRenewal: null });
+    this.#scheduleRenewal(renewAtMs);
   }
 
-  forget(id: LeaseId): void {
-    this.#states.delete(id);
-    if (this.#states.size === 0) this.#cancelTimer();
+  remove(id: LeaseId): void {
+    this.#statesByLease.delete(id);
+    if (this.#statesByLease.size === 0) this.#cancelTimer();
   }
 
-  revoked(id: LeaseId): void {
-    this.#states.get(id)?.lease.end('revoked');
+  onRevoked(id: LeaseId): void {
+    this.#statesByLease.get(id)?.lease.markLost('revoked');
   }
 
   /** Marks all leases as lost, and returns the ids to revoke in the cluster. */
   close(): LeaseId[] {
-    this.#closed = true;
+    this.#isClosed = true;
     this.#cancelTimer();
-    const state = [...this.#states.values()];
-    this.#states.clear();
-    for (const { lease } of state) lease.end('its client is closed');
+    const state = [...this.#statesByLease.values()];
+    this.#statesByLease.clear();
+    for (const { lease } of state) lease.markLost('its client is closed');
     return state.map(({ lease }) => lease.id);
   }
 
@@ -100,8 +100,9 @@ export class KeepAlives {
    * Schedules a renewal round for `atMs`, unless one is scheduled earlier. A round that finds
    * nothing due just resets the timer.
    */
-  #wakeAt(atMs: number): void {
-    if (this.#states.size === 0 || atMs >= (this.#timer?.atMs ?? Number.POSITIVE_INFINITY)) return;
+  #scheduleRenewal(atMs: number): void {
+    if (this.#statesByLease.size === 0 || atMs >= (this.#timer?.atMs ?? Number.POSITIVE_INFINITY))
+      return;
     const { clock } = this.#deps;
     this.#cancelTimer();
     const timer = clock.after(Math.max(0, atMs - clock.now()), () => this.#renewDue());
@@ -117,13 +118,13 @@ export class KeepAlives {
     const short: RenewalState[] = [];
     const long: RenewalState[] = [];
     let nextMs = Number.POSITIVE_INFINITY;
-    for (const state of this.#states.values()) {
-      if (state.renewal !== null) continue;
+    for (const state of this.#statesByLease.values()) {
+      if (state.pendingRenewal !== null) continue;
       const { lengthMs } = state.lease;
-      if (state.dueMs - lengthMs / 12 > nowMs) nextMs = Math.min(nextMs, state.dueMs);
+      if (state.renewAtMs - lengthMs / 12 > nowMs) nextMs = Math.min(nextMs, state.renewAtMs);
       else (lengthMs < limits.longLeaseMsMin ? short : long).push(state);
     }
-    this.#wakeAt(nextMs);
+    this.#scheduleRenewal(nextMs);
     for (const due of [short, long]) {
       for (let i = 0; i < due.length; i += limits.keepAliveLeasesMax) {
         void this.#renew(due.slice(i, i + limits.keepAliveLeasesMax));
@@ -138,12 +139,12 @@ export class KeepAlives {
     // Wait half of the remaining time, which leaves the other half to try another node.
     const overdueMs = Math.max(overdueMsMin, Math.min(this.#timeoutMs, ...left) / 2);
     const renewal = new Renewal(this.#deps, {
-      action: 'Cannot keep leases alive',
+      errorPrefix: 'Cannot keep leases alive',
       request: { kind: 'keepAlive', leases: batch.map(({ lease }) => lease.id), renew: true },
       timeoutMs: Math.max(2 * overdueMs, Math.min(this.#timeoutMs, Math.max(...left))),
-      size: batch.length * 9,
+      sizeBytes: batch.length * 9,
     });
-    for (const state of batch) state.renewal = renewal;
+    for (const state of batch) state.pendingRenewal = renewal;
     const overdue = clock.after(overdueMs, () => {
       const { connection } = renewal;
       connection?.recordTimeout(clock.now() - renewal.sentAt.firstMs >= slowMs);
@@ -151,12 +152,12 @@ export class KeepAlives {
     });
     try {
       const { leftMs } = await renewal.start();
-      this.#retries = 0;
+      this.#retryCount = 0;
       const sentAtMs = renewal.sentAt.lastMs;
       for (const [i, state] of batch.entries()) this.#onRenewed(state, sentAtMs, leftMs[i] ?? 0);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      this.#retryAt(clock.now() + retryDelayMs(this.#retries++, prng), batch, renewal);
+      this.#retryAt(clock.now() + retryDelayMs(this.#retryCount++, prng), batch, renewal);
     } finally {
       overdue.cancel();
     }
@@ -166,34 +167,35 @@ export class KeepAlives {
   #retryAt(atMs: number, batch: readonly RenewalState[], renewal: Renewal): void {
     const nowMs = this.#deps.clock.now();
     for (const state of batch) {
-      if (state.renewal !== renewal) continue;
-      state.renewal = null;
-      state.dueMs = atMs;
-      if (state.goodUntilMs <= nowMs && state.lease.renewsAfterExpiry !== true) this.#drop(state);
-      else this.#wakeAt(atMs);
+      if (state.pendingRenewal !== renewal) continue;
+      state.pendingRenewal = null;
+      state.renewAtMs = atMs;
+      if (state.goodUntilMs <= nowMs && state.lease.renewsAfterExpiry !== true)
+        this.#dropLease(state);
+      else this.#scheduleRenewal(atMs);
     }
   }
 
   #onRenewed(state: RenewalState, sentAtMs: number, leftMs: number): void {
     const { id, lengthMs } = state.lease;
     // The lease may have been released meanwhile.
-    if (this.#states.get(id) !== state) return;
-    if (leftMs === 0) return this.#drop(state);
+    if (this.#statesByLease.get(id) !== state) return;
+    if (leftMs === 0) return this.#dropLease(state);
     // L3: count from when the keep-alive was sent, since the leader counts from when it arrived.
     state.goodUntilMs = Math.max(state.goodUntilMs, sentAtMs + Math.min(leftMs, lengthMs));
-    state.dueMs = Math.max(state.dueMs, sentAtMs + lengthMs / 3);
-    state.renewal = null;
-    this.#wakeAt(state.dueMs);
-    state.lease.renewed(state.goodUntilMs, sentAtMs);
+    state.renewAtMs = Math.max(state.renewAtMs, sentAtMs + lengthMs / 3);
+    state.pendingRenewal = null;
+    this.#scheduleRenewal(state.renewAtMs);
+    state.lease.onRenewed(state.goodUntilMs, sentAtMs);
   }
 
   /**
    * Drops a lease that is gone or was not renewed for its whole length, so that the client does not
    * keep dialling during a long outage.
    */
-  #drop(state: RenewalState): void {
-    if (this.#states.get(state.lease.id) !== state) return;
-    this.forget(state.lease.id);
-    state.lease.end('it has expired or was revoked');
+  #dropLease(state: RenewalState): void {
+    if (this.#statesByLease.get(state.lease.id) !== state) return;
+    this.remove(state.lease.id);
+    state.lease.markLost('it has expired or was revoked');
   }
 }

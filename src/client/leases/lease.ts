@@ -11,7 +11,7 @@ type LeaseDeps = {
   /** Revokes the lease in the cluster, unless it has already ended. */
   readonly release: (id: LeaseId, options: CallOptions) => Promise<void>;
   /** Called once, when the lease is lost or released, or its client closes. */
-  readonly over?: (id: LeaseId) => void;
+  readonly onEnded?: (id: LeaseId) => void;
 };
 
 /**
@@ -58,9 +58,9 @@ export class HeldLease implements Lease, RenewableLease {
   readonly id: LeaseId;
   readonly lengthMs: number;
   readonly #deps: LeaseDeps;
-  readonly #abort = new AbortController();
+  readonly #lostController = new AbortController();
   #goodUntilMs: number;
-  #timer: Timer | null = null;
+  #expiryTimer: Timer | null = null;
 
   constructor(deps: LeaseDeps, id: LeaseId, lengthMs: number, goodUntilMs: number) {
     this.#deps = deps;
@@ -77,12 +77,12 @@ export class HeldLease implements Lease, RenewableLease {
 
   get lost(): AbortSignal {
     this.#checkExpiry();
-    return this.#abort.signal;
+    return this.#lostController.signal;
   }
 
   get isLost(): boolean {
     this.#checkExpiry();
-    return this.#abort.signal.aborted;
+    return this.#lostController.signal.aborted;
   }
 
   leftMs(): number {
@@ -93,7 +93,7 @@ export class HeldLease implements Lease, RenewableLease {
     // When `release` is used as an event listener or a `then` callback, its argument is not an
     // options object, so ignore it.
     const bounds = isRecord(options) ? captureOptions(options, callRules) : {};
-    this.end('released');
+    this.markLost('released');
     await this.#deps.release(this.id, bounds);
   }
 
@@ -101,7 +101,7 @@ export class HeldLease implements Lease, RenewableLease {
     return this.release();
   }
 
-  renewed(goodUntilMs: number): void {
+  onRenewed(goodUntilMs: number): void {
     if (this.isLost || goodUntilMs <= this.#goodUntilMs) return;
     this.#goodUntilMs = goodUntilMs;
     this.#scheduleCheck();
@@ -109,25 +109,27 @@ export class HeldLease implements Lease, RenewableLease {
 
   #scheduleCheck(): void {
     const { clock } = this.#deps;
-    this.#timer?.cancel();
+    this.#expiryTimer?.cancel();
     const leftMs = Math.max(0, this.#goodUntilMs - clock.now());
-    this.#timer = clock.after(Math.min(leftMs, expiryPollMs), () => {
+    this.#expiryTimer = clock.after(Math.min(leftMs, expiryPollMs), () => {
       if (!this.isLost) this.#scheduleCheck();
     });
   }
 
   /** Checks the clock directly, because the timer may be late. */
   #checkExpiry(): void {
-    if (this.#abort.signal.aborted) return;
+    if (this.#lostController.signal.aborted) return;
     if (this.#deps.clock.now() < this.#goodUntilMs) return;
-    this.end(`no keep-alive was acknowledged for ${this.lengthMs} ms`);
+    this.markLost(`no keep-alive was acknowledged for ${this.lengthMs} ms`);
   }
 
-  end(reason: string): void {
-    if (this.#abort.signal.aborted) return;
-    this.#timer?.cancel();
-    this.#abort.abort(new ClusterError('ERR_NO_LEASE', `Lease ${this.id} is lost: ${reason}`));
-    this.#deps.over?.(this.id);
+  markLost(reason: string): void {
+    if (this.#lostController.signal.aborted) return;
+    this.#expiryTimer?.cancel();
+    this.#lostController.abort(
+      new ClusterError('ERR_NO_LEASE', `Lease ${this.id} is lost: ${reason}`),
+    );
+    this.#deps.onEnded?.(this.id);
   }
 }
 

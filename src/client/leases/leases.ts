@@ -4,16 +4,16 @@ import { pageLimit } from '../data/listing.ts';
 import type { Cleanups } from '../transport/cleanups.ts';
 import type { Requests } from '../transport/requests.ts';
 import type { CallOptions, GrantOptions, LeaseReport } from '../types.ts';
-import type { KeepAlives } from './keep-alives.ts';
+import type { ClientKeepAlives } from './keep-alives.ts';
 import { HeldLease, type Lease, toLeaseId } from './lease.ts';
 
 /** Implements the lease methods of `Client`, where they are documented. */
-export class Leases {
+export class ClientLeases {
   readonly #requests: Requests;
-  readonly #keepAlives: KeepAlives;
+  readonly #keepAlives: ClientKeepAlives;
   readonly #cleanups: Cleanups;
 
-  constructor(requests: Requests, keepAlives: KeepAlives, cleanups: Cleanups) {
+  constructor(requests: Requests, keepAlives: ClientKeepAlives, cleanups: Cleanups) {
     this.#cleanups = cleanups;
     this.#requests = requests;
     this.#keepAlives = keepAlives;
@@ -23,19 +23,24 @@ export class Leases {
     checkLeaseLength(lengthMs, 'lengthMs');
     const request = { kind: 'grant', lengthMs, window: 0 } as const;
     const action = `Cannot grant a lease of ${lengthMs} ms`;
-    const call = this.#requests.call(action, request, options);
-    const { lease: id, leftMs } = await this.#requests.send(request, call);
+    const call = this.#requests.createCall(action, request, options);
+    const { lease: id, leftMs } = await this.#requests.runCall(request, call);
     // L3: any attempt may have granted the lease, so count from when the first was sent.
     const goodUntilMs = call.sentAt.firstMs + Math.min(leftMs, lengthMs);
-    return this.held(id, lengthMs, goodUntilMs, options.keep !== false);
+    return this.createHeldLease(id, lengthMs, goodUntilMs, options.keep !== false);
   }
 
-  held(id: LeaseId, lengthMs: number, goodUntilMs: number, autoRenew: boolean): HeldLease {
+  createHeldLease(
+    id: LeaseId,
+    lengthMs: number,
+    goodUntilMs: number,
+    autoRenew: boolean,
+  ): HeldLease {
     const deps = {
       clock: this.#requests.deps.clock,
       release: this.release,
       // A lease that is not renewed automatically may still be renewed by a registration.
-      ...(autoRenew && { over: () => this.#keepAlives.forget(id) }),
+      ...(autoRenew && { onEnded: () => this.#keepAlives.remove(id) }),
     };
     const lease = new HeldLease(deps, id, lengthMs, goodUntilMs);
     if (autoRenew && !lease.isLost) this.#keepAlives.add(lease);
@@ -45,9 +50,9 @@ export class Leases {
   async revoke(lease: Lease | number, options: CallOptions): Promise<number> {
     const id = toLeaseId(lease);
     const request = { kind: 'revoke', lease: id } as const;
-    const { revision } = await this.#requests.ask(`Cannot revoke lease ${id}`, request, options);
-    this.#keepAlives.revoked(id);
-    if (lease instanceof HeldLease) lease.end('revoked');
+    const { revision } = await this.#requests.send(`Cannot revoke lease ${id}`, request, options);
+    this.#keepAlives.onRevoked(id);
+    if (lease instanceof HeldLease) lease.markLost('revoked');
     return revision;
   }
 
@@ -65,33 +70,38 @@ export class Leases {
   };
 
   /** Returns the minimum remaining time of a lease, or `null` if it does not exist. */
-  async leftMs(
+  async queryRemainingMs(
     action: string,
     lease: Lease | number,
     renew: boolean,
     options: CallOptions,
   ): Promise<number | null> {
     const request = { kind: 'keepAlive', leases: [toLeaseId(lease)], renew } as const;
-    const call = this.#requests.call(action, request, options, renew ? {} : { retry: 'read' });
-    const [leftMs = 0] = (await this.#requests.send(request, call)).leftMs;
+    const call = this.#requests.createCall(
+      action,
+      request,
+      options,
+      renew ? {} : { retryRule: 'read' },
+    );
+    const [leftMs = 0] = (await this.#requests.runCall(request, call)).leftMs;
     const held = lease instanceof HeldLease ? lease : null;
     if (leftMs === 0) {
-      held?.end('it has expired or was revoked');
+      held?.markLost('it has expired or was revoked');
       return null;
     }
     const goodUntilMs = call.sentAt.lastMs + leftMs;
-    held?.renewed(goodUntilMs);
+    held?.onRenewed(goodUntilMs);
     return Math.max(0, goodUntilMs - this.#requests.deps.clock.now());
   }
 
-  async report(lease: Lease | number, options: CallOptions): Promise<LeaseReport | null> {
+  async getReport(lease: Lease | number, options: CallOptions): Promise<LeaseReport | null> {
     const id = toLeaseId(lease);
     const action = `Cannot get lease ${id}`;
-    const leftMs = await this.leftMs(action, id, false, options);
+    const leftMs = await this.queryRemainingMs(action, id, false, options);
     const paths: string[] = [];
     while (leftMs !== null) {
       const request = { kind: 'lease', lease: id, offset: paths.length, limit: pageLimit } as const;
-      const page = await this.#requests.ask(action, request, options).catch((error: unknown) => {
+      const page = await this.#requests.send(action, request, options).catch((error: unknown) => {
         if (error instanceof ClusterError && error.code === 'ERR_NO_LEASE') return null;
         throw error;
       });

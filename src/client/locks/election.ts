@@ -1,5 +1,5 @@
 import { ClusterError, isRecord, type Prng } from '../../base/index.ts';
-import { aborted, forwardAbort, pause } from '../../io/async/index.ts';
+import { forwardAbort, pause, waitForAbort } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import type { Added } from '../added.ts';
 import { BodyReader } from '../data/bodies.ts';
@@ -147,8 +147,8 @@ type LeadDeps = {
   readonly clock: Clock;
   readonly prng: Prng;
   readonly connections: { readonly isClosed: boolean };
-  readonly draining: AbortSignal;
-  readonly pending: PendingWork;
+  readonly drainSignal: AbortSignal;
+  readonly pendingWork: PendingWork;
 };
 
 /** An error that a task threw after it was told to stop, and that the abort does not explain. */
@@ -156,7 +156,7 @@ type StopFailure = { readonly error: unknown };
 
 /** Implements `Namespace.lead`. */
 export async function lead(
-  { clock, connections, draining, pending, prng }: LeadDeps,
+  { clock, connections, drainSignal, pendingWork, prng }: LeadDeps,
   campaign: (signal: AbortSignal) => Promise<Leadership>,
   task: LeaderTask,
   options: LeadOptions,
@@ -164,14 +164,14 @@ export async function lead(
   const cancel = new AbortController();
   const { signal } = cancel;
   if (options.signal) forwardAbort(cancel, options.signal);
-  forwardAbort(cancel, draining);
+  forwardAbort(cancel, drainSignal);
   try {
     for (let failures = 0; !signal.aborted; failures++) {
       let failure: StopFailure | null = null;
       try {
         const leadership = await campaign(signal);
         const electedAtMs = clock.now();
-        failure = await pending
+        failure = await pendingWork
           .track(() => runTask(leadership, task, signal))
           .finally(() => {
             if (clock.now() - electedAtMs > leadership.lease.lengthMs) failures = 0;
@@ -212,7 +212,7 @@ async function runTask(
   forwardAbort(stop, cancel);
   try {
     await task(stop.signal, leadership);
-    await aborted(stop.signal);
+    await waitForAbort(stop.signal);
     return null;
   } catch (error) {
     if (!leadership.isLost && !cancel.aborted) throw error;

@@ -3,7 +3,7 @@ import { ClusterError } from '../../base/index.ts';
 import { offAbort, onAbort } from '../../io/async/index.ts';
 import { checkLeaseLength, copyBody, estimateWriteSize } from '../arguments/arguments.ts';
 import type { Lease } from '../leases/lease.ts';
-import type { Leases } from '../leases/leases.ts';
+import type { ClientLeases } from '../leases/leases.ts';
 import { PendingWork } from '../transport/pending-work.ts';
 import type { Requests } from '../transport/requests.ts';
 
@@ -18,7 +18,7 @@ export type Enqueued = {
   readonly revision: number;
   readonly lease: Lease;
   /** The revision that names the entry before it, 0 if there is none, or `null` if that is unknown. */
-  readonly previous: number | null;
+  readonly predecessorRevision: number | null;
 };
 
 /** The behaviour version that added the command. */
@@ -33,24 +33,24 @@ const responseWaitMs = 250;
  */
 export class Enqueuer {
   readonly #requests: Requests;
-  readonly #leases: Leases;
-  readonly #lengthMsMax: number;
-  readonly #pending: PendingWork;
+  readonly #leases: ClientLeases;
+  readonly #leaseLengthMsMax: number;
+  readonly #pendingWork: PendingWork;
   #isClosed = false;
 
-  constructor(requests: Requests, leases: Leases, sessionLengthMs: number | null) {
+  constructor(requests: Requests, leases: ClientLeases, sessionLengthMs: number | null) {
     this.#requests = requests;
     this.#leases = leases;
     // The retries end with the session. An entry on a longer lease could outlive it by far.
-    this.#lengthMsMax = sessionLengthMs ?? 0;
-    this.#pending = new PendingWork(requests.deps.clock);
+    this.#leaseLengthMsMax = sessionLengthMs ?? 0;
+    this.#pendingWork = new PendingWork(requests.deps.clock);
   }
 
   /** Returns `null` if the caller must grant the lease and create the file with separate requests. */
   async enqueue(action: string, prefix: string, options: EnqueueOptions): Promise<Enqueued | null> {
     const { clock, connections } = this.#requests.deps;
     const isSupported = connections.behaviourVersion >= enqueueVersion && !this.#isClosed;
-    if (checkLeaseLength(options.lengthMs, 'lengthMs') > this.#lengthMsMax || !isSupported)
+    if (checkLeaseLength(options.lengthMs, 'lengthMs') > this.#leaseLengthMsMax || !isSupported)
       return null;
     return new Promise((resolve, reject) => {
       let isAbandoned = false;
@@ -68,40 +68,40 @@ export class Enqueuer {
         reject(new ClusterError('ERR_STOPPED', `${action}: this client is closed`));
         await entry.lease.release();
       };
-      this.#pending.track(join).catch(reject);
+      this.#pendingWork.track(join).catch(reject);
     });
   }
 
   /** Waits briefly for the requests in flight, so that their entries are removed. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    const mustWait = !this.#pending.isIdle && this.#requests.deps.connections.isConnected;
-    if (mustWait) await this.#pending.drain(responseWaitMs);
+    const mustWait = !this.#pendingWork.isIdle && this.#requests.deps.connections.isConnected;
+    if (mustWait) await this.#pendingWork.drain(responseWaitMs);
   }
 
   async #send(
     action: string,
     prefix: string,
     { body: given, lengthMs, signal }: EnqueueOptions,
-    onUnknown: (error: ClusterError) => void,
+    onOutcomeUnknown: (error: ClusterError) => void,
   ): Promise<Enqueued | null> {
     const body = copyBody(given);
-    const size = estimateWriteSize(action, prefix, body);
+    const sizeBytes = estimateWriteSize(action, prefix, body);
     const request = { kind: 'enqueue', prefix, body, lengthMs } as const;
-    const call = this.#requests.call(action, request, signal ? { signal } : {}, {
-      size,
-      onUnknown,
+    const call = this.#requests.createCall(action, request, signal ? { signal } : {}, {
+      sizeBytes,
+      onOutcomeUnknown,
     });
     try {
-      const { lease, previous, revision } = await this.#requests.send(request, call);
-      this.#requests.see(revision);
+      const { lease, previous, revision } = await this.#requests.runCall(request, call);
+      this.#requests.recordRevision(revision);
       const { firstMs, lastMs } = call.sentAt;
       return {
         revision,
         // L3: any attempt may have granted the lease, so count from when the first was sent.
-        lease: this.#leases.held(lease, lengthMs, firstMs + lengthMs, true),
+        lease: this.#leases.createHeldLease(lease, lengthMs, firstMs + lengthMs, true),
         // L4: the response to a retry may come from the session's cache, and be out of date.
-        previous: firstMs === lastMs ? previous : null,
+        predecessorRevision: firstMs === lastMs ? previous : null,
       };
     } catch (error) {
       // The client has switched to a node that has not applied the upgrade yet.
@@ -114,14 +114,14 @@ export class Enqueuer {
 /** A quarter of a session's window, so that the client's other writes still find room. */
 const concurrentMax = 64;
 
-type AdmissionQueue = { active: number; readonly waiting: Set<() => void> };
+type AdmissionQueue = { activeCount: number; readonly waiters: Set<() => void> };
 
 /**
  * Limits how many calls of one client join the same queue at a time, and admits the others in order. Otherwise
  * thousands of calls would spend their request timeouts, and their new leases, waiting for each other.
  */
 export class JoinLimiter {
-  readonly #lines = new Map<string, AdmissionQueue>();
+  readonly #queuesByDirectory = new Map<string, AdmissionQueue>();
 
   /** Runs `join` once it is admitted. @throws ERR_CANCELLED if `signal` aborts before that. */
   async run<T>(
@@ -129,37 +129,37 @@ export class JoinLimiter {
     signal: AbortSignal | undefined,
     join: () => Promise<T>,
   ): Promise<T> {
-    const line = this.#lines.get(directory) ?? { active: 0, waiting: new Set() };
-    this.#lines.set(directory, line);
-    if (line.active < concurrentMax) line.active++;
+    const line = this.#queuesByDirectory.get(directory) ?? { activeCount: 0, waiters: new Set() };
+    this.#queuesByDirectory.set(directory, line);
+    if (line.activeCount < concurrentMax) line.activeCount++;
     else await waitForAdmission(line, directory, signal);
     try {
       return await join();
     } finally {
-      const [next] = line.waiting;
+      const [next] = line.waiters;
       if (next !== undefined) next();
-      else if (--line.active === 0) this.#lines.delete(directory);
+      else if (--line.activeCount === 0) this.#queuesByDirectory.delete(directory);
     }
   }
 }
 
 function waitForAdmission(
-  { waiting }: AdmissionQueue,
+  { waiters }: AdmissionQueue,
   directory: string,
   signal: AbortSignal | undefined,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
     const admit = (): void => {
-      waiting.delete(admit);
+      waiters.delete(admit);
       offAbort(signal, cancel);
       resolve();
     };
     const cancel = (): void => {
-      waiting.delete(admit);
+      waiters.delete(admit);
       const message = `Cannot join the queue "${directory}": cancelled`;
       reject(new ClusterError('ERR_CANCELLED', message, { cause: signal?.reason, effect: 'none' }));
     };
     onAbort(signal, cancel);
-    if (signal?.aborted !== true) waiting.add(admit);
+    if (signal?.aborted !== true) waiters.add(admit);
   });
 }

@@ -13,7 +13,7 @@ export type LockContext = {
 /** Tracks the locks that `withLock` holds around the caller, to detect a wait that cannot end. */
 export class HeldLocks {
   readonly #context: LockContext | undefined;
-  #running = 0;
+  #activeRunCount = 0;
 
   constructor(context: LockContext | undefined) {
     this.#context = context;
@@ -23,12 +23,12 @@ export class HeldLocks {
     const context = this.#context;
     if (context === undefined) return work();
     const outer = context.getStore()?.filter(({ lock }) => !lock.isLost) ?? [];
-    this.#running++;
+    this.#activeRunCount++;
     try {
       return await context.run([...outer, held], work);
     } finally {
       // Before Node 24, an enabled context slows down every promise of the process.
-      if (--this.#running === 0) context.disable();
+      if (--this.#activeRunCount === 0) context.disable();
     }
   }
 

@@ -4,18 +4,18 @@ import type { Event } from '../data/bodies.ts';
 import { put } from '../data/transaction.ts';
 import type { CallOptions } from '../types.ts';
 import {
-  type Blocker,
+  blockUntilDeleted,
   isDeletion,
   type Lock,
   type PlaceOptions,
+  type QueueBlocker,
   type QueueClient,
   QueueEntry,
-  untilDeleted,
 } from './queue.ts';
 import {
   childPath,
   findPredecessor,
-  isEntry,
+  isQueueEntry,
   type QueueFile,
   readQueueHead,
 } from './queue-search.ts';
@@ -103,22 +103,25 @@ export async function acquireReadWriteLock(
   const entry = await QueueEntry.join(client, own, options, options.signal);
   const name = entry.path.slice(own.length + 1);
 
-  async function findBlocker(bounds: CallOptions): Promise<Blocker | null | 'missing'> {
+  async function findBlocker(bounds: CallOptions): Promise<QueueBlocker | null | 'missing'> {
     for (const kind of mode === 'read' ? ['write'] : ['write', 'read']) {
       const queue = childPath(directory, kind);
       const position = childPath(queue, name);
       // L4: only this linearizable read may conclude that there is no earlier entry.
-      const { at, files } = await readQueueHead(client, queue, bounds);
+      const { at: seenAtRevision, files } = await readQueueHead(client, queue, bounds);
       const [first] = files;
       if (first === undefined || first.path >= position) continue;
-      const last = (await findPredecessor(client, position, bounds)) ?? { path: first.path, at };
-      return untilDeleted(last);
+      const last = (await findPredecessor(client, position, bounds)) ?? {
+        path: first.path,
+        seenAtRevision,
+      };
+      return blockUntilDeleted(last);
     }
     const { file } = await client.read(entry.path, bounds);
     return file?.created === entry.token ? null : 'missing';
   }
 
-  await releaseOnError(entry, entry.waitWhile(findBlocker, options.signal));
+  await releaseOnError(entry, entry.waitWhileBlocked(findBlocker, options.signal));
   return entry;
 }
 
@@ -151,15 +154,15 @@ export async function acquirePermit(
   let hasSuccessor = false;
   let recheckMs = recheckMsMin / 2;
 
-  async function findBlocker(bounds: CallOptions): Promise<Blocker | null | 'missing'> {
+  async function findBlocker(bounds: CallOptions): Promise<QueueBlocker | null | 'missing'> {
     for (;;) {
-      const { at, files } = await readEntries(client, glob, headLength, bounds);
+      const { at: afterRevision, files } = await readEntries(client, glob, headLength, bounds);
       const position = files.findIndex(({ path }) => path >= entry.path);
       if (position >= permits) {
         const earlier = new Set(files.slice(0, position).map(({ path }) => path));
         const isRelevant = (event: Event): boolean =>
           isDeletion(event) && earlier.delete(event.path) && earlier.size < permits;
-        return { glob, at, isRelevant };
+        return { glob, afterRevision, isRelevant };
       }
       if (position >= 0) {
         hasSuccessor = position < files.length - 1;
@@ -171,11 +174,11 @@ export async function acquirePermit(
       // This entry has moved into the head since the first read.
       if (predecessor === null || predecessor.path < lastOfHead.path) continue;
       recheckMs = Math.min(recheckMs * 2, recheckMsMax);
-      return { glob: predecessor.path, at, isRelevant: () => true, recheckMs };
+      return { glob: predecessor.path, afterRevision, isRelevant: () => true, recheckMs };
     }
   }
 
-  await releaseOnError(entry, entry.waitWhile(findBlocker, options.signal));
+  await releaseOnError(entry, entry.waitWhileBlocked(findBlocker, options.signal));
   if (hasSuccessor) {
     const { guard, lease, path } = entry;
     const notify = async () =>
@@ -195,7 +198,7 @@ async function readEntries(
   for (let limit = count; ; limit *= 2) {
     const listing = client.walk(glob, { ...bounds, limit });
     const listed = await listing.toArray();
-    const files = listed.filter(isEntry).slice(0, count);
+    const files = listed.filter(isQueueEntry).slice(0, count);
     // Otherwise unrelated files took the place of entries.
     if (files.length === count || listed.length < limit) return { at: listing.at ?? 0, files };
   }

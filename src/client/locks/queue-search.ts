@@ -23,7 +23,7 @@ export type QueueReader = {
 };
 
 /** An entry that existed at revision `at`. */
-export type SeenEntry = { readonly path: string; readonly at: number };
+export type SeenEntry = { readonly path: string; readonly seenAtRevision: number };
 
 /** Enough for all entries whose names differ only in the last digit. */
 const pageSize = 10;
@@ -31,7 +31,7 @@ const pageSize = 10;
 const nameDigits = 16;
 const sequenceName = /\/[0-9]{16}$/;
 
-export const isEntry = ({ path }: QueueFile): boolean => sequenceName.test(path);
+export const isQueueEntry = ({ path }: QueueFile): boolean => sequenceName.test(path);
 
 /** Reads the first few matches of `glob`, linearizably. */
 export async function readFirstPage(
@@ -42,7 +42,7 @@ export async function readFirstPage(
 ): Promise<QueuePage> {
   const request = {
     kind: 'walk',
-    glob: prefix.add(glob),
+    glob: prefix.prepend(glob),
     offset: 0,
     limit: pageSize,
     after: null,
@@ -80,11 +80,11 @@ export async function readQueueHead(
 ): Promise<QueuePage> {
   const glob = childPath(directory, '*');
   const { at, files, more } = await reader.firstPage(glob, options);
-  const entries = files.filter(isEntry);
+  const entries = files.filter(isQueueEntry);
   if (entries.length > 0 || !more) return { at, files: entries, more };
   // Unrelated files fill the first page.
   for await (const file of reader.walk(glob, options)) {
-    if (isEntry(file)) return { at, files: [file], more: true };
+    if (isQueueEntry(file)) return { at, files: [file], more: true };
   }
   return { at, files: [], more: false };
 }
@@ -104,11 +104,11 @@ export async function findPredecessor(
 ): Promise<SeenEntry | null> {
   /** The last entry before `path` that starts with `prefix` and a digit up to `highest`. */
   async function findLastWithPrefix(prefix: string, highest: number): Promise<SeenEntry | null> {
-    const { at, files, more } = await reader.firstPage(`${prefix}*`, options);
+    const { at: seenAtRevision, files, more } = await reader.firstPage(`${prefix}*`, options);
     const earlier = files.filter((file) => file.path < path);
     if (!more || earlier.length < files.length || prefix.length === path.length) {
-      const last = earlier.filter(isEntry).at(-1);
-      return last === undefined ? null : { path: last.path, at };
+      const last = earlier.filter(isQueueEntry).at(-1);
+      return last === undefined ? null : { path: last.path, seenAtRevision };
     }
     for (let digit = highest; digit >= 0; digit--) {
       const found = await findLastWithPrefix(`${prefix}${digit}`, 9);

@@ -10,12 +10,12 @@ import { isRetryable } from '../transport/reply-errors.ts';
 import type { CallOptions, Created, Reading, WatchOptions } from '../types.ts';
 import type { Enqueued, EnqueueOptions, JoinLimiter } from './enqueuer.ts';
 import { childPath, findPredecessor, readQueueHead, type SeenEntry } from './queue-search.ts';
-import { createEntry, type EntryClient, forgetEntry } from './shared-lease.ts';
+import { createEntry, forgetEntry, type QueueEntryClient } from './shared-lease.ts';
 
 /** The client methods that a queue uses. */
-export type QueueClient = EntryClient & {
+export type QueueClient = QueueEntryClient & {
   readonly clock: Clock;
-  readonly joins: JoinLimiter;
+  readonly joinLimiter: JoinLimiter;
   enqueue(prefix: string, options: EnqueueOptions): Promise<Enqueued | null>;
   grant(lengthMs: number, options?: CallOptions): Promise<Lease>;
   read(path: string, options?: CallOptions): Promise<Reading>;
@@ -87,16 +87,16 @@ export type Lock = {
 };
 
 /** The reason why an entry must wait. It may end with a relevant event on `glob` after revision `at`. */
-export type Blocker = {
+export type QueueBlocker = {
   readonly glob: string;
-  readonly at: number;
+  readonly afterRevision: number;
   readonly isRelevant: (event: Event) => boolean;
   /** Set if it can also end without such an event: the time after which to check again. */
   readonly recheckMs?: number;
 };
 
 /** Returns `null` if the entry need not wait, and `missing` if its file no longer exists. */
-type FindBlocker = (options: CallOptions) => Promise<Blocker | null | 'missing'>;
+type FindBlocker = (options: CallOptions) => Promise<QueueBlocker | null | 'missing'>;
 
 const defaultLengthMs = 10_000;
 
@@ -119,18 +119,18 @@ export class QueueEntry implements Lock {
   readonly #client: QueueClient;
   readonly #directory: string;
   readonly #ownsLease: boolean;
-  readonly #lost = new AbortController();
+  readonly #lostController = new AbortController();
   /** Aborted on loss, or when the file is deleted by its path, to stop watching the file. */
-  readonly #stopWatching = new AbortController();
+  readonly #watchController = new AbortController();
   /** The predecessor that joining reported, until it is used. `null` means that this entry is first. */
-  #firstBlocker: Blocker | null | undefined;
+  #initialBlocker: QueueBlocker | null | undefined;
   /** False once the file may have been moved off its lease, or is no longer watched. */
   #endsWithLease: boolean;
   /** The deletion of a file that was found to be off its lease after the release had started. */
   #lateDeletion: Promise<void> | undefined;
   #isReleased = false;
   /** The release that is under way or has succeeded. */
-  #releasing: Promise<void> | null = null;
+  #releasePromise: Promise<void> | null = null;
 
   private constructor(
     client: QueueClient,
@@ -165,7 +165,7 @@ export class QueueEntry implements Lock {
   ): Promise<QueueEntry> {
     const { lengthMs = defaultLengthMs, body = '', lease: given } = options;
     const prefix = childPath(directory, '');
-    return client.joins.run(directory, signal, async () => {
+    return client.joinLimiter.run(directory, signal, async () => {
       if (given !== undefined) {
         const file = await createEntry(client, directory, body, given);
         return new QueueEntry(client, directory, file, given, false);
@@ -188,13 +188,16 @@ export class QueueEntry implements Lock {
     client: QueueClient,
     directory: string,
     prefix: string,
-    { lease, previous, revision }: Enqueued,
+    { lease, predecessorRevision, revision }: Enqueued,
   ): QueueEntry {
     const file = { path: sequencePath(prefix, revision), revision };
     const entry = new QueueEntry(client, directory, file, lease, true);
-    if (previous === 0) entry.#firstBlocker = null;
-    else if (previous !== null)
-      entry.#firstBlocker = untilDeleted({ path: sequencePath(prefix, previous), at: revision });
+    if (predecessorRevision === 0) entry.#initialBlocker = null;
+    else if (predecessorRevision !== null)
+      entry.#initialBlocker = blockUntilDeleted({
+        path: sequencePath(prefix, predecessorRevision),
+        seenAtRevision: revision,
+      });
     return entry;
   }
 
@@ -212,7 +215,7 @@ export class QueueEntry implements Lock {
   }
 
   get lost(): AbortSignal {
-    return this.#lost.signal;
+    return this.#lostController.signal;
   }
 
   get isLost(): boolean {
@@ -230,11 +233,11 @@ export class QueueEntry implements Lock {
    * @throws ERR_LOCK_LOST, ERR_CANCELLED, or a permanent read error.
    */
   waitUntilFirst(signal: AbortSignal | undefined): Promise<void> {
-    return this.waitWhile((options) => this.#findPredecessor(options), signal);
+    return this.waitWhileBlocked((options) => this.#findPredecessor(options), signal);
   }
 
   /** Resolves when `find` finds no blocker. @throws The same errors as `waitUntilFirst`. */
-  async waitWhile(find: FindBlocker, signal: AbortSignal | undefined): Promise<void> {
+  async waitWhileBlocked(find: FindBlocker, signal: AbortSignal | undefined): Promise<void> {
     const ended = new AbortController();
     const end = (): void => ended.abort();
     const causes = [this.lost, signal];
@@ -262,11 +265,11 @@ export class QueueEntry implements Lock {
   }
 
   release(): Promise<void> {
-    this.#releasing ??= this.#release().catch((error: unknown) => {
-      this.#releasing = null;
+    this.#releasePromise ??= this.#release().catch((error: unknown) => {
+      this.#releasePromise = null;
       throw error;
     });
-    return this.#releasing;
+    return this.#releasePromise;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -289,14 +292,14 @@ export class QueueEntry implements Lock {
   }
 
   #deleteFile(): Promise<void> {
-    this.#stopWatching.abort();
+    this.#watchController.abort();
     return this.#client.cleanups.run(this.path, () =>
       this.#client.transact({ compares: [this.guard], ifTrue: [del(this.path)] }),
     );
   }
 
   /** Records that revoking the lease may leave the file, and deletes it if the lock is released. */
-  #onDetached(): void {
+  #onDetachedFromLease(): void {
     if (!this.#endsWithLease) return;
     this.#endsWithLease = false;
     if (!this.#isReleased) return;
@@ -310,7 +313,7 @@ export class QueueEntry implements Lock {
   async #tryFindBlocker(
     find: FindBlocker,
     signal: AbortSignal,
-  ): Promise<Blocker | null | undefined> {
+  ): Promise<QueueBlocker | null | undefined> {
     try {
       const blocker = await find({ signal });
       if (blocker !== 'missing') return blocker;
@@ -324,26 +327,32 @@ export class QueueEntry implements Lock {
   }
 
   async #findPredecessor(options: CallOptions): ReturnType<FindBlocker> {
-    const known = this.#firstBlocker;
-    this.#firstBlocker = undefined;
+    const known = this.#initialBlocker;
+    this.#initialBlocker = undefined;
     if (known !== undefined) return known;
-    const { at, files, more } = await readQueueHead(this.#client, this.#directory, options);
+    const {
+      at: seenAtRevision,
+      files,
+      more,
+    } = await readQueueHead(this.#client, this.#directory, options);
     const earlier = files.filter(({ path }) => path < this.path);
     const last = earlier.at(-1);
-    const predecessor = last === undefined ? null : { path: last.path, at };
+    const predecessor = last === undefined ? null : { path: last.path, seenAtRevision };
     const next = files[earlier.length];
     if (next?.path === this.path && next.created === this.token)
-      return predecessor && untilDeleted(predecessor);
+      return predecessor && blockUntilDeleted(predecessor);
     // Only the linearizable read above may conclude that this entry is first (invariant L4). If the
     // search finds no predecessor, use the one from that read.
     if (next === undefined && more && predecessor !== null) {
-      return untilDeleted((await findPredecessor(this.#client, this.path, options)) ?? predecessor);
+      return blockUntilDeleted(
+        (await findPredecessor(this.#client, this.path, options)) ?? predecessor,
+      );
     }
     return 'missing';
   }
 
   #onFileMissing(): void {
-    this.#lose('its file no longer exists');
+    this.#markLost('its file no longer exists');
   }
 
   #throwIfLostOrCancelled(signal: AbortSignal | undefined): void {
@@ -355,37 +364,37 @@ export class QueueEntry implements Lock {
 
   /** Deleting the file revokes the lock, so watch for that. */
   async #watchOwnFile(): Promise<void> {
-    const { signal } = this.#stopWatching;
+    const { signal } = this.#watchController;
     let from = this.token + 1;
     const isFinal = (event: Event): boolean => {
-      if (event.kind === 'set' && event.lease !== this.lease.id) this.#onDetached();
+      if (event.kind === 'set' && event.lease !== this.lease.id) this.#onDetachedFromLease();
       return isDeletion(event);
     };
     while (!signal.aborted) {
       try {
         const deletion = await waitForEvent(this.#client, this.path, { from, signal }, isFinal);
         if (signal.aborted) return;
-        if (deletion !== null) return this.#lose('its file was deleted');
+        if (deletion !== null) return this.#markLost('its file was deleted');
         // The history was compacted, so read the current state.
         const { at, file } = await this.#client.read(this.path, { signal });
-        if (file?.created !== this.token) return this.#lose('its file was deleted');
-        if (file.lease !== this.lease.id) this.#onDetached();
+        if (file?.created !== this.token) return this.#markLost('its file was deleted');
+        if (file.lease !== this.lease.id) this.#onDetachedFromLease();
         from = at + 1;
       } catch (error) {
         if (isRetryable(error)) continue;
-        this.#onDetached();
-        return this.#lose('its file can no longer be watched', error);
+        this.#onDetachedFromLease();
+        return this.#markLost('its file can no longer be watched', error);
       }
     }
   }
 
-  readonly #onLeaseLost = (): void => this.#lose('its lease is lost');
+  readonly #onLeaseLost = (): void => this.#markLost('its lease is lost');
 
-  #lose(reason: string, cause?: unknown): void {
-    if (this.#isReleased || this.#lost.signal.aborted) return;
+  #markLost(reason: string, cause?: unknown): void {
+    if (this.#isReleased || this.#lostController.signal.aborted) return;
     const text = `The lock or leadership "${this.path}" is lost: ${reason}`;
-    this.#lost.abort(new ClusterError('ERR_LOCK_LOST', text, { cause }));
-    this.#stopWatching.abort();
+    this.#lostController.abort(new ClusterError('ERR_LOCK_LOST', text, { cause }));
+    this.#watchController.abort();
     this.#endsWithLease = false;
     // Release the lease, or it would keep its other files alive; if the release fails, the lease
     // expires. Keep the lease if the lock's file may still exist, because the file blocks the next
@@ -405,18 +414,18 @@ export class QueueEntry implements Lock {
 
 export const isDeletion = ({ kind }: Event): boolean => kind === 'delete';
 
-export const untilDeleted = ({ path, at }: SeenEntry): Blocker => ({
+export const blockUntilDeleted = ({ path, seenAtRevision }: SeenEntry): QueueBlocker => ({
   glob: path,
-  at,
+  afterRevision: seenAtRevision,
   isRelevant: isDeletion,
 });
 
 async function waitForBlocker(
   client: QueueClient,
-  { at, glob, isRelevant, recheckMs }: Blocker,
+  { afterRevision, glob, isRelevant, recheckMs }: QueueBlocker,
   signal: AbortSignal,
 ): Promise<unknown> {
-  const from = at + 1;
+  const from = afterRevision + 1;
   if (recheckMs === undefined) return waitForEvent(client, glob, { from, signal }, isRelevant);
   const recheck = new AbortController();
   forwardAbort(recheck, signal);

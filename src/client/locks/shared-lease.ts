@@ -6,13 +6,13 @@ import { type Decision, del, type Transaction, when } from '../data/transaction.
 import type { Lease } from '../leases/lease.ts';
 import type { Cleanups } from '../transport/cleanups.ts';
 import type { CallOptions, Created } from '../types.ts';
-import { childPath, isEntry, type QueueReader } from './queue-search.ts';
+import { childPath, isQueueEntry, type QueueReader } from './queue-search.ts';
 
 /** The client methods that create and delete entries. */
-export type EntryClient = QueueReader & {
+export type QueueEntryClient = QueueReader & {
   readonly cleanups: Cleanups;
   /** The highest revision that the client has seen. */
-  floor(): number;
+  highestSeenRevision(): number;
   create(
     prefix: string,
     body: Uint8Array | string,
@@ -23,8 +23,8 @@ export type EntryClient = QueueReader & {
 
 type LeaseEntries = {
   /** The paths that belong to a holder or a waiter. */
-  readonly inUse: Set<string>;
-  readonly creating: Set<Promise<unknown>>;
+  readonly pathsInUse: Set<string>;
+  readonly pendingCreates: Set<Promise<unknown>>;
 };
 
 /** Keyed by lease rather than by client, because several clients in a process can share a lease. */
@@ -32,7 +32,7 @@ const entriesByLease = new WeakMap<Lease, LeaseEntries>();
 
 /** Creates an entry in a queue. It counts as in use until `forgetEntry`. */
 export async function createEntry(
-  client: EntryClient,
+  client: QueueEntryClient,
   directory: string,
   body: Uint8Array | string,
   lease: Lease,
@@ -41,49 +41,50 @@ export async function createEntry(
   // JavaScript callers can pass a plain lease id. Other processes may have entries on that lease
   // too, so orphaned entries cannot be identified.
   if (typeof lease !== 'object') return client.create(prefix, body, { lease });
-  const entries = entriesByLease.get(lease) ?? { inUse: new Set(), creating: new Set() };
+  const entries = entriesByLease.get(lease) ?? { pathsInUse: new Set(), pendingCreates: new Set() };
   entriesByLease.set(lease, entries);
-  const floor = client.floor();
+  const afterRevision = client.highestSeenRevision();
   const creating = client.create(prefix, body, { lease }).then((file) => {
-    entries.inUse.add(file.path);
+    entries.pathsInUse.add(file.path);
     return file;
   });
-  entries.creating.add(creating);
+  entries.pendingCreates.add(creating);
   try {
     return await creating;
   } catch (error) {
     if (error instanceof ClusterError && error.effect === 'unknown') {
-      const sweep = () => deleteOrphans(client, directory, { lease, entries, floor });
+      const sweep = () => deleteOrphans(client, directory, { lease, entries, afterRevision });
       // Use a unique cleanup key, because a cleanup that is already running may have missed this
       // entry.
       client.cleanups.run(Symbol(directory), sweep).catch(() => undefined);
     }
     throw error;
   } finally {
-    entries.creating.delete(creating);
+    entries.pendingCreates.delete(creating);
   }
 }
 
 export function forgetEntry(lease: Lease, path: string): void {
-  entriesByLease.get(lease)?.inUse.delete(path);
+  entriesByLease.get(lease)?.pathsInUse.delete(path);
 }
 
-/** Deletes the entries on `lease` that were created after revision `floor` and that no caller knows. */
+/** Deletes the entries on `lease` that were created after revision `afterRevision` and that no caller knows. */
 async function deleteOrphans(
-  client: EntryClient,
+  client: QueueEntryClient,
   directory: string,
-  { lease, entries, floor }: { lease: Lease; entries: LeaseEntries; floor: number },
+  { lease, entries, afterRevision }: { lease: Lease; entries: LeaseEntries; afterRevision: number },
 ): Promise<void> {
   // S3: once a later write of the session was applied, a delayed copy of the create is rejected.
   await client.transact({ compares: [when.exists(childPath(directory, '0'))] });
   const paths: string[] = [];
   for await (const file of client.walk(childPath(directory, '*'), {})) {
-    if (isEntry(file) && file.lease === lease.id && file.created > floor) paths.push(file.path);
+    if (isQueueEntry(file) && file.lease === lease.id && file.created > afterRevision)
+      paths.push(file.path);
   }
   // The walk may have seen an entry whose response has not arrived yet.
-  await Promise.allSettled(entries.creating);
+  await Promise.allSettled(entries.pendingCreates);
   for (const path of paths) {
-    if (entries.inUse.has(path)) continue;
+    if (entries.pathsInUse.has(path)) continue;
     await client.transact({ compares: [when.lease(path, '=', lease.id)], ifTrue: [del(path)] });
   }
 }

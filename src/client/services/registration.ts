@@ -14,9 +14,9 @@ import type { Clock } from '../../io/interfaces/index.ts';
 import { checkLeaseLength } from '../arguments/arguments.ts';
 import { bindMethods } from '../bind-methods.ts';
 import type { Event } from '../data/bodies.ts';
-import type { KeepAlives } from '../leases/keep-alives.ts';
+import type { ClientKeepAlives } from '../leases/keep-alives.ts';
 import type { Lease, LeaseOptions } from '../leases/lease.ts';
-import type { Leases } from '../leases/leases.ts';
+import type { ClientLeases } from '../leases/leases.ts';
 import { isRetryable } from '../transport/reply-errors.ts';
 import { retryDelayMs } from '../transport/retry-delay.ts';
 import type { EventOptions, GrantOptions, Reading, WatchOptions } from '../types.ts';
@@ -68,11 +68,11 @@ export type RegistrationClient = {
   set(path: string, body: string, guard: number, options: LeaseOptions): Promise<number>;
 };
 
-type Deps = {
+type RegistrationDeps = {
   readonly clock: Clock;
   readonly prng: Prng;
-  readonly keepAlives: Pick<KeepAlives, 'add' | 'forget'>;
-  readonly leases: Pick<Leases, 'release'>;
+  readonly keepAlives: Pick<ClientKeepAlives, 'add' | 'remove'>;
+  readonly leases: Pick<ClientLeases, 'release'>;
 };
 
 /** The timeout for each of the two requests that deregister an instance. */
@@ -121,22 +121,22 @@ function validateAddress(given: string): string {
 export class ActiveRegistration implements Registration {
   readonly service: string;
   readonly #client: RegistrationClient;
-  readonly #deps: Deps;
-  readonly #lost = new AbortController();
+  readonly #deps: RegistrationDeps;
+  readonly #lostController = new AbortController();
   #id: string;
   #instance: Instance;
   /** The lease id, or 0 if there is no usable lease. */
-  #lease = 0;
+  #leaseId = 0;
   #hadLease = false;
-  /** The body stored in the cluster as of `#knownAt`, or `null` if our file is not stored. */
-  #written: string | null = null;
-  #knownAt = 0;
-  #closing: Promise<void> | null = null;
-  #wake: () => void = () => undefined;
+  /** The body stored in the cluster as of `#storedBodyRevision`, or `null` if our file is not stored. */
+  #storedBody: string | null = null;
+  #storedBodyRevision = 0;
+  #closePromise: Promise<void> | null = null;
+  #wakeSyncLoop: () => void = () => undefined;
 
   constructor(
     client: RegistrationClient,
-    deps: Deps,
+    deps: RegistrationDeps,
     service: string,
     { id, instance }: { readonly id: string; readonly instance: Instance },
   ) {
@@ -153,7 +153,7 @@ export class ActiveRegistration implements Registration {
   }
 
   get lost(): AbortSignal {
-    return this.#lost.signal;
+    return this.#lostController.signal;
   }
 
   report(state: InstanceState, reason = ''): void {
@@ -161,12 +161,12 @@ export class ActiveRegistration implements Registration {
     const parsed = parseInstance(utf8(JSON.stringify({ address: this.#instance.address, state })));
     if (typeof parsed === 'string') throw new TypeError(`Cannot report: ${parsed}`);
     this.#instance = { ...this.#instance, state, reason: reason.slice(0, reasonLengthMax) };
-    this.#wake();
+    this.#wakeSyncLoop();
   }
 
   move(address: string): void {
     this.#instance = { ...this.#instance, address: validateAddress(address) };
-    this.#wake();
+    this.#wakeSyncLoop();
   }
 
   close(): Promise<void> {
@@ -175,8 +175,8 @@ export class ActiveRegistration implements Registration {
 
   /** `timeoutMs` applies to each of the two final requests. */
   closeWithin(timeoutMs: number): Promise<void> {
-    this.#closing ??= this.#deregister(timeoutMs);
-    return this.#closing;
+    this.#closePromise ??= this.#deregister(timeoutMs);
+    return this.#closePromise;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -187,7 +187,7 @@ export class ActiveRegistration implements Registration {
    * Like `start`, but cancellable. @throws ERR_CANCELLED if the signal is aborted; ERR_STOPPED if
    * the registration was closed.
    */
-  async startWithin(action: string, signal: AbortSignal | undefined): Promise<void> {
+  async startCancellable(action: string, signal: AbortSignal | undefined): Promise<void> {
     const cancel = (): void => void this.close();
     try {
       onAbort(signal, cancel);
@@ -205,24 +205,24 @@ export class ActiveRegistration implements Registration {
   /** Resolves when the instance is registered or closed. @throws Any permanent error. */
   async start(): Promise<void> {
     try {
-      await this.#retrying(() => this.#claimId());
-      await this.#update();
+      await this.#withRetries(() => this.#claimId());
+      await this.#writeUntilCurrent();
     } catch (error) {
       this.#fail(error);
       throw error;
     }
     void this.#syncLoop().catch(this.#fail);
-    void this.#watch().catch(this.#fail);
+    void this.#watchOwnFile().catch(this.#fail);
   }
 
   /** Revokes the lease too, or the instance would stay listed for the lease's length. */
   readonly #fail = (cause: unknown): void => {
-    const lease = this.#isEnded ? 0 : this.#lease;
+    const lease = this.#isEnded ? 0 : this.#leaseId;
     this.#end(cause);
-    if (lease !== 0) void this.#release(lease, closeTimeoutMs);
+    if (lease !== 0) void this.#releaseLease(lease, closeTimeoutMs);
   };
 
-  async #release(lease: number, timeoutMs: number): Promise<void> {
+  async #releaseLease(lease: number, timeoutMs: number): Promise<void> {
     await this.#deps.leases.release(leaseId(lease), { timeoutMs }).catch(() => undefined);
   }
 
@@ -232,10 +232,10 @@ export class ActiveRegistration implements Registration {
   }
 
   get #isEnded(): boolean {
-    return this.#lost.signal.aborted;
+    return this.#lostController.signal.aborted;
   }
 
-  get #text(): string {
+  get #desiredBody(): string {
     return formatInstance(this.#instance);
   }
 
@@ -245,23 +245,23 @@ export class ActiveRegistration implements Registration {
 
   async #syncLoop(): Promise<void> {
     while (!this.#isEnded) {
-      await this.#update();
-      if (this.#written !== this.#text) continue;
+      await this.#writeUntilCurrent();
+      if (this.#storedBody !== this.#desiredBody) continue;
       await new Promise<void>((resolve) => {
-        this.#wake = resolve;
+        this.#wakeSyncLoop = resolve;
       });
     }
   }
 
   /** Writes until the stored body matches the current instance. */
-  async #update(): Promise<void> {
-    while (!this.#isEnded && this.#written !== this.#text) {
-      await this.#retrying(() => this.#write());
+  async #writeUntilCurrent(): Promise<void> {
+    while (!this.#isEnded && this.#storedBody !== this.#desiredBody) {
+      await this.#withRetries(() => this.#write());
     }
   }
 
   /** Retries `step` after temporary errors. Returns `null` if the registration has ended. */
-  async #retrying<T>(step: () => Promise<T>): Promise<T | null> {
+  async #withRetries<T>(step: () => Promise<T>): Promise<T | null> {
     const { clock, prng } = this.#deps;
     for (let failures = 0; !this.#isEnded; failures++) {
       try {
@@ -275,17 +275,18 @@ export class ActiveRegistration implements Registration {
   }
 
   async #write(): Promise<void> {
-    const text = this.#text;
+    const text = this.#desiredBody;
     const path = this.#path;
-    if (this.#lease === 0) await this.#grantLease();
-    const lease = this.#lease;
+    if (this.#leaseId === 0) await this.#grantLease();
+    const lease = this.#leaseId;
     if (this.#isEnded || lease === 0) return;
     try {
       const revision = await this.#client.set(path, text, -1, { lease, ...this.#callOptions });
       // A later write by another client may already have been observed.
-      if (path !== this.#path || lease !== this.#lease || revision <= this.#knownAt) return;
-      this.#written = text;
-      this.#knownAt = revision;
+      if (path !== this.#path || lease !== this.#leaseId || revision <= this.#storedBodyRevision)
+        return;
+      this.#storedBody = text;
+      this.#storedBodyRevision = revision;
     } catch (error) {
       if (!(error instanceof ClusterError) || error.code !== 'ERR_NO_LEASE') throw error;
       this.#dropLease(lease);
@@ -301,7 +302,7 @@ export class ActiveRegistration implements Registration {
     const granted = await this.#client.grant(lengthMs, { keep: false, ...this.#callOptions });
     if (this.#isEnded) return;
     const id = leaseId(granted.id);
-    this.#lease = id;
+    this.#leaseId = id;
     this.#hadLease = true;
     keepAlives.add({
       id,
@@ -310,19 +311,19 @@ export class ActiveRegistration implements Registration {
       renewsAfterExpiry: true,
       // A lease from an earlier epoch expires despite keep-alives. The comparison allows for a
       // millisecond of rounding.
-      renewed: (goodUntilMs, sentAtMs) => {
+      onRenewed: (goodUntilMs, sentAtMs) => {
         if (goodUntilMs - sentAtMs < lengthMs - 2) this.#dropLease(id);
       },
-      end: () => this.#dropLease(id),
+      markLost: () => this.#dropLease(id),
     });
   }
 
   #dropLease(lease: number): void {
-    this.#deps.keepAlives.forget(leaseId(lease));
-    if (lease !== this.#lease) return;
-    this.#lease = 0;
-    this.#written = null;
-    this.#wake();
+    this.#deps.keepAlives.remove(leaseId(lease));
+    if (lease !== this.#leaseId) return;
+    this.#leaseId = 0;
+    this.#storedBody = null;
+    this.#wakeSyncLoop();
   }
 
   /**
@@ -348,22 +349,22 @@ export class ActiveRegistration implements Registration {
    * Watches the file, because another client may delete it, overwrite it, or register with the same
    * id.
    */
-  async #watch(): Promise<void> {
-    let from = this.#knownAt + 1;
+  async #watchOwnFile(): Promise<void> {
+    let from = this.#storedBodyRevision + 1;
     while (!this.#isEnded) {
       const path = this.#path;
       try {
         for await (const event of this.#client.watch(path, { from, signal: this.lost })) {
           from = event.revision + 1;
-          if (event.kind === 'set' && event.lease === this.#lease) continue;
-          await this.#retrying(() => this.#reconcile());
+          if (event.kind === 'set' && event.lease === this.#leaseId) continue;
+          await this.#withRetries(() => this.#reconcile());
           if (path !== this.#path) break;
         }
       } catch (error) {
         if (this.#isEnded) return;
         if (!isTemporary(error)) throw error;
         // The missed events may have been compacted.
-        from = ((await this.#retrying(() => this.#reconcile())) ?? 0) + 1;
+        from = ((await this.#withRetries(() => this.#reconcile())) ?? 0) + 1;
         await pause(this.#deps.clock, rewatchDelayMs, this.lost);
       }
     }
@@ -371,36 +372,39 @@ export class ActiveRegistration implements Registration {
 
   /** Reads the file and schedules a repair if necessary. Returns the revision of the read. */
   async #reconcile(): Promise<number> {
-    const lease = this.#lease;
+    const lease = this.#leaseId;
     const { at, file } = await this.#client.read(this.#path, this.#callOptions);
     const isOurs = file !== null && file.lease === lease;
-    if (at < this.#knownAt || lease !== this.#lease || lease === 0 || isOurs) return at;
-    this.#knownAt = at;
-    this.#written = null;
+    if (at < this.#storedBodyRevision || lease !== this.#leaseId || lease === 0 || isOurs)
+      return at;
+    this.#storedBodyRevision = at;
+    this.#storedBody = null;
     if (file === null && (await this.#client.renew(lease, this.#callOptions)) === null) {
       this.#dropLease(lease);
     }
     // A file with another lease belongs to another program. One without a lease was written by
     // hand.
     if (file !== null && file.lease !== 0) this.#chooseNewId();
-    this.#wake();
+    this.#wakeSyncLoop();
     return at;
   }
 
   #end(cause: unknown): void {
     if (this.#isEnded) return;
-    this.#lost.abort(cause);
-    if (this.#lease !== 0) this.#deps.keepAlives.forget(leaseId(this.#lease));
-    this.#wake();
+    this.#lostController.abort(cause);
+    if (this.#leaseId !== 0) this.#deps.keepAlives.remove(leaseId(this.#leaseId));
+    this.#wakeSyncLoop();
   }
 
   async #deregister(timeoutMs: number): Promise<void> {
-    const lease = this.#isEnded ? 0 : this.#lease;
+    const lease = this.#isEnded ? 0 : this.#leaseId;
     this.#end(new ClusterError('ERR_STOPPED', `${this.service} ${this.#id} was closed`));
     if (lease === 0) return;
     this.#instance = { ...this.#instance, state: 'draining', reason: '' };
-    await this.#client.set(this.#path, this.#text, -1, { lease, timeoutMs }).catch(() => undefined);
-    await this.#release(lease, timeoutMs);
+    await this.#client
+      .set(this.#path, this.#desiredBody, -1, { lease, timeoutMs })
+      .catch(() => undefined);
+    await this.#releaseLease(lease, timeoutMs);
   }
 }
 

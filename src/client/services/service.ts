@@ -10,7 +10,7 @@ import type { Clock } from '../../io/interfaces/index.ts';
 import { bindMethods } from '../bind-methods.ts';
 import type { WalkedFile } from '../data/bodies.ts';
 import { cancellableIterator } from '../data/cancellable-iterator.ts';
-import { type Changes, type ChangesClient, changes } from '../data/changes.ts';
+import { type ChangesClient, type ListingOrEvent, streamChanges } from '../data/changes.ts';
 import type { EventOptions, WaitOptions } from '../types.ts';
 
 /**
@@ -49,7 +49,7 @@ export type ServiceOptions = WaitOptions & {
   readonly tag?: string;
 };
 
-type Deps = { readonly clock: Clock; readonly prng: Prng };
+type ServiceDeps = { readonly clock: Clock; readonly prng: Prng };
 
 /** Converts a file or event to the form that `ServiceTable` accepts. */
 export const toServiceFile = ({
@@ -70,7 +70,7 @@ export const toServiceFile = ({
  */
 export function applyServiceChange(
   table: ServiceTable,
-  change: Changes,
+  change: ListingOrEvent,
   nowMs: number,
 ): ReadonlySet<string> {
   if (change.kind === 'all') return table.replace(change.files.map(toServiceFile), nowMs);
@@ -87,7 +87,7 @@ export function applyServiceChange(
  */
 export async function followService(
   client: ChangesClient,
-  deps: Deps,
+  deps: ServiceDeps,
   { name, tag }: { readonly name: string; readonly tag: string | null },
   options: EventOptions,
   signal = options.signal,
@@ -97,9 +97,10 @@ export async function followService(
   for (const each of new Set([signal, options.signal])) {
     onAbort(each, close);
     // Remove the listener, because the signal may outlive many services.
-    onAbort(followed.ended, () => offAbort(each, close));
+    onAbort(followed.closeSignal, () => offAbort(each, close));
   }
-  const read = () => changes(client, `${serviceDirectory(name)}/*`, { signal: followed.ended });
+  const read = () =>
+    streamChanges(client, `${serviceDirectory(name)}/*`, { signal: followed.closeSignal });
   const all = read();
   const first = await all.next().catch((error: unknown) => {
     close();
@@ -117,21 +118,21 @@ export async function followService(
 
 class FollowedService implements Service {
   readonly name: string;
-  readonly #deps: Deps;
+  readonly #deps: ServiceDeps;
   readonly #tag: string | null;
   readonly #table = new ServiceTable();
-  readonly #end = new AbortController();
-  #changed = new AbortController();
+  readonly #closeController = new AbortController();
+  #changeNotifier = new AbortController();
 
-  constructor(deps: Deps, name: string, tag: string | null) {
+  constructor(deps: ServiceDeps, name: string, tag: string | null) {
     this.#deps = deps;
     this.#tag = tag;
     this.name = name;
     bindMethods(this);
   }
 
-  get ended(): AbortSignal {
-    return this.#end.signal;
+  get closeSignal(): AbortSignal {
+    return this.#closeController.signal;
   }
 
   get endpoints(): readonly Endpoint[] {
@@ -145,51 +146,56 @@ class FollowedService implements Service {
   }
 
   changes(): AsyncIterableIterator<readonly Endpoint[], undefined> {
-    return cancellableIterator({ signal: this.ended }, ({ signal }) => this.#changes(signal));
+    return cancellableIterator({ signal: this.closeSignal }, ({ signal }) =>
+      this.#streamEndpoints(signal),
+    );
   }
 
-  async *#changes(stopSignal: AbortSignal): AsyncGenerator<readonly Endpoint[], undefined> {
+  async *#streamEndpoints(stopSignal: AbortSignal): AsyncGenerator<readonly Endpoint[], undefined> {
     const { clock } = this.#deps;
     let last: readonly Endpoint[] | null = null;
     while (!stopSignal.aborted) {
-      const changed = this.#changed.signal;
+      const changed = this.#changeNotifier.signal;
       const now = this.endpoints;
       if (last === null || !sameEndpoints(last, now)) {
         last = now;
         yield now;
       }
-      const leftMs = this.#table.changesAtMs(this.name) - clock.now();
+      const leftMs = this.#table.nextChangeAtMs(this.name) - clock.now();
       await pause(clock, Math.max(1, Math.min(leftMs, timerMsMax)), changed, stopSignal);
     }
   }
 
   close(): void {
-    this.#end.abort();
+    this.#closeController.abort();
   }
 
   [Symbol.dispose](): void {
     this.close();
   }
 
-  applyChange(change: Changes): void {
+  applyChange(change: ListingOrEvent): void {
     applyServiceChange(this.#table, change, this.#deps.clock.now());
-    this.#changed.abort();
-    this.#changed = new AbortController();
+    this.#changeNotifier.abort();
+    this.#changeNotifier = new AbortController();
   }
 
   /**
    * Applies changes until the service or its client is closed. `again` restarts the stream from a
    * full read.
    */
-  async applyAll(all: AsyncIterable<Changes>, again: () => AsyncIterable<Changes>): Promise<void> {
-    for (let from = all; !this.ended.aborted; from = again()) {
+  async applyAll(
+    all: AsyncIterable<ListingOrEvent>,
+    again: () => AsyncIterable<ListingOrEvent>,
+  ): Promise<void> {
+    for (let from = all; !this.closeSignal.aborted; from = again()) {
       try {
         for await (const change of from) this.applyChange(change);
       } catch (error) {
         if (error instanceof ClusterError && error.code === 'ERR_STOPPED') this.close();
       }
       // The read may be denied only temporarily, so keep the last known state and retry.
-      await pause(this.#deps.clock, rereadDelayMs, this.ended);
+      await pause(this.#deps.clock, rereadDelayMs, this.closeSignal);
     }
   }
 }

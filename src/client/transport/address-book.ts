@@ -6,28 +6,28 @@ import { limits, type Prng } from '../../base/index.ts';
  * address can therefore outlive that node.
  */
 export class AddressBook {
-  readonly #configured: readonly string[];
+  readonly #configuredAddresses: readonly string[];
   /** Preferred addresses. They are tried first, unless their last attempt failed. */
-  readonly near: readonly string[];
+  readonly preferredAddresses: readonly string[];
   readonly #prng: Prng;
-  #members: readonly string[] = [];
+  #memberAddresses: readonly string[] = [];
   /**
    * The member addresses from the hello message of the most recently connected node. They may be
    * outdated if that node lags.
    */
-  #hints: readonly string[] = [];
+  #hintedAddresses: readonly string[] = [];
   /**
    * The leader's address, as reported by a node. It is tried first until the attempt succeeds or
    * fails.
    */
   #leaderAddress: string | null = null;
   /** The sequence number (from 1) of each address's last failure. Contains only known addresses. */
-  readonly #failedAt = new Map<string, number>();
-  #failures = 0;
+  readonly #failureNumberByAddress = new Map<string, number>();
+  #failureCount = 0;
 
   constructor(configured: readonly string[], prng: Prng, near: readonly string[] = []) {
-    this.near = [...new Set(near)];
-    this.#configured = [...new Set([...near, ...configured])];
+    this.preferredAddresses = [...new Set(near)];
+    this.#configuredAddresses = [...new Set([...near, ...configured])];
     this.#prng = prng;
   }
 
@@ -35,20 +35,26 @@ export class AddressBook {
    * Returns all addresses, best first: those without a failure in random order, then the rest by
    * oldest failure.
    */
-  inOrder(): string[] {
-    const all = this.#shuffled([
-      ...new Set([...this.#configured, ...this.#members, ...this.#hints]),
+  listBestFirst(): string[] {
+    const all = this.#shuffle([
+      ...new Set([
+        ...this.#configuredAddresses,
+        ...this.#memberAddresses,
+        ...this.#hintedAddresses,
+      ]),
     ]);
-    const failedAt = (address: string) => this.#failedAt.get(address) ?? 0;
+    const failedAt = (address: string) => this.#failureNumberByAddress.get(address) ?? 0;
     // The sort is stable, so addresses that compare equal stay shuffled.
     all.sort((a, b) => failedAt(a) - failedAt(b));
-    const near = all.filter((address) => this.near.includes(address) && failedAt(address) === 0);
+    const near = all.filter(
+      (address) => this.preferredAddresses.includes(address) && failedAt(address) === 0,
+    );
     return [
       ...new Set([...(this.#leaderAddress === null ? [] : [this.#leaderAddress]), ...near, ...all]),
     ];
   }
 
-  prefer(address: string): void {
+  preferLeader(address: string): void {
     this.#leaderAddress = address;
   }
 
@@ -58,46 +64,48 @@ export class AddressBook {
    */
   setMembers(addresses: readonly string[]): void {
     if (addresses.length === 0) return;
-    this.#members = uniqueAndCapped(addresses);
-    this.#hints = [];
+    this.#memberAddresses = uniqueAndCapped(addresses);
+    this.#hintedAddresses = [];
     this.#pruneFailures();
   }
 
   /** Stores the members that a node listed, replacing the previous node's hints. */
   setHints(addresses: readonly string[]): void {
-    this.#hints = uniqueAndCapped(addresses);
+    this.#hintedAddresses = uniqueAndCapped(addresses);
     this.#pruneFailures();
   }
 
   /** Drops a discovered address because it now belongs to another cluster. */
   forget(address: string): void {
-    this.#members = this.#members.filter((known) => known !== address);
-    this.#hints = this.#hints.filter((known) => known !== address);
+    this.#memberAddresses = this.#memberAddresses.filter((known) => known !== address);
+    this.#hintedAddresses = this.#hintedAddresses.filter((known) => known !== address);
   }
 
   recordFailure(address: string): void {
     if (this.#leaderAddress === address) this.#leaderAddress = null;
     if (!this.#isKnown(address)) return;
-    this.#failedAt.set(address, ++this.#failures);
+    this.#failureNumberByAddress.set(address, ++this.#failureCount);
   }
 
   recordSuccess(address: string): void {
     if (this.#leaderAddress === address) this.#leaderAddress = null;
-    this.#failedAt.delete(address);
+    this.#failureNumberByAddress.delete(address);
   }
 
   #isKnown(address: string): boolean {
-    return [this.#configured, this.#members, this.#hints].some((list) => list.includes(address));
+    return [this.#configuredAddresses, this.#memberAddresses, this.#hintedAddresses].some((list) =>
+      list.includes(address),
+    );
   }
 
   #pruneFailures(): void {
-    for (const address of this.#failedAt.keys()) {
-      if (!this.#isKnown(address)) this.#failedAt.delete(address);
+    for (const address of this.#failureNumberByAddress.keys()) {
+      if (!this.#isKnown(address)) this.#failureNumberByAddress.delete(address);
     }
   }
 
   /** Shuffling keeps clients with the same list from all connecting to its first address. */
-  #shuffled(addresses: string[]): string[] {
+  #shuffle(addresses: string[]): string[] {
     const left = [...addresses];
     const shuffled: string[] = [];
     while (left.length > 0) shuffled.push(...left.splice(this.#prng.below(left.length), 1));

@@ -12,7 +12,7 @@ import type { Clock, Timer } from '../../io/interfaces/index.ts';
 import type { NativeReply, NativeRequest } from '../../protocol/native/index.ts';
 import type { Connection, PendingRequest } from './connection.ts';
 import type { ConnectionManager } from './connection-manager.ts';
-import { isDecided, toClusterError } from './reply-errors.ts';
+import { isCommittedRejection, toClusterError } from './reply-errors.ts';
 import {
   type CallRejection,
   decideRetry,
@@ -26,25 +26,25 @@ import {
 import { retryDelayMs } from './retry-delay.ts';
 import {
   type NumberWaiter,
+  noSessionFields,
   type RequestNumber,
   type RequestNumbering,
-  sessionless,
 } from './session.ts';
-import { deadline } from './with-timeout.ts';
+import { startDeadline } from './with-timeout.ts';
 
 export type CallPlan<Kind extends RequestKind> = {
   /** The prefix of error messages, such as `Cannot set "/x"`. May be empty. */
-  readonly action: string;
+  readonly errorPrefix: string;
   readonly request: RequestFields<Kind>;
   /** Evaluated for each attempt, because the client may have seen a later revision by then. */
   readonly freshness?: () => Freshness;
   /** Defaults to the rule for the request's kind. */
-  readonly retry?: RetryRule;
+  readonly retryRule?: RetryRule;
   readonly timeoutMs: number;
   /** Extends the timeout while a slow transfer makes progress. By default the deadline is fixed. */
-  readonly isExtensible?: boolean;
+  readonly isTimeoutExtensible?: boolean;
   /** The approximate encoded size in bytes. Defaults to 0. */
-  readonly size?: number;
+  readonly sizeBytes?: number;
   /**
    * The request waits for a future event, so silence does not mean that the node is slow. The
    * default depends on its kind.
@@ -52,12 +52,12 @@ export type CallPlan<Kind extends RequestKind> = {
   readonly isPatient?: boolean;
   readonly signal?: AbortSignal | undefined;
   /** Called with the revision that an error response reports. */
-  readonly seen?: (revision: number) => unknown;
+  readonly onRevision?: (revision: number) => unknown;
   /**
    * Receives the error if a write in a session times out or is cancelled while its outcome is
    * unknown. The call then does not fail, but is retried until the session reports the outcome.
    */
-  readonly onUnknown?: (error: ClusterError) => void;
+  readonly onOutcomeUnknown?: (error: ClusterError) => void;
 };
 
 /** The times at which the latest and the first attempt were sent, on the client's clock. */
@@ -68,7 +68,7 @@ export type CallDeps = {
   readonly clock: Clock;
   readonly prng: Prng;
   /** Assigns request numbers. If absent, calls are sent without a session. */
-  readonly numbers?: RequestNumbering;
+  readonly requestNumbering?: RequestNumbering;
 };
 
 /**
@@ -114,42 +114,42 @@ const selfExplanatoryCodes: ReadonlySet<ErrorCode> = new Set([
  * The stage of a call. In `numbering` it waits for a request number in a session. In `pausing` it
  * was rejected and backs off before a retry.
  */
-type Stage = 'numbering' | 'waiting' | 'sent' | 'pausing' | 'settled';
+type CallStage = 'numbering' | 'waiting' | 'sent' | 'pausing' | 'settled';
 
 /**
  * One request from start to completion, retried over as many connections and sessions as necessary.
  */
 export class Call<Kind extends RequestKind> implements PendingRequest, NumberWaiter {
-  readonly prompt: boolean;
-  readonly size: number;
+  readonly expectsPromptReply: boolean;
+  readonly sizeBytes: number;
   readonly #deps: CallDeps;
   readonly #plan: CallPlan<Kind>;
-  readonly #retry: RetryRule;
+  readonly #retryRule: RetryRule;
   readonly #promise: Promise<ReplyTo<Kind>>;
   #resolve: (reply: ReplyTo<Kind>) => void = () => undefined;
   #reject: (failure: Error) => void = () => undefined;
-  #stage: Stage = 'waiting';
+  #stage: CallStage = 'waiting';
   /** The request number, or `null` if none is assigned yet or the call has no session. */
-  #number: RequestNumber | null = null;
+  #requestNumber: RequestNumber | null = null;
   /** The connection and tag of the attempt in flight. */
   #inFlight: { readonly connection: Connection; readonly tag: number } | null = null;
   /** An attempt with the current number was sent, and its effect is unknown. */
   #mayHaveRun = false;
-  /** The call has reported its error to `onUnknown`. */
-  #isOverdue = false;
-  #retries = 0;
+  /** The call has reported its error to `onOutcomeUnknown`. */
+  #hasReportedUnknown = false;
+  #retryCount = 0;
   #startedAtMs = 0;
   #sentAt: SentAt | null = null;
-  #deadline: Timer | null = null;
+  #deadlineTimer: Timer | null = null;
   #retryTimer: Timer | null = null;
   #lastRefusal: ClusterError | null = null;
 
   constructor(deps: CallDeps, plan: CallPlan<Kind>) {
     this.#deps = deps;
     this.#plan = plan;
-    this.#retry = plan.retry ?? requestRules[plan.request.kind].retry;
-    this.prompt = !(plan.isPatient || requestRules[plan.request.kind].isPatient);
-    this.size = plan.size ?? 0;
+    this.#retryRule = plan.retryRule ?? requestRules[plan.request.kind].retryRule;
+    this.expectsPromptReply = !(plan.isPatient || requestRules[plan.request.kind].isPatient);
+    this.sizeBytes = plan.sizeBytes ?? 0;
     this.#promise = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
@@ -169,24 +169,24 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
 
   start(): Promise<ReplyTo<Kind>> {
     const { signal, timeoutMs } = this.#plan;
-    if (signal?.aborted === true) this.#fail(this.#cancelled());
+    if (signal?.aborted === true) this.#fail(this.#createCancelledError());
     else {
-      onAbort(signal, this.#abort);
+      onAbort(signal, this.#onAbort);
       const { clock } = this.#deps;
       this.#startedAtMs = clock.now();
-      this.#deadline = deadline(clock, timeoutMs, () => this.#checkDeadline());
+      this.#deadlineTimer = startDeadline(clock, timeoutMs, () => this.#checkDeadline());
       this.#acquireNumber();
     }
     return this.#promise;
   }
 
-  admit(number: RequestNumber | null): void {
+  onNumber(number: RequestNumber | null): void {
     assert(this.#stage === 'numbering', 'a call must have at most one request number at a time');
-    this.#number = number;
+    this.#requestNumber = number;
     this.#submit();
   }
 
-  request(tag: number, connection: Connection): NativeRequest {
+  createRequest(tag: number, connection: Connection): NativeRequest {
     assert(this.#stage === 'waiting', 'a call must be sent over only one connection at a time');
     this.#stage = 'sent';
     this.#inFlight = { connection, tag };
@@ -194,63 +194,67 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     this.#sentAt = { lastMs, firstMs: this.#sentAt?.firstMs ?? lastMs };
     const { freshness, request } = this.#plan;
     const { ackedBelow, seq, session } =
-      this.#number?.session.inSession(this.#number.seq) ?? sessionless;
+      this.#requestNumber?.session.toSessionFields(this.#requestNumber.seq) ?? noSessionFields;
     // Keep the spread last: V8 takes ten times as long if other fields follow it.
     const copy = { tag, session, seq, ackedBelow, ...request };
     return Object.assign(copy, freshness?.()) as never;
   }
 
-  reply(reply: NativeReply): 'done' {
+  onReply(reply: NativeReply): 'done' {
     const connection = this.#inFlight?.connection ?? null;
     this.#inFlight = null;
     if (this.#stage === 'settled') return 'done';
     if (reply.kind === 'error') {
-      if (reply.revision !== null) this.#plan.seen?.(reply.revision);
-      const failure = toClusterError(reply, this.#plan.action);
+      if (reply.revision !== null) this.#plan.onRevision?.(reply.revision);
+      const failure = toClusterError(reply, this.#plan.errorPrefix);
       this.#onRejection(
-        { error: failure, decided: isDecided(reply), mayHaveRun: this.#mayHaveRun },
+        { error: failure, isCommitted: isCommittedRejection(reply), mayHaveRun: this.#mayHaveRun },
         connection,
       );
-    } else if (reply.kind === requestRules[this.#plan.request.kind].reply) {
+    } else if (reply.kind === requestRules[this.#plan.request.kind].replyKind) {
       this.#settle();
       this.#resolve(reply as ReplyTo<Kind>);
     } else {
       if (this.#isWrite) this.#mayHaveRun = true;
-      this.#fail(this.#error('ERR_BAD_FRAME', `unexpected response "${reply.kind}" from the node`));
+      this.#fail(
+        this.#createError('ERR_BAD_FRAME', `unexpected response "${reply.kind}" from the node`),
+      );
     }
     return 'done';
   }
 
-  lost(failure: ClusterError, taken: 'maybe' | 'no'): void {
+  onConnectionLost(failure: ClusterError, taken: 'maybe' | 'no'): void {
     this.#inFlight = null;
     if (this.#stage !== 'sent') return;
     if (this.#isWrite && taken === 'maybe') {
       this.#mayHaveRun = true;
-      if (this.#number === null) {
-        this.#fail(this.#outcomeUnknown(`${failure.message}; it may have taken effect`, failure));
+      if (this.#requestNumber === null) {
+        this.#fail(
+          this.#createUnknownOutcomeError(`${failure.message}; it may have taken effect`, failure),
+        );
         return;
       }
     }
     this.#submit();
   }
 
-  refused(failure: ClusterError): void {
+  onRefused(failure: ClusterError): void {
     this.#fail(
-      this.#error(failure.code, failure.message, { cause: failure, effect: failure.effect }),
+      this.#createError(failure.code, failure.message, { cause: failure, effect: failure.effect }),
     );
   }
 
   get #isWrite(): boolean {
-    return this.#retry === 'once' || this.#retry === 'session';
+    return this.#retryRule === 'once' || this.#retryRule === 'session';
   }
 
   /** Waits for a request number, if the call needs one, and then for a connection. */
   #acquireNumber(): void {
-    const { numbers } = this.#deps;
+    const { requestNumbering } = this.#deps;
     this.#mayHaveRun = false;
-    if (this.#retry !== 'session' || numbers === undefined) return this.#submit();
+    if (this.#retryRule !== 'session' || requestNumbering === undefined) return this.#submit();
     this.#stage = 'numbering';
-    numbers.enter(this);
+    requestNumbering.requestNumber(this);
   }
 
   #submit(): void {
@@ -260,36 +264,37 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
 
   /** Handles a rejection. Temporary errors are retried until the timeout. */
   #onRejection(refusal: CallRejection, connection: Connection | null): void {
-    const { decided, error: failure } = refusal;
-    const number = this.#number;
+    const { isCommitted, error: failure } = refusal;
+    const number = this.#requestNumber;
     // The session cached this response, so it applies to every attempt with this number.
-    if (decided && !selfExplanatoryCodes.has(failure.code)) this.#mayHaveRun = false;
+    if (isCommitted && !selfExplanatoryCodes.has(failure.code)) this.#mayHaveRun = false;
     if (failure.effect === 'unknown' && this.#isWrite) this.#mayHaveRun = true;
     this.#lastRefusal = toCallerError(failure);
     const decision = decideRetry(refusal, number !== null);
     if (failure.code === 'ERR_SESSION_LOST' && number !== null)
-      this.#deps.numbers?.lost(number.session);
+      this.#deps.requestNumbering?.onSessionLost(number.session);
     if (decision === 'newSession') {
       this.#releaseNumber();
       return this.#acquireNumber();
     }
     // A permanent rejection ends an overdue call, or its number would block the session's window.
-    const isHopeless = this.#isOverdue && failure.effect === 'none' && failure.retry === 'never';
+    const isHopeless =
+      this.#hasReportedUnknown && failure.effect === 'none' && failure.retry === 'never';
     if (decision === 'fail' || isHopeless) return this.#fail(failure);
-    if (!this.#mayHaveRun && this.#isTooLate) {
+    if (!this.#mayHaveRun && this.#isTooLateToRetry) {
       this.#fail(this.#lastRefusal);
       // Switch to another node. If this one is partitioned, every later request would wait just as
       // long.
-      if (nodeLocalCodes.has(failure.code)) connection?.avoid();
+      if (nodeLocalCodes.has(failure.code)) connection?.markUnhealthy();
       return;
     }
     const leader = failure.leaderAddress;
     if (failure.code === 'ERR_NOT_LEADER' && leader !== undefined)
-      this.#deps.connections.prefer(leader);
+      this.#deps.connections.preferLeader(leader);
     this.#backOffThen(decision === 'renumber' ? () => this.#acquireNumber() : () => this.#submit());
     if (decision === 'renumber') this.#releaseNumber();
-    // This comes last because it may close the connection, which calls `lost` on this call.
-    if (nodeLocalCodes.has(failure.code)) connection?.avoid();
+    // This comes last because it may close the connection, which calls `onSessionLost` on this call.
+    if (nodeLocalCodes.has(failure.code)) connection?.markUnhealthy();
   }
 
   /** Abandons the attempt in flight, if there is one, because its node may never respond. */
@@ -297,20 +302,20 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     const inFlight = this.#inFlight;
     if (inFlight === null) return;
     this.#inFlight = null;
-    inFlight.connection.forget(inFlight.tag);
+    inFlight.connection.abandonRequest(inFlight.tag);
     this.#submit();
   }
 
   #backOffThen(next: () => void): void {
     const { clock, prng } = this.#deps;
     this.#stage = 'pausing';
-    this.#retryTimer = clock.after(retryDelayMs(this.#retries++, prng), next);
+    this.#retryTimer = clock.after(retryDelayMs(this.#retryCount++, prng), next);
   }
 
   #releaseNumber(isInDoubt = false): void {
-    const number = this.#number;
-    this.#number = null;
-    this.#deps.numbers?.leave(this, number, isInDoubt);
+    const number = this.#requestNumber;
+    this.#requestNumber = null;
+    this.#deps.requestNumbering?.releaseNumber(this, number, isInDoubt);
   }
 
   /**
@@ -318,7 +323,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
    * leader uses its whole timeout before it says so. A second attempt would be cut short and turn
    * "no effect" into "unknown effect".
    */
-  get #isTooLate(): boolean {
+  get #isTooLateToRetry(): boolean {
     const nowMs = this.#deps.clock.now();
     const tryMs = nowMs - (this.#sentAt?.lastMs ?? nowMs);
     return nowMs - this.#startedAtMs + tryMs > this.#plan.timeoutMs;
@@ -326,9 +331,11 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
 
   #checkDeadline(): void {
     const { clock } = this.#deps;
-    const leftMs = this.#plan.isExtensible ? this.#extendedDeadlineMs() - clock.now() : 0;
-    if (leftMs < 1) return this.#expire();
-    this.#deadline = deadline(clock, Math.min(leftMs, recheckMs), () => this.#checkDeadline());
+    const leftMs = this.#plan.isTimeoutExtensible ? this.#extendedDeadlineMs() - clock.now() : 0;
+    if (leftMs < 1) return this.#onTimeout();
+    this.#deadlineTimer = startDeadline(clock, Math.min(leftMs, recheckMs), () =>
+      this.#checkDeadline(),
+    );
   }
 
   /**
@@ -338,7 +345,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
   #extendedDeadlineMs(): number {
     const { timeoutMs } = this.#plan;
     const { progressAtMs } = this.#inFlight?.connection ?? this.#deps.connections;
-    const sinceMs = Math.max(this.#startedAtMs, progressAtMs) + this.#replicationMs;
+    const sinceMs = Math.max(this.#startedAtMs, progressAtMs) + this.#replicationAllowanceMs;
     return Math.min(sinceMs, this.#startedAtMs + limits.transferMsMax) + timeoutMs;
   }
 
@@ -347,15 +354,15 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
    * `limits.requestTimeoutMs` unless the write is still being replicated over a slow link, so a
    * longer silence is treated as progress.
    */
-  get #replicationMs(): number {
-    const isLarge = this.#isWrite && this.size >= limits.progressBytesMin;
+  get #replicationAllowanceMs(): number {
+    const isLarge = this.#isWrite && this.sizeBytes >= limits.progressBytesMin;
     const isFirstAttempt = this.#stage === 'sent' && this.#sentAt?.firstMs === this.#sentAt?.lastMs;
     const outlastsNode = this.#plan.timeoutMs > limits.requestTimeoutMs;
-    return isLarge && isFirstAttempt && outlastsNode ? 2 * slowTransferMs(this.size) : 0;
+    return isLarge && isFirstAttempt && outlastsNode ? 2 * slowTransferMs(this.sizeBytes) : 0;
   }
 
-  #expire(): void {
-    const { connections, numbers } = this.#deps;
+  #onTimeout(): void {
+    const { connections, requestNumbering } = this.#deps;
     const ms = this.#plan.timeoutMs;
     const isSent = this.#stage === 'sent';
     if (isSent && this.#isWrite) this.#mayHaveRun = true;
@@ -366,14 +373,15 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     if (!this.#plan.isPatient) this.#inFlight?.connection.recordTimeout(waitedMs >= slowMs);
     if (this.#mayHaveRun) {
       const reason = `no response within ${ms} ms; it may have taken effect`;
-      this.#giveUp(this.#outcomeUnknown(reason, this.#lastRefusal));
+      this.#giveUp(this.#createUnknownOutcomeError(reason, this.#lastRefusal));
       this.#resend();
     } else if (isSent) {
-      const effect = this.#retry === 'repeat' ? 'unknown' : 'none';
-      this.#fail(this.#error('ERR_TIMEOUT', `no response within ${ms} ms`, { effect }));
+      const effect = this.#retryRule === 'repeat' ? 'unknown' : 'none';
+      this.#fail(this.#createError('ERR_TIMEOUT', `no response within ${ms} ms`, { effect }));
     } else if (this.#lastRefusal !== null) this.#fail(this.#lastRefusal);
     else {
-      const noSession = this.#stage === 'numbering' ? (numbers?.lastRefusal ?? null) : null;
+      const noSession =
+        this.#stage === 'numbering' ? (requestNumbering?.lastRefusal ?? null) : null;
       // If no node was reached, the connection manager has the most specific error.
       const [first, second] =
         noSession?.code === 'ERR_UNREACHABLE'
@@ -381,49 +389,57 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
           : [noSession, connections.lastFailure];
       const failure = first ?? second;
       if (failure !== null)
-        return this.#fail(this.#error(failure.code, failure.message, { cause: failure }));
+        return this.#fail(this.#createError(failure.code, failure.message, { cause: failure }));
       const [code, reason] = connections.isConnected
         ? (['ERR_TIMEOUT', 'too many earlier requests are in flight, so it was not sent'] as const)
         : (['ERR_UNREACHABLE', 'no connection'] as const);
-      this.#fail(this.#error(code, `${reason} within ${ms} ms`));
+      this.#fail(this.#createError(code, `${reason} within ${ms} ms`));
     }
   }
 
-  readonly #abort = (): void => {
+  readonly #onAbort = (): void => {
     if (this.#stage === 'sent' && this.#isWrite) this.#mayHaveRun = true;
-    this.#giveUp(this.#cancelled());
+    this.#giveUp(this.#createCancelledError());
   };
 
   /** Fails after a timeout or a cancellation, unless the plan requires the outcome. */
   #giveUp(error: ClusterError): void {
-    const { onUnknown, timeoutMs } = this.#plan;
-    if (onUnknown === undefined || !this.#mayHaveRun || this.#number === null)
+    const { onOutcomeUnknown, timeoutMs } = this.#plan;
+    if (onOutcomeUnknown === undefined || !this.#mayHaveRun || this.#requestNumber === null)
       return this.#fail(error);
-    this.#isOverdue = true;
-    this.#deadline?.cancel();
-    this.#deadline = deadline(this.#deps.clock, timeoutMs, () => this.#expire());
-    onUnknown(error);
+    this.#hasReportedUnknown = true;
+    this.#deadlineTimer?.cancel();
+    this.#deadlineTimer = startDeadline(this.#deps.clock, timeoutMs, () => this.#onTimeout());
+    onOutcomeUnknown(error);
   }
 
-  #cancelled(): ClusterError {
-    const unknown = this.#mayHaveRun || this.#retry === 'repeat';
+  #createCancelledError(): ClusterError {
+    const unknown = this.#mayHaveRun || this.#retryRule === 'repeat';
     const reason = this.#mayHaveRun ? 'cancelled; it may have taken effect' : 'cancelled';
     const cause: unknown = this.#plan.signal?.reason;
     const effect = unknown && this.#sentAt !== null ? 'unknown' : 'none';
-    return this.#error('ERR_CANCELLED', reason, { cause, effect });
+    return this.#createError('ERR_CANCELLED', reason, { cause, effect });
   }
 
-  #outcomeUnknown(reason: string, failure: ClusterError | null): ClusterError {
-    return this.#error('ERR_OUTCOME_UNKNOWN', reason, failure === null ? {} : { cause: failure });
+  #createUnknownOutcomeError(reason: string, failure: ClusterError | null): ClusterError {
+    return this.#createError(
+      'ERR_OUTCOME_UNKNOWN',
+      reason,
+      failure === null ? {} : { cause: failure },
+    );
   }
 
-  #error(
+  #createError(
     code: ErrorCode,
     reason: string,
     options?: { readonly cause?: unknown; readonly effect?: Effect },
   ): ClusterError {
-    const { action } = this.#plan;
-    return new ClusterError(code, action === '' ? reason : `${action}: ${reason}`, options);
+    const { errorPrefix } = this.#plan;
+    return new ClusterError(
+      code,
+      errorPrefix === '' ? reason : `${errorPrefix}: ${reason}`,
+      options,
+    );
   }
 
   #fail(failure: ClusterError): void {
@@ -445,12 +461,12 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
 
   #settle(isInDoubt = false): void {
     this.#stage = 'settled';
-    this.#deadline?.cancel();
+    this.#deadlineTimer?.cancel();
     this.#retryTimer?.cancel();
-    offAbort(this.#plan.signal, this.#abort);
+    offAbort(this.#plan.signal, this.#onAbort);
     this.#deps.connections.withdraw(this);
-    this.#inFlight?.connection.forget(this.#inFlight.tag);
+    this.#inFlight?.connection.abandonRequest(this.#inFlight.tag);
     this.#inFlight = null;
-    if (this.#retry === 'session') this.#releaseNumber(isInDoubt);
+    if (this.#retryRule === 'session') this.#releaseNumber(isInDoubt);
   }
 }

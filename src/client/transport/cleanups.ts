@@ -13,8 +13,8 @@ type Attempt = () => Promise<unknown>;
  */
 export class Cleanups {
   readonly #deps: { readonly clock: Clock; readonly prng: Prng };
-  readonly #closed = new AbortController();
-  readonly #retrying = new Set<Key>();
+  readonly #closeController = new AbortController();
+  readonly #retryingKeys = new Set<Key>();
 
   constructor(deps: { readonly clock: Clock; readonly prng: Prng }) {
     this.#deps = deps;
@@ -28,24 +28,25 @@ export class Cleanups {
     try {
       await first();
     } catch (error) {
-      if (isTemporaryCleanupError(error) && !this.#retrying.has(key)) void this.#retry(key, retry);
+      if (isTemporaryCleanupError(error) && !this.#retryingKeys.has(key))
+        void this.#retry(key, retry);
       throw error;
     }
   }
 
   close(): void {
-    this.#closed.abort();
+    this.#closeController.abort();
   }
 
   async #retry(key: Key, attempt: Attempt): Promise<void> {
     const { clock, prng } = this.#deps;
-    const { signal } = this.#closed;
-    this.#retrying.add(key);
+    const { signal } = this.#closeController;
+    this.#retryingKeys.add(key);
     for (let failures = 0; !signal.aborted; failures++) {
       await pause(clock, retryDelayMs(failures, prng), signal);
       if (signal.aborted || !(await attempt().then(() => false, isTemporaryCleanupError))) break;
     }
-    this.#retrying.delete(key);
+    this.#retryingKeys.delete(key);
   }
 }
 

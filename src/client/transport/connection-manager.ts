@@ -26,26 +26,26 @@ const doublingsMax = 2;
 /** How long a closing client waits for the responses to its final requests. */
 const closeTimeoutMs = 500;
 
-type Deps = {
+type ConnectionManagerDeps = {
   readonly dial: Dial;
   readonly clock: Clock;
   readonly prng: Prng;
   readonly logger: Logger | null;
-  readonly events: Pick<ConnectionEvents, 'tell'>;
+  readonly events: Pick<ConnectionEvents, 'emit'>;
 };
 
 type ConnectionManagerOptions = {
   readonly addresses: readonly string[];
   /** Nodes to use whenever one of them is reachable. */
-  readonly prefer: readonly string[];
+  readonly preferredAddresses: readonly string[];
   /** Disables the discovery of other members. */
-  readonly onlyThese: boolean;
+  readonly isDiscoveryDisabled: boolean;
   readonly clusterName: string | null;
   /** The expected cluster id and epoch, or `null` to accept those of the first node reached. */
   readonly lineage: Lineage | null;
   readonly secret: string;
   /** The program's name and version, for display. */
-  readonly client: string;
+  readonly programName: string;
   /** The timeout of one attempt at one address. */
   readonly connectTimeoutMs: number;
 };
@@ -57,20 +57,20 @@ type ConnectionManagerOptions = {
  * connection.
  */
 export class ConnectionManager {
-  readonly #deps: Deps;
+  readonly #deps: ConnectionManagerDeps;
   readonly #options: ConnectionManagerOptions;
   readonly #addressBook: AddressBook;
   /** Requests waiting for a connection or for capacity on it, in arrival order. */
-  readonly #waiting = new Set<PendingRequest>();
+  readonly #queuedRequests = new Set<PendingRequest>();
   #connection: Connection | null = null;
   /** Connections that accept no new requests and wait for their last responses. */
-  readonly #retired = new Set<Connection>();
-  #dialling = false;
-  /** The delay before the next round of dialling. A new request cuts a `leisurely` delay short. */
-  #redial: { readonly timer: Timer; readonly leisurely: boolean } | null = null;
-  #rounds = 0;
-  #slowRounds = 0;
-  #closed = false;
+  readonly #retiredConnections = new Set<Connection>();
+  #isDialling = false;
+  /** The delay before the next round of dialling. A new request cuts a `isIdleDelay` delay short. */
+  #scheduledRedial: { readonly timer: Timer; readonly isIdleDelay: boolean } | null = null;
+  #failedDialRounds = 0;
+  #slowDialRounds = 0;
+  #isClosed = false;
   /**
    * The cluster that this client's revisions belong to. Another cluster at an old address must not
    * be mistaken for it.
@@ -79,15 +79,15 @@ export class ConnectionManager {
   #lastFailure: ClusterError | null = null;
   #behaviourVersion = 0;
 
-  constructor(deps: Deps, options: ConnectionManagerOptions) {
+  constructor(deps: ConnectionManagerDeps, options: ConnectionManagerOptions) {
     this.#deps = deps;
     this.#options = options;
     this.#lineage = options.lineage;
-    this.#addressBook = new AddressBook(options.addresses, deps.prng, options.prefer);
+    this.#addressBook = new AddressBook(options.addresses, deps.prng, options.preferredAddresses);
   }
 
   get isClosed(): boolean {
-    return this.#closed;
+    return this.#isClosed;
   }
 
   get isConnected(): boolean {
@@ -110,42 +110,42 @@ export class ConnectionManager {
   }
 
   /** Updates the addresses from the cluster's member list. */
-  learn(addresses: readonly string[]): void {
-    if (!this.#options.onlyThese) this.#addressBook.setMembers(addresses);
+  setMemberAddresses(addresses: readonly string[]): void {
+    if (!this.#options.isDiscoveryDisabled) this.#addressBook.setMembers(addresses);
   }
 
   #addHints(addresses: readonly string[]): void {
-    if (!this.#options.onlyThese) this.#addressBook.setHints(addresses);
+    if (!this.#options.isDiscoveryDisabled) this.#addressBook.setHints(addresses);
   }
 
   /** Sends the request now, or as soon as a connection has capacity. */
   submit(pending: PendingRequest): void {
-    if (this.#closed) return pending.refused(closed());
+    if (this.#isClosed) return pending.onRefused(closed());
     const connection = this.#connection;
     if (
       connection !== null &&
-      (!needsCapacity(pending) || (connection.hasCapacity && !this.#waiting.size))
+      (!needsCapacity(pending) || (connection.hasCapacity && !this.#queuedRequests.size))
     ) {
       return connection.send(pending);
     }
-    if (this.#waiting.size >= limits.proposalsMax) {
+    if (this.#queuedRequests.size >= limits.proposalsMax) {
       // Reject after a delay, because a caller that retries in a loop would starve the event loop.
       const { clock, prng } = this.#deps;
-      clock.after(retryDelayMs(0, prng), () => pending.refused(overloaded()));
+      clock.after(retryDelayMs(0, prng), () => pending.onRefused(overloaded()));
       return;
     }
-    this.#waiting.add(pending);
+    this.#queuedRequests.add(pending);
     this.#ensureConnecting();
   }
 
   /** Tries `address` first for the next connection. */
-  prefer(address: string): void {
-    if (!this.#options.onlyThese) this.#addressBook.prefer(address);
+  preferLeader(address: string): void {
+    if (!this.#options.isDiscoveryDisabled) this.#addressBook.preferLeader(address);
   }
 
   /** Removes a request from the queue. */
   withdraw(pending: PendingRequest): void {
-    this.#waiting.delete(pending);
+    this.#queuedRequests.delete(pending);
   }
 
   /**
@@ -153,15 +153,15 @@ export class ConnectionManager {
    * for their responses, up to a timeout.
    */
   async close(last: readonly NativeRequest[]): Promise<void> {
-    this.#closed = true;
-    this.#redial?.timer.cancel();
-    for (const connection of this.#retired) connection.end(closed());
+    this.#isClosed = true;
+    this.#scheduledRedial?.timer.cancel();
+    for (const connection of this.#retiredConnections) connection.close(closed());
     this.#rejectAll(closed());
     const connection = this.#connection;
     if (connection === null) return;
-    connection.clear(closed());
+    connection.failInFlight(closed());
     if (last.length > 0) await this.#sendAndWait(last, connection);
-    connection.end(closed());
+    connection.close(closed());
   }
 
   /** Resolves when all responses have arrived, the connection is lost, or the timeout expires. */
@@ -184,42 +184,45 @@ export class ConnectionManager {
    * delay.
    */
   #ensureConnecting(): void {
-    if (this.#closed || this.#connection !== null || this.#dialling) return;
-    if (this.#waiting.size === 0) {
+    if (this.#isClosed || this.#connection !== null || this.#isDialling) return;
+    if (this.#queuedRequests.size === 0) {
       const { prng } = this.#deps;
-      if (this.#redial === null) this.#redialAfter(refreshMs / 2 + prng.below(refreshMs / 2), true);
+      if (this.#scheduledRedial === null)
+        this.#redialAfter(refreshMs / 2 + prng.below(refreshMs / 2), true);
       return;
     }
-    if (this.#redial?.leisurely === false) return;
-    this.#redial?.timer.cancel();
-    this.#redial = null;
+    if (this.#scheduledRedial?.isIdleDelay === false) return;
+    this.#scheduledRedial?.timer.cancel();
+    this.#scheduledRedial = null;
     this.#dial();
   }
 
   #dial(): void {
-    this.#dialling = true;
+    this.#isDialling = true;
     const { connectTimeoutMs } = this.#options;
-    const timeoutMs = connectTimeoutMs * 2 ** Math.min(this.#slowRounds, doublingsMax);
+    const timeoutMs = connectTimeoutMs * 2 ** Math.min(this.#slowDialRounds, doublingsMax);
     let isSlow = true;
     const failed = (tookMs: number): void => {
       isSlow &&= tookMs >= timeoutMs / 2;
     };
-    void this.#race(this.#addressBook.inOrder(), timeoutMs, failed).then((outcome) => {
-      this.#dialling = false;
-      this.#slowRounds = outcome.kind === 'lost' && isSlow ? this.#slowRounds + 1 : 0;
-      if (outcome.kind === 'won') this.#onConnected(outcome.value);
-      else this.#onRoundFailed([...outcome.failures.values()]);
-    });
+    void this.#raceAddresses(this.#addressBook.listBestFirst(), timeoutMs, failed).then(
+      (outcome) => {
+        this.#isDialling = false;
+        this.#slowDialRounds = outcome.kind === 'failed' && isSlow ? this.#slowDialRounds + 1 : 0;
+        if (outcome.kind === 'connected') this.#onConnected(outcome.connection);
+        else this.#onDialRoundFailed([...outcome.errorsByAddress.values()]);
+      },
+    );
   }
 
-  #race(
+  #raceAddresses(
     addresses: readonly string[],
     timeoutMs: number,
     failedAfter: (tookMs: number) => void,
   ): Promise<DialOutcome<Connection>> {
     const { clock } = this.#deps;
-    const { client, clusterName, secret } = this.#options;
-    const hello = { version: nativeProtocol.newest, clusterName, secret, client };
+    const { programName, clusterName, secret } = this.#options;
+    const hello = { version: nativeProtocol.newest, clusterName, secret, client: programName };
     return dialFirst(addresses, headStartMs, {
       clock,
       attempt: async (address) => {
@@ -233,20 +236,24 @@ export class ConnectionManager {
           throw error;
         }
       },
-      discard: (connection) => connection.end(closed()),
+      discard: (connection) => connection.close(closed()),
       failed: (address, error) => this.#recordFailure(address, error),
     });
   }
 
   /** Switches back to a preferred node once one is reachable again. */
   async #switchToPreferred(current: Connection): Promise<void> {
-    const { near } = this.#addressBook;
-    if (near.length === 0 || near.includes(current.address)) return;
-    const outcome = await this.#race(near, this.#options.connectTimeoutMs, () => {});
-    if (outcome.kind === 'lost') return;
-    if (this.#connection !== current || this.#closed) return outcome.value.end(closed());
-    this.#retired.add(current);
-    this.#onConnected(outcome.value);
+    const { preferredAddresses } = this.#addressBook;
+    if (preferredAddresses.length === 0 || preferredAddresses.includes(current.address)) return;
+    const outcome = await this.#raceAddresses(
+      preferredAddresses,
+      this.#options.connectTimeoutMs,
+      () => {},
+    );
+    if (outcome.kind === 'failed') return;
+    if (this.#connection !== current || this.#isClosed) return outcome.connection.close(closed());
+    this.#retiredConnections.add(current);
+    this.#onConnected(outcome.connection);
     current.retire(
       new ClusterError('ERR_UNREACHABLE', `Switching to the preferred node ${outcome.address}`),
     );
@@ -263,7 +270,7 @@ export class ConnectionManager {
         'ERR_UNREACHABLE',
         `${address} has not joined a cluster yet`,
       );
-      connection.end(failure);
+      connection.close(failure);
       throw failure;
     }
     // Two partitions of a broken cluster may each have started an epoch with the same number.
@@ -275,7 +282,7 @@ export class ConnectionManager {
         ? `${address} belongs to epoch ${formatEpoch(welcome)} of the cluster, which is in epoch ${formatEpoch(known)}`
         : `${address} belongs to cluster ${clusterId}, not to ${known.clusterId}`,
     );
-    connection.end(reason);
+    connection.close(reason);
     throw reason;
   }
 
@@ -288,42 +295,43 @@ export class ConnectionManager {
   }
 
   #onConnected(connection: Connection): void {
-    if (this.#closed) return connection.end(closed());
+    if (this.#isClosed) return connection.close(closed());
     const { address, welcome } = connection;
     const { boot, clusterId, clusterName, epoch, epochId, members, nodeId: node } = welcome;
     this.#deps.logger?.debug({ address, node, boot, clusterName }, 'connected');
     this.#connection = connection;
     this.#behaviourVersion = welcome.behaviourVersion ?? 0;
-    this.#rounds = 0;
+    this.#failedDialRounds = 0;
     this.#lastFailure = null;
     if (clusterId !== null) this.#lineage = { clusterId, epoch, epochId };
     this.#addressBook.recordSuccess(address);
     this.#addHints(members.map((member) => member.address));
     connection.start({
-      onCapacity: () => this.#drain(),
-      avoid: () => this.#retire(connection),
-      members: (addresses) => this.#addHints(addresses),
-      over: (failure) => this.#onDisconnected(connection, failure),
+      onCapacity: () => this.#sendQueued(),
+      onUnhealthy: () => this.#retire(connection),
+      onMembers: (addresses) => this.#addHints(addresses),
+      onClosed: (failure) => this.#onDisconnected(connection, failure),
     });
-    this.#deps.events.tell('connected', address);
-    this.#refreshLater(connection);
-    this.#drain();
+    this.#deps.events.emit('connected', address);
+    this.#scheduleMemberRefresh(connection);
+    this.#sendQueued();
   }
 
   /**
    * Refreshes the member list periodically, because addresses become obsolete as members change.
    */
-  #refreshLater(connection: Connection): void {
+  #scheduleMemberRefresh(connection: Connection): void {
     this.#deps.clock.after(refreshMs, () => {
       if (this.#connection !== connection) return;
       // No caller waits for this response, so a delay is not treated as a sign of a dead
       // connection.
       const question = pendingOnce({ kind: 'members', tag: 0 }, false, (reply) => {
-        if (reply?.kind === 'members') this.learn([...reply.membership.addresses.values()]);
+        if (reply?.kind === 'members')
+          this.setMemberAddresses([...reply.membership.addresses.values()]);
       });
       connection.send(question);
       void this.#switchToPreferred(connection);
-      this.#refreshLater(connection);
+      this.#scheduleMemberRefresh(connection);
     });
   }
 
@@ -332,31 +340,31 @@ export class ConnectionManager {
     const { address } = connection;
     this.#deps.logger?.debug({ address }, 'connection retired');
     this.#connection = null;
-    this.#retired.add(connection);
+    this.#retiredConnections.add(connection);
     this.#addressBook.recordFailure(address);
     const failure = new ClusterError('ERR_UNREACHABLE', `${address} is not serving requests`);
     connection.retire(failure);
-    this.#deps.events.tell('disconnected', failure);
+    this.#deps.events.emit('disconnected', failure);
     this.#ensureConnecting();
   }
 
   #onDisconnected(connection: Connection, failure: ClusterError): void {
     const { address } = connection;
     this.#deps.logger?.debug({ address, reason: failure.message }, 'connection lost');
-    if (this.#retired.delete(connection) || this.#connection !== connection) return;
+    if (this.#retiredConnections.delete(connection) || this.#connection !== connection) return;
     this.#connection = null;
     this.#addressBook.recordFailure(address);
     this.#lastFailure = failure;
-    if (!this.#closed) this.#deps.events.tell('disconnected', failure);
+    if (!this.#isClosed) this.#deps.events.emit('disconnected', failure);
     this.#ensureConnecting();
   }
 
-  #drain(): void {
-    for (const pending of this.#waiting) {
+  #sendQueued(): void {
+    for (const pending of this.#queuedRequests) {
       const connection = this.#connection;
       if (connection === null) return;
       if (needsCapacity(pending) && !connection.hasCapacity) continue;
-      this.#waiting.delete(pending);
+      this.#queuedRequests.delete(pending);
       connection.send(pending);
     }
   }
@@ -365,34 +373,34 @@ export class ConnectionManager {
    * Handles a round in which every address failed. Retries after a backoff, unless all failures are
    * permanent.
    */
-  #onRoundFailed(failures: readonly Error[]): void {
+  #onDialRoundFailed(failures: readonly Error[]): void {
     const bug = failures.find((failure) => !(failure instanceof ClusterError));
     if (bug !== undefined) throw bug;
-    if (this.#closed) return;
+    if (this.#isClosed) return;
     const [first] = failures;
     const isPermanent = failures.every((f) => f instanceof ClusterError && f.retry === 'never');
     if (isPermanent && first instanceof ClusterError) return this.#rejectAll(first);
-    if (this.#waiting.size === 0) this.#ensureConnecting();
-    else this.#redialAfter(retryDelayMs(this.#rounds++, this.#deps.prng), false);
+    if (this.#queuedRequests.size === 0) this.#ensureConnecting();
+    else this.#redialAfter(retryDelayMs(this.#failedDialRounds++, this.#deps.prng), false);
   }
 
-  #redialAfter(ms: number, leisurely: boolean): void {
+  #redialAfter(ms: number, isIdleDelay: boolean): void {
     const timer = this.#deps.clock.after(ms, () => {
-      this.#redial = null;
+      this.#scheduledRedial = null;
       this.#dial();
     });
-    this.#redial = { timer, leisurely };
+    this.#scheduledRedial = { timer, isIdleDelay };
   }
 
   #rejectAll(failure: ClusterError): void {
-    const waiting = [...this.#waiting];
-    this.#waiting.clear();
-    for (const pending of waiting) pending.refused(failure);
+    const waiting = [...this.#queuedRequests];
+    this.#queuedRequests.clear();
+    for (const pending of waiting) pending.onRefused(failure);
   }
 }
 
-const needsCapacity = ({ prompt, isUrgent }: PendingRequest): boolean =>
-  prompt && isUrgent !== true;
+const needsCapacity = ({ expectsPromptReply, isUrgent }: PendingRequest): boolean =>
+  expectsPromptReply && isUrgent !== true;
 
 /**
  * Creates a request that is never retried. The callback receives the reply, or `null` if there is
@@ -400,18 +408,18 @@ const needsCapacity = ({ prompt, isUrgent }: PendingRequest): boolean =>
  */
 const pendingOnce = (
   request: NativeRequest,
-  prompt: boolean,
+  expectsPromptReply: boolean,
   onDone: (reply: NativeReply | null) => void,
 ): PendingRequest => ({
-  prompt,
-  size: 0,
-  request: (tag) => ({ ...request, tag }),
-  reply: (reply) => {
+  expectsPromptReply,
+  sizeBytes: 0,
+  createRequest: (tag) => ({ ...request, tag }),
+  onReply: (reply) => {
     onDone(reply);
     return 'done';
   },
-  lost: () => onDone(null),
-  refused: () => onDone(null),
+  onConnectionLost: () => onDone(null),
+  onRefused: () => onDone(null),
 });
 
 const overloaded = (): ClusterError =>
@@ -424,8 +432,8 @@ const closed = (): ClusterError => new ClusterError('ERR_STOPPED', 'This client 
 
 /** The first address that connected, or the error for each address. */
 export type DialOutcome<T> =
-  | { readonly kind: 'won'; readonly address: string; readonly value: T }
-  | { readonly kind: 'lost'; readonly failures: ReadonlyMap<string, Error> };
+  | { readonly kind: 'connected'; readonly address: string; readonly connection: T }
+  | { readonly kind: 'failed'; readonly errorsByAddress: ReadonlyMap<string, Error> };
 
 type DialFirstDeps<T> = {
   readonly clock: Clock;
@@ -447,7 +455,7 @@ function dialFirst<T>(
   { attempt, clock, discard, failed }: DialFirstDeps<T>,
 ): Promise<DialOutcome<T>> {
   return new Promise((settle) => {
-    const failures = new Map<string, Error>();
+    const errorsByAddress = new Map<string, Error>();
     let started = 0;
     let isSettled = false;
     const startNext = (): void => {
@@ -456,25 +464,25 @@ function dialFirst<T>(
       started++;
       const headStart = clock.after(headStartMs, startNext);
       attempt(address).then(
-        (value) => {
+        (connection) => {
           headStart.cancel();
-          if (isSettled) return discard(value);
+          if (isSettled) return discard(connection);
           isSettled = true;
-          settle({ kind: 'won', address, value });
+          settle({ kind: 'connected', address, connection });
         },
         (error: Error) => {
           headStart.cancel();
-          failures.set(address, error);
+          errorsByAddress.set(address, error);
           failed(address, error);
           if (isSettled) return;
-          if (failures.size === addresses.length) {
+          if (errorsByAddress.size === addresses.length) {
             isSettled = true;
-            settle({ kind: 'lost', failures });
+            settle({ kind: 'failed', errorsByAddress });
           } else startNext();
         },
       );
     };
-    if (addresses.length === 0) settle({ kind: 'lost', failures });
+    if (addresses.length === 0) settle({ kind: 'failed', errorsByAddress });
     else startNext();
   });
 }

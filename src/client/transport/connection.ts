@@ -10,7 +10,7 @@ import {
   type NativeRequest,
   type ServerHello,
 } from '../../protocol/native/index.ts';
-import { deadline } from './with-timeout.ts';
+import { startDeadline } from './with-timeout.ts';
 
 type Welcome = Extract<ServerHello, { kind: 'welcome' }>;
 
@@ -20,22 +20,22 @@ type Welcome = Extract<ServerHello, { kind: 'welcome' }>;
  */
 export type PendingRequest = {
   /** True if a response is expected promptly, so that silence suggests a dead connection. */
-  readonly prompt: boolean;
+  readonly expectsPromptReply: boolean;
   /** Sends the request even when the connection is full, ahead of queued requests. */
   readonly isUrgent?: boolean;
   /** The approximate encoded size in bytes. */
-  readonly size: number;
+  readonly sizeBytes: number;
   /** Builds the request to send over `connection` with `tag`. Called once for each attempt. */
-  readonly request: (tag: number, connection: Connection) => NativeRequest;
+  readonly createRequest: (tag: number, connection: Connection) => NativeRequest;
   /** Handles a reply. Returns `done` if no more replies will follow. */
-  readonly reply: (reply: NativeReply) => 'more' | 'done';
+  readonly onReply: (reply: NativeReply) => 'more' | 'done';
   /**
    * Called when the connection is lost. `taken` says whether the node may have accepted the
    * request.
    */
-  readonly lost: (failure: ClusterError, taken: 'maybe' | 'no') => void;
+  readonly onConnectionLost: (failure: ClusterError, taken: 'maybe' | 'no') => void;
   /** Called when the request is removed from the queue because no node can accept it. */
-  readonly refused: (failure: ClusterError) => void;
+  readonly onRefused: (failure: ClusterError) => void;
 };
 
 /** The maximum number of requests in one message. */
@@ -57,11 +57,11 @@ type ConnectionHandlers = {
   /** The connection has capacity for more requests. */
   readonly onCapacity: () => void;
   /** The node is not serving well, so the client should switch to another. */
-  readonly avoid: () => void;
+  readonly onUnhealthy: () => void;
   /** The node pushed a new member list. */
-  readonly members: (addresses: readonly string[]) => void;
+  readonly onMembers: (addresses: readonly string[]) => void;
   /** The connection closed. Its requests are notified afterwards. */
-  readonly over: (failure: ClusterError) => void;
+  readonly onClosed: (failure: ClusterError) => void;
 };
 
 /** An established connection to one node, and the requests in flight on it. */
@@ -71,16 +71,16 @@ export class Connection {
   readonly #socket: Socket;
   readonly #clock: Clock;
   readonly #inFlight = new Map<number, PendingRequest>();
-  readonly #liveness = new Liveness();
+  readonly #liveness = new ConnectionLiveness();
   /** Requests collected in this event loop iteration, to be sent as one message. */
   #outbox: NativeRequest[] = [];
   #outboxBytes = 0;
-  #flushing = false;
+  #isFlushScheduled = false;
   #lastTag = pingTag;
-  #promptInFlight = 0;
+  #promptRequestCount = 0;
   #bytesInFlight = 0;
   /** A request timed out, and no successful response has arrived since. */
-  #wasLate = false;
+  #hasRecentTimeout = false;
   #progressAtMs = Number.NEGATIVE_INFINITY;
   #heartbeatTimer: Timer | null = null;
   #closeReason: ClusterError | null = null;
@@ -97,7 +97,7 @@ export class Connection {
   start(handlers: ConnectionHandlers): void {
     this.#handlers = handlers;
     if (this.#closeReason === null) this.#scheduleHeartbeat();
-    else handlers.over(this.#closeReason);
+    else handlers.onClosed(this.#closeReason);
   }
 
   /**
@@ -105,7 +105,7 @@ export class Connection {
    */
   get hasCapacity(): boolean {
     return (
-      this.#promptInFlight < limits.requestsPerConnectionMax &&
+      this.#promptRequestCount < limits.requestsPerConnectionMax &&
       this.#bytesInFlight < limits.unsentBytesMax
     );
   }
@@ -115,23 +115,24 @@ export class Connection {
     assert(this.#closeReason === null, 'requests must not be sent over a closed connection');
     assert(this.#retireReason === null, 'requests must not be sent over a retired connection');
     const tag = this.#nextTag();
-    const request = pending.request(tag, this);
+    const request = pending.createRequest(tag, this);
     this.#inFlight.set(tag, pending);
-    if (pending.prompt) this.#promptInFlight += 1;
-    this.#bytesInFlight += pending.size;
-    this.#enqueue(request, pending.size);
+    if (pending.expectsPromptReply) this.#promptRequestCount += 1;
+    this.#bytesInFlight += pending.sizeBytes;
+    this.#enqueue(request, pending.sizeBytes);
   }
 
   /** Sends a request that has no reply. */
-  notify(request: NativeRequest): void {
+  sendWithoutReply(request: NativeRequest): void {
     if (this.#closeReason === null) this.#enqueue(request, 0);
   }
 
   /** Stops waiting for the response to `tag`. A watch is also cancelled on the node. */
-  forget(tag: number): void {
+  abandonRequest(tag: number): void {
     const hadCapacity = this.hasCapacity;
     const pending = this.#removeRequest(tag);
-    if (pending !== null && !pending.prompt) this.notify({ kind: 'cancel', tag, isQuiet: true });
+    if (pending !== null && !pending.expectsPromptReply)
+      this.sendWithoutReply({ kind: 'cancel', tag, isQuiet: true });
     // Deferred, because the signal that cancelled this request may also cancel the queued ones.
     if (!hadCapacity && this.hasCapacity) this.#clock.soon(() => this.#handlers?.onCapacity());
   }
@@ -139,8 +140,8 @@ export class Connection {
   /**
    * Sends new requests to another node. Requests in flight may still complete on this connection.
    */
-  avoid(): void {
-    if (this.#closeReason === null && this.#retireReason === null) this.#handlers?.avoid();
+  markUnhealthy(): void {
+    if (this.#closeReason === null && this.#retireReason === null) this.#handlers?.onUnhealthy();
   }
 
   /**
@@ -150,8 +151,8 @@ export class Connection {
   recordTimeout(isLong: boolean): void {
     // Two timeouts in a row also count. Otherwise requests with short timeouts would never detect a
     // partitioned node.
-    if (isLong || this.#wasLate) this.avoid();
-    this.#wasLate = true;
+    if (isLong || this.#hasRecentTimeout) this.markUnhealthy();
+    this.#hasRecentTimeout = true;
   }
 
   /**
@@ -160,25 +161,25 @@ export class Connection {
    */
   retire(failure: ClusterError): void {
     if (this.#closeReason !== null || this.#retireReason !== null) return;
-    if (this.#promptInFlight === 0) return this.end(failure);
+    if (this.#promptRequestCount === 0) return this.close(failure);
     this.#retireReason = failure;
-    const watches = [...this.#inFlight].filter(([, { prompt }]) => !prompt);
+    const watches = [...this.#inFlight].filter(([, { expectsPromptReply }]) => !expectsPromptReply);
     for (const [tag] of watches) this.#removeRequest(tag);
-    for (const [, watch] of watches) watch.lost(failure, 'no');
+    for (const [, watch] of watches) watch.onConnectionLost(failure, 'no');
   }
 
   /**
    * Reports all requests in flight as lost, but stays open for the final requests of a closing
    * client.
    */
-  clear(failure: ClusterError): void {
+  failInFlight(failure: ClusterError): void {
     const lost = [...this.#inFlight];
     for (const [tag] of lost) this.#removeRequest(tag);
-    for (const [, pending] of lost) pending.lost(failure, 'maybe');
+    for (const [, pending] of lost) pending.onConnectionLost(failure, 'maybe');
   }
 
   /** Closes the connection and reports the requests in flight as lost. Idempotent. */
-  end(failure: ClusterError, taken: 'maybe' | 'no' = 'maybe'): void {
+  close(failure: ClusterError, taken: 'maybe' | 'no' = 'maybe'): void {
     if (this.#closeReason !== null) return;
     this.#closeReason = failure;
     this.#heartbeatTimer?.cancel();
@@ -187,8 +188,8 @@ export class Connection {
     this.#inFlight.clear();
     this.#outbox = [];
     // Notify the manager first, because a lost request immediately asks for the next connection.
-    this.#handlers?.over(failure);
-    for (const pending of lost) pending.lost(failure, taken);
+    this.#handlers?.onClosed(failure);
+    for (const pending of lost) pending.onConnectionLost(failure, taken);
   }
 
   /** When a slow message last made progress in either direction, or `-Infinity` if none has. */
@@ -200,23 +201,23 @@ export class Connection {
    * Records that a slow transfer made progress. That counts as a sign of life, because pings and
    * replies may be queued behind it.
    */
-  progressed(): void {
+  onProgress(): void {
     this.#liveness.recordActivity();
     this.#progressAtMs = this.#clock.now();
   }
 
-  received(bytes: Uint8Array): void {
+  onMessage(bytes: Uint8Array): void {
     if (this.#closeReason !== null) return;
     this.#liveness.recordActivity();
     try {
       for (const reply of decodeReplies(bytes)) {
-        this.#handle(reply);
+        this.#onReply(reply);
         // The reply may have been the node's shutdown notice.
         if (this.#closeReason !== null) return;
       }
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      this.end(connectionLost(this.address, error.message));
+      this.close(connectionLost(this.address, error.message));
       return;
     }
     // Always notify: requests triggered by the first replies may have used up capacity that the
@@ -224,26 +225,27 @@ export class Connection {
     if (this.hasCapacity && this.#closeReason === null) this.#handlers?.onCapacity();
   }
 
-  #handle(reply: NativeReply): void {
-    if (reply.kind !== 'error' && reply.tag !== pingTag) this.#wasLate = false;
+  #onReply(reply: NativeReply): void {
+    if (reply.kind !== 'error' && reply.tag !== pingTag) this.#hasRecentTimeout = false;
     if (isShutdownNotice(reply)) {
-      return this.end(connectionLost(this.address, reply.detail), 'no');
+      return this.close(connectionLost(this.address, reply.detail), 'no');
     }
     if (reply.tag === pingTag && reply.kind === 'members') {
-      return this.#handlers?.members([...reply.membership.addresses.values()]);
+      return this.#handlers?.onMembers([...reply.membership.addresses.values()]);
     }
     // A reply without a pending request is a pong, or the response to an abandoned request.
-    if (this.#inFlight.get(reply.tag)?.reply(reply) === 'done') this.#removeRequest(reply.tag);
+    if (this.#inFlight.get(reply.tag)?.onReply(reply) === 'done') this.#removeRequest(reply.tag);
   }
 
   #removeRequest(tag: number): PendingRequest | null {
     const pending = this.#inFlight.get(tag);
     if (pending === undefined) return null;
     this.#inFlight.delete(tag);
-    if (pending.prompt) this.#promptInFlight -= 1;
-    this.#bytesInFlight -= pending.size;
-    assert(this.#promptInFlight >= 0, 'the count of requests in flight must not be negative');
-    if (this.#retireReason !== null && this.#promptInFlight === 0) this.end(this.#retireReason);
+    if (pending.expectsPromptReply) this.#promptRequestCount -= 1;
+    this.#bytesInFlight -= pending.sizeBytes;
+    assert(this.#promptRequestCount >= 0, 'the count of requests in flight must not be negative');
+    if (this.#retireReason !== null && this.#promptRequestCount === 0)
+      this.close(this.#retireReason);
     return pending;
   }
 
@@ -259,10 +261,10 @@ export class Connection {
     this.#outboxBytes += size;
     if (this.#outbox.length >= batchRequestsMax || this.#outboxBytes >= limits.batchBytesMax) {
       this.#flush();
-    } else if (!this.#flushing) {
-      this.#flushing = true;
+    } else if (!this.#isFlushScheduled) {
+      this.#isFlushScheduled = true;
       this.#clock.soon(() => {
-        this.#flushing = false;
+        this.#isFlushScheduled = false;
         this.#flush();
       });
     }
@@ -278,9 +280,9 @@ export class Connection {
 
   #scheduleHeartbeat(): void {
     this.#heartbeatTimer = this.#clock.after(livenessTickMs, () => {
-      const state = this.#liveness.tick(this.#promptInFlight > 0);
+      const state = this.#liveness.tick(this.#promptRequestCount > 0);
       if (state === 'dead') {
-        return this.end(connectionLost(this.address, 'the node stopped responding'));
+        return this.close(connectionLost(this.address, 'the node stopped responding'));
       }
       if (state === 'ping') this.#enqueue({ kind: 'ping', tag: pingTag }, 0);
       this.#scheduleHeartbeat();
@@ -316,16 +318,16 @@ export async function openConnection(
       socket.close();
       failed(failure);
     };
-    const timer = deadline(clock, leftMs, () => {
+    const timer = startDeadline(clock, leftMs, () => {
       if (connection === null) fail(unreachable(address, 'no response'));
     });
     socket.onClose((reason) => {
       if (connection === null) fail(unreachable(address, reason));
-      else connection.end(connectionLost(address, reason));
+      else connection.close(connectionLost(address, reason));
     });
-    socket.onProgress?.(() => connection?.progressed());
+    socket.onProgress?.(() => connection?.onProgress());
     socket.onMessage((bytes) => {
-      if (connection !== null) return connection.received(bytes);
+      if (connection !== null) return connection.onMessage(bytes);
       const serverHello = readHello(address, bytes, hello.secret);
       if (serverHello instanceof ClusterError) return fail(serverHello);
       timer.cancel();
@@ -383,23 +385,24 @@ const promptDeadTicks = 6;
  * tick, and messages that arrived meanwhile are read before the next, so the stall never counts
  * against the node.
  */
-class Liveness {
+class ConnectionLiveness {
   #silentTicks = 0;
   /** The silent ticks during which a prompt request was in flight. */
-  #awaitingTicks = 0;
+  #awaitingReplyTicks = 0;
 
   recordActivity(): void {
     this.#silentTicks = 0;
-    this.#awaitingTicks = 0;
+    this.#awaitingReplyTicks = 0;
   }
 
   /** Advances by one tick. `owed` is true if requests are in flight that need a prompt response. */
   tick(owed: boolean): 'fine' | 'ping' | 'dead' {
     this.#silentTicks += 1;
-    this.#awaitingTicks = owed ? this.#awaitingTicks + 1 : 0;
-    if (this.#awaitingTicks >= promptDeadTicks || this.#silentTicks >= idleDeadTicks) return 'dead';
+    this.#awaitingReplyTicks = owed ? this.#awaitingReplyTicks + 1 : 0;
+    if (this.#awaitingReplyTicks >= promptDeadTicks || this.#silentTicks >= idleDeadTicks)
+      return 'dead';
     const due =
-      idlePingTicks.includes(this.#silentTicks) || this.#awaitingTicks === promptPingTicks;
+      idlePingTicks.includes(this.#silentTicks) || this.#awaitingReplyTicks === promptPingTicks;
     return due ? 'ping' : 'fine';
   }
 }

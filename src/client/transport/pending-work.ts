@@ -4,7 +4,7 @@ import type { Clock } from '../../io/interfaces/index.ts';
 export class PendingWork {
   readonly #clock: Clock;
   #count = 0;
-  readonly #onIdle = new Set<() => void>();
+  readonly #idleListeners = new Set<() => void>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -19,7 +19,7 @@ export class PendingWork {
   }
 
   end(): void {
-    if (--this.#count === 0) for (const check of this.#onIdle) check();
+    if (--this.#count === 0) for (const check of this.#idleListeners) check();
   }
 
   async track<T>(work: () => Promise<T>): Promise<T> {
@@ -36,7 +36,7 @@ export class PendingWork {
     return new Promise((resolve) => {
       const finish = (): void => {
         timer.cancel();
-        this.#onIdle.delete(check);
+        this.#idleListeners.delete(check);
         resolve(this.isIdle);
       };
       const timer = this.#clock.after(timeoutMs, finish);
@@ -45,7 +45,7 @@ export class PendingWork {
         this.#clock.soon(() => {
           if (this.isIdle) finish();
         });
-      this.#onIdle.add(check);
+      this.#idleListeners.add(check);
       check();
     });
   }

@@ -26,7 +26,7 @@ export function toClusterError(reply: ErrorReply, action: string): ClusterError 
  * Returns true if the rejection went through the log, so that every retry within the session gets
  * the same response. Otherwise one node rejected one attempt.
  */
-export const isDecided = (reply: ErrorReply): boolean => reply.revision !== null;
+export const isCommittedRejection = (reply: ErrorReply): boolean => reply.revision !== null;
 
 /**
  * Returns the oldest revision that was still readable when ERR_COMPACTED was thrown, or `null` for

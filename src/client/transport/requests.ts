@@ -21,7 +21,7 @@ import {
 
 type CallOverrides<Kind extends RequestKind> = Pick<
   CallPlan<Kind>,
-  'freshness' | 'isPatient' | 'onUnknown' | 'retry' | 'size'
+  'freshness' | 'isPatient' | 'onOutcomeUnknown' | 'retryRule' | 'sizeBytes'
 > & {
   /** Replaces the client's default timeout, but not the caller's `timeoutMs`. */
   readonly defaultTimeoutMs?: number;
@@ -32,68 +32,79 @@ export class Requests {
   readonly deps: Required<CallDeps>;
   /** The default timeout. */
   readonly timeoutMs: number;
-  readonly pending: PendingWork;
+  readonly pendingWork: PendingWork;
   readonly #diagnostics: Diagnostics | null;
-  #floor = 0;
+  #highestSeenRevision = 0;
 
   constructor(deps: Required<CallDeps>, timeoutMs: number, diagnostics: Diagnostics | null) {
-    this.pending = new PendingWork(deps.clock);
+    this.pendingWork = new PendingWork(deps.clock);
     this.#diagnostics = diagnostics;
     this.deps = deps;
     this.timeoutMs = timeoutMs;
   }
 
-  get floor(): number {
-    return this.#floor;
+  get highestSeenRevision(): number {
+    return this.#highestSeenRevision;
   }
 
   /**
    * Records a revision and returns the highest one seen so far, which is higher if this node lags.
    */
-  see(revision: number): number {
-    if (revision > this.#floor) this.#floor = revision;
-    return this.#floor;
+  recordRevision(revision: number): number {
+    if (revision > this.#highestSeenRevision) this.#highestSeenRevision = revision;
+    return this.#highestSeenRevision;
   }
 
-  readonly seen = (revision: number): number => this.see(revision);
+  readonly onRevision = (revision: number): number => this.recordRevision(revision);
 
-  call<Kind extends RequestKind>(
-    action: string,
+  createCall<Kind extends RequestKind>(
+    errorPrefix: string,
     request: RequestFields<Kind>,
     { signal, timeoutMs }: CallOptions,
     overrides: CallOverrides<Kind> = {},
   ): Call<Kind> {
-    if (requestRules[request.kind].isChecked) checkDecodable(action, request);
-    const isExtensible = timeoutMs === undefined;
-    const ms = isExtensible
+    if (requestRules[request.kind].needsValidation) checkDecodable(errorPrefix, request);
+    const isTimeoutExtensible = timeoutMs === undefined;
+    const ms = isTimeoutExtensible
       ? (overrides.defaultTimeoutMs ?? this.timeoutMs)
       : checkDuration(timeoutMs, 'timeoutMs');
-    const { seen } = this;
-    const plan = { action, request, signal, timeoutMs: ms, isExtensible, seen, ...overrides };
+    const { onRevision } = this;
+    const plan = {
+      errorPrefix,
+      request,
+      signal,
+      timeoutMs: ms,
+      isTimeoutExtensible,
+      onRevision,
+      ...overrides,
+    };
     return new Call(this.deps, plan);
   }
 
   /** Starts a call that `call` created for `request`. */
-  async send<Kind extends RequestKind>(request: object, call: Call<Kind>): Promise<ReplyTo<Kind>> {
-    this.pending.begin();
+  async runCall<Kind extends RequestKind>(
+    request: object,
+    call: Call<Kind>,
+  ): Promise<ReplyTo<Kind>> {
+    this.pendingWork.begin();
     try {
       return await (this.#diagnostics?.request(request, () => call.start()) ?? call.start());
     } catch (error) {
       return rethrowWithCallerStack(error);
     } finally {
-      this.pending.end();
+      this.pendingWork.end();
     }
   }
 
-  async ask<Kind extends RequestKind>(
+  async send<Kind extends RequestKind>(
     action: string,
     request: RequestFields<Kind>,
     options: CallOptions,
-    overrides?: Omit<CallOverrides<Kind>, 'retry'>,
+    overrides?: Omit<CallOverrides<Kind>, 'retryRule'>,
   ): Promise<ReplyTo<Kind>> {
-    const reply = await this.send(request, this.call(action, request, options, overrides));
+    const reply = await this.runCall(request, this.createCall(action, request, options, overrides));
     const { at, revision } = reply as { readonly at?: Revision; readonly revision?: Revision };
-    this.see(at ?? revision ?? 0);
+    this.recordRevision(at ?? revision ?? 0);
     return reply;
   }
 
@@ -101,25 +112,27 @@ export class Requests {
     action: string,
     request: RequestFields<Kind>,
     options: ReadOptions,
-    freshness = this.#freshness(options),
+    freshness = this.#toFreshness(options),
   ): Promise<ReplyTo<Kind>> {
-    const isPatient = (options.revision ?? 0) > this.#floor;
-    return this.ask(action, request, options, { freshness, isPatient });
+    const isPatient = (options.revision ?? 0) > this.#highestSeenRevision;
+    return this.send(action, request, options, { freshness, isPatient });
   }
 
   /** Implements `Namespace.revision`. */
   async revision(options: CallOptions): Promise<number> {
     const request = { kind: 'rev' } as const;
-    return this.see((await this.ask('Cannot get the revision', request, options)).revision);
+    return this.recordRevision(
+      (await this.send('Cannot get the revision', request, options)).revision,
+    );
   }
 
   /** The first page fixes the revision of all later pages, whichever node serves them. */
-  listing<T>(
+  createListing<T>(
     options: ListOptions,
     keyOf: (item: T) => string,
     fetch: (part: PagePosition, of: () => Freshness) => Promise<Page<T>>,
   ): Listing<T> {
-    const first = this.#freshness(options);
+    const first = this.#toFreshness(options);
     const { after = null, limit = null } = options;
     if (limit !== null && limit !== Number.POSITIVE_INFINITY && checkInteger(limit, 'limit') < 1)
       throw new RangeError(`The limit must be at least 1, not ${limit}`);
@@ -130,7 +143,7 @@ export class Requests {
   }
 
   /** Converts the read options to the request fields that select a state. */
-  #freshness({ atLeast, local = false, revision }: ReadOptions): () => Freshness {
+  #toFreshness({ atLeast, local = false, revision }: ReadOptions): () => Freshness {
     const given = [atLeast !== undefined, local, revision !== undefined].filter(Boolean).length;
     if (given > 1) throw new TypeError('Pass at most one of "revision", "local" and "atLeast"');
     if (revision !== undefined) {
@@ -139,6 +152,6 @@ export class Requests {
     }
     if (!local && atLeast === undefined) return () => ({ rev: null, least: null });
     const least = checkInteger(atLeast ?? 0, 'atLeast');
-    return () => ({ rev: null, least: Math.max(least, this.#floor) });
+    return () => ({ rev: null, least: Math.max(least, this.#highestSeenRevision) });
   }
 }

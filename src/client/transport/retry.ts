@@ -15,52 +15,52 @@ import type { InSession, NativeReply, NativeRequest } from '../../protocol/nativ
 export type RetryRule = 'read' | 'repeat' | 'once' | 'session';
 
 type RequestRule = {
-  readonly retry: RetryRule;
-  readonly reply: NativeReply['kind'];
+  readonly retryRule: RetryRule;
+  readonly replyKind: NativeReply['kind'];
   /** The request contains structures built by the caller, so it is validated before it is sent. */
-  readonly isChecked?: true;
+  readonly needsValidation?: true;
   /** The response may take a long time, so silence does not suggest a dead connection. */
   readonly isPatient?: true;
 };
 
 /** The retry rule and expected reply for each kind of request. Watches have their own rules. */
 const requests = {
-  ping: { retry: 'read', reply: 'pong' },
-  get: { retry: 'read', reply: 'value' },
-  stat: { retry: 'read', reply: 'stat' },
-  list: { retry: 'read', reply: 'names' },
-  walk: { retry: 'read', reply: 'files' },
-  rev: { retry: 'read', reply: 'revision' },
-  lease: { retry: 'read', reply: 'leaseFiles' },
-  leaseList: { retry: 'read', reply: 'leaseList' },
-  usage: { retry: 'read', reply: 'usage', isChecked: true },
-  self: { retry: 'read', reply: 'self' },
-  status: { retry: 'read', reply: 'status' },
-  health: { retry: 'read', reply: 'health' },
-  home: { retry: 'read', reply: 'home' },
-  members: { retry: 'read', reply: 'members' },
-  connections: { retry: 'read', reply: 'connections' },
-  disconnect: { retry: 'repeat', reply: 'connections', isChecked: true },
-  entries: { retry: 'read', reply: 'entries', isChecked: true, isPatient: true },
-  keepAlive: { retry: 'repeat', reply: 'leases', isChecked: true },
-  relay: { retry: 'once', reply: 'relayed' },
-  barrier: { retry: 'read', reply: 'index' },
-  logLevel: { retry: 'repeat', reply: 'logLevel', isChecked: true },
-  join: { retry: 'repeat', reply: 'members', isChecked: true },
-  change: { retry: 'once', reply: 'members', isChecked: true },
-  transfer: { retry: 'once', reply: 'members', isChecked: true },
-  finishUpgrade: { retry: 'repeat', reply: 'members' },
-  set: { retry: 'session', reply: 'revision' },
-  delete: { retry: 'session', reply: 'revision' },
-  deleteTree: { retry: 'session', reply: 'deleted' },
-  nop: { retry: 'session', reply: 'revision' },
-  create: { retry: 'session', reply: 'created' },
-  count: { retry: 'session', reply: 'counted' },
-  transact: { retry: 'session', reply: 'decided', isChecked: true },
-  grant: { retry: 'session', reply: 'lease' },
-  enqueue: { retry: 'session', reply: 'enqueued' },
-  revoke: { retry: 'session', reply: 'revision' },
-  keys: { retry: 'session', reply: 'keys', isChecked: true },
+  ping: { retryRule: 'read', replyKind: 'pong' },
+  get: { retryRule: 'read', replyKind: 'value' },
+  stat: { retryRule: 'read', replyKind: 'stat' },
+  list: { retryRule: 'read', replyKind: 'names' },
+  walk: { retryRule: 'read', replyKind: 'files' },
+  rev: { retryRule: 'read', replyKind: 'revision' },
+  lease: { retryRule: 'read', replyKind: 'leaseFiles' },
+  leaseList: { retryRule: 'read', replyKind: 'leaseList' },
+  usage: { retryRule: 'read', replyKind: 'usage', needsValidation: true },
+  self: { retryRule: 'read', replyKind: 'self' },
+  status: { retryRule: 'read', replyKind: 'status' },
+  health: { retryRule: 'read', replyKind: 'health' },
+  home: { retryRule: 'read', replyKind: 'home' },
+  members: { retryRule: 'read', replyKind: 'members' },
+  connections: { retryRule: 'read', replyKind: 'connections' },
+  disconnect: { retryRule: 'repeat', replyKind: 'connections', needsValidation: true },
+  entries: { retryRule: 'read', replyKind: 'entries', needsValidation: true, isPatient: true },
+  keepAlive: { retryRule: 'repeat', replyKind: 'leases', needsValidation: true },
+  relay: { retryRule: 'once', replyKind: 'relayed' },
+  barrier: { retryRule: 'read', replyKind: 'index' },
+  logLevel: { retryRule: 'repeat', replyKind: 'logLevel', needsValidation: true },
+  join: { retryRule: 'repeat', replyKind: 'members', needsValidation: true },
+  change: { retryRule: 'once', replyKind: 'members', needsValidation: true },
+  transfer: { retryRule: 'once', replyKind: 'members', needsValidation: true },
+  finishUpgrade: { retryRule: 'repeat', replyKind: 'members' },
+  set: { retryRule: 'session', replyKind: 'revision' },
+  delete: { retryRule: 'session', replyKind: 'revision' },
+  deleteTree: { retryRule: 'session', replyKind: 'deleted' },
+  nop: { retryRule: 'session', replyKind: 'revision' },
+  create: { retryRule: 'session', replyKind: 'created' },
+  count: { retryRule: 'session', replyKind: 'counted' },
+  transact: { retryRule: 'session', replyKind: 'decided', needsValidation: true },
+  grant: { retryRule: 'session', replyKind: 'lease' },
+  enqueue: { retryRule: 'session', replyKind: 'enqueued' },
+  revoke: { retryRule: 'session', replyKind: 'revision' },
+  keys: { retryRule: 'session', replyKind: 'keys', needsValidation: true },
 } as const satisfies Partial<Record<NativeRequest['kind'], RequestRule>>;
 
 export type RequestKind = keyof typeof requests;
@@ -78,7 +78,7 @@ export type RequestFields<Kind extends RequestKind> = Omit<
 > & { readonly kind: Kind };
 export type ReplyTo<Kind extends RequestKind> = Extract<
   NativeReply,
-  { readonly kind: (typeof requests)[Kind]['reply'] }
+  { readonly kind: (typeof requests)[Kind]['replyKind'] }
 >;
 
 /**
@@ -92,7 +92,7 @@ export type CallRejection = {
   /**
    * The rejection went through the log, so every attempt with this number gets the same response.
    */
-  readonly decided: boolean;
+  readonly isCommitted: boolean;
   /** An earlier attempt was sent, and its effect is unknown. */
   readonly mayHaveRun: boolean;
 };
@@ -106,7 +106,7 @@ const neverRetriedCodes: ReadonlySet<ErrorCode> = new Set(['ERR_MEMBERSHIP_REFUS
  * Decides how to handle a rejection. `numbered` is true if the request has a number in a session.
  */
 export function decideRetry(
-  { error, decided, mayHaveRun }: CallRejection,
+  { error, isCommitted, mayHaveRun }: CallRejection,
   numbered: boolean,
 ): RetryDecision {
   const { code, effect, retry } = error;
@@ -122,6 +122,6 @@ export function decideRetry(
   if (code === 'ERR_REQUEST_NUMBER') return 'fail';
   if (effect === 'unknown') return 'repeat';
   // One node rejected one attempt, but an earlier attempt may still have been applied.
-  if (!isTemporary) return mayHaveRun && !decided ? 'repeat' : 'fail';
-  return decided ? 'renumber' : 'repeat';
+  if (!isTemporary) return mayHaveRun && !isCommitted ? 'repeat' : 'fail';
+  return isCommitted ? 'renumber' : 'repeat';
 }

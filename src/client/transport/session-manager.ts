@@ -1,6 +1,6 @@
 import { backoffMs, ClusterError, limits } from '../../base/index.ts';
 import type { Timer } from '../../io/interfaces/index.ts';
-import type { KeepAlives } from '../leases/keep-alives.ts';
+import type { ClientKeepAlives } from '../leases/keep-alives.ts';
 import { Call, type CallDeps } from './call.ts';
 import { retryDelayMs } from './retry-delay.ts';
 import {
@@ -12,7 +12,7 @@ import {
 
 type SessionManagerOptions = {
   /** How long a session lasts after its last keep-alive, or `null` to write without sessions. */
-  readonly lengthMs: number | null;
+  readonly sessionLengthMs: number | null;
   /** The default timeout of a write. */
   readonly timeoutMs: number;
 };
@@ -35,52 +35,52 @@ const firstAttemptMs = 1500;
 export class SessionManager implements RequestNumbering {
   readonly #deps: CallDeps;
   readonly #options: SessionManagerOptions;
-  readonly #keepAlives: KeepAlives;
+  readonly #keepAlives: ClientKeepAlives;
   /**
    * The writes waiting for a request number, in arrival order, each mapped to the id of the last
    * `holdLaterWrites` call before it.
    */
-  readonly #waiting = new Map<NumberWaiter, number>();
+  readonly #holdIdByWaiter = new Map<NumberWaiter, number>();
   /** The ids of the `holdLaterWrites` calls that are still in effect, in ascending order. */
-  readonly #holds = new Set<number>();
-  #lastHold = 0;
+  readonly #activeHoldIds = new Set<number>();
+  #lastHoldId = 0;
   #session: Session | null = null;
-  #opening: Call<'grant'> | null = null;
-  #retries = 0;
+  #openSessionCall: Call<'grant'> | null = null;
+  #retryCount = 0;
   #retryTimer: Timer | null = null;
   #lastRefusal: ClusterError | null = null;
-  #closed = false;
+  #isClosed = false;
 
-  constructor(deps: CallDeps, options: SessionManagerOptions, keepAlives: KeepAlives) {
+  constructor(deps: CallDeps, options: SessionManagerOptions, keepAlives: ClientKeepAlives) {
     this.#deps = deps;
     this.#options = options;
     this.#keepAlives = keepAlives;
   }
 
   get lastRefusal(): ClusterError | null {
-    return this.#opening?.lastRefusal ?? this.#lastRefusal;
+    return this.#openSessionCall?.lastRefusal ?? this.#lastRefusal;
   }
 
-  enter(waiter: NumberWaiter): void {
-    if (this.#closed) return waiter.refused(closed());
-    if (this.#waiting.size >= limits.proposalsMax) return waiter.refused(overloaded());
-    this.#waiting.set(waiter, this.#lastHold);
-    this.#admit();
+  requestNumber(waiter: NumberWaiter): void {
+    if (this.#isClosed) return waiter.onRefused(closed());
+    if (this.#holdIdByWaiter.size >= limits.proposalsMax) return waiter.onRefused(overloaded());
+    this.#holdIdByWaiter.set(waiter, this.#lastHoldId);
+    this.#assignNumbers();
   }
 
-  leave(waiter: NumberWaiter, number: RequestNumber | null, isInDoubt = false): void {
-    this.#waiting.delete(waiter);
+  releaseNumber(waiter: NumberWaiter, number: RequestNumber | null, isInDoubt = false): void {
+    this.#holdIdByWaiter.delete(waiter);
     if (number === null) return;
-    number.session.close(number.seq, isInDoubt);
+    number.session.closeNumber(number.seq, isInDoubt);
     // Deferred, because the signal that cancelled this request may also cancel the queued ones.
-    if (this.#waiting.size > 0) this.#deps.clock.soon(() => this.#admit());
+    if (this.#holdIdByWaiter.size > 0) this.#deps.clock.soon(() => this.#assignNumbers());
   }
 
-  lost(session: Session): void {
+  onSessionLost(session: Session): void {
     if (this.#session !== session) return;
-    this.#keepAlives.forget(session.lease);
+    this.#keepAlives.remove(session.lease);
     this.#session = null;
-    this.#admit();
+    this.#assignNumbers();
   }
 
   /**
@@ -88,56 +88,56 @@ export class SessionManager implements RequestNumbering {
    * so overlapping holds cannot starve them.
    */
   holdLaterWrites(): () => void {
-    const id = ++this.#lastHold;
-    this.#holds.add(id);
+    const id = ++this.#lastHoldId;
+    this.#activeHoldIds.add(id);
     return () => {
-      this.#holds.delete(id);
-      this.#admit();
+      this.#activeHoldIds.delete(id);
+      this.#assignNumbers();
     };
   }
 
   /** Rejects all queued and future writes. */
   close(): void {
-    this.#closed = true;
+    this.#isClosed = true;
     this.#retryTimer?.cancel();
     this.#rejectAll(closed());
   }
 
   /** Assigns numbers while the window has capacity. The callbacks may re-enter this method. */
-  #admit(): void {
-    for (const [first, lastHold] of this.#waiting) {
-      const [oldestHold = Number.POSITIVE_INFINITY] = this.#holds;
+  #assignNumbers(): void {
+    for (const [first, lastHold] of this.#holdIdByWaiter) {
+      const [oldestHold = Number.POSITIVE_INFINITY] = this.#activeHoldIds;
       if (oldestHold <= lastHold) return;
       const session = this.#session;
-      if (this.#options.lengthMs === null) {
-        this.#waiting.delete(first);
-        first.admit(null);
+      if (this.#options.sessionLengthMs === null) {
+        this.#holdIdByWaiter.delete(first);
+        first.onNumber(null);
       } else if (session === null) {
-        return this.#open(this.#options.lengthMs);
+        return this.#openSession(this.#options.sessionLengthMs);
       } else if (session.hasCapacity) {
-        this.#waiting.delete(first);
-        first.admit({ session, seq: session.take() });
+        this.#holdIdByWaiter.delete(first);
+        first.onNumber({ session, seq: session.issueNumber() });
       } else return;
     }
   }
 
-  #open(lengthMs: number): void {
-    if (this.#opening !== null || this.#retryTimer !== null || this.#closed) return;
+  #openSession(lengthMs: number): void {
+    if (this.#openSessionCall !== null || this.#retryTimer !== null || this.#isClosed) return;
     const opening = new Call(this.#deps, {
-      action: 'Cannot open a session',
+      errorPrefix: 'Cannot open a session',
       request: { kind: 'grant', lengthMs, window: windowSize },
-      retry: 'repeat',
+      retryRule: 'repeat',
       // If one node does not respond, the queued writes still have time to try another.
-      timeoutMs: backoffMs(this.#retries, firstAttemptMs, this.#options.timeoutMs / 2),
+      timeoutMs: backoffMs(this.#retryCount, firstAttemptMs, this.#options.timeoutMs / 2),
     });
-    this.#opening = opening;
+    this.#openSessionCall = opening;
     opening.start().then(
       ({ lease, leftMs }) => {
-        this.#opening = null;
+        this.#openSessionCall = null;
         this.#onOpened(new Session(lease, windowSize), lengthMs, opening.sentAt.lastMs + leftMs);
       },
       (error: unknown) => {
-        this.#opening = null;
+        this.#openSessionCall = null;
         if (!(error instanceof ClusterError)) throw error;
         this.#onOpenFailed(error);
       },
@@ -145,37 +145,37 @@ export class SessionManager implements RequestNumbering {
   }
 
   #onOpened(session: Session, lengthMs: number, goodUntilMs: number): void {
-    if (this.#closed) return;
-    this.#retries = 0;
+    if (this.#isClosed) return;
+    this.#retryCount = 0;
     this.#lastRefusal = null;
     this.#session = session;
     this.#keepAlives.add({
       id: session.lease,
       lengthMs,
       goodUntilMs,
-      renewed: () => undefined,
+      onRenewed: () => undefined,
       // Open requests complete in the old session or fail with it. New requests use a new session.
-      end: () => this.lost(session),
+      markLost: () => this.onSessionLost(session),
     });
-    this.#admit();
+    this.#assignNumbers();
   }
 
   #onOpenFailed(error: ClusterError): void {
-    if (this.#closed) return;
+    if (this.#isClosed) return;
     if (error.retry === 'never') return this.#rejectAll(error);
     // Only record the error: each queued request fails on its own timeout.
     this.#lastRefusal = error.cause instanceof ClusterError ? error.cause : error;
     const { clock, prng } = this.#deps;
-    this.#retryTimer = clock.after(retryDelayMs(this.#retries++, prng), () => {
+    this.#retryTimer = clock.after(retryDelayMs(this.#retryCount++, prng), () => {
       this.#retryTimer = null;
-      this.#admit();
+      this.#assignNumbers();
     });
   }
 
   #rejectAll(error: ClusterError): void {
-    const waiting = [...this.#waiting.keys()];
-    this.#waiting.clear();
-    for (const waiter of waiting) waiter.refused(error);
+    const waiting = [...this.#holdIdByWaiter.keys()];
+    this.#holdIdByWaiter.clear();
+    for (const waiter of waiting) waiter.onRefused(error);
   }
 }
 

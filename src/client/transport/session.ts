@@ -2,7 +2,7 @@ import { assert, type ClusterError, type LeaseId, noSession, sessionId } from '.
 import type { InSession } from '../../protocol/native/index.ts';
 
 /** The session fields of a request that has no session. */
-export const sessionless: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
+export const noSessionFields: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
 
 /**
  * The request numbers of one session. A number is open from when it is issued until its request
@@ -16,49 +16,49 @@ export const sessionless: InSession = { session: noSession, seq: 0, ackedBelow: 
 export class Session {
   /** The lease that represents the session. */
   readonly lease: LeaseId;
-  readonly #window: number;
+  readonly #windowSize: number;
   /**
    * The numbers of unfinished requests. They are in ascending order, because a set keeps insertion
    * order.
    */
-  readonly #open = new Set<number>();
-  #next = 1;
+  readonly #openNumbers = new Set<number>();
+  #nextNumber = 1;
   /** The highest abandoned number for which an attempt may still be in flight. */
   #highestInDoubt = 0;
 
-  constructor(lease: LeaseId, window: number) {
+  constructor(lease: LeaseId, windowSize: number) {
     this.lease = lease;
-    this.#window = window;
+    this.#windowSize = windowSize;
   }
 
   /** The lowest open number, or the next number if none is open. */
   get ackedBelow(): number {
-    const { value } = this.#open.values().next();
-    return value ?? this.#next;
+    const { value } = this.#openNumbers.values().next();
+    return value ?? this.#nextNumber;
   }
 
   get hasCapacity(): boolean {
     const { ackedBelow } = this;
-    return this.#highestInDoubt < ackedBelow && this.#next < ackedBelow + this.#window;
+    return this.#highestInDoubt < ackedBelow && this.#nextNumber < ackedBelow + this.#windowSize;
   }
 
   /** Issues the next number. */
-  take(): number {
+  issueNumber(): number {
     assert(this.hasCapacity, 'the open requests of a session must fit in its window');
-    const seq = this.#next++;
-    this.#open.add(seq);
+    const seq = this.#nextNumber++;
+    this.#openNumbers.add(seq);
     return seq;
   }
 
   /** Closes a completed or abandoned number. `isInDoubt` means that the request may still run. */
-  close(seq: number, isInDoubt = false): void {
-    this.#open.delete(seq);
+  closeNumber(seq: number, isInDoubt = false): void {
+    this.#openNumbers.delete(seq);
     if (isInDoubt) this.#highestInDoubt = Math.max(this.#highestInDoubt, seq);
   }
 
   /** Returns the current session fields for request `seq`. */
-  inSession(seq: number): InSession {
-    assert(this.#open.has(seq), 'a request must not be sent after its number was closed');
+  toSessionFields(seq: number): InSession {
+    assert(this.#openNumbers.has(seq), 'a request must not be sent after its number was closed');
     return { session: sessionId(this.lease), seq, ackedBelow: this.ackedBelow };
   }
 }
@@ -68,16 +68,20 @@ export type RequestNumber = { readonly session: Session; readonly seq: number };
 /** A request that waits for its number. */
 export type NumberWaiter = {
   /** Receives the number, or `null` if the client does not use sessions. */
-  readonly admit: (number: RequestNumber | null) => void;
+  readonly onNumber: (number: RequestNumber | null) => void;
   /** Called if no number can be assigned. */
-  readonly refused: (error: ClusterError) => void;
+  readonly onRefused: (error: ClusterError) => void;
 };
 
 /** Assigns request numbers to writes. */
 export type RequestNumbering = {
-  readonly enter: (waiter: NumberWaiter) => void;
-  readonly leave: (waiter: NumberWaiter, number: RequestNumber | null, isInDoubt?: boolean) => void;
-  readonly lost: (session: Session) => void;
+  readonly requestNumber: (waiter: NumberWaiter) => void;
+  readonly releaseNumber: (
+    waiter: NumberWaiter,
+    number: RequestNumber | null,
+    isInDoubt?: boolean,
+  ) => void;
+  readonly onSessionLost: (session: Session) => void;
   /** The error from the last attempt to open a session, if it failed. */
   readonly lastRefusal: ClusterError | null;
 };

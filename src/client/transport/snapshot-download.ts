@@ -6,11 +6,11 @@ import type { LogState } from '../types.ts';
 import type { Connection, PendingRequest } from './connection.ts';
 import type { ConnectionManager } from './connection-manager.ts';
 import { toClusterError } from './reply-errors.ts';
-import { deadline } from './with-timeout.ts';
+import { startDeadline } from './with-timeout.ts';
 
 type ChunkReply = Extract<NativeReply, { readonly kind: 'piece' }>;
 
-type StateReaderDeps = {
+type SnapshotDownloadDeps = {
   readonly connections: ConnectionManager;
   readonly clock: Clock;
   /** The timeout of an ordinary request, which is added to each wait. */
@@ -30,55 +30,59 @@ const action = 'Cannot read a snapshot';
  * has a different snapshot.
  */
 export class SnapshotDownload implements PendingRequest {
-  readonly prompt = false;
-  readonly size = 0;
-  readonly #deps: StateReaderDeps;
+  readonly expectsPromptReply = false;
+  readonly sizeBytes = 0;
+  readonly #deps: SnapshotDownloadDeps;
   readonly #chunks: ChunkReply[] = [];
   #inFlight: { readonly connection: Connection; readonly tag: number } | null = null;
-  #received = 0;
+  #receivedBytes = 0;
   #error: ClusterError | null = null;
   /** Wakes the reader when a chunk arrives or the stream ends. */
   #wakeReader: () => void = () => undefined;
 
-  constructor(deps: StateReaderDeps) {
+  constructor(deps: SnapshotDownloadDeps) {
     this.#deps = deps;
   }
 
   /** Resolves when the first chunk has arrived. */
   async open(): Promise<LogState> {
     const { connections, signal } = this.#deps;
-    if (signal?.aborted === true) this.#abort();
+    if (signal?.aborted === true) this.#onAbort();
     else {
-      onAbort(signal, this.#abort);
+      onAbort(signal, this.#onAbort);
       connections.submit(this);
     }
-    const first = await this.#next(limits.feedSnapshotTimeoutMs);
+    const first = await this.#nextChunk(limits.feedSnapshotTimeoutMs);
     const meta = new Uint8Array(first.meta ?? []);
     return { meta, bytes: first.size, pieces: this.#readChunks(first) };
   }
 
   async *#readChunks(first: ChunkReply): AsyncGenerator<Uint8Array, void> {
     try {
-      for (let chunk = first; ; chunk = await this.#next(limits.feedIdleTimeoutMs)) {
+      for (let chunk = first; ; chunk = await this.#nextChunk(limits.feedIdleTimeoutMs)) {
         yield chunk.bytes;
         if (chunk.position + chunk.bytes.length >= chunk.size) return;
-        this.#inFlight?.connection.notify({ kind: 'credit', tag: this.#inFlight.tag, more: 1 });
+        this.#inFlight?.connection.sendWithoutReply({
+          kind: 'credit',
+          tag: this.#inFlight.tag,
+          more: 1,
+        });
       }
     } finally {
       this.#end(new ClusterError('ERR_CANCELLED', `${action}: the caller stopped reading`));
     }
   }
 
-  request(tag: number, connection: Connection): NativeRequest {
+  createRequest(tag: number, connection: Connection): NativeRequest {
     this.#inFlight = { connection, tag };
     return { kind: 'state', tag, credits: bufferedChunksMax };
   }
 
-  reply(reply: NativeReply): 'more' | 'done' {
-    if (reply.kind === 'piece' && reply.position === this.#received) {
-      this.#received += reply.bytes.length;
+  onReply(reply: NativeReply): 'more' | 'done' {
+    if (reply.kind === 'piece' && reply.position === this.#receivedBytes) {
+      this.#receivedBytes += reply.bytes.length;
       this.#chunks.push(reply);
-      const isLast = this.#received >= reply.size;
+      const isLast = this.#receivedBytes >= reply.size;
       if (isLast) this.#inFlight = null;
       this.#wakeReader();
       return isLast ? 'done' : 'more';
@@ -94,19 +98,19 @@ export class SnapshotDownload implements PendingRequest {
     return 'done';
   }
 
-  lost(error: ClusterError): void {
+  onConnectionLost(error: ClusterError): void {
     this.#inFlight = null;
     this.#end(new ClusterError(error.code, `${action}: ${error.message}`, { cause: error }));
   }
 
-  refused(error: ClusterError): void {
-    this.lost(error);
+  onRefused(error: ClusterError): void {
+    this.onConnectionLost(error);
   }
 
-  async #next(withinMs: number): Promise<ChunkReply> {
+  async #nextChunk(withinMs: number): Promise<ChunkReply> {
     const { clock, connections, timeoutMs } = this.#deps;
     const ms = withinMs + timeoutMs;
-    const timer: Timer = deadline(clock, ms, () => {
+    const timer: Timer = startDeadline(clock, ms, () => {
       const message = `${action}: no response within ${ms} ms`;
       this.#end(new ClusterError('ERR_TIMEOUT', message, { cause: connections.lastFailure }));
     });
@@ -124,7 +128,7 @@ export class SnapshotDownload implements PendingRequest {
     }
   }
 
-  readonly #abort = (): void => {
+  readonly #onAbort = (): void => {
     const cause: unknown = this.#deps.signal?.reason;
     this.#chunks.length = 0;
     this.#end(new ClusterError('ERR_CANCELLED', `${action}: cancelled`, { cause, effect: 'none' }));
@@ -134,11 +138,11 @@ export class SnapshotDownload implements PendingRequest {
     if (this.#error !== null) return;
     this.#error = error;
     const { connections, signal } = this.#deps;
-    offAbort(signal, this.#abort);
+    offAbort(signal, this.#onAbort);
     connections.withdraw(this);
     const inFlight = this.#inFlight;
     this.#inFlight = null;
-    inFlight?.connection.forget(inFlight.tag);
+    inFlight?.connection.abandonRequest(inFlight.tag);
     this.#wakeReader();
   }
 }

@@ -31,7 +31,7 @@ export async function withTimeout<T>(
   });
   const abort = (): void => controller.abort(signal?.reason);
   onAbort(signal, abort);
-  let timer = deadline(clock, timeoutMs, () => {
+  let timer = startDeadline(clock, timeoutMs, () => {
     timer = clock.after(cleanupMs, giveUp);
     controller.abort(timeoutError);
   });
@@ -60,7 +60,7 @@ const graceMsMax = 250;
  * already arrived. After a blocked event loop one poll is not always enough: the response may be larger than the
  * socket buffer, or the request may not have been sent yet. Such a deadline is extended once.
  */
-export function deadline(clock: Clock, ms: number, expire: () => void): Timer {
+export function startDeadline(clock: Clock, ms: number, expire: () => void): Timer {
   const dueMs = clock.now() + ms;
   let isCancelled = false;
   const expireAfterPoll = (): void =>

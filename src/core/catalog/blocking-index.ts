@@ -6,7 +6,7 @@ const hashRange = 2 ** 32;
 const counterMax = 2 ** 21 - 1;
 
 /** Returns the index of a result. It equals `previous`, the client's index, if nothing changed. */
-export function toIndex(hash: number, previous: number): number {
+export function toBlockingIndex(hash: number, previous: number): number {
   const counter = Math.floor(previous / hashRange);
   if (counter > 0 && previous % hashRange === hash) return previous;
   return ((counter % counterMax) + 1) * hashRange + hash;

@@ -1,23 +1,23 @@
 // The JSON of Consul's API. Each IP address appears as a node, and each instance has one check.
-import { type Entry, getStatus, isInMaintenance } from './entries.ts';
+import { type CatalogEntry, getStatus, isInMaintenance } from './entries.ts';
 import { datacenter } from './query.ts';
 
 /** The part of `/v1/agent/self` from which clients learn the data centre. */
 export const agent = { Config: { Datacenter: datacenter, NodeName: 'doozer' } };
 
-function splitAddress({ instance: { address } }: Entry): { ip: string; port: number } {
+function splitAddress({ instance: { address } }: CatalogEntry): { ip: string; port: number } {
   const at = address.lastIndexOf(':');
   return { ip: address.slice(0, at).replace(/^\[|\]$/g, ''), port: Number(address.slice(at + 1)) };
 }
 
 /** Consul has no fields for the version and named ports, so they become metadata. */
-const toMeta = ({ instance: { meta, ports, version } }: Entry): Record<string, string> => ({
+const toMeta = ({ instance: { meta, ports, version } }: CatalogEntry): Record<string, string> => ({
   ...(version !== '' && { version }),
   ...Object.fromEntries(Object.entries(ports).map(([name, port]) => [`port_${name}`, `${port}`])),
   ...meta,
 });
 
-const toWeights = ({ weight }: Entry) => ({ Passing: weight, Warning: weight });
+const toWeights = ({ weight }: CatalogEntry) => ({ Passing: weight, Warning: weight });
 
 const toNode = (ip: string) => ({
   ID: '',
@@ -27,13 +27,17 @@ const toNode = (ip: string) => ({
   TaggedAddresses: {},
 });
 
-function describeCheck({ instance: { reason, state }, isUsed, weight }: Entry): string {
+function describeCheck({
+  instance: { reason, state },
+  receivesTraffic,
+  weight,
+}: CatalogEntry): string {
   if (weight === 0) return 'its weight is 0';
   if (state !== 'passing') return reason || state;
-  return isUsed ? '' : 'it does not accept connections';
+  return receivesTraffic ? '' : 'it does not accept connections';
 }
 
-export function toCheck(entry: Entry) {
+export function toCheck(entry: CatalogEntry) {
   const { id, instance, service } = entry;
   return {
     Node: splitAddress(entry).ip,
@@ -50,7 +54,7 @@ export function toCheck(entry: Entry) {
   };
 }
 
-export function toHealthEntry(entry: Entry) {
+export function toHealthEntry(entry: CatalogEntry) {
   const { ip, port } = splitAddress(entry);
   return {
     Node: { ...toNode(ip), Meta: {} },
@@ -67,7 +71,7 @@ export function toHealthEntry(entry: Entry) {
   };
 }
 
-export function toCatalogEntry(entry: Entry) {
+export function toCatalogEntry(entry: CatalogEntry) {
   const { ip, port } = splitAddress(entry);
   return {
     ...toNode(ip),

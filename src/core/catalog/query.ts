@@ -18,11 +18,18 @@ export class CatalogError extends Error {
 }
 
 export type CheckStatus = 'passing' | 'warning' | 'critical';
-type Format = 'agent' | 'datacenters' | 'services' | 'catalog' | 'health' | 'checks' | 'targets';
+type CatalogFormat =
+  | 'agent'
+  | 'datacenters'
+  | 'services'
+  | 'catalog'
+  | 'health'
+  | 'checks'
+  | 'targets';
 
 /** The part of a query that determines its result. */
-export type Selection = {
-  readonly format: Format;
+export type CatalogSelection = {
+  readonly format: CatalogFormat;
   /** `null` selects all services. */
   readonly service: string | null;
   /** In lower case. An instance must have all of them. */
@@ -33,17 +40,17 @@ export type Selection = {
 };
 
 export type CatalogQuery = {
-  readonly selection: Selection;
+  readonly selection: CatalogSelection;
   readonly consistency: 'default' | 'stale' | 'consistent';
   /** The index of the result that the client has, or 0. */
-  readonly index: number;
+  readonly blockingIndex: number;
   readonly waitMs: number;
 };
 
 const common = ['dc', 'index', 'wait', 'stale', 'consistent', 'cached'];
 
 /** Each path with its format and parameters. The last segment may be a placeholder. */
-const routes: ReadonlyMap<string, readonly [Format, readonly string[]]> = new Map([
+const routes: ReadonlyMap<string, readonly [CatalogFormat, readonly string[]]> = new Map([
   ['/v1/agent/self', ['agent', common]],
   ['/v1/catalog/datacenters', ['datacenters', common]],
   ['/v1/catalog/services', ['services', common]],
@@ -82,7 +89,7 @@ export function parseCatalogQuery(method: string, path: string, query: string): 
     throw badRequest('"stale" and "consistent" exclude each other: use one of them');
   }
   const service = prefix === undefined || isState ? get('service') : decode(last);
-  const selection: Selection = {
+  const selection: CatalogSelection = {
     format,
     service: service === null ? null : parseServiceName(service),
     tags: (parameters.get('tag') ?? []).filter(Boolean).map((tag) => tag.toLowerCase()),
@@ -94,7 +101,7 @@ export function parseCatalogQuery(method: string, path: string, query: string): 
   return {
     selection,
     consistency,
-    index: parseIndex(get('index')),
+    blockingIndex: parseIndex(get('index')),
     waitMs: parseWait(get('wait')),
   };
 }

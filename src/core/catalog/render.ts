@@ -1,43 +1,43 @@
 import { limits, utf8 } from '../../base/index.ts';
 import { hashBytes, initialHash } from './blocking-index.ts';
 import { agent, toCatalogEntry, toCheck, toHealthEntry } from './consul.ts';
-import { type Entry, isSelected } from './entries.ts';
-import { CatalogError, datacenter, type Selection } from './query.ts';
+import { type CatalogEntry, isSelected } from './entries.ts';
+import { CatalogError, type CatalogSelection, datacenter } from './query.ts';
 
 const chunkCharacters = 32 * 1024;
 
 /** A JSON response body. */
-export class Body {
+export class JsonBody {
   readonly chunks: Uint8Array[] = [];
-  bytes = 0;
+  byteCount = 0;
   hash = initialHash;
-  #pending = '';
+  #unflushedText = '';
   #separator = '';
 
   constructor(opening: string) {
-    this.#pending = opening;
+    this.#unflushedText = opening;
   }
 
   /** Appends an element of the outermost array or object. */
   add(json: string): void {
-    this.#pending += this.#separator + json;
+    this.#unflushedText += this.#separator + json;
     this.#separator = ',';
-    if (this.#pending.length >= chunkCharacters) this.#flush();
+    if (this.#unflushedText.length >= chunkCharacters) this.#flush();
   }
 
   end(closing: string): this {
-    this.#pending += `${closing}\n`;
+    this.#unflushedText += `${closing}\n`;
     this.#flush();
     return this;
   }
 
   #flush(): void {
-    const chunk = utf8(this.#pending);
-    this.#pending = '';
+    const chunk = utf8(this.#unflushedText);
+    this.#unflushedText = '';
     this.chunks.push(chunk);
-    this.bytes += chunk.length;
+    this.byteCount += chunk.length;
     this.hash = hashBytes(this.hash, chunk);
-    if (this.bytes <= limits.catalogResponseBytesMax) return;
+    if (this.byteCount <= limits.catalogResponseBytesMax) return;
     const message = `The response exceeds ${limits.catalogResponseBytesMax} bytes: select one service or tag`;
     throw new CatalogError(400, 'ERR_TOO_LARGE', message);
   }
@@ -52,14 +52,14 @@ const elements = {
 
 /** Renders the entries of each service, and yields between entries. @throws CatalogError */
 export function* render(
-  selection: Selection,
-  services: readonly (readonly Entry[])[],
-): Generator<void, Body> {
+  selection: CatalogSelection,
+  services: readonly (readonly CatalogEntry[])[],
+): Generator<void, JsonBody> {
   const { format, port } = selection;
-  if (format === 'agent') return new Body(JSON.stringify(agent)).end('');
-  if (format === 'datacenters') return new Body(JSON.stringify([datacenter])).end('');
+  if (format === 'agent') return new JsonBody(JSON.stringify(agent)).end('');
+  if (format === 'datacenters') return new JsonBody(JSON.stringify([datacenter])).end('');
   if (format === 'services') return yield* renderServices(services);
-  const body = new Body('[');
+  const body = new JsonBody('[');
   for (const entries of services) {
     for (const entry of entries) {
       if (isSelected(entry, selection)) body.add(JSON.stringify(elements[format](entry, port)));
@@ -70,8 +70,10 @@ export function* render(
 }
 
 /** Maps each service to the tags of all its instances. */
-function* renderServices(services: readonly (readonly Entry[])[]): Generator<void, Body> {
-  const body = new Body('{');
+function* renderServices(
+  services: readonly (readonly CatalogEntry[])[],
+): Generator<void, JsonBody> {
+  const body = new JsonBody('{');
   for (const entries of services) {
     const tags = new Set<string>();
     for (const { instance } of entries) {
@@ -85,7 +87,7 @@ function* renderServices(services: readonly (readonly Entry[])[]): Generator<voi
 }
 
 /** Returns a target group of Prometheus's HTTP service discovery. `port` is a named port. */
-function toTargetGroup({ id, instance, service, weight }: Entry, port: string | null) {
+function toTargetGroup({ id, instance, service, weight }: CatalogEntry, port: string | null) {
   const { address, meta, ports, state, tags, version } = instance;
   const labels: Record<string, string> = {};
   const add = (name: string, value: string | number): void => {

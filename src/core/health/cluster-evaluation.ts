@@ -1,4 +1,4 @@
-import { limits, lineForShell, majority } from '../../base/index.ts';
+import { formatShellCommand, limits, majority } from '../../base/index.ts';
 import type { Alarm } from './alarms.ts';
 import { findObstacles, firstObstacle } from './node-evaluation.ts';
 
@@ -102,7 +102,7 @@ export function evaluateCluster(view: ClusterView): ClusterEvaluation {
 }
 
 /** Returns the ids of the voters that the alarm `name` reports as unresponsive or lagging. */
-export function votersNamedBy(name: string, { members }: ClusterView): readonly string[] {
+export function listVotersInAlarm(name: string, { members }: ClusterView): readonly string[] {
   const isNamed = (voter: MemberHealth): boolean => {
     if (name === 'voter-silent') return isUnresponsive(voter);
     if (name === 'voter-behind') return isResponsive(voter) && isBehind(voter);
@@ -280,6 +280,13 @@ function formatNewNodeAdvice({ backup, clusterName, leaderAddress }: ClusterView
   const store = backup?.store ? ['--backup', backup.store] : [];
   const key = store.length > 0 && backup?.keyFingerprint ? ['--backup-key', 'FILE'] : [];
   const at = ['--listen', 'HOST:8046', '--join', leaderAddress ?? 'HOST:8046'];
-  const command = lineForShell(['doozerd', '--cluster', clusterName, ...at, ...store, ...key]);
+  const command = formatShellCommand([
+    'doozerd',
+    '--cluster',
+    clusterName,
+    ...at,
+    ...store,
+    ...key,
+  ]);
   return `on a new machine with the same secrets and TLS options: \`${command}\``;
 }

@@ -14,9 +14,9 @@ export {
   clusterAlarmNames,
   evaluateCluster,
   formatRestartAdvice,
-  votersNamedBy,
+  listVotersInAlarm,
 } from './cluster-evaluation.ts';
-export type { Need, Obstacle } from './node-evaluation.ts';
+export type { NodeCapability, Obstacle } from './node-evaluation.ts';
 export {
   evaluateNode,
   findObstacles,

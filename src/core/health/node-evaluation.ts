@@ -10,7 +10,7 @@ export type NodeFacts = {
   /** True while a new or restored cluster has too few voters to accept writes. */
   readonly isAwaitingSeeds: boolean;
   /** How stale the node's state may be, or `null` if the node cannot tell. */
-  readonly ageMs: number | null;
+  readonly stalenessMs: number | null;
   /** How long the current log write has taken, or 0 if there is none. */
   readonly diskWaitMs: number;
   readonly isCertificateExpired: boolean;
@@ -31,78 +31,78 @@ export type NodeFacts = {
  * - `etcd`: every call of the etcd API.
  * - `new-data`: writes that add data. The node stays ready, so that deletes can reach it.
  */
-export type Blocked = 'all' | 'cluster' | 'freshness' | 'new-clients' | 'etcd' | 'new-data';
+export type BlockedScope = 'all' | 'cluster' | 'freshness' | 'new-clients' | 'etcd' | 'new-data';
 
 /** A reason why a node cannot serve. Where an alarm reports the same state, the names are equal. */
-export type Obstacle = Alarm & { readonly blocks: Blocked };
+export type Obstacle = Alarm & { readonly blocks: BlockedScope };
 
-type Condition = Obstacle & { readonly holds: (facts: NodeFacts) => boolean };
+type ObstacleRule = Obstacle & { readonly applies: (facts: NodeFacts) => boolean };
 
 const checkLog = "check the node's log: `journalctl -u doozerd -n 20`";
 const staleSeconds = limits.memberUnresponsiveMs / 1000;
 
 /** Causes come before their symptoms, because probes report only the first condition that holds. */
-const conditions: readonly Condition[] = [
+const conditions: readonly ObstacleRule[] = [
   {
     name: 'stopped',
     blocks: 'all',
-    holds: ({ life }) => life === 'stopped',
+    applies: ({ life }) => life === 'stopped',
     cause: 'this node has stopped',
     next: checkLog,
   },
   {
     name: 'draining',
     blocks: 'new-clients',
-    holds: ({ life }) => life === 'draining',
+    applies: ({ life }) => life === 'draining',
     cause: 'this node is shutting down',
     next: 'use another node',
   },
   {
     name: 'joining',
     blocks: 'cluster',
-    holds: ({ life }) => life === 'joining',
+    applies: ({ life }) => life === 'joining',
     cause: 'this node has not joined the cluster yet, so its data may be stale',
     next: `wait; if this persists, ${checkLog}`,
   },
   {
     name: 'condemned',
     blocks: 'all',
-    holds: ({ isDiverged }) => isDiverged,
+    applies: ({ isDiverged }) => isDiverged,
     cause: "this node's state differs from the majority's, or is an outdated copy",
     next: `wait while the node replaces its state; if this persists, ${checkLog}`,
   },
   {
     name: 'superseded',
     blocks: 'cluster',
-    holds: ({ isSuperseded }) => isSuperseded,
+    applies: ({ isSuperseded }) => isSuperseded,
     cause: 'this cluster accepts no writes: another cluster was restored from its backup',
     next: 'stop these nodes, unless this is the cluster that you want to keep',
   },
   {
     name: 'certificate-expired',
     blocks: 'new-clients',
-    holds: ({ isCertificateExpired }) => isCertificateExpired,
+    applies: ({ isCertificateExpired }) => isCertificateExpired,
     cause: "this node's certificate, or a CA certificate that it depends on, has expired",
     next: "replace the file that the node's log names",
   },
   {
     name: 'disk-stalled',
     blocks: 'cluster',
-    holds: ({ diskWaitMs }) => diskWaitMs >= limits.memberUnresponsiveMs,
+    applies: ({ diskWaitMs }) => diskWaitMs >= limits.memberUnresponsiveMs,
     cause: `a write to this node's log has not completed within ${staleSeconds} s`,
     next: 'check the disk of the data directory: `dmesg | tail`',
   },
   {
     name: 'no-leader',
     blocks: 'cluster',
-    holds: ({ hasLeader }) => !hasLeader,
+    applies: ({ hasLeader }) => !hasLeader,
     cause: 'this node knows no leader',
     next: 'wait for the election; if this persists, check that the node can reach the voters',
   },
   {
     name: 'awaiting-seeds',
     blocks: 'cluster',
-    holds: ({ isAwaitingSeeds }) => isAwaitingSeeds,
+    applies: ({ isAwaitingSeeds }) => isAwaitingSeeds,
     cause:
       'this new or restored cluster accepts no writes until a majority of its seeds are voters',
     next: 'start the other seeds; if they are gone for good, restart this node without --seed',
@@ -110,42 +110,44 @@ const conditions: readonly Condition[] = [
   {
     name: 'catching-up',
     blocks: 'freshness',
-    holds: ({ ageMs, hasLeader, isSuperseded }) => ageMs === null && hasLeader && !isSuperseded,
+    applies: ({ stalenessMs, hasLeader, isSuperseded }) =>
+      stalenessMs === null && hasLeader && !isSuperseded,
     cause: 'this node has not caught up with the leader',
     next: `wait; if this persists, ${checkLog}`,
   },
   {
     name: 'behind',
     blocks: 'cluster',
-    holds: ({ ageMs }) => ageMs !== null && ageMs >= limits.memberUnresponsiveMs,
+    applies: ({ stalenessMs }) =>
+      stalenessMs !== null && stalenessMs >= limits.memberUnresponsiveMs,
     cause: `the cluster has not confirmed this node's state as current for ${staleSeconds} s`,
     next: "check the node's disk and network; for a replica, also check its source",
   },
   {
     name: 'etcd-importing',
     blocks: 'etcd',
-    holds: ({ isImporting }) => isImporting,
+    applies: ({ isImporting }) => isImporting,
     cause: 'the etcd API rejects all calls while an import is in progress',
     next: 'wait; if the import was interrupted, repeat it: `doozer etcd import FILE`',
   },
   {
     name: 'etcd-starting',
     blocks: 'etcd',
-    holds: ({ isEtcdStarting }) => isEtcdStarting,
+    applies: ({ isEtcdStarting }) => isEtcdStarting,
     cause: 'this node is still catching up, or the etcd API is not enabled yet',
     next: `wait; if this persists, ${checkLog}`,
   },
   {
     name: 'disk-full',
     blocks: 'new-data',
-    holds: ({ isDiskFull }) => isDiskFull,
+    applies: ({ isDiskFull }) => isDiskFull,
     cause: "this node's disk is full",
     next: 'free up space on the disk of the data directory',
   },
   {
     name: 'memory-full',
     blocks: 'new-data',
-    holds: ({ isQuotaFull }) => isQuotaFull,
+    applies: ({ isQuotaFull }) => isQuotaFull,
     cause: 'the data has reached the memory quota: writes that add data are rejected',
     next: 'delete files, or raise the quota (docs/operations/memory.md)',
   },
@@ -156,7 +158,7 @@ const conditions: readonly Condition[] = [
  * `doozer status`, the web view and the streams that require a leader all use this result.
  */
 export const evaluateNode = (facts: NodeFacts): readonly Obstacle[] =>
-  conditions.filter(({ holds }) => holds(facts)).map(({ holds: _, ...obstacle }) => obstacle);
+  conditions.filter(({ applies }) => applies(facts)).map(({ applies: _, ...obstacle }) => obstacle);
 
 /** Recovers the result of `evaluateNode` from the alarms in a node's health report. */
 export const findObstacles = (alarms: readonly Alarm[]): readonly Obstacle[] =>
@@ -181,13 +183,16 @@ const needs = {
   changes: ['all', 'cluster', 'freshness'],
   /** Is there space for new data? */
   space: ['new-data'],
-} as const satisfies Record<string, readonly Blocked[]>;
+} as const satisfies Record<string, readonly BlockedScope[]>;
 
-export type Need = keyof typeof needs;
+export type NodeCapability = keyof typeof needs;
 
 /** Returns the first obstacle that stands in the way of `need`, or `null`. */
-export function firstObstacle(obstacles: readonly Obstacle[], need: Need): Obstacle | null {
-  const blocking: readonly Blocked[] = needs[need];
+export function firstObstacle(
+  obstacles: readonly Obstacle[],
+  need: NodeCapability,
+): Obstacle | null {
+  const blocking: readonly BlockedScope[] = needs[need];
   return obstacles.find(({ blocks }) => blocking.includes(blocks)) ?? null;
 }
 

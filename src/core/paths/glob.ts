@@ -1,5 +1,5 @@
 import { isGlobText, type Path, parsePath, rootPath } from './path.ts';
-import { Wildcards } from './wildcards.ts';
+import { WildcardPattern } from './wildcards.ts';
 
 /**
  * A pattern that matches whole paths. `?` matches one character other than `/`, `*` matches any
@@ -9,54 +9,59 @@ import { Wildcards } from './wildcards.ts';
 export class Glob {
   readonly text: string;
   /** The only matching path, if the pattern has no wildcard. */
-  readonly exact: Path | null;
+  readonly exactPath: Path | null;
   /** The literal text before the first wildcard. */
-  readonly head: string;
+  readonly literalPrefix: string;
   /** The deepest directory that contains every match. The root counts as containing itself. */
-  readonly prefix: Path;
+  readonly baseDirectory: Path;
   /** The literal text after the last wildcard. */
-  readonly #tail: string;
-  /** The part between `head` and `#tail`, which starts and ends with a wildcard. */
-  readonly #middle: Wildcards;
+  readonly #literalSuffix: string;
+  /** The part between `head` and `#literalSuffix`, which starts and ends with a wildcard. */
+  readonly #middlePattern: WildcardPattern;
   /** The part after `head`, compiled on first use. */
-  #rest: Wildcards | null = null;
+  #patternAfterPrefix: WildcardPattern | null = null;
 
   constructor(text: string) {
     this.text = text;
     const first = text.search(/[*?]/);
-    this.exact = first === -1 ? parsePath(text) : null;
-    this.head = first === -1 ? text : text.slice(0, first);
+    this.exactPath = first === -1 ? parsePath(text) : null;
+    this.literalPrefix = first === -1 ? text : text.slice(0, first);
     const last = Math.max(text.lastIndexOf('*'), text.lastIndexOf('?'));
-    this.#tail = first === -1 ? '' : text.slice(last + 1);
-    this.#middle = new Wildcards(first === -1 ? '' : text.slice(first, last + 1));
-    this.prefix = getLiteralDirectory(this.head);
+    this.#literalSuffix = first === -1 ? '' : text.slice(last + 1);
+    this.#middlePattern = new WildcardPattern(first === -1 ? '' : text.slice(first, last + 1));
+    this.baseDirectory = getLiteralDirectory(this.literalPrefix);
   }
 
   matches(path: Path): boolean {
-    if (this.exact !== null) return path === this.exact;
-    const from = this.head.length;
-    const upto = path.length - this.#tail.length;
-    if (upto < from || !path.startsWith(this.head) || !path.endsWith(this.#tail)) return false;
-    return this.#middle.matches(path, from, upto);
+    if (this.exactPath !== null) return path === this.exactPath;
+    const from = this.literalPrefix.length;
+    const upto = path.length - this.#literalSuffix.length;
+    if (upto < from || !path.startsWith(this.literalPrefix) || !path.endsWith(this.#literalSuffix))
+      return false;
+    return this.#middlePattern.matches(path, from, upto);
   }
 
   /** Returns true if a matching path could start with `text`. */
   mayStartWith(text: string): boolean {
-    const { head } = this;
-    if (text.length <= head.length) return head.startsWith(text);
-    if (this.exact !== null || !text.startsWith(head)) return false;
-    this.#rest ??= new Wildcards(this.text.slice(head.length));
-    return this.#rest.mayStartWith(text, head.length);
+    const { literalPrefix } = this;
+    if (text.length <= literalPrefix.length) return literalPrefix.startsWith(text);
+    if (this.exactPath !== null || !text.startsWith(literalPrefix)) return false;
+    this.#patternAfterPrefix ??= new WildcardPattern(this.text.slice(literalPrefix.length));
+    return this.#patternAfterPrefix.mayStartWith(text, literalPrefix.length);
   }
 
   /**
    * Returns an upper bound on the cost of `matches(path)`, so that callers can limit their work per
    * event loop iteration. One unit is a few nanoseconds.
    */
-  cost(path: Path): number {
-    if (this.exact !== null) return callCost;
-    const length = path.length - this.head.length - this.#tail.length;
-    return callCost + (Math.min(path.length, this.text.length) >>> 2) + this.#middle.cost(length);
+  matchCost(path: Path): number {
+    if (this.exactPath !== null) return callCost;
+    const length = path.length - this.literalPrefix.length - this.#literalSuffix.length;
+    return (
+      callCost +
+      (Math.min(path.length, this.text.length) >>> 2) +
+      this.#middlePattern.matchCost(length)
+    );
   }
 }
 

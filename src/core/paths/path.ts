@@ -135,13 +135,13 @@ export function comparePathBytes(bytes: Uint8Array, at: number, length: number, 
 /** A path stored as a range of bytes. */
 export type PathBytes = {
   readonly bytes: Uint8Array;
-  readonly at: number;
+  readonly offset: number;
   readonly length: number;
 };
 
 /** Decodes a byte range that is known to contain a valid path. */
-export const decodePathBytes = ({ bytes, at, length }: PathBytes): Path =>
-  decodeAsciiRange(bytes, at, length) as Path;
+export const decodePathBytes = ({ bytes, offset, length }: PathBytes): Path =>
+  decodeAsciiRange(bytes, offset, length) as Path;
 
 /**
  * Returns true if `next` is a valid path in the same directory as `last` and sorts after it.
@@ -151,11 +151,11 @@ export const decodePathBytes = ({ bytes, at, length }: PathBytes): Path =>
 export function isLaterSibling(last: PathBytes, nameAt: number, next: PathBytes): boolean {
   const both = Math.min(last.length, next.length);
   let i = 0;
-  while (i < both && last.bytes[last.at + i] === next.bytes[next.at + i]) i++;
+  while (i < both && last.bytes[last.offset + i] === next.bytes[next.offset + i]) i++;
   if (i < nameAt || i === next.length) return false;
-  if (i < last.length && (next.bytes[next.at + i] ?? 0) < (last.bytes[last.at + i] ?? 0))
+  if (i < last.length && (next.bytes[next.offset + i] ?? 0) < (last.bytes[last.offset + i] ?? 0))
     return false;
-  for (; i < next.length; i++) if (nameTable[next.bytes[next.at + i] ?? 0] !== 1) return false;
+  for (; i < next.length; i++) if (nameTable[next.bytes[next.offset + i] ?? 0] !== 1) return false;
   return true;
 }
 

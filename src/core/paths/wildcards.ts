@@ -10,50 +10,50 @@ const questionMark = 0x3f;
  * Bit sets over the positions of one text, 32 per word. All patterns share one instance, so a glob
  * needs no tables of its own and a path is indexed once however many globs test it.
  */
-class Positions {
+class MatchPositions {
   #text = '';
-  #words = 0;
+  #wordCount = 0;
   /**
    * One row per ASCII code, with the positions of that character. The row for `?` has every
    * position except slashes.
    */
-  #rows = new Int32Array(0);
-  /** The reachable positions. Only the words from `#low` to `#high` count. */
-  #reached = new Int32Array(0);
-  #low = 0;
-  #high = 0;
+  #positionsByCharacter = new Int32Array(0);
+  /** The reachable positions. Only the words from `#lowWordIndex` to `#highWordIndex` count. */
+  #reachableBits = new Int32Array(0);
+  #lowWordIndex = 0;
+  #highWordIndex = 0;
 
   /** Makes `from` the only reachable position in `text`. */
   start(text: string, from: number): void {
-    if (text !== this.#text) this.#index(text);
-    this.#low = from >>> 5;
-    this.#high = this.#low;
-    this.#reached[this.#low] = 1 << (from & 31);
+    if (text !== this.#text) this.#indexCharacters(text);
+    this.#lowWordIndex = from >>> 5;
+    this.#highWordIndex = this.#lowWordIndex;
+    this.#reachableBits[this.#lowWordIndex] = 1 << (from & 31);
   }
 
   has(position: number): boolean {
     const word = position >>> 5;
-    if (word < this.#low || word > this.#high) return false;
-    return ((this.#reached[word] as number) & (1 << (position & 31))) !== 0;
+    if (word < this.#lowWordIndex || word > this.#highWordIndex) return false;
+    return ((this.#reachableBits[word] as number) & (1 << (position & 31))) !== 0;
   }
 
   /** The lowest reachable position. */
-  get first(): number {
-    const bits = this.#reached[this.#low] as number;
-    return 32 * this.#low + 31 - Math.clz32(bits & -bits);
+  get firstReachable(): number {
+    const bits = this.#reachableBits[this.#lowWordIndex] as number;
+    return 32 * this.#lowWordIndex + 31 - Math.clz32(bits & -bits);
   }
 
   /**
    * Consumes a literal character or `?`, and may drop positions after `last`. Returns false if no
    * position remains.
    */
-  takeCharacter(code: number, last: number): boolean {
-    const rows = this.#rows;
-    const reached = this.#reached;
-    const row = code * this.#words;
+  consumeCharacter(code: number, last: number): boolean {
+    const rows = this.#positionsByCharacter;
+    const reached = this.#reachableBits;
+    const row = code * this.#wordCount;
     const lastWord = last >>> 5;
-    let low = this.#low;
-    let high = Math.min(this.#high, lastWord);
+    let low = this.#lowWordIndex;
+    let high = Math.min(this.#highWordIndex, lastWord);
     let carry = 0;
     for (let word = low; word <= high; word++) {
       const taken = (reached[word] as number) & (rows[row + word] as number);
@@ -63,8 +63,8 @@ class Positions {
     if (carry !== 0 && high < lastWord) reached[++high] = carry;
     while (low <= high && reached[low] === 0) low++;
     while (low < high && reached[high] === 0) high--;
-    this.#low = low;
-    this.#high = high;
+    this.#lowWordIndex = low;
+    this.#highWordIndex = high;
     return low <= high;
   }
 
@@ -72,14 +72,14 @@ class Positions {
    * Consumes `*`. The carry of a binary addition extends each reachable position to the end of its
    * path segment.
    */
-  takeStar(last: number): void {
-    const rows = this.#rows;
-    const reached = this.#reached;
-    const row = questionMark * this.#words;
+  consumeStar(last: number): void {
+    const rows = this.#positionsByCharacter;
+    const reached = this.#reachableBits;
+    const row = questionMark * this.#wordCount;
     const lastWord = last >>> 5;
-    const high = this.#high;
+    const high = this.#highWordIndex;
     let carry = 0;
-    let word = this.#low;
+    let word = this.#lowWordIndex;
     for (; word <= lastWord && (word <= high || carry !== 0); word++) {
       const before = word <= high ? (reached[word] as number) : 0;
       const inName = rows[row + word] as number;
@@ -88,25 +88,25 @@ class Positions {
       reached[word] = (sum ^ inName) | before;
       carry = (starts | (inName & ~sum)) >>> 31;
     }
-    this.#high = word - 1;
+    this.#highWordIndex = word - 1;
   }
 
   /** Consumes `**`, which makes every position from the first onwards reachable. */
-  takeDoubleStar(last: number): void {
-    const reached = this.#reached;
+  consumeDoubleStar(last: number): void {
+    const reached = this.#reachableBits;
     const high = last >>> 5;
-    reached[this.#low] = -1 << (this.first & 31);
-    for (let word = this.#low + 1; word <= high; word++) reached[word] = -1;
-    this.#high = high;
+    reached[this.#lowWordIndex] = -1 << (this.firstReachable & 31);
+    for (let word = this.#lowWordIndex + 1; word <= high; word++) reached[word] = -1;
+    this.#highWordIndex = high;
   }
 
-  #index(text: string): void {
+  #indexCharacters(text: string): void {
     const words = (text.length >>> 5) + 1;
-    if (words > this.#reached.length) {
-      this.#rows = new Int32Array(128 * words);
-      this.#reached = new Int32Array(words);
-    } else this.#rows.fill(0, 0, 128 * words);
-    const rows = this.#rows;
+    if (words > this.#reachableBits.length) {
+      this.#positionsByCharacter = new Int32Array(128 * words);
+      this.#reachableBits = new Int32Array(words);
+    } else this.#positionsByCharacter.fill(0, 0, 128 * words);
+    const rows = this.#positionsByCharacter;
     for (let i = 0; i < text.length; i++) {
       const at = (text.charCodeAt(i) & 127) * words + (i >>> 5);
       rows[at] = (rows[at] as number) | (1 << (i & 31));
@@ -116,24 +116,24 @@ class Positions {
       rows[questionMark * words + word] = inText & ~(rows[slash * words + word] as number);
     }
     this.#text = text;
-    this.#words = words;
+    this.#wordCount = words;
   }
 }
 
-const positions = new Positions();
+const positions = new MatchPositions();
 
 /** A pattern of ASCII characters, `?`, `*` and `**`, to be matched against ASCII text. */
-export class Wildcards {
+export class WildcardPattern {
   readonly #pattern: string;
   /** The length of the shortest match. */
-  readonly #lengthMin: number;
+  readonly #matchLengthMin: number;
 
   constructor(pattern: string) {
     // Longer runs of stars mean the same as two.
     this.#pattern = pattern.includes('***') ? pattern.replace(/\*{3,}/g, '**') : pattern;
     let length = 0;
     for (let i = 0; i < pattern.length; i++) if (pattern.charCodeAt(i) !== star) length++;
-    this.#lengthMin = length;
+    this.#matchLengthMin = length;
   }
 
   /** Returns true if the pattern matches exactly `text[from, upto)`. */
@@ -145,17 +145,17 @@ export class Wildcards {
       return at === -1 || at >= upto;
     }
     // A later position would leave too few characters for the rest of the pattern.
-    let last = upto - this.#lengthMin;
+    let last = upto - this.#matchLengthMin;
     if (last < from) return false;
     positions.start(text, from);
     for (let i = 0; i < pattern.length; i++) {
       const code = pattern.charCodeAt(i);
       if (code !== star) {
-        if (!positions.takeCharacter(code, ++last)) return false;
+        if (!positions.consumeCharacter(code, ++last)) return false;
       } else if (pattern.startsWith('*', i + 1)) {
-        positions.takeDoubleStar(last);
+        positions.consumeDoubleStar(last);
         i++;
-      } else positions.takeStar(last);
+      } else positions.consumeStar(last);
     }
     return positions.has(upto);
   }
@@ -169,16 +169,16 @@ export class Wildcards {
     for (let i = 0; i < pattern.length && !positions.has(end); i++) {
       const code = pattern.charCodeAt(i);
       if (code !== star) {
-        if (!positions.takeCharacter(code, end)) return false;
+        if (!positions.consumeCharacter(code, end)) return false;
       } else if (pattern.startsWith('*', i + 1)) return true;
-      else positions.takeStar(end);
+      else positions.consumeStar(end);
     }
     return positions.has(end);
   }
 
   /** An upper bound on the steps of `matches` for a text of this length. */
-  cost(length: number): number {
-    const slack = length - this.#lengthMin;
+  matchCost(length: number): number {
+    const slack = length - this.#matchLengthMin;
     if (slack < 0 || this.#pattern === '**') return 0;
     return length + this.#pattern.length * ((slack >>> 5) + 4);
   }

@@ -3,7 +3,7 @@ import type { Membership, NodeId } from '../../base/index.ts';
 import { decodeUtf8 } from '../../base/index.ts';
 import type { RaftState } from './state.ts';
 import { effectiveMembership, getLeader } from './state.ts';
-import type { Entry, Message, Position, Progress, VoteAnswer } from './types.ts';
+import type { Entry, FollowerProgress, Message, Position, VoteAnswer } from './types.ts';
 
 export const describePosition = ({ index, term }: Position): string => `${index}@${term}`;
 
@@ -89,28 +89,28 @@ export function describeState(raft: RaftState): string {
   ];
   if (raft.suspect !== null) parts.push(`suspect=${describePosition(raft.suspect)}`);
   if (raft.transfer !== null) parts.push(`transferring to=${raft.transfer.to}`);
-  if (raft.hint !== null) parts.push(`hinted tries=${raft.hint.triesLeft}`);
+  if (raft.earlyCampaign !== null) parts.push(`hinted tries=${raft.earlyCampaign.triesLeft}`);
   const lines = [parts.join(' ')];
   if (raft.role.kind === 'leader') {
-    for (const [id, progress] of raft.role.progress) lines.push(describeProgress(id, progress));
+    for (const [id, progress] of raft.role.progressById) lines.push(describeProgress(id, progress));
   }
   return lines.join('\n');
 }
 
-function describeProgress(id: NodeId, p: Progress): string {
+function describeProgress(id: NodeId, p: FollowerProgress): string {
   const parts = [`  ${id} ${p.flow.mode} matched=${p.matched} next=${p.next}`];
   switch (p.flow.mode) {
     case 'probe':
-      if (p.flow.paused) parts.push('paused');
+      if (p.flow.isPaused) parts.push('paused');
       break;
     case 'replicate':
       if (p.flow.inFlight.length > 0) parts.push(`inFlight=${p.flow.inFlight.length}`);
       break;
     case 'snapshot':
-      parts.push(`pending=${p.flow.pending}`);
+      parts.push(`pending=${p.flow.snapshotIndex}`);
       break;
   }
-  if (!p.active) parts.push('unheard');
-  if (p.leaving !== null) parts.push('leaving');
+  if (!p.hasReplied) parts.push('unheard');
+  if (p.pendingRemoval !== null) parts.push('leaving');
   return parts.join(' ');
 }

@@ -43,10 +43,11 @@ const linkHintRetriesMax = 3;
 
 /** Advances the election timers of a non-leader by one tick. */
 export function tickElection(raft: RaftState): void {
-  raft.ticksQuiet++;
+  raft.electionElapsedTicks++;
   tickHint(raft);
-  if (raft.role.kind === 'leader' || raft.ticksQuiet < raft.electionTimeout) return;
-  raft.ticksQuiet = 0;
+  if (raft.role.kind === 'leader' || raft.electionElapsedTicks < raft.randomElectionTimeoutTicks)
+    return;
+  raft.electionElapsedTicks = 0;
   drawElectionTimeout(raft);
   if (mayCampaign(raft)) {
     skipTerms(raft);
@@ -86,9 +87,9 @@ export function onCampaign(raft: RaftState): void {
  */
 function reportIfSoleSuspectVoter(raft: RaftState): void {
   const { suspect } = raft;
-  if (suspect === null || raft.hasReportedAlone || !isSoleSuspectVoter(raft)) return;
-  raft.hasReportedAlone = true;
-  raft.outbox.notices.push({ kind: 'aloneInDoubt', suspect });
+  if (suspect === null || raft.hasReportedSoleSuspect || !isSoleSuspectVoter(raft)) return;
+  raft.hasReportedSoleSuspect = true;
+  raft.outbox.notices.push({ kind: 'soleVoterSuspect', suspect });
 }
 
 /**
@@ -96,24 +97,24 @@ function reportIfSoleSuspectVoter(raft: RaftState): void {
  * the leader; the other followers are unaffected.
  */
 export function onLinkClosed(raft: RaftState, peer: NodeId): void {
-  if (raft.role.kind !== 'follower' || raft.role.leader !== peer || !raft.isSticky) return;
-  raft.isSticky = false;
-  raft.hint = { ticksLeft: drawHintJitter(raft), triesLeft: 1 + linkHintRetriesMax };
+  if (raft.role.kind !== 'follower' || raft.role.leader !== peer || !raft.isLeaderSticky) return;
+  raft.isLeaderSticky = false;
+  raft.earlyCampaign = { ticksLeft: drawHintJitter(raft), triesLeft: 1 + linkHintRetriesMax };
 }
 
 function tickHint(raft: RaftState): void {
-  const { hint } = raft;
-  if (hint === null) return;
-  hint.ticksLeft--;
-  if (hint.ticksLeft > 0) return;
-  if (hint.triesLeft === 0 || !mayCampaign(raft)) {
-    raft.hint = null;
+  const { earlyCampaign } = raft;
+  if (earlyCampaign === null) return;
+  earlyCampaign.ticksLeft--;
+  if (earlyCampaign.ticksLeft > 0) return;
+  if (earlyCampaign.triesLeft === 0 || !mayCampaign(raft)) {
+    raft.earlyCampaign = null;
     return;
   }
-  hint.triesLeft--;
+  earlyCampaign.triesLeft--;
   // Retry at most once per heartbeat interval, with new jitter so that two nodes do not keep
   // colliding.
-  hint.ticksLeft = raft.options.heartbeatTicks + drawHintJitter(raft);
+  earlyCampaign.ticksLeft = raft.options.heartbeatTicks + drawHintJitter(raft);
   if (!isElectionPending(raft)) requestPreVotes(raft);
 }
 
@@ -122,7 +123,7 @@ function tickHint(raft: RaftState): void {
  * wait.
  */
 function isElectionPending({ role }: RaftState): boolean {
-  return role.kind === 'candidate' && [...role.answers.values()].every(({ granted }) => granted);
+  return role.kind === 'candidate' && [...role.votesById.values()].every(({ granted }) => granted);
 }
 
 function drawHintJitter({ options }: RaftState): number {
@@ -189,9 +190,9 @@ export function onPreVoteReply(raft: RaftState, from: NodeId, m: MessageOf<'preV
 
 function recordPreVote(raft: RaftState, from: NodeId, answer: VoteAnswer): void {
   if (raft.role.kind !== 'preCandidate') return;
-  const { answers } = raft.role;
-  recordBestAnswer(answers, from, answer);
-  switch (tallyVotes(raft, answers)) {
+  const { votesById } = raft.role;
+  recordBestAnswer(votesById, from, answer);
+  switch (tallyVotes(raft, votesById)) {
     case 'won':
     case 'wonByAll':
       requestVotes(raft, false);
@@ -204,7 +205,7 @@ function recordPreVote(raft: RaftState, from: NodeId, answer: VoteAnswer): void 
   }
 }
 
-type VoteAnswers = Extract<RaftState['role'], { kind: 'candidate' }>['answers'];
+type VoteAnswers = Extract<RaftState['role'], { kind: 'candidate' }>['votesById'];
 
 /**
  * Tallies the votes. Votes with a doubt (from voters that may have lost entries) normally suffice
@@ -275,12 +276,12 @@ export function onVoteRequest(raft: RaftState, from: NodeId, m: MessageOf<'voteR
     raft.votedFor = from;
     raft.outbox.hardStateChanged = true;
   }
-  raft.ticksQuiet = 0;
-  const { hint } = raft;
-  if (hint !== null) {
+  raft.electionElapsedTicks = 0;
+  const { earlyCampaign } = raft;
+  if (earlyCampaign !== null) {
     // Give the candidate time to win before this node campaigns.
     const soonest = raft.options.heartbeatTicks + drawHintJitter(raft);
-    if (hint.ticksLeft < soonest) hint.ticksLeft = soonest;
+    if (earlyCampaign.ticksLeft < soonest) earlyCampaign.ticksLeft = soonest;
   }
   queueAfterPersist(raft, from, { kind: 'voteReply', term, ...answer });
 }
@@ -297,15 +298,15 @@ export function onVotePersisted(raft: RaftState): void {
 
 function recordVote(raft: RaftState, from: NodeId, answer: VoteAnswer): void {
   if (raft.role.kind !== 'candidate') return;
-  const { answers } = raft.role;
-  recordBestAnswer(answers, from, answer);
-  switch (tallyVotes(raft, answers)) {
+  const { votesById } = raft.role;
+  recordBestAnswer(votesById, from, answer);
+  switch (tallyVotes(raft, votesById)) {
     case 'won':
       clearSuspectAfterElection(raft, raft.suspect, true);
       becomeLeader(raft);
       break;
     case 'wonByAll':
-      clearSuspectAfterElection(raft, highestDoubt(answers), false);
+      clearSuspectAfterElection(raft, highestDoubt(votesById), false);
       becomeLeader(raft);
       break;
     case 'lost':
@@ -358,8 +359,8 @@ export function onTimeoutNow(raft: RaftState, from: NodeId, m: MessageOf<'timeou
 export function hasLiveLeader(raft: RaftState, from: NodeId): boolean {
   const leader = getLeader(raft);
   if (leader === raft.id) return true;
-  if (leader === null || leader === from || !raft.isSticky) return false;
-  return raft.ticksQuiet < raft.options.electionTimeoutTicks;
+  if (leader === null || leader === from || !raft.isLeaderSticky) return false;
+  return raft.electionElapsedTicks < raft.options.electionTimeoutTicks;
 }
 
 const rejectedVote: VoteAnswer = { granted: false, doubt: null };
@@ -409,5 +410,5 @@ export function replyIfRemoved(raft: RaftState, from: NodeId, m: MemberIndexMess
 export function onRemoved(raft: RaftState, from: NodeId, m: MessageOf<'removed'>): void {
   const { index, term } = lastOwnMembershipPosition(raft);
   if (m.membershipAt.index < index && m.membershipAt.term <= term) return;
-  raft.outbox.notices.push({ kind: 'onRemovalNotice', by: from, membershipAt: m.membershipAt });
+  raft.outbox.notices.push({ kind: 'removalReported', peer: from, membershipAt: m.membershipAt });
 }

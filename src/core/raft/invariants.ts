@@ -3,13 +3,13 @@ import type { LogIndex, NodeId, Term } from '../../base/index.ts';
 import { assert, nextIndex } from '../../base/index.ts';
 import type { RaftState } from './state.ts';
 import { effectiveMembership, isEstablishedLeader } from './state.ts';
-import type { Position, Progress } from './types.ts';
+import type { FollowerProgress, Position } from './types.ts';
 
 /**
  * The fields that `checkStep` needs from the previous state. The object is reused to avoid an
  * allocation per step.
  */
-export type StepMark = {
+export type StateBeforeStep = {
   term: Term;
   votedFor: NodeId | null;
   commitIndex: LogIndex;
@@ -18,8 +18,8 @@ export type StepMark = {
   last: Position;
 };
 
-export function createStepMark(raft: RaftState): StepMark {
-  const mark: StepMark = {
+export function createStateBeforeStep(raft: RaftState): StateBeforeStep {
+  const mark: StateBeforeStep = {
     term: raft.term,
     votedFor: null,
     commitIndex: raft.commitIndex,
@@ -27,10 +27,10 @@ export function createStepMark(raft: RaftState): StepMark {
     isLeader: false,
     last: raft.log.last,
   };
-  return updateStepMark(mark, raft);
+  return updateStateBeforeStep(mark, raft);
 }
 
-export function updateStepMark(mark: StepMark, raft: RaftState): StepMark {
+export function updateStateBeforeStep(mark: StateBeforeStep, raft: RaftState): StateBeforeStep {
   mark.term = raft.term;
   mark.votedFor = raft.votedFor;
   mark.commitIndex = raft.commitIndex;
@@ -41,7 +41,7 @@ export function updateStepMark(mark: StepMark, raft: RaftState): StepMark {
 }
 
 /** Asserts the invariants that relate the states before and after a step. O(1). */
-export function checkStep(before: StepMark, after: RaftState): void {
+export function checkStep(before: StateBeforeStep, after: RaftState): void {
   assert(after.term >= before.term, 'R3: the current term must not decrease');
   const isSameTerm = after.term === before.term;
   if (isSameTerm && before.votedFor !== null) {
@@ -52,7 +52,7 @@ export function checkStep(before: StepMark, after: RaftState): void {
   const isLeader = after.role.kind === 'leader';
   if (isSameTerm && before.isLeader && isLeader) {
     assert(after.log.lastIndex >= before.last.index, 'R7: a leader must not shorten its log');
-    const isKept = before.last.index < after.log.base.index || after.log.holds(before.last);
+    const isKept = before.last.index < after.log.base.index || after.log.contains(before.last);
     assert(isKept, 'R7: a leader must not overwrite its log');
     if (after.commitIndex > before.commitIndex) {
       const term = after.log.termAt(after.commitIndex);
@@ -67,18 +67,18 @@ export function checkRaft(raft: RaftState): void {
   const { log, outbox } = raft;
   assert(log.last.term <= raft.term, 'R2: terms in the log must not exceed the current term');
   assert(raft.durableIndex <= log.lastIndex, 'R8: the durable index must be within the log');
-  assert(raft.durableIndex < outbox.unsavedFrom, 'R8: only saved entries can be durable');
+  assert(raft.durableIndex < outbox.firstUnsavedIndex, 'R8: only saved entries can be durable');
   checkMemberships(raft);
   if (raft.role.kind === 'leader') {
     assert(raft.suspect === null, 'R12: a node that may have lost entries must not be leader');
-    for (const progress of raft.role.progress.values()) checkProgress(raft, progress);
+    for (const progress of raft.role.progressById.values()) checkProgress(raft, progress);
   }
 }
 
 function checkIndexes(raft: RaftState): void {
   assert(raft.snapshot.index <= raft.appliedIndex, 'R1: snapshot <= applied');
-  assert(raft.appliedIndex <= raft.handedIndex, 'R1: applied <= handedIndex');
-  assert(raft.handedIndex <= raft.commitIndex, 'R1: handedIndex <= commit');
+  assert(raft.appliedIndex <= raft.lastEmittedCommitIndex, 'R1: applied <= handedIndex');
+  assert(raft.lastEmittedCommitIndex <= raft.commitIndex, 'R1: handedIndex <= commit');
   assert(raft.commitIndex <= raft.log.lastIndex, 'R1: commit <= last');
   assert(raft.log.base.index <= raft.snapshot.index, 'R1: the snapshot must cover the log base');
 }
@@ -86,7 +86,7 @@ function checkIndexes(raft: RaftState): void {
 function checkMemberships(raft: RaftState): void {
   const { at } = effectiveMembership(raft);
   if (at.index > raft.log.base.index) {
-    assert(raft.log.holds(at), 'R10: the effective membership must be in the log');
+    assert(raft.log.contains(at), 'R10: the effective membership must be in the log');
   }
   // Only a leader reliably knows that the joint membership before a final membership is committed.
   if (!isEstablishedLeader(raft)) return;
@@ -96,7 +96,7 @@ function checkMemberships(raft: RaftState): void {
   }
 }
 
-function checkProgress(raft: RaftState, p: Progress): void {
+function checkProgress(raft: RaftState, p: FollowerProgress): void {
   assert(p.matched >= 0, 'R9: 0 <= matched');
   assert(p.matched < p.next, 'R9: matched < next');
   assert(p.next <= raft.log.lastIndex + 1, 'R9: next <= last + 1');

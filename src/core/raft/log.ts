@@ -41,24 +41,24 @@ export const commandBytes = (bytes: Uint8Array): number => entryOverheadBytes + 
  * kept as objects. Append and lookup are O(1). Packing and compaction are amortised O(1), because
  * unused slots are released once they make up half of the array.
  */
-export class Log {
-  readonly #packedCount: number;
+export class RaftLog {
+  readonly #entriesPerChunk: number;
   #base: LogBase;
   /** The first chunk may start at or before the base. */
-  readonly #packed: PackedEntries[] = [];
-  #entries: Entry[] = [];
+  readonly #packedChunks: PackedEntries[] = [];
+  #unpackedEntries: Entry[] = [];
   /** Slot and index of the first unpacked entry. Earlier slots are unused. */
-  #start = 0;
-  #startIndex: LogIndex;
+  #firstUnpackedSlot = 0;
+  #firstUnpackedIndex: LogIndex;
 
   /**
    * @param packedCount the number of entries per packed chunk. By default, entries are never
    * packed.
    */
-  constructor(base: LogBase, entries: readonly Entry[], packedCount = Infinity) {
-    this.#packedCount = packedCount;
+  constructor(base: LogBase, entries: readonly Entry[], entriesPerChunk = Infinity) {
+    this.#entriesPerChunk = entriesPerChunk;
     this.#base = base;
-    this.#startIndex = nextIndex(base.index);
+    this.#firstUnpackedIndex = nextIndex(base.index);
     for (const entry of entries) this.append(entry);
   }
 
@@ -71,26 +71,29 @@ export class Log {
   }
 
   get lastIndex(): LogIndex {
-    return (this.#startIndex - 1 + this.#entries.length - this.#start) as LogIndex;
+    return (this.#firstUnpackedIndex -
+      1 +
+      this.#unpackedEntries.length -
+      this.#firstUnpackedSlot) as LogIndex;
   }
 
   get last(): Position {
-    const entry = this.#entries.at(-1);
+    const entry = this.#unpackedEntries.at(-1);
     return this.#isEmpty() || entry === undefined
       ? { index: this.#base.index, term: this.#base.term }
       : { index: entry.index, term: entry.term };
   }
 
   get lastTime(): ClusterTime {
-    const entry = this.#entries.at(-1);
+    const entry = this.#unpackedEntries.at(-1);
     return this.#isEmpty() || entry === undefined ? this.#base.time : entry.time;
   }
 
   /** Returns the entry at `index`, or `null` if it is compacted or beyond the end of the log. */
   at(index: LogIndex): Entry | null {
     if (index <= this.#base.index) return null;
-    if (index >= this.#startIndex) return this.#entries[this.#slot(index)] ?? null;
-    return must(this.#packed[this.#packedSlot(index)], 'the log must have no gaps').at(index);
+    if (index >= this.#firstUnpackedIndex) return this.#unpackedEntries[this.#slot(index)] ?? null;
+    return must(this.#packedChunks[this.#packedSlot(index)], 'the log must have no gaps').at(index);
   }
 
   /**
@@ -100,7 +103,7 @@ export class Log {
     return index === this.#base.index ? this.#base.term : (this.at(index)?.term ?? null);
   }
 
-  holds(position: Position): boolean {
+  contains(position: Position): boolean {
     return this.termAt(position.index) === position.term;
   }
 
@@ -108,7 +111,8 @@ export class Log {
   slice(from: LogIndex, upto: LogIndex): Entry[] {
     assert(from > this.#base.index, 'slice must start after the log base');
     assert(upto <= this.lastIndex + 1, 'slice must end within the log');
-    if (from >= this.#startIndex) return this.#entries.slice(this.#slot(from), this.#slot(upto));
+    if (from >= this.#firstUnpackedIndex)
+      return this.#unpackedEntries.slice(this.#slot(from), this.#slot(upto));
     const entries: Entry[] = [];
     for (let i = from; i < upto; i = nextIndex(i)) {
       entries.push(must(this.at(i), 'the log must have no gaps'));
@@ -120,7 +124,7 @@ export class Log {
    * Returns entries in [from, through], limited by `countMax` and `bytesMax`. The first entry may
    * exceed `bytesMax`.
    */
-  window(from: LogIndex, through: LogIndex, countMax: number, bytesMax: number): Entry[] {
+  sliceLimited(from: LogIndex, through: LogIndex, countMax: number, bytesMax: number): Entry[] {
     const lastAllowed = Math.min(through, from + countMax - 1);
     let upto = from;
     let bytes = 0;
@@ -133,31 +137,34 @@ export class Log {
   }
 
   append(entry: Entry): void {
-    const last = (this.#isEmpty() ? null : this.#entries.at(-1)) ?? this.#base;
+    const last = (this.#isEmpty() ? null : this.#unpackedEntries.at(-1)) ?? this.#base;
     assert(entry.index === last.index + 1, 'an append must not leave a gap');
     assert(entry.term >= last.term, 'R2: terms in the log must not decrease');
     assert(entry.time >= last.time, 'cluster time in the log must not decrease');
-    this.#entries.push(detachCommand(entry));
+    this.#unpackedEntries.push(detachCommand(entry));
   }
 
   /** Removes the entries from `index` onwards, because they conflict with a newer leader's log. */
   truncateFrom(index: LogIndex): void {
     assert(index > this.#base.index, 'entries covered by a snapshot must not be truncated');
     assert(
-      this.#packed.length === 0 || index > this.#startIndex,
+      this.#packedChunks.length === 0 || index > this.#firstUnpackedIndex,
       'packed entries are committed and must not be truncated',
     );
-    this.#entries.length = this.#slot(index);
+    this.#unpackedEntries.length = this.#slot(index);
   }
 
   /**
    * Packs entries before `committed`. That index is excluded, so the last entry is never packed.
    */
-  pack(committed: LogIndex): void {
-    while (this.#startIndex + this.#packedCount <= committed) {
-      const entries = this.#entries.slice(this.#start, this.#start + this.#packedCount);
-      this.#packed.push(new PackedEntries(entries));
-      this.#startAt(logIndex(this.#startIndex + this.#packedCount));
+  packBefore(committed: LogIndex): void {
+    while (this.#firstUnpackedIndex + this.#entriesPerChunk <= committed) {
+      const entries = this.#unpackedEntries.slice(
+        this.#firstUnpackedSlot,
+        this.#firstUnpackedSlot + this.#entriesPerChunk,
+      );
+      this.#packedChunks.push(new PackedEntries(entries));
+      this.#dropUnpackedBefore(logIndex(this.#firstUnpackedIndex + this.#entriesPerChunk));
     }
   }
 
@@ -165,22 +172,22 @@ export class Log {
   compact(through: LogIndex): void {
     const entry = must(this.at(through), 'compaction must end at an entry in the log');
     this.#base = { index: entry.index, term: entry.term, time: entry.time };
-    if (this.firstIndex >= this.#startIndex) {
-      this.#dropPacked(this.#packed.length);
-      this.#startAt(this.firstIndex);
+    if (this.firstIndex >= this.#firstUnpackedIndex) {
+      this.#dropPacked(this.#packedChunks.length);
+      this.#dropUnpackedBefore(this.firstIndex);
     } else {
       this.#dropPacked(this.#packedSlot(this.firstIndex));
-      this.#packed[0]?.releaseThrough(through);
+      this.#packedChunks[0]?.releaseThrough(through);
     }
   }
 
   /** Resets to an empty log that follows a snapshot at `base`. */
-  restart(base: LogBase): void {
+  resetTo(base: LogBase): void {
     this.#base = base;
-    this.#dropPacked(this.#packed.length);
-    this.#entries = [];
-    this.#start = 0;
-    this.#startIndex = nextIndex(base.index);
+    this.#dropPacked(this.#packedChunks.length);
+    this.#unpackedEntries = [];
+    this.#firstUnpackedSlot = 0;
+    this.#firstUnpackedIndex = nextIndex(base.index);
   }
 
   /**
@@ -206,27 +213,27 @@ export class Log {
   }
 
   #isEmpty(): boolean {
-    return this.#entries.length === this.#start;
+    return this.#unpackedEntries.length === this.#firstUnpackedSlot;
   }
 
   #slot(index: LogIndex): number {
-    return this.#start + (index - this.#startIndex);
+    return this.#firstUnpackedSlot + (index - this.#firstUnpackedIndex);
   }
 
   #packedSlot(index: LogIndex): number {
-    return Math.floor((index - (this.#packed[0]?.first ?? 0)) / this.#packedCount);
+    return Math.floor((index - (this.#packedChunks[0]?.firstIndex ?? 0)) / this.#entriesPerChunk);
   }
 
   #dropPacked(count: number): void {
-    for (const packed of this.#packed.splice(0, count)) packed.release();
+    for (const packed of this.#packedChunks.splice(0, count)) packed.release();
   }
 
-  #startAt(index: LogIndex): void {
-    this.#start = this.#slot(index);
-    this.#startIndex = index;
-    if (this.#start * 2 < this.#entries.length) return;
-    this.#entries = this.#entries.slice(this.#start);
-    this.#start = 0;
+  #dropUnpackedBefore(index: LogIndex): void {
+    this.#firstUnpackedSlot = this.#slot(index);
+    this.#firstUnpackedIndex = index;
+    if (this.#firstUnpackedSlot * 2 < this.#unpackedEntries.length) return;
+    this.#unpackedEntries = this.#unpackedEntries.slice(this.#firstUnpackedSlot);
+    this.#firstUnpackedSlot = 0;
   }
 }
 

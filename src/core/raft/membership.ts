@@ -48,14 +48,20 @@ export function onChangeMembership(
   const plan = planIfAllowed(raft, input);
   switch (plan.kind) {
     case 'done':
-      completeRequest(raft, input.ref);
+      completeRequest(raft, input.requestId);
       break;
     case 'refused':
-      rejectRequest(raft, input.ref, plan.reason, plan.detail);
+      rejectRequest(raft, input.requestId, plan.reason, plan.detail);
       break;
     case 'append': {
       const { index, term } = appendMembership(raft, plan.membership, input.time);
-      raft.outbox.receipts.push({ ref: input.ref, kind: 'appended', first: index, count: 1, term });
+      raft.outbox.receipts.push({
+        requestId: input.requestId,
+        kind: 'appended',
+        firstIndex: index,
+        entryCount: 1,
+        term,
+      });
       break;
     }
   }
@@ -238,12 +244,12 @@ function planVoters(
 }
 
 function isResponsive(raft: RaftState, leader: Leader, id: NodeId): boolean {
-  const progress = leader.progress.get(id);
+  const progress = leader.progressById.get(id);
   return progress !== undefined && isRecentlyActive(progress, raft.options.electionTimeoutTicks);
 }
 
 function isReady(raft: RaftState, leader: Leader, id: NodeId): boolean {
-  const progress = leader.progress.get(id);
+  const progress = leader.progressById.get(id);
   return progress !== undefined && isCaughtUp(progress, raft.options.electionTimeoutTicks);
 }
 

@@ -5,7 +5,14 @@ import { assert, nextIndex, previousIndex } from '../../base/index.ts';
 import { minIndex } from './log.ts';
 import type { RaftState } from './state.ts';
 import { getLeader, isSoleVoter, isSoleVoterAfterCrash } from './state.ts';
-import type { Envelope, Message, Output, Persist, Position, RefusalReason } from './types.ts';
+import type {
+  Envelope,
+  Message,
+  Output,
+  PersistRequest,
+  Position,
+  RefusalReason,
+} from './types.ts';
 
 /** Queues a message that does not depend on durable state. */
 export function queueRequest(raft: RaftState, to: NodeId, message: Message): void {
@@ -19,45 +26,45 @@ export function queueReply(raft: RaftState, to: NodeId, message: Message): void 
 
 /** Queues a message that may be sent only after this iteration's state changes are durable (R8). */
 export function queueAfterPersist(raft: RaftState, to: NodeId, message: Message): void {
-  raft.outbox.promises.push({ to, message });
+  raft.outbox.messagesAfterPersist.push({ to, message });
 }
 
 /** Queues an acknowledgement to the leader `to` that the log is durable up to `matched`. */
 export function acknowledgeMatched(raft: RaftState, to: NodeId, matched: LogIndex): void {
-  const pending = raft.outbox.acknowledgement;
+  const pending = raft.outbox.pendingAcknowledgement;
   if (pending !== null && pending.to === to && pending.term === raft.term) {
     if (pending.matched < matched) pending.matched = matched;
   } else {
-    raft.outbox.acknowledgement = { to, term: raft.term, matched };
+    raft.outbox.pendingAcknowledgement = { to, term: raft.term, matched };
   }
 }
 
 /** Returns true if this node has already acknowledged `matched` to the leader `to` in this term. */
 export function hasAcknowledged(raft: RaftState, to: NodeId, matched: LogIndex): boolean {
-  const { acknowledged } = raft.outbox;
+  const { lastAcknowledgement } = raft.outbox;
   return (
-    acknowledged !== null &&
-    acknowledged.to === to &&
-    acknowledged.term === raft.term &&
-    acknowledged.matched >= matched
+    lastAcknowledgement !== null &&
+    lastAcknowledgement.to === to &&
+    lastAcknowledgement.term === raft.term &&
+    lastAcknowledgement.matched >= matched
   );
 }
 
 export function rejectRequest(
   raft: RaftState,
-  ref: number,
+  requestId: number,
   reason: RefusalReason,
   detail: string,
 ): void {
-  raft.outbox.receipts.push({ ref, kind: 'refused', reason, detail });
+  raft.outbox.receipts.push({ requestId, kind: 'refused', reason, detail });
 }
 
-export function completeRequest(raft: RaftState, ref: number): void {
-  raft.outbox.receipts.push({ ref, kind: 'done' });
+export function completeRequest(raft: RaftState, requestId: number): void {
+  raft.outbox.receipts.push({ requestId, kind: 'done' });
 }
 
-export function completeRead(raft: RaftState, ref: number, index: LogIndex | null): void {
-  raft.outbox.reads.push(index === null ? { ref, index: null } : { ref, index });
+export function completeRead(raft: RaftState, requestId: number, index: LogIndex | null): void {
+  raft.outbox.reads.push(index === null ? { requestId, index: null } : { requestId, index });
 }
 
 /**
@@ -65,20 +72,27 @@ export function completeRead(raft: RaftState, ref: number, index: LogIndex | nul
  */
 export function failPendingReads(raft: RaftState): void {
   const { reads } = raft;
-  for (const { readers } of reads.rounds) for (const reader of readers) failRead(raft, reader);
-  for (const reader of reads.joining) failRead(raft, reader);
-  for (const { refs } of reads.requested) for (const ref of refs) completeRead(raft, ref, null);
-  for (const ref of reads.waiting) completeRead(raft, ref, null);
-  reads.rounds = [];
-  reads.joining = [];
-  reads.requested = [];
-  reads.waiting = [];
+  for (const { readers } of reads.pendingRounds)
+    for (const reader of readers) failRead(raft, reader);
+  for (const reader of reads.nextRoundReaders) failRead(raft, reader);
+  for (const { readIds } of reads.pendingRequests)
+    for (const ref of readIds) completeRead(raft, ref, null);
+  for (const ref of reads.unsentReadIds) completeRead(raft, ref, null);
+  reads.pendingRounds = [];
+  reads.nextRoundReaders = [];
+  reads.pendingRequests = [];
+  reads.unsentReadIds = [];
 }
 
-function failRead(raft: RaftState, reader: RaftState['reads']['joining'][number]): void {
-  if (reader.kind === 'local') completeRead(raft, reader.ref, null);
+function failRead(raft: RaftState, reader: RaftState['reads']['nextRoundReaders'][number]): void {
+  if (reader.kind === 'local') completeRead(raft, reader.requestId, null);
   else
-    queueReply(raft, reader.from, { kind: 'readReply', term: raft.term, n: reader.n, index: null });
+    queueReply(raft, reader.from, {
+      kind: 'readReply',
+      term: raft.term,
+      n: reader.requestNumber,
+      index: null,
+    });
 }
 
 export function reportRole(raft: RaftState): void {
@@ -92,10 +106,15 @@ export function reportRole(raft: RaftState): void {
  */
 export function reportAbandonedEntries(
   raft: RaftState,
-  through: Position,
-  neverHeld: boolean,
+  lastAbandoned: Position,
+  neverReachedQuorum: boolean,
 ): void {
-  raft.outbox.notices.push({ kind: 'givenUp', after: raft.log.last, through, neverHeld });
+  raft.outbox.notices.push({
+    kind: 'entriesAbandoned',
+    lastKept: raft.log.last,
+    lastAbandoned,
+    neverReachedQuorum,
+  });
 }
 
 /**
@@ -109,13 +128,17 @@ export function reportAbandonedEntries(
  */
 export function recordPersisted(raft: RaftState, through: Position): boolean {
   const { outbox, log } = raft;
-  const { saving } = outbox;
-  if (saving === null || saving.index !== through.index || saving.term !== through.term) {
+  const { savingThrough } = outbox;
+  if (
+    savingThrough === null ||
+    savingThrough.index !== through.index ||
+    savingThrough.term !== through.term
+  ) {
     return false;
   }
-  outbox.saving = null;
-  if (!log.holds(through)) return true;
-  const durable = minIndex(through.index, previousIndex(outbox.unsavedFrom));
+  outbox.savingThrough = null;
+  if (!log.contains(through)) return true;
+  const durable = minIndex(through.index, previousIndex(outbox.firstUnsavedIndex));
   if (durable > raft.durableIndex) raft.durableIndex = durable;
   return true;
 }
@@ -125,8 +148,8 @@ export function recordPersisted(raft: RaftState, through: Position): boolean {
  */
 export function recordTruncation(raft: RaftState, index: LogIndex): void {
   const { outbox } = raft;
-  if (index < outbox.unsavedFrom) {
-    outbox.unsavedFrom = index;
+  if (index < outbox.firstUnsavedIndex) {
+    outbox.firstUnsavedIndex = index;
     if (outbox.truncateFrom === null || index < outbox.truncateFrom) outbox.truncateFrom = index;
   }
   if (raft.durableIndex >= index) raft.durableIndex = previousIndex(index);
@@ -135,28 +158,28 @@ export function recordTruncation(raft: RaftState, index: LogIndex): void {
 /** Drains the outbox into an `Output`. Returns `null` if there is nothing to do. */
 export function collectOutput(raft: RaftState): Output | null {
   const { outbox } = raft;
-  assert(outbox.saving === null, 'N1: take must not be called while a save is pending');
-  if (outbox.acknowledgement !== null) flushAcknowledgement(raft);
+  assert(outbox.savingThrough === null, 'N1: take must not be called while a save is pending');
+  if (outbox.pendingAcknowledgement !== null) flushAcknowledgement(raft);
   const isHardStateChanged = outbox.hardStateChanged;
   const persist = collectPersist(raft);
   const committed = collectCommitted(raft);
-  const { requests, replies, promises, receipts, reads, notices } = outbox;
+  const { requests, replies, messagesAfterPersist, receipts, reads, notices } = outbox;
   const isEmpty =
     persist === null &&
     committed.length === 0 &&
-    requests.length + replies.length + promises.length === 0 &&
+    requests.length + replies.length + messagesAfterPersist.length === 0 &&
     receipts.length + reads.length + notices.length === 0;
   if (isEmpty) return null;
   outbox.requests = [];
   outbox.replies = [];
-  outbox.promises = [];
+  outbox.messagesAfterPersist = [];
   outbox.receipts = [];
   outbox.reads = [];
   outbox.notices = [];
   return {
     persist,
     sendNow: concatEnvelopes(requests, isHardStateChanged ? [] : replies),
-    sendAfterPersist: concatEnvelopes(promises, isHardStateChanged ? replies : []),
+    sendAfterPersist: concatEnvelopes(messagesAfterPersist, isHardStateChanged ? replies : []),
     committed,
     receipts,
     reads,
@@ -168,44 +191,47 @@ const concatEnvelopes = (a: Envelope[], b: Envelope[]): Envelope[] =>
   b.length === 0 ? a : a.length === 0 ? b : [...a, ...b];
 
 function flushAcknowledgement(raft: RaftState): void {
-  const { acknowledgement } = raft.outbox;
-  if (acknowledgement === null) return;
-  raft.outbox.acknowledged = acknowledgement;
-  const { to, term, matched } = acknowledgement;
+  const { pendingAcknowledgement } = raft.outbox;
+  if (pendingAcknowledgement === null) return;
+  raft.outbox.lastAcknowledgement = pendingAcknowledgement;
+  const { to, term, matched } = pendingAcknowledgement;
   assert(matched <= raft.log.lastIndex, 'R8: only entries in the log can be acknowledged');
   queueAfterPersist(raft, to, { kind: 'appendReply', term, matched });
-  raft.outbox.acknowledgement = null;
+  raft.outbox.pendingAcknowledgement = null;
 }
 
-function collectPersist(raft: RaftState): Persist | null {
+function collectPersist(raft: RaftState): PersistRequest | null {
   const { outbox, log } = raft;
-  const hasEntries = outbox.unsavedFrom <= log.lastIndex;
+  const hasEntries = outbox.firstUnsavedIndex <= log.lastIndex;
   const { snapshot, truncateFrom } = outbox;
   if (!outbox.hardStateChanged && !hasEntries && snapshot === null && truncateFrom === null) {
     return null;
   }
-  const through = log.last;
-  const upto = nextIndex(through.index);
-  const persist: Persist = {
+  const lastPosition = log.last;
+  const upto = nextIndex(lastPosition.index);
+  const persist: PersistRequest = {
     snapshot,
     hardState: outbox.hardStateChanged ? { term: raft.term, votedFor: raft.votedFor } : null,
     truncateFrom,
-    entries: hasEntries ? log.slice(outbox.unsavedFrom, upto) : [],
-    through,
-    alone: isSoleVoter(raft) || isSoleVoterAfterCrash(raft),
+    entries: hasEntries ? log.slice(outbox.firstUnsavedIndex, upto) : [],
+    lastPosition,
+    isSoleVoter: isSoleVoter(raft) || isSoleVoterAfterCrash(raft),
   };
   outbox.snapshot = null;
   outbox.hardStateChanged = false;
   outbox.truncateFrom = null;
-  outbox.unsavedFrom = upto;
-  outbox.saving = through;
+  outbox.firstUnsavedIndex = upto;
+  outbox.savingThrough = lastPosition;
   return persist;
 }
 
 function collectCommitted(raft: RaftState): Output['committed'] {
-  const { handedIndex, commitIndex, log } = raft;
-  assert(handedIndex <= commitIndex, 'only committed entries can be passed to the driver');
-  if (handedIndex === commitIndex) return [];
-  raft.handedIndex = commitIndex;
-  return log.slice(nextIndex(handedIndex), nextIndex(commitIndex));
+  const { lastEmittedCommitIndex, commitIndex, log } = raft;
+  assert(
+    lastEmittedCommitIndex <= commitIndex,
+    'only committed entries can be passed to the driver',
+  );
+  if (lastEmittedCommitIndex === commitIndex) return [];
+  raft.lastEmittedCommitIndex = commitIndex;
+  return log.slice(nextIndex(lastEmittedCommitIndex), nextIndex(commitIndex));
 }

@@ -35,21 +35,21 @@ export function detachCommand(entry: Entry): Entry {
  * collector and would retain the whole frame that it arrived in.
  */
 export class PackedEntries {
-  readonly first: LogIndex;
+  readonly firstIndex: LogIndex;
   readonly #bytes: Uint8Array<ArrayBuffer>;
   /** The end offset of each command in `#bytes`. */
-  readonly #ends: number[];
+  readonly #endOffsets: number[];
   readonly #terms: Term[];
   readonly #times: ClusterTime[];
   /** Entries other than small commands, by index. */
-  readonly #unpacked = new Map<LogIndex, Entry>();
+  readonly #unpackedByIndex = new Map<LogIndex, Entry>();
 
   constructor(entries: readonly Entry[]) {
-    this.first = must(entries[0], 'cannot pack an empty list of entries').index;
+    this.firstIndex = must(entries[0], 'cannot pack an empty list of entries').index;
     this.#terms = entries.map(({ term }) => term);
     this.#times = entries.map(({ time }) => time);
     let end = 0;
-    this.#ends = entries.map((entry) => (end += isSmall(entry) ? entry.bytes.length : 0));
+    this.#endOffsets = entries.map((entry) => (end += isSmall(entry) ? entry.bytes.length : 0));
     const options = end >= resizableBytesMin ? { maxByteLength: end } : undefined;
     this.#bytes = new Uint8Array(new ArrayBuffer(end, options));
     let at = 0;
@@ -58,18 +58,18 @@ export class PackedEntries {
         this.#bytes.set(entry.bytes, at);
         at += entry.bytes.length;
       } else {
-        this.#unpacked.set(entry.index, entry);
+        this.#unpackedByIndex.set(entry.index, entry);
       }
     }
   }
 
   /** Returns the entry at `index`. For a small command, each call allocates a new object. */
   at(index: LogIndex): Entry {
-    const unpacked = this.#unpacked.get(index);
+    const unpacked = this.#unpackedByIndex.get(index);
     if (unpacked !== undefined) return unpacked;
-    const nth = index - this.first;
+    const nth = index - this.firstIndex;
     const term = must(this.#terms[nth], 'the index must be within the packed entries');
-    const view = this.#bytes.subarray(this.#ends[nth - 1] ?? 0, this.#ends[nth]);
+    const view = this.#bytes.subarray(this.#endOffsets[nth - 1] ?? 0, this.#endOffsets[nth]);
     // The entry may outlive `release`.
     const bytes = view.buffer.resizable ? view.slice() : view;
     return { index, term, time: this.#times[nth] as ClusterTime, kind: 'command', bytes };
@@ -82,6 +82,7 @@ export class PackedEntries {
 
   /** Releases the unpacked entries up to and including `through`, which will not be read again. */
   releaseThrough(through: LogIndex): void {
-    for (const index of this.#unpacked.keys()) if (index <= through) this.#unpacked.delete(index);
+    for (const index of this.#unpackedByIndex.keys())
+      if (index <= through) this.#unpackedByIndex.delete(index);
   }
 }

@@ -1,7 +1,7 @@
 // The leader's record of each follower's progress. This file only updates state and sends nothing.
 import type { BootNumber, LogIndex } from '../../base/index.ts';
 import { assert, logIndex, nextIndex, noIndex } from '../../base/index.ts';
-import type { Progress } from './types.ts';
+import type { FollowerProgress } from './types.ts';
 
 const noBoot = 0 as BootNumber;
 
@@ -9,19 +9,19 @@ const noBoot = 0 as BootNumber;
  * Creates the progress of a follower that has not replied yet, assuming that its log ends where the
  * leader's does.
  */
-export const createProgress = (lastIndex: LogIndex): Progress => ({
+export const createProgress = (lastIndex: LogIndex): FollowerProgress => ({
   matched: noIndex,
   next: nextIndex(lastIndex),
   boot: noBoot,
-  ticksQuiet: 0,
-  active: false,
-  commitSent: noIndex,
-  nudge: false,
-  roundAcked: 0,
-  roundTarget: noIndex,
-  roundDone: false,
-  leaving: null,
-  flow: { mode: 'probe', paused: false },
+  ticksSinceReply: 0,
+  hasReplied: false,
+  sentCommitIndex: noIndex,
+  needsEmptyAppend: false,
+  ackedReadRound: 0,
+  catchUpTargetIndex: noIndex,
+  hasFinishedCatchUpRound: false,
+  pendingRemoval: null,
+  flow: { mode: 'probe', isPaused: false },
 });
 
 /**
@@ -32,34 +32,34 @@ export const createProgress = (lastIndex: LogIndex): Progress => ({
  *
  * @returns false if the reply is from an older boot, whose acknowledged entries may have been lost.
  */
-export function recordReply(p: Progress, boot: BootNumber, commitIndex: LogIndex): boolean {
+export function recordReply(p: FollowerProgress, boot: BootNumber, commitIndex: LogIndex): boolean {
   if (boot < p.boot) return false;
   if (boot > p.boot) {
     if (p.boot !== noBoot) resetProgress(p);
     p.boot = boot;
   }
-  p.ticksQuiet = 0;
-  if (!p.active) {
-    p.active = true;
-    p.roundTarget = commitIndex;
-    p.roundDone = false;
+  p.ticksSinceReply = 0;
+  if (!p.hasReplied) {
+    p.hasReplied = true;
+    p.catchUpTargetIndex = commitIndex;
+    p.hasFinishedCatchUpRound = false;
   }
   return true;
 }
 
-function resetProgress(p: Progress): void {
+function resetProgress(p: FollowerProgress): void {
   // The previous match index is still the best place to start probing.
   p.next = nextIndex(p.matched);
   p.matched = noIndex;
-  p.commitSent = noIndex;
-  p.nudge = false;
-  p.roundAcked = 0;
-  p.active = false;
-  p.flow = { mode: 'probe', paused: false };
+  p.sentCommitIndex = noIndex;
+  p.needsEmptyAppend = false;
+  p.ackedReadRound = 0;
+  p.hasReplied = false;
+  p.flow = { mode: 'probe', isPaused: false };
 }
 
 /** Records that the follower has durably stored the log up to `matched`. */
-export function acknowledge(p: Progress, matched: LogIndex, firstIndex: LogIndex): void {
+export function acknowledge(p: FollowerProgress, matched: LogIndex, firstIndex: LogIndex): void {
   const isAdvance = matched > p.matched;
   if (isAdvance) p.matched = matched;
   if (p.next <= p.matched) p.next = nextIndex(p.matched);
@@ -82,7 +82,7 @@ export function acknowledge(p: Progress, matched: LogIndex, firstIndex: LogIndex
     }
     case 'snapshot':
       // If the follower can catch up from the log again, the snapshot is no longer needed.
-      if (p.matched >= p.flow.pending || p.matched + 1 >= firstIndex) toReplicate(p);
+      if (p.matched >= p.flow.snapshotIndex || p.matched + 1 >= firstIndex) toReplicate(p);
       break;
   }
 }
@@ -91,10 +91,10 @@ export function acknowledge(p: Progress, matched: LogIndex, firstIndex: LogIndex
  * Finishes a catch-up round once the follower reaches its target, and starts the next (thesis
  * 4.2.1).
  */
-export function finishCatchUpRound(p: Progress, commitIndex: LogIndex): void {
-  if (!p.active || p.matched < p.roundTarget) return;
-  p.roundDone = true;
-  p.roundTarget = commitIndex;
+export function finishCatchUpRound(p: FollowerProgress, commitIndex: LogIndex): void {
+  if (!p.hasReplied || p.matched < p.catchUpTargetIndex) return;
+  p.hasFinishedCatchUpRound = true;
+  p.catchUpTargetIndex = commitIndex;
 }
 
 /**
@@ -103,7 +103,11 @@ export function finishCatchUpRound(p: Progress, commitIndex: LogIndex): void {
  *
  * @returns false if the rejection is stale and was ignored.
  */
-export function recordRejection(p: Progress, previous: LogIndex, agreeing: LogIndex): boolean {
+export function recordRejection(
+  p: FollowerProgress,
+  previous: LogIndex,
+  agreeing: LogIndex,
+): boolean {
   switch (p.flow.mode) {
     case 'probe':
       if (p.next - 1 !== previous) return false;
@@ -119,34 +123,42 @@ export function recordRejection(p: Progress, previous: LogIndex, agreeing: LogIn
   return true;
 }
 
-export function toProbe(p: Progress, next: LogIndex, paused: boolean): void {
+export function toProbe(p: FollowerProgress, next: LogIndex, isPaused: boolean): void {
   assert(p.matched < next, 'R9: 0 <= matched < next');
   p.next = next;
-  p.flow = { mode: 'probe', paused };
+  p.flow = { mode: 'probe', isPaused };
 }
 
-function toReplicate(p: Progress): void {
+function toReplicate(p: FollowerProgress): void {
   p.next = nextIndex(p.matched);
   p.flow = { mode: 'replicate', inFlight: [], inFlightBytes: 0 };
 }
 
 /**
- * Switches to sending the snapshot at `pending`, because the entries that the follower needs are
+ * Switches to sending the snapshot at `snapshotIndex`, because the entries that the follower needs are
  * compacted.
  */
-export function toSnapshot(p: Progress, pending: LogIndex, commitIndex: LogIndex): void {
-  p.roundDone = false;
-  p.roundTarget = commitIndex;
-  p.flow = { mode: 'snapshot', pending, ticksDelivered: null };
+export function toSnapshot(
+  p: FollowerProgress,
+  snapshotIndex: LogIndex,
+  commitIndex: LogIndex,
+): void {
+  p.hasFinishedCatchUpRound = false;
+  p.catchUpTargetIndex = commitIndex;
+  p.flow = { mode: 'snapshot', snapshotIndex, ticksSinceDelivery: null };
 }
 
 /**
  * Returns true if the follower is responsive, in replicate mode, and has finished a catch-up round
  * that started after its first reply.
  */
-export function isCaughtUp(p: Progress, electionTimeoutTicks: number): boolean {
-  return isRecentlyActive(p, electionTimeoutTicks) && p.flow.mode === 'replicate' && p.roundDone;
+export function isCaughtUp(p: FollowerProgress, electionTimeoutTicks: number): boolean {
+  return (
+    isRecentlyActive(p, electionTimeoutTicks) &&
+    p.flow.mode === 'replicate' &&
+    p.hasFinishedCatchUpRound
+  );
 }
 
-export const isRecentlyActive = (p: Progress, electionTimeoutTicks: number): boolean =>
-  p.active && p.ticksQuiet < electionTimeoutTicks;
+export const isRecentlyActive = (p: FollowerProgress, electionTimeoutTicks: number): boolean =>
+  p.hasReplied && p.ticksSinceReply < electionTimeoutTicks;

@@ -6,8 +6,14 @@ import {
   type Term,
 } from '../../base/index.ts';
 import { describeState } from './describe.ts';
-import type { StepMark } from './invariants.ts';
-import { checkLog, checkRaft, checkStep, createStepMark, updateStepMark } from './invariants.ts';
+import type { StateBeforeStep } from './invariants.ts';
+import {
+  checkLog,
+  checkRaft,
+  checkStep,
+  createStateBeforeStep,
+  updateStateBeforeStep,
+} from './invariants.ts';
 import { collectOutput } from './output.ts';
 import { isCaughtUp } from './progress.ts';
 import { requestReadIndex, startReadRound } from './reads.ts';
@@ -38,29 +44,29 @@ import type {
  * The deterministic consensus core. It takes inputs and returns work for its driver. It never
  * blocks, uses no clock or disk, and draws randomness only from the given PRNG.
  *
- * In each loop iteration, the driver calls `step` for all pending inputs, calls `take` once, sends
+ * In each loop iteration, the driver calls `step` for all pending inputs, calls `takeOutput` once, sends
  * `sendNow`, saves `persist`, steps `persisted` with the save's `through` before any other input,
  * and sends `sendAfterPersist`. It may apply `committed` immediately, even during the save. It
- * repeats until `take` returns `null`.
+ * repeats until `takeOutput` returns `null`.
  */
 export class Raft {
   readonly #state: RaftState;
-  readonly #mark: StepMark;
+  readonly #stateBeforeStep: StateBeforeStep;
 
   constructor(options: RaftOptions) {
     checkOptions(options);
     this.#state = createRaftState(options);
     // A sole voter cannot disrupt another node, so it campaigns on its first tick.
     if (!isSoleVoter(this.#state)) drawElectionTimeout(this.#state);
-    this.#mark = createStepMark(this.#state);
+    this.#stateBeforeStep = createStateBeforeStep(this.#state);
     checkRaft(this.#state);
   }
 
-  /** Processes one input. The resulting work is queued for the next `take`. */
+  /** Processes one input. The resulting work is queued for the next `takeOutput`. */
   step(input: Input): void {
-    updateStepMark(this.#mark, this.#state);
+    updateStateBeforeStep(this.#stateBeforeStep, this.#state);
     step(this.#state, input);
-    checkStep(this.#mark, this.#state);
+    checkStep(this.#stateBeforeStep, this.#state);
   }
 
   /**
@@ -69,11 +75,11 @@ export class Raft {
    * Appends, heartbeats and read rounds are built here, so that one iteration's proposals are sent
    * as one batch. Must not be called between a `persist` output and its `persisted` input.
    */
-  take(): Output | null {
+  takeOutput(): Output | null {
     const state = this.#state;
     if (state.role.kind === 'leader') {
       const hasRound = startReadRound(state, state.role);
-      if (hasRound || state.heartbeatDue) sendHeartbeats(state, state.role);
+      if (hasRound || state.isHeartbeatDue) sendHeartbeats(state, state.role);
       sendAppends(state, state.role);
     } else {
       requestReadIndex(state);
@@ -104,7 +110,7 @@ export class Raft {
     return this.#state.log.firstIndex;
   }
 
-  get last(): Position {
+  get lastPosition(): Position {
     return this.#state.log.last;
   }
 
@@ -117,8 +123,13 @@ export class Raft {
    * Returns entries in [from, through], which must be in memory, limited by `countMax` and
    * `bytesMax`. The first entry may exceed `bytesMax`.
    */
-  window(from: LogIndex, through: LogIndex, countMax: number, bytesMax: number): readonly Entry[] {
-    return this.#state.log.window(from, through, countMax, bytesMax);
+  sliceEntries(
+    from: LogIndex,
+    through: LogIndex,
+    countMax: number,
+    bytesMax: number,
+  ): readonly Entry[] {
+    return this.#state.log.sliceLimited(from, through, countMax, bytesMax);
   }
 
   /** The effective membership, whether or not it is committed (R10). */
@@ -126,34 +137,34 @@ export class Raft {
     return effectiveMembership(this.#state).membership;
   }
 
-  get transferring(): boolean {
+  get isTransferringLeadership(): boolean {
     return this.#state.transfer !== null;
   }
 
   /** Empty unless this node is the leader. */
-  get progress(): readonly ProgressView[] {
+  get followerProgress(): readonly ProgressView[] {
     return progressViews(this.#state);
   }
 
   /** Returns an immutable copy of the publicly visible state. */
   view(): RaftView {
     const state = this.#state;
-    const { role, term, leader, commitIndex, firstIndex, last } = this;
-    const { membership, transferring, progress } = this;
+    const { role, term, leader, commitIndex, firstIndex, lastPosition } = this;
+    const { membership, isTransferringLeadership, followerProgress } = this;
     return {
       role,
       term,
       leader,
       commitIndex,
-      last,
+      lastPosition,
       firstIndex,
       membership,
       membershipAt: effectiveMembership(state).at,
-      changePending: isChangePending(state),
-      established: isEstablishedLeader(state),
-      transferring,
+      isMembershipChanging: isChangePending(state),
+      isEstablishedLeader: isEstablishedLeader(state),
+      isTransferringLeadership,
       suspect: state.suspect,
-      progress,
+      followerProgress,
     };
   }
 
@@ -163,7 +174,7 @@ export class Raft {
   }
 
   /** Asserts all invariants, including those that scan the whole log. */
-  check(): void {
+  checkInvariants(): void {
     checkRaft(this.#state);
     checkLog(this.#state);
   }
@@ -172,13 +183,13 @@ export class Raft {
 function progressViews(state: RaftState): readonly ProgressView[] {
   if (state.role.kind !== 'leader') return [];
   const views: ProgressView[] = [];
-  for (const [id, progress] of state.role.progress) {
-    if (progress.leaving !== null) continue;
+  for (const [id, progress] of state.role.progressById) {
+    if (progress.pendingRemoval !== null) continue;
     views.push({
       id,
       mode: progress.flow.mode,
       matched: progress.matched,
-      ticksQuiet: progress.ticksQuiet,
+      ticksQuiet: progress.ticksSinceReply,
       caughtUp: isCaughtUp(progress, state.options.electionTimeoutTicks),
     });
   }

@@ -7,7 +7,7 @@ import type { Leader, ReplySender } from './replication.ts';
 import { acceptReply } from './replication.ts';
 import type { RaftState, ReadWaiter } from './state.ts';
 import { effectiveMembership, isEstablishedLeader, isSoleVoter } from './state.ts';
-import type { Message, Progress } from './types.ts';
+import type { FollowerProgress, Message } from './types.ts';
 
 type MessageOf<K extends Message['kind']> = Extract<Message, { kind: K }>;
 
@@ -17,10 +17,11 @@ const roundsMax = 8;
 /**
  * Starts a local read. Without a leader it fails immediately, and the caller decides when to retry.
  */
-export function onRead(raft: RaftState, ref: number): void {
-  if (raft.role.kind === 'leader') raft.reads.joining.push({ kind: 'local', ref });
-  else if (raft.role.kind === 'follower' && raft.role.leader !== null) raft.reads.waiting.push(ref);
-  else completeRead(raft, ref, null);
+export function onRead(raft: RaftState, requestId: number): void {
+  if (raft.role.kind === 'leader') raft.reads.nextRoundReaders.push({ kind: 'local', requestId });
+  else if (raft.role.kind === 'follower' && raft.role.leader !== null)
+    raft.reads.unsentReadIds.push(requestId);
+  else completeRead(raft, requestId, null);
 }
 
 // --- the leader ---------------------------------------------------------------------------------
@@ -35,20 +36,24 @@ export function onReadRequest(
     queueReply(raft, from, { kind: 'readReply', term: raft.term, n: m.n, index: null });
     return;
   }
-  const progress = raft.role.progress.get(from);
+  const progress = raft.role.progressById.get(from);
   if (progress !== undefined && isConfirmedByRequest(raft, sender, progress)) {
     // No heartbeat precedes the reply, so the follower may not know that the index is committed.
-    if (progress.commitSent < raft.commitIndex) progress.nudge = true;
-    replyToReader(raft, { kind: 'remote', from, n: m.n }, raft.commitIndex);
+    if (progress.sentCommitIndex < raft.commitIndex) progress.needsEmptyAppend = true;
+    replyToReader(raft, { kind: 'remote', from, requestNumber: m.n }, raft.commitIndex);
     return;
   }
   // A reply to a follower's latest request also covers its earlier ones, so keep one item per
   // follower. This bounds the queue while the leader waits for the first commit of its term.
-  const { joining } = raft.reads;
-  const known = joining.findIndex((reader) => reader.kind === 'remote' && reader.from === from);
-  const before = joining[known];
-  if (before?.kind !== 'remote') joining.push({ kind: 'remote', from, n: m.n });
-  else if (before.n < m.n) joining[known] = { kind: 'remote', from, n: m.n };
+  const { nextRoundReaders } = raft.reads;
+  const known = nextRoundReaders.findIndex(
+    (reader) => reader.kind === 'remote' && reader.from === from,
+  );
+  const before = nextRoundReaders[known];
+  if (before?.kind !== 'remote')
+    nextRoundReaders.push({ kind: 'remote', from, requestNumber: m.n });
+  else if (before.requestNumber < m.n)
+    nextRoundReaders[known] = { kind: 'remote', from, requestNumber: m.n };
 }
 
 /**
@@ -61,7 +66,7 @@ export function onReadRequest(
 function isConfirmedByRequest(
   raft: RaftState,
   { from, boot }: ReplySender,
-  progress: Progress,
+  progress: FollowerProgress,
 ): boolean {
   // A node that runs on an old copy of its data may have forgotten a vote.
   if (boot < progress.boot) return false;
@@ -81,12 +86,16 @@ export function startReadRound(raft: RaftState, leader: Leader): boolean {
   const { reads } = raft;
   // After a membership change, a pending round may already have a quorum, and no further reply
   // would trigger this check.
-  if (reads.rounds.length > 0) finishReadRounds(raft, leader);
-  if (reads.joining.length === 0 || reads.rounds.length >= roundsMax) return false;
+  if (reads.pendingRounds.length > 0) finishReadRounds(raft, leader);
+  if (reads.nextRoundReaders.length === 0 || reads.pendingRounds.length >= roundsMax) return false;
   if (!isEstablishedLeader(raft)) return false;
-  reads.round++;
-  reads.rounds.push({ round: reads.round, index: raft.commitIndex, readers: reads.joining });
-  reads.joining = [];
+  reads.lastRoundNumber++;
+  reads.pendingRounds.push({
+    round: reads.lastRoundNumber,
+    index: raft.commitIndex,
+    readers: reads.nextRoundReaders,
+  });
+  reads.nextRoundReaders = [];
   if (!isSoleVoter(raft)) return true;
   finishReadRounds(raft, leader);
   return false;
@@ -99,8 +108,8 @@ export function onRoundAcknowledged(
 ): void {
   if (raft.role.kind !== 'leader') return;
   const progress = acceptReply(raft, raft.role, sender);
-  if (progress === null || m.round <= progress.roundAcked) return;
-  progress.roundAcked = m.round;
+  if (progress === null || m.round <= progress.ackedReadRound) return;
+  progress.ackedReadRound = m.round;
   finishReadRounds(raft, raft.role);
 }
 
@@ -108,24 +117,29 @@ export function onRoundAcknowledged(
  * Completes every round that a quorum has acknowledged. Acknowledging a later round also counts.
  */
 function finishReadRounds(raft: RaftState, leader: Leader): void {
-  const { rounds } = raft.reads;
+  const { pendingRounds } = raft.reads;
   const { membership } = effectiveMembership(raft);
   let finished = 0;
-  for (const { round, index, readers } of rounds) {
+  for (const { round, index, readers } of pendingRounds) {
     const hasAcknowledgedRound = (id: NodeId) =>
-      id === raft.id || (leader.progress.get(id)?.roundAcked ?? 0) >= round;
+      id === raft.id || (leader.progressById.get(id)?.ackedReadRound ?? 0) >= round;
     if (!hasQuorum(membership, hasAcknowledgedRound)) break;
     finished++;
     for (const reader of readers) replyToReader(raft, reader, index);
   }
-  if (finished > 0) rounds.splice(0, finished);
+  if (finished > 0) pendingRounds.splice(0, finished);
 }
 
 function replyToReader(raft: RaftState, reader: ReadWaiter, index: RaftState['commitIndex']): void {
   if (reader.kind === 'local') {
-    completeRead(raft, reader.ref, index);
+    completeRead(raft, reader.requestId, index);
   } else {
-    queueReply(raft, reader.from, { kind: 'readReply', term: raft.term, n: reader.n, index });
+    queueReply(raft, reader.from, {
+      kind: 'readReply',
+      term: raft.term,
+      n: reader.requestNumber,
+      index,
+    });
   }
 }
 
@@ -134,55 +148,67 @@ function replyToReader(raft: RaftState, reader: ReadWaiter, index: RaftState['co
 /** Sends the leader one request for all reads that arrived since the previous request. */
 export function requestReadIndex(raft: RaftState): void {
   const { reads } = raft;
-  if (reads.waiting.length === 0) return;
+  if (reads.unsentReadIds.length === 0) return;
   if (raft.role.kind !== 'follower' || raft.role.leader === null) {
     failPendingReads(raft);
     return;
   }
-  reads.n++;
-  reads.requested.push({ n: reads.n, refs: reads.waiting, ticks: 0 });
-  reads.waiting = [];
-  queueRequest(raft, raft.role.leader, { kind: 'readRequest', term: raft.term, n: reads.n });
+  reads.requestNumber++;
+  reads.pendingRequests.push({
+    requestNumber: reads.requestNumber,
+    readIds: reads.unsentReadIds,
+    ageTicks: 0,
+  });
+  reads.unsentReadIds = [];
+  queueRequest(raft, raft.role.leader, {
+    kind: 'readRequest',
+    term: raft.term,
+    n: reads.requestNumber,
+  });
 }
 
 export function onReadReply(raft: RaftState, m: MessageOf<'readReply'>): void {
-  const { requested } = raft.reads;
+  const { pendingRequests } = raft.reads;
   // An index from another term may be older than what the current leader has committed.
   if (m.index !== null && m.term !== raft.term) return;
   let answered = 0;
-  for (const { n, refs } of requested) {
-    if (n > m.n) break;
+  for (const { requestNumber, readIds } of pendingRequests) {
+    if (requestNumber > m.n) break;
     answered++;
-    for (const ref of refs) completeRead(raft, ref, m.index);
+    for (const ref of readIds) completeRead(raft, ref, m.index);
   }
-  if (answered > 0) requested.splice(0, answered);
+  if (answered > 0) pendingRequests.splice(0, answered);
 }
 
 /** Restarts the timeout of pending reads, but not their retry interval. */
 export function extendReadTimeouts(raft: RaftState): void {
-  for (const pending of raft.reads.requested) pending.ticks %= raft.options.heartbeatTicks;
+  for (const pending of raft.reads.pendingRequests) pending.ageTicks %= raft.options.heartbeatTicks;
 }
 
 /** Retries pending requests every heartbeat interval, and fails them after an election timeout. */
 export function tickReads(raft: RaftState): void {
-  const { requested } = raft.reads;
-  if (requested.length === 0) return;
+  const { pendingRequests } = raft.reads;
+  if (pendingRequests.length === 0) return;
   const { heartbeatTicks, electionTimeoutTicks } = raft.options;
   let isDue = false;
-  for (const pending of requested) {
-    pending.ticks++;
-    isDue ||= pending.ticks % heartbeatTicks === 0;
+  for (const pending of pendingRequests) {
+    pending.ageTicks++;
+    isDue ||= pending.ageTicks % heartbeatTicks === 0;
   }
   let expired = 0;
-  for (const { ticks, refs } of requested) {
-    if (ticks < electionTimeoutTicks) break;
+  for (const { ageTicks, readIds } of pendingRequests) {
+    if (ageTicks < electionTimeoutTicks) break;
     expired++;
-    for (const ref of refs) completeRead(raft, ref, null);
+    for (const ref of readIds) completeRead(raft, ref, null);
   }
-  if (expired > 0) requested.splice(0, expired);
-  const newest = requested.at(-1);
+  if (expired > 0) pendingRequests.splice(0, expired);
+  const newest = pendingRequests.at(-1);
   const { role } = raft;
   if (!isDue || newest === undefined || role.kind !== 'follower' || role.leader === null) return;
   // Resend only the latest request, because its reply also covers the earlier ones.
-  queueRequest(raft, role.leader, { kind: 'readRequest', term: raft.term, n: newest.n });
+  queueRequest(raft, role.leader, {
+    kind: 'readRequest',
+    term: raft.term,
+    n: newest.requestNumber,
+  });
 }

@@ -31,11 +31,11 @@ import {
 import { quorumIndex } from './quorum.ts';
 import type { MembershipRecord, RaftState } from './state.ts';
 import { effectiveMembership } from './state.ts';
-import type { Entry, EntryPayload, Message, Position, Progress, Role } from './types.ts';
+import type { Entry, EntryPayload, FollowerProgress, Message, Position, Role } from './types.ts';
 
 export type Leader = Extract<Role, { kind: 'leader' }>;
 type MessageOf<K extends Message['kind']> = Extract<Message, { kind: K }>;
-export type ReplySender = { readonly from: NodeId; readonly boot: Progress['boot'] };
+export type ReplySender = { readonly from: NodeId; readonly boot: FollowerProgress['boot'] };
 
 // --- the local log ---
 
@@ -71,7 +71,10 @@ export function reportMembership(raft: RaftState): void {
   });
 }
 
-const toMembershipNotice = ({ at, membership }: MembershipRecord) => ({ membership, at });
+const toMembershipNotice = ({ at: position, membership }: MembershipRecord) => ({
+  membership,
+  position,
+});
 
 /** Advances the commit index. A lower index is ignored. */
 export function commitThrough(raft: RaftState, index: LogIndex): void {
@@ -132,7 +135,7 @@ export function commitByCounting(raft: RaftState, leader: Leader): void {
 function getMatched(raft: RaftState, leader: Leader, id: NodeId): LogIndex {
   // Like any follower, the leader counts only its durable entries (thesis 10.2.1).
   if (id === raft.id) return raft.durableIndex;
-  return leader.progress.get(id)?.matched ?? noIndex;
+  return leader.progressById.get(id)?.matched ?? noIndex;
 }
 
 /**
@@ -144,15 +147,15 @@ export function syncProgress(raft: RaftState, leader: Leader): void {
   const members = listMembers(membership);
   for (const id of members) {
     if (id === raft.id) continue;
-    const known = leader.progress.get(id);
-    if (known === undefined || known.leaving !== null) {
+    const known = leader.progressById.get(id);
+    if (known === undefined || known.pendingRemoval !== null) {
       const fresh = createProgress(raft.log.lastIndex);
       if (known !== undefined) fresh.boot = known.boot;
-      leader.progress.set(id, fresh);
+      leader.progressById.set(id, fresh);
     }
   }
-  for (const [id, progress] of leader.progress) {
-    if (!members.includes(id)) progress.leaving ??= { finalIndex: at.index, ticks: 0 };
+  for (const [id, progress] of leader.progressById) {
+    if (!members.includes(id)) progress.pendingRemoval ??= { finalIndex: at.index, ticks: 0 };
   }
 }
 
@@ -162,7 +165,7 @@ export function syncProgress(raft: RaftState, leader: Leader): void {
  */
 export function sendAppends(raft: RaftState, leader: Leader): void {
   const cache: AppendCache = { message: null };
-  for (const [id, progress] of leader.progress) {
+  for (const [id, progress] of leader.progressById) {
     switch (progress.flow.mode) {
       case 'probe':
         sendProbe(raft, id, progress, cache);
@@ -185,19 +188,29 @@ const probeBytesMax = 16 * 1024;
 /** Caches the last request built, so that followers at the same index share it. */
 type AppendCache = { message: MessageOf<'appendRequest'> | null };
 
-function sendProbe(raft: RaftState, id: NodeId, progress: Progress, cache: AppendCache): void {
-  if (progress.flow.mode !== 'probe' || progress.flow.paused) return;
+function sendProbe(
+  raft: RaftState,
+  id: NodeId,
+  progress: FollowerProgress,
+  cache: AppendCache,
+): void {
+  if (progress.flow.mode !== 'probe' || progress.flow.isPaused) return;
   if (progress.next < raft.log.firstIndex) {
     sendSnapshot(raft, id, progress);
     return;
   }
-  progress.flow.paused = true;
+  progress.flow.isPaused = true;
   const bytes = windowFrom(raft, progress).reduce((sum, entry) => sum + entryBytes(entry), 0);
   if (bytes > probeBytesMax) sendEmptyAppend(raft, id, progress);
   else sendAppend(raft, id, progress, cache);
 }
 
-function sendStream(raft: RaftState, id: NodeId, progress: Progress, cache: AppendCache): void {
+function sendStream(
+  raft: RaftState,
+  id: NodeId,
+  progress: FollowerProgress,
+  cache: AppendCache,
+): void {
   const { flow } = progress;
   if (flow.mode !== 'replicate') return;
   if (progress.next < raft.log.firstIndex) {
@@ -224,10 +237,13 @@ function sendStream(raft: RaftState, id: NodeId, progress: Progress, cache: Appe
   // entries that were sent to it.
   const usableCommit = minIndex(raft.commitIndex, previousIndex(progress.next));
   const isIdle = raft.commitIndex === raft.log.lastIndex;
-  if (!sentAny && (progress.nudge || (isIdle && usableCommit > progress.commitSent))) {
+  if (
+    !sentAny &&
+    (progress.needsEmptyAppend || (isIdle && usableCommit > progress.sentCommitIndex))
+  ) {
     sendEmptyAppend(raft, id, progress);
   }
-  progress.nudge = false;
+  progress.needsEmptyAppend = false;
 }
 
 /**
@@ -236,7 +252,7 @@ function sendStream(raft: RaftState, id: NodeId, progress: Progress, cache: Appe
 function sendAppend(
   raft: RaftState,
   id: NodeId,
-  progress: Progress,
+  progress: FollowerProgress,
   cache: AppendCache,
 ): MessageOf<'appendRequest'> {
   const previous = previousIndex(progress.next);
@@ -253,17 +269,17 @@ function sendAppend(
       entries: windowFrom(raft, progress),
     };
   }
-  progress.commitSent = raft.commitIndex;
+  progress.sentCommitIndex = raft.commitIndex;
   queueRequest(raft, id, cache.message);
   return cache.message;
 }
 
 /** Sends the commit index and checks that the follower has all entries before `next`. */
-function sendEmptyAppend(raft: RaftState, id: NodeId, progress: Progress): void {
+function sendEmptyAppend(raft: RaftState, id: NodeId, progress: FollowerProgress): void {
   const index = previousIndex(progress.next);
   const term = must(raft.log.termAt(index), 'the entry before an append must have a known term');
   const commit = raft.commitIndex;
-  progress.commitSent = commit;
+  progress.sentCommitIndex = commit;
   const previous = { index, term };
   queueRequest(raft, id, { kind: 'appendRequest', term: raft.term, previous, commit, entries: [] });
 }
@@ -272,16 +288,16 @@ function sendEmptyAppend(raft: RaftState, id: NodeId, progress: Progress): void 
  * Returns the entries from `next` that fit in one message. An oversized first entry is included, so
  * there is never a gap (logcabin#160).
  */
-function windowFrom(raft: RaftState, { next }: Progress): Entry[] {
+function windowFrom(raft: RaftState, { next }: FollowerProgress): Entry[] {
   const { log, options } = raft;
-  return log.window(next, log.lastIndex, options.appendEntriesMax, options.appendBytesMax);
+  return log.sliceLimited(next, log.lastIndex, options.appendEntriesMax, options.appendBytesMax);
 }
 
 /**
  * Sends the latest snapshot to a follower that needs compacted entries, provided that the follower
  * is responsive.
  */
-function sendSnapshot(raft: RaftState, id: NodeId, progress: Progress): void {
+function sendSnapshot(raft: RaftState, id: NodeId, progress: FollowerProgress): void {
   if (!isRecentlyActive(progress, raft.options.electionTimeoutTicks)) return;
   const meta = raft.snapshot;
   assert(meta.index >= raft.log.base.index, 'the snapshot must cover the compacted entries');
@@ -291,15 +307,21 @@ function sendSnapshot(raft: RaftState, id: NodeId, progress: Progress): void {
 
 /** Sends a heartbeat to every follower. `round` lets the replies confirm pending reads. */
 export function sendHeartbeats(raft: RaftState, leader: Leader): void {
-  raft.heartbeatDue = false;
+  raft.isHeartbeatDue = false;
   raft.ticksSinceHeartbeat = 0;
   const { term } = raft;
-  const { round } = raft.reads;
-  for (const [id, { matched }] of leader.progress) {
+  const { lastRoundNumber } = raft.reads;
+  for (const [id, { matched }] of leader.progressById) {
     // A heartbeat has no log consistency check, so it may only commit entries that the follower has
     // acknowledged.
     const commit = minIndex(matched, raft.commitIndex);
-    queueRequest(raft, id, { kind: 'heartbeat', term, commit, newest: raft.commitIndex, round });
+    queueRequest(raft, id, {
+      kind: 'heartbeat',
+      term,
+      commit,
+      newest: raft.commitIndex,
+      round: lastRoundNumber,
+    });
   }
 }
 
@@ -307,8 +329,12 @@ export function sendHeartbeats(raft: RaftState, leader: Leader): void {
  * Records a reply and returns the sender's progress. Returns `null` if the sender is unknown or the
  * reply is from an older boot.
  */
-export function acceptReply(raft: RaftState, leader: Leader, sender: ReplySender): Progress | null {
-  const progress = leader.progress.get(sender.from);
+export function acceptReply(
+  raft: RaftState,
+  leader: Leader,
+  sender: ReplySender,
+): FollowerProgress | null {
+  const progress = leader.progressById.get(sender.from);
   if (progress === undefined) return null;
   return recordReply(progress, sender.boot, raft.commitIndex) ? progress : null;
 }
@@ -330,11 +356,12 @@ export function onAppendReply(
   acknowledge(progress, m.matched, raft.log.firstIndex);
   commitByCounting(raft, raft.role);
   finishCatchUpRound(progress, raft.commitIndex);
-  const { leaving } = progress;
-  if (leaving === null || raft.commitIndex < leaving.finalIndex) return;
+  const { pendingRemoval } = progress;
+  if (pendingRemoval === null || raft.commitIndex < pendingRemoval.finalIndex) return;
   const hasSeenRemoval =
-    progress.matched >= leaving.finalIndex && progress.commitSent >= leaving.finalIndex;
-  if (hasSeenRemoval) raft.role.progress.delete(sender.from);
+    progress.matched >= pendingRemoval.finalIndex &&
+    progress.sentCommitIndex >= pendingRemoval.finalIndex;
+  if (hasSeenRemoval) raft.role.progressById.delete(sender.from);
 }
 
 export function onAppendRefusal(
@@ -357,18 +384,19 @@ export function onHeartbeatReply(raft: RaftState, sender: ReplySender): void {
   const progress = acceptReply(raft, raft.role, sender);
   if (progress === null) return;
   const { flow } = progress;
-  if (flow.mode === 'probe') flow.paused = false;
+  if (flow.mode === 'probe') flow.isPaused = false;
   // The follower replies to heartbeats but has not acknowledged the appends in flight. One may be
   // lost, and checking is cheap.
-  else if (flow.mode === 'replicate' && progress.matched < progress.next - 1) progress.nudge = true;
+  else if (flow.mode === 'replicate' && progress.matched < progress.next - 1)
+    progress.needsEmptyAppend = true;
 }
 
 /** Stops tracking a removed node one election timeout after its removal commits. */
-export function tickLeaving(raft: RaftState, leader: Leader): void {
-  for (const [id, { leaving }] of leader.progress) {
-    if (leaving === null || raft.commitIndex < leaving.finalIndex) continue;
-    leaving.ticks++;
-    if (leaving.ticks >= raft.options.electionTimeoutTicks) leader.progress.delete(id);
+export function tickRemovedFollowers(raft: RaftState, leader: Leader): void {
+  for (const [id, { pendingRemoval }] of leader.progressById) {
+    if (pendingRemoval === null || raft.commitIndex < pendingRemoval.finalIndex) continue;
+    pendingRemoval.ticks++;
+    if (pendingRemoval.ticks >= raft.options.electionTimeoutTicks) leader.progressById.delete(id);
   }
 }
 
@@ -383,7 +411,7 @@ export function onAppendRequest(
   const { index, term } = m.previous;
   const conflicts = (position: Position): boolean => conflictsWithCommitted(raft, position);
   if (conflicts(m.previous) || (index < raft.commitIndex && m.entries.some(conflicts))) {
-    raft.outbox.notices.push({ kind: 'overruled', by: from });
+    raft.outbox.notices.push({ kind: 'committedConflict', peer: from });
     return;
   }
   // Entries before the base are committed, so they match every leader's log (R7).
@@ -404,7 +432,7 @@ export function onAppendRequest(
   if (next !== undefined && held !== null && next.time < held.time) {
     // Cluster time never decreases within a log, so the leader must have a different entry at the
     // preceding index and term.
-    raft.outbox.notices.push({ kind: 'overruled', by: from });
+    raft.outbox.notices.push({ kind: 'committedConflict', peer: from });
     return;
   }
   for (const entry of m.entries) appendOrKeep(raft, entry);

@@ -19,7 +19,7 @@ export function becomeFollower(raft: RaftState, term: Term, leader: NodeId | nul
   setRole(raft, { kind: 'follower', leader });
   // Keep the election timer running, so that candidates that cannot win do not delay one that can.
   // Only a former leader restarts it.
-  if (wasLeading) raft.ticksQuiet = 0;
+  if (wasLeading) raft.electionElapsedTicks = 0;
   drawElectionTimeout(raft);
 }
 
@@ -29,9 +29,9 @@ export function followLeader(raft: RaftState, leader: NodeId): void {
   if (raft.role.kind !== 'follower' || raft.role.leader !== leader) {
     becomeFollower(raft, raft.term, leader);
   }
-  raft.ticksQuiet = 0;
-  raft.isSticky = true;
-  raft.hint = null;
+  raft.electionElapsedTicks = 0;
+  raft.isLeaderSticky = true;
+  raft.earlyCampaign = null;
   raft.termsToSkip = 0;
   raft.stalePreVoteCount = 0;
 }
@@ -39,15 +39,15 @@ export function followLeader(raft: RaftState, leader: NodeId): void {
 /** Starts a pre-vote, which changes neither the term nor the vote (thesis 9.6). */
 export function becomePreCandidate(raft: RaftState): void {
   assert(raft.role.kind !== 'leader', 'a leader must not campaign');
-  setRole(raft, { kind: 'preCandidate', answers: new Map() });
+  setRole(raft, { kind: 'preCandidate', votesById: new Map() });
 }
 
 /** Starts a new term and votes for this node. The vote counts once it is durable. */
 export function becomeCandidate(raft: RaftState): void {
   assert(raft.role.kind !== 'leader', 'a leader must not campaign');
   enterTerm(raft, (raft.term + 1) as Term, raft.id);
-  setRole(raft, { kind: 'candidate', answers: new Map() });
-  raft.ticksQuiet = 0;
+  setRole(raft, { kind: 'candidate', votesById: new Map() });
+  raft.electionElapsedTicks = 0;
   drawElectionTimeout(raft);
 }
 
@@ -60,15 +60,15 @@ export function becomeLeader(raft: RaftState): void {
   assert(raft.votedFor === raft.id, 'R4: a leader must have voted for itself');
   assert(raft.suspect === null, 'R12: a node that may have lost entries must not be leader');
   const { log } = raft;
-  const termStart = nextIndex(log.lastIndex);
-  const leader: Leader = { kind: 'leader', progress: new Map(), termStart };
+  const termStartIndex = nextIndex(log.lastIndex);
+  const leader: Leader = { kind: 'leader', progressById: new Map(), termStartIndex };
   raft.uncommittedBytes = 0;
-  for (let i = nextIndex(raft.commitIndex); i < termStart; i = nextIndex(i)) {
+  for (let i = nextIndex(raft.commitIndex); i < termStartIndex; i = nextIndex(i)) {
     const entry = log.at(i);
     if (entry !== null) raft.uncommittedBytes += entryBytes(entry);
   }
   setRole(raft, leader);
-  raft.hint = null;
+  raft.earlyCampaign = null;
   raft.stalePreVoteCount = 0;
   raft.ticksSinceHeartbeat = 0;
   syncProgress(raft, leader);
@@ -77,7 +77,7 @@ export function becomeLeader(raft: RaftState): void {
 
 export function drawElectionTimeout(raft: RaftState): void {
   const { electionTimeoutTicks, prng } = raft.options;
-  raft.electionTimeout = electionTimeoutTicks + prng.below(electionTimeoutTicks);
+  raft.randomElectionTimeoutTicks = electionTimeoutTicks + prng.below(electionTimeoutTicks);
 }
 
 function enterTerm(raft: RaftState, term: Term, votedFor: NodeId | null): void {
@@ -89,7 +89,7 @@ function enterTerm(raft: RaftState, term: Term, votedFor: NodeId | null): void {
 function setRole(raft: RaftState, role: Role): void {
   if (raft.role.kind === 'leader') {
     raft.transfer = null;
-    raft.heartbeatDue = false;
+    raft.isHeartbeatDue = false;
     raft.uncommittedBytes = 0;
   }
   failPendingReads(raft);

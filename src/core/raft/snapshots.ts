@@ -7,7 +7,7 @@ import { toProbe } from './progress.ts';
 import type { Leader } from './replication.ts';
 import { commitThrough, conflictsWithCommitted, reportMembership } from './replication.ts';
 import type { RaftState } from './state.ts';
-import type { Input, Message, Progress, SnapshotMeta } from './types.ts';
+import type { FollowerProgress, Input, Message, SnapshotMeta } from './types.ts';
 
 /**
  * Handles a snapshot from the leader. The driver has already received and durably stored its data.
@@ -18,13 +18,13 @@ export function onSnapshot(
   { meta }: Extract<Message, { kind: 'snapshot' }>,
 ): void {
   if (conflictsWithCommitted(raft, meta)) {
-    raft.outbox.notices.push({ kind: 'overruled', by: from });
+    raft.outbox.notices.push({ kind: 'committedConflict', peer: from });
     return;
   }
   if (meta.index > raft.commitIndex) {
     // If the log contains the snapshot's last entry, keep the entries that follow it (Raft figure
     // 13, step 6).
-    if (raft.log.holds(meta)) commitThrough(raft, meta.index);
+    if (raft.log.contains(meta)) commitThrough(raft, meta.index);
     else installSnapshot(raft, meta);
   }
   acknowledgeMatched(raft, from, raft.commitIndex);
@@ -38,15 +38,15 @@ function installSnapshot(raft: RaftState, meta: SnapshotMeta): void {
   const after = nextIndex(meta.index);
   // Saved entries beyond the snapshot must also be removed from disk. The snapshot supersedes a
   // pending truncation at an earlier index.
-  const isSavedBeyond = outbox.unsavedFrom > after || outbox.truncateFrom !== null;
+  const isSavedBeyond = outbox.firstUnsavedIndex > after || outbox.truncateFrom !== null;
   outbox.truncateFrom = isSavedBeyond ? after : null;
-  log.restart({ index: meta.index, term: meta.term, time: meta.time });
+  log.resetTo({ index: meta.index, term: meta.term, time: meta.time });
   outbox.snapshot = meta;
-  outbox.unsavedFrom = after;
+  outbox.firstUnsavedIndex = after;
   raft.durableIndex = meta.index;
   raft.snapshot = meta;
   raft.commitIndex = meta.index;
-  raft.handedIndex = meta.index;
+  raft.lastEmittedCommitIndex = meta.index;
   raft.appliedIndex = meta.index;
   raft.memberships.length = 0;
   raft.memberships.push({ at: meta.membershipAt, membership: meta.membership });
@@ -60,7 +60,7 @@ export function onCompacted(raft: RaftState, input: Extract<Input, { kind: 'comp
   assert(compactThrough <= meta.index, 'only entries covered by a snapshot can be compacted');
   if (meta.index > raft.snapshot.index) raft.snapshot = meta;
   if (compactThrough <= raft.log.base.index) return;
-  assert(compactThrough < raft.outbox.unsavedFrom, 'only saved entries can be compacted');
+  assert(compactThrough < raft.outbox.firstUnsavedIndex, 'only saved entries can be compacted');
   raft.log.compact(compactThrough);
   const { memberships } = raft;
   let covered = 0;
@@ -77,20 +77,20 @@ export function onSnapshotSent(
   raft: RaftState,
   input: Extract<Input, { kind: 'snapshotSent' }>,
 ): void {
-  const progress = raft.role.kind === 'leader' ? raft.role.progress.get(input.to) : undefined;
+  const progress = raft.role.kind === 'leader' ? raft.role.progressById.get(input.to) : undefined;
   if (progress === undefined || progress.flow.mode !== 'snapshot') return;
-  if (progress.flow.pending !== input.index) return;
-  if (input.delivered) progress.flow.ticksDelivered = 0;
+  if (progress.flow.snapshotIndex !== input.index) return;
+  if (input.isDelivered) progress.flow.ticksSinceDelivery = 0;
   else probeAgain(progress);
 }
 
 /** Falls back to probing if a delivered snapshot is not acknowledged within an election timeout. */
 export function tickSnapshots(raft: RaftState, leader: Leader): void {
-  for (const progress of leader.progress.values()) {
+  for (const progress of leader.progressById.values()) {
     const { flow } = progress;
-    if (flow.mode !== 'snapshot' || flow.ticksDelivered === null) continue;
-    flow.ticksDelivered++;
-    if (flow.ticksDelivered >= raft.options.electionTimeoutTicks) probeAgain(progress);
+    if (flow.mode !== 'snapshot' || flow.ticksSinceDelivery === null) continue;
+    flow.ticksSinceDelivery++;
+    if (flow.ticksSinceDelivery >= raft.options.electionTimeoutTicks) probeAgain(progress);
   }
 }
 
@@ -98,6 +98,6 @@ export function tickSnapshots(raft: RaftState, leader: Leader): void {
  * Pauses probing until the follower replies to a heartbeat, to avoid a tight retry loop on a
  * failing link.
  */
-function probeAgain(progress: Progress): void {
+function probeAgain(progress: FollowerProgress): void {
   toProbe(progress, progress.next, true);
 }

@@ -10,7 +10,7 @@ import {
   noIndex,
   noTerm,
 } from '../../base/index.ts';
-import { comparePositions, Log } from './log.ts';
+import { comparePositions, RaftLog } from './log.ts';
 import type {
   Envelope,
   Notice,
@@ -29,39 +29,39 @@ export type MembershipRecord = { readonly at: Position; readonly membership: Mem
 export type Acknowledgement = { readonly to: NodeId; readonly term: Term; matched: LogIndex };
 
 /** Work queued for the driver since the last `take`. */
-export type Outbox = {
+export type RaftOutbox = {
   hardStateChanged: boolean;
   snapshot: SnapshotMeta | null;
   truncateFrom: LogIndex | null;
   /** The first entry that has not been passed to the driver for saving. */
-  unsavedFrom: LogIndex;
+  firstUnsavedIndex: LogIndex;
   /**
    * The last log position in the pending disk write, if any. `take` must not be called until that
    * write completes.
    */
-  saving: Position | null;
+  savingThrough: Position | null;
   /** Can be sent immediately. */
   requests: Envelope[];
   /** Can be sent immediately, unless the term or vote is being saved. */
   replies: Envelope[];
   /** Messages that must be sent only after the state is persisted (R8). */
-  promises: Envelope[];
+  messagesAfterPersist: Envelope[];
   /**
    * A single acknowledgement that covers all appends of this loop iteration. It is sent after the
    * entries are persisted.
    */
-  acknowledgement: Acknowledgement | null;
+  pendingAcknowledgement: Acknowledgement | null;
   /** The last acknowledgement passed to the driver. */
-  acknowledged: Acknowledgement | null;
+  lastAcknowledgement: Acknowledgement | null;
   receipts: Receipt[];
   reads: ReadResult[];
   notices: Notice[];
 };
 
-/** A waiter for a read barrier: a local read, or a follower's read requests up to number `n`. */
+/** A waiter for a read barrier: a local read, or a follower's read requests up to number `requestNumber`. */
 export type ReadWaiter =
-  | { readonly kind: 'local'; readonly ref: number }
-  | { readonly kind: 'remote'; readonly from: NodeId; readonly n: number };
+  | { readonly kind: 'local'; readonly requestId: number }
+  | { readonly kind: 'remote'; readonly from: NodeId; readonly requestNumber: number };
 
 /**
  * A pending read barrier. Its readers get `index` once a quorum acknowledges `round` or a later
@@ -75,25 +75,33 @@ export type ReadRound = {
 
 export type ReadState = {
   /** Leader: readers waiting for the next round. */
-  joining: ReadWaiter[];
+  nextRoundReaders: ReadWaiter[];
   /** Leader: rounds awaiting a quorum, oldest first. */
-  rounds: ReadRound[];
+  pendingRounds: ReadRound[];
   /**
    * The latest round sent. Numbers are never reused, so an acknowledgement identifies one round.
    */
-  round: number;
+  lastRoundNumber: number;
   /** Follower: local reads waiting for the next request to the leader. */
-  waiting: number[];
+  unsentReadIds: number[];
   /** Follower: requests awaiting a reply, oldest first. */
-  requested: { readonly n: number; readonly refs: readonly number[]; ticks: number }[];
+  pendingRequests: {
+    readonly requestNumber: number;
+    readonly readIds: readonly number[];
+    ageTicks: number;
+  }[];
   /** The number of the latest request. Numbers are unique across restarts. */
-  n: number;
+  requestNumber: number;
 };
 
 /** Schedules a few early campaigns after the link to the leader closes. */
-export type LinkHint = { ticksLeft: number; triesLeft: number };
+export type EarlyCampaign = { ticksLeft: number; triesLeft: number };
 
-export type LeadershipTransfer = { readonly to: NodeId; ticks: number; requested: boolean };
+export type LeadershipTransfer = {
+  readonly to: NodeId;
+  elapsedTicks: number;
+  hasSentTimeoutNow: boolean;
+};
 
 export type RaftState = {
   readonly options: RaftOptions;
@@ -102,7 +110,7 @@ export type RaftState = {
   term: Term;
   /** Set at most once per term (R3). */
   votedFor: NodeId | null;
-  readonly log: Log;
+  readonly log: RaftLog;
   /** The latest local snapshot that is durable or being saved. */
   snapshot: SnapshotMeta;
   /**
@@ -114,7 +122,7 @@ export type RaftState = {
   commitIndex: LogIndex;
   appliedIndex: LogIndex;
   /** The last committed index passed to the driver. */
-  handedIndex: LogIndex;
+  lastEmittedCommitIndex: LogIndex;
   /**
    * The log on disk matches the in-memory log up to this index. A leader uses it as its own match
    * index.
@@ -129,18 +137,18 @@ export type RaftState = {
   /**
    * Non-leaders: ticks since this node last heard from the leader, granted a vote or campaigned.
    */
-  ticksQuiet: number;
-  /** This node campaigns when `ticksQuiet` reaches this value. */
-  electionTimeout: number;
+  electionElapsedTicks: number;
+  /** This node campaigns when `electionElapsedTicks` reaches this value. */
+  randomElectionTimeoutTicks: number;
   /**
    * Whether recent contact with the leader makes this node reject vote requests. Cleared when the
    * link to the leader closes.
    */
-  isSticky: boolean;
-  hint: LinkHint | null;
+  isLeaderSticky: boolean;
+  earlyCampaign: EarlyCampaign | null;
   /** Leader: ticks since the last heartbeat. */
   ticksSinceHeartbeat: number;
-  heartbeatDue: boolean;
+  isHeartbeatDue: boolean;
   /** Leader: bytes appended and not committed. */
   uncommittedBytes: number;
   transfer: LeadershipTransfer | null;
@@ -153,7 +161,7 @@ export type RaftState = {
    * Whether this node has already reported that it is the only voter and may have lost entries (the
    * `aloneInDoubt` notice).
    */
-  hasReportedAlone: boolean;
+  hasReportedSoleSuspect: boolean;
   /**
    * The number of pre-vote requests from voters with a less up-to-date log since the last contact
    * with a leader.
@@ -166,13 +174,13 @@ export type RaftState = {
   reportedMembershipAt: Position | null;
   /** This node's tree has diverged. Its log, term and vote are still valid. */
   isDiverged: boolean;
-  readonly outbox: Outbox;
+  readonly outbox: RaftOutbox;
 };
 
 export function createRaftState(options: RaftOptions): RaftState {
   const { snapshot, hardState, entries, suspect } = options;
   const base = { index: snapshot.index, term: snapshot.term, time: snapshot.time };
-  const log = new Log(base, entries, options.packedEntries);
+  const log = new RaftLog(base, entries, options.packedEntries);
   assert(hardState.term >= log.last.term, 'R2: terms in the log must not exceed the current term');
   const memberships: MembershipRecord[] = [
     { at: snapshot.membershipAt, membership: snapshot.membership },
@@ -193,22 +201,22 @@ export function createRaftState(options: RaftOptions): RaftState {
     snapshot,
     commitIndex: options.isLogCommitted === true ? log.lastIndex : snapshot.index,
     appliedIndex: snapshot.index,
-    handedIndex: snapshot.index,
+    lastEmittedCommitIndex: snapshot.index,
     durableIndex: log.lastIndex,
     memberships,
     role: { kind: 'follower', leader: null },
-    ticksQuiet: 0,
-    electionTimeout: 1,
-    isSticky: true,
-    hint: null,
+    electionElapsedTicks: 0,
+    randomElectionTimeoutTicks: 1,
+    isLeaderSticky: true,
+    earlyCampaign: null,
     ticksSinceHeartbeat: 0,
-    heartbeatDue: false,
+    isHeartbeatDue: false,
     uncommittedBytes: 0,
     transfer: null,
     reads: createReadState(options),
     suspect: isSuspect ? suspect : null,
     termsToSkip: 0,
-    hasReportedAlone: false,
+    hasReportedSoleSuspect: false,
     stalePreVoteCount: 0,
     reportedMembershipAt: null,
     isDiverged: false,
@@ -222,22 +230,32 @@ const readsPerBoot = 2 ** 32;
 function createReadState(options: RaftOptions): ReadState {
   // A late reply to a request from before a restart must not match a new request, because its index
   // may be stale.
-  const n = options.boot * readsPerBoot;
-  assert(Number.isSafeInteger(n + readsPerBoot), 'read request numbers must be safe integers');
-  return { joining: [], rounds: [], round: 0, waiting: [], requested: [], n };
+  const requestNumber = options.bootNumber * readsPerBoot;
+  assert(
+    Number.isSafeInteger(requestNumber + readsPerBoot),
+    'read request numbers must be safe integers',
+  );
+  return {
+    nextRoundReaders: [],
+    pendingRounds: [],
+    lastRoundNumber: 0,
+    unsentReadIds: [],
+    pendingRequests: [],
+    requestNumber,
+  };
 }
 
-const createOutbox = (lastIndex: LogIndex): Outbox => ({
+const createOutbox = (lastIndex: LogIndex): RaftOutbox => ({
   hardStateChanged: false,
   snapshot: null,
   truncateFrom: null,
-  unsavedFrom: nextIndex(lastIndex),
-  saving: null,
+  firstUnsavedIndex: nextIndex(lastIndex),
+  savingThrough: null,
   requests: [],
   replies: [],
-  promises: [],
-  acknowledgement: null,
-  acknowledged: null,
+  messagesAfterPersist: [],
+  pendingAcknowledgement: null,
+  lastAcknowledgement: null,
   receipts: [],
   reads: [],
   notices: [],
@@ -288,7 +306,7 @@ export function isChangePending(raft: RaftState): boolean {
 
 /** Returns true if this node is the leader and has committed an entry in its term. */
 export const isEstablishedLeader = (raft: RaftState): boolean =>
-  raft.role.kind === 'leader' && raft.commitIndex >= raft.role.termStart;
+  raft.role.kind === 'leader' && raft.commitIndex >= raft.role.termStartIndex;
 
 export function getLeader(raft: RaftState): NodeId | null {
   if (raft.role.kind === 'leader') return raft.id;

@@ -39,7 +39,7 @@ import {
   onAppendRequest,
   onHeartbeat,
   onHeartbeatReply,
-  tickLeaving,
+  tickRemovedFollowers,
 } from './replication.ts';
 import { becomeFollower, followLeader } from './roles.ts';
 import { onCompacted, onSnapshot, onSnapshotSent, tickSnapshots } from './snapshots.ts';
@@ -70,7 +70,7 @@ function dispatch(raft: RaftState, input: Input): void {
     case 'transfer':
       return onTransfer(raft, input);
     case 'read':
-      return onRead(raft, input.ref);
+      return onRead(raft, input.requestId);
     case 'persisted':
       return onPersisted(raft, input);
     case 'applied':
@@ -88,11 +88,11 @@ function dispatch(raft: RaftState, input: Input): void {
     case 'skipTerms':
       raft.termsToSkip = input.count;
       return;
-    case 'toldOfMembership':
-      raft.reportedMembershipAt = input.at;
+    case 'membershipReported':
+      raft.reportedMembershipAt = input.membershipAt;
       return;
     case 'diverged':
-      return onDiverged(raft, input.on);
+      return onDiverged(raft, input.isDiverged);
   }
 }
 
@@ -106,32 +106,33 @@ function onTick(raft: RaftState): void {
 
 function tickLeader(raft: RaftState, leader: Leader): void {
   const { heartbeatTicks, electionTimeoutTicks } = raft.options;
-  for (const progress of leader.progress.values()) progress.ticksQuiet++;
+  for (const progress of leader.progressById.values()) progress.ticksSinceReply++;
   // A leader that loses contact with a quorum steps down, so that its clients try another node
   // (thesis 6.2). A new leader has one election timeout to get its first replies.
   const isResponsive = (id: NodeId) =>
-    id === raft.id || (leader.progress.get(id)?.ticksQuiet ?? Infinity) < electionTimeoutTicks;
+    id === raft.id ||
+    (leader.progressById.get(id)?.ticksSinceReply ?? Infinity) < electionTimeoutTicks;
   if (!hasQuorum(effectiveMembership(raft).membership, isResponsive)) {
     becomeFollower(raft, raft.term, null);
     return;
   }
   raft.ticksSinceHeartbeat++;
-  if (raft.ticksSinceHeartbeat >= heartbeatTicks) raft.heartbeatDue = true;
+  if (raft.ticksSinceHeartbeat >= heartbeatTicks) raft.isHeartbeatDue = true;
   tickTransfer(raft);
   tickSnapshots(raft, leader);
-  tickLeaving(raft, leader);
+  tickRemovedFollowers(raft, leader);
 }
 
 /** Postpones the timeouts that wait for a message from `peer`. It changes nothing else. */
 function onLinkProgress(raft: RaftState, { peer, direction }: InputOf<'linkProgress'>): void {
   const { role } = raft;
   if (role.kind === 'leader') {
-    const progress = role.progress.get(peer);
-    if (progress !== undefined) progress.ticksQuiet = 0;
+    const progress = role.progressById.get(peer);
+    if (progress !== undefined) progress.ticksSinceReply = 0;
   } else if (role.kind === 'follower' && role.leader === peer) {
     // Outbound data does not delay incoming heartbeats, and a leader with a stalled disk still
     // reads its sockets.
-    if (direction === 'inbound') raft.ticksQuiet = 0;
+    if (direction === 'inbound') raft.electionElapsedTicks = 0;
     extendReadTimeouts(raft);
   }
 }
@@ -139,17 +140,22 @@ function onLinkProgress(raft: RaftState, { peer, direction }: InputOf<'linkProgr
 // --- proposals and progress of this node ----------------------------------------------------------
 
 function onPropose(raft: RaftState, input: InputOf<'propose'>): void {
-  const { ref, commands, time, onlyInTerm } = input;
+  const { requestId, commands, time, onlyInTerm } = input;
   assert(commands.length > 0, 'a proposal must contain a command');
   if (raft.role.kind !== 'leader')
-    return rejectRequest(raft, ref, 'notLeader', 'this node is not the leader');
+    return rejectRequest(raft, requestId, 'notLeader', 'this node is not the leader');
   if (onlyInTerm !== null && onlyInTerm !== raft.term) {
     // A forwarded proposal is valid for one term only, because that term's leader may already have
     // appended it.
-    return rejectRequest(raft, ref, 'notLeader', `the proposal was meant for term ${onlyInTerm}`);
+    return rejectRequest(
+      raft,
+      requestId,
+      'notLeader',
+      `the proposal was meant for term ${onlyInTerm}`,
+    );
   }
   if (raft.transfer !== null) {
-    return rejectRequest(raft, ref, 'transferring', 'a leadership transfer is in progress');
+    return rejectRequest(raft, requestId, 'transferring', 'a leadership transfer is in progress');
   }
   let bytes = 0;
   for (const command of commands) bytes += commandBytes(command);
@@ -158,18 +164,18 @@ function onPropose(raft: RaftState, input: InputOf<'propose'>): void {
   if (raft.uncommittedBytes > 0 && raft.uncommittedBytes + bytes > uncommittedBytesMax) {
     return rejectRequest(
       raft,
-      ref,
+      requestId,
       'overloaded',
       `${raft.uncommittedBytes} bytes are waiting to be committed`,
     );
   }
-  const first = (raft.log.lastIndex + 1) as LogIndex;
+  const firstIndex = (raft.log.lastIndex + 1) as LogIndex;
   for (const command of commands) appendCommand(raft, command, time);
   raft.outbox.receipts.push({
-    ref,
+    requestId,
     kind: 'appended',
-    first,
-    count: commands.length,
+    firstIndex,
+    entryCount: commands.length,
     term: raft.term,
   });
 }
@@ -195,7 +201,7 @@ function clearSuspectIfRecovered(raft: RaftState): void {
 function onApplied(raft: RaftState, through: LogIndex): void {
   assert(through <= raft.commitIndex, 'R1: applied <= commit');
   if (through > raft.appliedIndex) raft.appliedIndex = through;
-  raft.log.pack(raft.appliedIndex);
+  raft.log.packBefore(raft.appliedIndex);
 }
 
 /**

@@ -10,37 +10,37 @@ import type { Input } from './types.ts';
 
 export function onTransfer(
   raft: RaftState,
-  { ref, to }: Extract<Input, { kind: 'transfer' }>,
+  { requestId, to }: Extract<Input, { kind: 'transfer' }>,
 ): void {
   if (raft.role.kind !== 'leader') {
-    rejectRequest(raft, ref, 'notLeader', 'only the leader can transfer leadership');
+    rejectRequest(raft, requestId, 'notLeader', 'only the leader can transfer leadership');
     return;
   }
   const { transfer } = raft;
   if (to === raft.id || (transfer !== null && (to === null || to === transfer.to))) {
-    completeRequest(raft, ref);
+    completeRequest(raft, requestId);
     return;
   }
   if (transfer !== null) {
     rejectRequest(
       raft,
-      ref,
+      requestId,
       'transferring',
       `a leadership transfer to ${transfer.to} is in progress`,
     );
     return;
   }
   if (to !== null && !effectiveMembership(raft).membership.voters.includes(to)) {
-    rejectRequest(raft, ref, 'notAMember', `${to} is not a voter`);
+    rejectRequest(raft, requestId, 'notAMember', `${to} is not a voter`);
     return;
   }
   const successor = to ?? pickTransferTarget(raft, raft.role);
   if (successor === null || !canTakeOver(raft, raft.role, successor)) {
-    rejectRequest(raft, ref, 'notCaughtUp', 'no voter is ready to take over leadership');
+    rejectRequest(raft, requestId, 'notCaughtUp', 'no voter is ready to take over leadership');
     return;
   }
-  raft.transfer = { to: successor, ticks: 0, requested: false };
-  completeRequest(raft, ref);
+  raft.transfer = { to: successor, elapsedTicks: 0, hasSentTimeoutNow: false };
+  completeRequest(raft, requestId);
 }
 
 /** Picks the responsive voter with the highest match index. The voter listed first wins a tie. */
@@ -48,14 +48,14 @@ function pickTransferTarget(raft: RaftState, leader: Leader): NodeId | null {
   let best: NodeId | null = null;
   for (const id of effectiveMembership(raft).membership.voters) {
     if (!canTakeOver(raft, leader, id)) continue;
-    const matched = leader.progress.get(id)?.matched ?? 0;
-    if (best === null || matched > (leader.progress.get(best)?.matched ?? 0)) best = id;
+    const matched = leader.progressById.get(id)?.matched ?? 0;
+    if (best === null || matched > (leader.progressById.get(best)?.matched ?? 0)) best = id;
   }
   return best;
 }
 
 function canTakeOver(raft: RaftState, leader: Leader, id: NodeId): boolean {
-  const progress = leader.progress.get(id);
+  const progress = leader.progressById.get(id);
   return progress !== undefined && isRecentlyActive(progress, raft.options.electionTimeoutTicks);
 }
 
@@ -65,10 +65,10 @@ function canTakeOver(raft: RaftState, leader: Leader, id: NodeId): boolean {
  */
 export function advanceTransfer(raft: RaftState): void {
   const { transfer, role } = raft;
-  if (transfer === null || transfer.requested || role.kind !== 'leader') return;
+  if (transfer === null || transfer.hasSentTimeoutNow || role.kind !== 'leader') return;
   const { last } = raft.log;
-  if (role.progress.get(transfer.to)?.matched !== last.index) return;
-  transfer.requested = true;
+  if (role.progressById.get(transfer.to)?.matched !== last.index) return;
+  transfer.hasSentTimeoutNow = true;
   queueRequest(raft, transfer.to, { kind: 'timeoutNow', term: raft.term, last });
 }
 
@@ -76,6 +76,6 @@ export function advanceTransfer(raft: RaftState): void {
 export function tickTransfer(raft: RaftState): void {
   const { transfer } = raft;
   if (transfer === null) return;
-  transfer.ticks++;
-  if (transfer.ticks >= raft.options.electionTimeoutTicks) raft.transfer = null;
+  transfer.elapsedTicks++;
+  if (transfer.elapsedTicks >= raft.options.electionTimeoutTicks) raft.transfer = null;
 }

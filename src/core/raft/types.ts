@@ -186,10 +186,10 @@ export type Input =
       readonly boot: BootNumber;
       readonly message: Message;
     }
-  /** Appends the commands in order as one batch. Produces one receipt for `ref`. */
+  /** Appends the commands in order as one batch. Produces one receipt for `requestId`. */
   | {
       readonly kind: 'propose';
-      readonly ref: number;
+      readonly requestId: number;
       readonly commands: readonly Uint8Array[];
       readonly time: ClusterTime;
       readonly onlyInTerm: Term | null;
@@ -200,7 +200,7 @@ export type Input =
    */
   | {
       readonly kind: 'changeMembership';
-      readonly ref: number;
+      readonly requestId: number;
       readonly change: MembershipChange;
       readonly ifMembershipAt: Position | null;
       readonly time: ClusterTime;
@@ -209,9 +209,9 @@ export type Input =
    * Transfers leadership to `to`, or to the most up-to-date voter if `to` is `null`. Produces a
    * receipt.
    */
-  | { readonly kind: 'transfer'; readonly ref: number; readonly to: NodeId | null }
-  /** Starts a linearizable read. Produces one `ReadResult` for `ref`. */
-  | { readonly kind: 'read'; readonly ref: number }
+  | { readonly kind: 'transfer'; readonly requestId: number; readonly to: NodeId | null }
+  /** Starts a linearizable read. Produces one `ReadResult` for `requestId`. */
+  | { readonly kind: 'read'; readonly requestId: number }
   /**
    * Reports that the last `persist` is durable. Entries truncated in the meantime do not count as
    * durable.
@@ -225,14 +225,14 @@ export type Input =
    */
   | { readonly kind: 'compacted'; readonly meta: SnapshotMeta; readonly compactThrough: LogIndex }
   /**
-   * Reports that the snapshot stream to `to` has ended. `delivered` is true if the whole snapshot
+   * Reports that the snapshot stream to `to` has ended. `isDelivered` is true if the whole snapshot
    * at `index` was sent.
    */
   | {
       readonly kind: 'snapshotSent';
       readonly to: NodeId;
       readonly index: LogIndex;
-      readonly delivered: boolean;
+      readonly isDelivered: boolean;
     }
   /** Campaigns now if there is no known leader, as if the election timeout had elapsed. */
   | { readonly kind: 'campaign' }
@@ -250,12 +250,12 @@ export type Input =
    * Reports the position of the latest membership in which a peer claims to be a voter, or `null`
    * if there is none.
    */
-  | { readonly kind: 'toldOfMembership'; readonly at: Position | null }
+  | { readonly kind: 'membershipReported'; readonly membershipAt: Position | null }
   /** Reports that this node's tree has diverged or recovered. A diverged node does not campaign. */
-  | { readonly kind: 'diverged'; readonly on: boolean };
+  | { readonly kind: 'diverged'; readonly isDiverged: boolean };
 
 /** State to make durable, in this order: snapshot, hard state, truncation, entries. */
-export type Persist = {
+export type PersistRequest = {
   /** The log now starts after this snapshot, whose data is already durable. */
   readonly snapshot: SnapshotMeta | null;
   readonly hardState: HardState | null;
@@ -263,32 +263,32 @@ export type Persist = {
   readonly truncateFrom: LogIndex | null;
   readonly entries: readonly Entry[];
   /** The current end of the log. Pass it back in the `persisted` input. */
-  readonly through: Position;
+  readonly lastPosition: Position;
   /**
    * True if this node is the only voter, or would be after a crash, so no peer could help it recover from
    * a torn write. Default: false.
    */
-  readonly alone?: boolean;
+  readonly isSoleVoter?: boolean;
 };
 
 /** The immediate result of a proposal, membership change or transfer. */
 export type Receipt =
   /**
-   * The entries were appended at `first` .. `first + count - 1` in `term`. They are not committed
+   * The entries were appended at `firstIndex` .. `first + count - 1` in `term`. They are not committed
    * yet.
    */
   | {
-      readonly ref: number;
+      readonly requestId: number;
       readonly kind: 'appended';
-      readonly first: LogIndex;
-      readonly count: number;
+      readonly firstIndex: LogIndex;
+      readonly entryCount: number;
       readonly term: Term;
     }
   /** The change is already in effect, or the transfer has started. */
-  | { readonly ref: number; readonly kind: 'done' }
+  | { readonly requestId: number; readonly kind: 'done' }
   /** The request was rejected and will never be appended. */
   | {
-      readonly ref: number;
+      readonly requestId: number;
       readonly kind: 'refused';
       readonly reason: RefusalReason;
       readonly detail: string;
@@ -313,9 +313,9 @@ export type RefusalReason =
 
 export type ReadResult =
   /** The read may be served once the tree has applied `index`. */
-  | { readonly ref: number; readonly index: LogIndex }
+  | { readonly requestId: number; readonly index: LogIndex }
   /** There is no leader, or the leader changed during the read. The caller should retry. */
-  | { readonly ref: number; readonly index: null };
+  | { readonly requestId: number; readonly index: null };
 
 /** An informational event for logging, the node's status and the autopilot. */
 export type Notice =
@@ -325,40 +325,40 @@ export type Notice =
       readonly term: Term;
       readonly leader: NodeId | null;
     }
-  | { readonly kind: 'membership'; readonly membership: Membership; readonly at: Position }
+  | { readonly kind: 'membership'; readonly membership: Membership; readonly position: Position }
   /**
    * A peer claims that this node was removed. Confirm this with another node before acting on it.
    */
-  | { readonly kind: 'onRemovalNotice'; readonly by: NodeId; readonly membershipAt: Position }
+  | { readonly kind: 'removalReported'; readonly peer: NodeId; readonly membershipAt: Position }
   /**
-   * This node became leader with a log that ends at `after`, and abandoned the lost entries up to
-   * `through`. If `neverHeld` is true, a quorum never stored them, so no acknowledged write is
+   * This node became leader with a log that ends at `lastKept`, and abandoned the lost entries up to
+   * `through`. If `neverReachedQuorum` is true, a quorum never stored them, so no acknowledged write is
    * lost. Otherwise every voter replied and none has them: they were either torn on every disk, or
    * corrupted on every disk, in which case acknowledged writes are lost. The operator should be
    * informed.
    */
   | {
-      readonly kind: 'givenUp';
-      readonly after: Position;
-      readonly through: Position;
-      readonly neverHeld: boolean;
+      readonly kind: 'entriesAbandoned';
+      readonly lastKept: Position;
+      readonly lastAbandoned: Position;
+      readonly neverReachedQuorum: boolean;
     }
   /**
    * A leader's log conflicts with entries committed on this node, because voters lost those entries
    * (restored data directories, failed disks) and continued without it. This node accepts no
    * entries from that leader and has to start over.
    */
-  | { readonly kind: 'overruled'; readonly by: NodeId }
+  | { readonly kind: 'committedConflict'; readonly peer: NodeId }
   /**
    * This node is the only voter and may have lost entries. No peer can tell what was lost, so the
    * node does not become leader. Emitted once.
    */
-  | { readonly kind: 'aloneInDoubt'; readonly suspect: Position };
+  | { readonly kind: 'soleVoterSuspect'; readonly suspect: Position };
 
 /** The work that the driver must perform, grouped by when it may happen. */
 export type Output = {
   /** `null` if there is nothing to save. */
-  readonly persist: Persist | null;
+  readonly persist: PersistRequest | null;
   /** Messages that can be sent immediately. */
   readonly sendNow: readonly Envelope[];
   /** Messages that must be sent only after `persist` is durable (R8). */
@@ -373,7 +373,7 @@ export type Output = {
 // --- state ---
 
 /** The leader's replication state for one follower. Mode-specific fields are in `flow`. */
-export type Progress = {
+export type FollowerProgress = {
   /** The highest index that the follower has acknowledged. 0 <= matched < next (R9). */
   matched: LogIndex;
   next: LogIndex;
@@ -383,68 +383,68 @@ export type Progress = {
    */
   boot: BootNumber;
   /** Ticks since the last reply of any kind. */
-  ticksQuiet: number;
+  ticksSinceReply: number;
   /**
    * Whether the follower has replied to this leader. Until it does, `ticksQuiet` counts from when
    * tracking started.
    */
-  active: boolean;
+  hasReplied: boolean;
   /** The highest commit index sent to the follower. */
-  commitSent: LogIndex;
+  sentCommitIndex: LogIndex;
   /**
    * Send an append even if there are no new entries, because one may have been lost or the follower
    * waits for the commit index.
    */
-  nudge: boolean;
+  needsEmptyAppend: boolean;
   /** The latest read round that the follower has acknowledged to this leader. */
-  roundAcked: number;
+  ackedReadRound: number;
   /**
    * Set once a final membership without this follower is appended. The leader informs it and then
    * stops tracking it.
    */
-  leaving: { readonly finalIndex: LogIndex; ticks: number } | null;
+  pendingRemoval: { readonly finalIndex: LogIndex; ticks: number } | null;
   /** The commit index when the current catch-up round started. */
-  roundTarget: LogIndex;
+  catchUpTargetIndex: LogIndex;
   /** Whether the follower has finished a catch-up round that started after its first reply. */
-  roundDone: boolean;
-  flow: Flow;
+  hasFinishedCatchUpRound: boolean;
+  flow: ReplicationFlow;
 };
 
-export type Flow =
+export type ReplicationFlow =
   /** The leader sends one request at a time until it finds an index where the logs match. */
-  | { readonly mode: 'probe'; paused: boolean }
+  | { readonly mode: 'probe'; isPaused: boolean }
   /** The leader streams entries. `inFlight` lists the unacknowledged appends, oldest first. */
   | {
       readonly mode: 'replicate';
       inFlight: { readonly last: LogIndex; readonly bytes: number }[];
       inFlightBytes: number;
     }
-  /** The follower needs compacted entries, so the leader is sending the snapshot at `pending`. */
+  /** The follower needs compacted entries, so the leader is sending the snapshot at `snapshotIndex`. */
   | {
       readonly mode: 'snapshot';
-      readonly pending: LogIndex;
+      readonly snapshotIndex: LogIndex;
       /** Ticks since the last byte was sent, or `null` while the snapshot is still being sent. */
-      ticksDelivered: number | null;
+      ticksSinceDelivery: number | null;
     };
 
 export type Role =
   | { readonly kind: 'follower'; leader: NodeId | null }
-  | { readonly kind: 'preCandidate'; readonly answers: Map<NodeId, VoteAnswer> }
-  | { readonly kind: 'candidate'; readonly answers: Map<NodeId, VoteAnswer> }
+  | { readonly kind: 'preCandidate'; readonly votesById: Map<NodeId, VoteAnswer> }
+  | { readonly kind: 'candidate'; readonly votesById: Map<NodeId, VoteAnswer> }
   /**
-   * `termStart` is the index of this leader's no-op. The leader is established once that entry
+   * `termStartIndex` is the index of this leader's no-op. The leader is established once that entry
    * commits.
    */
   | {
       readonly kind: 'leader';
-      readonly progress: Map<NodeId, Progress>;
-      readonly termStart: LogIndex;
+      readonly progressById: Map<NodeId, FollowerProgress>;
+      readonly termStartIndex: LogIndex;
     };
 
 export type RaftOptions = {
   readonly id: NodeId;
   /** The boot number, which keeps read request numbers unique across restarts. */
-  readonly boot: BootNumber;
+  readonly bootNumber: BootNumber;
   readonly prng: Prng;
   readonly heartbeatTicks: number;
   /** Each election timeout is drawn at random from [this, 2 * this). */
@@ -479,7 +479,7 @@ export type RaftOptions = {
 /** The leader's view of one follower. */
 export type ProgressView = {
   readonly id: NodeId;
-  readonly mode: Flow['mode'];
+  readonly mode: ReplicationFlow['mode'];
   readonly matched: LogIndex;
   readonly ticksQuiet: number;
   /** Whether the follower's log is recent enough for promotion. */
@@ -492,16 +492,16 @@ export type RaftView = {
   readonly term: Term;
   readonly leader: NodeId | null;
   readonly commitIndex: LogIndex;
-  readonly last: Position;
+  readonly lastPosition: Position;
   readonly firstIndex: LogIndex;
   readonly membership: Membership;
   readonly membershipAt: Position;
   /** True if the effective membership is uncommitted or joint. */
-  readonly changePending: boolean;
+  readonly isMembershipChanging: boolean;
   /** True if this node is the leader and has committed an entry in its term. */
-  readonly established: boolean;
-  readonly transferring: boolean;
+  readonly isEstablishedLeader: boolean;
+  readonly isTransferringLeadership: boolean;
   readonly suspect: Position | null;
   /** Empty unless this node is the leader. */
-  readonly progress: readonly ProgressView[];
+  readonly followerProgress: readonly ProgressView[];
 };

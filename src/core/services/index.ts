@@ -36,16 +36,16 @@ export {
   createRoute,
   enabledRouteOptions,
   formatRoutes,
+  inferServiceFromHost,
   matchRoute,
   normaliseRouteHost,
   normaliseRoutePath,
+  normaliseRoutePrefix,
   parseRouteFile,
   parseRoutes,
   routeFile,
   routeOptions,
-  routePrefix,
   routesDirectory,
-  serviceOfHost,
   wildcardLabel,
 } from './routes.ts';
 export type { Endpoint, ListedInstance, ServiceFile } from './table.ts';

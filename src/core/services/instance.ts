@@ -2,8 +2,8 @@ import {
   decodeText,
   isRecord,
   isTooDeep,
+  jsonTooDeepMessage,
   limits,
-  tooDeep,
   trimBlanks,
   truncateForMessage,
 } from '../../base/index.ts';
@@ -44,7 +44,7 @@ export function parseInstance(body: Uint8Array): Instance | string {
   }
   const text = decodeText(body);
   if (text === null) return 'it is not UTF-8 text';
-  if (isTooDeep(text)) return tooDeep;
+  if (isTooDeep(text)) return jsonTooDeepMessage;
   let json: unknown;
   try {
     json = JSON.parse(trimBlanks(text));

@@ -2,8 +2,8 @@ import {
   decodeText,
   isRecord,
   isTooDeep,
+  jsonTooDeepMessage,
   limits,
-  tooDeep,
   trimBlanks,
   truncateForMessage,
 } from '../../base/index.ts';
@@ -72,7 +72,7 @@ export function normaliseRouteHost(text: string): string | null {
  * Returns the service that a host implies without a route: `web` for `web.localhost` or, with
  * domain `doozer`, for `web.service.doozer`.
  */
-export function serviceOfHost(host: string, domain: string): string | null {
+export function inferServiceFromHost(host: string, domain: string): string | null {
   const suffix = ['.localhost', `.service.${domain}`].find((each) => host.endsWith(each));
   const name = suffix === undefined ? '' : host.slice(0, -suffix.length);
   return checkServiceName(name) === null ? name : null;
@@ -103,7 +103,7 @@ export function parseRoutes(body: Uint8Array): HostRoutes | string {
     return `it has more than ${limits.routeFileBytesMax} bytes`;
   }
   const text = decodeText(body) ?? '';
-  if (isTooDeep(text)) return tooDeep;
+  if (isTooDeep(text)) return jsonTooDeepMessage;
   let json: unknown;
   try {
     json = JSON.parse(trimBlanks(text));
@@ -115,7 +115,7 @@ export function parseRoutes(body: Uint8Array): HostRoutes | string {
   }
   const routes = new Map<string, Route>();
   for (const [prefix, to] of Object.entries(json)) {
-    const path = routePrefix(prefix);
+    const path = normaliseRoutePrefix(prefix);
     if (path === null) {
       return `${JSON.stringify(truncateForMessage(prefix))} is not a valid path: expected one like "/api", without "?", "#", or "." and ".." segments`;
     }
@@ -144,7 +144,7 @@ export const parseRouteFile = (host: string, body: Uint8Array): HostRoutes | str
   host === host.toLowerCase() ? parseRoutes(body) : 'its name must be lower case';
 
 /** Normalises a user-supplied route prefix. Returns `null` if it is invalid. */
-export const routePrefix = (text: string): string | null =>
+export const normaliseRoutePrefix = (text: string): string | null =>
   text.startsWith('/') && !/[?#\s]|\p{Surrogate}/u.test(text) ? normaliseRoutePath(text) : null;
 
 export const formatRoutes = (routes: HostRoutes): string =>

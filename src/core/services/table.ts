@@ -57,7 +57,7 @@ type InstanceEntry = {
   readonly instance: Instance | null;
   readonly trouble: string | null;
   /** When the file was deleted, by the caller's clock, or `null` if it still exists. */
-  goneAtMs: number | null;
+  deletedAtMs: number | null;
 };
 
 /** `endpoints` is the passing subset of `usable`, or all of `usable` if none is passing. */
@@ -67,11 +67,11 @@ type EndpointSet = {
 };
 
 type ServiceRecord = {
-  readonly entries: Map<string, InstanceEntry>;
-  readonly weights: Map<string, ServiceFile>;
-  /** Cached endpoints by tag. They are valid until `answersValidUntilMs`, unless a file changes. */
-  readonly answers: Map<string | null, EndpointSet>;
-  answersValidUntilMs: number;
+  readonly instancesById: Map<string, InstanceEntry>;
+  readonly weightFilesById: Map<string, ServiceFile>;
+  /** Cached endpoints by tag. They are valid until `endpointsValidUntilMs`, unless a file changes. */
+  readonly endpointsByTag: Map<string | null, EndpointSet>;
+  endpointsValidUntilMs: number;
 };
 
 const never = Number.POSITIVE_INFINITY;
@@ -87,7 +87,7 @@ const never = Number.POSITIVE_INFINITY;
 export class ServiceTable {
   readonly #services = new Map<string, ServiceRecord>();
   readonly #errors: Pick<InternalErrors, 'report'> | null;
-  #files = 0;
+  #fileCount = 0;
 
   /**
    * @param errors  receives any exception thrown while parsing a file. The file is then ignored.
@@ -97,13 +97,13 @@ export class ServiceTable {
   }
 
   /** Yields the service names in no particular order, except those that have only weight files. */
-  *names(): Generator<string, void> {
-    for (const [name, { entries }] of this.#services) if (entries.size > 0) yield name;
+  *serviceNames(): Generator<string, void> {
+    for (const [name, { instancesById }] of this.#services) if (instancesById.size > 0) yield name;
   }
 
   /** The number of stored files. New files beyond `limits.serviceFilesMax` are dropped. */
-  get size(): number {
-    return this.#files;
+  get fileCount(): number {
+    return this.#fileCount;
   }
 
   /**
@@ -133,25 +133,30 @@ export class ServiceTable {
     if (parsed === null) return null;
     const { id, isWeight, service: name } = parsed;
     const service = this.#services.get(name) ?? newService();
-    const known = isWeight ? undefined : service.entries.get(id);
-    if (known !== undefined && known.goneAtMs === null && isUnchanged(known.file, file)) {
+    const known = isWeight ? undefined : service.instancesById.get(id);
+    if (known !== undefined && known.deletedAtMs === null && isUnchanged(known.file, file)) {
       // After an outage all files are delivered again, and almost all are unchanged.
-      service.entries.set(id, { ...known, file });
+      service.instancesById.set(id, { ...known, file });
       return null;
     }
-    const group: Map<string, unknown> = isWeight ? service.weights : service.entries;
+    const group: Map<string, unknown> = isWeight ? service.weightFilesById : service.instancesById;
     if (!group.has(id)) {
-      if (this.#files >= limits.serviceFilesMax) return null;
-      this.#files++;
+      if (this.#fileCount >= limits.serviceFilesMax) return null;
+      this.#fileCount++;
     }
     this.#services.set(name, service);
-    if (isWeight) service.weights.set(id, file);
-    else service.entries.set(id, { file, ...this.#parse(name, id, file), goneAtMs: null });
-    service.answers.clear();
+    if (isWeight) service.weightFilesById.set(id, file);
+    else
+      service.instancesById.set(id, {
+        file,
+        ...this.#parseInstanceFile(name, id, file),
+        deletedAtMs: null,
+      });
+    service.endpointsByTag.clear();
     return name;
   }
 
-  #parse(
+  #parseInstanceFile(
     service: string,
     id: string,
     file: ServiceFile,
@@ -171,27 +176,30 @@ export class ServiceTable {
     const service = this.#services.get(parsed?.service ?? '');
     if (parsed === null || service === undefined) return null;
     const { id, isWeight, service: name } = parsed;
-    const entry = isWeight ? undefined : service.entries.get(id);
-    if (entry?.goneAtMs !== undefined && entry.goneAtMs !== null) return null;
-    if (entry !== undefined && mayLinger(entry)) entry.goneAtMs = nowMs;
-    else if ((isWeight ? service.weights : service.entries).delete(id)) this.#files--;
-    service.answers.clear();
-    this.#dropEmpty(name, service);
+    const entry = isWeight ? undefined : service.instancesById.get(id);
+    if (entry?.deletedAtMs !== undefined && entry.deletedAtMs !== null) return null;
+    if (entry !== undefined && mayLinger(entry)) entry.deletedAtMs = nowMs;
+    else if ((isWeight ? service.weightFilesById : service.instancesById).delete(id))
+      this.#fileCount--;
+    service.endpointsByTag.clear();
+    this.#dropServiceIfEmpty(name, service);
     return name;
   }
 
   /** Yields the files that currently exist. */
   *files(): Generator<ServiceFile, void> {
-    for (const { entries, weights } of this.#services.values()) {
-      for (const { file, goneAtMs } of entries.values()) if (goneAtMs === null) yield file;
-      yield* weights.values();
+    for (const { instancesById, weightFilesById } of this.#services.values()) {
+      for (const { file, deletedAtMs } of instancesById.values())
+        if (deletedAtMs === null) yield file;
+      yield* weightFilesById.values();
     }
   }
 
   /** Yields the deleted files whose instances are still fallbacks. */
-  *lapsing(): Generator<ServiceFile, void> {
-    for (const { entries } of this.#services.values()) {
-      for (const { file, goneAtMs } of entries.values()) if (goneAtMs !== null) yield file;
+  *deletedFallbackFiles(): Generator<ServiceFile, void> {
+    for (const { instancesById } of this.#services.values()) {
+      for (const { file, deletedAtMs } of instancesById.values())
+        if (deletedAtMs !== null) yield file;
     }
   }
 
@@ -199,8 +207,8 @@ export class ServiceTable {
    * Returns the address of an instance in any state, or `null` if there is no valid instance with
    * this id.
    */
-  addressOf(name: string, id: string): string | null {
-    const entry = this.#services.get(name)?.entries.get(id);
+  findInstanceAddress(name: string, id: string): string | null {
+    const entry = this.#services.get(name)?.instancesById.get(id);
     return entry?.trouble === null ? (entry.instance?.address ?? null) : null;
   }
 
@@ -209,49 +217,49 @@ export class ServiceTable {
    * With `tag`, only instances with that tag are considered.
    */
   endpoints(name: string, nowMs: number, tag: string | null = null): readonly Endpoint[] | null {
-    return this.#resolve(name, nowMs, tag)?.endpoints ?? null;
+    return this.#resolveEndpoints(name, nowMs, tag)?.endpoints ?? null;
   }
 
   /**
    * Like `endpoints`, but includes failing instances, for callers that find the passing ones
    * unresponsive.
    */
-  usable(name: string, nowMs: number, tag: string | null): readonly Endpoint[] | null {
-    return this.#resolve(name, nowMs, tag)?.usable ?? null;
+  usableEndpoints(name: string, nowMs: number, tag: string | null): readonly Endpoint[] | null {
+    return this.#resolveEndpoints(name, nowMs, tag)?.usable ?? null;
   }
 
-  #resolve(name: string, nowMs: number, tag: string | null): EndpointSet | null {
+  #resolveEndpoints(name: string, nowMs: number, tag: string | null): EndpointSet | null {
     const service = this.#services.get(name);
     if (service === undefined) return null;
-    const { answers, entries } = service;
+    const { endpointsByTag, instancesById } = service;
     this.#expireService(name, service, nowMs);
-    if (entries.size === 0) return null;
-    const answer = answers.get(tag) ?? computeEndpoints(service, tag);
-    answers.set(tag, answer);
+    if (instancesById.size === 0) return null;
+    const answer = endpointsByTag.get(tag) ?? computeEndpoints(service, tag);
+    endpointsByTag.set(tag, answer);
     return answer;
   }
 
   /** Frees expired fallbacks. Otherwise that happens only when their service is looked up. */
-  expire(nowMs: number): void {
+  expireFallbacks(nowMs: number): void {
     for (const [name, service] of this.#services) this.#expireService(name, service, nowMs);
   }
 
   #expireService(name: string, service: ServiceRecord, nowMs: number): void {
-    if (service.answers.size === 0 || nowMs >= service.answersValidUntilMs)
+    if (service.endpointsByTag.size === 0 || nowMs >= service.endpointsValidUntilMs)
       this.#evictExpired(service, nowMs);
-    this.#dropEmpty(name, service);
+    this.#dropServiceIfEmpty(name, service);
   }
 
   /** Returns the time at which `endpoints` will change without a file change, or infinity. */
-  changesAtMs(name: string): number {
-    return this.#services.get(name)?.answersValidUntilMs ?? never;
+  nextChangeAtMs(name: string): number {
+    return this.#services.get(name)?.endpointsValidUntilMs ?? never;
   }
 
   /** Returns all known instances of a service, sorted by id. */
   instances(name: string): readonly ListedInstance[] {
-    const { entries, weights } = this.#services.get(name) ?? newService();
-    return [...entries]
-      .map(([id, entry]) => toListed(id, entry, weights.get(id)))
+    const { instancesById, weightFilesById } = this.#services.get(name) ?? newService();
+    return [...instancesById]
+      .map(([id, entry]) => toListed(id, entry, weightFilesById.get(id)))
       .sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
@@ -262,42 +270,42 @@ export class ServiceTable {
   *eachInstance(name: string, nowMs: number): Generator<ListedInstance, void> {
     const service = this.#services.get(name);
     if (service === undefined) return;
-    for (const [id, entry] of service.entries) {
-      const { goneAtMs, instance } = entry;
-      if (goneAtMs === null || goneAtMs + (instance?.lengthMs ?? 0) > nowMs) {
-        yield toListed(id, entry, service.weights.get(id));
+    for (const [id, entry] of service.instancesById) {
+      const { deletedAtMs, instance } = entry;
+      if (deletedAtMs === null || deletedAtMs + (instance?.lengthMs ?? 0) > nowMs) {
+        yield toListed(id, entry, service.weightFilesById.get(id));
       } else {
-        service.entries.delete(id);
-        this.#files--;
+        service.instancesById.delete(id);
+        this.#fileCount--;
       }
     }
-    this.#dropEmpty(name, service);
+    this.#dropServiceIfEmpty(name, service);
   }
 
   #evictExpired(service: ServiceRecord, nowMs: number): void {
-    const { answers, entries } = service;
+    const { endpointsByTag, instancesById } = service;
     let untilMs = never;
-    for (const [id, { goneAtMs, instance }] of entries) {
-      if (goneAtMs === null) continue;
-      const endMs = goneAtMs + (instance?.lengthMs ?? 0);
+    for (const [id, { deletedAtMs, instance }] of instancesById) {
+      if (deletedAtMs === null) continue;
+      const endMs = deletedAtMs + (instance?.lengthMs ?? 0);
       if (endMs > nowMs) untilMs = Math.min(untilMs, endMs);
       else {
-        entries.delete(id);
-        this.#files--;
+        instancesById.delete(id);
+        this.#fileCount--;
       }
     }
-    answers.clear();
-    service.answersValidUntilMs = untilMs;
+    endpointsByTag.clear();
+    service.endpointsValidUntilMs = untilMs;
   }
 
-  #dropEmpty(name: string, { entries, weights }: ServiceRecord): void {
-    if (entries.size + weights.size === 0) this.#services.delete(name);
+  #dropServiceIfEmpty(name: string, { instancesById, weightFilesById }: ServiceRecord): void {
+    if (instancesById.size + weightFilesById.size === 0) this.#services.delete(name);
   }
 }
 
 const toListed = (
   id: string,
-  { file, goneAtMs, instance, trouble }: InstanceEntry,
+  { file, deletedAtMs, instance, trouble }: InstanceEntry,
   weight: ServiceFile | undefined,
 ): ListedInstance => ({
   id,
@@ -306,7 +314,7 @@ const toListed = (
   weight: getWeight(weight),
   ...getWeightError(weight),
   sinceMs: file.atMs,
-  isGone: goneAtMs !== null,
+  isGone: deletedAtMs !== null,
 });
 
 const isUnchanged = (a: ServiceFile, b: ServiceFile): boolean =>
@@ -319,10 +327,10 @@ const truncateOversized = (file: ServiceFile): ServiceFile =>
     : file;
 
 const newService = (): ServiceRecord => ({
-  entries: new Map(),
-  weights: new Map(),
-  answers: new Map(),
-  answersValidUntilMs: never,
+  instancesById: new Map(),
+  weightFilesById: new Map(),
+  endpointsByTag: new Map(),
+  endpointsValidUntilMs: never,
 });
 
 function validateInstance(
@@ -358,11 +366,16 @@ const getWeightError = (file: ServiceFile | undefined): Pick<ListedInstance, 'we
 
 const ranks: Readonly<Record<InstanceState, number>> = { draining: 2, passing: 1, failing: 0 };
 
-function computeEndpoints({ entries, weights }: ServiceRecord, tag: string | null): EndpointSet {
-  const present = [...entries].filter(([, { goneAtMs }]) => goneAtMs === null);
-  const usablePresent = selectUsable(present, weights, tag);
+function computeEndpoints(
+  { instancesById, weightFilesById }: ServiceRecord,
+  tag: string | null,
+): EndpointSet {
+  const present = [...instancesById].filter(([, { deletedAtMs }]) => deletedAtMs === null);
+  const usablePresent = selectUsable(present, weightFilesById, tag);
   const usable =
-    usablePresent.length > 0 ? usablePresent : selectUsable([...entries], weights, tag);
+    usablePresent.length > 0
+      ? usablePresent
+      : selectUsable([...instancesById], weightFilesById, tag);
   const passing = usable.filter(({ state }) => state === 'passing');
   return { usable, endpoints: passing.length > 0 ? passing : usable };
 }

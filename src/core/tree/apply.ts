@@ -23,7 +23,7 @@ import { Draft } from './draft.ts';
 import { applyEtcdAction } from './etcd/apply.ts';
 import { compactToLimit } from './etcd/state.ts';
 import type { EtcdOutcome } from './etcd/types.ts';
-import { weighLeasedFile } from './lease.ts';
+import { estimateLeasedFileBytes } from './lease.ts';
 import {
   hasLeaseCapacity,
   type LeaseHolder,
@@ -106,7 +106,7 @@ function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope)
   const cachedReply = replyWithoutRunning(draft, state, envelope);
   if (cachedReply !== null) return finish(draft, state, change, state, cachedReply);
   const outcome = applyCommand(draft, state, change, envelope);
-  if ('note' in outcome) return refuse(state, change, envelope, outcome);
+  if ('errorFileText' in outcome) return refuse(state, change, envelope, outcome);
   if (outcome.kind === 'etcd' && outcome.outcome.kind === 'rejected') {
     const rejected = new Draft(state, envelope);
     // A transaction treats a history above its limit as compacted, which must then hold for all reads.
@@ -180,7 +180,7 @@ function finishRejected(
 
 const replyCacheFull = ({ limits: { sessionReplyBytesMax } }: TreeState): Refusal => ({
   code: 'ERR_OVERLOADED',
-  note: 'too large',
+  errorFileText: 'too large',
   detail: `What the session has read and not acknowledged has more than ${sessionReplyBytesMax} bytes`,
 });
 
@@ -236,8 +236,8 @@ function finish(
  * Writes the reason for a rejected command to /ctl/err. If that is impossible (/ctl is a file, or
  * /ctl/err is a directory), a nop consumes the revision instead.
  */
-function noteRefusal(draft: Draft, { note }: Refusal): void {
-  if (canHoldFile(draft, errorFile)) draft.set(errorFile, utf8(note));
+function noteRefusal(draft: Draft, { errorFileText }: Refusal): void {
+  if (canHoldFile(draft, errorFile)) draft.set(errorFile, utf8(errorFileText));
   else draft.nop();
 }
 
@@ -256,8 +256,10 @@ function applyCommand(
     case 'count': {
       const outcome = applyWrite(draft, state, command);
       if (isRefusal(outcome)) return outcome;
-      const { revision, value } = outcome;
-      return value === null ? { kind: 'applied', revision } : { kind: 'counted', revision, value };
+      const { revision, counterValue } = outcome;
+      return counterValue === null
+        ? { kind: 'applied', revision }
+        : { kind: 'counted', revision, value: counterValue };
     }
     case 'nop':
       draft.nop();
@@ -364,9 +366,9 @@ function grant(
   const id = leaseId(index);
   const session =
     window === 0 ? null : { window, ackedBelow: 1, replies: SavedReplies.of(), replyBytes: 0 };
-  const files = PathMap.empty(weighLeasedFile);
+  const files = PathMap.empty(estimateLeasedFileBytes);
   const { owner, address } = holder;
-  draft.grant({ id, lengthMs, deadline: null, owner, address, files, session });
+  draft.grantLease({ id, lengthMs, deadline: null, owner, address, files, session });
   return { kind: 'granted', revision: draft.revision, lease: id };
 }
 

@@ -26,7 +26,7 @@ class InternedAuthor implements Author {
     this.#hash = hashString(`${name}\n${address}`);
   }
 
-  get mark(): number {
+  get hash(): number {
     return this.#hash;
   }
 }
@@ -36,7 +36,7 @@ class InternedAuthor implements Author {
  * on every write would cost more than the rest of the digest.
  */
 export const hashAuthor = (author: Author): number =>
-  author instanceof InternedAuthor ? author.mark : hashString(`${author.name}\n${author.address}`);
+  author instanceof InternedAuthor ? author.hash : hashString(`${author.name}\n${author.address}`);
 
 /** 32-bit FNV-1a over the character codes. */
 function hashString(text: string): number {
@@ -77,7 +77,7 @@ export class AuthorWriter {
       writer.text(by.address);
       this.#last = by;
     }
-    writer.number(wallSeconds);
+    writer.varint(wallSeconds);
   }
 }
 

@@ -16,81 +16,90 @@ const keyCharactersPerPosition = 32;
  * The state of a scan that has examined every path up to and including `after`, and has found
  * `offset` items so far.
  */
-export type ScanPosition = { readonly offset: number; readonly after: Path | null };
+export type ScanPosition = { readonly itemOffset: number; readonly lastExaminedPath: Path | null };
 
 /** A position, and the number of readers that are expected to continue from it. */
-type SharedPosition = { readonly after: Path; readers: number };
+type SharedPosition = { readonly lastExaminedPath: Path; readerCount: number };
 
-const start: ScanPosition = { offset: 0, after: null };
+const start: ScanPosition = { itemOffset: 0, lastExaminedPath: null };
 
 /** The known positions in one listing of one view. */
-export class Cursor {
+export class ListingCursor {
   /** The positions of the offsets 0, stride, 2 * stride, and so on. */
   #checkpoints: (Path | null)[] = [null];
-  #stride = firstStride;
+  #checkpointInterval = firstStride;
   /** The positions where recent pages ended, by offset, oldest first. */
-  readonly #recent = new Map<number, SharedPosition>();
+  readonly #pageEndsByOffset = new Map<number, SharedPosition>();
   /**
    * Ranges that are known to contain no items, for readers that page by path. Each range starts
    * after its map key and ends at its value, inclusive. Oldest first.
    */
-  readonly #gaps = new Map<Path, SharedPosition>();
+  readonly #emptyRanges = new Map<Path, SharedPosition>();
   /** The number of items, once a scan has reached the end. */
-  count: number | null = null;
-  readonly home: Map<string, Cursor>;
-  readonly key: string;
+  itemCount: number | null = null;
+  readonly owningMap: Map<string, ListingCursor>;
+  readonly listingKey: string;
 
-  constructor(home: Map<string, Cursor>, key: string) {
-    this.home = home;
-    this.key = key;
+  constructor(owningMap: Map<string, ListingCursor>, listingKey: string) {
+    this.owningMap = owningMap;
+    this.listingKey = listingKey;
   }
 
   get size(): number {
-    const key = Math.floor(this.key.length / keyCharactersPerPosition);
-    return key + this.#checkpoints.length + this.#recent.size + 2 * this.#gaps.size;
+    const key = Math.floor(this.listingKey.length / keyCharactersPerPosition);
+    return (
+      key + this.#checkpoints.length + this.#pageEndsByOffset.size + 2 * this.#emptyRanges.size
+    );
   }
 
   /** Returns the furthest known position at or before the item at `offset`. */
-  before(offset: number): ScanPosition {
-    const exact = this.#recent.get(offset);
-    if (exact !== undefined) return { offset, after: exact.after };
-    const index = Math.min(Math.floor(offset / this.#stride), this.#checkpoints.length - 1);
+  nearestPositionBefore(itemOffset: number): ScanPosition {
+    const exact = this.#pageEndsByOffset.get(itemOffset);
+    if (exact !== undefined) return { itemOffset, lastExaminedPath: exact.lastExaminedPath };
+    const index = Math.min(
+      Math.floor(itemOffset / this.#checkpointInterval),
+      this.#checkpoints.length - 1,
+    );
     const after = this.#checkpoints[index] ?? null;
-    let nearest = after === null ? start : { offset: index * this.#stride, after };
-    for (const [at, mark] of this.#recent) {
-      if (at <= offset && at > nearest.offset) nearest = { offset: at, after: mark.after };
+    let nearest =
+      after === null
+        ? start
+        : { itemOffset: index * this.#checkpointInterval, lastExaminedPath: after };
+    for (const [at, mark] of this.#pageEndsByOffset) {
+      if (at <= itemOffset && at > nearest.itemOffset)
+        nearest = { itemOffset: at, lastExaminedPath: mark.lastExaminedPath };
     }
     return nearest;
   }
 
   /** Records that `offset` items lie at or before `after`. Called for every item, in order. */
-  pass(offset: number, after: Path): void {
-    if (offset !== this.#checkpoints.length * this.#stride) return;
+  recordItem(offset: number, after: Path): void {
+    if (offset !== this.#checkpoints.length * this.#checkpointInterval) return;
     this.#checkpoints.push(after);
     if (this.#checkpoints.length < checkpointsMax) return;
     this.#checkpoints = this.#checkpoints.filter((_, index) => index % 2 === 0);
-    this.#stride *= 2;
+    this.#checkpointInterval *= 2;
   }
 
   /** Records where a page ended, replacing the position where it started. */
-  stop(from: ScanPosition, { offset, after }: ScanPosition): void {
-    if (after === null) return;
-    if (from.offset !== offset) releaseMark(this.#recent, from.offset);
-    addMark(this.#recent, offset, after);
+  recordPageEnd(from: ScanPosition, { itemOffset, lastExaminedPath }: ScanPosition): void {
+    if (lastExaminedPath === null) return;
+    if (from.itemOffset !== itemOffset) releaseMark(this.#pageEndsByOffset, from.itemOffset);
+    addMark(this.#pageEndsByOffset, itemOffset, lastExaminedPath);
   }
 
   /** Returns the path after which the search for the item that follows `path` may start. */
   skipGap(path: Path): Path {
-    return this.#gaps.get(path)?.after ?? path;
+    return this.#emptyRanges.get(path)?.lastExaminedPath ?? path;
   }
 
   /**
    * Records that there are no items after `last` and up to `end`. `from` is the path where that
    * page started.
    */
-  noteGap(from: Path | null, last: Path, end: Path): void {
-    if (from !== null && from !== last) releaseMark(this.#gaps, from);
-    if (comparePaths(end, last) > 0) addMark(this.#gaps, last, end);
+  recordGap(from: Path | null, last: Path, end: Path): void {
+    if (from !== null && from !== last) releaseMark(this.#emptyRanges, from);
+    if (comparePaths(end, last) > 0) addMark(this.#emptyRanges, last, end);
   }
 }
 
@@ -99,18 +108,21 @@ export class Cursor {
  * progress.
  */
 function addMark<K>(marks: Map<K, SharedPosition>, key: K, position: Path): void {
-  const { after, readers } = marks.get(key) ?? { after: position, readers: 0 };
+  const { lastExaminedPath, readerCount } = marks.get(key) ?? {
+    lastExaminedPath: position,
+    readerCount: 0,
+  };
   marks.delete(key);
   marks.set(key, {
-    after: comparePaths(after, position) > 0 ? after : position,
-    readers: readers + 1,
+    lastExaminedPath: comparePaths(lastExaminedPath, position) > 0 ? lastExaminedPath : position,
+    readerCount: readerCount + 1,
   });
   if (marks.size > recentMax) marks.delete(marks.keys().next().value as K);
 }
 
 function releaseMark<K>(marks: Map<K, SharedPosition>, key: K): void {
   const mark = marks.get(key);
-  if (mark !== undefined && --mark.readers === 0) marks.delete(key);
+  if (mark !== undefined && --mark.readerCount === 0) marks.delete(key);
 }
 
 /**
@@ -126,10 +138,10 @@ export class CursorCache {
    * Keyed by the view's file map rather than by the view, because a log entry that changes no file
    * creates a new view with the same file map.
    */
-  readonly #views = new WeakMap<object, Map<string, Cursor>>();
+  readonly #cursorsByFileMap = new WeakMap<object, Map<string, ListingCursor>>();
   /** The accounted size of each cursor, least recently used first. */
-  readonly #sizes = new Map<Cursor, number>();
-  #size = 0;
+  readonly #sizesByCursor = new Map<ListingCursor, number>();
+  #positionCount = 0;
 
   constructor(positionsMax: number) {
     assert(positionsMax > 0, 'positionsMax must be positive');
@@ -138,19 +150,19 @@ export class CursorCache {
 
   /** The number of cached positions. */
   get size(): number {
-    return this.#size;
+    return this.#positionCount;
   }
 
   /** Returns the cursor of the listing `key` in `files`. Call `close` after using it. */
-  open(files: object, key: string): Cursor {
-    let home = this.#views.get(files);
+  open(files: object, key: string): ListingCursor {
+    let home = this.#cursorsByFileMap.get(files);
     if (home === undefined) {
       home = new Map();
-      this.#views.set(files, home);
+      this.#cursorsByFileMap.set(files, home);
     }
     let cursor = home.get(key);
     if (cursor === undefined) {
-      cursor = new Cursor(home, key);
+      cursor = new ListingCursor(home, key);
       home.set(key, cursor);
     }
     return cursor;
@@ -159,19 +171,19 @@ export class CursorCache {
   /**
    * Accounts for the growth of `cursor`, and evicts other cursors if the cache is now too large.
    */
-  close(cursor: Cursor): void {
+  close(cursor: ListingCursor): void {
     // Reinsert a cursor that was evicted during the scan, unless it was replaced: it holds the
     // reader's progress.
-    if (!cursor.home.has(cursor.key)) cursor.home.set(cursor.key, cursor);
-    if (cursor.home.get(cursor.key) !== cursor) return;
-    this.#size += cursor.size - (this.#sizes.get(cursor) ?? 0);
-    this.#sizes.delete(cursor);
-    this.#sizes.set(cursor, cursor.size);
-    for (const [oldest, size] of this.#sizes) {
-      if (this.#size <= this.#positionsMax || oldest === cursor) return;
-      this.#sizes.delete(oldest);
-      oldest.home.delete(oldest.key);
-      this.#size -= size;
+    if (!cursor.owningMap.has(cursor.listingKey)) cursor.owningMap.set(cursor.listingKey, cursor);
+    if (cursor.owningMap.get(cursor.listingKey) !== cursor) return;
+    this.#positionCount += cursor.size - (this.#sizesByCursor.get(cursor) ?? 0);
+    this.#sizesByCursor.delete(cursor);
+    this.#sizesByCursor.set(cursor, cursor.size);
+    for (const [oldest, size] of this.#sizesByCursor) {
+      if (this.#positionCount <= this.#positionsMax || oldest === cursor) return;
+      this.#sizesByCursor.delete(oldest);
+      oldest.owningMap.delete(oldest.listingKey);
+      this.#positionCount -= size;
     }
   }
 }

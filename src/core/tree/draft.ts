@@ -39,24 +39,24 @@ export class Draft {
   leaseCounts: LeaseCounts;
   etcd: EtcdState | null;
   readonly #etcdBefore: EtcdState | null;
-  #etcdRetained: number | undefined;
+  #retainedEtcdRevision: number | undefined;
   #events: Event[] | null = null;
   #files: PathMap<File>;
   #directories: Directories;
   #revision: Revision;
   /** `null` until a file is written. */
-  #sum: DigestSum | null = null;
-  readonly #before: Digest;
+  #filesDigestSum: DigestSum | null = null;
+  readonly #filesDigestBefore: Digest;
   #leases: PathMap<Lease>;
   /** `null` until a lease or a saved reply changes. */
-  #leasesSum: DigestSum | null = null;
-  readonly #leasesBefore: Digest;
+  #leasesDigestSum: DigestSum | null = null;
+  readonly #leasesDigestBefore: Digest;
   /**
    * Leases that were granted for just one file and no longer have it, or `null` if there are none.
    */
-  #unused: LeaseId[] | null = null;
+  #unusedLeaseIds: LeaseId[] | null = null;
   /** The lease that `endLease` last ended. Its files are not detached one by one, which saves a third of the time. */
-  #ending: LeaseId = noLease;
+  #endingLeaseId: LeaseId = noLease;
   readonly #authorship: Authorship;
 
   /** @param authorship  recorded on every file and event that this draft writes. */
@@ -71,9 +71,9 @@ export class Draft {
     this.#files = files;
     this.#directories = directories;
     this.#revision = revision;
-    this.#before = filesDigest;
+    this.#filesDigestBefore = filesDigest;
     this.#leases = leases;
-    this.#leasesBefore = leasesDigest;
+    this.#leasesDigestBefore = leasesDigest;
   }
 
   get files(): PathMap<File> {
@@ -93,7 +93,7 @@ export class Draft {
   }
 
   get filesDigest(): Digest {
-    return this.#sum ?? this.#before;
+    return this.#filesDigestSum ?? this.#filesDigestBefore;
   }
 
   get leases(): PathMap<Lease> {
@@ -101,7 +101,7 @@ export class Draft {
   }
 
   get leasesDigest(): Digest {
-    return this.#leasesSum ?? this.#leasesBefore;
+    return this.#leasesDigestSum ?? this.#leasesDigestBefore;
   }
 
   lease(id: LeaseId): Lease | undefined {
@@ -126,7 +126,7 @@ export class Draft {
     lease: LeaseId = noLease,
     old: File | undefined = this.#files.get(at),
   ): void {
-    this.#follow(at, this.setFile(at, body, lease, old));
+    this.#updateEtcdIndex(at, this.setFile(at, body, lease, old));
   }
 
   /** Like `set`, but the caller must update the etcd index. */
@@ -137,17 +137,17 @@ export class Draft {
     const authorship = this.#authorship;
     const digest = mixFileFields(path, body, created, changed, lease, authorship);
     const file = new WrittenFile(path, body, created, changed, lease, authorship, digest);
-    this.#emit('set', path, file, old ?? null);
+    this.#emitEvent('set', path, file, old ?? null);
     this.#files = this.#files.with(path, file);
     this.fileBytes += fileUsage(path, file) - (old === undefined ? 0 : fileUsage(path, old));
-    this.#sum ??= new DigestSum(this.#before);
-    if (old !== undefined) this.#sum.subtract(path, old);
+    this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
+    if (old !== undefined) this.#filesDigestSum.subtract(path, old);
     else this.#directories = this.#directories.withFile(path);
-    this.#sum.addDigest(file);
+    this.#filesDigestSum.addDigest(file);
     const leaseBefore = old?.lease ?? noLease;
     if (leaseBefore === lease) return file;
-    if (leaseBefore !== noLease) this.#detach(path, leaseBefore);
-    if (lease !== noLease) this.#attach(path, lease);
+    if (leaseBefore !== noLease) this.#detachFromLease(path, leaseBefore);
+    if (lease !== noLease) this.#attachToLease(path, lease);
     return file;
   }
 
@@ -155,21 +155,21 @@ export class Draft {
    * Deletes a file and any directories that become empty. A missing file only produces an event.
    */
   delete(path: Path): void {
-    if (this.deleteFile(path)) this.#follow(path, null);
+    if (this.deleteFile(path)) this.#updateEtcdIndex(path, null);
   }
 
   /** Like `delete`, but the caller must update the etcd index. Returns true if the file existed. */
   deleteFile(at: Path): boolean {
     const old = this.#files.get(at);
     const path = old instanceof WrittenFile ? old.path : at;
-    this.#emit('delete', path, null, old ?? null);
+    this.#emitEvent('delete', path, null, old ?? null);
     if (old === undefined) return false;
     this.#files = this.#files.without(path);
     this.fileBytes -= fileUsage(path, old);
-    this.#sum ??= new DigestSum(this.#before);
-    this.#sum.subtract(path, old);
+    this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
+    this.#filesDigestSum.subtract(path, old);
     this.#directories = this.#directories.withoutFile(path);
-    if (old.lease !== noLease) this.#detach(path, old.lease);
+    if (old.lease !== noLease) this.#detachFromLease(path, old.lease);
     return true;
   }
 
@@ -179,51 +179,51 @@ export class Draft {
    */
   deleteAll(paths: readonly Path[], files: readonly File[]): void {
     if (paths.length === 0) return;
-    this.#sum ??= new DigestSum(this.#before);
+    this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
     for (const [i, path] of paths.entries()) {
       // A packed file must be copied, because its event would keep its whole block in memory.
       const found = files[i];
       const old = found instanceof WrittenFile ? found : (this.#files.get(path) as File);
-      this.#emit('delete', path, null, old);
+      this.#emitEvent('delete', path, null, old);
       this.fileBytes -= fileUsage(path, old);
-      this.#sum.subtract(path, old);
-      if (old.lease !== noLease) this.#detach(path, old.lease);
-      this.#follow(path, null);
+      this.#filesDigestSum.subtract(path, old);
+      if (old.lease !== noLease) this.#detachFromLease(path, old.lease);
+      this.#updateEtcdIndex(path, null);
     }
     this.#files = this.#files.withoutAll(paths);
     this.#directories = this.#directories.withoutFiles(paths);
   }
 
   /** Records in the etcd index that the file of `key` was written, or deleted if `file` is `null`. */
-  followEtcdKey(key: string, file: File | null): void {
+  updateEtcdKey(key: string, file: File | null): void {
     if (this.etcd === null || this.#etcdBefore === null) return;
     this.etcd = withFileEvent(this.etcd, key, file, this.#etcdBefore.revision + 1);
   }
 
   /** Prevents `finishEtcd` from compacting beyond `revision`. */
   retainEtcdRevision(revision: number): void {
-    this.#etcdRetained = Math.min(this.#etcdRetained ?? revision, revision);
+    this.#retainedEtcdRevision = Math.min(this.#retainedEtcdRevision ?? revision, revision);
   }
 
   /** Returns the etcd index, compacted if this draft took its history beyond the limit. */
   finishEtcd(): EtcdState | null {
     const { etcd } = this;
     if (etcd === null || etcd === this.#etcdBefore) return etcd;
-    return compactToLimit(etcd, this.#etcdRetained);
+    return compactToLimit(etcd, this.#retainedEtcdRevision);
   }
 
   /** Adds a new lease, which must have no files and no saved replies. */
-  grant(lease: Lease): void {
+  grantLease(lease: Lease): void {
     this.#leases = this.#leases.with(leaseKey(lease.id), lease);
     this.leaseBytes += leaseUsage(lease);
     this.leaseCounts = this.leaseCounts.with(lease);
-    this.#changedLeases().addDigest(leaseDigest(lease));
+    this.#mutableLeasesDigest().addDigest(leaseDigest(lease));
   }
 
   setDeadline(old: Lease, deadline: ClusterTime): void {
     const { id, lengthMs, owner, address, files, session } = old;
     const lease = { id, lengthMs, deadline, owner, address, files, session };
-    const sum = this.#changedLeases();
+    const sum = this.#mutableLeasesDigest();
     sum.subtractDigest(leaseDigest(old));
     sum.addDigest(leaseDigest(lease));
     this.#leases = this.#leases.with(leaseKey(id), lease);
@@ -232,7 +232,7 @@ export class Draft {
   /** Ends a lease and deletes its files, in walk order or, for an etcd lease, in key order. */
   endLease(id: LeaseId): void {
     const lease = this.#requireLease(id);
-    this.#ending = id;
+    this.#endingLeaseId = id;
     const paths = Array.from(lease.files.entries(), ([path]) => path);
     if (this.etcd === null || etcdLeaseId(this.etcd, id) === 0n) {
       for (const path of paths) this.delete(path);
@@ -240,7 +240,7 @@ export class Draft {
       this.etcd = withoutLease(this.etcd, id);
       this.#deleteInKeyOrder(paths);
     }
-    const sum = this.#changedLeases();
+    const sum = this.#mutableLeasesDigest();
     sum.subtractDigest(leaseDigest(lease));
     for (const { digest } of lease.session?.replies ?? []) sum.subtractDigest(digest);
     this.#leases = this.#leases.without(leaseKey(id));
@@ -253,8 +253,8 @@ export class Draft {
    * another lease.
    */
   endUnusedLeases(): void {
-    if (this.#unused === null) return;
-    for (const id of this.#unused) if (this.lease(id)?.files.size === 0) this.endLease(id);
+    if (this.#unusedLeaseIds === null) return;
+    for (const id of this.#unusedLeaseIds) if (this.lease(id)?.files.size === 0) this.endLease(id);
   }
 
   /**
@@ -263,7 +263,7 @@ export class Draft {
    */
   updateSession(lease: Lease, evicted: readonly SavedReply[], added: SavedReply | null): void {
     const { id } = lease;
-    const sum = this.#changedLeases();
+    const sum = this.#mutableLeasesDigest();
     const old = this.#requireLease(id);
     if (old.session?.ackedBelow !== lease.session?.ackedBelow) {
       sum.subtractDigest(leaseDigest(old));
@@ -276,12 +276,12 @@ export class Draft {
   }
 
   nop(): void {
-    this.#emit('nop', rootPath, null, null);
+    this.#emitEvent('nop', rootPath, null, null);
   }
 
-  #follow(path: Path, file: File | null): void {
+  #updateEtcdIndex(path: Path, file: File | null): void {
     if (this.etcd === null || !isInEtcd(path)) return;
-    this.followEtcdKey(must(etcdPathToKey(path), 'a file under /etcd must encode a key'), file);
+    this.updateEtcdKey(must(etcdPathToKey(path), 'a file under /etcd must encode a key'), file);
   }
 
   /** Files outside /etcd come first. */
@@ -289,7 +289,7 @@ export class Draft {
     const files = paths.map((path) => ({ path, key: etcdPathToKey(path) ?? '' }));
     for (const { path, key } of files.sort((a, b) => compareText(a.key, b.key))) {
       this.deleteFile(path);
-      if (key !== '') this.followEtcdKey(key, null);
+      if (key !== '') this.updateEtcdKey(key, null);
     }
   }
 
@@ -297,13 +297,13 @@ export class Draft {
     return must(this.lease(id), 'T4: the lease of a file must exist');
   }
 
-  #changedLeases(): DigestSum {
-    this.#leasesSum ??= new DigestSum(this.#leasesBefore);
-    return this.#leasesSum;
+  #mutableLeasesDigest(): DigestSum {
+    this.#leasesDigestSum ??= new DigestSum(this.#leasesDigestBefore);
+    return this.#leasesDigestSum;
   }
 
   /** The lease's digest needs no update, because each file's digest already covers its lease id. */
-  #attach(path: Path, id: LeaseId): void {
+  #attachToLease(path: Path, id: LeaseId): void {
     const lease = this.#requireLease(id);
     this.leaseBytes += overheadBytes.leasedFile;
     this.#leases = this.#leases.with(leaseKey(id), {
@@ -312,17 +312,17 @@ export class Draft {
     });
   }
 
-  #detach(path: Path, id: LeaseId): void {
-    if (id === this.#ending) return;
+  #detachFromLease(path: Path, id: LeaseId): void {
+    if (id === this.#endingLeaseId) return;
     const lease = this.#requireLease(id);
     const files = lease.files.without(path);
     this.leaseBytes -= overheadBytes.leasedFile;
     this.#leases = this.#leases.with(leaseKey(id), { ...lease, files });
     if (files.size > 0 || !isSingleFileLease(lease)) return;
-    this.#unused = appended(this.#unused, id);
+    this.#unusedLeaseIds = appended(this.#unusedLeaseIds, id);
   }
 
-  #emit(kind: Event['kind'], path: Path, file: File | null, before: File | null): void {
+  #emitEvent(kind: Event['kind'], path: Path, file: File | null, before: File | null): void {
     this.#revision = nextRevision(this.#revision);
     const event = new StoredEvent(kind, path, this.#revision, file, before, this.#authorship);
     this.#events = appended(this.#events, event);

@@ -43,9 +43,9 @@ export { etcdLimitReasons } from './etcd/types.ts';
 export { checkTree, checkTreeStep } from './invariants.ts';
 export {
   extractKeySpaces,
-  heldSpaces,
   type KeySpace,
   type KeySpaceState,
+  listKeySpacesOnHold,
   parseKeySpace,
   peekNextKey,
   remainingKeys,
@@ -58,9 +58,9 @@ export type { ChildAt, ListingSource, Scan } from './scans.ts';
 export {
   listMatches,
   listNames,
+  scanBuildIndexes,
   scanChild,
   scanEach,
-  scanIndex,
   scanIsDirectory,
   scanItem,
   scanPage,

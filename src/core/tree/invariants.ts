@@ -6,7 +6,7 @@ import { LeaseCounts, leasePoolFor } from './lease-counts.ts';
 import { listSlots } from './slots.ts';
 import { DigestSum, sameDigest, zeroDigest } from './snapshot/digest.ts';
 import type { TreeState } from './state.ts';
-import { directoryAt, newEntries } from './storage/directories.ts';
+import { directoryAt, listNewDirectories } from './storage/directories.ts';
 import { fileUsage, leaseUsage } from './usage.ts';
 
 /**
@@ -68,7 +68,7 @@ function checkLeases({ leases, leasesDigest, appliedIndex }: TreeState): void {
       );
       minSeq = saved.seq + 1;
       const recomputed = createSavedReply(id, saved.seq, saved.reply);
-      bytes += recomputed.bytes;
+      bytes += recomputed.valueBytes;
       sum.addDigest(recomputed.digest);
     }
     assert(
@@ -98,7 +98,7 @@ function checkLeaseCounts({ leases, leaseCounts }: TreeState): void {
   assert(counts.leases === leaseCounts.leases && counts.sessions === leaseCounts.sessions, message);
   for (const [, lease] of leases.entries()) {
     const pool = leasePoolFor(lease.session?.window ?? 0);
-    assert(counts.heldBy(pool, lease) === leaseCounts.heldBy(pool, lease), message);
+    assert(counts.countHeldBy(pool, lease) === leaseCounts.countHeldBy(pool, lease), message);
   }
 }
 
@@ -112,7 +112,7 @@ function checkDirectories({ files, directories }: TreeState): void {
     const sharedEnd = file.lastIndexOf('/', commonPrefixLength(last ?? rootPath, file) - 1);
     const shared = directoryAt(file, sharedEnd);
     counts.set(shared, (counts.get(shared) ?? 1) + 1);
-    for (const directory of newEntries(shared, file)) counts.set(directory, 1);
+    for (const directory of listNewDirectories(shared, file)) counts.set(directory, 1);
     last = file;
   }
   assert(counts.size === directories.size, 'T3: only the root directory may be empty');
@@ -124,9 +124,9 @@ function checkDirectories({ files, directories }: TreeState): void {
 function checkSlots({ files, membership, membershipInForce }: TreeState): void {
   if (membershipInForce.addresses.size === 0) return;
   const seen = new Set<string>();
-  for (const { holder } of listSlots(files)) {
-    if (holder === '') continue;
-    const id = parseNodeId(holder);
+  for (const { memberId } of listSlots(files)) {
+    if (memberId === '') continue;
+    const id = parseNodeId(memberId);
     assert(id !== null, 'T7: a slot must be empty or contain a node id');
     assert(
       isMember(membership, id) || isMember(membershipInForce, id),

@@ -53,7 +53,7 @@ export const encodeKeySpace = (space: KeySpace): Uint8Array => utf8(stringifyDee
  * Returns true if the space is on hold: this cluster started from a copy, another cluster may have
  * issued the next keys, and no operator has set a new start yet.
  */
-export const isHeld = ({ files }: Pick<Draft, 'files'>, file: Path): boolean =>
+export const isKeySpaceOnHold = ({ files }: Pick<Draft, 'files'>, file: Path): boolean =>
   (files.get(file)?.changed ?? 0) < (files.get(heldKeysFile)?.changed ?? 0);
 
 /** Returns the next key, or `null` for UUIDs, which are not known in advance. */
@@ -102,11 +102,12 @@ export function extractKeySpaces(state: KeySpaceState): KeySpaceState {
 }
 
 /** Returns the names of the spaces that issue no keys until an operator sets their start. */
-export function heldSpaces(state: KeySpaceState): string[] {
+export function listKeySpacesOnHold(state: KeySpaceState): string[] {
   const held: string[] = [];
   for (const [path, { body }] of keyFiles(state)) {
     const space = parseKeySpace(body);
-    if (space !== null && space.form !== 'uuid' && isHeld(state, path)) held.push(baseName(path));
+    if (space !== null && space.form !== 'uuid' && isKeySpaceOnHold(state, path))
+      held.push(baseName(path));
   }
   return held;
 }

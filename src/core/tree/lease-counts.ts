@@ -31,7 +31,7 @@ export class LeaseCounts {
     this.#byHolder = byHolder;
   }
 
-  heldBy(pool: LeasePool, holder: LeaseHolder): number {
+  countHeldBy(pool: LeasePool, holder: LeaseHolder): number {
     return this.#byHolder.get(toKey(pool, holder))?.count ?? 0;
   }
 
@@ -89,7 +89,7 @@ export function hasLeaseCapacity(
   const excess = countTowardsLimit(state, pool) - leasesMax;
   if (excess < 0) return true;
   if (state.behaviourVersion < leaseReserveVersion) return false;
-  if (1000 * state.leaseCounts.heldBy(pool, holder) < smallHolderPerMille * leasesMax) {
+  if (1000 * state.leaseCounts.countHeldBy(pool, holder) < smallHolderPerMille * leasesMax) {
     return 100 * excess < smallHolderReservePercent * leasesMax;
   }
   return purpose === 'lock' && 100 * excess < lockReservePercent * leasesMax;

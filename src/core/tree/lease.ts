@@ -7,7 +7,7 @@ import { ByteWriter } from './snapshot/bytes.ts';
 import { copyDigest, mixBytes } from './snapshot/digest.ts';
 import { writeReply } from './snapshot/replies.ts';
 import type { PathMap } from './storage/path-map.ts';
-import { undoBytesMax, type Weigh } from './storage/undo.ts';
+import { type RetainedBytesEstimator, undoBytesMax } from './storage/undo.ts';
 import type { Author, Digest, Reply } from './types.ts';
 
 export type Lease = {
@@ -46,10 +46,11 @@ export type Session = {
  * Returns the bytes that an old version of a lease retains: the file values in its session's cached
  * replies.
  */
-export const weighLease: Weigh<Lease> = (lease) => lease?.session?.replyBytes ?? 0;
+export const estimateLeaseRetainedBytes: RetainedBytesEstimator<Lease> = (lease) =>
+  lease?.session?.replyBytes ?? 0;
 
 /** Each of up to 100,000 leases has its own map of files, so each map retains only its last few changes. */
-export const weighLeasedFile: Weigh<true> = () => undoBytesMax / 8;
+export const estimateLeasedFileBytes: RetainedBytesEstimator<true> = () => undoBytesMax / 8;
 
 /**
  * T8: returns true if `by` may use the lease. To all other clients the lease appears not to exist.
@@ -85,12 +86,12 @@ const scratch = new ByteWriter();
  */
 export function leaseDigest({ id, lengthMs, deadline, owner, address, session }: Lease): Digest {
   scratch.clear();
-  scratch.number(id);
-  scratch.number(lengthMs);
-  scratch.number(session?.window ?? 0);
-  scratch.number(session?.ackedBelow ?? 0);
+  scratch.varint(id);
+  scratch.varint(lengthMs);
+  scratch.varint(session?.window ?? 0);
+  scratch.varint(session?.ackedBelow ?? 0);
   if (owner !== '' || deadline !== null) scratch.text(owner);
-  if (deadline !== null) scratch.number(deadline);
+  if (deadline !== null) scratch.varint(deadline);
   if (address !== '') scratch.text(address);
   return scratch.withBuffer(mixBytes);
 }
@@ -100,13 +101,13 @@ export const createSavedReply = (id: LeaseId, seq: number, reply: Reply): SavedR
   seq,
   reply,
   digest: replyDigest(id, seq, reply),
-  bytes: countReadBytes(reply),
+  valueBytes: countReadBytes(reply),
 });
 
 function replyDigest(id: LeaseId, seq: number, reply: Reply): Digest {
   scratch.clear();
-  scratch.number(id);
-  scratch.number(seq);
+  scratch.varint(id);
+  scratch.varint(seq);
   writeReply(scratch, reply);
   return copyDigest(scratch.withBuffer(mixBytes));
 }

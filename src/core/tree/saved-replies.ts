@@ -7,7 +7,7 @@ export type SavedReply = {
   /** Its contribution to the digest of all leases. */
   readonly digest: Digest;
   /** The total size of the file values in the reply. */
-  readonly bytes: number;
+  readonly valueBytes: number;
 };
 
 /**
@@ -47,19 +47,24 @@ const ackedSlack = 64;
  * request of a client with many requests in flight.
  */
 export class SavedReplies {
-  readonly #shared: SavedReply[];
-  readonly #from: number;
-  readonly #to: number;
+  readonly #sharedArray: SavedReply[];
+  readonly #startIndex: number;
+  readonly #endIndex: number;
   /**
    * Estimated memory of the replies' results and error messages, which counts towards the quota.
    */
   readonly detailBytes: number;
 
-  private constructor(shared: SavedReply[], from: number, to: number, detailBytes: number) {
+  private constructor(
+    sharedArray: SavedReply[],
+    startIndex: number,
+    endIndex: number,
+    detailBytes: number,
+  ) {
     this.detailBytes = detailBytes;
-    this.#shared = shared;
-    this.#from = from;
-    this.#to = to;
+    this.#sharedArray = sharedArray;
+    this.#startIndex = startIndex;
+    this.#endIndex = endIndex;
   }
 
   /** Takes ownership of `replies`, which must be sorted by sequence number. */
@@ -68,58 +73,59 @@ export class SavedReplies {
   }
 
   get length(): number {
-    return this.#to - this.#from;
+    return this.#endIndex - this.#startIndex;
   }
 
   *[Symbol.iterator](): Generator<SavedReply, void> {
-    for (let i = this.#from; i < this.#to; i++) yield this.#shared[i] as SavedReply;
+    for (let i = this.#startIndex; i < this.#endIndex; i++)
+      yield this.#sharedArray[i] as SavedReply;
   }
 
   find(seq: number): SavedReply | null {
     const at = this.#lowerBound(seq);
-    const found = at < this.#to ? this.#shared[at] : undefined;
+    const found = at < this.#endIndex ? this.#sharedArray[at] : undefined;
     return found?.seq === seq ? found : null;
   }
 
   /** Returns the replies with a sequence number below `seq`. */
-  below(seq: number): readonly SavedReply[] {
-    return this.#shared.slice(this.#from, this.#lowerBound(seq));
+  repliesBelow(seq: number): readonly SavedReply[] {
+    return this.#sharedArray.slice(this.#startIndex, this.#lowerBound(seq));
   }
 
   /**
    * Returns a list with `added`, whose sequence number must be new, and without `evicted`, which
-   * must be a result of `below`.
+   * must be a result of `repliesBelow`.
    */
   with(added: SavedReply, evicted: readonly SavedReply[]): SavedReplies {
-    const from = this.#from + evicted.length;
+    const from = this.#startIndex + evicted.length;
     const at = this.#lowerBound(added.seq);
-    const to = this.#to;
+    const to = this.#endIndex;
     // Fast path for a client that sends one request at a time.
     if (from === to) return SavedReplies.of([added]);
     const detailBytes =
       this.detailBytes + estimateDetailBytes(added.reply) - sumDetailBytes(evicted);
     const canShareArray = from <= to - from + ackedSlack && evicted.every(hasNoValues);
-    if (canShareArray && at === to && to === this.#shared.length) {
-      this.#shared.push(added);
-      return new SavedReplies(this.#shared, from, to + 1, detailBytes);
+    if (canShareArray && at === to && to === this.#sharedArray.length) {
+      this.#sharedArray.push(added);
+      return new SavedReplies(this.#sharedArray, from, to + 1, detailBytes);
     }
-    const own = this.#shared.slice(from, to);
+    const own = this.#sharedArray.slice(from, to);
     own.splice(at - from, 0, added);
     return new SavedReplies(own, 0, own.length, detailBytes);
   }
 
   /** Returns the index of the first reply whose sequence number is at least `seq`. */
   #lowerBound(seq: number): number {
-    let [low, high] = [this.#from, this.#to];
+    let [low, high] = [this.#startIndex, this.#endIndex];
     // Fast path: `seq` is usually higher than all saved ones.
-    if (high > low && (this.#shared[high - 1] as SavedReply).seq < seq) return high;
+    if (high > low && (this.#sharedArray[high - 1] as SavedReply).seq < seq) return high;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((this.#shared[middle] as SavedReply).seq < seq) low = middle + 1;
+      if ((this.#sharedArray[middle] as SavedReply).seq < seq) low = middle + 1;
       else high = middle;
     }
     return low;
   }
 }
 
-const hasNoValues = ({ bytes }: SavedReply): boolean => bytes === 0;
+const hasNoValues = ({ valueBytes }: SavedReply): boolean => valueBytes === 0;

@@ -21,36 +21,40 @@ export type Scan<T> = Generator<number, T, undefined>;
  * One step of a scan, which has now examined every path up to and including `after`. A `null` step
  * did work without advancing the position.
  */
-type Step<T> = { readonly after: Path; readonly item: T | null } | null;
+type ScanStep<T> = { readonly lastExaminedPath: Path; readonly item: T | null } | null;
 
 /** The items of a listing, in walk order. */
 export type ListingSource<T> = {
   readonly view: View;
   /** Distinguishes the listings of one view. */
-  readonly key: string;
+  readonly cacheKey: string;
   /** Iterates from just after `after`, or from the start if it is `null`. */
-  readonly steps: (after: Path | null) => Iterable<Step<T>>;
+  readonly stepsAfter: (after: Path | null) => Iterable<ScanStep<T>>;
   /** Returns the position just after an item. */
-  readonly positionOf: (item: T) => Path;
+  readonly positionAfter: (item: T) => Path;
 };
 
 /** The files that `glob` matches. Only paths that start with its literal prefix are examined. */
 export const listMatches = (view: View, glob: Glob): ListingSource<FileMatch> => ({
   view,
-  key: `g${glob.text}`,
-  steps: (after) =>
+  cacheKey: `g${glob.text}`,
+  stepsAfter: (after) =>
     view.files.scanEntries !== undefined && isUnselective(glob)
       ? prefetchedMatchSteps(view, glob, after)
       : matchSteps(view, glob, after),
-  positionOf: ({ path }) => path,
+  positionAfter: ({ path }) => path,
 });
 
-function* matchSteps({ files }: View, glob: Glob, after: Path | null): Generator<Step<FileMatch>> {
-  const head = glob.head as Path;
+function* matchSteps(
+  { files }: View,
+  glob: Glob,
+  after: Path | null,
+): Generator<ScanStep<FileMatch>> {
+  const head = glob.literalPrefix as Path;
   const isResumed = after !== null && comparePaths(after, head) >= 0;
-  if (glob.exact !== null) {
+  if (glob.exactPath !== null) {
     const file = isResumed ? undefined : files.get(head);
-    if (file !== undefined) yield { after: head, item: { path: head, file } };
+    if (file !== undefined) yield { lastExaminedPath: head, item: { path: head, file } };
     return;
   }
   for (const path of files.scan(isResumed ? after : head, isResumed, head)) {
@@ -60,21 +64,21 @@ function* matchSteps({ files }: View, glob: Glob, after: Path | null): Generator
     }
     if (!path.startsWith(head)) return;
     const file = glob.matches(path) ? files.get(path) : undefined;
-    yield { after: path, item: file === undefined ? null : { path, file } };
+    yield { lastExaminedPath: path, item: file === undefined ? null : { path, file } };
   }
 }
 
 /** Returns true if the glob's only wildcard is at its end, so that few examined files fail to match. */
-const isUnselective = ({ head, text }: Glob): boolean =>
-  text === `${head}**` || text === `${head}*`;
+const isUnselective = ({ literalPrefix, text }: Glob): boolean =>
+  text === `${literalPrefix}**` || text === `${literalPrefix}*`;
 
 /** Yields the same steps as `matchSteps`, but reads the files together with their paths. */
 function* prefetchedMatchSteps(
   { files }: View,
   glob: Glob,
   after: Path | null,
-): Generator<Step<FileMatch>> {
-  const head = glob.head as Path;
+): Generator<ScanStep<FileMatch>> {
+  const head = glob.literalPrefix as Path;
   const isResumed = after !== null && comparePaths(after, head) >= 0;
   const matchesAll = glob.text.endsWith('**');
   for (const batch of files.scanEntries?.(isResumed ? after : head, isResumed) ?? []) {
@@ -89,7 +93,7 @@ function* prefetchedMatchSteps(
       const path = paths[i] as Path;
       if (!isWithin && !path.startsWith(head)) return;
       const file = matchesAll || glob.matches(path) ? values[i] : undefined;
-      yield { after: path, item: file === undefined ? null : { path, file } };
+      yield { lastExaminedPath: path, item: file === undefined ? null : { path, file } };
     }
   }
 }
@@ -97,12 +101,16 @@ function* prefetchedMatchSteps(
 /** The names in `directory`; none if it is missing or a file. */
 export const listNames = (view: View, directory: Path): ListingSource<string> => ({
   view,
-  key: `d${directory}`,
-  steps: (after) => nameSteps(view, directory, after),
-  positionOf: (name) => endOfSubtree(joinPath(directory, name)),
+  cacheKey: `d${directory}`,
+  stepsAfter: (after) => nameSteps(view, directory, after),
+  positionAfter: (name) => endOfSubtree(joinPath(directory, name)),
 });
 
-function* nameSteps({ files }: View, directory: Path, after: Path | null): Generator<Step<string>> {
+function* nameSteps(
+  { files }: View,
+  directory: Path,
+  after: Path | null,
+): Generator<ScanStep<string>> {
   const prefix = directory === rootPath ? '/' : `${directory}/`;
   for (let next: Path | null = after ?? directory; next !== null; ) {
     const paths = files.scan(next, true, prefix);
@@ -116,11 +124,11 @@ function* nameSteps({ files }: View, directory: Path, after: Path | null): Gener
       const end = path.indexOf('/', prefix.length);
       const exists = files.has(path);
       if (!exists || end === -1) {
-        yield { after: path, item: exists ? path.slice(prefix.length) : null };
+        yield { lastExaminedPath: path, item: exists ? path.slice(prefix.length) : null };
         continue;
       }
       next = endOfSubtree(path.slice(0, end) as Path);
-      yield { after: next, item: path.slice(prefix.length, end) };
+      yield { lastExaminedPath: next, item: path.slice(prefix.length, end) };
       break;
     }
   }
@@ -135,7 +143,7 @@ export type PageReader<T> = {
   /** Start with the first item after this position. */
   readonly after?: Path | null;
   /** Returns false if the page has no room for `item`. */
-  readonly take: (item: T) => boolean;
+  readonly tryAdd: (item: T) => boolean;
   /** Checked after every step. Returning true ends the page without searching for another item. */
   readonly isComplete?: () => boolean;
 };
@@ -148,30 +156,31 @@ export function* scanPage<T>(
 ): Scan<boolean> {
   const { offset, after = null } = reader;
   if (after !== null) return yield* scanPageAfter(source, reader, after, cursors);
-  const cursor = cursors.open(source.view.files, source.key);
-  const from = cursor.before(offset);
-  let { offset: passed, after: position } = from;
+  const cursor = cursors.open(source.view.files, source.cacheKey);
+  const from = cursor.nearestPositionBefore(offset);
+  let { itemOffset: passed, lastExaminedPath: position } = from;
   // Tracked because the reader may request the next page by path.
   let last: T | null = null;
   let steps = 0;
   try {
-    if (cursor.count !== null && offset >= cursor.count) return false;
-    for (const step of source.steps(position)) {
+    if (cursor.itemCount !== null && offset >= cursor.itemCount) return false;
+    for (const step of source.stepsAfter(position)) {
       if (step !== null && step.item !== null) {
-        if (passed >= offset && !reader.take(step.item)) return true;
-        cursor.pass(++passed, step.after);
+        if (passed >= offset && !reader.tryAdd(step.item)) return true;
+        cursor.recordItem(++passed, step.lastExaminedPath);
         last = step.item;
       }
-      position = step?.after ?? position;
+      position = step?.lastExaminedPath ?? position;
       if (reader.isComplete?.() === true) return true;
       if (++steps % stepsPerYield === 0) yield stepsPerYield;
     }
-    cursor.count = passed;
+    cursor.itemCount = passed;
     return false;
   } finally {
     // Record the position even if the scan is cancelled, so that a retry continues from here.
-    cursor.stop(from, { offset: passed, after: position });
-    if (last !== null && position !== null) cursor.noteGap(null, source.positionOf(last), position);
+    cursor.recordPageEnd(from, { itemOffset: passed, lastExaminedPath: position });
+    if (last !== null && position !== null)
+      cursor.recordGap(null, source.positionAfter(last), position);
     cursors.close(cursor);
   }
 }
@@ -182,23 +191,23 @@ function* scanPageAfter<T>(
   after: Path,
   cursors: CursorCache,
 ): Scan<boolean> {
-  const cursor = cursors.open(source.view.files, source.key);
+  const cursor = cursors.open(source.view.files, source.cacheKey);
   let last = after;
   let steps = 0;
   let position = cursor.skipGap(after);
   try {
-    for (const step of source.steps(position)) {
+    for (const step of source.stepsAfter(position)) {
       if (step !== null && step.item !== null) {
-        if (!reader.take(step.item)) return true;
-        last = source.positionOf(step.item);
+        if (!reader.tryAdd(step.item)) return true;
+        last = source.positionAfter(step.item);
       }
-      position = step?.after ?? position;
+      position = step?.lastExaminedPath ?? position;
       if (reader.isComplete?.() === true) return true;
       if (++steps % stepsPerYield === 0) yield stepsPerYield;
     }
     return false;
   } finally {
-    cursor.noteGap(after, last, position);
+    cursor.recordGap(after, last, position);
     cursors.close(cursor);
   }
 }
@@ -211,11 +220,11 @@ export function* scanItem<T>(
 ): Scan<T | null> {
   if (offset < 0) return null;
   let found: T | null = null;
-  const take = (item: T): boolean => {
+  const tryAdd = (item: T): boolean => {
     found = item;
     return true;
   };
-  yield* scanPage(source, { offset, take, isComplete: () => found !== null }, cursors);
+  yield* scanPage(source, { offset, tryAdd, isComplete: () => found !== null }, cursors);
   return found;
 }
 
@@ -225,7 +234,7 @@ export function* scanEach<T>(
   after: Path | null,
   take: (item: T) => boolean,
 ): Scan<void> {
-  for (const step of source.steps(after)) {
+  for (const step of source.stepsAfter(after)) {
     if (step !== null && step.item !== null && !take(step.item)) return;
     yield 1;
   }
@@ -238,9 +247,9 @@ const indexSteps = 256;
  * Builds the indexes of an old view in steps. Otherwise the first lookup would index all later
  * writes at once.
  */
-export function* scanIndex({ files, directories }: View): Scan<void> {
-  for (const _ of files.index()) yield indexSteps;
-  for (const _ of directories.index()) yield indexSteps;
+export function* scanBuildIndexes({ files, directories }: View): Scan<void> {
+  for (const _ of files.buildIndexes()) yield indexSteps;
+  for (const _ of directories.buildIndexes()) yield indexSteps;
 }
 
 export function* scanIsDirectory(view: View, path: Path): Scan<boolean> {
@@ -261,8 +270,10 @@ export function* scanStat(view: View, path: Path, cursors: CursorCache | null): 
   if (file !== undefined) return { kind: 'file', length: bodyLength(file), revision: file.changed };
   const known = view.directories.get(path);
   if (known === undefined) return { kind: 'missing' };
-  const count = known === 'unknown' ? yield* scanCount(listNames(view, path), cursors) : known;
-  return count > 0 || path === rootPath ? { kind: 'directory', count } : { kind: 'missing' };
+  const childCount = known === 'unknown' ? yield* scanCount(listNames(view, path), cursors) : known;
+  return childCount > 0 || path === rootPath
+    ? { kind: 'directory', childCount }
+    : { kind: 'missing' };
 }
 
 function* scanCount<T>(source: ListingSource<T>, cursors: CursorCache | null): Scan<number> {
@@ -271,9 +282,9 @@ function* scanCount<T>(source: ListingSource<T>, cursors: CursorCache | null): S
     yield* scanEach(source, null, () => ++count > 0);
     return count;
   }
-  const cursor = cursors.open(source.view.files, source.key);
-  yield* scanPage(source, { offset: Number.MAX_SAFE_INTEGER, take: () => false }, cursors);
-  return must(cursor.count, 'a scan that reached the end must have counted the items');
+  const cursor = cursors.open(source.view.files, source.cacheKey);
+  yield* scanPage(source, { offset: Number.MAX_SAFE_INTEGER, tryAdd: () => false }, cursors);
+  return must(cursor.itemCount, 'a scan that reached the end must have counted the items');
 }
 
 /** The result of one step through a directory. */

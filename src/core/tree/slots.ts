@@ -17,14 +17,14 @@ import type { File } from './types.ts';
  * A voter slot, /ctl/cal/NAME. `holder` is the file's body: a member's id, or empty to request
  * another voter.
  */
-export type Slot = { readonly path: Path; readonly holder: string };
+export type Slot = { readonly path: Path; readonly memberId: string };
 
 /** Returns all slots, in walk order. */
 export function listSlots(files: PathMap<File>): Slot[] {
   const slots: Slot[] = [];
   for (const [path, { body }] of files.entries(slotsDirectory)) {
     if (!isInSlots(path)) break;
-    slots.push({ path, holder: decodeUtf8(body) });
+    slots.push({ path, memberId: decodeUtf8(body) });
   }
   return slots;
 }
@@ -65,7 +65,7 @@ function checkInSlots(
       return badSlot(path, `${id} is no member`);
     }
   }
-  const other = listSlots(files).find((slot) => slot.holder === id && slot.path !== path);
+  const other = listSlots(files).find((slot) => slot.memberId === id && slot.path !== path);
   if (other !== undefined) return badSlot(path, `${id} stands in slot ${slotName(other.path)}`);
   return null;
 }
@@ -80,14 +80,14 @@ function checkVacating(files: PathMap<File>, membership: Membership, path: Path)
   if (body === undefined || body.length === 0) return null;
   const voters: readonly string[] = membership.voters;
   const hasOtherVoter = listSlots(files).some(
-    (slot) => slot.path !== path && voters.includes(slot.holder),
+    (slot) => slot.path !== path && voters.includes(slot.memberId),
   );
   return hasOtherVoter ? null : badSlot(path, 'no voter would be left in any slot');
 }
 
 const badSlot = (path: Path, reason: string): Refusal => ({
   code: 'ERR_BAD_SLOT',
-  note: 'bad slot',
+  errorFileText: 'bad slot',
   detail: `Cannot change slot "${path}": ${reason}`,
 });
 
@@ -104,13 +104,13 @@ export function reconcileSlots(draft: Draft, before: Membership, after: Membersh
     if (id === null || !isMember(after, id)) return false;
     return !before.voters.includes(id) || after.voters.includes(id);
   };
-  const named = new Set(slots.map((slot) => slot.holder).filter(keepsSlot));
+  const named = new Set(slots.map((slot) => slot.memberId).filter(keepsSlot));
   const unassigned = after.voters.filter((id) => !before.voters.includes(id) && !named.has(id));
   const holders = new Map<Path, NodeId | ''>();
-  for (const { path, holder } of slots) {
-    if (holder !== '' && !keepsSlot(holder)) holders.set(path, unassigned.shift() ?? '');
+  for (const { path, memberId } of slots) {
+    if (memberId !== '' && !keepsSlot(memberId)) holders.set(path, unassigned.shift() ?? '');
   }
-  for (const { path, holder } of slots) {
+  for (const { path, memberId: holder } of slots) {
     const id = holder === '' ? unassigned.shift() : undefined;
     if (id !== undefined) holders.set(path, id);
   }

@@ -14,7 +14,7 @@ import {
 } from '../../base/index.ts';
 import type { Path } from '../paths/index.ts';
 import type { EtcdState } from './etcd/state.ts';
-import { type Lease, weighLease } from './lease.ts';
+import { estimateLeaseRetainedBytes, type Lease } from './lease.ts';
 import { LeaseCounts } from './lease-counts.ts';
 import { zeroDigest } from './snapshot/digest.ts';
 import { Directories } from './storage/directories.ts';
@@ -82,7 +82,7 @@ export type View = {
   readonly etcd?: Pick<EtcdState, 'leasesByTreeId'> | null | undefined;
 };
 
-export type VisibleFiles = Pick<PathMap<File>, 'get' | 'has' | 'index'> & {
+export type VisibleFiles = Pick<PathMap<File>, 'get' | 'has' | 'buildIndexes'> & {
   /**
    * See `PathMap.scan`. The scan may end at the first path that does not start with `within`. It
    * also yields paths that the reader may not see, to report its position, so the caller must check
@@ -93,7 +93,7 @@ export type VisibleFiles = Pick<PathMap<File>, 'get' | 'has' | 'index'> & {
   readonly scanEntries?: PathMap<File>['scanEntries'];
 };
 
-export type VisibleDirectories = Pick<Directories, 'index'> & {
+export type VisibleDirectories = Pick<Directories, 'buildIndexes'> & {
   /**
    * Returns the number of names in a directory. Returns `unknown` if the reader may see only some
    * or none of them, in which case a scan is needed (`scanStat`, `scanIsDirectory`).
@@ -136,7 +136,7 @@ export function emptyTree(): TreeState {
     behaviourVersion: 0,
     membership: emptyMembership,
     membershipInForce: emptyMembership,
-    leases: PathMap.empty(weighLease),
+    leases: PathMap.empty(estimateLeaseRetainedBytes),
     leasesDigest: zeroDigest,
     leaseCounts: new LeaseCounts(),
     fileBytes: 0,

@@ -11,7 +11,7 @@ import {
 } from '../paths/index.ts';
 import { listMatches, type Scan } from './scans.ts';
 import type { View } from './state.ts';
-import { directoryAt, newEntries } from './storage/directories.ts';
+import { directoryAt, listNewDirectories } from './storage/directories.ts';
 import { bodyLength } from './storage/stored.ts';
 import { fileUsage, overheadBytes } from './usage.ts';
 import type { FileMatch } from './views.ts';
@@ -24,7 +24,7 @@ export type UsageQuery = {
   readonly after: Path | null;
   readonly entriesMax: number;
   /** Returns true if the page should end as soon as it can. */
-  readonly isLate: () => boolean;
+  readonly shouldEndPage: () => boolean;
 };
 
 type UsageEntry = {
@@ -52,13 +52,13 @@ export function* scanUsage(view: View, query: UsageQuery): Scan<UsagePage> {
   }
   const glob = must(compileGlob(top === rootPath ? '/**' : `${top}/**`), 'a path must be a glob');
   let previous = after;
-  for (const step of listMatches(view, glob).steps(after)) {
+  for (const step of listMatches(view, glob).stepsAfter(after)) {
     yield stepsPerFile;
     if (step === null || step.item === null) continue;
     tally.add(step.item, previous);
     // A page ends only at a readable file, so that `next` reveals no other path.
     previous = step.item.path;
-    if (tally.isFull || query.isLate()) return { entries: tally.entries, next: previous };
+    if (tally.isFull || query.shouldEndPage()) return { entries: tally.entries, next: previous };
   }
   return { entries: tally.entries, next: null };
 }
@@ -83,7 +83,7 @@ class UsageTally {
     const { path: top } = this.#query;
     if (previous === null && top === rootPath) this.#addDirectory(rootPath);
     const sharedEnd = path.lastIndexOf('/', commonPrefixLength(previous ?? rootPath, path) - 1);
-    for (const directory of newEntries(directoryAt(path, sharedEnd), path)) {
+    for (const directory of listNewDirectories(directoryAt(path, sharedEnd), path)) {
       if (directory === top || isBelow(directory, top)) this.#addDirectory(directory);
     }
     const entry = this.#entryFor(path, false);

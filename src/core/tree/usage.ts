@@ -14,7 +14,7 @@ import type { EtcdAction, EtcdImportedKey, EtcdOperation, EtcdPut } from './etcd
 import type { Lease } from './lease.ts';
 import { resultBytes } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
-import { isDeep, newEntries } from './storage/directories.ts';
+import { isDeep, listNewDirectories } from './storage/directories.ts';
 import { bodyLength } from './storage/stored.ts';
 import type { Command, File, Operation } from './types.ts';
 
@@ -165,7 +165,8 @@ function branchGrowth(state: TreeState, operations: readonly Operation[]): numbe
  * existing paths.
  */
 function newFileBytes(path: string): number {
-  const entries = newEntries(rootPath, path as Path).length + (isDeep(path as Path) ? 1 : 0);
+  const entries =
+    listNewDirectories(rootPath, path as Path).length + (isDeep(path as Path) ? 1 : 0);
   return (
     overheadBytes.file + overheadBytes.leasedFile + path.length + entries * overheadBytes.directory
   );

@@ -6,8 +6,8 @@ import type { File } from './types.ts';
 /** Describes the file or directory at a path. */
 export type Stat =
   | { readonly kind: 'file'; readonly length: number; readonly revision: Revision }
-  /** `count` is the number of direct children. */
-  | { readonly kind: 'directory'; readonly count: number }
+  /** `childCount` is the number of direct children. */
+  | { readonly kind: 'directory'; readonly childCount: number }
   | { readonly kind: 'missing' };
 
 export type FileMatch = { readonly path: Path; readonly file: File };
@@ -23,8 +23,8 @@ export function stat(view: UnfilteredView, path: Path): Stat {
   if (file !== undefined) {
     return { kind: 'file', length: file.body.length, revision: file.changed };
   }
-  const count = view.directories.get(path);
-  return count === undefined ? { kind: 'missing' } : { kind: 'directory', count };
+  const childCount = view.directories.get(path);
+  return childCount === undefined ? { kind: 'missing' } : { kind: 'directory', childCount };
 }
 
 /**
@@ -32,14 +32,14 @@ export function stat(view: UnfilteredView, path: Path): Stat {
  * the glob's literal prefix. Client requests use `listMatches` instead, which can pause.
  */
 export function* walk(view: UnfilteredView, glob: Glob): Generator<FileMatch, void> {
-  if (glob.exact !== null) {
-    const file = view.files.get(glob.exact);
-    if (file !== undefined) yield { path: glob.exact, file };
+  if (glob.exactPath !== null) {
+    const file = view.files.get(glob.exactPath);
+    if (file !== undefined) yield { path: glob.exactPath, file };
     return;
   }
   // In walk order, paths with a common prefix are contiguous.
-  for (const [path, file] of view.files.entries(glob.head as Path)) {
-    if (!path.startsWith(glob.head)) return;
+  for (const [path, file] of view.files.entries(glob.literalPrefix as Path)) {
+    if (!path.startsWith(glob.literalPrefix)) return;
     if (glob.matches(path)) yield { path, file };
   }
 }

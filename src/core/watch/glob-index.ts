@@ -9,30 +9,30 @@ type Bucket<T> = {
    * The number of the last look-up that returned this bucket. It avoids duplicates when a path
    * contains the same key several times.
    */
-  visit: number;
+  lastLookupNumber: number;
 };
 
 /** Buckets by key, with the number of items per key length, so that look-ups skip unused lengths. */
-class Table<K, T> {
+class BucketTable<K, T> {
   readonly buckets = new Map<K, Bucket<T>>();
-  readonly lengths = new Map<number, number>();
+  readonly itemCountByKeyLength = new Map<number, number>();
 
-  load(key: K): number {
+  countItems(key: K): number {
     return this.buckets.get(key)?.items.size ?? 0;
   }
 
   add(key: K, length: number, item: T): () => void {
-    const { buckets, lengths } = this;
-    const bucket = buckets.get(key) ?? { items: new Set<T>(), visit: 0 };
+    const { buckets, itemCountByKeyLength } = this;
+    const bucket = buckets.get(key) ?? { items: new Set<T>(), lastLookupNumber: 0 };
     buckets.set(key, bucket);
     bucket.items.add(item);
-    lengths.set(length, (lengths.get(length) ?? 0) + 1);
+    itemCountByKeyLength.set(length, (itemCountByKeyLength.get(length) ?? 0) + 1);
     return () => {
       bucket.items.delete(item);
       if (bucket.items.size === 0) buckets.delete(key);
-      const count = lengths.get(length) ?? 0;
-      if (count > 1) lengths.set(length, count - 1);
-      else lengths.delete(length);
+      const count = itemCountByKeyLength.get(length) ?? 0;
+      if (count > 1) itemCountByKeyLength.set(length, count - 1);
+      else itemCountByKeyLength.delete(length);
     };
   }
 }
@@ -44,24 +44,30 @@ class Table<K, T> {
  * any literal part therefore spread over different keys.
  */
 export class GlobIndex<T> {
-  readonly #exact = new Table<Path, T>();
-  readonly #heads = new Table<number, T>();
-  readonly #grams = new Table<number, T>();
-  #visits = 0;
+  readonly #byExactPath = new BucketTable<Path, T>();
+  readonly #byPrefixHash = new BucketTable<number, T>();
+  readonly #bySubstringHash = new BucketTable<number, T>();
+  #lookupCount = 0;
 
   /** Returns a function that removes the item, to be called once. */
   add(glob: Glob, item: T): () => void {
-    if (glob.exact !== null) return this.#exact.add(glob.exact, 0, item);
+    if (glob.exactPath !== null) return this.#byExactPath.add(glob.exactPath, 0, item);
     let key = 0;
-    for (let i = 0; i < glob.head.length; i++) key = extendHash(key, glob.head.charCodeAt(i));
-    let best = { table: this.#heads, key, length: glob.head.length, load: this.#heads.load(key) };
+    for (let i = 0; i < glob.literalPrefix.length; i++)
+      key = extendHash(key, glob.literalPrefix.charCodeAt(i));
+    let best = {
+      table: this.#byPrefixHash,
+      key,
+      length: glob.literalPrefix.length,
+      load: this.#byPrefixHash.countItems(key),
+    };
     // Try the last literal first, because it tends to be the most specific.
     for (const literal of glob.text.split(/[*?]+/).reverse()) {
       if (best.load === 0) break;
       const length = gramLengths.find((each) => each <= literal.length) ?? 1;
       forEachGram(literal, length, (gram) => {
-        const load = this.#grams.load(gram);
-        if (load < best.load) best = { table: this.#grams, key: gram, length, load };
+        const load = this.#bySubstringHash.countItems(gram);
+        if (load < best.load) best = { table: this.#bySubstringHash, key: gram, length, load };
       });
     }
     return best.table.add(best.key, best.length, item);
@@ -70,22 +76,26 @@ export class GlobIndex<T> {
   /** Returns disjoint sets that contain each item whose glob matches `path`, and usually few others. */
   candidates(path: Path): ReadonlySet<T>[] {
     const found: ReadonlySet<T>[] = [];
-    const visit = ++this.#visits;
+    const visit = ++this.#lookupCount;
     const collect = (bucket: Bucket<T> | undefined): void => {
-      if (bucket === undefined || bucket.visit === visit) return;
-      bucket.visit = visit;
+      if (bucket === undefined || bucket.lastLookupNumber === visit) return;
+      bucket.lastLookupNumber = visit;
       found.push(bucket.items);
     };
-    collect(this.#exact.buckets.get(path));
-    const heads = this.#heads;
-    for (let i = 0, key = 0, left = heads.lengths.size; left > 0 && i < path.length; i++) {
+    collect(this.#byExactPath.buckets.get(path));
+    const heads = this.#byPrefixHash;
+    for (
+      let i = 0, key = 0, left = heads.itemCountByKeyLength.size;
+      left > 0 && i < path.length;
+      i++
+    ) {
       key = extendHash(key, path.charCodeAt(i));
-      if (!heads.lengths.has(i + 1)) continue;
+      if (!heads.itemCountByKeyLength.has(i + 1)) continue;
       left--;
       collect(heads.buckets.get(key));
     }
-    for (const length of this.#grams.lengths.keys()) {
-      forEachGram(path, length, (gram) => collect(this.#grams.buckets.get(gram)));
+    for (const length of this.#bySubstringHash.itemCountByKeyLength.keys()) {
+      forEachGram(path, length, (gram) => collect(this.#bySubstringHash.buckets.get(gram)));
     }
     return found;
   }

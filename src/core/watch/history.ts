@@ -12,14 +12,14 @@ export type HistoryOptions = {
    * `sweep` also evicts views that were superseded this many sweeps ago. By default there is no age
    * limit.
    */
-  readonly viewSweeps?: number | undefined;
+  readonly viewRetentionSweeps?: number | undefined;
   /**
    * Above this size, the oldest views are evicted immediately. Pinned views may use up to half of
    * it.
    */
   readonly bytesMax: number;
   /** How many sweeps an event is retained after its view is evicted. */
-  readonly eventSweeps: number;
+  readonly eventRetentionSweeps: number;
   /** The size limit for events whose views have been evicted. */
   readonly eventBytesMax: number;
 };
@@ -42,16 +42,16 @@ export class History {
   #events = new PastEvents(0);
   #views: PastViews | null = null;
   #pins = new Pins(0);
-  #oldest = 0;
+  #oldestRevision = 0;
   /** The size of the revisions that have views, and of the older events. */
-  #bytes = 0;
+  #bytesWithViews = 0;
   #eventBytes = 0;
   /** The latest revision and the oldest readable revision, as of earlier sweeps. */
-  #delayedLatest: DelayedValue | null = null;
-  #delayedOldest = new DelayedValue(0);
+  #delayedLatestRevision: DelayedValue | null = null;
+  #delayedOldestRevision = new DelayedValue(0);
   #current: TreeState | null = null;
   /** The first revision that is served from the current state. */
-  #currentFrom = 0;
+  #currentStateFirstRevision = 0;
 
   constructor(options: HistoryOptions) {
     assert(options.revisionsMax > 0, 'revisionsMax must be positive');
@@ -63,7 +63,7 @@ export class History {
    * Resets the history to the revision and last event of `state`. Everything older is discarded,
    * because there may be a gap.
    */
-  start(state: TreeState): void {
+  resetTo(state: TreeState): void {
     const { lastEvent, revision } = state;
     this.#events = new PastEvents(revision);
     this.#events.push(lastEvent);
@@ -72,12 +72,12 @@ export class History {
       scan: (from, isAfter) => this.current.leases.scan(from, isAfter),
     });
     this.#pins = new Pins(this.#options.bytesMax / 2);
-    this.#oldest = revision;
-    this.#bytes = viewBytes + this.#events.sizeAt(revision);
+    this.#oldestRevision = revision;
+    this.#bytesWithViews = viewBytes + this.#events.sizeAt(revision);
     this.#eventBytes = 0;
     this.#resetSweeps();
     this.#current = state;
-    this.#currentFrom = revision;
+    this.#currentStateFirstRevision = revision;
   }
 
   /**
@@ -86,25 +86,25 @@ export class History {
    */
   push(state: TreeState, events: readonly Event[]): void {
     const before = this.current;
-    const bytesBefore = this.#bytes;
+    const bytesBefore = this.#bytesWithViews;
     let newest = before.revision;
-    this.#events.begin(events);
+    this.#events.recordBulkDelete(events);
     for (const event of events) {
       newest++;
       assert(event.revision === newest, 'T1: the history must have no gaps');
       this.#events.push(event);
-      this.#bytes += viewBytes + this.#events.sizeAt(newest);
+      this.#bytesWithViews += viewBytes + this.#events.sizeAt(newest);
     }
     assert(state.revision === newest, 'T1: the last event must have the revision of the state');
     if (events.length > 0) {
-      this.#past.push(this.#currentFrom, before);
-      this.#currentFrom = before.revision + 1;
+      this.#pastViews.push(this.#currentStateFirstRevision, before);
+      this.#currentStateFirstRevision = before.revision + 1;
     }
     // A change without events can still modify leases.
     this.#current = state;
-    this.#pins.update(this.#oldest, this.#bytes - bytesBefore);
+    this.#pins.update(this.#oldestRevision, this.#bytesWithViews - bytesBefore);
     const bytesMax = this.#options.bytesMax - this.#pins.bytes;
-    while (this.#bytes > bytesMax && this.#oldest < newest) this.#evictView();
+    while (this.#bytesWithViews > bytesMax && this.#oldestRevision < newest) this.#evictView();
   }
 
   get current(): TreeState {
@@ -113,22 +113,25 @@ export class History {
   }
 
   /** The oldest readable revision. Its event is also retained. */
-  get oldest(): Revision {
-    return this.#oldest as Revision;
+  get oldestRevision(): Revision {
+    return this.#oldestRevision as Revision;
   }
 
   /** The oldest revision whose event is retained. All later events are retained too. */
-  get oldestEvent(): Revision {
-    return this.#events.first as Revision;
+  get oldestEventRevision(): Revision {
+    return this.#events.oldestRevision as Revision;
   }
 
   /** Returns the view at a revision. A revision below 1 is treated as 1. */
   viewAt(revision: number): View | 'compacted' | 'future' {
     const requested = Math.max(1, revision);
     if (requested > this.current.revision) return 'future';
-    if (requested >= this.#currentFrom && requested >= this.#oldest) return this.current;
+    if (requested >= this.#currentStateFirstRevision && requested >= this.#oldestRevision)
+      return this.current;
     const pinned = this.#pins.viewAt(requested);
-    return pinned ?? (requested < this.#oldest ? 'compacted' : this.#past.at(requested));
+    return (
+      pinned ?? (requested < this.#oldestRevision ? 'compacted' : this.#pastViews.at(requested))
+    );
   }
 
   /**
@@ -136,18 +139,24 @@ export class History {
    * the listing. Does nothing if the revision is not readable.
    */
   pin(revision: number, step: PinStep): void {
-    const { current, oldest } = this;
+    const { current, oldestRevision } = this;
     if (step === 'end') {
       // A revision in the newer half of the history stays readable for a while anyway.
-      return this.#pins.release(revision, revision - oldest < current.revision - revision);
+      return this.#pins.release(revision, revision - oldestRevision < current.revision - revision);
     }
     if (revision > current.revision) return;
     let view = this.#pins.viewAt(revision);
-    if (view === null && revision >= oldest) {
-      view = revision >= this.#currentFrom ? this.#past.of(current) : this.#past.at(revision);
+    if (view === null && revision >= oldestRevision) {
+      view =
+        revision >= this.#currentStateFirstRevision
+          ? this.#pastViews.toPastView(current)
+          : this.#pastViews.at(revision);
     }
     if (view === null) return;
-    this.#pins.hold(revision, view, step === 'begin', { oldest, bytes: this.#bytes });
+    this.#pins.pin(revision, view, step === 'begin', {
+      oldestRevision,
+      bytes: this.#bytesWithViews,
+    });
   }
 
   /** Returns the event at a revision. A revision below 1 is treated as 1. */
@@ -161,8 +170,8 @@ export class History {
    * Returns a revision after which no retained event deleted `path`. That is the revision of its last
    * delete, or 0 if there is none, unless many files near it were deleted at once.
    */
-  goneAt(path: Path): number {
-    return this.#events.goneAt(path);
+  lastDeleteRevision(path: Path): number {
+    return this.#events.lastDeleteRevision(path);
   }
 
   /**
@@ -171,10 +180,12 @@ export class History {
    * compaction.
    */
   eventsFrom(revision: number): Iterable<Event> | 'compacted' {
-    return this.eventAt(revision) === 'compacted' ? 'compacted' : this.#from(Math.max(1, revision));
+    return this.eventAt(revision) === 'compacted'
+      ? 'compacted'
+      : this.#iterateEventsFrom(Math.max(1, revision));
   }
 
-  *#from(revision: number): Generator<Event, void> {
+  *#iterateEventsFrom(revision: number): Generator<Event, void> {
     for (let at = revision; ; at++) {
       const event = this.eventAt(at);
       if (event === 'future') return;
@@ -184,23 +195,27 @@ export class History {
   }
 
   /**
-   * Evicts views beyond `revisionsMax` or `viewSweeps`, and events whose views were evicted
-   * `eventSweeps` sweeps ago. The owner calls this once a second, like the original doozerd.
+   * Evicts views beyond `revisionsMax` or `viewRetentionSweeps`, and events whose views were evicted
+   * `eventRetentionSweeps` sweeps ago. The owner calls this once a second, like the original doozerd.
    * Between sweeps, only the byte limits apply.
    */
   sweep(): void {
     this.#keepViews(this.#options.revisionsMax);
-    const expiredBefore = this.#delayedLatest?.record(this.current.revision) ?? 0;
-    while (this.oldest < expiredBefore) this.#evictView();
+    const expiredBefore = this.#delayedLatestRevision?.record(this.current.revision) ?? 0;
+    while (this.oldestRevision < expiredBefore) this.#evictView();
     this.#pins.sweep();
-    const readable = Math.min(this.#delayedOldest.record(this.oldest), this.#pins.oldest);
-    while (this.#events.first < readable) this.#evictEvent();
+    const readable = Math.min(
+      this.#delayedOldestRevision.record(this.oldestRevision),
+      this.#pins.oldestRevision,
+    );
+    while (this.#events.oldestRevision < readable) this.#evictEvent();
   }
 
   #resetSweeps(): void {
-    const { eventSweeps, viewSweeps } = this.#options;
-    this.#delayedLatest = viewSweeps === undefined ? null : new DelayedValue(viewSweeps);
-    this.#delayedOldest = new DelayedValue(eventSweeps);
+    const { eventRetentionSweeps, viewRetentionSweeps } = this.#options;
+    this.#delayedLatestRevision =
+      viewRetentionSweeps === undefined ? null : new DelayedValue(viewRetentionSweeps);
+    this.#delayedOldestRevision = new DelayedValue(eventRetentionSweeps);
   }
 
   /**
@@ -214,25 +229,28 @@ export class History {
 
   #keepViews(count: number): void {
     const { revision } = this.current;
-    while (this.oldest <= revision - count) this.#evictView();
+    while (this.oldestRevision <= revision - count) this.#evictView();
   }
 
-  get #past(): PastViews {
+  get #pastViews(): PastViews {
     return must(this.#views, 'start() must be called before using the history');
   }
 
   #evictView(): void {
-    const size = this.#events.sizeAt(this.#oldest);
-    this.#past.evict(this.#oldest++);
-    if (this.#oldest >= this.#currentFrom) this.#past.clear();
-    this.#bytes -= viewBytes + size;
+    const size = this.#events.sizeAt(this.#oldestRevision);
+    this.#pastViews.evict(this.#oldestRevision++);
+    if (this.#oldestRevision >= this.#currentStateFirstRevision) this.#pastViews.clear();
+    this.#bytesWithViews -= viewBytes + size;
     this.#eventBytes += eventBytes + size;
     while (this.#eventBytes > this.#options.eventBytesMax) this.#evictEvent();
   }
 
   #evictEvent(): void {
-    assert(this.#events.first < this.oldest, 'the event of a readable revision must be retained');
-    this.#eventBytes -= eventBytes + this.#events.sizeAt(this.#events.first);
+    assert(
+      this.#events.oldestRevision < this.oldestRevision,
+      'the event of a readable revision must be retained',
+    );
+    this.#eventBytes -= eventBytes + this.#events.sizeAt(this.#events.oldestRevision);
     this.#events.shift();
   }
 }
@@ -243,32 +261,33 @@ export class History {
  */
 const samplesMax = 1000;
 
-type DelayedSample = { readonly at: number; readonly value: number };
+type DelayedSample = { readonly callNumber: number; readonly value: number };
 
 /**
  * A delay line for an increasing number: returns its value from `ago` calls earlier, or up to 0.1 %
  * more.
  */
 class DelayedValue {
-  readonly #ago: number;
-  readonly #step: number;
+  readonly #delayCalls: number;
+  readonly #callsPerSample: number;
   readonly #samples = new Ring<DelayedSample>(0);
-  #now = 0;
+  #callCount = 0;
   #value = 0;
 
-  constructor(ago: number) {
-    this.#ago = ago;
-    this.#step = Math.max(1, Math.floor(ago / samplesMax));
+  constructor(delayCalls: number) {
+    this.#delayCalls = delayCalls;
+    this.#callsPerSample = Math.max(1, Math.floor(delayCalls / samplesMax));
   }
 
   /** Records `value` and returns the delayed value, which is 0 until `ago` calls have passed. */
   record(value: number): number {
-    const now = this.#now++;
-    const last = this.#samples.at(this.#samples.end - 1);
-    if (last === null || now - last.at >= this.#step) this.#samples.push({ at: now, value });
+    const now = this.#callCount++;
+    const last = this.#samples.at(this.#samples.endIndex - 1);
+    if (last === null || now - last.callNumber >= this.#callsPerSample)
+      this.#samples.push({ callNumber: now, value });
     for (;;) {
-      const first = this.#samples.at(this.#samples.first);
-      if (first === null || now - first.at < this.#ago) return this.#value;
+      const first = this.#samples.at(this.#samples.firstIndex);
+      if (first === null || now - first.callNumber < this.#delayCalls) return this.#value;
       this.#value = first.value;
       this.#samples.shift();
     }

@@ -5,5 +5,5 @@
 export type { HistoryOptions } from './history.ts';
 export { History } from './history.ts';
 export type { PinStep } from './pins.ts';
-export type { EventWatcher, PastEvent } from './watch-hub.ts';
+export type { EventWatcher, PastEventSearch } from './watch-hub.ts';
 export { WatchHub } from './watch-hub.ts';

@@ -23,60 +23,60 @@ type BulkDelete = { readonly prefix: string; readonly revision: number };
  * that it replaced.
  */
 export class PastEvents {
-  readonly #traces: Ring<CompactEvent>;
+  readonly #compactEvents: Ring<CompactEvent>;
   /** The replaced file of each event that is rebuilt on demand. */
-  readonly #before: Ring<File>;
+  readonly #previousFiles: Ring<File>;
   /** Caches each event's size, which is cheaper than reading an old event again. */
   readonly #sizes: Ring<number>;
   /** For each deleted path, the revision of its last delete event. */
-  readonly #deletedAt = new Map<Path, number>();
-  /** The changes that `#deletedAt` omits, each with its last revision. */
+  readonly #deleteRevisionByPath = new Map<Path, number>();
+  /** The changes that `#deleteRevisionByPath` omits, each with its last revision. */
   readonly #bulkDeletes = new Ring<BulkDelete>(0);
-  #bulkEnd = 0;
+  #lastBulkDeleteRevision = 0;
 
   constructor(first: number) {
-    this.#traces = new Ring(first);
-    this.#before = new Ring(first);
+    this.#compactEvents = new Ring(first);
+    this.#previousFiles = new Ring(first);
     this.#sizes = new Ring(first);
   }
 
   /** The oldest revision whose event is retained. */
-  get first(): number {
-    return this.#traces.first;
+  get oldestRevision(): number {
+    return this.#compactEvents.firstIndex;
   }
 
   /** Must be called with the events of a change before they are pushed. */
-  begin(events: readonly Event[]): void {
+  recordBulkDelete(events: readonly Event[]): void {
     if (events.length < bulkDeletesMin || events.some(({ kind }) => kind !== 'delete')) return;
     const last = events.at(-1) as Event;
     let prefix: string = last.path;
     for (const { path } of events) {
       if (!path.startsWith(prefix)) prefix = prefix.slice(0, commonPrefixLength(prefix, path));
     }
-    this.#bulkEnd = last.revision;
+    this.#lastBulkDeleteRevision = last.revision;
     this.#bulkDeletes.push({ prefix, revision: last.revision });
   }
 
   /** `event` is `null` for the initial revision, which has no event. */
   push(event: Event | null): void {
     const { trace: compact, before } = event === null ? noTrace : compactEvent(event);
-    if (event !== null && event.kind !== 'set' && event.revision > this.#bulkEnd) {
-      this.#deletedAt.set(event.path, event.revision);
+    if (event !== null && event.kind !== 'set' && event.revision > this.#lastBulkDeleteRevision) {
+      this.#deleteRevisionByPath.set(event.path, event.revision);
     }
-    this.#traces.push(compact);
-    this.#before.push(before);
+    this.#compactEvents.push(compact);
+    this.#previousFiles.push(before);
     this.#sizes.push(event === null ? 0 : event.path.length + eventBodyBytes(event));
   }
 
   at(revision: number): Event | null {
-    const compact = this.#traces.at(revision);
-    return compact === null ? null : expandEvent(compact, this.#before.at(revision));
+    const compact = this.#compactEvents.at(revision);
+    return compact === null ? null : expandEvent(compact, this.#previousFiles.at(revision));
   }
 
-  /** See `History.goneAt`. */
-  goneAt(path: Path): number {
-    const single = this.#deletedAt.get(path) ?? 0;
-    for (let nth = this.#bulkDeletes.end - 1; ; nth--) {
+  /** See `History.lastDeleteRevision`. */
+  lastDeleteRevision(path: Path): number {
+    const single = this.#deleteRevisionByPath.get(path) ?? 0;
+    for (let nth = this.#bulkDeletes.endIndex - 1; ; nth--) {
       const bulk = this.#bulkDeletes.at(nth);
       if (bulk === null || bulk.revision < single) return single;
       if (path.startsWith(bulk.prefix)) return bulk.revision;
@@ -90,15 +90,16 @@ export class PastEvents {
 
   /** Evicts the oldest event. */
   shift(): void {
-    const { first } = this;
-    const compact = this.#traces.at(first);
+    const { oldestRevision } = this;
+    const compact = this.#compactEvents.at(oldestRevision);
     // Most events are stored as written files, so they are not deletes and need no lookup.
     const left = compact !== null && 'kind' in compact ? compact.path : null;
-    if (left !== null && this.#deletedAt.get(left) === first) this.#deletedAt.delete(left);
-    if (this.#bulkDeletes.at(this.#bulkDeletes.first)?.revision === first)
+    if (left !== null && this.#deleteRevisionByPath.get(left) === oldestRevision)
+      this.#deleteRevisionByPath.delete(left);
+    if (this.#bulkDeletes.at(this.#bulkDeletes.firstIndex)?.revision === oldestRevision)
       this.#bulkDeletes.shift();
-    this.#traces.shift();
-    this.#before.shift();
+    this.#compactEvents.shift();
+    this.#previousFiles.shift();
     this.#sizes.shift();
   }
 }

@@ -11,7 +11,7 @@ const derivedRevisionsMax = 64;
 
 type StoredView = {
   /** The first revision that this view serves. The revisions of one change share a view. */
-  readonly from: number;
+  readonly firstRevision: number;
   /** Has a private file map, which no reader iterates. */
   readonly view: UnfilteredView;
 };
@@ -22,7 +22,7 @@ type StoredView = {
  * revisions is stored.
  */
 export class PastViews {
-  readonly #stored: Ring<StoredView>;
+  readonly #storedViews: Ring<StoredView>;
   /**
    * Caches requested views, so that a client that pages through a directory gets the same view each
    * time.
@@ -36,14 +36,14 @@ export class PastViews {
    */
   constructor(view: UnfilteredView, leases: View['leases']) {
     this.#leases = leases;
-    this.#stored = new Ring(0, { from: view.revision, view: privateCopy(view) });
+    this.#storedViews = new Ring(0, { firstRevision: view.revision, view: privateCopy(view) });
   }
 
-  /** Adds the next view, which serves the revisions from `from` up to its own. */
-  push(from: number, view: UnfilteredView): void {
-    const last = this.#stored.at(this.#stored.end - 1);
-    if (last !== null && from === view.revision && isDerivable(last.view, view)) return;
-    this.#stored.push({ from, view: privateCopy(view) });
+  /** Adds the next view, which serves the revisions from `firstRevision` up to its own. */
+  push(firstRevision: number, view: UnfilteredView): void {
+    const last = this.#storedViews.at(this.#storedViews.endIndex - 1);
+    if (last !== null && firstRevision === view.revision && isDerivable(last.view, view)) return;
+    this.#storedViews.push({ firstRevision, view: privateCopy(view) });
   }
 
   /** Returns the view at a revision that has been pushed and not evicted. */
@@ -53,8 +53,8 @@ export class PastViews {
     const at = (view.revision + later) as Revision;
     const cached = this.#cache.get(at) ?? {
       revision: at,
-      files: view.files.later(later) ?? view.files,
-      directories: view.directories.forReader(),
+      files: view.files.versionAfterWrites(later) ?? view.files,
+      directories: view.directories.copyForReader(),
       leases: this.#leases,
     };
     // Reinsert the view to maintain LRU order.
@@ -68,16 +68,16 @@ export class PastViews {
    * Converts the newest view to a `PastView`, which stays valid after later writes. It shares the
    * same maps, so cached cursors still apply.
    */
-  of({ revision, files, directories }: UnfilteredView): PastView {
+  toPastView({ revision, files, directories }: UnfilteredView): PastView {
     return { revision, files, directories, leases: this.#leases };
   }
 
   /** Evicts `revision`, which must be the oldest. */
   evict(revision: number): void {
     this.#cache.delete(revision);
-    while (this.#stored.first + 1 < this.#stored.end) {
-      if (this.#storedAt(this.#stored.first + 1).from > revision + 1) return;
-      this.#stored.shift();
+    while (this.#storedViews.firstIndex + 1 < this.#storedViews.endIndex) {
+      if (this.#storedAt(this.#storedViews.firstIndex + 1).firstRevision > revision + 1) return;
+      this.#storedViews.shift();
     }
   }
 
@@ -86,34 +86,34 @@ export class PastViews {
    * value that was replaced after it.
    */
   clear(): void {
-    while (this.#stored.first < this.#stored.end) this.#stored.shift();
+    while (this.#storedViews.firstIndex < this.#storedViews.endIndex) this.#storedViews.shift();
   }
 
   /** Returns the position of the last stored view that starts at or before `revision`. */
   #findPosition(revision: number): number {
-    let low = this.#stored.first;
-    let high = this.#stored.end;
+    let low = this.#storedViews.firstIndex;
+    let high = this.#storedViews.endIndex;
     while (high - low > 1) {
       const middle = Math.floor((low + high) / 2);
-      if (this.#storedAt(middle).from <= revision) low = middle;
+      if (this.#storedAt(middle).firstRevision <= revision) low = middle;
       else high = middle;
     }
     return low;
   }
 
   #storedAt(nth: number): StoredView {
-    return must(this.#stored.at(nth), 'every retained revision must have a view');
+    return must(this.#storedViews.at(nth), 'every retained revision must have a view');
   }
 }
 
 const privateCopy = ({ revision, files, directories }: UnfilteredView): UnfilteredView => ({
   revision,
-  files: files.later(0) ?? files,
+  files: files.versionAfterWrites(0) ?? files,
   directories,
 });
 
 function isDerivable(base: UnfilteredView, view: UnfilteredView): boolean {
   const later = view.revision - base.revision;
-  const isNear = later <= derivedRevisionsMax && view.files.isLater(base.files, later);
+  const isNear = later <= derivedRevisionsMax && view.files.isDerivableFrom(base.files, later);
   return isNear && view.directories === base.directories;
 }

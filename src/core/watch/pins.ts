@@ -17,21 +17,21 @@ const lagMax = 512;
  * The oldest revision that is readable without a pin, and the size of the history from that
  * revision onwards.
  */
-type RetainedHistory = { readonly oldest: number; readonly bytes: number };
+type RetainedHistory = { readonly oldestRevision: number; readonly bytes: number };
 
 type Pin = {
   /**
    * The view serves the revisions from this one up to its own, so that a transaction appears
    * atomic.
    */
-  from: number;
+  firstRevision: number;
   readonly view: PastView;
   /** The number of listings in progress. */
-  listings: number;
+  listingCount: number;
   /** Sweeps since the view was last read. */
   idleSweeps: number;
   /** An upper bound on what the view still retains through the undo log. */
-  lagBytes: number;
+  undoLogBytes: number;
   /** The pin's size at the last update. */
   bytes: number;
 };
@@ -58,7 +58,7 @@ export class Pins {
   }
 
   /** The oldest pinned revision; infinite if there is none. */
-  get oldest(): number {
+  get oldestRevision(): number {
     return Math.min(...this.#pins.keys());
   }
 
@@ -69,20 +69,20 @@ export class Pins {
     return pin?.view ?? null;
   }
 
-  hold(revision: number, view: PastView, isNewListing: boolean, history: RetainedHistory): void {
+  pin(revision: number, view: PastView, isNewListing: boolean, history: RetainedHistory): void {
     const pin = this.#pins.get(view.revision) ?? {
-      from: revision,
+      firstRevision: revision,
       view,
-      listings: 0,
+      listingCount: 0,
       idleSweeps: 0,
-      lagBytes: lags(view) ? history.bytes : 0,
+      undoLogBytes: lags(view) ? history.bytes : 0,
       bytes: 0,
     };
-    pin.from = Math.min(pin.from, revision);
-    pin.listings = isNewListing ? pin.listings + 1 : Math.max(1, pin.listings);
+    pin.firstRevision = Math.min(pin.firstRevision, revision);
+    pin.listingCount = isNewListing ? pin.listingCount + 1 : Math.max(1, pin.listingCount);
     pin.idleSweeps = 0;
     this.#pins.delete(view.revision);
-    if (this.#pins.size >= limits.pinnedRevisionsMax) this.#evict(history.oldest);
+    if (this.#pins.size >= limits.pinnedRevisionsMax) this.#evict(history.oldestRevision);
     this.#pins.set(view.revision, pin);
   }
 
@@ -93,8 +93,8 @@ export class Pins {
   release(revision: number, lingers: boolean): void {
     const pin = this.#find(revision);
     if (pin === null) return;
-    pin.listings = Math.max(0, pin.listings - 1);
-    if (pin.listings === 0 && !lingers) this.#pins.delete(pin.view.revision);
+    pin.listingCount = Math.max(0, pin.listingCount - 1);
+    if (pin.listingCount === 0 && !lingers) this.#pins.delete(pin.view.revision);
   }
 
   /**
@@ -110,14 +110,15 @@ export class Pins {
       const { view } = pin;
       const isCompacted = view.revision < oldest;
       for (const map of getMaps(view)) {
-        const writes = isCompacted || map.lag >= lagMax ? Math.min(map.lag, left) : 0;
-        if (writes > 0) map.detach(writes);
+        const writes =
+          isCompacted || map.laterWriteCount >= lagMax ? Math.min(map.laterWriteCount, left) : 0;
+        if (writes > 0) map.detachFromUndoLog(writes);
         left -= writes;
       }
-      pin.lagBytes = lags(view) ? pin.lagBytes + writtenBytes : 0;
+      pin.undoLogBytes = lags(view) ? pin.undoLogBytes + writtenBytes : 0;
       // Until the revision is compacted, the undo log counts towards the history's size, not the
       // pin's.
-      pin.bytes = getRetainedBytes(view) + (isCompacted ? pin.lagBytes : 0);
+      pin.bytes = getRetainedBytes(view) + (isCompacted ? pin.undoLogBytes : 0);
       this.#bytes += pin.bytes;
     }
     while (this.#bytes > this.#bytesMax) {
@@ -130,7 +131,7 @@ export class Pins {
   /** Called once a second. */
   sweep(): void {
     for (const [revision, pin] of this.#pins) {
-      const sweepsMax = pin.listings > 0 ? limits.pinIdleSeconds : limits.pinLingerSeconds;
+      const sweepsMax = pin.listingCount > 0 ? limits.pinIdleSeconds : limits.pinLingerSeconds;
       if (++pin.idleSweeps > sweepsMax) this.#pins.delete(revision);
     }
   }
@@ -140,7 +141,7 @@ export class Pins {
     const exact = this.#pins.get(revision);
     if (exact !== undefined) return exact;
     for (const pin of this.#pins.values()) {
-      if (pin.from <= revision && revision <= pin.view.revision) return pin;
+      if (pin.firstRevision <= revision && revision <= pin.view.revision) return pin;
     }
     return null;
   }
@@ -152,8 +153,8 @@ export class Pins {
   #evict(oldest: number): void {
     const all = [...this.#pins.values()];
     const pin =
-      all.find(({ listings }) => listings === 0) ??
-      all.find(({ from }) => from >= oldest) ??
+      all.find(({ listingCount }) => listingCount === 0) ??
+      all.find(({ firstRevision }) => firstRevision >= oldest) ??
       all[0];
     if (pin !== undefined) this.#pins.delete(pin.view.revision);
   }
@@ -165,7 +166,8 @@ const getMaps = ({ files, directories }: PastView) => [
   directories.deep,
 ];
 
-const lags = (view: PastView): boolean => getMaps(view).some(({ lag }) => lag > 0);
+const lags = (view: PastView): boolean =>
+  getMaps(view).some(({ laterWriteCount }) => laterWriteCount > 0);
 
 const getRetainedBytes = (view: PastView): number =>
   getMaps(view).reduce((sum, { retainedBytes }) => sum + retainedBytes, 0);

@@ -5,40 +5,43 @@ import type { History } from './history.ts';
 
 /** Receives the events of a watch. `event` may be called from inside `watch`. */
 export type EventWatcher = {
-  readonly event: (event: Event) => void;
+  readonly onEvent: (event: Event) => void;
   /**
    * Called when the watch ends because the events before `oldest` were compacted. No earlier event
    * was skipped, and no more events follow.
    */
-  readonly compacted: (oldest: Revision) => void;
+  readonly onCompacted: (oldest: Revision) => void;
   /** Called before any event. While `state.isDelayed`, applied events may still be undelivered. */
-  readonly subscribed?: (state: { readonly isDelayed: boolean }) => void;
+  readonly onSubscribed?: (state: { readonly isDelayed: boolean }) => void;
 };
 
 export type Subscription = {
   readonly group: WatchGroup;
   /** The start revision. Older events are never delivered (W2). */
-  readonly from: number;
+  readonly startRevision: number;
   readonly watcher: EventWatcher;
 };
 
 /** The work that may still be done before yielding to the event loop. */
-export type Budget = {
+export type WatchBudget = {
   /** In the units of `Glob.cost`. */
-  matching: number;
-  deliveries: number;
+  matchCostLeft: number;
+  deliveriesLeft: number;
 };
 
 /** The cost of reading `event` from history and testing it against `glob`. */
 export const costOfReplay = (glob: Glob, event: Event): number =>
-  limits.watchEventReadWork + glob.cost(event.path);
+  limits.watchEventReadWork + glob.matchCost(event.path);
 
 /** The revisions that a group still has to examine. */
-type Backlog = {
-  next: number;
-  last: number;
+type WatchBacklog = {
+  nextRevision: number;
+  lastRevision: number;
   /** A matching event before `next`, and the subscriptions that have not received it yet. */
-  partial: { readonly event: Event; readonly rest: Iterator<Subscription> } | null;
+  partialDelivery: {
+    readonly event: Event;
+    readonly remainingSubscriptions: Iterator<Subscription>;
+  } | null;
 };
 
 /**
@@ -49,7 +52,7 @@ type Backlog = {
 export class WatchGroup {
   readonly glob: Glob;
   readonly subscriptions = new Set<Subscription>();
-  #backlog: Backlog | null = null;
+  #backlog: WatchBacklog | null = null;
 
   constructor(glob: Glob) {
     this.glob = glob;
@@ -61,57 +64,70 @@ export class WatchGroup {
 
   /**
    * Delivers a new event if it matches and the budget allows. Otherwise, this event and all later
-   * ones up to revision `last` are added to the backlog. Returns true if that creates a new
+   * ones up to revision `lastRevision` are added to the backlog. Returns true if that creates a new
    * backlog.
    */
-  offer(event: Event, last: number, budget: Budget): boolean {
+  deliverOrDefer(event: Event, lastRevision: number, budget: WatchBudget): boolean {
     const { glob } = this;
     if (this.#backlog !== null) {
-      this.#backlog.last = Math.max(this.#backlog.last, last);
+      this.#backlog.lastRevision = Math.max(this.#backlog.lastRevision, lastRevision);
       return false;
     }
-    if (glob.exact === null) {
-      const cost = glob.cost(event.path);
-      if (cost > budget.matching) {
-        this.delay(event.revision, last);
+    if (glob.exactPath === null) {
+      const cost = glob.matchCost(event.path);
+      if (cost > budget.matchCostLeft) {
+        this.startBacklog(event.revision, lastRevision);
         return true;
       }
-      budget.matching -= cost;
+      budget.matchCostLeft -= cost;
       if (!glob.matches(event.path)) return false;
     }
-    const rest = this.subscriptions.values();
-    if (deliver(event, rest, budget)) return false;
-    this.#backlog = { next: event.revision + 1, last, partial: { event, rest } };
+    const remainingSubscriptions = this.subscriptions.values();
+    if (deliver(event, remainingSubscriptions, budget)) return false;
+    this.#backlog = {
+      nextRevision: event.revision + 1,
+      lastRevision,
+      partialDelivery: { event, remainingSubscriptions },
+    };
     return true;
   }
 
-  /** Starts a backlog of the revisions from `next` to `last`. */
-  delay(next: number, last: number): void {
-    this.#backlog = { next, last, partial: null };
+  /** Starts a backlog of the revisions from `next` to `lastRevision`. */
+  startBacklog(nextRevision: number, lastRevision: number): void {
+    this.#backlog = { nextRevision, lastRevision, partialDelivery: null };
   }
 
   /**
    * Works on the backlog until it is empty or the next step exceeds the budget. With `mayOverdraw`
    * the last match may exceed it. Returns the subscriptions that lost events to compaction.
    */
-  catchUp(history: History, budget: Budget, mayOverdraw: boolean): Subscription[] {
+  catchUp(history: History, budget: WatchBudget, mayOverdraw: boolean): Subscription[] {
     for (let backlog = this.#backlog; backlog !== null; backlog = this.#backlog) {
-      const { partial, next, last } = backlog;
-      if (partial !== null && !deliver(partial.event, partial.rest, budget)) break;
-      backlog.partial = null;
-      const event = next > last || this.subscriptions.size === 0 ? 'future' : history.eventAt(next);
+      const { partialDelivery, nextRevision, lastRevision } = backlog;
+      if (
+        partialDelivery !== null &&
+        !deliver(partialDelivery.event, partialDelivery.remainingSubscriptions, budget)
+      )
+        break;
+      backlog.partialDelivery = null;
+      const event =
+        nextRevision > lastRevision || this.subscriptions.size === 0
+          ? 'future'
+          : history.eventAt(nextRevision);
       if (event === 'future') this.#backlog = null;
       else if (event === 'compacted') {
-        const oldest = history.oldestEvent;
-        backlog.next = oldest;
-        return [...this.subscriptions].filter(({ from }) => from < oldest && from <= last);
+        const oldest = history.oldestEventRevision;
+        backlog.nextRevision = oldest;
+        return [...this.subscriptions].filter(
+          ({ startRevision }) => startRevision < oldest && startRevision <= lastRevision,
+        );
       } else {
         const cost = costOfReplay(this.glob, event);
-        if (budget.matching < (mayOverdraw ? 1 : cost)) break;
-        budget.matching -= cost;
-        backlog.next++;
+        if (budget.matchCostLeft < (mayOverdraw ? 1 : cost)) break;
+        budget.matchCostLeft -= cost;
+        backlog.nextRevision++;
         if (this.glob.matches(event.path)) {
-          backlog.partial = { event, rest: this.subscriptions.values() };
+          backlog.partialDelivery = { event, remainingSubscriptions: this.subscriptions.values() };
         }
       }
     }
@@ -120,14 +136,14 @@ export class WatchGroup {
 }
 
 /** Returns false if the budget ran out first; `rest` then continues where this call stopped. */
-function deliver(event: Event, rest: Iterator<Subscription>, budget: Budget): boolean {
-  while (budget.deliveries > 0) {
+function deliver(event: Event, rest: Iterator<Subscription>, budget: WatchBudget): boolean {
+  while (budget.deliveriesLeft > 0) {
     const { done, value } = rest.next();
     if (done === true) return true;
-    const { from, watcher } = value;
-    budget.deliveries--;
-    // `from` may also be a future revision (etcd#20221).
-    if (event.revision >= from) watcher.event(event);
+    const { startRevision, watcher } = value;
+    budget.deliveriesLeft--;
+    // `startRevision` may also be a future revision (etcd#20221).
+    if (event.revision >= startRevision) watcher.onEvent(event);
   }
   return false;
 }

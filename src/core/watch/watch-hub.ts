@@ -4,10 +4,10 @@ import { type Event, fileAt } from '../tree/index.ts';
 import { GlobIndex } from './glob-index.ts';
 import type { History } from './history.ts';
 import {
-  type Budget,
   costOfReplay,
   type EventWatcher,
   type Subscription,
+  type WatchBudget,
   WatchGroup,
 } from './watch-group.ts';
 
@@ -17,10 +17,10 @@ export type { EventWatcher };
  * The result of searching history. `work` is the matching cost in the units of `Glob.cost`, and
  * `next` is the first revision that was not examined.
  */
-export type PastEvent =
-  | { readonly kind: 'found'; readonly event: Event; readonly work: number }
-  | { readonly kind: 'none'; readonly next: Revision }
-  | { readonly kind: 'compacted'; readonly oldest: Revision };
+export type PastEventSearch =
+  | { readonly kind: 'found'; readonly event: Event; readonly matchCost: number }
+  | { readonly kind: 'none'; readonly nextRevision: Revision }
+  | { readonly kind: 'compacted'; readonly oldestRevision: Revision };
 
 /**
  * Delivers events to watchers. The caller limits their number.
@@ -34,19 +34,19 @@ export class WatchHub {
   readonly #defer: (task: () => void) => void;
   readonly #index = new GlobIndex<WatchGroup>();
   /** Every group, with the function that removes it from the index. */
-  readonly #groups = new Map<WatchGroup, () => void>();
+  readonly #unindexByGroup = new Map<WatchGroup, () => void>();
   /** The group that new watchers of a glob join, keyed by the glob's text. */
-  readonly #shared = new Map<string, WatchGroup>();
+  readonly #sharedGroupsByGlob = new Map<string, WatchGroup>();
   /**
-   * Groups with a backlog. Each gets one short attempt in `#delayed` before it moves to `#slow`, so
+   * Groups with a backlog. Each gets one short attempt in `#delayedGroups` before it moves to `#slowGroups`, so
    * expensive globs delay each other but not the ordinary ones.
    */
-  readonly #delayed = new Set<WatchGroup>();
-  readonly #slow = new Set<WatchGroup>();
+  readonly #delayedGroups = new Set<WatchGroup>();
+  readonly #slowGroups = new Set<WatchGroup>();
   #isScheduled = false;
-  #size = 0;
+  #watcherCount = 0;
   /** The revision of the last event that went through `publish`. */
-  #published = 0;
+  #lastPublishedRevision = 0;
 
   /** @param defer  runs a task in a later iteration of the event loop. */
   constructor(history: History, defer: (task: () => void) => void) {
@@ -55,8 +55,8 @@ export class WatchHub {
   }
 
   /** The number of registered watchers. */
-  get size(): number {
-    return this.#size;
+  get watcherCount(): number {
+    return this.#watcherCount;
   }
 
   /**
@@ -65,9 +65,9 @@ export class WatchHub {
    * treated as 1.
    */
   watch(glob: Glob, from: number, watcher: EventWatcher): () => void {
-    const past = this.#past(glob, from);
+    const past = this.#candidatePastEvents(glob, from);
     if (past === 'compacted') {
-      watcher.compacted(this.#history.oldestEvent);
+      watcher.onCompacted(this.#history.oldestEventRevision);
       return () => {};
     }
     const matching: Event[] = [];
@@ -82,9 +82,11 @@ export class WatchHub {
       if (glob.matches(event.path)) matching.push(event);
     }
     const subscription =
-      unread === null ? this.#join(glob, from, watcher) : this.#joinDelayed(glob, unread, watcher);
-    watcher.subscribed?.(subscription.group);
-    for (const event of matching) watcher.event(event);
+      unread === null
+        ? this.#joinSharedGroup(glob, from, watcher)
+        : this.#joinSeparateGroup(glob, unread, watcher);
+    watcher.onSubscribed?.(subscription.group);
+    for (const event of matching) watcher.onEvent(event);
     return () => void this.#remove(subscription);
   }
 
@@ -92,20 +94,21 @@ export class WatchHub {
    * Returns the first matching event at `from` (less than 1 counts as 1) or later, without
    * registering. Examines at most `countMax` revisions, and fewer if the glob is expensive.
    */
-  findPastEvent(glob: Glob, from: number, countMax: number): PastEvent {
-    const past = this.#past(glob, from);
-    if (past === 'compacted') return { kind: 'compacted', oldest: this.#history.oldestEvent };
+  findPastEvent(glob: Glob, from: number, countMax: number): PastEventSearch {
+    const past = this.#candidatePastEvents(glob, from);
+    if (past === 'compacted')
+      return { kind: 'compacted', oldestRevision: this.#history.oldestEventRevision };
     const next = this.#history.current.revision + 1;
     let left = countMax;
-    let work = 0;
+    let matchCost = 0;
     for (const event of past) {
-      work += costOfReplay(glob, event);
-      if (glob.matches(event.path)) return { kind: 'found', event, work };
-      if (--left === 0 || work >= limits.watchSearchWork) {
-        return { kind: 'none', next: revision(event.revision + 1) };
+      matchCost += costOfReplay(glob, event);
+      if (glob.matches(event.path)) return { kind: 'found', event, matchCost };
+      if (--left === 0 || matchCost >= limits.watchSearchWork) {
+        return { kind: 'none', nextRevision: revision(event.revision + 1) };
       }
     }
-    return { kind: 'none', next: revision(Math.max(from, next)) };
+    return { kind: 'none', nextRevision: revision(Math.max(from, next)) };
   }
 
   /**
@@ -113,17 +116,21 @@ export class WatchHub {
    * themselves and others while they are called.
    */
   publish(events: readonly Event[]): void {
-    this.#published = events.at(-1)?.revision ?? this.#published;
-    if (this.#size === 0) return;
-    const budget: Budget = { matching: limits.watchMatchWork, deliveries: limits.watchDeliveries };
+    this.#lastPublishedRevision = events.at(-1)?.revision ?? this.#lastPublishedRevision;
+    if (this.#watcherCount === 0) return;
+    const budget: WatchBudget = {
+      matchCostLeft: limits.watchMatchWork,
+      deliveriesLeft: limits.watchDeliveries,
+    };
     // A delayed group reads the rest of this change from history, so it is visited only once.
     const undelayed = events.length > 1 ? new Map<ReadonlySet<WatchGroup>, WatchGroup[]>() : null;
     for (const event of events) {
-      budget.matching += limits.watchMatchWorkPerEvent;
+      budget.matchCostLeft += limits.watchMatchWorkPerEvent;
       for (const candidates of this.#index.candidates(event.path)) {
         const groups = undelayed?.get(candidates) ?? [...candidates];
         for (const group of groups) {
-          if (group.offer(event, this.#published, budget)) this.#enqueue(group);
+          if (group.deliverOrDefer(event, this.#lastPublishedRevision, budget))
+            this.#enqueue(group);
         }
         undelayed?.set(
           candidates,
@@ -138,50 +145,52 @@ export class WatchHub {
    * revision may have missed an event, so they end as compacted. The others continue, and may
    * receive the snapshot's last event.
    */
-  restart(): void {
-    const { current, oldest } = this.#history;
-    const next = this.#published + 1;
-    const lost = [...this.#all()].filter(({ from }) => Math.max(from, next) < oldest);
-    this.#endCompacted(lost, oldest);
+  onHistoryReset(): void {
+    const { current, oldestRevision } = this.#history;
+    const next = this.#lastPublishedRevision + 1;
+    const lost = [...this.#allSubscriptions()].filter(
+      ({ startRevision }) => Math.max(startRevision, next) < oldestRevision,
+    );
+    this.#endCompacted(lost, oldestRevision);
     const event = current.lastEvent;
     if (event !== null && event.revision >= next) this.publish([event]);
   }
 
-  #past(glob: Glob, from: number): Iterable<Event> | 'compacted' {
+  #candidatePastEvents(glob: Glob, from: number): Iterable<Event> | 'compacted' {
     const events = this.#history.eventsFrom(from);
-    if (events === 'compacted' || glob.exact === null) return events;
+    if (events === 'compacted' || glob.exactPath === null) return events;
     // A file that was last written or deleted before `from` has had no event since.
-    const file = fileAt(this.#history.current, glob.exact);
-    const lastAt = file?.changed ?? this.#history.goneAt(glob.exact);
+    const file = fileAt(this.#history.current, glob.exactPath);
+    const lastAt = file?.changed ?? this.#history.lastDeleteRevision(glob.exactPath);
     return lastAt < from ? [] : events;
   }
 
-  #join(glob: Glob, from: number, watcher: EventWatcher): Subscription {
+  #joinSharedGroup(glob: Glob, from: number, watcher: EventWatcher): Subscription {
     // The history search included the newest event, even if it is not published yet, so start after
     // it to avoid a duplicate.
     const next = Math.max(from, this.#history.current.revision + 1);
-    const group = this.#shared.get(glob.text) ?? this.#addGroup(glob);
-    this.#shared.set(glob.text, group);
-    return this.#subscribe({ group, from: next, watcher });
+    const group = this.#sharedGroupsByGlob.get(glob.text) ?? this.#addGroup(glob);
+    this.#sharedGroupsByGlob.set(glob.text, group);
+    return this.#subscribe({ group, startRevision: next, watcher });
   }
 
   /** Puts the watcher in a separate group, so that its backlog does not delay other watchers. */
-  #joinDelayed(glob: Glob, from: number, watcher: EventWatcher): Subscription {
+  #joinSeparateGroup(glob: Glob, startRevision: number, watcher: EventWatcher): Subscription {
     const group = this.#addGroup(glob);
-    group.delay(from, this.#history.current.revision);
+    group.startBacklog(startRevision, this.#history.current.revision);
     this.#enqueue(group);
-    return this.#subscribe({ group, from, watcher });
+    return this.#subscribe({ group, startRevision, watcher });
   }
 
   #addGroup(glob: Glob): WatchGroup {
     const group = new WatchGroup(glob);
-    this.#groups.set(group, this.#index.add(glob, group));
+    this.#unindexByGroup.set(group, this.#index.add(glob, group));
     return group;
   }
 
   #subscribe(subscription: Subscription): Subscription {
     subscription.group.subscriptions.add(subscription);
-    this.#size++;
+    this.#watcherCount++;
     return subscription;
   }
 
@@ -189,23 +198,24 @@ export class WatchHub {
   #remove(subscription: Subscription): boolean {
     const { group } = subscription;
     if (!group.subscriptions.delete(subscription)) return false;
-    this.#size--;
+    this.#watcherCount--;
     if (group.subscriptions.size > 0) return true;
-    this.#groups.get(group)?.();
-    this.#groups.delete(group);
-    this.#delayed.delete(group);
-    this.#slow.delete(group);
-    if (this.#shared.get(group.glob.text) === group) this.#shared.delete(group.glob.text);
+    this.#unindexByGroup.get(group)?.();
+    this.#unindexByGroup.delete(group);
+    this.#delayedGroups.delete(group);
+    this.#slowGroups.delete(group);
+    if (this.#sharedGroupsByGlob.get(group.glob.text) === group)
+      this.#sharedGroupsByGlob.delete(group.glob.text);
     return true;
   }
 
   #endCompacted(lost: readonly Subscription[], oldest: Revision): void {
     // One watcher may cancel another when it is notified.
-    for (const each of lost) if (this.#remove(each)) each.watcher.compacted(oldest);
+    for (const each of lost) if (this.#remove(each)) each.watcher.onCompacted(oldest);
   }
 
   #enqueue(group: WatchGroup): void {
-    this.#delayed.add(group);
+    this.#delayedGroups.add(group);
     this.#schedule();
   }
 
@@ -214,9 +224,9 @@ export class WatchHub {
     this.#isScheduled = true;
     this.#defer(() => {
       this.#isScheduled = false;
-      this.#serve(this.#delayed, limits.watchMatchWork);
-      this.#serve(this.#slow, limits.watchSearchWork);
-      if (this.#delayed.size + this.#slow.size > 0) this.#schedule();
+      this.#processBacklogs(this.#delayedGroups, limits.watchMatchWork);
+      this.#processBacklogs(this.#slowGroups, limits.watchSearchWork);
+      if (this.#delayedGroups.size + this.#slowGroups.size > 0) this.#schedule();
     });
   }
 
@@ -224,25 +234,25 @@ export class WatchHub {
    * Processes the groups in `queue` until one budget is used up, spending at most `workPerGroup` on
    * matching each time it visits a group.
    */
-  #serve(queue: Set<WatchGroup>, workPerGroup: number): void {
-    const budget: Budget = { matching: 0, deliveries: limits.watchDeliveries };
+  #processBacklogs(queue: Set<WatchGroup>, workPerGroup: number): void {
+    const budget: WatchBudget = { matchCostLeft: 0, deliveriesLeft: limits.watchDeliveries };
     let work = 0;
     for (const group of queue) {
-      if (work >= limits.watchSearchWork || budget.deliveries <= 0) return;
+      if (work >= limits.watchSearchWork || budget.deliveriesLeft <= 0) return;
       queue.delete(group);
-      budget.matching = workPerGroup;
-      const lost = group.catchUp(this.#history, budget, queue === this.#slow);
-      work += limits.watchEventReadWork + workPerGroup - budget.matching;
-      budget.deliveries -= lost.length;
-      this.#endCompacted(lost, this.#history.oldestEvent);
+      budget.matchCostLeft = workPerGroup;
+      const lost = group.catchUp(this.#history, budget, queue === this.#slowGroups);
+      work += limits.watchEventReadWork + workPerGroup - budget.matchCostLeft;
+      budget.deliveriesLeft -= lost.length;
+      this.#endCompacted(lost, this.#history.oldestEventRevision);
       if (!group.isDelayed || group.subscriptions.size === 0) continue;
       // A group that ran out of deliveries only has many watchers. Its glob is not expensive, so it
-      // does not move to `#slow`.
-      (budget.deliveries <= 0 ? queue : this.#slow).add(group);
+      // does not move to `#slowGroups`.
+      (budget.deliveriesLeft <= 0 ? queue : this.#slowGroups).add(group);
     }
   }
 
-  *#all(): Generator<Subscription, void> {
-    for (const group of this.#groups.keys()) yield* group.subscriptions;
+  *#allSubscriptions(): Generator<Subscription, void> {
+    for (const group of this.#unindexByGroup.keys()) yield* group.subscriptions;
   }
 }

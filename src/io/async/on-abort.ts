@@ -1,4 +1,4 @@
-type AbortCallbacks = { readonly calls: Set<() => void>; readonly stop: () => void };
+type AbortCallbacks = { readonly callbacks: Set<() => void>; readonly removeListener: () => void };
 
 /**
  * The callbacks of each signal. An entry is collected with its signal, so clients share no state
@@ -17,18 +17,18 @@ export function onAbort(signal: AbortSignal | undefined, call: () => void): void
   if (signal.aborted) return call();
   const entry = callbacksBySignal.get(signal);
   if (entry !== undefined) {
-    entry.calls.add(call);
+    entry.callbacks.add(call);
     return;
   }
-  const calls = new Set([call]);
+  const callbacks = new Set([call]);
   const callAll = (): void => {
     callbacksBySignal.delete(signal);
-    for (const each of calls) each();
+    for (const each of callbacks) each();
   };
   signal.addEventListener('abort', callAll, { once: true });
   callbacksBySignal.set(signal, {
-    calls,
-    stop: () => signal.removeEventListener('abort', callAll),
+    callbacks,
+    removeListener: () => signal.removeEventListener('abort', callAll),
   });
 }
 
@@ -36,7 +36,7 @@ export function onAbort(signal: AbortSignal | undefined, call: () => void): void
 export function offAbort(signal: AbortSignal | undefined, call: () => void): void {
   if (!signal) return;
   const entry = callbacksBySignal.get(signal);
-  if (entry?.calls.delete(call) !== true || entry.calls.size > 0) return;
-  entry.stop();
+  if (entry?.callbacks.delete(call) !== true || entry.callbacks.size > 0) return;
+  entry.removeListener();
   callbacksBySignal.delete(signal);
 }

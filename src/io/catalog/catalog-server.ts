@@ -7,7 +7,7 @@ import {
   type CatalogResult,
   type CatalogSource,
   type ServiceFilter,
-  toIndex,
+  toBlockingIndex,
 } from '../../core/catalog/index.ts';
 import type { Clock, Timer } from '../interfaces/index.ts';
 import { WorkQueue } from './work-queue.ts';
@@ -21,7 +21,7 @@ export type CatalogCall = {
    */
   readonly authorize: () => ServiceFilter | null;
   /** The time since the cluster confirmed the source, or `null` if that is unknown. */
-  readonly ageMs: () => number | null;
+  readonly stalenessMs: () => number | null;
   /** Ends the wait of a blocking query early. */
   readonly signal?: AbortSignal;
 };
@@ -35,11 +35,11 @@ export class CatalogServer {
   readonly #catalog: Catalog;
   readonly #queue: WorkQueue;
   readonly #waiters = new Set<Waiter>();
-  readonly #rounds: Rounds;
+  readonly #roundScheduler: QueryRoundScheduler;
   readonly #requestsMax: number;
-  #requests = 0;
+  #activeRequestCount = 0;
   /** Counts notifications, so that a query notices one that came before it began to wait. */
-  #changes = 0;
+  #changeCount = 0;
 
   constructor(
     source: CatalogSource,
@@ -51,39 +51,39 @@ export class CatalogServer {
     this.#queue = new WorkQueue(clock);
     this.#requestsMax = requestsMax;
     const runRound = async (): Promise<void> => {
-      const since = this.#catalog.now();
+      const since = this.#catalog.nextLogicalTime();
       await Promise.all([...this.#waiters].map((waiter) => waiter(since)));
     };
-    this.#rounds = new Rounds(clock, runRound, () => this.#waiters.size > 0);
+    this.#roundScheduler = new QueryRoundScheduler(clock, runRound, () => this.#waiters.size > 0);
   }
 
   /** Reports that the source may have changed. */
-  notify(): void {
-    this.#changes += 1;
-    this.#rounds.notify();
+  notifyChange(): void {
+    this.#changeCount += 1;
+    this.#roundScheduler.notifyChange();
   }
 
   clearCache(): void {
-    this.#catalog.clear();
+    this.#catalog.clearCache();
   }
 
   /** @throws CatalogError, or the error of `call.authorize`, before anything is sent. */
   async respond(call: CatalogCall): Promise<void> {
-    if (this.#requests >= this.#requestsMax) {
+    if (this.#activeRequestCount >= this.#requestsMax) {
       const message = `There are already ${this.#requestsMax} catalog requests in progress: retry later, or use another server`;
       throw new CatalogError(429, 'ERR_OVERLOADED', message);
     }
-    this.#requests += 1;
+    this.#activeRequestCount += 1;
     try {
-      const changes = this.#changes;
-      let result = await this.#evaluate(call, this.#catalog.now());
+      const changes = this.#changeCount;
+      let result = await this.#evaluate(call, this.#catalog.nextLogicalTime());
       if (isKnown(call, result) && !isClosed(call.response) && call.signal?.aborted !== true) {
-        if (changes !== this.#changes) this.#rounds.notify();
+        if (changes !== this.#changeCount) this.#roundScheduler.notifyChange();
         result = await this.#waitForChange(call);
       }
       await this.#send(call, result);
     } finally {
-      this.#requests -= 1;
+      this.#activeRequestCount -= 1;
     }
   }
 
@@ -108,27 +108,27 @@ export class CatalogServer {
     response.req.socket.once('close', end);
     signal?.addEventListener('abort', end);
     this.#waiters.add(waiter);
-    this.#rounds.schedule();
+    this.#roundScheduler.schedule();
     try {
-      return (await finished) ?? (await this.#evaluate(call, this.#catalog.now()));
+      return (await finished) ?? (await this.#evaluate(call, this.#catalog.nextLogicalTime()));
     } finally {
       timer.cancel();
       response.req.socket.off('close', end);
       signal?.removeEventListener('abort', end);
       this.#waiters.delete(waiter);
-      this.#rounds.schedule();
+      this.#roundScheduler.schedule();
     }
   }
 
-  async #send({ ageMs, query, response }: CatalogCall, result: CatalogResult): Promise<void> {
-    const age = ageMs();
+  async #send({ stalenessMs, query, response }: CatalogCall, result: CatalogResult): Promise<void> {
+    const age = stalenessMs();
     response.writeHead(200, {
       'content-type': 'application/json',
-      'content-length': result.bytes,
+      'content-length': result.byteCount,
       'cache-control': 'no-store',
       'x-content-type-options': 'nosniff',
       'cross-origin-resource-policy': 'same-origin',
-      'x-consul-index': toIndex(result.hash, query.index),
+      'x-consul-index': toBlockingIndex(result.hash, query.blockingIndex),
       'x-consul-knownleader': `${age !== null && age < limits.catalogContactMs}`,
       'x-consul-lastcontact': Math.round(age ?? limits.catalogContactMs),
     });
@@ -145,8 +145,8 @@ export class CatalogServer {
   }
 }
 
-const isKnown = ({ query: { index } }: CatalogCall, { hash }: CatalogResult): boolean =>
-  toIndex(hash, index) === index;
+const isKnown = ({ query: { blockingIndex } }: CatalogCall, { hash }: CatalogResult): boolean =>
+  toBlockingIndex(hash, blockingIndex) === blockingIndex;
 
 const isClosed = (response: ServerResponse): boolean => response.req.socket.destroyed;
 
@@ -176,24 +176,24 @@ const pollMs = 1000;
 const pauseFactor = 3;
 
 /** Decides when blocking queries evaluate their results again. They all do so in one round. */
-export class Rounds {
+export class QueryRoundScheduler {
   readonly #clock: Clock;
-  readonly #run: () => Promise<void>;
+  readonly #runRound: () => Promise<void>;
   readonly #hasWaiters: () => boolean;
   #timer: Timer | null = null;
-  #dueMs = Number.POSITIVE_INFINITY;
+  #nextRoundAtMs = Number.POSITIVE_INFINITY;
   #pausedUntilMs = 0;
   #isRunning = false;
   #hasChanged = false;
 
   /** @param run Runs one round. It must not reject. */
-  constructor(clock: Clock, run: () => Promise<void>, hasWaiters: () => boolean) {
+  constructor(clock: Clock, runRound: () => Promise<void>, hasWaiters: () => boolean) {
     this.#clock = clock;
-    this.#run = run;
+    this.#runRound = runRound;
     this.#hasWaiters = hasWaiters;
   }
 
-  notify(): void {
+  notifyChange(): void {
     this.#hasChanged = true;
     this.schedule();
   }
@@ -204,19 +204,19 @@ export class Rounds {
     const nowMs = this.#clock.now();
     const soonMs = Math.max(nowMs + settleMs, this.#pausedUntilMs);
     const dueMs = this.#hasChanged ? soonMs : nowMs + pollMs;
-    if (this.#hasWaiters() && dueMs >= this.#dueMs) return;
+    if (this.#hasWaiters() && dueMs >= this.#nextRoundAtMs) return;
     this.#timer?.cancel();
-    this.#dueMs = this.#hasWaiters() ? dueMs : Number.POSITIVE_INFINITY;
+    this.#nextRoundAtMs = this.#hasWaiters() ? dueMs : Number.POSITIVE_INFINITY;
     if (this.#hasWaiters())
-      this.#timer = this.#clock.after(dueMs - nowMs, () => void this.#start());
+      this.#timer = this.#clock.after(dueMs - nowMs, () => void this.#startRound());
   }
 
-  async #start(): Promise<void> {
+  async #startRound(): Promise<void> {
     const startMs = this.#clock.now();
-    this.#dueMs = Number.POSITIVE_INFINITY;
+    this.#nextRoundAtMs = Number.POSITIVE_INFINITY;
     this.#hasChanged = false;
     this.#isRunning = true;
-    await this.#run();
+    await this.#runRound();
     const nowMs = this.#clock.now();
     this.#pausedUntilMs = nowMs + Math.min(pollMs, (nowMs - startMs) * pauseFactor);
     this.#isRunning = false;

@@ -29,10 +29,10 @@ export type DiskMaintenance = {
    * retained for readers or, if there are none, releases the disk space reserved for emergencies.
    * Returns false if there is nothing to free.
    */
-  readonly spendReserve: () => Promise<boolean>;
+  readonly releaseReservedSpace: () => Promise<boolean>;
   /**
    * Starts scrubbing old data in the background. Calls `damaged` when data is unreadable. To repair
    * it, take a snapshot at or after `through` and compact the log up to that index. Call once.
    */
-  readonly watch: (damaged: (through: LogIndex) => void) => void;
+  readonly startScrubbing: (damaged: (through: LogIndex) => void) => void;
 };

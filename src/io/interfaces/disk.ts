@@ -55,7 +55,7 @@ export type Disk = {
   /** Makes a directory's entries durable. Pass `''` for the root directory. */
   readonly syncDirectory: (directory: string) => Promise<void>;
   /** Returns the free space in bytes, or `null` if it is unknown. */
-  readonly free?: () => Promise<number | null>;
+  readonly getFreeBytes?: () => Promise<number | null>;
   /**
    * Locks the directory for this process.
    *

@@ -3,7 +3,7 @@ import type { Alarms } from '../../core/health/index.ts';
 import type { BackupHealth } from '../../protocol/native/index.ts';
 
 /** How much of a limit is in use. */
-type Usage = {
+type LimitUsage = {
   /** The current count. */
   readonly used: number;
   /** The count at which further ones are rejected. */
@@ -18,20 +18,26 @@ export type Host = {
   /** Returns the time since the process started. */
   readonly uptimeMs: () => number;
   /** Returns disk usage as of a few seconds ago. Unknown values are `null`. */
-  readonly disk: () => { readonly freeBytes: number | null; readonly dataBytes: number | null };
+  readonly diskUsage: () => {
+    readonly freeBytes: number | null;
+    readonly dataBytes: number | null;
+  };
   /** Returns how much of the node's limits its clients use, or `null` before it accepts clients. */
-  readonly load?: () => { readonly connections: Usage; readonly watches: Usage } | null;
+  readonly clientLoad?: () => {
+    readonly connections: LimitUsage;
+    readonly watches: LimitUsage;
+  } | null;
   /** Returns the mean duration of recent log syncs, or `null` if nothing has been saved. */
-  readonly syncMs: () => number | null;
+  readonly meanSyncMs: () => number | null;
   /**
    * Returns a duration that several recent log writes, or the write in progress, have reached.
    * Returns 0 if there is none.
    */
   readonly sustainedSyncMs: () => number;
   /** Returns the wall-clock time in Unix milliseconds. For display only. */
-  readonly clockMs: () => number;
+  readonly wallClockMs: () => number;
   /** Returns the backup status, or `null` if this node does not write backups. */
-  readonly backup: () => BackupHealth | null;
+  readonly backupStatus: () => BackupHealth | null;
   /** Returns the number of log lines that could not be written. */
   readonly lostLogLines: () => number;
   /** Returns the current log level. */

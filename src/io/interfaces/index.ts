@@ -10,7 +10,7 @@ export type { Host } from './host.ts';
 export type {
   LogReadResult,
   LogStore,
-  Recovered,
+  RecoveredState,
   SnapshotSink,
   SnapshotSource,
   SnapshotStore,
@@ -19,5 +19,5 @@ export type { LogFields, Logger } from './logger.ts';
 export type { ObjectStore, StoredObject } from './object-store.ts';
 export type { PeerEvents, PeerLinks } from './peer-links.ts';
 export type { Random } from './random.ts';
-export type { StartsStore } from './starts.ts';
+export type { BootHistoryStore } from './starts.ts';
 export type { TlsFiles, TlsTexts } from './tls.ts';

@@ -1,13 +1,19 @@
 import type { BootNumber, LogIndex } from '../../base/index.ts';
-import type { Entry, HardState, Persist, Position, SnapshotMeta } from '../../core/raft/index.ts';
+import type {
+  Entry,
+  HardState,
+  PersistRequest,
+  Position,
+  SnapshotMeta,
+} from '../../core/raft/index.ts';
 import type { DiskMaintenance } from './disk-maintenance.ts';
 
 /** The state recovered from disk at startup. All of it is durable. */
-export type Recovered = {
+export type RecoveredState = {
   /** The last durable term and vote. */
   readonly hardState: HardState;
   /** The boot number of this start, already incremented on disk. */
-  readonly boot: BootNumber;
+  readonly bootNumber: BootNumber;
   /** The latest intact snapshot. If there is none, this has index 0 and an empty membership. */
   readonly snapshot: SnapshotMeta;
   /** Consecutive entries, starting at `snapshot.index + 1`. */
@@ -44,7 +50,7 @@ export type LogStore = {
    * @throws ERR_DISK_FAILED on an I/O error. The node must stop, because the state on disk is
    * unknown.
    */
-  readonly save: (batch: Persist) => Promise<void>;
+  readonly save: (batch: PersistRequest) => Promise<void>;
   /**
    * Allows the segments up to `through` to be removed. A durable snapshot must cover those entries.
    */
@@ -61,7 +67,7 @@ export type LogStore = {
   /** Waits for pending operations and closes the files. No method may be called afterwards. */
   readonly stop: () => Promise<void>;
   /** Disk maintenance. Absent on a node without a disk. */
-  readonly upkeep?: DiskMaintenance;
+  readonly diskMaintenance?: DiskMaintenance;
 };
 
 /** A snapshot that is being written. It is not visible until `finish`. */
@@ -85,7 +91,7 @@ export type SnapshotSource = {
   /** The log position and membership of the snapshot. */
   readonly meta: SnapshotMeta;
   /** Size of the encoded state. */
-  readonly bytes: number;
+  readonly sizeBytes: number;
   /**
    * Reads `length` bytes at `position`, or fewer at the end.
    *
@@ -101,11 +107,11 @@ export type SnapshotStore = {
   /** Starts writing a snapshot of the state at `meta`. Only one may be written at a time. */
   readonly begin: (meta: SnapshotMeta) => Promise<SnapshotSink>;
   /** Opens the latest durable snapshot, or returns `null` if there is none. */
-  readonly newest: () => Promise<SnapshotSource | null>;
+  readonly openLatest: () => Promise<SnapshotSource | null>;
   /**
    * Starts saving a diverged state for later diagnosis. The store never uses it as a snapshot.
    * Returns `null` if the limit of such files has been reached. Absent if the store does not
    * support this.
    */
-  readonly setAside?: (meta: SnapshotMeta) => Promise<SnapshotSink | null>;
+  readonly beginDivergedDump?: (meta: SnapshotMeta) => Promise<SnapshotSink | null>;
 };

@@ -3,9 +3,9 @@ export type StoredObject = {
   /** The full object name. */
   readonly name: string;
   /** The size in bytes. */
-  readonly bytes: number;
+  readonly sizeBytes: number;
   /** The time of the write in Unix milliseconds, by the store's clock. */
-  readonly storedMs: number;
+  readonly storedAtMs: number;
 };
 
 /**
@@ -30,7 +30,7 @@ export type ObjectStore = {
    *
    * @throws ERR_OUTCOME_UNKNOWN if a response was lost and the object cannot be read back.
    */
-  readonly claim: (name: string, bytes: Uint8Array) => Promise<boolean>;
+  readonly createIfAbsent: (name: string, bytes: Uint8Array) => Promise<boolean>;
   /**
    * Reads an object, or the given byte range of it. Returns `null` if it does not exist.
    *
@@ -47,7 +47,7 @@ export type ObjectStore = {
    */
   readonly list: (prefix: string, after?: string) => AsyncIterable<StoredObject>;
   /** Lists the top-level directories in byte order, without examining their contents. */
-  readonly folders: () => Promise<readonly string[]>;
+  readonly listTopDirectories: () => Promise<readonly string[]>;
   /** Removes objects. Missing objects are ignored. */
   readonly remove: (names: readonly string[]) => Promise<void>;
   /** Returns the time on the store's clock in Unix milliseconds. */

@@ -6,21 +6,21 @@ export type PeerEvents = {
   /**
    * A frame arrived. Frames on one link arrive in order. The handler may retain the frame's bytes.
    */
-  readonly frame: (from: NodeId, boot: BootNumber, frame: PeerFrame) => void;
+  readonly onFrame: (from: NodeId, boot: BootNumber, frame: PeerFrame) => void;
   /** A slow frame to or from `peer` made progress. */
-  readonly progress: (peer: NodeId, direction: Direction) => void;
+  readonly onFrameProgress: (peer: NodeId, direction: Direction) => void;
   /** A link to `peer` closed or could not be opened. Another link to it may still be up. */
-  readonly closed: (peer: NodeId) => void;
+  readonly onLinkClosed: (peer: NodeId) => void;
   /**
    * Returns the handshake report to send to `peer` on a new link, before any frame. `isLinkedElsewhere`
    * is true if a link to that peer already exists at another address.
    */
-  readonly report: (peer: NodeId, isLinkedElsewhere: boolean) => Uint8Array;
+  readonly createHandshakeReport: (peer: NodeId, isLinkedElsewhere: boolean) => Uint8Array;
   /**
    * Handles the handshake report from `peer` at `address`. `report` is `null` if the peer's version
    * does not send one. Returns a reason to reject the link, or `null` to accept it.
    */
-  readonly reported: (
+  readonly onHandshakeReport: (
     peer: NodeId,
     address: string,
     isLinkedElsewhere: boolean,
@@ -50,7 +50,7 @@ export type PeerLinks = {
   /**
    * Returns the latest protocol version that a peer supports, or `null` if there is no link to it.
    */
-  readonly versionOf: (peer: NodeId) => number | null;
+  readonly getProtocolVersion: (peer: NodeId) => number | null;
   /** Returns the bytes queued for a peer. Used to pace snapshot chunks. */
   readonly unsentBytes: (to: NodeId) => number;
   /**
@@ -59,7 +59,7 @@ export type PeerLinks = {
    */
   readonly lastErrorFor?: (peer: NodeId) => string | null;
   /** Returns the peers that only know the old secret. Absent if the links use no secrets. */
-  readonly oldSecretPeers?: () => readonly { readonly id: NodeId; readonly address: string }[];
+  readonly listOldSecretPeers?: () => readonly { readonly id: NodeId; readonly address: string }[];
   /** Closes all links. No events are delivered afterwards. Idempotent. */
   readonly stop: () => Promise<void>;
 };

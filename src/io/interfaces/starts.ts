@@ -1,9 +1,9 @@
 import type { KnownStarts } from '../../protocol/index.ts';
 
 /** Durable storage for the boot history of this node and its peers. */
-export type StartsStore = {
+export type BootHistoryStore = {
   /** The history loaded at startup. It already includes the current start, durably. */
-  readonly found: KnownStarts;
+  readonly loadedHistory: KnownStarts;
   /**
    * Saves the history, which is durable when the promise resolves. Calls must not overlap.
    *

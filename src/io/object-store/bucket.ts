@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { ClusterError, trimBlanks } from '../../base/index.ts';
 import type { Env } from './env.ts';
-import { getEndpoint, type Profile, readProfile } from './shared-files.ts';
+import { type AwsProfile, getEndpoint, readProfile } from './shared-files.ts';
 
 /** The location of an S3 bucket and the key prefix that doozer uses in it. */
 export type Bucket = {
@@ -53,7 +53,7 @@ export async function resolveBucket(url: string, env: Env): Promise<Bucket> {
   };
 }
 
-function wantsVirtualHost(env: Env, profile: Profile, endpoint: string | null): boolean {
+function wantsVirtualHost(env: Env, profile: AwsProfile, endpoint: string | null): boolean {
   const given =
     trimBlanks(env['DOOZER_S3_ADDRESSING_STYLE'] ?? '') ||
     profile.settings?.get('s3.addressing_style') ||

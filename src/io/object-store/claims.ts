@@ -9,7 +9,10 @@ import type { ObjectStore } from '../interfaces/index.ts';
 export async function supportsExclusiveClaims(store: ObjectStore): Promise<boolean> {
   const name = `probe/${randomUUID()}`;
   try {
-    return (await store.claim(name, utf8('first'))) && !(await store.claim(name, utf8('second')));
+    return (
+      (await store.createIfAbsent(name, utf8('first'))) &&
+      !(await store.createIfAbsent(name, utf8('second')))
+    );
   } finally {
     // Without permission to delete, the probe leaves a few bytes behind.
     await store.remove([name]).catch(() => {});

@@ -5,7 +5,7 @@ import type { Dispatcher, RequestInit as UndiciInit } from 'undici';
 import { ClusterError, decodeText, trimBlanks } from '../../base/index.ts';
 import type { Env } from './env.ts';
 import { expandHome, readProfile } from './shared-files.ts';
-import { storeRefused } from './store-errors.ts';
+import { storeRefusedError } from './store-errors.ts';
 import type { Fetch } from './web.ts';
 
 /** A request through a proxy got no response. The cause says why. */
@@ -92,7 +92,7 @@ export function proxyFor(url: URL, env: Env): URL | null {
   const text = value.includes('://') ? value : `http://${value}`;
   // The message omits the value, which may contain a password.
   if (!/^https?:/i.test(text) || !URL.canParse(text))
-    throw storeRefused(`${name} is not a URL of the form http://[USER:PASSWORD@]HOST:PORT`);
+    throw storeRefusedError(`${name} is not a URL of the form http://[USER:PASSWORD@]HOST:PORT`);
   return new URL(text);
 }
 

@@ -1,6 +1,6 @@
 // Requests credentials from a provider, and validates what it returns.
 import { ClusterError, trimBlanks } from '../../base/index.ts';
-import { storeRefused, storeUnreachable } from './store-errors.ts';
+import { storeRefusedError, storeUnreachableError } from './store-errors.ts';
 import { type Fetch, fetchText } from './web.ts';
 import { findText, parseXml } from './xml.ts';
 
@@ -9,7 +9,7 @@ export type Credentials = {
   readonly secretAccessKey: string;
   readonly sessionToken: string | undefined;
   /** The expiry time, or `null` if unknown. */
-  readonly endsMs: number | null;
+  readonly expiresAtMs: number | null;
   /** Where the credentials were found, for error messages. */
   readonly source: string;
 };
@@ -23,12 +23,12 @@ export function createCredentials(
   const [id, secret] = [trimBlanks(accessKeyId), trimBlanks(secretAccessKey)];
   if (id === '' && secret === '') return null;
   if (id === '' || secret === '')
-    throw storeRefused(`incomplete S3 credentials: set both ${source}`);
+    throw storeRefusedError(`incomplete S3 credentials: set both ${source}`);
   return {
     accessKeyId: id,
     secretAccessKey: secret,
     sessionToken: trimBlanks(sessionToken) || undefined,
-    endsMs: null,
+    expiresAtMs: null,
     source,
   };
 }
@@ -46,13 +46,15 @@ export async function fetchFromProvider(
   try {
     response = await fetchText(url, { ...init, signal: AbortSignal.timeout(ms) }, send);
   } catch (error) {
-    throw error instanceof ClusterError ? error : storeUnreachable(`${failed}: no response`, error);
+    throw error instanceof ClusterError
+      ? error
+      : storeUnreachableError(`${failed}: no response`, error);
   }
   if (response.status === 200) return response.text;
   const reason = findText(parseXml(response.text), 'Code') ?? `status ${response.status}`;
   throw response.status >= 500 || response.status === 429 || reason.startsWith('Throttling')
-    ? storeUnreachable(`${failed}: the provider responded with ${reason}`)
-    : storeRefused(`${failed}: the provider refused with ${reason}`);
+    ? storeUnreachableError(`${failed}: the provider responded with ${reason}`)
+    : storeRefusedError(`${failed}: the provider refused with ${reason}`);
 }
 
 export function parseCredentialsJson(source: string, text: string): Credentials {
@@ -76,7 +78,7 @@ export function requireCredentials(
     typeof fields[name] === 'string' ? fields[name] : undefined;
   const token = field('SessionToken') ?? field('Token');
   const given = createCredentials(source, field('AccessKeyId'), field('SecretAccessKey'), token);
-  if (given === null) throw storeRefused(`${source} returned no S3 credentials`);
+  if (given === null) throw storeRefusedError(`${source} returned no S3 credentials`);
   const endsMs = Date.parse(field('Expiration') ?? '');
-  return { ...given, endsMs: Number.isNaN(endsMs) ? null : endsMs };
+  return { ...given, expiresAtMs: Number.isNaN(endsMs) ? null : endsMs };
 }

@@ -12,9 +12,9 @@ import {
   parseCredentialsJson,
 } from './credential-values.ts';
 import type { Env } from './env.ts';
-import { getEndpoint, type Profile, readProfile } from './shared-files.ts';
-import { storeRefused } from './store-errors.ts';
-import { assumeRole, assumeRoleWithWebIdentity, type Sts } from './sts.ts';
+import { type AwsProfile, getEndpoint, readProfile } from './shared-files.ts';
+import { storeRefusedError } from './store-errors.ts';
+import { assumeRole, assumeRoleWithWebIdentity, type StsConfig } from './sts.ts';
 import type { Fetch } from './web.ts';
 
 /** The default endpoints of AWS's credential providers. */
@@ -29,7 +29,7 @@ export class CredentialSource {
   readonly #find: () => Promise<Credentials>;
   #cached: Credentials | null = null;
   #pending: Promise<Credentials> | null = null;
-  #notBeforeMs = 0;
+  #nextRefreshAllowedAtMs = 0;
 
   constructor(find: () => Promise<Credentials>) {
     this.#find = find;
@@ -40,16 +40,16 @@ export class CredentialSource {
     if (cached === null) return this.#refresh();
     const now = Date.now();
     if (
-      cached.endsMs === null ||
-      now < cached.endsMs - limits.storeRenewMs ||
-      now < this.#notBeforeMs
+      cached.expiresAtMs === null ||
+      now < cached.expiresAtMs - limits.storeRenewMs ||
+      now < this.#nextRefreshAllowedAtMs
     )
       return cached;
     try {
       return await this.#refresh();
     } catch (error) {
       // If renewal fails, keep using the cached credentials until they expire.
-      if (now < cached.endsMs) return cached;
+      if (now < cached.expiresAtMs) return cached;
       throw error;
     }
   }
@@ -63,7 +63,7 @@ export class CredentialSource {
   }
 
   #refresh(): Promise<Credentials> {
-    this.#notBeforeMs = Date.now() + limits.storeRenewRetryMs;
+    this.#nextRefreshAllowedAtMs = Date.now() + limits.storeRenewRetryMs;
     this.#pending ??= this.#find()
       .then((found) => {
         this.#cached = found;
@@ -83,7 +83,7 @@ export async function findCredentials(
   send: Fetch = fetch,
 ): Promise<Credentials> {
   const profile = await readProfile(env);
-  const sts: Sts = {
+  const sts: StsConfig = {
     endpoint: getEndpoint(env, profile, 'sts') ?? `https://${awsHost('sts', region)}`,
     region,
     sessionName: env['AWS_ROLE_SESSION_NAME'] || `doozer-${process.pid}`,
@@ -99,7 +99,7 @@ export async function findCredentials(
   if (given !== null && !isSource) return given;
   if (given === null && tokenFile && role) return assumeRoleWithWebIdentity(sts, role, tokenFile);
   if (profile.settings === null && env['AWS_PROFILE'])
-    throw storeRefused(
+    throw storeRefusedError(
       `the profile "${profile.name}" in AWS_PROFILE does not exist in ~/.aws/config`,
     );
   const found =
@@ -107,8 +107,8 @@ export async function findCredentials(
     (await fromContainer(env)) ??
     (await fromInstance(env));
   if (found !== null) return found;
-  const unread = profile.unreadable.map((what) => `; cannot read ${what}`).join('');
-  throw storeRefused(
+  const unread = profile.unreadableFiles.map((what) => `; cannot read ${what}`).join('');
+  throw storeRefusedError(
     `no S3 credentials found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, create ~/.aws/credentials for this user, or assign a role to this machine${unread}`,
   );
 }
@@ -124,8 +124,8 @@ const fromEnvironment = (env: Env): Credentials | null =>
 /** `chain` lists the profiles whose `source_profile` led to this one. */
 async function fromProfile(
   env: Env,
-  sts: Sts,
-  profile: Profile,
+  sts: StsConfig,
+  profile: AwsProfile,
   chain: readonly string[],
 ): Promise<Credentials | null> {
   const { name, settings } = profile;
@@ -140,7 +140,7 @@ async function fromProfile(
   if (settings.has('mfa_serial')) throw needsLogin(name, 'needs an MFA code');
   const base = await roleSource(env, sts, profile, [...chain, name]);
   if (base === null)
-    throw storeRefused(
+    throw storeRefusedError(
       `the profile "${name}" has no credentials with which to assume ${role}: check its source_profile or credential_source`,
     );
   return assumeRole(session, role, base, settings);
@@ -149,34 +149,37 @@ async function fromProfile(
 /** Returns the credentials with which a profile assumes its role. */
 async function roleSource(
   env: Env,
-  sts: Sts,
-  profile: Profile,
+  sts: StsConfig,
+  profile: AwsProfile,
   chain: readonly string[],
 ): Promise<Credentials | null> {
   const { name, settings } = profile;
   const [from, provider] = [settings?.get('source_profile'), settings?.get('credential_source')];
   if (from !== undefined && provider !== undefined)
-    throw storeRefused(
+    throw storeRefusedError(
       `the profile "${name}" has both source_profile and credential_source: remove one`,
     );
   if (provider === 'Environment') return fromEnvironment(env);
   if (provider === 'EcsContainer') return fromContainer(env);
   if (provider === 'Ec2InstanceMetadata') return fromInstance(env);
   if (provider !== undefined)
-    throw storeRefused(
+    throw storeRefusedError(
       `the profile "${name}" has credential_source ${JSON.stringify(provider)}: use Environment, EcsContainer or Ec2InstanceMetadata`,
     );
   if (from === undefined || from === name) return ownCredentials(env, profile);
   const source = await readProfile(env, from);
   if (source.settings === null)
-    throw storeRefused(`the source_profile "${from}" of the profile "${name}" does not exist`);
+    throw storeRefusedError(`the source_profile "${from}" of the profile "${name}" does not exist`);
   if (chain.includes(from) && !source.settings.has('aws_access_key_id'))
-    throw storeRefused(`source_profile forms a loop: ${[...chain, from].join(', ')}`);
+    throw storeRefusedError(`source_profile forms a loop: ${[...chain, from].join(', ')}`);
   return fromProfile(env, sts, source, chain);
 }
 
 /** Returns the credentials of a profile without regard to its role. */
-async function ownCredentials(env: Env, { name, settings }: Profile): Promise<Credentials | null> {
+async function ownCredentials(
+  env: Env,
+  { name, settings }: AwsProfile,
+): Promise<Credentials | null> {
   const source = `the profile "${name}"`;
   const given = createCredentials(
     `aws_access_key_id and aws_secret_access_key in ${source}`,
@@ -193,7 +196,7 @@ async function ownCredentials(env: Env, { name, settings }: Profile): Promise<Cr
 }
 
 const needsLogin = (name: string, reason: string): ClusterError =>
-  storeRefused(
+  storeRefusedError(
     `the profile "${name}" ${reason}; set AWS_PROFILE to a profile with: credential_process = aws configure export-credentials --profile ${name} --format process`,
   );
 
@@ -212,7 +215,7 @@ async function fromCommand(env: Env, command: string, source: string): Promise<C
     const stderr = error instanceof Error && 'stderr' in error ? String(error.stderr) : '';
     const reason =
       trimBlanks(stderr).split('\n').at(-1)?.slice(0, 200) || 'the command failed or timed out';
-    throw storeRefused(`${what} returned no credentials: ${reason}`);
+    throw storeRefusedError(`${what} returned no credentials: ${reason}`);
   }
 }
 
@@ -224,7 +227,7 @@ async function fromContainer(env: Env): Promise<Credentials | null> {
   if (url === '') return null;
   const source = "the container's role";
   if (!isSafeForToken(url))
-    throw storeRefused('AWS_CONTAINER_CREDENTIALS_FULL_URI must use HTTPS or a local address');
+    throw storeRefusedError('AWS_CONTAINER_CREDENTIALS_FULL_URI must use HTTPS or a local address');
   const file = env['AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE'];
   // The token is rotated while the process runs, so read it on every request.
   const token = file

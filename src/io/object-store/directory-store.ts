@@ -17,14 +17,14 @@ import {
   assert,
   ClusterError,
   compareText,
-  errorCodeOf,
+  getErrorCode,
   limits,
   sameBytes,
 } from '../../base/index.ts';
 import { inheritOwner } from '../directories/index.ts';
 import type { ObjectStore, StoredObject } from '../interfaces/index.ts';
 import { isObjectName } from './names.ts';
-import { callTimeoutMs, storeRefused, storeUnreachable } from './store-errors.ts';
+import { callTimeoutMs, storeRefusedError, storeUnreachableError } from './store-errors.ts';
 
 const tempPrefix = '.draft-';
 /** The number of concurrent `stat` calls in a listing. */
@@ -55,7 +55,7 @@ export class DirectoryStore implements ObjectStore {
     return this.#call(bytes.length, () => this.#put(name, bytes, rename));
   }
 
-  async claim(name: string, bytes: Uint8Array): Promise<boolean> {
+  async createIfAbsent(name: string, bytes: Uint8Array): Promise<boolean> {
     let hasStarted = false;
     let isAbandoned = false;
     let isOurs = true;
@@ -103,7 +103,7 @@ export class DirectoryStore implements ObjectStore {
     return this.#listDirectory('', prefix, after);
   }
 
-  async folders(): Promise<string[]> {
+  async listTopDirectories(): Promise<string[]> {
     const names = await this.#call(0, () => this.#namesIn('', (name) => name.endsWith('/')));
     return names.map((name) => name.slice(0, -1));
   }
@@ -131,7 +131,7 @@ export class DirectoryStore implements ObjectStore {
         const file = found[i];
         if (name.endsWith('/')) yield* this.#listDirectory(name, prefix, after);
         else if (file?.isFile())
-          yield { name, bytes: file.size, storedMs: Math.floor(file.mtimeMs) };
+          yield { name, sizeBytes: file.size, storedAtMs: Math.floor(file.mtimeMs) };
       }
     }
   }
@@ -248,7 +248,7 @@ export class DirectoryStore implements ObjectStore {
 
   async #call<T>(bytes: number, run: () => Promise<T>): Promise<T> {
     try {
-      return await this.#limiter.take(run, this.#timeoutMs(bytes));
+      return await this.#limiter.runInSlot(run, this.#timeoutMs(bytes));
     } catch (error) {
       throw toDirectoryError(this.#root, error);
     }
@@ -257,28 +257,28 @@ export class DirectoryStore implements ObjectStore {
 
 /** Limits concurrent calls. A call that hangs keeps its slot until it ends. */
 class CallLimiter {
-  #free = limits.storeDirectoryCallsMax;
+  #freeSlotCount = limits.storeDirectoryCallsMax;
   /** Running calls that have not exceeded their timeout. */
-  #live = 0;
+  #responsiveCallCount = 0;
   readonly #waiting: (() => void)[] = [];
 
-  take<T>(run: () => Promise<T>, timeoutMs: number): Promise<T> {
+  runInSlot<T>(run: () => Promise<T>, timeoutMs: number): Promise<T> {
     return new Promise((resolve, reject) => {
       let isLive = false;
       const endLive = () => {
-        if (isLive) this.#live--;
+        if (isLive) this.#responsiveCallCount--;
         isLive = false;
       };
       const begin = () => {
-        this.#free--;
-        this.#live++;
+        this.#freeSlotCount--;
+        this.#responsiveCallCount++;
         isLive = true;
         timer.refresh();
         run()
           .finally(() => {
             clearTimeout(timer);
             endLive();
-            this.#free++;
+            this.#freeSlotCount++;
             this.#waiting.shift()?.();
           })
           .then(resolve, reject);
@@ -287,14 +287,14 @@ class CallLimiter {
         const at = this.#waiting.indexOf(begin);
         // Restart the timeout of a queued call while other calls are still within theirs, because
         // it is only waiting behind slow transfers.
-        if (at !== -1 && this.#live > 0) return void timer.refresh();
+        if (at !== -1 && this.#responsiveCallCount > 0) return void timer.refresh();
         if (at !== -1) this.#waiting.splice(at, 1);
         endLive();
         reject(
           Object.assign(new Error(`no response within ${timeoutMs} ms`), { code: 'ETIMEDOUT' }),
         );
       }, timeoutMs);
-      if (this.#free > 0) begin();
+      if (this.#freeSlotCount > 0) begin();
       else this.#waiting.push(begin);
     });
   }
@@ -380,32 +380,32 @@ export function toDirectoryError(root: string, cause: unknown): unknown {
   switch (code) {
     case 'ENOENT':
     case 'ENOTDIR':
-      return storeRefused(`${subject} does not exist: mount it, or create it first`, cause);
+      return storeRefusedError(`${subject} does not exist: mount it, or create it first`, cause);
     case 'EACCES':
     case 'EPERM':
-      return storeRefused(
+      return storeRefusedError(
         `${subject} is not accessible to this user: change its owner or mode`,
         cause,
       );
     case 'EROFS':
-      return storeRefused(
+      return storeRefusedError(
         `${subject} is read-only: mount it read-write, or add it to the service's ReadWritePaths=`,
         cause,
       );
     case 'ENOSPC':
-      return storeRefused(`${subject} is full: free some space`, cause);
+      return storeRefusedError(`${subject} is full: free some space`, cause);
     case 'EDQUOT':
-      return storeRefused(`${subject} has reached this user's quota: raise the quota`, cause);
+      return storeRefusedError(`${subject} has reached this user's quota: raise the quota`, cause);
     case 'ESTALE':
     case 'ENOTCONN':
-      return storeUnreachable(
+      return storeUnreachableError(
         `${subject} is disconnected from its file server: remount it if this persists`,
         cause,
       );
     case 'ETIMEDOUT':
-      return storeUnreachable(`${subject} does not respond: check its file server`, cause);
+      return storeUnreachableError(`${subject} does not respond: check its file server`, cause);
     default:
-      return storeUnreachable(
+      return storeUnreachableError(
         `${subject} failed with ${code}: check its disk or file server`,
         cause,
       );
@@ -419,5 +419,5 @@ export function toDirectoryError(root: string, cause: unknown): unknown {
 function getFileErrorCode(error: unknown): string {
   const isQuota =
     error instanceof Error && 'errno' in error && error.errno === -constants.errno.EDQUOT;
-  return isQuota ? 'EDQUOT' : errorCodeOf(error);
+  return isQuota ? 'EDQUOT' : getErrorCode(error);
 }

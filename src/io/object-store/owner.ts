@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describeOtherOwner, findOtherOwner } from '../directories/index.ts';
 import type { ObjectStore } from '../interfaces/index.ts';
 import { DirectoryStore } from './directory-store.ts';
-import { storeRefused } from './store-errors.ts';
+import { storeRefusedError } from './store-errors.ts';
 
 /**
  * Verifies that the nodes will own what a command writes below `prefix` in a directory store.
@@ -15,7 +15,7 @@ export async function requireStoreOwner(store: ObjectStore, prefix: string): Pro
   const directory = join(store.name, prefix);
   const uid = await findOtherOwner(directory);
   if (uid !== null)
-    throw storeRefused(`Cannot write to the backup: ${describeOtherOwner(directory, uid)}`);
+    throw storeRefusedError(`Cannot write to the backup: ${describeOtherOwner(directory, uid)}`);
 }
 
 /** Returns true if this is a directory store in which only root can create objects. */

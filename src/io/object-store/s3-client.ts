@@ -20,7 +20,7 @@ import {
   unencryptedFailure,
 } from './s3-failure.ts';
 import { Download, ProgressWatchdog, uploadOptions } from './s3-transfer.ts';
-import { storeRefused } from './store-errors.ts';
+import { storeRefusedError } from './store-errors.ts';
 import { type Fetch, readResponseBody } from './web.ts';
 import { findText, parseXml } from './xml.ts';
 
@@ -32,9 +32,9 @@ export type S3Call = {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
   /** The response body is an object, not XML. */
-  readonly isObject?: boolean;
+  readonly returnsObjectBody?: boolean;
   /** Error codes that the caller handles. */
-  readonly expects?: readonly string[];
+  readonly expectedErrorCodes?: readonly string[];
 };
 
 /** The problems already corrected in this call. Each is corrected at most once. */
@@ -49,23 +49,28 @@ const clockSkewMsMax = 300_000;
 export class S3Client {
   readonly #bucket: Bucket;
   readonly #credentials: CredentialSource;
-  readonly #tryMs: number;
+  readonly #attemptTimeoutMs: number;
   readonly #fetch: Fetch;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
   #region: string;
   /** How far the server's clock is ahead of ours. */
-  #aheadMs = 0;
+  #serverClockAheadMs = 0;
 
-  constructor(bucket: Bucket, credentials: CredentialSource, tryMs: number, send: Fetch) {
+  constructor(
+    bucket: Bucket,
+    credentials: CredentialSource,
+    attemptTimeoutMs: number,
+    send: Fetch,
+  ) {
     this.#fetch = send;
     this.#bucket = bucket;
     this.#region = bucket.region;
     this.#credentials = credentials;
-    this.#tryMs = tryMs;
+    this.#attemptTimeoutMs = attemptTimeoutMs;
   }
 
   /**
-   * Returns a successful response, or an error response listed in `call.expects`.
+   * Returns a successful response, or an error response listed in `call.expectedErrorCodes`.
    *
    * @throws ERR_STORE_UNREACHABLE, ERR_STORE_REFUSED; with effect `unknown` if the request may have
    * been executed
@@ -76,21 +81,21 @@ export class S3Client {
     const corrections: Corrections = new Set();
     let isSent = false;
     for (let tries = 1; ; tries++) {
-      const { furthestBytes } = download;
-      const transfer = { watchdog: new ProgressWatchdog(this.#tryMs), download };
-      const outcome = await this.#try(call, corrections, transfer).finally(() =>
+      const { peakReceivedBytes } = download;
+      const transfer = { watchdog: new ProgressWatchdog(this.#attemptTimeoutMs), download };
+      const outcome = await this.#attempt(call, corrections, transfer).finally(() =>
         transfer.watchdog.stop(),
       );
       // Time and attempts during which the transfer made progress do not count towards the retry
       // limits.
       until += transfer.watchdog.activeMs;
-      if (download.furthestBytes > furthestBytes) {
+      if (download.peakReceivedBytes > peakReceivedBytes) {
         tries = 1;
         until = performance.now() + limits.storeCallMs;
       }
       if (outcome === null) continue;
       if ('status' in outcome) return outcome;
-      isSent ||= outcome.isSent && call.method !== 'GET';
+      isSent ||= outcome.mayHaveExecuted && call.method !== 'GET';
       const pauseMs = backoffMs(tries - 1, limits.storeRetryMsMin, limits.storeRetryMsMax);
       const waitMs = Math.random() * pauseMs;
       if (
@@ -98,12 +103,12 @@ export class S3Client {
         tries >= limits.storeTriesMax ||
         performance.now() + waitMs > until
       )
-        throw this.#error(call, outcome, tries, isSent);
+        throw this.#createError(call, outcome, tries, isSent);
       await pause(waitMs);
     }
   }
 
-  #error(call: S3Call, failure: S3Failure, tries: number, isSent: boolean): ClusterError {
+  #createError(call: S3Call, failure: S3Failure, tries: number, isSent: boolean): ClusterError {
     const attemptsSuffix = tries > 1 ? ` (${tries} attempts)` : '';
     const object = failure.isAboutObject ? `"${call.key}" in ` : '';
     const message = `Cannot use ${object}${describeBucket(this.#bucket)}: ${failure.message}${attemptsSuffix}`;
@@ -117,7 +122,7 @@ export class S3Client {
    * Makes one attempt. Returns `null` if it corrected a problem and the call should be repeated at
    * once.
    */
-  async #try(
+  async #attempt(
     call: S3Call,
     corrections: Corrections,
     transfer: Transfer,
@@ -131,7 +136,7 @@ export class S3Client {
     let reply: S3Response;
     const region = this.#region;
     try {
-      reply = await this.#follow(call, credentials, transfer);
+      reply = await this.#sendFollowingRedirects(call, credentials, transfer);
     } catch (error) {
       return error instanceof ClusterError ? unsentFailure(error) : classifyNetworkError(error);
     }
@@ -142,9 +147,9 @@ export class S3Client {
       call.method === 'PUT' && encryptionHeader in this.#bucket.encryptionHeaders;
     if (isSuccess && wantsEncryption && !reply.headers.has(encryptionHeader))
       return unencryptedFailure;
-    if (isSuccess || call.expects?.includes(reply.code)) return reply;
+    if (isSuccess || call.expectedErrorCodes?.includes(reply.code)) return reply;
     try {
-      if (await this.#correct(reply, region, credentials, corrections)) return null;
+      if (await this.#correctRequestSettings(reply, region, credentials, corrections)) return null;
     } catch (error) {
       return unsentFailure(error);
     }
@@ -155,7 +160,7 @@ export class S3Client {
    * Corrects the region, clock offset or credentials. Returns true if repeating the call may now
    * succeed.
    */
-  async #correct(
+  async #correctRequestSettings(
     reply: S3Response,
     region: string,
     credentials: Credentials,
@@ -172,9 +177,9 @@ export class S3Client {
       return true;
     }
     const dateMs = Date.parse(reply.headers.get('date') ?? '');
-    const isSkewed = Math.abs(dateMs - Date.now() - this.#aheadMs) > clockSkewMsMax;
+    const isSkewed = Math.abs(dateMs - Date.now() - this.#serverClockAheadMs) > clockSkewMsMax;
     if ((reply.status === 403 || reply.status === 400) && isSkewed && once('clock')) {
-      this.#aheadMs = dateMs - Date.now();
+      this.#serverClockAheadMs = dateMs - Date.now();
       return true;
     }
     return (
@@ -185,7 +190,11 @@ export class S3Client {
   }
 
   /** Sends the request, and signs it again for each redirect. Redirects are temporary, so their target is not cached. */
-  async #follow(call: S3Call, credentials: Credentials, transfer: Transfer): Promise<S3Response> {
+  async #sendFollowingRedirects(
+    call: S3Call,
+    credentials: Credentials,
+    transfer: Transfer,
+  ): Promise<S3Response> {
     transfer.watchdog.start();
     let url = objectUrl(this.#bucket, this.#region, call.key);
     url.search = Object.entries(call.query ?? {})
@@ -196,11 +205,11 @@ export class S3Client {
       const reply = await this.#send(url, call, credentials, transfer);
       const location =
         reply.status === 307 || reply.status === 308 ? reply.headers.get('location') : null;
-      // `#correct` handles a response that names another region.
+      // `#correctRequestSettings` handles a response that names another region.
       if (location === null || (reply.region ?? region) !== region) return reply;
       url = redirectTarget(url, location, call.key);
     }
-    throw storeRefused(
+    throw storeRefusedError(
       `the server redirects more than ${limits.storeRedirectsMax} times: correct AWS_ENDPOINT_URL`,
     );
   }
@@ -234,7 +243,9 @@ export class S3Client {
       accessKeyId: credentials.accessKeyId,
       secretAccessKey: credentials.secretAccessKey,
       ...(credentials.sessionToken !== undefined && { sessionToken: credentials.sessionToken }),
-      datetime: new Date(Date.now() + this.#aheadMs).toISOString().replace(/[:-]|\.\d{3}/g, ''),
+      datetime: new Date(Date.now() + this.#serverClockAheadMs)
+        .toISOString()
+        .replace(/[:-]|\.\d{3}/g, ''),
       cache: this.#signingKeys,
     }).sign();
     // Requests objects exactly as stored. The header is not signed, because proxies change it.
@@ -248,8 +259,8 @@ export class S3Client {
       redirect: 'manual',
       signal: watchdog.signal,
     });
-    watchdog.progressed();
-    const isObject = call.isObject === true && response.ok && response.headers.has('etag');
+    watchdog.recordProgress();
+    const isObject = call.returnsObjectBody === true && response.ok && response.headers.has('etag');
     if (isObject || (resumeRange !== null && response.status === 416))
       return { ...(await download.read(response, watchdog)), code: '', message: '', region: null };
     return this.#read(response, watchdog);
@@ -258,7 +269,7 @@ export class S3Client {
   async #read(response: Response, watchdog: ProgressWatchdog): Promise<S3Response> {
     const { status, headers } = response;
     const body = await readResponseBody(response, limits.storeResponseBytesMax, () =>
-      watchdog.progressed(),
+      watchdog.recordProgress(),
     );
     const xml = body.length === 0 ? null : parseXml(decodeUtf8(body));
     const error = xml?.name === 'Error' ? xml : null;
@@ -278,7 +289,13 @@ export class S3Client {
 function unsentFailure(error: unknown): S3Failure {
   if (!(error instanceof ClusterError)) throw error;
   const isTransient = error.code === 'ERR_STORE_UNREACHABLE';
-  return { code: error.code, message: error.message, cause: error, isTransient, isSent: false };
+  return {
+    code: error.code,
+    message: error.message,
+    cause: error,
+    isTransient,
+    mayHaveExecuted: false,
+  };
 }
 
 /**
@@ -289,14 +306,16 @@ function unsentFailure(error: unknown): S3Failure {
 export function redirectTarget(from: URL, location: string, key: string): URL {
   const to = URL.canParse(location, from.href) ? new URL(location, from) : null;
   if (to === null || !/^https?:$/.test(to.protocol) || to.username + to.password !== '')
-    throw storeRefused('the server redirects to an invalid location: correct AWS_ENDPOINT_URL');
+    throw storeRefusedError(
+      'the server redirects to an invalid location: correct AWS_ENDPOINT_URL',
+    );
   if (from.protocol === 'https:' && to.protocol === 'http:')
-    throw storeRefused(
+    throw storeRefusedError(
       `the server redirects from HTTPS to unencrypted ${to.origin}: correct the server or AWS_ENDPOINT_URL`,
     );
   // Otherwise a PUT or DELETE could reach another object, or the bucket itself.
   if (key !== '' && !decodedPath(to).endsWith(`/${key}`))
-    throw storeRefused(
+    throw storeRefusedError(
       `the server redirects to another object at ${to.origin}: correct AWS_ENDPOINT_URL`,
     );
   // A listing without its parameters would return other objects.

@@ -26,7 +26,7 @@ export type S3Failure = {
   /** The failure may be transient, so a retry is worthwhile. */
   readonly isTransient: boolean;
   /** The server may have executed the request, or may still do so. */
-  readonly isSent: boolean;
+  readonly mayHaveExecuted: boolean;
 };
 
 /**
@@ -47,7 +47,7 @@ export const unencryptedFailure: S3Failure = {
   message:
     'the server stored an object without confirming server-side encryption: unset DOOZER_S3_SSE and DOOZER_S3_SSE_KMS_KEY_ID, and use --backup-key',
   isTransient: false,
-  isSent: true,
+  mayHaveExecuted: true,
 };
 
 export const credentialCodes: ReadonlySet<string> = new Set([
@@ -99,7 +99,7 @@ export function classifyResponse(response: S3Response, region: string, source: s
       `the server responded with ${code || `status ${status}`}${quoteMessage(response.message)}`,
     ...(code === 'InvalidObjectState' && { cause: { isArchived: true }, isAboutObject: true }),
     isTransient,
-    isSent: isTransient && status !== 503 && status !== 429,
+    mayHaveExecuted: isTransient && status !== 503 && status !== 429,
   };
 }
 
@@ -125,7 +125,7 @@ export function classifyNetworkError(error: unknown): S3Failure {
       message: `no connection${via}, which responded with status ${proxyStatus}: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY`,
       cause: error,
       isTransient,
-      isSent: false,
+      mayHaveExecuted: false,
     };
   }
   const isRefused = tlsCodes.test(code);
@@ -136,7 +136,7 @@ export function classifyNetworkError(error: unknown): S3Failure {
       : `no response${via}: ${code || message}; check the server and the network`,
     cause: error,
     isTransient: !isRefused,
-    isSent: !isRefused && !notSentCodes.test(code),
+    mayHaveExecuted: !isRefused && !notSentCodes.test(code),
   };
 }
 

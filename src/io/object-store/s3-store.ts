@@ -4,7 +4,7 @@ import { type Bucket, formatBucketUrl } from './bucket.ts';
 import { isObjectName } from './names.ts';
 import type { S3Client } from './s3-client.ts';
 import type { S3Response } from './s3-failure.ts';
-import { storeRefused, storeUnreachable } from './store-errors.ts';
+import { storeRefusedError, storeUnreachableError } from './store-errors.ts';
 import { findText, parseXml, type XmlElement } from './xml.ts';
 
 /** An object store in a bucket of S3 or a compatible server. */
@@ -12,20 +12,20 @@ export class S3Store implements ObjectStore {
   readonly name: string;
   readonly #prefix: string;
   readonly #client: S3Client;
-  readonly #pageNames: number;
+  readonly #keysPerPage: number;
 
-  constructor(bucket: Bucket, client: S3Client, pageNames: number) {
+  constructor(bucket: Bucket, client: S3Client, keysPerPage: number) {
     this.name = formatBucketUrl(bucket);
     this.#prefix = bucket.prefix;
     this.#client = client;
-    this.#pageNames = pageNames;
+    this.#keysPerPage = keysPerPage;
   }
 
   async create(name: string, body: Uint8Array): Promise<void> {
     await this.#client.request({ method: 'PUT', key: this.#prefix + name, body });
   }
 
-  async claim(name: string, body: Uint8Array): Promise<boolean> {
+  async createIfAbsent(name: string, body: Uint8Array): Promise<boolean> {
     let response: S3Response;
     try {
       response = await this.#client.request({
@@ -33,7 +33,7 @@ export class S3Store implements ObjectStore {
         key: this.#prefix + name,
         body,
         headers: { 'if-none-match': '*' },
-        expects: ['PreconditionFailed', 'NotImplemented'],
+        expectedErrorCodes: ['PreconditionFailed', 'NotImplemented'],
       });
     } catch (error) {
       if (!(error instanceof ClusterError) || error.effect === 'none') throw error;
@@ -63,9 +63,9 @@ export class S3Store implements ObjectStore {
     const response = await this.#client.request({
       method: 'GET',
       key: this.#prefix + name,
-      isObject: true,
+      returnsObjectBody: true,
       ...(range && { headers: { range: `bytes=${range.from}-${last}` } }),
-      expects: ['NoSuchKey', 'InvalidRange'],
+      expectedErrorCodes: ['NoSuchKey', 'InvalidRange'],
     });
     if (response.code === 'NoSuchKey') return null;
     if (response.code === 'InvalidRange') return new Uint8Array(0);
@@ -80,7 +80,7 @@ export class S3Store implements ObjectStore {
       (Number(from) === range.from &&
         part.length === Math.min(range.bytes, Number(all) - range.from));
     if (!isWhole)
-      throw storeUnreachable(
+      throw storeUnreachableError(
         `Cannot use ${this.name}: the server returned the wrong range of "${name}"`,
       );
     return part;
@@ -89,12 +89,12 @@ export class S3Store implements ObjectStore {
   async *list(prefix: string, after = ''): AsyncGenerator<StoredObject> {
     let last = after;
     const start = after === '' ? {} : { 'start-after': this.#prefix + after };
-    for await (const page of this.#pages(prefix, start)) {
+    for await (const page of this.#listPages(prefix, start)) {
       for (const object of objectsInPage(page, this.#prefix, prefix)) {
         // Not every server supports `start-after`.
         if (!isObjectName(object.name) || object.name <= after) continue;
         if (object.name <= last)
-          throw storeRefused(
+          throw storeRefusedError(
             `${this.name} does not list objects in order: use another type of bucket`,
           );
         last = object.name;
@@ -103,9 +103,9 @@ export class S3Store implements ObjectStore {
     }
   }
 
-  async folders(): Promise<string[]> {
+  async listTopDirectories(): Promise<string[]> {
     const found = new Set<string>();
-    for await (const page of this.#pages('', { delimiter: '/' })) {
+    for await (const page of this.#listPages('', { delimiter: '/' })) {
       for (const element of page.children) {
         if (element.name !== 'CommonPrefixes') continue;
         const fullKey = decodeKey(page, element, 'Prefix');
@@ -116,14 +116,14 @@ export class S3Store implements ObjectStore {
     return [...found].sort(compareText);
   }
 
-  async *#pages(
+  async *#listPages(
     prefix: string,
     more: Readonly<Record<string, string>>,
   ): AsyncGenerator<XmlElement> {
     const query: Record<string, string> = {
       'list-type': '2',
       'encoding-type': 'url',
-      'max-keys': String(this.#pageNames),
+      'max-keys': String(this.#keysPerPage),
       prefix: this.#prefix + prefix,
       ...more,
     };
@@ -131,13 +131,17 @@ export class S3Store implements ObjectStore {
       const response = await this.#client.request({ method: 'GET', key: '', query });
       const page = parseXml(decodeUtf8(response.body));
       if (page?.name !== 'ListBucketResult')
-        throw storeUnreachable(`Cannot use ${this.name}: the response is not a list of objects`);
+        throw storeUnreachableError(
+          `Cannot use ${this.name}: the response is not a list of objects`,
+        );
       yield page;
       if (findText(page, 'IsTruncated') !== 'true') return;
       const token = findText(page, 'NextContinuationToken');
       // A repeated token would loop forever.
       if (token === undefined || token === query['continuation-token'])
-        throw storeRefused(`${this.name} does not support paginated listings: use another server`);
+        throw storeRefusedError(
+          `${this.name} does not support paginated listings: use another server`,
+        );
       delete query['start-after'];
       query['continuation-token'] = token;
     }
@@ -152,7 +156,7 @@ export class S3Store implements ObjectStore {
         await this.#client.request({
           method: 'DELETE',
           key: this.#prefix + name,
-          expects: ['NoSuchKey'],
+          expectedErrorCodes: ['NoSuchKey'],
         });
     };
     await Promise.all(Array.from({ length: limits.storeDeletesMax }, worker));
@@ -177,8 +181,8 @@ function* objectsInPage(page: XmlElement, root: string, prefix: string): Generat
     if (!fullKey.startsWith(root + prefix)) continue;
     yield {
       name: fullKey.slice(root.length),
-      bytes: Number(findText(object, 'Size')),
-      storedMs: Date.parse(findText(object, 'LastModified') ?? ''),
+      sizeBytes: Number(findText(object, 'Size')),
+      storedAtMs: Date.parse(findText(object, 'LastModified') ?? ''),
     };
   }
 }

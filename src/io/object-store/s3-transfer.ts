@@ -6,19 +6,19 @@ const uploadChunkBytes = 65_536;
 /** Aborts one attempt of a request once it has made no progress for `idleMs`. */
 export class ProgressWatchdog {
   readonly #abort = new AbortController();
-  readonly #idleMs: number;
-  #startMs = 0;
-  #progressMs = 0;
+  readonly #idleTimeoutMs: number;
+  #startedAtMs = 0;
+  #lastProgressAtMs = 0;
   #timer: NodeJS.Timeout | undefined;
   #isStopped = false;
 
-  constructor(idleMs: number) {
-    this.#idleMs = idleMs;
+  constructor(idleTimeoutMs: number) {
+    this.#idleTimeoutMs = idleTimeoutMs;
   }
 
   start(): void {
-    this.#startMs = performance.now();
-    this.progressed();
+    this.#startedAtMs = performance.now();
+    this.recordProgress();
   }
 
   get signal(): AbortSignal {
@@ -27,14 +27,14 @@ export class ProgressWatchdog {
 
   /** The time from the start of the attempt to its latest progress. */
   get activeMs(): number {
-    return this.#progressMs - this.#startMs;
+    return this.#lastProgressAtMs - this.#startedAtMs;
   }
 
   /** Restarts the timeout. `bufferedBytes` may still be draining from socket buffers, which cannot be observed. */
-  progressed(bufferedBytes = 0): void {
+  recordProgress(bufferedBytes = 0): void {
     if (this.#isStopped) return;
-    this.#progressMs = performance.now();
-    const waitMs = this.#idleMs + Math.floor(bufferedBytes / limits.storeBytesPerMs);
+    this.#lastProgressAtMs = performance.now();
+    const waitMs = this.#idleTimeoutMs + Math.floor(bufferedBytes / limits.storeBytesPerMs);
     clearTimeout(this.#timer);
     this.#timer = setTimeout(
       () => this.#abort.abort(new Error(`no progress for ${waitMs} ms`)),
@@ -54,14 +54,14 @@ export function uploadOptions(
   watchdog: ProgressWatchdog,
 ): RequestInit & { duplex?: 'half' } {
   if (body.length <= uploadChunkBytes) {
-    watchdog.progressed(body.length);
+    watchdog.recordProgress(body.length);
     return { body: body as Uint8Array<ArrayBuffer> };
   }
   let sent = 0;
   const pull = (controller: ReadableStreamDefaultController<Uint8Array>) => {
     const chunk = body.subarray(sent, sent + uploadChunkBytes);
     sent += chunk.length;
-    watchdog.progressed(Math.min(sent, limits.storeBufferedBytesMax));
+    watchdog.recordProgress(Math.min(sent, limits.storeBufferedBytesMax));
     controller.enqueue(chunk);
     if (sent === body.length) controller.close();
   };
@@ -70,10 +70,10 @@ export function uploadOptions(
 }
 
 /** The status and headers of the response that started a download, and the byte range of its body. */
-type Head = {
+type DownloadHead = {
   readonly status: number;
   readonly headers: Headers;
-  readonly range: { readonly first: number; readonly last: number } | null;
+  readonly range: { readonly firstByte: number; readonly lastByte: number } | null;
 };
 
 /**
@@ -81,23 +81,28 @@ type Head = {
  * the last attempt was interrupted.
  */
 export class Download {
-  #head: Head | null = null;
+  #head: DownloadHead | null = null;
   #chunks: Uint8Array[] = [];
-  #bytes = 0;
-  #furthestBytes = 0;
+  #receivedBytes = 0;
+  #peakReceivedBytes = 0;
 
   /**
    * The most bytes received so far. It grows only if an attempt got further than all earlier ones.
    */
-  get furthestBytes(): number {
-    return this.#furthestBytes;
+  get peakReceivedBytes(): number {
+    return this.#peakReceivedBytes;
   }
 
   /** The `Range` header for the next attempt, or `null` to start from the beginning. */
   get resumeRange(): string | null {
     const range = this.#head?.range;
-    if (!range || this.#bytes === 0 || range.first + this.#bytes > range.last) return null;
-    return `bytes=${range.first + this.#bytes}-${range.last}`;
+    if (
+      !range ||
+      this.#receivedBytes === 0 ||
+      range.firstByte + this.#receivedBytes > range.lastByte
+    )
+      return null;
+    return `bytes=${range.firstByte + this.#receivedBytes}-${range.lastByte}`;
   }
 
   /**
@@ -109,9 +114,10 @@ export class Download {
     const head = this.#headFor(response);
     for await (const chunk of response.body ?? []) {
       this.#chunks.push(chunk);
-      this.#bytes += chunk.length;
-      if (head.range !== null) this.#furthestBytes = Math.max(this.#furthestBytes, this.#bytes);
-      watchdog.progressed();
+      this.#receivedBytes += chunk.length;
+      if (head.range !== null)
+        this.#peakReceivedBytes = Math.max(this.#peakReceivedBytes, this.#receivedBytes);
+      watchdog.recordProgress();
     }
     // A server may send less of a range than was requested.
     if (this.resumeRange !== null) throw new Error('the response is incomplete');
@@ -120,7 +126,7 @@ export class Download {
     return { status: head.status, headers: head.headers, body };
   }
 
-  #headFor(response: Response): Head {
+  #headFor(response: Response): DownloadHead {
     const { status, headers } = response;
     const range = parseRange(response);
     const before = this.#head;
@@ -129,10 +135,10 @@ export class Download {
     const isNextPart =
       isResumed &&
       headers.get('etag') === before.headers.get('etag') &&
-      range?.first === (before.range?.first ?? 0) + this.#bytes;
+      range?.firstByte === (before.range?.firstByte ?? 0) + this.#receivedBytes;
     if (isNextPart) return before;
     this.#chunks = [];
-    this.#bytes = 0;
+    this.#receivedBytes = 0;
     if (isResumed) {
       void response.body?.cancel().catch(() => {});
       throw new Error('the object changed during the download');
@@ -142,13 +148,13 @@ export class Download {
   }
 }
 
-function parseRange({ status, headers }: Response): Head['range'] {
+function parseRange({ status, headers }: Response): DownloadHead['range'] {
   // `fetch` decodes such a body, so the bytes received are not offsets in the object.
   if ((headers.get('content-encoding') ?? 'identity') !== 'identity') return null;
   if (status === 200) {
     const length = Number(headers.get('content-length'));
-    return length > 0 ? { first: 0, last: length - 1 } : null;
+    return length > 0 ? { firstByte: 0, lastByte: length - 1 } : null;
   }
   const [, first, last] = /^bytes (\d+)-(\d+)\//.exec(headers.get('content-range') ?? '') ?? [];
-  return first === undefined ? null : { first: Number(first), last: Number(last) };
+  return first === undefined ? null : { firstByte: Number(first), lastByte: Number(last) };
 }

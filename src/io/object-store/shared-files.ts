@@ -1,19 +1,19 @@
 // The files that AWS's tools share: ~/.aws/config and ~/.aws/credentials.
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
-import { decodeText, errorCodeOf, trimBlanks } from '../../base/index.ts';
+import { decodeText, getErrorCode, trimBlanks } from '../../base/index.ts';
 import type { Env } from './env.ts';
 
 type Settings = ReadonlyMap<string, string>;
 
-export type Profile = {
+export type AwsProfile = {
   readonly name: string;
   /** `null` if neither file defines the profile. */
   readonly settings: Settings | null;
-  /** The `services` section that the profile refers to. */
-  readonly services: Settings | undefined;
+  /** The `servicesSection` section that the profile refers to. */
+  readonly servicesSection: Settings | undefined;
   /** Files that exist but cannot be read, for error messages. */
-  readonly unreadable: readonly string[];
+  readonly unreadableFiles: readonly string[];
 };
 
 /**
@@ -23,8 +23,8 @@ export type Profile = {
 export async function readProfile(
   env: Env,
   name: string = env['AWS_PROFILE'] || env['AWS_DEFAULT_PROFILE'] || 'default',
-): Promise<Profile> {
-  const unreadable: string[] = [];
+): Promise<AwsProfile> {
+  const unreadableFiles: string[] = [];
   const read = async (
     variable: string,
     defaultName: string,
@@ -33,10 +33,10 @@ export async function readProfile(
     try {
       const text = decodeText(await readFile(path));
       if (text !== null) return parseIni(text);
-      unreadable.push(`${path} is not in UTF-8`);
+      unreadableFiles.push(`${path} is not in UTF-8`);
     } catch (error) {
-      const code = errorCodeOf(error) || 'unknown';
-      if (code !== 'ENOENT' && code !== 'ENOTDIR') unreadable.push(`${path}: ${code}`);
+      const code = getErrorCode(error) || 'unknown';
+      if (code !== 'ENOENT' && code !== 'ENOTDIR') unreadableFiles.push(`${path}: ${code}`);
     }
     return new Map();
   };
@@ -48,12 +48,12 @@ export async function readProfile(
     secrets.get(name),
   ].filter((settings) => settings !== undefined);
   const settings = new Map(found.flatMap((part) => [...part]));
-  const services = config.get(`services ${settings.get('services') ?? ''}`);
+  const servicesSection = config.get(`services ${settings.get('services') ?? ''}`);
   return {
     name,
     settings: found.length === 0 ? null : settings,
-    services,
-    unreadable,
+    servicesSection,
+    unreadableFiles,
   };
 }
 
@@ -70,12 +70,12 @@ function findHome(): string {
 }
 
 /** Returns the configured endpoint of a service, or `null` for AWS's own. */
-export function getEndpoint(env: Env, profile: Profile, service: 's3' | 'sts'): string | null {
+export function getEndpoint(env: Env, profile: AwsProfile, service: 's3' | 'sts'): string | null {
   if (env['AWS_IGNORE_CONFIGURED_ENDPOINT_URLS']?.toLowerCase() === 'true') return null;
   return (
     env[`AWS_ENDPOINT_URL_${service.toUpperCase()}`] ||
     env['AWS_ENDPOINT_URL'] ||
-    profile.services?.get(`${service}.endpoint_url`) ||
+    profile.servicesSection?.get(`${service}.endpoint_url`) ||
     profile.settings?.get('endpoint_url') ||
     null
   );

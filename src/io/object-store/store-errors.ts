@@ -1,11 +1,11 @@
 import { ClusterError, limits } from '../../base/index.ts';
 
 /** Creates a permanent error, which the operator must fix. The message says how. */
-export const storeRefused = (message: string, cause?: unknown): ClusterError =>
+export const storeRefusedError = (message: string, cause?: unknown): ClusterError =>
   new ClusterError('ERR_STORE_REFUSED', message, { cause });
 
 /** Creates an error that may be transient. */
-export const storeUnreachable = (message: string, cause?: unknown): ClusterError =>
+export const storeUnreachableError = (message: string, cause?: unknown): ClusterError =>
   new ClusterError('ERR_STORE_UNREACHABLE', message, { cause });
 
 /** Returns the timeout for a call that transfers `bytes`. */

@@ -3,11 +3,11 @@ import { readFile } from 'node:fs/promises';
 import { AwsV4Signer } from 'aws4fetch';
 import { limits, trimBlanks } from '../../base/index.ts';
 import { type Credentials, fetchFromProvider, requireCredentials } from './credential-values.ts';
-import { storeRefused } from './store-errors.ts';
+import { storeRefusedError } from './store-errors.ts';
 import type { Fetch } from './web.ts';
 import { findText, parseXml } from './xml.ts';
 
-export type Sts = {
+export type StsConfig = {
   readonly endpoint: string;
   readonly region: string;
   readonly sessionName: string;
@@ -18,7 +18,7 @@ const formHeaders = { 'content-type': 'application/x-www-form-urlencoded' };
 
 /** `settings` are those of the profile that names the role. */
 export async function assumeRole(
-  sts: Sts,
+  sts: StsConfig,
   role: string,
   base: Credentials,
   settings: ReadonlyMap<string, string>,
@@ -30,7 +30,7 @@ export async function assumeRole(
     ...(seconds !== undefined && { DurationSeconds: seconds }),
   });
   if (!URL.canParse(sts.endpoint))
-    throw storeRefused('the endpoint of STS is not a URL: correct AWS_ENDPOINT_URL_STS');
+    throw storeRefusedError('the endpoint of STS is not a URL: correct AWS_ENDPOINT_URL_STS');
   const { headers } = await new AwsV4Signer({
     method: 'POST',
     url: sts.endpoint,
@@ -46,7 +46,7 @@ export async function assumeRole(
 }
 
 export async function assumeRoleWithWebIdentity(
-  sts: Sts,
+  sts: StsConfig,
   role: string,
   tokenFile: string,
 ): Promise<Credentials> {
@@ -54,7 +54,7 @@ export async function assumeRoleWithWebIdentity(
   try {
     token = trimBlanks(await readFile(tokenFile, 'utf8'));
   } catch (error) {
-    throw storeRefused(`cannot read the token for the role ${role} in "${tokenFile}"`, error);
+    throw storeRefusedError(`cannot read the token for the role ${role} in "${tokenFile}"`, error);
   }
   const body = createForm(sts, role, {
     Action: 'AssumeRoleWithWebIdentity',
@@ -63,7 +63,11 @@ export async function assumeRoleWithWebIdentity(
   return request(sts, role, { headers: formHeaders, body });
 }
 
-const createForm = (sts: Sts, role: string, fields: Readonly<Record<string, string>>): string =>
+const createForm = (
+  sts: StsConfig,
+  role: string,
+  fields: Readonly<Record<string, string>>,
+): string =>
   new URLSearchParams({
     ...fields,
     Version: '2011-06-15',
@@ -71,7 +75,7 @@ const createForm = (sts: Sts, role: string, fields: Readonly<Record<string, stri
     RoleSessionName: sts.sessionName,
   }).toString();
 
-async function request(sts: Sts, role: string, init: RequestInit): Promise<Credentials> {
+async function request(sts: StsConfig, role: string, init: RequestInit): Promise<Credentials> {
   const source = `the role ${role}`;
   const found = parseXml(
     await fetchFromProvider(

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { sameBytes, utf8 } from '../../base/index.ts';
 import type { ObjectStore } from '../interfaces/index.ts';
-import { storeRefused } from './store-errors.ts';
+import { storeRefusedError } from './store-errors.ts';
 
 /** Some servers list a new object only after a moment. */
 const listAttempts = 5;
@@ -19,12 +19,12 @@ export async function verifyStore(store: ObjectStore, retryMs = 500): Promise<vo
     await store.create(name, body);
     const found = await store.read(name);
     if (found === null || !sameBytes(found, body))
-      throw storeRefused(
+      throw storeRefusedError(
         `Cannot use ${store.name}: it did not return an object that was just written`,
       );
     for (let attempt = 1; !(await isListed(store, name)); attempt++) {
       if (attempt === listAttempts)
-        throw storeRefused(
+        throw storeRefusedError(
           `Cannot use ${store.name}: its listing omits an object that was just written, so a restore would not find the backup; check the endpoint and the addressing style`,
         );
       await sleep(retryMs);
@@ -37,7 +37,7 @@ export async function verifyStore(store: ObjectStore, retryMs = 500): Promise<vo
 
 async function isListed(store: ObjectStore, name: string): Promise<boolean> {
   for await (const object of store.list('probe/')) {
-    if (object.name === name) return (await store.folders()).includes('probe');
+    if (object.name === name) return (await store.listTopDirectories()).includes('probe');
   }
   return false;
 }

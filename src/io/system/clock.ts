@@ -8,7 +8,7 @@ const steadyMs = () => performance.now();
 /** Linux is the only platform on which Node's monotonic clock stops while the machine sleeps. */
 const now =
   process.platform === 'linux'
-    ? createSuspendAwareClock({ steadyMs, wallMs: Date.now, bootSeconds: uptime })
+    ? createSuspendAwareClock({ monotonicMs: steadyMs, wallMs: Date.now, uptimeSeconds: uptime })
     : steadyMs;
 
 /**

@@ -4,9 +4,9 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { assert, ClusterError } from '../../base/index.ts';
 import { inheritOwner } from '../directories/index.ts';
 import type { Disk } from '../interfaces/index.ts';
-import { diskFailed, systemErrorCode } from './failure.ts';
+import { diskFailedError, systemErrorCode } from './failure.ts';
 import { openFile } from './file.ts';
-import { freeSpaceAt } from './free-space.ts';
+import { createFreeSpaceReader } from './free-space.ts';
 import { type DirectoryLock, lockFile } from './lock.ts';
 import { retryWhileOutOfFiles } from './open-files.ts';
 
@@ -29,7 +29,7 @@ export async function openDisk(directory: string): Promise<Disk> {
   };
   await createDirectoryDurably(root);
   await requireDirectory(root);
-  const freeBytes = freeSpaceAt(root);
+  const freeBytes = createFreeSpaceReader(root);
   let lock: DirectoryLock | null = null;
   // Every modification checks the lock first, so that a process that has lost it stops writing.
   const assertHeld = () => lock?.assertHeld();
@@ -47,7 +47,7 @@ export async function openDisk(directory: string): Promise<Disk> {
     remove: (path) =>
       change('remove', at(path), () => rm(at(path), { recursive: true, force: true })),
     syncDirectory: (path) => syncDirectory(at(path)),
-    free: async () => {
+    getFreeBytes: async () => {
       // This is polled every second, so an idle node also notices that it has lost the lock.
       assertHeld();
       return withDiskErrors('check the free space on', root, freeBytes);
@@ -67,7 +67,7 @@ async function withDiskErrors<T>(
   try {
     return await retryWhileOutOfFiles(run);
   } catch (error) {
-    throw diskFailed(operation, path, error);
+    throw diskFailedError(operation, path, error);
   }
 }
 
@@ -89,7 +89,7 @@ async function listSorted(path: string): Promise<readonly string[]> {
     return (await retryWhileOutOfFiles(() => readdir(path))).sort();
   } catch (error) {
     if (systemErrorCode(error) === 'ENOENT') return [];
-    throw diskFailed('list', path, error);
+    throw diskFailedError('list', path, error);
   }
 }
 
@@ -99,7 +99,7 @@ async function pathExists(path: string): Promise<boolean> {
     return true;
   } catch (error) {
     if (systemErrorCode(error) === 'ENOENT') return false;
-    throw diskFailed('access', path, error);
+    throw diskFailedError('access', path, error);
   }
 }
 

@@ -1,5 +1,5 @@
 import { constants } from 'node:os';
-import { ClusterError, errorCodeOf, errorMessage } from '../../base/index.ts';
+import { ClusterError, errorMessage, getErrorCode } from '../../base/index.ts';
 
 /**
  * Returns the `code` of a system error, or an empty string. Also recognises EDQUOT, for which Node
@@ -8,7 +8,7 @@ import { ClusterError, errorCodeOf, errorMessage } from '../../base/index.ts';
 export function systemErrorCode(error: unknown): string {
   const isQuota =
     error instanceof Error && 'errno' in error && error.errno === -constants.errno.EDQUOT;
-  return isQuota ? 'EDQUOT' : errorCodeOf(error);
+  return isQuota ? 'EDQUOT' : getErrorCode(error);
 }
 
 const ownershipAdvice = 'the whole data directory must be owned by the user that runs doozerd';
@@ -27,7 +27,7 @@ const advice: Readonly<Record<string, string>> = {
 };
 
 /** Wraps a file system error in the fatal ERR_DISK_FAILED. */
-export function diskFailed(operation: string, path: string, cause: unknown): ClusterError {
+export function diskFailedError(operation: string, path: string, cause: unknown): ClusterError {
   if (cause instanceof ClusterError) return cause;
   // `isDiskFull` checks `code`, not `errno`.
   if (systemErrorCode(cause) === 'EDQUOT') Object.assign(cause as Error, { code: 'EDQUOT' });

@@ -17,7 +17,7 @@ import {
 import { assert } from '../../base/index.ts';
 import { inheritOwner } from '../directories/index.ts';
 import type { DiskFile } from '../interfaces/index.ts';
-import { diskFailed, systemErrorCode } from './failure.ts';
+import { diskFailedError, systemErrorCode } from './failure.ts';
 import { InlineSyncPolicy } from './inline-sync-policy.ts';
 import { retryWhileOutOfFiles } from './open-files.ts';
 
@@ -63,11 +63,11 @@ export async function openFile(
     fd = await retryWhileOutOfFiles(() => openDescriptor(path, flags[how]));
   } catch (error) {
     if (how !== 'create' && systemErrorCode(error) === 'ENOENT') return null;
-    throw diskFailed(how === 'create' ? 'create' : 'open', path, error);
+    throw diskFailedError(how === 'create' ? 'create' : 'open', path, error);
   }
   if (how === 'create') await inheritOwner(path);
   const file = new SystemFile(fd, path, assertWritable);
-  await file.measure();
+  await file.loadSize();
   return file;
 }
 
@@ -77,9 +77,9 @@ class SystemFile implements DiskFile {
   readonly #assertWritable: () => void;
   #size = 0;
   /** True if the size changed since the last sync, in which case the inode must be synced too. */
-  #resized = true;
-  #unsynced = 0;
-  #open = true;
+  #isResizedSinceSync = true;
+  #unsyncedBytes = 0;
+  #isOpen = true;
   readonly #syncPolicy = new InlineSyncPolicy();
 
   constructor(fd: number, path: string, assertWritable: () => void) {
@@ -88,18 +88,18 @@ class SystemFile implements DiskFile {
     this.#assertWritable = assertWritable;
   }
 
-  async measure(): Promise<void> {
+  async loadSize(): Promise<void> {
     this.#size = await this.size();
     // A new file's inode has never been synced. An existing file's size either has been, or is not
     // relied on.
-    this.#resized = this.#size === 0;
+    this.#isResizedSinceSync = this.#size === 0;
   }
 
   async read(position: number, length: number): Promise<Uint8Array> {
     const bytes = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
     let have = 0;
     while (have < length) {
-      const got = await this.#call<number>('read', (done) =>
+      const got = await this.#callFs<number>('read', (done) =>
         read(this.#fd, bytes, have, length - have, position + have, done),
       );
       if (got === 0) break;
@@ -119,55 +119,57 @@ class SystemFile implements DiskFile {
       const max = at + bytes <= this.#size ? inPlaceBytesMax : inlineBytesMax;
       const written = bytes <= max ? this.#writeInline(now, at) : await this.#writeInPool(now, at);
       at += written;
-      this.#unsynced += written;
+      this.#unsyncedBytes += written;
       rest = skipBytes(rest, written);
     }
     if (at > this.#size) {
       this.#size = at;
-      this.#resized = true;
+      this.#isResizedSinceSync = true;
     }
   }
 
   #writeInline(parts: readonly Uint8Array[], at: number): number {
-    assert(this.#open, 'a closed file must not be used');
+    assert(this.#isOpen, 'a closed file must not be used');
     const [first, second] = parts;
     try {
       return first !== undefined && second === undefined
         ? writeSync(this.#fd, first, 0, first.length, at)
         : writevSync(this.#fd, parts, at);
     } catch (error) {
-      throw diskFailed('write', this.#path, error);
+      throw diskFailedError('write', this.#path, error);
     }
   }
 
   #writeInPool(parts: readonly Uint8Array[], at: number): Promise<number> {
-    return this.#call<number>('write', (done) => writev(this.#fd, parts as Uint8Array[], at, done));
+    return this.#callFs<number>('write', (done) =>
+      writev(this.#fd, parts as Uint8Array[], at, done),
+    );
   }
 
   async sync(): Promise<void> {
     this.#assertWritable();
-    const isSmall = !this.#resized && this.#unsynced <= inPlaceBytesMax;
-    if (isSmall && this.#syncPolicy.isInline) this.#syncInline();
+    const isSmall = !this.#isResizedSinceSync && this.#unsyncedBytes <= inPlaceBytesMax;
+    if (isSmall && this.#syncPolicy.shouldSyncInline) this.#syncInline();
     else await this.#syncInPool();
-    this.#resized = false;
-    this.#unsynced = 0;
+    this.#isResizedSinceSync = false;
+    this.#unsyncedBytes = 0;
   }
 
   #syncInline(): void {
-    assert(this.#open, 'a closed file must not be used');
+    assert(this.#isOpen, 'a closed file must not be used');
     const startedAt = performance.now();
     try {
       fdatasyncSync(this.#fd);
       this.#syncPolicy.recordInline(performance.now() - startedAt);
     } catch (error) {
-      throw diskFailed('sync', this.#path, error);
+      throw diskFailedError('sync', this.#path, error);
     }
   }
 
   /** A preallocated file only needs its data synced, and `fdatasync` avoids a journal commit. */
   async #syncInPool(): Promise<void> {
-    const how = this.#resized ? fsync : fdatasync;
-    await this.#call('sync', (done: Callback<undefined>) =>
+    const how = this.#isResizedSinceSync ? fsync : fdatasync;
+    await this.#callFs('sync', (done: Callback<undefined>) =>
       how(this.#fd, (error) => done(error, undefined)),
     );
     this.#syncPolicy.recordPooled();
@@ -175,33 +177,33 @@ class SystemFile implements DiskFile {
 
   async truncate(size: number): Promise<void> {
     this.#assertWritable();
-    await this.#call('truncate', (done: Callback<undefined>) =>
+    await this.#callFs('truncate', (done: Callback<undefined>) =>
       ftruncate(this.#fd, size, (error) => done(error, undefined)),
     );
     this.#size = size;
-    this.#resized = true;
+    this.#isResizedSinceSync = true;
   }
 
   async size(): Promise<number> {
-    const stats = await this.#call<{ size: number }>('stat', (done) => fstat(this.#fd, done));
+    const stats = await this.#callFs<{ size: number }>('stat', (done) => fstat(this.#fd, done));
     return stats.size;
   }
 
   async close(): Promise<void> {
-    if (!this.#open) return;
-    this.#open = false;
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
     await new Promise<void>((resolve, reject) => {
       close(this.#fd, (error) =>
-        error ? reject(diskFailed('close', this.#path, error)) : resolve(),
+        error ? reject(diskFailedError('close', this.#path, error)) : resolve(),
       );
     });
   }
 
-  #call<T>(operation: string, run: (done: Callback<T>) => void): Promise<T> {
-    assert(this.#open, 'a closed file must not be used');
+  #callFs<T>(operation: string, run: (done: Callback<T>) => void): Promise<T> {
+    assert(this.#isOpen, 'a closed file must not be used');
     return new Promise((resolve, reject) => {
       run((error, value) =>
-        error ? reject(diskFailed(operation, this.#path, error)) : resolve(value),
+        error ? reject(diskFailedError(operation, this.#path, error)) : resolve(value),
       );
     });
   }

@@ -19,7 +19,10 @@ const unfragmentedTypes = new Set<number | undefined>([0xef53, 0x58465342, 0x912
  * the fragment size from 24.24 on. Earlier versions run `stat` once to get it, unless the type of
  * the file system implies it.
  */
-export function freeSpaceAt(path: string, statFs: StatFs = statfs): () => Promise<number | null> {
+export function createFreeSpaceReader(
+  path: string,
+  statFs: StatFs = statfs,
+): () => Promise<number | null> {
   let fragmentSize: Promise<number | null> | null = null;
   return async () => {
     const stats = await statFs(path);

@@ -42,7 +42,7 @@ function observeCollections(): void {
   );
   new PerformanceObserver((list) => {
     const isFull = list.getEntries().some(isFullCollection);
-    allowance.collected(isFull, getHeapStatistics().used_heap_size);
+    allowance.onGarbageCollected(isFull, getHeapStatistics().used_heap_size);
   }).observe({ entryTypes: ['gc'] });
 }
 
@@ -51,32 +51,32 @@ const isFullCollection = (entry: object): boolean =>
 
 /** Raises the heap's allowance for as long as buffers, not objects, cause the full collections. */
 export class HeapAllowance {
-  readonly #setPercent: (percent: number) => void;
-  #percent = 0;
+  readonly #setGrowthPercent: (percent: number) => void;
+  #growthPercent = 0;
   /** The size of the heap after the last full collection. */
   #liveBytes: number;
   #hasGrown = false;
 
   /** @param setPercent sets how much the heap may grow; 0 lets V8 decide. */
-  constructor(heapBytes: number, setPercent: (percent: number) => void) {
-    this.#setPercent = setPercent;
+  constructor(heapBytes: number, setGrowthPercent: (percent: number) => void) {
+    this.#setGrowthPercent = setGrowthPercent;
     this.#liveBytes = heapBytes;
   }
 
   /** Call after each collection, with the size of the heap. */
-  collected(isFull: boolean, heapBytes: number): void {
+  onGarbageCollected(isFull: boolean, heapBytes: number): void {
     this.#hasGrown ||= heapBytes - this.#liveBytes > heapGrowthBytesMax;
     // V8 itself never allows less than 10 %.
     const percent = Math.max(10, Math.round((100 * allowanceBytes) / heapBytes));
-    if (this.#hasGrown) this.#set(0);
-    else if (isFull) this.#set(percent);
+    if (this.#hasGrown) this.#updateGrowthPercent(0);
+    else if (isFull) this.#updateGrowthPercent(percent);
     if (!isFull) return;
     this.#liveBytes = heapBytes;
     this.#hasGrown = false;
   }
 
-  #set(percent: number): void {
-    if (percent !== this.#percent) this.#setPercent(percent);
-    this.#percent = percent;
+  #updateGrowthPercent(percent: number): void {
+    if (percent !== this.#growthPercent) this.#setGrowthPercent(percent);
+    this.#growthPercent = percent;
   }
 }

@@ -2,12 +2,13 @@ export const formatHostPort = (host: string, port: number): string =>
   host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 
 /** Returns the host of HOST:PORT. An IPv6 host keeps its brackets. */
-export const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(':'));
-export const portOf = (address: string): number =>
+export const getAddressHost = (address: string): string =>
+  address.slice(0, address.lastIndexOf(':'));
+export const getAddressPort = (address: string): number =>
   Number(address.slice(address.lastIndexOf(':') + 1));
 
 /** Strips the brackets from an IPv6 host. */
-export const bareHost = (host: string): string => host.replace(/^\[(.*)\]$/, '$1');
+export const stripHostBrackets = (host: string): string => host.replace(/^\[(.*)\]$/, '$1');
 
 export const isLoopback = (host: string): boolean =>
   /^(127[.][0-9.]+|\[(::1|::ffff:127[.][0-9.]+)\]|(.+[.])?localhost)$/i.test(host);

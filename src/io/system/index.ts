@@ -9,15 +9,15 @@ export { getBoundAddress, listenOn, parseHostPort } from './address.ts';
 export { systemClock } from './clock.ts';
 export { openDisk } from './disk.ts';
 export { systemErrorCode } from './failure.ts';
-export { freeSpaceAt } from './free-space.ts';
+export { createFreeSpaceReader } from './free-space.ts';
 export { tuneGarbageCollection } from './garbage-collection.ts';
 export {
-  bareHost,
   formatHostPort,
-  hostOf,
+  getAddressHost,
+  getAddressPort,
   isLoopback,
   isWildcard,
-  portOf,
+  stripHostBrackets,
 } from './host-port.ts';
 export { listLocalAddresses, listReachableAddresses } from './local-addresses.ts';
 export { LogOutput } from './log-output.ts';

@@ -11,50 +11,50 @@
  */
 export class InlineSyncPolicy {
   /** The number of pooled syncs before the next inline attempt. */
-  #pooledLeft = 0;
-  #backoff = backoffSyncsMin;
+  #pooledSyncsRemaining = 0;
+  #backoffSyncCount = backoffSyncsMin;
   /** The shortest sync in the current sample. */
-  #minMs = Number.POSITIVE_INFINITY;
-  #count = 0;
-  #consecutiveFast = 0;
+  #fastestSyncMs = Number.POSITIVE_INFINITY;
+  #sampledSyncCount = 0;
+  #consecutiveFastSyncs = 0;
 
-  get isInline(): boolean {
-    return this.#pooledLeft === 0;
+  get shouldSyncInline(): boolean {
+    return this.#pooledSyncsRemaining === 0;
   }
 
   /** Records a sync that ran in the thread pool. */
   recordPooled(): void {
-    if (this.#pooledLeft > 0) this.#pooledLeft--;
+    if (this.#pooledSyncsRemaining > 0) this.#pooledSyncsRemaining--;
   }
 
   /** Records the duration of an inline sync. */
   recordInline(ms: number): void {
-    this.#count++;
-    if (ms < this.#minMs) this.#minMs = ms;
+    this.#sampledSyncCount++;
+    if (ms < this.#fastestSyncMs) this.#fastestSyncMs = ms;
     if (ms > stallMs) this.#backOff();
-    else if (this.#count === sampleSize) this.#evaluateSample();
+    else if (this.#sampledSyncCount === sampleSize) this.#evaluateSample();
   }
 
   #evaluateSample(): void {
-    if (this.#minMs > fastSyncMs) {
+    if (this.#fastestSyncMs > fastSyncMs) {
       this.#backOff();
       return;
     }
-    this.#consecutiveFast += this.#count;
-    if (this.#consecutiveFast >= backoffResetSyncs) this.#backoff = backoffSyncsMin;
+    this.#consecutiveFastSyncs += this.#sampledSyncCount;
+    if (this.#consecutiveFastSyncs >= backoffResetSyncs) this.#backoffSyncCount = backoffSyncsMin;
     this.#resetSample();
   }
 
   #backOff(): void {
-    this.#pooledLeft = this.#backoff;
-    this.#backoff = Math.min(2 * this.#backoff, backoffSyncsMax);
-    this.#consecutiveFast = 0;
+    this.#pooledSyncsRemaining = this.#backoffSyncCount;
+    this.#backoffSyncCount = Math.min(2 * this.#backoffSyncCount, backoffSyncsMax);
+    this.#consecutiveFastSyncs = 0;
     this.#resetSample();
   }
 
   #resetSample(): void {
-    this.#minMs = Number.POSITIVE_INFINITY;
-    this.#count = 0;
+    this.#fastestSyncMs = Number.POSITIVE_INFINITY;
+    this.#sampledSyncCount = 0;
   }
 }
 

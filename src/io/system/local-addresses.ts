@@ -1,6 +1,6 @@
 import { isIPv4 } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { formatHostPort, hostOf, isWildcard, portOf } from './host-port.ts';
+import { formatHostPort, getAddressHost, getAddressPort, isWildcard } from './host-port.ts';
 
 /**
  * Returns this machine's external IP addresses. Link-local ones are excluded, because they are only
@@ -22,14 +22,14 @@ export function listReachableAddresses(
   known: readonly string[] = [],
   own: readonly string[] = listLocalAddresses(),
 ): readonly [string, ...string[]] {
-  const host = hostOf(address);
+  const host = getAddressHost(address);
   if (!isWildcard(host)) return [address];
   const ipv4Hosts = own.filter((candidate) => isIPv4(candidate));
   // An IPv6 wildcard also accepts IPv4 connections.
   const hosts = ipv4Hosts.length === 0 && host === '[::]' ? own : ipv4Hosts;
-  const addresses = hosts.map((candidate) => formatHostPort(candidate, portOf(address)));
+  const addresses = hosts.map((candidate) => formatHostPort(candidate, getAddressPort(address)));
   const named = addresses.filter((candidate) => known.includes(candidate));
-  const [first = formatHostPort('127.0.0.1', portOf(address)), ...more] =
+  const [first = formatHostPort('127.0.0.1', getAddressPort(address)), ...more] =
     named.length === 1 ? named : addresses;
   return [first, ...more];
 }

@@ -1,11 +1,11 @@
 // An exclusive directory lock that works across namespaces, users and machines. The lock is a file
 // that names its holder. Each process measures time only with its own clocks.
 //
-// - The holder reads and touches the file every `renewMs`. It may write to the directory for
-//   `validMs` after a read that found its own name, and must reread the file after that. A paused
+// - The holder reads and touches the file every `renewIntervalMs`. It may write to the directory for
+//   `validForMs` after a read that found its own name, and must reread the file after that. A paused
 //   process therefore detects a takeover before it writes.
-// - A contender watches the file, and a touch means that the lock is held. After `silentMs` without
-//   one, it replaces the file and waits `settleMs`. The previous holder has stopped writing by
+// - A contender watches the file, and a touch means that the lock is held. After `staleAfterMs` without
+//   one, it replaces the file and waits `takeoverWaitMs`. The previous holder has stopped writing by
 //   then. If several contenders did this, the last one finds its name in the file and wins.
 // - On Linux the holder also listens on an abstract socket named after the directory, which the
 //   kernel releases when the process dies. A contender that gets the same name in the same network
@@ -20,21 +20,21 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { ClusterError, limits } from '../../base/index.ts';
 import { inheritOwner } from '../directories/index.ts';
 import type { DiskLock } from '../interfaces/index.ts';
-import { diskFailed, systemErrorCode } from './failure.ts';
+import { diskFailedError, systemErrorCode } from './failure.ts';
 import { isOutOfFiles } from './open-files.ts';
 
 export type LockTimes = {
-  readonly renewMs: number;
-  readonly validMs: number;
-  readonly silentMs: number;
-  readonly settleMs: number;
+  readonly renewIntervalMs: number;
+  readonly validForMs: number;
+  readonly staleAfterMs: number;
+  readonly takeoverWaitMs: number;
 };
 
 const defaultTimes: LockTimes = {
-  renewMs: limits.lockRenewMs,
-  validMs: limits.lockValidMs,
-  silentMs: limits.lockStaleMs,
-  settleMs: limits.lockSettleMs,
+  renewIntervalMs: limits.lockRenewMs,
+  validForMs: limits.lockValidMs,
+  staleAfterMs: limits.lockStaleMs,
+  takeoverWaitMs: limits.lockSettleMs,
 };
 
 /**
@@ -63,7 +63,7 @@ export async function lockFile(path: string, times = defaultTimes): Promise<Dire
     return await acquire(path, name, times);
   } catch (error) {
     name?.server.close();
-    throw error instanceof ClusterError ? error : diskFailed('lock', path, error);
+    throw error instanceof ClusterError ? error : diskFailedError('lock', path, error);
   }
 }
 
@@ -72,21 +72,21 @@ async function acquire(
   name: LockSocket | null,
   times: LockTimes,
 ): Promise<DirectoryLock> {
-  const mine = await describeSelf(randomToken(), name?.place ?? '');
+  const mine = await formatOwnLockText(randomToken(), name?.scopedName ?? '');
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const readAtMs = performance.now();
     const existing = await readLockFile(path);
     const diedHere =
-      existing !== null && name !== null && parseLockScope(existing.text) === name.place;
+      existing !== null && name !== null && parseLockScope(existing.text) === name.scopedName;
     if (existing !== null && !diedHere && !(await isHolderUnresponsive(path, existing, times)))
       continue;
     if (!(await writeLockFile(path, mine, existing !== null))) continue;
     const { ino } = await stat(path);
     const lock = new HeldDirectoryLock(path, { text: mine, ino }, name, times);
-    // The wait can be skipped only if the lock file was read less than `settleMs` ago. No other
+    // The wait can be skipped only if the lock file was read less than `takeoverWaitMs` ago. No other
     // process can have taken over the dead process's lock that quickly.
-    const canSkipWait = diedHere && performance.now() - readAtMs < times.settleMs;
-    if (existing !== null && !canSkipWait) await pause(times.settleMs);
+    const canSkipWait = diedHere && performance.now() - readAtMs < times.takeoverWaitMs;
+    if (existing !== null && !canSkipWait) await pause(times.takeoverWaitMs);
     try {
       lock.assertHeld();
     } catch (error) {
@@ -100,34 +100,34 @@ async function acquire(
 
 class HeldDirectoryLock implements DirectoryLock {
   readonly #path: string;
-  readonly #mine: { readonly text: string; readonly ino: number };
-  readonly #name: LockSocket | null;
+  readonly #ownLockFile: { readonly text: string; readonly ino: number };
+  readonly #lockSocket: LockSocket | null;
   readonly #times: LockTimes;
   /** The start time of the last read that found this process's name in the file. */
   #confirmedAt = { sinceStartMs: Number.NEGATIVE_INFINITY, wallMs: 0 };
-  #timer: NodeJS.Timeout;
+  #renewTimer: NodeJS.Timeout;
   #state: 'held' | 'lost' | 'released' = 'held';
 
   constructor(
     path: string,
-    mine: { readonly text: string; readonly ino: number },
-    name: LockSocket | null,
+    ownLockFile: { readonly text: string; readonly ino: number },
+    lockSocket: LockSocket | null,
     times: LockTimes,
   ) {
     this.#path = path;
-    this.#mine = mine;
-    this.#name = name;
+    this.#ownLockFile = ownLockFile;
+    this.#lockSocket = lockSocket;
     this.#times = times;
-    this.#timer = this.#renewSoon();
+    this.#renewTimer = this.#scheduleRenewal();
   }
 
   readonly assertHeld = (): void => {
     const { sinceStartMs, wallMs } = this.#confirmedAt;
-    const { validMs } = this.#times;
+    const { validForMs } = this.#times;
     // The wall clock also advances while the machine sleeps. A clock change only causes an extra
     // read.
     const isFresh =
-      performance.now() - sinceStartMs < validMs && Math.abs(Date.now() - wallMs) < validMs;
+      performance.now() - sinceStartMs < validForMs && Math.abs(Date.now() - wallMs) < validForMs;
     if (isFresh && this.#state === 'held') return;
     const startedAt = readClocks();
     const text = this.#read();
@@ -140,11 +140,11 @@ class HeldDirectoryLock implements DirectoryLock {
       return readFileSync(this.#path, 'utf8');
     } catch (error) {
       if (isGone(error)) return null;
-      if (!isOutOfFiles(error)) throw diskFailed('read', this.#path, error);
+      if (!isOutOfFiles(error)) throw diskFailedError('read', this.#path, error);
       // `stat` needs no file descriptor. It is only a fallback, because a network file system may
       // serve it from its cache.
       const ino = statSync(this.#path, { throwIfNoEntry: false })?.ino;
-      return ino === this.#mine.ino ? this.#mine.text : null;
+      return ino === this.#ownLockFile.ino ? this.#ownLockFile.text : null;
     }
   }
 
@@ -152,10 +152,10 @@ class HeldDirectoryLock implements DirectoryLock {
     if (this.#state === 'released') return;
     const wasHeld = this.#state === 'held';
     this.abandon();
-    if (wasHeld && (await readLockFile(this.#path))?.text === this.#mine.text) {
+    if (wasHeld && (await readLockFile(this.#path))?.text === this.#ownLockFile.text) {
       await rm(this.#path, { force: true });
     }
-    const server = this.#name?.server;
+    const server = this.#lockSocket?.server;
     // Wait for the close, because the next holder cannot bind the name until the kernel has
     // released it.
     if (server?.listening === true) await new Promise((resolve) => server.close(resolve));
@@ -163,35 +163,35 @@ class HeldDirectoryLock implements DirectoryLock {
 
   /** Stops renewing without removing the file. Contenders take over after the timeout. */
   abandon(): void {
-    clearTimeout(this.#timer);
+    clearTimeout(this.#renewTimer);
     this.#state = 'released';
   }
 
-  #renewSoon(): NodeJS.Timeout {
-    return setTimeout(() => void this.#renew(), this.#times.renewMs).unref();
+  #scheduleRenewal(): NodeJS.Timeout {
+    return setTimeout(() => void this.#renew(), this.#times.renewIntervalMs).unref();
   }
 
   async #renew(): Promise<void> {
     const startedAt = readClocks();
     try {
-      this.#recordRead(await touch(this.#path, this.#mine.text), startedAt);
+      this.#recordRead(await touch(this.#path, this.#ownLockFile.text), startedAt);
     } catch {
       // The next write rereads the file and reports any error.
     }
-    if (this.#state === 'held') this.#timer = this.#renewSoon();
+    if (this.#state === 'held') this.#renewTimer = this.#scheduleRenewal();
   }
 
   #recordRead(text: string | null, startedAt: ReturnType<typeof readClocks>): void {
     if (this.#state !== 'held') return;
-    if (text === this.#mine.text) this.#confirmedAt = startedAt;
+    if (text === this.#ownLockFile.text) this.#confirmedAt = startedAt;
     else this.#state = 'lost';
   }
 }
 
 const readClocks = () => ({ sinceStartMs: performance.now(), wallMs: Date.now() });
 
-/** `signs` changes whenever the file is touched or replaced. */
-type LockFileState = { readonly text: string; readonly signs: string };
+/** `changeSignature` changes whenever the file is touched or replaced. */
+type LockFileState = { readonly text: string; readonly changeSignature: string };
 
 /**
  * Reads the lock file. It is reopened each time, because that makes a network file system query its
@@ -202,7 +202,7 @@ async function readLockFile(path: string): Promise<LockFileState | null> {
     const file = await open(path, 'r');
     try {
       const { mtimeNs, ino } = await file.stat({ bigint: true });
-      return { text: await file.readFile('utf8'), signs: `${ino} ${mtimeNs}` };
+      return { text: await file.readFile('utf8'), changeSignature: `${ino} ${mtimeNs}` };
     } finally {
       await file.close();
     }
@@ -247,15 +247,15 @@ async function isHolderUnresponsive(
   times: LockTimes,
 ): Promise<boolean> {
   if (isLegacyLock(existing.text)) {
-    if (await isAlive(existing.text)) throw lockedError(path, existing.text);
+    if (await isLockHolderAlive(existing.text)) throw lockedError(path, existing.text);
     return true;
   }
-  const untilMs = performance.now() + times.silentMs;
+  const untilMs = performance.now() + times.staleAfterMs;
   while (performance.now() < untilMs) {
-    await pause(times.renewMs / 2);
+    await pause(times.renewIntervalMs / 2);
     const now = await readLockFile(path);
     if (now === null) return false;
-    if (now.signs !== existing.signs || now.text !== existing.text)
+    if (now.changeSignature !== existing.changeSignature || now.text !== existing.text)
       throw lockedError(path, now.text);
   }
   return true;
@@ -286,7 +286,7 @@ type LockSocket = {
    * The socket name and its scope. Equal only for the same directory, network namespace and machine
    * boot.
    */
-  readonly place: string;
+  readonly scopedName: string;
 };
 
 /**
@@ -310,7 +310,7 @@ async function bindLockSocket(path: string): Promise<LockSocket | null> {
   if (bindError !== null) return null;
   server.unref();
   const network = await readlink('/proc/self/ns/net').catch(() => randomToken());
-  return { server, place: `${(await readBootId()) || randomToken()} ${network} ${name}` };
+  return { server, scopedName: `${(await readBootId()) || randomToken()} ${network} ${name}` };
 }
 
 const randomToken = (): string => randomBytes(6).toString('hex');
@@ -319,7 +319,7 @@ const randomToken = (): string => randomBytes(6).toString('hex');
 // releases identify that process only by `pid`, `started` and `boot`, and do not renew the file.
 
 /** Returns the lock file contents for this process. `lock` is a token that makes them unique. */
-async function describeSelf(lock: string, place: string): Promise<string> {
+async function formatOwnLockText(lock: string, place: string): Promise<string> {
   const fields = {
     pid: process.pid,
     started: await readStartTime(process.pid),
@@ -366,7 +366,7 @@ function lockedError(path: string, holder: string | null): ClusterError {
 const isLegacyLock = (holder: string): boolean =>
   readField(holder, 'pid') !== '' && readField(holder, 'since') === '';
 
-export async function isAlive(holder: string): Promise<boolean> {
+export async function isLockHolderAlive(holder: string): Promise<boolean> {
   const pid = Number(readField(holder, 'pid'));
   if (!Number.isSafeInteger(pid) || pid <= 0) return false;
   if (readField(holder, 'boot') !== (await readBootId())) return false;

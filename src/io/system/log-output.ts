@@ -14,38 +14,38 @@ const sleepCell = new Int32Array(new SharedArrayBuffer(4));
  * that fails for any reason is counted and dropped, and the next line is attempted as usual.
  */
 export class LogOutput {
-  #lost = 0;
-  #cause: string | null = null;
+  #lostLineCount = 0;
+  #failureReason: string | null = null;
   #isLinePartial = false;
   readonly #write: (bytes: Buffer) => number;
   /**
    * Called whenever the reason for losing lines changes, and with `null` when writing works again.
    */
-  changed: (cause: string | null) => void = () => undefined;
+  onFailureChanged: (cause: string | null) => void = () => undefined;
 
   constructor(write = (bytes: Buffer) => writeSync(2, bytes)) {
     this.#write = write;
   }
 
-  get lost(): number {
-    return this.#lost;
+  get lostLineCount(): number {
+    return this.#lostLineCount;
   }
 
-  readonly line = (text: string): void => {
+  readonly writeLine = (text: string): void => {
     let cause: string | null = null;
     try {
       this.#writeAll(Buffer.from(this.#isLinePartial ? `\n${text}` : text));
     } catch (error) {
-      this.#lost++;
+      this.#lostLineCount++;
       cause = systemErrorCode(error) || String(error);
     }
-    if (cause === this.#cause) return;
-    this.#cause = cause;
-    this.changed(cause);
+    if (cause === this.#failureReason) return;
+    this.#failureReason = cause;
+    this.onFailureChanged(cause);
   };
 
   #writeAll(bytes: Buffer): void {
-    let retriesLeft = this.#cause === null ? waitMsMax / waitMs : 0;
+    let retriesLeft = this.#failureReason === null ? waitMsMax / waitMs : 0;
     for (let at = 0; at < bytes.length; ) {
       try {
         at += this.#write(bytes.subarray(at));

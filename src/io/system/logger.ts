@@ -36,7 +36,9 @@ export function pinoLogger(
     },
     // Avoid pino's own destinations. They tolerate no error but EPIPE, and never write again after
     // that.
-    { write: (line: string) => output.line(format === 'json' ? line : prettyLine(line)) },
+    {
+      write: (line: string) => output.writeLine(format === 'json' ? line : formatPrettyLine(line)),
+    },
   );
   const sharedLevel: SharedLevel = { level };
   const logger = wrap(base, sharedLevel);
@@ -84,7 +86,7 @@ const resetColour = '\u001b[0m';
  * `name=value`. Other input is returned unchanged. The node id comes last, because it is the same
  * on every line.
  */
-export function prettyLine(json: string): string {
+export function formatPrettyLine(json: string): string {
   const line = parseLine(json);
   if (line === null) return json;
   const { level, time, msg, node, ...fields } = line;

@@ -4,12 +4,12 @@ import type { Alarms } from '../../core/health/index.ts';
 import type { Clock, Logger, Timer, TlsFiles, TlsTexts } from '../interfaces/index.ts';
 import { readFilesSignature, readTlsFiles } from './files.ts';
 import {
+  type CertificateExpiry,
   type CertificateRequirements,
-  checkMaterial,
-  type Expiry,
   type TlsMaterial,
+  validateTlsMaterial,
 } from './material.ts';
-import { serverOptions, toNodeTexts } from './options.ts';
+import { serverOptions, toPeerTlsTexts } from './options.ts';
 
 export type CertificatesDeps = {
   readonly files: TlsFiles & { readonly certFile: string; readonly keyFile: string };
@@ -19,13 +19,13 @@ export type CertificatesDeps = {
    */
   readonly address: string | null;
   /** True if clients must present a certificate, which any CA in the file may have signed. */
-  readonly clientsCertified?: boolean;
+  readonly requiresClientCertificates?: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Receives alarms about expiring or rejected certificates. */
   readonly alarms: Pick<Alarms, 'raise' | 'clear'>;
   /** The wall clock. Overridden in tests. */
-  readonly today?: () => number;
+  readonly wallMs?: () => number;
   /** The polling interval. Defaults to `limits.tlsReloadCheckMs`. */
   readonly pollMs?: number;
 };
@@ -50,23 +50,23 @@ export class Certificates {
    * The files' signature (metadata that changes whenever they are modified) at the last check,
    * whether or not they were accepted.
    */
-  #signature: string;
-  #lastWasBad = false;
+  #filesSignature: string;
+  #wasLastReloadRejected = false;
   /**
    * The signature of files that were invalid at the last poll. They are only reported if they stay
    * invalid, because two files cannot be replaced atomically.
    */
   #unconfirmedBadSignature: string | null = null;
   #timer: Timer | null = null;
-  #stopped = false;
+  #isStopped = false;
 
   /** @throws ERR_BAD_ARGUMENT naming the file, the problem and the remedy. */
   constructor(deps: CertificatesDeps) {
     this.#deps = deps;
-    this.#requirements = { address: deps.address, mutual: deps.files.caFile !== undefined };
+    this.#requirements = { address: deps.address, isMutualTls: deps.files.caFile !== undefined };
     const read = this.#read();
     this.#material = read.material;
-    this.#signature = read.sign;
+    this.#filesSignature = read.signature;
   }
 
   /** Polls the files until `stop`. */
@@ -77,18 +77,18 @@ export class Certificates {
   }
 
   stop(): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#timer?.cancel();
     this.#listeners.clear();
   }
 
   /** True if peers must present a certificate. */
-  get mutual(): boolean {
-    return this.#requirements.mutual;
+  get isMutual(): boolean {
+    return this.#requirements.isMutualTls;
   }
 
   /** Returns true if the current certificate is valid for the DNS name `host`. */
-  covers(host: string, options: { readonly wildcards: boolean }): boolean {
+  isValidForHost(host: string, options: { readonly wildcards: boolean }): boolean {
     // `checkHost` throws on a NUL character.
     if (host.includes('\0')) return false;
     return (
@@ -102,7 +102,7 @@ export class Certificates {
   }
 
   /** Returns the TLS settings for one connection to another node. */
-  readonly dialTexts = (): TlsTexts => toNodeTexts(this.#material);
+  readonly getDialCertificates = (): TlsTexts => toPeerTlsTexts(this.#material);
 
   /** Calls `then` after each replacement. Returns a function that unsubscribes. */
   onChange(then: () => void): () => void {
@@ -112,14 +112,14 @@ export class Certificates {
 
   /** Checks the files immediately, without waiting for the next poll. */
   reload(): void {
-    if (this.#stopped) return;
+    if (this.#isStopped) return;
     // An explicit reload reports the error again, even if the files are unchanged.
-    if (this.#lastWasBad) this.#signature = '';
+    if (this.#wasLastReloadRejected) this.#filesSignature = '';
     this.#checkFiles(true);
   }
 
   #schedulePoll(): void {
-    if (this.#stopped) return;
+    if (this.#isStopped) return;
     this.#timer = this.#deps.clock.after(this.#deps.pollMs ?? limits.tlsReloadCheckMs, () => {
       this.#checkFiles(false);
       this.#checkExpiry();
@@ -129,11 +129,11 @@ export class Certificates {
 
   #checkFiles(reportImmediately: boolean): void {
     const sign = readFilesSignature(this.#deps.files);
-    if (sign === this.#signature) return;
+    if (sign === this.#filesSignature) return;
     try {
       const read = this.#read();
-      this.#signature = read.sign;
-      this.#lastWasBad = false;
+      this.#filesSignature = read.signature;
+      this.#wasLastReloadRejected = false;
       this.#unconfirmedBadSignature = null;
       this.#material = read.material;
     } catch (error) {
@@ -142,8 +142,8 @@ export class Certificates {
         this.#unconfirmedBadSignature = sign;
         return;
       }
-      this.#signature = sign;
-      this.#lastWasBad = true;
+      this.#filesSignature = sign;
+      this.#wasLastReloadRejected = true;
       this.#deps.alarms.raise({
         name: rejectedAlarm,
         cause: `the new certificate was rejected and the old one stays in use: ${error.message}`,
@@ -157,14 +157,14 @@ export class Certificates {
     for (const then of this.#listeners) then();
   }
 
-  #read(): { readonly material: TlsMaterial; readonly sign: string } {
+  #read(): { readonly material: TlsMaterial; readonly signature: string } {
     const texts = readTlsFiles(this.#deps.files);
-    const material = checkMaterial(texts, this.#requirements, this.#wallMs());
-    return { material, sign: texts.sign };
+    const material = validateTlsMaterial(texts, this.#requirements, this.#wallMs());
+    return { material, signature: texts.signature };
   }
 
   #wallMs(): number {
-    return (this.#deps.today ?? Date.now)();
+    return (this.#deps.wallMs ?? Date.now)();
   }
 
   #logCertificate(message: string): void {
@@ -176,12 +176,12 @@ export class Certificates {
   }
 
   #checkExpiry(): void {
-    const { alarms, clientsCertified = false } = this.#deps;
-    const { authorityExpiry, expiry } = this.#material;
+    const { alarms, requiresClientCertificates = false } = this.#deps;
+    const { earliestCaExpiry, expiry } = this.#material;
     const nowMs = this.#wallMs();
-    const isNear = (each: Expiry | null): each is Expiry =>
+    const isNear = (each: CertificateExpiry | null): each is CertificateExpiry =>
       each !== null && each.atMs - nowMs <= limits.tlsExpiryDays * dayMs;
-    const near = [expiry, clientsCertified ? authorityExpiry : null].find(isNear);
+    const near = [expiry, requiresClientCertificates ? earliestCaExpiry : null].find(isNear);
     if (near === undefined) alarms.clear(expiryAlarm);
     else alarms.raise({ name: expiryAlarm, ...describeExpiry(near, nowMs) });
     if (expiry === null || expiry.atMs > nowMs) return alarms.clear(expiredAlarm);
@@ -190,10 +190,10 @@ export class Certificates {
   }
 }
 
-function describeExpiry({ atMs, authority, path }: Expiry, nowMs: number) {
-  const which = authority === null ? 'the certificate' : `the CA certificate "${authority}"`;
+function describeExpiry({ atMs, caSubject, path }: CertificateExpiry, nowMs: number) {
+  const which = caSubject === null ? 'the certificate' : `the CA certificate "${caSubject}"`;
   const remedy =
-    authority === null
+    caSubject === null
       ? 'replace the certificate'
       : 'replace the CA certificate on all nodes and clients, or remove it if it has signed nothing in use';
   return {

@@ -1,7 +1,7 @@
 import type { TlsFiles, TlsTexts } from '../interfaces/index.ts';
 import { readTlsFiles } from './files.ts';
-import { checkMaterial } from './material.ts';
-import { toClientTexts } from './options.ts';
+import { validateTlsMaterial } from './material.ts';
+import { toClientTlsTexts } from './options.ts';
 
 /**
  * Returns a function that rereads the client's TLS files for each connection, so that replaced
@@ -9,9 +9,11 @@ import { toClientTexts } from './options.ts';
  *
  * @throws ERR_BAD_ARGUMENT if the files are invalid on the first read.
  */
-export function clientTls(files: TlsFiles): () => TlsTexts {
+export function createClientTlsLoader(files: TlsFiles): () => TlsTexts {
   const read = () =>
-    toClientTexts(checkMaterial(readTlsFiles(files), { address: null, mutual: false }, Date.now()));
+    toClientTlsTexts(
+      validateTlsMaterial(readTlsFiles(files), { address: null, isMutualTls: false }, Date.now()),
+    );
   let last = read();
   return () => {
     try {

@@ -1,5 +1,5 @@
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
-import { ClusterError, decodeText, errorCodeOf, limits } from '../../base/index.ts';
+import { ClusterError, decodeText, getErrorCode, limits } from '../../base/index.ts';
 import type { TlsFiles } from '../interfaces/index.ts';
 
 /** A file's contents, with its path for error messages. */
@@ -46,7 +46,7 @@ const pemText = (bytes: Buffer): string =>
  *
  * @throws ERR_BAD_ARGUMENT with the path and the reason.
  */
-function readWithSignature(path: string): { readonly file: TextFile; readonly sign: string } {
+function readWithSignature(path: string): { readonly file: TextFile; readonly signature: string } {
   let fd: number;
   try {
     fd = openSync(path, 'r');
@@ -54,11 +54,11 @@ function readWithSignature(path: string): { readonly file: TextFile; readonly si
     throw toReadError(path, error);
   }
   try {
-    const sign = readSignature(fd);
-    if (Number(sign.split(' ')[2]) > limits.tlsFileBytesMax) {
+    const signature = readSignature(fd);
+    if (Number(signature.split(' ')[2]) > limits.tlsFileBytesMax) {
       throw tlsFileError(path, `it is larger than ${limits.tlsFileBytesMax} bytes`);
     }
-    return { file: { path, text: pemText(readFileSync(fd)) }, sign };
+    return { file: { path, text: pemText(readFileSync(fd)) }, signature };
   } catch (error) {
     throw toReadError(path, error);
   } finally {
@@ -77,11 +77,11 @@ function toReadError(path: string, error: unknown): ClusterError {
  *
  * @throws ERR_BAD_ARGUMENT
  */
-export function readTlsFiles(files: TlsFiles): TlsFileContents & { readonly sign: string } {
+export function readTlsFiles(files: TlsFiles): TlsFileContents & { readonly signature: string } {
   const read = (path: string | undefined) => (path === undefined ? null : readWithSignature(path));
   const [ca, cert, key] = [read(files.caFile), read(files.certFile), read(files.keyFile)];
-  const sign = [ca, cert, key].map((each) => each?.sign ?? '').join('|');
-  return { ca: ca?.file ?? null, cert: cert?.file ?? null, key: key?.file ?? null, sign };
+  const signature = [ca, cert, key].map((each) => each?.signature ?? '').join('|');
+  return { ca: ca?.file ?? null, cert: cert?.file ?? null, key: key?.file ?? null, signature };
 }
 
 /**
@@ -100,7 +100,7 @@ export function readFilesSignature(files: TlsFiles): string {
           closeSync(fd);
         }
       } catch (error) {
-        return errorCodeOf(error);
+        return getErrorCode(error);
       }
     })
     .join('|');

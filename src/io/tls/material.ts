@@ -16,17 +16,17 @@ export type TlsMaterial = {
    * The first certificate to expire among those that `leaf` depends on, including its CAs, or
    * `null` without a certificate.
    */
-  readonly expiry: Expiry | null;
+  readonly expiry: CertificateExpiry | null;
   /** The first to expire of all CAs, which may have signed the certificates of clients. */
-  readonly authorityExpiry: Expiry | null;
+  readonly earliestCaExpiry: CertificateExpiry | null;
 };
 
-export type Expiry = {
+export type CertificateExpiry = {
   /** In Unix milliseconds. */
   readonly atMs: number;
   readonly path: string;
   /** The subject of a CA certificate, or `null` for the leaf. */
-  readonly authority: string | null;
+  readonly caSubject: string | null;
 };
 
 /** Requirements that a certificate must meet in addition to being valid. */
@@ -37,11 +37,11 @@ export type CertificateRequirements = {
    * If true, the certificate is also used as a client certificate and must be signed by the given
    * CA.
    */
-  readonly mutual: boolean;
+  readonly isMutualTls: boolean;
 };
 
 /** Object identifiers for the extended key usage extension. */
-export const usage = {
+export const extendedKeyUsageIds = {
   server: '1.3.6.1.5.5.7.3.1',
   client: '1.3.6.1.5.5.7.3.2',
 } as const;
@@ -51,7 +51,7 @@ export const usage = {
  *
  * @throws ERR_BAD_ARGUMENT
  */
-export function checkMaterial(
+export function validateTlsMaterial(
   texts: TlsFileContents,
   requirements: CertificateRequirements,
   nowMs: number,
@@ -59,8 +59,9 @@ export function checkMaterial(
   const { ca, cert, key } = texts;
   const authorities = ca === null ? [] : parseCertificates(ca);
   const authorityExpiries = ca === null ? [] : listExpiries(ca, withoutRenewed(authorities));
-  const authorityExpiry = findEarliest(authorityExpiries);
-  if (authorityExpiries.every(({ atMs }) => atMs <= nowMs)) rejectIfExpired(authorityExpiry, nowMs);
+  const earliestCaExpiry = findEarliest(authorityExpiries);
+  if (authorityExpiries.every(({ atMs }) => atMs <= nowMs))
+    rejectIfExpired(earliestCaExpiry, nowMs);
   const unpaired = cert === null ? key : key === null ? cert : null;
   if (unpaired !== null) {
     throw tlsFileError(unpaired.path, 'a certificate and its key must be given together');
@@ -72,7 +73,7 @@ export function checkMaterial(
       key: null,
       leaf: null,
       expiry: null,
-      authorityExpiry,
+      earliestCaExpiry,
     };
   }
   const chain = parseCertificates(cert);
@@ -83,10 +84,10 @@ export function checkMaterial(
     throw tlsFileError(key.path, reason);
   }
   // A client's CA file verifies the nodes, and need not contain the CA of its own certificate.
-  const trustPath = requirements.mutual ? findTrustPath(leaf, chain, authorities) : null;
+  const trustPath = requirements.isMutualTls ? findTrustPath(leaf, chain, authorities) : null;
   const trusted = (trustPath ?? []).filter((each) => authorities.includes(each));
   const expiry = findEarliest([
-    { atMs: getExpiryMs(leaf), path: cert.path, authority: null },
+    { atMs: getExpiryMs(leaf), path: cert.path, caSubject: null },
     ...listExpiries(cert, chain.slice(1)),
     ...(ca === null ? [] : listExpiries(ca, trusted)),
   ]);
@@ -99,25 +100,28 @@ export function checkMaterial(
     );
   }
   if (requirements.address !== null) checkName(cert, leaf, requirements.address);
-  if (requirements.mutual && ca !== null) checkMutual(cert, leaf, ca, trustPath !== null);
+  if (requirements.isMutualTls && ca !== null) checkMutual(cert, leaf, ca, trustPath !== null);
   try {
     createSecureContext({ cert: cert.text, key: key.text, ...(ca !== null && { ca: ca.text }) });
   } catch (error) {
     throw tlsFileError(cert.path, `OpenSSL reports: ${errorMessage(error)}`, error);
   }
-  return { ca: ca?.text ?? null, cert: cert.text, key: key.text, leaf, expiry, authorityExpiry };
+  return { ca: ca?.text ?? null, cert: cert.text, key: key.text, leaf, expiry, earliestCaExpiry };
 }
 
-const listExpiries = ({ path }: TextFile, authorities: readonly X509Certificate[]): Expiry[] =>
-  authorities.map((each) => ({ atMs: getExpiryMs(each), path, authority: oneLine(each.subject) }));
+const listExpiries = (
+  { path }: TextFile,
+  authorities: readonly X509Certificate[],
+): CertificateExpiry[] =>
+  authorities.map((each) => ({ atMs: getExpiryMs(each), path, caSubject: oneLine(each.subject) }));
 
-const findEarliest = (expiries: readonly Expiry[]): Expiry | null =>
+const findEarliest = (expiries: readonly CertificateExpiry[]): CertificateExpiry | null =>
   expiries.toSorted((a, b) => a.atMs - b.atMs)[0] ?? null;
 
-function rejectIfExpired(expiry: Expiry | null, nowMs: number): void {
+function rejectIfExpired(expiry: CertificateExpiry | null, nowMs: number): void {
   if (expiry === null || expiry.atMs > nowMs) return;
-  const { atMs, authority, path } = expiry;
-  const which = authority === null ? 'a certificate' : `the CA certificate "${authority}"`;
+  const { atMs, caSubject, path } = expiry;
+  const which = caSubject === null ? 'a certificate' : `the CA certificate "${caSubject}"`;
   throw tlsFileError(path, `${which} in it expired at ${new Date(atMs).toISOString()}; replace it`);
 }
 
@@ -158,7 +162,7 @@ function parsePrivateKey({ path, text }: TextFile): KeyObject {
 }
 
 /** Returns the host of host:port, without IPv6 brackets. */
-export const hostOf = (address: string): string =>
+export const getBareHost = (address: string): string =>
   address.slice(0, address.lastIndexOf(':')).replace(/^\[(.*)\]$/, '$1');
 
 /**
@@ -166,7 +170,7 @@ export const hostOf = (address: string): string =>
  * alternative names count.
  */
 export function matchesAddress(leaf: X509Certificate, address: string): boolean {
-  const host = hostOf(address);
+  const host = getBareHost(address);
   if (isIP(host) !== 0) return leaf.checkIP(host) !== undefined;
   return leaf.checkHost(host, { subject: 'never' }) !== undefined;
 }
@@ -184,14 +188,14 @@ export const allowsUsage = (leaf: X509Certificate, usageOid: string): boolean =>
 
 function checkName({ path }: TextFile, leaf: X509Certificate, address: string): void {
   if (matchesAddress(leaf, address)) return;
-  const host = hostOf(address);
+  const host = getBareHost(address);
   const kind = isIP(host) === 0 ? `DNS:${host}` : `IP:${host}`;
   const reason = `its certificate is for ${formatAltNames(leaf)}, but this node's address is "${address}"`;
   throw tlsFileError(path, `${reason}: it needs the alternative name ${kind}`);
 }
 
 function checkMutual(cert: TextFile, leaf: X509Certificate, ca: TextFile, isSigned: boolean): void {
-  for (const [name, usageOid] of Object.entries(usage)) {
+  for (const [name, usageOid] of Object.entries(extendedKeyUsageIds)) {
     if (allowsUsage(leaf, usageOid)) continue;
     const reason = `its certificate does not allow ${name} authentication, and a node acts as both server and client`;
     throw tlsFileError(cert.path, `${reason}: it needs extendedKeyUsage=serverAuth,clientAuth`);

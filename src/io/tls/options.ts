@@ -36,7 +36,7 @@ export function serverOptions({ ca, cert, key }: TlsMaterial): TlsOptions {
  * Returns the certificate that a client presents and the CAs that it trusts. Without a CA, Node's
  * defaults apply.
  */
-export const toClientTexts = ({ ca, cert, key }: TlsMaterial): TlsTexts => ({
+export const toClientTlsTexts = ({ ca, cert, key }: TlsMaterial): TlsTexts => ({
   ...(cert !== null && { cert }),
   ...(key !== null && { key }),
   ...(ca !== null && { ca }),
@@ -47,8 +47,8 @@ export const toClientTexts = ({ ca, cert, key }: TlsMaterial): TlsTexts => ({
  * CAs and the contents of its own certificate file. All nodes can then share one self-signed
  * certificate, or append the CA's certificate to their own.
  */
-export function toNodeTexts(material: TlsMaterial): TlsTexts {
-  const texts = toClientTexts(material);
+export function toPeerTlsTexts(material: TlsMaterial): TlsTexts {
+  const texts = toClientTlsTexts(material);
   if (material.ca !== null || material.cert === null) return texts;
   return { ...texts, ca: [...publicAuthorities(), material.cert] };
 }

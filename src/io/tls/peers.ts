@@ -1,14 +1,14 @@
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
-import { allowsUsage, formatAltNames, matchesAddress, usage } from './material.ts';
-import { certificateReason } from './reasons.ts';
+import { allowsUsage, extendedKeyUsageIds, formatAltNames, matchesAddress } from './material.ts';
+import { describeCertificateError } from './reasons.ts';
 
 /** Returns true if the remote side presented a certificate signed by the configured CA. */
-export const isCertified = (socket: Duplex): boolean =>
+export const hasVerifiedCertificate = (socket: Duplex): boolean =>
   socket instanceof TLSSocket && socket.authorized && socket.getPeerX509Certificate() !== undefined;
 
 /** Returns the common name of a verified certificate, or `null` if there is not exactly one. */
-export function certifiedName(socket: Duplex): string | null {
+export function getVerifiedCommonName(socket: Duplex): string | null {
   if (!(socket instanceof TLSSocket && socket.authorized)) return null;
   // Node returns an array if the subject has several.
   const name: unknown = socket.getPeerCertificate().subject?.CN;
@@ -24,9 +24,9 @@ export function checkPeerCertificate(socket: Duplex): string | null {
   const leaf = socket.getPeerX509Certificate();
   if (leaf === undefined) return 'certificate: peer presented none';
   if (!socket.authorized) {
-    return `certificate: peer certificate is ${certificateReason(String(socket.authorizationError))}`;
+    return `certificate: peer certificate is ${describeCertificateError(String(socket.authorizationError))}`;
   }
-  return allowsUsage(leaf, usage.server)
+  return allowsUsage(leaf, extendedKeyUsageIds.server)
     ? null
     : 'certificate: peer certificate is for clients only';
 }

@@ -1,7 +1,7 @@
 /**
  * Describes an OpenSSL verification error code, as a phrase that completes "the certificate is".
  */
-export const certificateReason = (code: string): string => certificateReasons[code] ?? code;
+export const describeCertificateError = (code: string): string => certificateReasons[code] ?? code;
 
 const untrustedReason = 'not signed by a trusted CA';
 const certificateReasons: Readonly<Record<string, string>> = {
@@ -22,7 +22,7 @@ const certificateReasons: Readonly<Record<string, string>> = {
  * Returns the system's message for a failed connection. For a name with several addresses, it lists
  * the error for each.
  */
-export function systemReason(error: Error): string {
+export function describeSystemError(error: Error): string {
   if (error.message !== '' || !(error instanceof AggregateError)) return error.message;
   const all = error.errors.map((each: Error) => each.message);
   return all.sort().join(', ');
@@ -42,7 +42,7 @@ export const networkReasons: Readonly<Record<string, string>> = {
  * Explains why an outgoing TLS handshake failed, with a hint. Returns `null` if the error is
  * unrelated to TLS.
  */
-export function handshakeReason(error: NodeJS.ErrnoException): string | null {
+export function describeHandshakeError(error: NodeJS.ErrnoException): string | null {
   const { code = '', message } = error;
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
     const names = (error as { cert?: { subjectaltname?: string } }).cert?.subjectaltname;

@@ -46,24 +46,24 @@ function watchBytesMax({ events = [], cancelReason = '' }: etcd.Init<etcd.WatchR
 
 function writeHeader(header: Maybe<etcd.ResponseHeader>): void {
   if (!header) return;
-  const end = to.at;
+  const end = to.writeOffset;
   to.number(4, header.raftTerm);
   to.number(3, header.revision);
   to.id(2, header.memberId);
   to.id(1, header.clusterId);
-  to.wrap(1, end);
+  to.wrapAsField(1, end);
 }
 
 function writeKeyValue(field: number, kv: Maybe<etcd.KeyValue>): void {
   if (!kv) return;
-  const end = to.at;
+  const end = to.writeOffset;
   to.id(6, kv.lease);
   to.bytes(5, kv.value);
   to.number(4, kv.version);
   to.number(3, kv.modRevision);
   to.number(2, kv.createRevision);
   to.key(1, kv.key);
-  to.wrap(field, end);
+  to.wrapAsField(field, end);
 }
 
 function writeKeyValues(field: number, kvs: List<etcd.KeyValue> = []): void {
@@ -90,9 +90,9 @@ function writeDeleteRange(response: etcd.Init<etcd.DeleteRangeResponse>): void {
 
 function writeNested<T>(field: number, write: (value: T) => void, value?: T | null): void {
   if (!value) return;
-  const end = to.at;
+  const end = to.writeOffset;
   write(value);
-  to.wrap(field, end);
+  to.wrapAsField(field, end);
 }
 
 function writeOperation(op: etcd.Init<etcd.ResponseOp>): void {

@@ -19,7 +19,7 @@ export { SnapshotFileError } from './snapshot/bolt-reader.ts';
 export type { BoltFile } from './snapshot/bolt-writer.ts';
 export type { SnapshotLease } from './snapshot/snapshot-format.ts';
 export type { SnapshotSummary } from './snapshot/snapshot-reader.ts';
-export { SnapshotReader } from './snapshot/snapshot-reader.ts';
+export { EtcdSnapshotReader } from './snapshot/snapshot-reader.ts';
 export { compareSnapshotLeases, planSnapshot } from './snapshot/snapshot-writer.ts';
 export type {
   AlarmMember,

@@ -1,7 +1,7 @@
 import { decodeText, errorMessage, isRecord, truncateForMessage } from '../../base/index.ts';
 import { decodeBase64 } from './base64.ts';
 import { type MessageError, malformed } from './errors.ts';
-import { Budget, clamp, enumWord, type Fields, isAbsent, setField } from './fields.ts';
+import { clamp, DecodeBudget, type Fields, isAbsent, setField, toEnumName } from './fields.ts';
 import type { Field, MessageType } from './schema.ts';
 
 /**
@@ -12,7 +12,7 @@ import type { Field, MessageType } from './schema.ts';
 export function decodeJson<T>(type: MessageType<T>, bytes: Uint8Array): T {
   const text = decodeText(bytes);
   if (text === null) throw malformed('the request body is not valid UTF-8');
-  const exact = quoteLongIntegers(text.trim() || '{}', new Budget(type));
+  const exact = quoteLongIntegers(text.trim() || '{}', new DecodeBudget(type));
   let json: unknown;
   try {
     json = JSON.parse(exact);
@@ -26,14 +26,14 @@ export function decodeJson<T>(type: MessageType<T>, bytes: Uint8Array): T {
  * Puts integers that `JSON.parse` could round in quotes, after a space so that they cannot pass as
  * base64. Also checks the size and depth before `JSON.parse` builds anything.
  */
-function quoteLongIntegers(text: string, budget: Budget): string {
+function quoteLongIntegers(text: string, budget: DecodeBudget): string {
   const tokens = /["{}[\],]|-?\d[\d.eE+-]*/g;
   let result = '';
   let copied = 0;
   let depth = 0;
   for (let match = tokens.exec(text); match !== null; match = tokens.exec(text)) {
     const [token] = match;
-    budget.spend();
+    budget.countField();
     if (token === '"') tokens.lastIndex = findStringEnd(text, tokens.lastIndex);
     else if (token === '{' || token === '[') budget.checkDepth(++depth);
     else if (token === '}' || token === ']') depth--;
@@ -86,7 +86,7 @@ function readValue(field: Field, json: unknown): unknown {
       if (typeof json !== 'string') throw mismatch(name, 'a string', json);
       return json;
     case 'enum':
-      if (typeof json === 'string' || typeof json === 'number') return enumWord(field, json);
+      if (typeof json === 'string' || typeof json === 'number') return toEnumName(field, json);
       throw mismatch(name, 'a name or a number', json);
     case 'key':
     case 'bytes': {

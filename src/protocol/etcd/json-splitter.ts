@@ -32,7 +32,7 @@ export class JsonSplitter {
         if (byte > space && !utf8Bom.includes(byte))
           throw malformed('the request body must consist of JSON objects');
         start = at + 1;
-      } else if (this.#isEnd(byte)) {
+      } else if (this.#consumeByte(byte)) {
         this.#append(chunk.subarray(start, at + 1));
         objects.push(concatBytes(this.#parts));
         this.#parts = [];
@@ -45,7 +45,7 @@ export class JsonSplitter {
   }
 
   /** Advances by one byte, and returns true if it closes the outermost object. */
-  #isEnd(byte: number): boolean {
+  #consumeByte(byte: number): boolean {
     if (this.#isEscaped) this.#isEscaped = false;
     else if (byte === quote) this.#isInString = !this.#isInString;
     else if (this.#isInString) this.#isEscaped = byte === backslash;

@@ -2,7 +2,7 @@ import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
 import { decodeAsciiRange, decodeUtf8Range, errorMessage, noBytes } from '../../base/index.ts';
 import { copyLongLived } from '../slab.ts';
 import { MessageError, malformed } from './errors.ts';
-import { Budget, clamp, enumWord, type Fields, setField } from './fields.ts';
+import { clamp, DecodeBudget, type Fields, setField, toEnumName } from './fields.ts';
 import type { Field, MessageType } from './schema.ts';
 
 /** Decodes a message. Unknown fields are skipped. @throws MessageError */
@@ -10,7 +10,12 @@ export function decodeProtobuf<T>(type: MessageType<T>, bytes: Uint8Array): T {
   // A plain view, because `slice` on a Buffer does not copy.
   const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
   try {
-    return new Decoder(plain, new Budget(type)).message(type, type.empty, plain.length, 0) as T;
+    return new ProtobufDecoder(plain, new DecodeBudget(type)).readMessage(
+      type,
+      type.empty,
+      plain.length,
+      0,
+    ) as T;
   } catch (thrown) {
     if (thrown instanceof MessageError) throw thrown;
     throw malformed(`invalid ${type.name}: ${errorMessage(thrown)}`);
@@ -20,24 +25,24 @@ export function decodeProtobuf<T>(type: MessageType<T>, bytes: Uint8Array): T {
 const isDelimited = ({ kind }: Field): boolean =>
   kind === 'message' || kind === 'key' || kind === 'bytes' || kind === 'string';
 
-class Decoder {
+class ProtobufDecoder {
   readonly #bytes: Uint8Array;
   readonly #reader: BinaryReader;
-  readonly #budget: Budget;
+  readonly #budget: DecodeBudget;
 
-  constructor(bytes: Uint8Array, budget: Budget) {
+  constructor(bytes: Uint8Array, budget: DecodeBudget) {
     this.#bytes = bytes;
     this.#reader = new BinaryReader(bytes);
     this.#budget = budget;
   }
 
   /** Reads the fields up to `end` into a copy of `base`. */
-  message(type: MessageType, base: unknown, end: number, depth: number): Fields {
+  readMessage(type: MessageType, base: unknown, end: number, depth: number): Fields {
     const reader = this.#reader;
     const message: Fields = { ...(base as Fields) };
     this.#budget.checkDepth(depth);
     while (reader.pos < end) {
-      this.#budget.spend();
+      this.#budget.countField();
       const [number, wireType] = reader.tag();
       const field = type.byNumber[number];
       if (field === undefined) {
@@ -45,30 +50,30 @@ class Decoder {
         if (wireType === WireType.StartGroup) throw new Error(`field ${number} is a group`);
         reader.skip(wireType);
       } else if (wireType === (isDelimited(field) ? WireType.LengthDelimited : WireType.Varint)) {
-        setField(type, message, field, this.#value(field, message, end, depth));
+        setField(type, message, field, this.#readValue(field, message, end, depth));
       } else if (wireType === WireType.LengthDelimited && field.isRepeated) {
-        this.#packed(type, message, field, this.#delimitedEnd(end));
+        this.#readPackedField(type, message, field, this.#delimitedEnd(end));
       } else throw new Error(`${field.protoName} has wire type ${wireType}`);
     }
     if (reader.pos > end) throw new Error('a field is truncated');
     return message;
   }
 
-  #packed(type: MessageType, message: Fields, field: Field, end: number): void {
+  #readPackedField(type: MessageType, message: Fields, field: Field, end: number): void {
     while (this.#reader.pos < end) {
-      this.#budget.spend();
-      setField(type, message, field, this.#value(field, message, end, 0));
+      this.#budget.countField();
+      setField(type, message, field, this.#readValue(field, message, end, 0));
     }
     if (this.#reader.pos > end) throw new Error(`${field.protoName} is truncated`);
   }
 
-  #value(field: Field, parent: Fields, parentEnd: number, depth: number): unknown {
+  #readValue(field: Field, parent: Fields, parentEnd: number, depth: number): unknown {
     const reader = this.#reader;
     switch (field.kind) {
       case 'bool':
         return reader.bool();
       case 'enum':
-        return enumWord(field, reader.int32());
+        return toEnumName(field, reader.int32());
       case 'id':
         return BigInt(reader.int64());
       case 'unsignedId':
@@ -81,7 +86,7 @@ class Decoder {
         const type = field.type();
         // Protobuf merges the occurrences of a singular message.
         const base = (field.isRepeated ? null : parent[field.name]) ?? type.empty;
-        return this.message(type, base, this.#delimitedEnd(parentEnd), depth + 1);
+        return this.readMessage(type, base, this.#delimitedEnd(parentEnd), depth + 1);
       }
       case 'key':
       case 'string':

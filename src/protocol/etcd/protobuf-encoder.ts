@@ -35,7 +35,7 @@ function writeField(writer: BinaryWriter, field: Field, value: unknown): BinaryW
     case 'bool':
       return writer.tag(number, WireType.Varint).bool(value as boolean);
     case 'enum':
-      return writer.tag(number, WireType.Varint).int32(field.words.indexOf(value as string));
+      return writer.tag(number, WireType.Varint).int32(field.enumNames.indexOf(value as string));
     case 'id':
     case 'int64':
       return writer.tag(number, WireType.Varint).int64(value as number | bigint);

@@ -10,7 +10,7 @@ const words = new DataView(new ArrayBuffer(8));
  */
 export class ReverseWriter {
   /** The offset of the first byte written so far. */
-  at = 0;
+  writeOffset = 0;
   #end = 0;
   #bytes = noBytes;
   /** Caches `#bytes.buffer`, which is a slow getter. */
@@ -18,49 +18,50 @@ export class ReverseWriter {
 
   /** Starts a message of at most `bytesMax` bytes. */
   begin(bytesMax: number): void {
-    if (bytesMax > this.at) this.#use(new Uint8Array(Math.max(bytesMax, sharedBufferBytes)));
-    this.#end = this.at;
+    if (bytesMax > this.writeOffset)
+      this.#switchBuffer(new Uint8Array(Math.max(bytesMax, sharedBufferBytes)));
+    this.#end = this.writeOffset;
   }
 
   end(headroom: number): Uint8Array {
-    this.at -= headroom;
-    const message = this.view(this.#end);
+    this.writeOffset -= headroom;
+    const message = this.bytesWrittenSince(this.#end);
     // Do not retain a large buffer for the sake of its unused part.
-    if (this.#bytes.length > sharedBufferBytes) this.#use(noBytes);
+    if (this.#bytes.length > sharedBufferBytes) this.#switchBuffer(noBytes);
     return message;
   }
 
   /** Returns the bytes written since `at` was `end`. */
-  view(end: number): Uint8Array {
-    return new Uint8Array(this.#buffer, this.at, end - this.at);
+  bytesWrittenSince(end: number): Uint8Array {
+    return new Uint8Array(this.#buffer, this.writeOffset, end - this.writeOffset);
   }
 
   raw(bytes: Uint8Array): void {
-    this.at -= bytes.length;
-    this.#bytes.set(bytes, this.at);
+    this.writeOffset -= bytes.length;
+    this.#bytes.set(bytes, this.writeOffset);
   }
 
   /** Turns the bytes written since `at` was `end` into a length-delimited field. */
-  wrap(field: number, end: number): void {
-    this.#varint32(end - this.at);
-    this.#bytes[--this.at] = field * 8 + 2;
+  wrapAsField(field: number, end: number): void {
+    this.#varint32(end - this.writeOffset);
+    this.#bytes[--this.writeOffset] = field * 8 + 2;
   }
 
   bytes(field: number, value: Uint8Array | undefined): void {
     if (value === undefined || value.length === 0) return;
-    const end = this.at;
+    const end = this.writeOffset;
     this.raw(value);
-    this.wrap(field, end);
+    this.wrapAsField(field, end);
   }
 
   key(field: number, value: string | undefined): void {
     if (!value) return;
     const bytes = this.#bytes;
-    const end = this.at;
+    const end = this.writeOffset;
     const start = end - value.length;
     for (let i = 0; i < value.length; i++) bytes[start + i] = value.charCodeAt(i);
-    this.at = start;
-    this.wrap(field, end);
+    this.writeOffset = start;
+    this.wrapAsField(field, end);
   }
 
   bool(field: number, value: boolean | undefined): void {
@@ -71,7 +72,7 @@ export class ReverseWriter {
     if (!value) return;
     if (value >>> 0 === value) this.#varint32(value);
     else this.#varint64(value >>> 0, Math.floor(value / 2 ** 32) >>> 0);
-    this.#bytes[--this.at] = field * 8;
+    this.#bytes[--this.writeOffset] = field * 8;
   }
 
   id(field: number, value: bigint | undefined): void {
@@ -80,13 +81,13 @@ export class ReverseWriter {
     const high = words.getUint32(0);
     if (high === 0) this.#varint32(words.getUint32(4));
     else this.#varint64(words.getUint32(4), high);
-    this.#bytes[--this.at] = field * 8;
+    this.#bytes[--this.writeOffset] = field * 8;
   }
 
   #varint32(value: number): void {
     const bytes = this.#bytes;
-    this.at -= value < 0x80 ? 1 : ((38 - Math.clz32(value)) / 7) | 0;
-    let at = this.at;
+    this.writeOffset -= value < 0x80 ? 1 : ((38 - Math.clz32(value)) / 7) | 0;
+    let at = this.writeOffset;
     let left = value;
     for (; left > 0x7f; left >>>= 7) bytes[at++] = left | 0x80;
     bytes[at] = left;
@@ -97,13 +98,13 @@ export class ReverseWriter {
     const bytes = this.#bytes;
     const upper = high >>> 3;
     if (upper > 0) this.#varint32(upper);
-    bytes[--this.at] = (low >>> 28) | ((high & 7) << 4) | (upper > 0 ? 0x80 : 0);
-    for (let shift = 21; shift >= 0; shift -= 7) bytes[--this.at] = (low >>> shift) | 0x80;
+    bytes[--this.writeOffset] = (low >>> 28) | ((high & 7) << 4) | (upper > 0 ? 0x80 : 0);
+    for (let shift = 21; shift >= 0; shift -= 7) bytes[--this.writeOffset] = (low >>> shift) | 0x80;
   }
 
-  #use(bytes: Uint8Array<ArrayBuffer>): void {
+  #switchBuffer(bytes: Uint8Array<ArrayBuffer>): void {
     this.#bytes = bytes;
     this.#buffer = bytes.buffer;
-    this.at = bytes.length;
+    this.writeOffset = bytes.length;
   }
 }

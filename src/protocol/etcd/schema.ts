@@ -21,14 +21,14 @@ export interface Field {
   readonly number: number;
   readonly kind: Scalar | 'enum' | 'message';
   /** The names of an enum's values, from 0. */
-  readonly words: readonly string[];
+  readonly enumNames: readonly string[];
   /** The type of a nested message. A function, because transactions are recursive. */
   readonly type: () => MessageType;
   readonly isRepeated: boolean;
   /** Setting this field clears the message's other `oneof` fields. */
   readonly isOneof: boolean;
   /** The value of an absent field. */
-  readonly zero: unknown;
+  readonly defaultValue: unknown;
 }
 
 export interface MessageType<T = unknown> {
@@ -85,8 +85,8 @@ const zeros = {
 };
 
 function defineField(name: string, [number, value, options = {}]: AnyFieldSpec): Field {
-  const words: readonly string[] = Array.isArray(value) ? value : noItems;
-  const kind = typeof value === 'string' ? value : words.length > 0 ? 'enum' : 'message';
+  const enumNames: readonly string[] = Array.isArray(value) ? value : noItems;
+  const kind = typeof value === 'string' ? value : enumNames.length > 0 ? 'enum' : 'message';
   const isRepeated = options.repeated === true;
   return {
     name,
@@ -94,11 +94,11 @@ function defineField(name: string, [number, value, options = {}]: AnyFieldSpec):
     jsonName: options.name ?? name,
     number,
     kind,
-    words,
+    enumNames,
     type: typeof value === 'function' ? value : () => value as MessageType,
     isRepeated,
     isOneof: options.oneof === true,
-    zero: isRepeated ? noItems : kind === 'enum' ? words[0] : zeros[kind],
+    defaultValue: isRepeated ? noItems : kind === 'enum' ? enumNames[0] : zeros[kind],
   };
 }
 
@@ -113,6 +113,6 @@ export function message<T>(
   const byNumber = Array.from({ length: (fields.at(-1)?.number ?? 0) + 1 }, (_, number) =>
     fields.find((field) => field.number === number),
   );
-  const empty = Object.fromEntries(fields.map((field) => [field.name, field.zero])) as T;
+  const empty = Object.fromEntries(fields.map((field) => [field.name, field.defaultValue])) as T;
   return { name, isResponse: name.endsWith('Response'), fields, byNumber, empty };
 }

@@ -18,7 +18,7 @@ export class GrpcConnection {
   #error: string | null = null;
 
   constructor(deps: GrpcConnectionDeps) {
-    this.#sender = new Sender(deps.wake);
+    this.#sender = new Sender(deps.scheduleFlush);
     this.#receiver = new Receiver(deps, this.#streams, this.#sender);
     this.#reader = new FrameReader(this.#receiver);
   }
@@ -30,7 +30,7 @@ export class GrpcConnection {
 
   /** True if all output has been taken and no more will follow. The caller then ends the socket. */
   get isFinished(): boolean {
-    return this.#isOver && !this.hasOutput;
+    return this.#isClosedOrDrained && !this.hasOutput;
   }
 
   /** The client's violation that ended the connection, or `null`. */
@@ -45,11 +45,11 @@ export class GrpcConnection {
 
   /**
    * True if the only output is the acknowledgement of one PING, for which `receive` does not call
-   * `wake`. A gRPC client sends its next PING after the first response that follows the
+   * `scheduleFlush`. A gRPC client sends its next PING after the first response that follows the
    * acknowledgement, so a delay saves system calls on both sides. The caller must take it soon.
    */
   get hasOnlyPingAck(): boolean {
-    return this.#sender.queuedBytes === 0 && this.#sender.control.isSinglePing;
+    return this.#sender.queuedBytes === 0 && this.#sender.controlFrames.isSinglePing;
   }
 
   /**
@@ -57,7 +57,7 @@ export class GrpcConnection {
    * WINDOW_UPDATE frames are what releases them.
    */
   get unsentBytes(): number {
-    return this.#sender.queuedBytes + this.#sender.control.size;
+    return this.#sender.queuedBytes + this.#sender.controlFrames.queuedBytes;
   }
 
   /** The memory that holds incomplete frames, headers and messages, and the input of paused streams. */
@@ -66,8 +66,8 @@ export class GrpcConnection {
   }
 
   /** Counts complete messages and header blocks, so that the caller can detect stalled input. */
-  get completedCount(): number {
-    return this.#streams.completedCount;
+  get completedInputCount(): number {
+    return this.#streams.completedInputCount;
   }
 
   get hasPausedStream(): boolean {
@@ -76,7 +76,7 @@ export class GrpcConnection {
 
   /** The streams that count against the limit, including reset ones whose calls have not ended. */
   get streamCount(): number {
-    return this.#streams.open.size + this.#streams.lingeringCount;
+    return this.#streams.openById.size + this.#streams.lingeringCount;
   }
 
   /** Processes bytes from the socket, starting with the connection preface. */
@@ -84,15 +84,20 @@ export class GrpcConnection {
     if (this.#receiver.isClosed) return;
     try {
       this.#reader.push(chunk);
-      this.#receiver.endChunk();
+      this.#receiver.onChunkEnd();
       this.#checkControlFrames();
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;
       this.#error = error.message;
-      this.#sender.control.goAway(this.#receiver.lastAcceptedId, error.code, error.message);
+      this.#sender.controlFrames.queueGoAway(
+        this.#receiver.lastAcceptedStreamId,
+        error.code,
+        error.message,
+      );
       this.#closeStreams();
     }
-    if ((this.hasOutput && !this.hasOnlyPingAck) || this.#isOver) this.#sender.wake();
+    if ((this.hasOutput && !this.hasOnlyPingAck) || this.#isClosedOrDrained)
+      this.#sender.scheduleFlush();
   }
 
   /**
@@ -102,7 +107,7 @@ export class GrpcConnection {
    * @param holdsPingAck Leaves the acknowledgement of a PING queued if it is the only control frame.
    */
   takeOutput(bytesMax: number = writeBytes, holdsPingAck = false): Uint8Array[] {
-    return this.#sender.take(bytesMax, holdsPingAck);
+    return this.#sender.takeOutput(bytesMax, holdsPingAck);
   }
 
   /**
@@ -111,22 +116,22 @@ export class GrpcConnection {
    */
   shutdown(): void {
     this.#receiver.announceShutdown();
-    this.#sender.wake();
+    this.#sender.scheduleFlush();
   }
 
   /** Cancels all calls and discards all output. Call it when the socket has closed. */
   close(): void {
     this.#closeStreams();
-    this.#sender.control.clear();
+    this.#sender.controlFrames.clear();
   }
 
-  get #isOver(): boolean {
+  get #isClosedOrDrained(): boolean {
     const { phase } = this.#receiver;
-    return phase === 'closed' || (phase === 'draining' && this.#streams.open.size === 0);
+    return phase === 'closed' || (phase === 'draining' && this.#streams.openById.size === 0);
   }
 
   #checkControlFrames(): void {
-    if (this.#sender.control.size <= limits.http2ControlBytesMax) return;
+    if (this.#sender.controlFrames.queuedBytes <= limits.http2ControlBytesMax) return;
     throw new ConnectionError(
       http2Errors.enhanceYourCalm,
       `the client has not read ${limits.http2ControlBytesMax} bytes of control frames`,
@@ -135,6 +140,6 @@ export class GrpcConnection {
 
   #closeStreams(): void {
     this.#receiver.phase = 'closed';
-    for (const stream of this.#streams.open.values()) stream.close();
+    for (const stream of this.#streams.openById.values()) stream.close();
   }
 }

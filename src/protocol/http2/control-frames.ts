@@ -22,14 +22,14 @@ const initialBytes = 64;
 
 /** The queued frames that are exempt from flow control and are sent before any response. */
 export class ControlFrames {
-  size = 0;
+  queuedBytes = 0;
   #bytes: Uint8Array = noBytes;
 
   get isSinglePing(): boolean {
-    return this.size === frameHeaderBytes + 8 && this.#bytes[3] === frameTypes.ping;
+    return this.queuedBytes === frameHeaderBytes + 8 && this.#bytes[3] === frameTypes.ping;
   }
 
-  settings(streamsMax: number): void {
+  queueSettings(streamsMax: number): void {
     const settings = [
       [settingIds.maxConcurrentStreams, streamsMax],
       [settingIds.initialWindowSize, limits.http2StreamWindowBytes],
@@ -43,26 +43,26 @@ export class ControlFrames {
     }
   }
 
-  settingsAck(): void {
+  queueSettingsAck(): void {
     this.#add(0, frameTypes.settings, frameFlags.ack, 0);
   }
 
-  ping(payload: Uint8Array, from: number, flags: number): void {
+  queuePing(payload: Uint8Array, from: number, flags: number): void {
     const at = this.#add(8, frameTypes.ping, flags, 0);
     copyBytes(payload, from, from + 8, this.#bytes, at);
   }
 
-  windowUpdate(streamId: number, increment: number): void {
+  queueWindowUpdate(streamId: number, increment: number): void {
     const at = this.#add(4, frameTypes.windowUpdate, 0, streamId);
     writeUint32(this.#bytes, at, increment);
   }
 
-  reset(streamId: number, code: number): void {
+  queueReset(streamId: number, code: number): void {
     const at = this.#add(4, frameTypes.reset, 0, streamId);
     writeUint32(this.#bytes, at, code);
   }
 
-  goAway(lastStreamId: number, code: number, reason: string): void {
+  queueGoAway(lastStreamId: number, code: number, reason: string): void {
     const text = utf8(reason);
     const at = this.#add(8 + text.length, frameTypes.goAway, 0, 0);
     writeUint32(this.#bytes, at, lastStreamId);
@@ -71,22 +71,22 @@ export class ControlFrames {
   }
 
   writeTo(writer: FrameWriter): void {
-    if (this.size === 0) return;
-    writer.range(this.#bytes, 0, this.size);
+    if (this.queuedBytes === 0) return;
+    writer.writeRange(this.#bytes, 0, this.queuedBytes);
     this.clear();
   }
 
   clear(): void {
     this.#bytes = noBytes;
-    this.size = 0;
+    this.queuedBytes = 0;
   }
 
   /** Appends a frame with a zeroed payload, and returns the payload's offset. */
   #add(length: number, type: number, flags: number, streamId: number): number {
-    const at = this.size;
-    this.size += frameHeaderBytes + length;
-    if (this.size > this.#bytes.length) {
-      const bytes = new Uint8Array(Math.max(initialBytes, 2 * this.size));
+    const at = this.queuedBytes;
+    this.queuedBytes += frameHeaderBytes + length;
+    if (this.queuedBytes > this.#bytes.length) {
+      const bytes = new Uint8Array(Math.max(initialBytes, 2 * this.queuedBytes));
       bytes.set(this.#bytes);
       this.#bytes = bytes;
     }

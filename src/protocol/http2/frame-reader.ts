@@ -16,7 +16,7 @@ export type FrameHandler = {
   /** Once this is true, the reader ignores the rest of its input. */
   readonly isClosed: boolean;
   /** `frameBytes` includes the padding, which counts against the flow-control windows. */
-  data(
+  onData(
     id: number,
     bytes: Uint8Array,
     from: number,
@@ -25,20 +25,20 @@ export type FrameHandler = {
     frameBytes: number,
   ): void;
   /** Receives a complete header block. */
-  headers(id: number, bytes: Uint8Array, from: number, to: number, isLast: boolean): void;
-  reset(id: number): void;
-  settings(bytes: Uint8Array, from: number, to: number): void;
-  ping(bytes: Uint8Array, from: number, isAck: boolean): void;
-  windowUpdate(id: number, increment: number): void;
+  onHeaders(id: number, bytes: Uint8Array, from: number, to: number, isLast: boolean): void;
+  onReset(id: number): void;
+  onSettings(bytes: Uint8Array, from: number, to: number): void;
+  onPing(bytes: Uint8Array, from: number, isAck: boolean): void;
+  onWindowUpdate(id: number, increment: number): void;
 };
 
 const preface = utf8('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
 const priorityBytes = 5;
 
 /** A header block that is waiting for CONTINUATION frames. */
-type OpenBlock = {
-  readonly id: number;
-  readonly isLast: boolean;
+type OpenHeaderBlock = {
+  readonly streamId: number;
+  readonly endsStream: boolean;
   readonly bytes: Uint8Array;
   size: number;
 };
@@ -46,14 +46,14 @@ type OpenBlock = {
 /** Splits a client's bytes into frames, and checks the rules that need no stream state. */
 export class FrameReader {
   readonly #handler: FrameHandler;
-  #prefaceAt = 0;
+  #prefaceBytesRead = 0;
   #hasSettings = false;
   /** The incomplete frame, or only its header while that is incomplete. */
-  #partial: Uint8Array = noBytes;
+  #partialFrame: Uint8Array = noBytes;
   #partialSize = 0;
-  #block: OpenBlock | null = null;
+  #openHeaderBlock: OpenHeaderBlock | null = null;
   /** Frames that had no effect since the last one that carried headers or data. */
-  #emptyFrames = 0;
+  #emptyFrameCount = 0;
 
   constructor(handler: FrameHandler) {
     this.#handler = handler;
@@ -65,14 +65,14 @@ export class FrameReader {
 
   /** The memory allocated for an incomplete frame and header block. */
   get partialBytes(): number {
-    return this.#partial.length + (this.#block?.bytes.length ?? 0);
+    return this.#partialFrame.length + (this.#openHeaderBlock?.bytes.length ?? 0);
   }
 
   /** Passes on the frames that `chunk` completes. Throws `ConnectionError`. */
   push(chunk: Uint8Array): void {
     let at = 0;
-    while (this.#prefaceAt < preface.length && at < chunk.length) {
-      if (chunk[at++] !== preface[this.#prefaceAt++]) {
+    while (this.#prefaceBytesRead < preface.length && at < chunk.length) {
+      if (chunk[at++] !== preface[this.#prefaceBytesRead++]) {
         throw protocolError('the connection does not start with the HTTP/2 preface');
       }
     }
@@ -80,35 +80,35 @@ export class FrameReader {
       const hasHeader = this.#partialSize === 0 && chunk.length - at >= frameHeaderBytes;
       const end = hasHeader ? at + frameSize(chunk, at) : Infinity;
       if (end <= chunk.length) {
-        this.#frame(chunk, at, end);
+        this.#handleFrame(chunk, at, end);
         at = end;
       } else {
-        at = this.#buffer(chunk, at);
+        at = this.#appendToPartial(chunk, at);
       }
     }
   }
 
   /** Adds to the incomplete frame, and returns the offset of the first byte that it did not use. */
-  #buffer(chunk: Uint8Array, at: number): number {
-    if (this.#partialSize === 0) this.#partial = new Uint8Array(frameHeaderBytes);
-    const partial = this.#partial;
+  #appendToPartial(chunk: Uint8Array, at: number): number {
+    if (this.#partialSize === 0) this.#partialFrame = new Uint8Array(frameHeaderBytes);
+    const partial = this.#partialFrame;
     const end = Math.min(chunk.length, at + partial.length - this.#partialSize);
     copyBytes(chunk, at, end, partial, this.#partialSize);
     this.#partialSize += end - at;
     if (this.#partialSize < partial.length) return end;
     const size = frameSize(partial, 0);
     if (size > partial.length) {
-      this.#partial = new Uint8Array(size);
-      this.#partial.set(partial);
+      this.#partialFrame = new Uint8Array(size);
+      this.#partialFrame.set(partial);
     } else {
-      this.#partial = noBytes;
+      this.#partialFrame = noBytes;
       this.#partialSize = 0;
-      this.#frame(partial, 0, size);
+      this.#handleFrame(partial, 0, size);
     }
     return end;
   }
 
-  #frame(bytes: Uint8Array, at: number, to: number): void {
+  #handleFrame(bytes: Uint8Array, at: number, to: number): void {
     const type = bytes[at + 3] ?? 0;
     const flags = bytes[at + 4] ?? 0;
     const id = readUint31(bytes, at + 5);
@@ -116,49 +116,57 @@ export class FrameReader {
     if (!this.#hasSettings && (type !== frameTypes.settings || flags & frameFlags.ack)) {
       throw protocolError('the first frame must be SETTINGS');
     }
-    if (this.#block !== null) {
-      if (type !== frameTypes.continuation || id !== this.#block.id) {
-        throw protocolError(`the header block of stream ${this.#block.id} was interrupted`);
+    if (this.#openHeaderBlock !== null) {
+      if (type !== frameTypes.continuation || id !== this.#openHeaderBlock.streamId) {
+        throw protocolError(
+          `the header block of stream ${this.#openHeaderBlock.streamId} was interrupted`,
+        );
       }
-      this.#continueBlock(this.#block, flags, bytes, from, to);
+      this.#continueBlock(this.#openHeaderBlock, flags, bytes, from, to);
     } else if (type === frameTypes.data || type === frameTypes.headers) {
-      this.#contentFrame(type, flags, id, bytes, from, to);
+      this.#handleContentFrame(type, flags, id, bytes, from, to);
     } else {
-      this.#controlFrame(type, flags, id, bytes, from, to);
+      this.#handleControlFrame(type, flags, id, bytes, from, to);
     }
   }
 
-  #contentFrame(
+  #handleContentFrame(
     type: number,
     flags: number,
-    id: number,
+    streamId: number,
     bytes: Uint8Array,
     start: number,
     end: number,
   ): void {
-    checkStream(type, id, id !== 0);
+    checkStream(type, streamId, streamId !== 0);
     const isPadded = (flags & frameFlags.padded) !== 0;
     const hasPriority = type === frameTypes.headers && (flags & frameFlags.priority) !== 0;
     const from = start + (isPadded ? 1 : 0) + (hasPriority ? priorityBytes : 0);
     checkSize(type, end - start, from <= end);
     const to = end - (isPadded ? (bytes[start] ?? 0) : 0);
-    if (to < from) throw protocolError(`the padding on stream ${id} is longer than its frame`);
-    if (hasPriority) checkDependency(id, bytes, from - priorityBytes);
-    const isLast = (flags & frameFlags.endStream) !== 0;
-    if (from < to) this.#emptyFrames = 0;
-    else if (!isLast) this.#countEmptyFrame();
+    if (to < from)
+      throw protocolError(`the padding on stream ${streamId} is longer than its frame`);
+    if (hasPriority) checkDependency(streamId, bytes, from - priorityBytes);
+    const endsStream = (flags & frameFlags.endStream) !== 0;
+    if (from < to) this.#emptyFrameCount = 0;
+    else if (!endsStream) this.#countEmptyFrame();
     if (type === frameTypes.data) {
-      this.#handler.data(id, bytes, from, to, isLast, end - start);
+      this.#handler.onData(streamId, bytes, from, to, endsStream, end - start);
     } else if (flags & frameFlags.endHeaders) {
-      this.#handler.headers(id, bytes, from, to, isLast);
+      this.#handler.onHeaders(streamId, bytes, from, to, endsStream);
     } else {
-      this.#block = { id, isLast, bytes: new Uint8Array(limits.http2HeaderBytesMax), size: 0 };
-      this.#continueBlock(this.#block, flags, bytes, from, to);
+      this.#openHeaderBlock = {
+        streamId,
+        endsStream,
+        bytes: new Uint8Array(limits.http2HeaderBytesMax),
+        size: 0,
+      };
+      this.#continueBlock(this.#openHeaderBlock, flags, bytes, from, to);
     }
   }
 
   #continueBlock(
-    block: OpenBlock,
+    block: OpenHeaderBlock,
     flags: number,
     bytes: Uint8Array,
     from: number,
@@ -167,18 +175,18 @@ export class FrameReader {
     if (block.size + to - from > block.bytes.length) {
       throw new ConnectionError(
         http2Errors.enhanceYourCalm,
-        `the headers of stream ${block.id} exceed ${block.bytes.length} bytes`,
+        `the headers of stream ${block.streamId} exceed ${block.bytes.length} bytes`,
       );
     }
     if (from === to) this.#countEmptyFrame();
     copyBytes(bytes, from, to, block.bytes, block.size);
     block.size += to - from;
     if ((flags & frameFlags.endHeaders) === 0) return;
-    this.#block = null;
-    this.#handler.headers(block.id, block.bytes, 0, block.size, block.isLast);
+    this.#openHeaderBlock = null;
+    this.#handler.onHeaders(block.streamId, block.bytes, 0, block.size, block.endsStream);
   }
 
-  #controlFrame(
+  #handleControlFrame(
     type: number,
     flags: number,
     id: number,
@@ -191,24 +199,24 @@ export class FrameReader {
     switch (type) {
       case frameTypes.windowUpdate:
         checkSize(type, size, size === 4);
-        this.#handler.windowUpdate(id, readUint31(bytes, from));
+        this.#handler.onWindowUpdate(id, readUint31(bytes, from));
         break;
       case frameTypes.ping:
         checkStream(type, id, id === 0);
         checkSize(type, size, size === 8);
-        this.#handler.ping(bytes, from, isAck);
+        this.#handler.onPing(bytes, from, isAck);
         break;
       case frameTypes.reset:
         checkStream(type, id, id !== 0);
         checkSize(type, size, size === 4);
-        this.#handler.reset(id);
+        this.#handler.onReset(id);
         break;
       case frameTypes.settings:
         checkStream(type, id, id === 0);
         checkSize(type, size, isAck ? size === 0 : size % 6 === 0);
         this.#hasSettings = true;
         if (isAck) this.#countEmptyFrame();
-        else this.#handler.settings(bytes, from, to);
+        else this.#handler.onSettings(bytes, from, to);
         break;
       case frameTypes.priority:
         checkStream(type, id, id !== 0);
@@ -232,7 +240,7 @@ export class FrameReader {
   }
 
   #countEmptyFrame(): void {
-    if (++this.#emptyFrames <= limits.http2EmptyFramesMax) return;
+    if (++this.#emptyFrameCount <= limits.http2EmptyFramesMax) return;
     throw new ConnectionError(
       http2Errors.enhanceYourCalm,
       `more than ${limits.http2EmptyFramesMax} consecutive frames had no content`,

@@ -11,25 +11,25 @@ const uncopiedBytesMin = 4096;
  */
 export class FrameWriter {
   /** The bytes written since the last `take`. */
-  size = 0;
+  pendingBytes = 0;
   #chunks: Uint8Array[] = [];
   #buffer = new ArrayBuffer(0);
   #bytes = new Uint8Array(this.#buffer);
-  #start = 0;
-  #at = 0;
+  #chunkStart = 0;
+  #writeOffset = 0;
 
-  header(length: number, type: number, flags: number, streamId: number): void {
+  writeHeader(length: number, type: number, flags: number, streamId: number): void {
     const at = this.#reserve(frameHeaderBytes);
     writeFrameHeader(this.#bytes, at, length, type, flags, streamId);
   }
 
-  byte(value: number): void {
+  writeByte(value: number): void {
     const at = this.#reserve(1);
     this.#bytes[at] = value;
   }
 
   /** Writes a range of `bytes`, which must not change afterwards. */
-  range(bytes: Uint8Array, from: number, to: number): void {
+  writeRange(bytes: Uint8Array, from: number, to: number): void {
     if (to - from < uncopiedBytesMin) {
       const at = this.#reserve(to - from);
       copyBytes(bytes, from, to, this.#bytes, at);
@@ -37,33 +37,35 @@ export class FrameWriter {
     }
     this.#endChunk();
     this.#chunks.push(bytes.subarray(from, to));
-    this.size += to - from;
+    this.pendingBytes += to - from;
   }
 
   take(): Uint8Array[] {
     this.#endChunk();
     const chunks = this.#chunks;
     this.#chunks = [];
-    this.size = 0;
+    this.pendingBytes = 0;
     return chunks;
   }
 
   #reserve(length: number): number {
-    if (this.#at + length > this.#bytes.length) {
+    if (this.#writeOffset + length > this.#bytes.length) {
       this.#endChunk();
       this.#buffer = new ArrayBuffer(bufferBytes);
       this.#bytes = new Uint8Array(this.#buffer);
-      this.#start = 0;
-      this.#at = 0;
+      this.#chunkStart = 0;
+      this.#writeOffset = 0;
     }
-    this.size += length;
-    this.#at += length;
-    return this.#at - length;
+    this.pendingBytes += length;
+    this.#writeOffset += length;
+    return this.#writeOffset - length;
   }
 
   #endChunk(): void {
-    if (this.#at === this.#start) return;
-    this.#chunks.push(new Uint8Array(this.#buffer, this.#start, this.#at - this.#start));
-    this.#start = this.#at;
+    if (this.#writeOffset === this.#chunkStart) return;
+    this.#chunks.push(
+      new Uint8Array(this.#buffer, this.#chunkStart, this.#writeOffset - this.#chunkStart),
+    );
+    this.#chunkStart = this.#writeOffset;
   }
 }

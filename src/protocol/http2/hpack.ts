@@ -27,11 +27,11 @@ const invalid = (reason: string): ConnectionError =>
 /** Decodes the header blocks of one connection, which must all be passed to it in order. */
 export class HpackDecoder {
   /** The dynamic table, oldest entry first. It has at most 128 entries. */
-  readonly #table: HeaderField[] = [];
+  readonly #dynamicTable: HeaderField[] = [];
   #tableBytes = 0;
   #capacity = tableBytesMax;
   #bytes: Uint8Array = noBytes;
-  #at = 0;
+  #offset = 0;
   #end = 0;
 
   /**
@@ -40,18 +40,18 @@ export class HpackDecoder {
    */
   decode(bytes: Uint8Array, from: number, to: number): HeaderField[] | null {
     this.#bytes = bytes;
-    this.#at = from;
+    this.#offset = from;
     this.#end = to;
     const fields: HeaderField[] = [];
     let size = 0;
-    while (this.#at < to) {
-      const first = bytes[this.#at] ?? 0;
+    while (this.#offset < to) {
+      const first = bytes[this.#offset] ?? 0;
       if ((first & 0xe0) === 0x20) {
         if (size > 0) throw invalid('a table size update follows a field');
-        this.#resize(this.#integer(0x1f));
+        this.#resize(this.#readInteger(0x1f));
         continue;
       }
-      const field = this.#field(first);
+      const field = this.#readField(first);
       size += field.size;
       if (size <= limits.http2HeaderBytesMax) fields.push(field);
     }
@@ -59,27 +59,27 @@ export class HpackDecoder {
     return size <= limits.http2HeaderBytesMax ? fields : null;
   }
 
-  #field(first: number): HeaderField {
-    if (first & 0x80) return this.#lookUp(this.#integer(0x7f));
-    if ((first & 0x40) === 0) return this.#literal(this.#integer(0x0f));
-    const field = this.#literal(this.#integer(0x3f));
-    this.#table.push(field);
+  #readField(first: number): HeaderField {
+    if (first & 0x80) return this.#lookUp(this.#readInteger(0x7f));
+    if ((first & 0x40) === 0) return this.#readLiteralField(this.#readInteger(0x0f));
+    const field = this.#readLiteralField(this.#readInteger(0x3f));
+    this.#dynamicTable.push(field);
     this.#tableBytes += field.size;
     this.#evict();
     return field;
   }
 
-  #literal(nameIndex: number): HeaderField {
-    if (nameIndex === 0) return createField(this.#string(), this.#string());
+  #readLiteralField(nameIndex: number): HeaderField {
+    if (nameIndex === 0) return createField(this.#readString(), this.#readString());
     const { name, hasValidName } = this.#lookUp(nameIndex);
-    return createField(name, this.#string(), hasValidName);
+    return createField(name, this.#readString(), hasValidName);
   }
 
   #lookUp(index: number): HeaderField {
     const field =
       index <= staticTable.length
         ? staticTable[index - 1]
-        : this.#table[this.#table.length + staticTable.length - index];
+        : this.#dynamicTable[this.#dynamicTable.length + staticTable.length - index];
     if (field === undefined) throw invalid(`index ${index} is not in the table`);
     return field;
   }
@@ -91,34 +91,35 @@ export class HpackDecoder {
   }
 
   #evict(): void {
-    while (this.#tableBytes > this.#capacity) this.#tableBytes -= this.#table.shift()?.size ?? 0;
+    while (this.#tableBytes > this.#capacity)
+      this.#tableBytes -= this.#dynamicTable.shift()?.size ?? 0;
   }
 
   /** Reads an integer that starts in the bits of `mask`. */
-  #integer(mask: number): number {
-    let value = this.#byte() & mask;
+  #readInteger(mask: number): number {
+    let value = this.#readByte() & mask;
     if (value < mask) return value;
     for (let shift = 0; shift <= 21; shift += 7) {
-      const byte = this.#byte();
+      const byte = this.#readByte();
       value += (byte & 0x7f) << shift;
       if (byte < 0x80) return value;
     }
     throw invalid('an integer is too long');
   }
 
-  #byte(): number {
-    if (this.#at === this.#end) throw invalid('it ends inside a field');
-    return this.#bytes[this.#at++] ?? 0;
+  #readByte(): number {
+    if (this.#offset === this.#end) throw invalid('it ends inside a field');
+    return this.#bytes[this.#offset++] ?? 0;
   }
 
-  #string(): string {
-    const isHuffman = (this.#bytes[this.#at] ?? 0) >= 0x80;
-    const length = this.#integer(0x7f);
-    const from = this.#at;
+  #readString(): string {
+    const isHuffman = (this.#bytes[this.#offset] ?? 0) >= 0x80;
+    const length = this.#readInteger(0x7f);
+    const from = this.#offset;
     if (length > this.#end - from) throw invalid('it ends inside a string');
-    this.#at += length;
+    this.#offset += length;
     if (!isHuffman) return decodeAsciiRange(this.#bytes, from, length);
-    const text = decodeHuffman(this.#bytes, from, this.#at);
+    const text = decodeHuffman(this.#bytes, from, this.#offset);
     if (text === null) throw invalid('a string has an invalid Huffman coding');
     return text;
   }

@@ -30,24 +30,27 @@ export class Receiver implements FrameHandler {
   /** `announced`: the first GOAWAY is queued. `draining`: so is the second, and no call starts. */
   phase: 'serving' | 'announced' | 'draining' | 'closed' = 'serving';
   /** The highest stream that may have started a call. */
-  lastAcceptedId = 0;
-  readonly #open: GrpcConnectionDeps['open'];
+  lastAcceptedStreamId = 0;
+  readonly #onCall: GrpcConnectionDeps['onCall'];
   readonly #streamsMax: number;
   readonly #streams: StreamTable;
   readonly #sender: Sender;
   readonly #hpack = new HpackDecoder();
-  #highestId = 0;
+  #highestStreamId = 0;
   /** Received bytes that no WINDOW_UPDATE has returned to the client yet. */
-  #usedWindow = 0;
+  #unreturnedWindowBytes = 0;
   #hasWindowGrown = false;
 
   constructor(deps: GrpcConnectionDeps, streams: StreamTable, sender: Sender) {
-    this.#open = deps.open;
+    this.#onCall = deps.onCall;
     this.#streamsMax = deps.streamsMax ?? limits.http2StreamsMax;
     this.#streams = streams;
     this.#sender = sender;
-    sender.control.settings(this.#streamsMax);
-    sender.control.windowUpdate(0, limits.http2ConnectionWindowBytes - defaultWindowBytes);
+    sender.controlFrames.queueSettings(this.#streamsMax);
+    sender.controlFrames.queueWindowUpdate(
+      0,
+      limits.http2ConnectionWindowBytes - defaultWindowBytes,
+    );
   }
 
   get isClosed(): boolean {
@@ -61,21 +64,21 @@ export class Receiver implements FrameHandler {
   announceShutdown(): void {
     if (this.phase !== 'serving') return;
     this.phase = 'announced';
-    this.#sender.control.goAway(uint31Max, http2Errors.none, '');
-    this.#sender.control.ping(shutdownPing, 0, 0);
+    this.#sender.controlFrames.queueGoAway(uint31Max, http2Errors.none, '');
+    this.#sender.controlFrames.queuePing(shutdownPing, 0, 0);
   }
 
   /** Applies a larger initial window once per chunk, because a chunk can hold thousands of SETTINGS. */
-  endChunk(): void {
+  onChunkEnd(): void {
     if (!this.#hasWindowGrown) return;
     this.#hasWindowGrown = false;
-    for (const stream of this.#streams.open.values()) {
+    for (const stream of this.#streams.openById.values()) {
       if (stream.sendWindow > uint31Max) throw windowOverflow();
       this.#sender.schedule(stream);
     }
   }
 
-  data(
+  onData(
     id: number,
     bytes: Uint8Array,
     from: number,
@@ -83,91 +86,91 @@ export class Receiver implements FrameHandler {
     isLast: boolean,
     frameBytes: number,
   ): void {
-    const stream = this.#find(id);
+    const stream = this.#findStream(id);
     // The connection's window is returned at once, so that a paused stream blocks no other.
-    this.#usedWindow += frameBytes;
-    if (this.#usedWindow >= limits.http2ConnectionWindowBytes / 2) {
-      this.#sender.control.windowUpdate(0, this.#usedWindow);
-      this.#usedWindow = 0;
+    this.#unreturnedWindowBytes += frameBytes;
+    if (this.#unreturnedWindowBytes >= limits.http2ConnectionWindowBytes / 2) {
+      this.#sender.controlFrames.queueWindowUpdate(0, this.#unreturnedWindowBytes);
+      this.#unreturnedWindowBytes = 0;
     }
     stream?.receive(bytes, from, to, isLast, frameBytes);
   }
 
-  headers(id: number, bytes: Uint8Array, from: number, to: number, isLast: boolean): void {
+  onHeaders(id: number, bytes: Uint8Array, from: number, to: number, isLast: boolean): void {
     if (id % 2 === 0) throw protocolError(`a client cannot open the even stream ${id}`);
     const fields = this.#hpack.decode(bytes, from, to);
-    this.#streams.completedCount++;
-    if (id <= this.#highestId) {
-      this.#trailers(id, fields, isLast);
+    this.#streams.completedInputCount++;
+    if (id <= this.#highestStreamId) {
+      this.#handleTrailers(id, fields, isLast);
       return;
     }
-    this.#highestId = id;
-    const { open, lingeringCount } = this.#streams;
-    if (this.phase === 'draining' || open.size + lingeringCount >= this.#streamsMax) {
-      this.#sender.control.reset(id, http2Errors.refusedStream);
+    this.#highestStreamId = id;
+    const { openById, lingeringCount } = this.#streams;
+    if (this.phase === 'draining' || openById.size + lingeringCount >= this.#streamsMax) {
+      this.#sender.controlFrames.queueReset(id, http2Errors.refusedStream);
       return;
     }
-    this.lastAcceptedId = id;
-    this.#request(id, fields === null ? null : new RequestHead(fields), isLast);
+    this.lastAcceptedStreamId = id;
+    this.#handleRequest(id, fields === null ? null : new RequestHead(fields), isLast);
   }
 
-  reset(id: number): void {
-    this.#find(id)?.close();
+  onReset(id: number): void {
+    this.#findStream(id)?.close();
   }
 
-  settings(bytes: Uint8Array, from: number, to: number): void {
+  onSettings(bytes: Uint8Array, from: number, to: number): void {
     for (let at = from; at < to; at += 6)
-      this.#setting(readUint16(bytes, at), readUint32(bytes, at + 2));
-    this.#sender.control.settingsAck();
+      this.#applySetting(readUint16(bytes, at), readUint32(bytes, at + 2));
+    this.#sender.controlFrames.queueSettingsAck();
   }
 
-  ping(bytes: Uint8Array, from: number, isAck: boolean): void {
+  onPing(bytes: Uint8Array, from: number, isAck: boolean): void {
     if (!isAck) {
-      this.#sender.control.ping(bytes, from, frameFlags.ack);
+      this.#sender.controlFrames.queuePing(bytes, from, frameFlags.ack);
     } else if (
       this.phase === 'announced' &&
       sameBytes(bytes.subarray(from, from + 8), shutdownPing)
     ) {
       this.phase = 'draining';
-      this.#sender.control.goAway(this.lastAcceptedId, http2Errors.none, '');
+      this.#sender.controlFrames.queueGoAway(this.lastAcceptedStreamId, http2Errors.none, '');
     }
   }
 
-  windowUpdate(id: number, increment: number): void {
+  onWindowUpdate(id: number, increment: number): void {
     if (id !== 0) {
-      this.#find(id)?.addSendCredit(increment);
+      this.#findStream(id)?.addSendCredit(increment);
       return;
     }
     if (increment === 0) throw protocolError('WINDOW_UPDATE must not have an increment of 0');
-    this.#sender.window += increment;
-    if (this.#sender.window > uint31Max) throw windowOverflow();
+    this.#sender.connectionWindow += increment;
+    if (this.#sender.connectionWindow > uint31Max) throw windowOverflow();
   }
 
   /** Returns `undefined` for a closed stream, whose frames may still have been in transit. */
-  #find(id: number): Stream | undefined {
-    if (id > this.#highestId || id % 2 === 0)
+  #findStream(id: number): Stream | undefined {
+    if (id > this.#highestStreamId || id % 2 === 0)
       throw protocolError(`stream ${id} has not been opened`);
-    return this.#streams.open.get(id);
+    return this.#streams.openById.get(id);
   }
 
   /** `head` is `null` if the headers exceed their limit. */
-  #request(id: number, head: RequestHead | null, isLast: boolean): void {
+  #handleRequest(id: number, head: RequestHead | null, isLast: boolean): void {
     if (head?.isMalformed) {
-      this.#sender.control.reset(id, http2Errors.protocol);
+      this.#sender.controlFrames.queueReset(id, http2Errors.protocol);
       return;
     }
     const stream = new Stream(id, this.#streams, this.#sender, head?.contentLength ?? -1);
     if (head === null) stream.endWith(headersTooLarge);
     else if (head.rejection !== null) stream.endWith(head.rejection);
-    else stream.start(this.#open(stream, head));
+    else stream.start(this.#onCall(stream, head));
     if (isLast) stream.receive(noBytes, 0, 0, true, 0);
   }
 
-  #trailers(id: number, fields: readonly HeaderField[] | null, isLast: boolean): void {
-    const stream = this.#streams.open.get(id);
+  #handleTrailers(id: number, fields: readonly HeaderField[] | null, isLast: boolean): void {
+    const stream = this.#streams.openById.get(id);
     if (stream === undefined) {
       if (fields?.some(({ name }) => isPseudoHeader(name))) {
-        throw protocolError(`stream ${id} cannot be opened after stream ${this.#highestId}`);
+        throw protocolError(`stream ${id} cannot be opened after stream ${this.#highestStreamId}`);
       }
       return;
     }
@@ -177,14 +180,14 @@ export class Receiver implements FrameHandler {
     else stream.reset(http2Errors.protocol);
   }
 
-  #setting(id: number, value: number): void {
+  #applySetting(id: number, value: number): void {
     const sender = this.#sender;
     if (id === settingIds.initialWindowSize) {
       if (value > uint31Max) throw windowOverflow();
       if (value > sender.initialStreamWindow) this.#hasWindowGrown = true;
       sender.initialStreamWindow = value;
     } else if (id === settingIds.headerTableSize) {
-      if (value < tableBytesMax) sender.mustShrinkTable = true;
+      if (value < tableBytesMax) sender.mustShrinkHpackTable = true;
     } else if (
       (id === settingIds.enablePush && value > 1) ||
       (id === settingIds.maxFrameSize &&

@@ -1,7 +1,13 @@
 import { limits, truncateForMessage } from '../../base/index.ts';
 import { uint31Max } from './frames.ts';
 import type { HeaderField } from './header-field.ts';
-import { encodeField, encodeHttpError, grpcCodes, type Status, toStatus } from './responses.ts';
+import {
+  type EncodedStatus,
+  encodeField,
+  encodeHttpError,
+  grpcCodes,
+  toStatus,
+} from './responses.ts';
 import type { CallHead } from './types.ts';
 
 export const headersTooLarge = encodeHttpError(
@@ -42,7 +48,7 @@ export class RequestHead implements CallHead {
   /** True if the request violates RFC 9113, section 8. Its stream must then be reset. */
   readonly isMalformed: boolean;
   /** The response to a well-formed request that is not a valid gRPC call. */
-  rejection: Status | null = null;
+  rejection: EncodedStatus | null = null;
   readonly #fields: readonly HeaderField[];
 
   constructor(fields: readonly HeaderField[]) {
@@ -82,7 +88,7 @@ export class RequestHead implements CallHead {
     return true;
   }
 
-  #parseGrpcHeaders(): Status | null {
+  #parseGrpcHeaders(): EncodedStatus | null {
     const type = this.header('content-type') ?? '';
     if (type !== 'application/grpc' && !grpcContentType.test(type)) return wrongContentType;
     const timeout = this.header('grpc-timeout');

@@ -5,7 +5,7 @@ import { concatBytes, limits, utf8 } from '../../base/index.ts';
 export const grpcCodes = { ok: 0, resourceExhausted: 8, unimplemented: 12, internal: 13 } as const;
 
 /** The header block that ends a call, in its two forms. */
-export type Status = {
+export type EncodedStatus = {
   /** Follows the response headers and messages. */
   readonly trailers: Uint8Array;
   /** The whole response of a call that has sent no message. */
@@ -53,7 +53,7 @@ export function encodeStatus(
   code: number,
   message: string,
   { headers = responseHeaders, extra = [] }: { headers?: Uint8Array; extra?: Uint8Array[] } = {},
-): Status {
+): EncodedStatus {
   const fields = [encodeField('grpc-status', String(code)), ...extra];
   if (message !== '') fields.push(encodeField('grpc-message', encodeStatusMessage(message)));
   const trailersOnly = concatBytes([headers, ...fields]);
@@ -65,7 +65,7 @@ const okStatus = encodeStatus(grpcCodes.ok, '');
 /** An overloaded node sends the same error many times, so the latest one is cached. */
 let latest = { code: grpcCodes.ok as number, message: '', status: okStatus };
 
-export function toStatus(code: number, message: string): Status {
+export function toStatus(code: number, message: string): EncodedStatus {
   if (code === grpcCodes.ok && message === '') return okStatus;
   if (code !== latest.code || message !== latest.message) {
     latest = { code, message, status: encodeStatus(code, message) };
@@ -79,5 +79,5 @@ export const encodeHttpError = (
   code: number,
   message: string,
   extra: Uint8Array[] = [],
-): Status =>
+): EncodedStatus =>
   encodeStatus(code, message, { headers: encodeField(':status', String(httpStatus)), extra });

@@ -8,7 +8,7 @@ import {
   http2Errors,
 } from './frames.ts';
 import { LinkedQueue } from './linked-queue.ts';
-import { responseHeaders, type Status } from './responses.ts';
+import { type EncodedStatus, responseHeaders } from './responses.ts';
 import type { Stream } from './stream.ts';
 
 /** All connections share it. No callback runs between the first write and `take`. */
@@ -21,51 +21,51 @@ const emptyTable = 0x20;
  * each stream in turn, as far as the client's flow-control windows allow.
  */
 export class Sender {
-  readonly control = new ControlFrames();
+  readonly controlFrames = new ControlFrames();
   /** The bytes that the client allows on the connection, and initially on each stream. */
-  window = defaultWindowBytes;
+  connectionWindow = defaultWindowBytes;
   initialStreamWindow = defaultWindowBytes;
   /** The size of the messages and trailers that all streams have queued. */
   queuedBytes = 0;
   /** Set when the client shrinks its HPACK table, which the next header block must confirm. */
-  mustShrinkTable = false;
+  mustShrinkHpackTable = false;
   /** Streams with data and an open window. */
-  readonly #sending = new LinkedQueue<Stream>();
+  readonly #streamsWithData = new LinkedQueue<Stream>();
   /** Streams with only their trailers left, which need no window. */
-  readonly #ending = new LinkedQueue<Stream>();
-  readonly #wake: () => void;
-  #isAwake = false;
+  readonly #streamsWithOnlyTrailers = new LinkedQueue<Stream>();
+  readonly #scheduleFlush: () => void;
+  #isFlushScheduled = false;
 
-  constructor(wake: () => void) {
-    this.#wake = wake;
+  constructor(scheduleFlush: () => void) {
+    this.#scheduleFlush = scheduleFlush;
   }
 
   get hasOutput(): boolean {
-    return this.control.size > 0 || this.#nextStream() !== null;
+    return this.controlFrames.queuedBytes > 0 || this.#nextStream() !== null;
   }
 
-  wake(): void {
-    if (this.#isAwake) return;
-    this.#isAwake = true;
-    this.#wake();
+  scheduleFlush(): void {
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
+    this.#scheduleFlush();
   }
 
   /** Queues the stream for a turn if it can send something. */
   schedule(stream: Stream): void {
     this.#enqueue(stream);
-    if (!this.#isAwake && this.hasOutput) this.wake();
+    if (!this.#isFlushScheduled && this.hasOutput) this.scheduleFlush();
   }
 
   /** Returns about `bytesMax` of output, and then notifies the streams that have capacity again. */
-  take(bytesMax: number, holdsPingAck: boolean): Uint8Array[] {
+  takeOutput(bytesMax: number, holdsPingAck: boolean): Uint8Array[] {
     let drained: Stream[] | null = null;
     this.#writeControl(holdsPingAck);
-    while (writer.size < bytesMax) {
+    while (writer.pendingBytes < bytesMax) {
       const stream = this.#nextStream();
       if (stream === null) break;
       stream.queue?.remove(stream);
       this.#writeData(stream);
-      if (stream.output.size === 0 && stream.status !== null) {
+      if (stream.output.unsentBytes === 0 && stream.status !== null) {
         this.#writeStatus(stream, stream.status);
         continue;
       }
@@ -77,54 +77,62 @@ export class Sender {
     }
     this.#writeControl(holdsPingAck);
     const chunks = writer.take();
-    this.#isAwake = false;
+    this.#isFlushScheduled = false;
     if (drained !== null) for (const stream of drained) stream.notifyDrain();
     return chunks;
   }
 
   #writeControl(holdsPingAck: boolean): void {
-    if (!holdsPingAck || !this.control.isSinglePing) this.control.writeTo(writer);
+    if (!holdsPingAck || !this.controlFrames.isSinglePing) this.controlFrames.writeTo(writer);
   }
 
   #nextStream(): Stream | null {
-    return this.#ending.first ?? (this.window > 0 ? this.#sending.first : null);
+    return (
+      this.#streamsWithOnlyTrailers.first ??
+      (this.connectionWindow > 0 ? this.#streamsWithData.first : null)
+    );
   }
 
   #enqueue(stream: Stream): void {
     if (stream.queue !== null) return;
-    if (stream.output.size > 0) {
-      if (stream.sendWindow > 0) this.#sending.push(stream);
+    if (stream.output.unsentBytes > 0) {
+      if (stream.sendWindow > 0) this.#streamsWithData.push(stream);
     } else if (stream.status !== null) {
-      this.#ending.push(stream);
+      this.#streamsWithOnlyTrailers.push(stream);
     }
   }
 
   #writeData(stream: Stream): void {
     // SETTINGS may have made the stream's window negative since it was queued.
-    const size = Math.min(stream.output.size, stream.sendWindow, this.window, framePayloadBytesMax);
+    const size = Math.min(
+      stream.output.unsentBytes,
+      stream.sendWindow,
+      this.connectionWindow,
+      framePayloadBytesMax,
+    );
     if (size <= 0) return;
     if (!stream.hasSentHeaders) this.#writeHeaders(stream, responseHeaders, 0);
-    writer.header(size, frameTypes.data, 0, stream.id);
+    writer.writeHeader(size, frameTypes.data, 0, stream.id);
     stream.output.writeTo(writer, size);
     stream.sendCredit -= size;
-    this.window -= size;
+    this.connectionWindow -= size;
     this.queuedBytes -= size;
   }
 
-  #writeStatus(stream: Stream, status: Status): void {
+  #writeStatus(stream: Stream, status: EncodedStatus): void {
     const block = stream.hasSentHeaders ? status.trailers : status.trailersOnly;
     this.#writeHeaders(stream, block, frameFlags.endStream);
     // Tells a client that is still sending to stop, without invalidating the response.
-    if (!stream.isHalfClosed) this.control.reset(stream.id, http2Errors.none);
+    if (!stream.isHalfClosed) this.controlFrames.queueReset(stream.id, http2Errors.none);
     stream.close();
   }
 
   #writeHeaders(stream: Stream, block: Uint8Array, flags: number): void {
-    const size = block.length + (this.mustShrinkTable ? 1 : 0);
-    writer.header(size, frameTypes.headers, flags | frameFlags.endHeaders, stream.id);
-    if (this.mustShrinkTable) writer.byte(emptyTable);
-    writer.range(block, 0, block.length);
-    this.mustShrinkTable = false;
+    const size = block.length + (this.mustShrinkHpackTable ? 1 : 0);
+    writer.writeHeader(size, frameTypes.headers, flags | frameFlags.endHeaders, stream.id);
+    if (this.mustShrinkHpackTable) writer.writeByte(emptyTable);
+    writer.writeRange(block, 0, block.length);
+    this.mustShrinkHpackTable = false;
     stream.hasSentHeaders = true;
   }
 }

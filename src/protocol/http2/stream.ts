@@ -4,27 +4,27 @@ import type { FrameWriter } from './frame-writer.ts';
 import { http2Errors, messagePrefixBytes, uint31Max } from './frames.ts';
 import type { Linked, LinkedQueue } from './linked-queue.ts';
 import { MessageReader } from './message-reader.ts';
-import { encodeStatus, grpcCodes, type Status, toStatus } from './responses.ts';
+import { type EncodedStatus, encodeStatus, grpcCodes, toStatus } from './responses.ts';
 import type { GrpcStream, StreamHandler } from './types.ts';
 
 /** The part of the connection's `Sender` that a stream uses. */
 type StreamSender = {
-  readonly control: ControlFrames;
+  readonly controlFrames: ControlFrames;
   readonly initialStreamWindow: number;
   queuedBytes: number;
   schedule(stream: Stream): void;
-  wake(): void;
+  scheduleFlush(): void;
 };
 
 /** The streams of one connection, and their totals. */
 export class StreamTable {
   /** The streams that are open on the wire. */
-  readonly open = new Map<number, Stream>();
+  readonly openById = new Map<number, Stream>();
   /** Streams that are closed on the wire, but whose calls have not been ended yet. */
   lingeringCount = 0;
   pausedCount = 0;
   bufferedBytes = 0;
-  completedCount = 0;
+  completedInputCount = 0;
 }
 
 const truncated = encodeStatus(grpcCodes.internal, 'the request ended inside a message');
@@ -34,7 +34,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
   readonly id: number;
   readonly output = new MessageQueue();
   /** The status to send after `output`. */
-  status: Status | null = null;
+  status: EncodedStatus | null = null;
   hasSentHeaders = false;
   /** True once the client has sent END_STREAM. */
   isHalfClosed = false;
@@ -50,7 +50,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
   /** The bytes that `content-length` still announces, or -1 without that header. */
   #expectedBytes: number;
   /** Received bytes that no WINDOW_UPDATE has returned to the client yet. */
-  #usedWindow = 0;
+  #unreturnedWindowBytes = 0;
   /** This stream's share of `StreamTable.bufferedBytes`. */
   #bufferedBytes = 0;
   /** True while the call may send and receive. */
@@ -67,7 +67,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
     this.#table = table;
     this.#sender = sender;
     this.#expectedBytes = contentLength;
-    table.open.set(id, this);
+    table.openById.set(id, this);
   }
 
   get sendWindow(): number {
@@ -75,10 +75,13 @@ export class Stream implements GrpcStream, Linked<Stream> {
   }
 
   get hasCapacity(): boolean {
-    const { size } = this.output;
+    const { unsentBytes } = this.output;
     // A stream with nothing queued always has capacity, so that stalled streams cannot block it.
-    if (size === 0) return true;
-    if (size < limits.http2StreamUnsentBytes && this.#sender.queuedBytes < limits.unsentBytesMax) {
+    if (unsentBytes === 0) return true;
+    if (
+      unsentBytes < limits.http2StreamUnsentBytes &&
+      this.#sender.queuedBytes < limits.unsentBytesMax
+    ) {
       return true;
     }
     this.#needsDrain = true;
@@ -96,7 +99,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
     if (!this.#isEnded) this.endWith(toStatus(code, message));
   }
 
-  endWith(status: Status): void {
+  endWith(status: EncodedStatus): void {
     this.#isEnded = true;
     this.#handler = null;
     if (this.#isClosed) this.#table.lingeringCount--;
@@ -113,20 +116,20 @@ export class Stream implements GrpcStream, Linked<Stream> {
     if (this.#handler !== null) this.#deliver();
   }
 
-  /** Sets the handler that `open` returned. */
+  /** Sets the handler that `openById` returned. */
   start(handler: StreamHandler | null): void {
     if (this.#isActive) this.#handler = handler;
-    else if (!this.#isEnded) handler?.cancel();
+    else if (!this.#isEnded) handler?.onCancel();
   }
 
   /** Handles DATA, or the END_STREAM flag of HEADERS. `frameBytes` includes padding. */
   receive(bytes: Uint8Array, from: number, to: number, isLast: boolean, frameBytes: number): void {
-    this.#usedWindow += frameBytes;
+    this.#unreturnedWindowBytes += frameBytes;
     if (this.isHalfClosed) {
       this.reset(http2Errors.streamClosed);
-    } else if (this.#usedWindow > limits.http2StreamWindowBytes) {
+    } else if (this.#unreturnedWindowBytes > limits.http2StreamWindowBytes) {
       this.reset(http2Errors.flowControl);
-    } else if (!this.#countContent(to - from, isLast)) {
+    } else if (!this.#checkContentLength(to - from, isLast)) {
       this.reset(http2Errors.protocol);
     } else {
       this.isHalfClosed = isLast;
@@ -151,12 +154,12 @@ export class Stream implements GrpcStream, Linked<Stream> {
   }
 
   notifyDrain(): void {
-    this.#handler?.drain();
+    this.#handler?.onDrain();
   }
 
   /** Sends RST_STREAM and closes the stream. */
   reset(code: number): void {
-    this.#sender.control.reset(this.id, code);
+    this.#sender.controlFrames.queueReset(this.id, code);
     this.close();
   }
 
@@ -164,17 +167,17 @@ export class Stream implements GrpcStream, Linked<Stream> {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#table.open.delete(this.id);
+    this.#table.openById.delete(this.id);
     if (!this.#isEnded) this.#table.lingeringCount++;
     this.queue?.remove(this);
-    this.#sender.queuedBytes -= this.output.size + (this.status?.trailers.length ?? 0);
+    this.#sender.queuedBytes -= this.output.unsentBytes + (this.status?.trailers.length ?? 0);
     this.output.clear();
     this.status = null;
     this.#deactivate();
   }
 
   /** Returns false if the data contradicts `content-length`. */
-  #countContent(size: number, isLast: boolean): boolean {
+  #checkContentLength(size: number, isLast: boolean): boolean {
     if (this.#expectedBytes < 0) return true;
     this.#expectedBytes -= size;
     return isLast ? this.#expectedBytes === 0 : this.#expectedBytes >= 0;
@@ -188,30 +191,30 @@ export class Stream implements GrpcStream, Linked<Stream> {
     while (!this.#isPaused) {
       const message = input.next();
       if (message === null) break;
-      this.#table.completedCount++;
-      this.#handler?.message(message);
+      this.#table.completedInputCount++;
+      this.#handler?.onMessage(message);
     }
     this.#isDelivering = false;
-    input.retain();
-    this.#countBuffer();
+    input.copyUnread();
+    this.#updateBufferedBytes();
     if (!this.#isActive || this.#isPaused) return;
     if (input.error !== null) this.#finish(input.error);
-    else if (!this.isHalfClosed) this.#returnWindow();
+    else if (!this.isHalfClosed) this.#sendWindowUpdate();
     else if (!input.isEmpty) this.#finish(truncated);
     else if (!this.#hasDeliveredEnd) {
       this.#hasDeliveredEnd = true;
-      this.#handler?.halfClose();
+      this.#handler?.onHalfClose();
     }
   }
 
-  #returnWindow(): void {
-    if (this.#usedWindow < limits.http2StreamWindowBytes / 2) return;
-    this.#sender.control.windowUpdate(this.id, this.#usedWindow);
-    this.#usedWindow = 0;
-    this.#sender.wake();
+  #sendWindowUpdate(): void {
+    if (this.#unreturnedWindowBytes < limits.http2StreamWindowBytes / 2) return;
+    this.#sender.controlFrames.queueWindowUpdate(this.id, this.#unreturnedWindowBytes);
+    this.#unreturnedWindowBytes = 0;
+    this.#sender.scheduleFlush();
   }
 
-  #finish(status: Status): void {
+  #finish(status: EncodedStatus): void {
     if (!this.#isActive) return;
     this.status = status;
     this.#sender.queuedBytes += status.trailers.length;
@@ -223,11 +226,11 @@ export class Stream implements GrpcStream, Linked<Stream> {
     if (!this.#isActive) return;
     this.#isActive = false;
     this.#input.clear();
-    this.#countBuffer();
+    this.#updateBufferedBytes();
     this.#setPaused(false);
     const handler = this.#handler;
     this.#handler = null;
-    handler?.cancel();
+    handler?.onCancel();
   }
 
   #setPaused(isPaused: boolean): void {
@@ -235,7 +238,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
     this.#isPaused = isPaused;
   }
 
-  #countBuffer(): void {
+  #updateBufferedBytes(): void {
     const bytes = this.#input.allocatedBytes;
     this.#table.bufferedBytes += bytes - this.#bufferedBytes;
     this.#bufferedBytes = bytes;
@@ -245,12 +248,12 @@ export class Stream implements GrpcStream, Linked<Stream> {
 /** The unsent messages of one stream. It refers to their bytes instead of copying them. */
 class MessageQueue {
   /** The unsent bytes, including length prefixes. */
-  size = 0;
+  unsentBytes = 0;
   /** A number stands for the prefix of a message of that length. Sent items are replaced by 0. */
   #items: (Uint8Array | number)[] | null = null;
-  #first = 0;
+  #firstItemIndex = 0;
   /** The bytes of the first item that have been sent. */
-  #offset = 0;
+  #firstItemSentBytes = 0;
 
   /** Adds a message, and returns its size with the prefix. */
   push(message: Uint8Array | readonly Uint8Array[]): number {
@@ -265,7 +268,7 @@ class MessageQueue {
       this.#items.push(length);
       for (const part of message) this.#items.push(part);
     }
-    this.size += messagePrefixBytes + length;
+    this.unsentBytes += messagePrefixBytes + length;
     return messagePrefixBytes + length;
   }
 
@@ -273,29 +276,29 @@ class MessageQueue {
   writeTo(writer: FrameWriter, count: number): void {
     const items = this.#items ?? [];
     for (let left = count; left > 0; ) {
-      const item = items[this.#first] ?? 0;
+      const item = items[this.#firstItemIndex] ?? 0;
       const length = typeof item === 'number' ? messagePrefixBytes : item.length;
-      const from = this.#offset;
+      const from = this.#firstItemSentBytes;
       const to = Math.min(length, from + left);
-      if (typeof item !== 'number') writer.range(item, from, to);
-      else for (let i = from; i < to; i++) writer.byte(i === 0 ? 0 : item >>> (8 * (4 - i)));
+      if (typeof item !== 'number') writer.writeRange(item, from, to);
+      else for (let i = from; i < to; i++) writer.writeByte(i === 0 ? 0 : item >>> (8 * (4 - i)));
       left -= to - from;
-      this.#offset = to === length ? 0 : to;
-      if (to === length) items[this.#first++] = 0;
+      this.#firstItemSentBytes = to === length ? 0 : to;
+      if (to === length) items[this.#firstItemIndex++] = 0;
     }
-    this.size -= count;
-    if (this.size === 0) {
+    this.unsentBytes -= count;
+    if (this.unsentBytes === 0) {
       this.clear();
-    } else if (2 * this.#first > items.length) {
-      this.#items = items.slice(this.#first);
-      this.#first = 0;
+    } else if (2 * this.#firstItemIndex > items.length) {
+      this.#items = items.slice(this.#firstItemIndex);
+      this.#firstItemIndex = 0;
     }
   }
 
   clear(): void {
-    this.size = 0;
+    this.unsentBytes = 0;
     this.#items = null;
-    this.#first = 0;
-    this.#offset = 0;
+    this.#firstItemIndex = 0;
+    this.#firstItemSentBytes = 0;
   }
 }

@@ -11,13 +11,13 @@ export type CallHead = {
 /** The server's side of one call. */
 export type GrpcStream = {
   /**
-   * False while the client is behind on this stream; `StreamHandler.drain` then follows. `send`
+   * False while the client is behind on this stream; `StreamHandler.onDrain` then follows. `send`
    * accepts messages regardless.
    */
   readonly hasCapacity: boolean;
   /**
    * Queues one message, without its length prefix, whole or in parts. The bytes must not change
-   * afterwards, and any number of streams may share them. Does nothing after `end` or `cancel`.
+   * afterwards, and any number of streams may share them. Does nothing after `end` or `onCancel`.
    */
   send(message: Uint8Array | readonly Uint8Array[]): void;
   /**
@@ -25,35 +25,35 @@ export type GrpcStream = {
    * cancelled one: it counts against the limit on streams until then. Further calls do nothing.
    */
   end(code: number, message?: string): void;
-  /** Stops `message` and `halfClose`. Flow control then stops the client on this stream only. */
+  /** Stops `message` and `onHalfClose`. Flow control then stops the client on this stream only. */
   pause(): void;
   /** Delivers the buffered input before it returns, and lets the client continue. */
   resume(): void;
 };
 
-/** Receives the events of one call. No method is called after `cancel` or `GrpcStream.end`. */
+/** Receives the events of one call. No method is called after `onCancel` or `GrpcStream.end`. */
 export type StreamHandler = {
   /** `bytes` is a view of a larger buffer, so copy anything that is retained for long. */
-  message(bytes: Uint8Array): void;
+  onMessage(bytes: Uint8Array): void;
   /** The client has sent its last message. */
-  halfClose(): void;
+  onHalfClose(): void;
   /**
    * The client reset the stream or sent invalid input, or the connection closed. Call
    * `GrpcStream.end` as soon as the call's work has stopped; its status is not sent.
    */
-  cancel(): void;
+  onCancel(): void;
   /** `GrpcStream.hasCapacity` has become true again. */
-  drain(): void;
+  onDrain(): void;
 };
 
 export type GrpcConnectionDeps = {
   /** Starts a call. It may use the stream at once, and return `null` if it has ended the call. */
-  readonly open: (stream: GrpcStream, head: CallHead) => StreamHandler | null;
+  readonly onCall: (stream: GrpcStream, head: CallHead) => StreamHandler | null;
   /**
    * Called when there is new output or the connection has finished, at most once between two calls
    * of `takeOutput`. It must schedule `takeOutput`, not call it.
    */
-  readonly wake: () => void;
+  readonly scheduleFlush: () => void;
   /** Overrides the default limit, for tests. */
   readonly streamsMax?: number | undefined;
 };

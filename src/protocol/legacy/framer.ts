@@ -13,10 +13,10 @@ const bufferBytesMin = 1024;
  */
 export class DoozerFramer {
   readonly #frameBytesMax: number;
-  /** The incomplete frame, including its length prefix. The first `#size` bytes are valid. */
-  #partial: Uint8Array = noBytes;
-  #size = 0;
-  #broken: string | null = null;
+  /** The incomplete frame, including its length prefix. The first `#partialFrameBytes` bytes are valid. */
+  #partialFrame: Uint8Array = noBytes;
+  #partialFrameBytes = 0;
+  #error: string | null = null;
 
   constructor(frameBytesMax: number = limits.frameBytesMax) {
     this.#frameBytesMax = frameBytesMax;
@@ -26,29 +26,29 @@ export class DoozerFramer {
    * The reason why the stream is unreadable, or `null`. If it is set, the caller must close the
    * connection.
    */
-  get broken(): string | null {
-    return this.#broken;
+  get error(): string | null {
+    return this.#error;
   }
 
   /** The memory allocated for the incomplete frame, in bytes, or 0 if there is none. */
-  get held(): number {
-    return this.#partial.length;
+  get allocatedBytes(): number {
+    return this.#partialFrame.length;
   }
 
   /**
    * Returns the frames that this chunk completes, without their length prefixes. Frames before an
-   * error are still returned, so check `broken` afterwards.
+   * error are still returned, so check `error` afterwards.
    */
   push(chunk: Uint8Array): readonly Uint8Array[] {
     const frames: Uint8Array[] = [];
-    let at = this.#size > 0 ? this.#completePartial(chunk, frames) : 0;
-    while (this.#broken === null && chunk.length - at >= lengthBytes) {
+    let at = this.#partialFrameBytes > 0 ? this.#completePartial(chunk, frames) : 0;
+    while (this.#error === null && chunk.length - at >= lengthBytes) {
       const end = at + lengthBytes + this.#lengthAt(chunk, at);
-      if (this.#broken !== null || end > chunk.length) break;
+      if (this.#error !== null || end > chunk.length) break;
       frames.push(chunk.subarray(at + lengthBytes, end));
       at = end;
     }
-    if (this.#broken === null && at < chunk.length) this.#append(chunk, at, chunk.length);
+    if (this.#error === null && at < chunk.length) this.#append(chunk, at, chunk.length);
     return frames;
   }
 
@@ -56,31 +56,31 @@ export class DoozerFramer {
    * Appends to the incomplete frame, and returns the offset in `chunk` where the next frame starts.
    */
   #completePartial(chunk: Uint8Array, frames: Uint8Array[]): number {
-    let at = Math.min(chunk.length, Math.max(0, lengthBytes - this.#size));
+    let at = Math.min(chunk.length, Math.max(0, lengthBytes - this.#partialFrameBytes));
     this.#append(chunk, 0, at);
-    if (this.#size < lengthBytes) return at;
-    const whole = lengthBytes + this.#lengthAt(this.#partial, 0);
-    if (this.#broken !== null) return chunk.length;
-    const end = Math.min(chunk.length, at + whole - this.#size);
+    if (this.#partialFrameBytes < lengthBytes) return at;
+    const whole = lengthBytes + this.#lengthAt(this.#partialFrame, 0);
+    if (this.#error !== null) return chunk.length;
+    const end = Math.min(chunk.length, at + whole - this.#partialFrameBytes);
     this.#append(chunk, at, end);
     at = end;
-    if (this.#size === whole) {
-      frames.push(this.#partial.subarray(lengthBytes, whole));
-      this.#partial = noBytes;
-      this.#size = 0;
+    if (this.#partialFrameBytes === whole) {
+      frames.push(this.#partialFrame.subarray(lengthBytes, whole));
+      this.#partialFrame = noBytes;
+      this.#partialFrameBytes = 0;
     }
     return at;
   }
 
   #append(chunk: Uint8Array, from: number, to: number): void {
-    const size = this.#size + to - from;
-    if (size > this.#partial.length) {
+    const size = this.#partialFrameBytes + to - from;
+    if (size > this.#partialFrame.length) {
       const allocation = new Uint8Array(this.#capacityFor(size, chunk, from));
-      allocation.set(this.#partial.subarray(0, this.#size));
-      this.#partial = allocation;
+      allocation.set(this.#partialFrame.subarray(0, this.#partialFrameBytes));
+      this.#partialFrame = allocation;
     }
-    this.#partial.set(chunk.subarray(from, to), this.#size);
-    this.#size = size;
+    this.#partialFrame.set(chunk.subarray(from, to), this.#partialFrameBytes);
+    this.#partialFrameBytes = size;
     assert(
       size <= lengthBytes + this.#frameBytesMax,
       'an incomplete frame must not exceed the frame limit',
@@ -92,18 +92,24 @@ export class DoozerFramer {
    */
   #capacityFor(size: number, chunk: Uint8Array, from: number): number {
     const allocation = Math.max(bufferBytesMin, size * 2);
-    if (size < lengthBytes || (this.#size > 0 && this.#size < lengthBytes)) return allocation;
+    if (
+      size < lengthBytes ||
+      (this.#partialFrameBytes > 0 && this.#partialFrameBytes < lengthBytes)
+    )
+      return allocation;
     const length =
-      this.#size === 0 ? this.#lengthAt(chunk, from) : this.#lengthAt(this.#partial, 0);
+      this.#partialFrameBytes === 0
+        ? this.#lengthAt(chunk, from)
+        : this.#lengthAt(this.#partialFrame, 0);
     return Math.max(size, Math.min(allocation, lengthBytes + length));
   }
 
   #lengthAt(bytes: Uint8Array, at: number): number {
     const high = ((bytes[at] ?? 0) << 24) | ((bytes[at + 1] ?? 0) << 16);
     const length = high | ((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0);
-    if (length < 0) this.#broken = `Invalid negative frame length ${length}`;
+    if (length < 0) this.#error = `Invalid negative frame length ${length}`;
     else if (length > this.#frameBytesMax) {
-      this.#broken = `A frame of ${length} bytes exceeds the limit of ${this.#frameBytesMax}`;
+      this.#error = `A frame of ${length} bytes exceeds the limit of ${this.#frameBytesMax}`;
     }
     return length;
   }

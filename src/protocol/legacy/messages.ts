@@ -19,7 +19,7 @@ export function decodeDoozerRequest(frame: Uint8Array): DoozerRequest | null {
   let value: Uint8Array | null = null;
   let offset: number | null = null;
   let rev: number | null = null;
-  for (let field = reader.field(); field !== 0; field = reader.field()) {
+  for (let field = reader.nextFieldNumber(); field !== 0; field = reader.nextFieldNumber()) {
     switch (field) {
       case 1:
         tag = reader.int32();
@@ -46,12 +46,12 @@ export function decodeDoozerRequest(frame: Uint8Array): DoozerRequest | null {
         reader.skip(field);
     }
   }
-  return reader.broken ? null : { tag, verb, path, value, offset, rev };
+  return reader.isMalformed ? null : { tag, verb, path, value, offset, rev };
 }
 
 /** Encodes a request as a complete frame, including the length prefix. */
 export function encodeDoozerRequest(request: DoozerRequest): Uint8Array {
-  writer.begin().beginFrame();
+  writer.beginMessage().beginFrame();
   writer.number(1, request.tag);
   writer.number(2, request.verb);
   writer.text(4, request.path);
@@ -59,7 +59,7 @@ export function encodeDoozerRequest(request: DoozerRequest): Uint8Array {
   writer.number(7, request.offset);
   writer.number(9, request.rev);
   writer.endFrame();
-  return writer.end();
+  return writer.endMessage();
 }
 
 /** Encodes a response as a complete frame, including the length prefix. */
@@ -75,12 +75,12 @@ export function encodeDoozerResponses(
   first: number,
   bytesEnough: number,
 ): { readonly bytes: Uint8Array; readonly count: number } {
-  writer.begin();
+  writer.beginMessage();
   let next = first;
   while (next < responses.length && writer.length < bytesEnough) {
     putResponse(responses[next++] as DoozerResponse);
   }
-  return { bytes: writer.end(), count: next - first };
+  return { bytes: writer.endMessage(), count: next - first };
 }
 
 /** Writes fields in ascending order, like the legacy doozerd. */
@@ -110,7 +110,7 @@ export function decodeDoozerResponse(frame: Uint8Array): DoozerResponse | null {
   let len: number | null = null;
   let errCode: number | null = null;
   let errDetail: string | null = null;
-  for (let field = reader.field(); field !== 0; field = reader.field()) {
+  for (let field = reader.nextFieldNumber(); field !== 0; field = reader.nextFieldNumber()) {
     switch (field) {
       case 1:
         tag = reader.int32();
@@ -140,5 +140,5 @@ export function decodeDoozerResponse(frame: Uint8Array): DoozerResponse | null {
         reader.skip(field);
     }
   }
-  return reader.broken ? null : { tag, flags, rev, path, value, len, errCode, errDetail };
+  return reader.isMalformed ? null : { tag, flags, rev, path, value, len, errCode, errDetail };
 }

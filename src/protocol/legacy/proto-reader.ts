@@ -10,16 +10,16 @@ const groupDepthMax = 32;
 
 /**
  * A minimal proto2 reader for the two message types of the legacy protocol. After a decoding error,
- * `broken` stays true and further results are meaningless.
+ * `isMalformed` stays true and further results are meaningless.
  */
 export class ProtoReader {
-  broken = false;
+  isMalformed = false;
   readonly #bytes: Uint8Array;
   readonly #end: number;
-  #at = 0;
+  #offset = 0;
   /** The last varint, as two 32-bit words. */
-  #low = 0;
-  #high = 0;
+  #varintLow = 0;
+  #varintHigh = 0;
   #wireType = 0;
 
   constructor(bytes: Uint8Array) {
@@ -28,13 +28,13 @@ export class ProtoReader {
   }
 
   /** Returns the next field's number, or 0 at the end or after an error. */
-  field(): number {
-    if (this.broken || this.#at >= this.#end) return 0;
+  nextFieldNumber(): number {
+    if (this.isMalformed || this.#offset >= this.#end) return 0;
     this.#varint();
-    const number = (this.#low >>> 3) | 0;
-    this.#wireType = this.#low & 7;
-    if (number === 0 || this.#high !== 0) this.broken = true;
-    return this.broken ? 0 : number;
+    const number = (this.#varintLow >>> 3) | 0;
+    this.#wireType = this.#varintLow & 7;
+    if (number === 0 || this.#varintHigh !== 0) this.isMalformed = true;
+    return this.isMalformed ? 0 : number;
   }
 
   /**
@@ -42,28 +42,28 @@ export class ProtoReader {
    * encodings are equivalent.
    */
   int32(): number {
-    if (this.#wireType !== wire.varint) this.broken = true;
+    if (this.#wireType !== wire.varint) this.isMalformed = true;
     else this.#varint();
-    return this.#low | 0;
+    return this.#varintLow | 0;
   }
 
   /** Reads an int64, clamped to +-(2^53 - 1). */
   int64(): number {
-    if (this.#wireType !== wire.varint) this.broken = true;
+    if (this.#wireType !== wire.varint) this.isMalformed = true;
     else this.#varint();
-    const value = (this.#high | 0) * 2 ** 32 + (this.#low >>> 0);
+    const value = (this.#varintHigh | 0) * 2 ** 32 + (this.#varintLow >>> 0);
     return Math.min(safeMax, Math.max(-safeMax, value));
   }
 
   /** Returns a view, not a copy. */
   bytes(): Uint8Array {
-    const from = this.#span();
-    return this.#bytes.subarray(from, this.#at);
+    const from = this.#skipDelimited();
+    return this.#bytes.subarray(from, this.#offset);
   }
 
   string(): string {
-    const from = this.#span();
-    return decodeUtf8Range(this.#bytes, from, this.#at - from);
+    const from = this.#skipDelimited();
+    return decodeUtf8Range(this.#bytes, from, this.#offset - from);
   }
 
   /** Skips an unknown field. */
@@ -73,48 +73,48 @@ export class ProtoReader {
     for (;;) {
       if (this.#wireType === wire.groupStart) {
         open.push(current);
-        if (open.length > groupDepthMax) this.broken = true;
+        if (open.length > groupDepthMax) this.isMalformed = true;
       } else if (this.#wireType === wire.groupEnd) {
-        if (open.pop() !== current) this.broken = true;
+        if (open.pop() !== current) this.isMalformed = true;
       } else {
-        this.#skipOne();
+        this.#skipValue();
       }
-      if (open.length === 0 || this.broken) return;
-      current = this.field();
+      if (open.length === 0 || this.isMalformed) return;
+      current = this.nextFieldNumber();
       // The message ended inside a group.
-      if (current === 0) this.broken = true;
+      if (current === 0) this.isMalformed = true;
     }
   }
 
-  #skipOne(): void {
+  #skipValue(): void {
     switch (this.#wireType) {
       case wire.varint:
         return this.#varint();
       case wire.fixed64:
         return this.#advance(8);
       case wire.bytes:
-        this.#span();
+        this.#skipDelimited();
         return;
       case wire.fixed32:
         return this.#advance(4);
       default:
-        this.broken = true;
+        this.isMalformed = true;
     }
   }
 
   /** Skips a length-delimited field and returns the offset of its contents. */
-  #span(): number {
-    if (this.#wireType !== wire.bytes) this.broken = true;
+  #skipDelimited(): number {
+    if (this.#wireType !== wire.bytes) this.isMalformed = true;
     else this.#varint();
-    if (this.#high !== 0) this.broken = true;
-    const from = this.#at;
-    this.#advance(this.#low >>> 0);
-    return this.broken ? this.#at : from;
+    if (this.#varintHigh !== 0) this.isMalformed = true;
+    const from = this.#offset;
+    this.#advance(this.#varintLow >>> 0);
+    return this.isMalformed ? this.#offset : from;
   }
 
   #advance(count: number): void {
-    if (count > this.#end - this.#at) this.broken = true;
-    else if (!this.broken) this.#at += count;
+    if (count > this.#end - this.#offset) this.isMalformed = true;
+    else if (!this.isMalformed) this.#offset += count;
   }
 
   /**
@@ -125,8 +125,8 @@ export class ProtoReader {
     let low = 0;
     let high = 0;
     for (let shift = 0; shift < 70; shift += 7) {
-      if (this.#at >= this.#end) break;
-      const byte = bytes[this.#at++] ?? 0;
+      if (this.#offset >= this.#end) break;
+      const byte = bytes[this.#offset++] ?? 0;
       const bits = byte & 0x7f;
       if (shift < 28) low |= bits << shift;
       else if (shift === 28) {
@@ -134,11 +134,11 @@ export class ProtoReader {
         high = bits >>> 4;
       } else high |= bits << (shift - 32);
       if (byte < 0x80) {
-        this.#low = low;
-        this.#high = high;
+        this.#varintLow = low;
+        this.#varintHigh = high;
         return;
       }
     }
-    this.broken = true;
+    this.isMalformed = true;
   }
 }

@@ -4,16 +4,16 @@ import { encodeUtf8 } from '../writer.ts';
 /** Writes proto2 messages, each with a 4-byte big-endian length prefix. */
 export class ProtoWriter extends OutputBuffer {
   /** The number of bytes written before the current frame. */
-  #before = 0;
+  #frameStart = 0;
 
   beginFrame(): void {
-    this.#before = this.length;
+    this.#frameStart = this.length;
     this.skip(4);
   }
 
   endFrame(): void {
-    const at = this.start + this.#before;
-    const length = this.at - at - 4;
+    const at = this.messageStart + this.#frameStart;
+    const length = this.writeOffset - at - 4;
     for (let i = 0; i < 4; i++) this.bytes[at + i] = length >>> (24 - 8 * i);
   }
 
@@ -23,7 +23,7 @@ export class ProtoWriter extends OutputBuffer {
     if (value === null) return;
     this.#varint(field * 8);
     if (value >= 0) this.#varint(value);
-    else this.#negative(value);
+    else this.#negativeVarint(value);
   }
 
   text(field: number, value: string | null): void {
@@ -34,27 +34,27 @@ export class ProtoWriter extends OutputBuffer {
     if (value === null) return;
     this.#varint(field * 8 + 2);
     this.#varint(value.length);
-    this.raw(value);
+    this.writeBytes(value);
   }
 
   #varint(value: number): void {
     let left = value;
     while (left >= 128) {
-      this.put((left % 128) | 128);
+      this.writeByte((left % 128) | 128);
       left = Math.floor(left / 128);
     }
-    this.put(left);
+    this.writeByte(left);
   }
 
   /** Writes a 64-bit two's complement value. proto2 encodes a negative int32 as an int64. */
-  #negative(value: number): void {
+  #negativeVarint(value: number): void {
     let low = value >>> 0;
     let high = Math.floor(value / 2 ** 32) >>> 0;
     for (let i = 0; i < 9; i++) {
-      this.put((low & 0x7f) | 0x80);
+      this.writeByte((low & 0x7f) | 0x80);
       low = ((low >>> 7) | (high << 25)) >>> 0;
       high >>>= 7;
     }
-    this.put(1);
+    this.writeByte(1);
   }
 }

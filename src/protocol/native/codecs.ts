@@ -26,7 +26,7 @@ export const { fields, kind, oneOf, record } = createTableHelpers<Packer, Unpack
 /** An integer from 0 to 2^53 - 1. */
 const unsigned = <Count extends number>(): MsgpackCodec<Count> => ({
   write: (to, value) => to.number(value),
-  read: (from) => from.whole() as Count,
+  read: (from) => from.unsignedInteger() as Count,
 });
 export const whole = unsigned<number>();
 export const bootNumber = unsigned<BootNumber>();
@@ -38,7 +38,7 @@ export const term = unsigned<Term>();
 /** An integer within +-(2^53 - 1). */
 export const signed: MsgpackCodec<number> = {
   write: (to, value) => to.number(value),
-  read: (from) => from.signed(),
+  read: (from) => from.signedInteger(),
 };
 export const flag: MsgpackCodec<boolean> = {
   write: (to, value) => to.flag(value),
@@ -65,12 +65,12 @@ export const clusterId: MsgpackCodec<ClusterId> = {
 /** An enum, encoded as its index in `words`. */
 export const enumOf = <const Word extends string>(words: readonly Word[]): MsgpackCodec<Word> => ({
   write: (to, value) => to.number(words.indexOf(value)),
-  read: (from) => words[from.whole()] ?? from.fail(`expected one of ${words.join(', ')}`),
+  read: (from) => words[from.unsignedInteger()] ?? from.fail(`expected one of ${words.join(', ')}`),
 });
 
 export const orNull = <T>({ write, read }: MsgpackCodec<T>): MsgpackCodec<T | null> => ({
   write: (to, value) => (value === null ? to.null() : write(to, value)),
-  read: (from) => (from.isNull() ? null : read(from)),
+  read: (from) => (from.consumeNull() ? null : read(from)),
 });
 
 /** A trailing field that is omitted when it has its default value. */
@@ -79,7 +79,7 @@ export const withDefault = <T>(
   { write, read }: MsgpackCodec<T>,
 ): TrailingMsgpackCodec<T> => ({
   write,
-  read: (from) => (from.left === 0 ? defaultValue : read(from)),
+  read: (from) => (from.valuesLeftInList === 0 ? defaultValue : read(from)),
   isOmitted: (value) => value === defaultValue,
 });
 
@@ -98,13 +98,13 @@ export const list = <T>(
 ): MsgpackCodec<readonly T[]> => ({
   write(to, values) {
     assert(Array.isArray(values), 'expected an array');
-    to.list(values.length);
+    to.beginList(values.length);
     for (const value of values) write(to, value);
   },
   read: (from) =>
     from.list(() => {
       const values: T[] = [];
-      while (from.left > 0) values.push(read(from));
+      while (from.valuesLeftInList > 0) values.push(read(from));
       return values;
     }, lengthMax),
 });
@@ -113,7 +113,7 @@ export const list = <T>(
 export function unpack<T>(bytes: Uint8Array, what: string, read: (from: Unpacker) => T): T {
   const from = new Unpacker(bytes, what);
   const value = read(from);
-  from.end();
+  from.expectEnd();
   return value;
 }
 
@@ -129,9 +129,9 @@ export const countedList = <T>(
   write: list(part).write,
   read: (from) =>
     from.list(() => {
-      const length = from.left;
+      const length = from.valuesLeftInList;
       const values: T[] = [];
-      while (from.left > 0 && values.length < decodedMax) values.push(part.read(from));
+      while (from.valuesLeftInList > 0 && values.length < decodedMax) values.push(part.read(from));
       from.skipRest();
       values.length = length;
       return values;
@@ -151,10 +151,10 @@ export function unpackLazily<T>(
 ): (() => T)[] {
   const from = new Unpacker(bytes, what);
   const length = from.enterList(lengthMax);
-  if (length === 0) from.end();
+  if (length === 0) from.expectEnd();
   const next = (): T => {
     const value = read(from);
-    if (from.left === 0) from.end();
+    if (from.valuesLeftInList === 0) from.expectEnd();
     return value;
   };
   return Array.from({ length }, () => next);

@@ -53,14 +53,14 @@ function encodeFanOut(kind: number, replies: readonly EventsReply[], version: nu
     encodeEvent(must(event, 'each reply must have an event'), version),
   );
   return packReplies(version, (to) => {
-    to.list(replies.length);
+    to.beginList(replies.length);
     replies.forEach(({ tag, progress }, i) => {
-      to.list(4);
+      to.beginList(4);
       to.number(kind);
       to.number(tag);
       to.number(progress);
-      to.list(1);
-      to.raw(events[i] as Uint8Array);
+      to.beginList(1);
+      to.writeBytes(events[i] as Uint8Array);
     });
   });
 }

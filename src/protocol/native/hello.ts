@@ -74,7 +74,7 @@ export const decodeClientHello = (bytes: Uint8Array): ClientHello =>
 const supportedVersion: MsgpackCodec<number> = {
   write: whole.write,
   read(from) {
-    const version = from.whole();
+    const version = from.unsignedInteger();
     const { newest, oldest } = nativeProtocol;
     if (version >= oldest && version <= newest) return version;
     throw new ClusterError(
@@ -130,7 +130,7 @@ export const encodeServerHello = (hello: ServerHello): Uint8Array =>
  */
 export const decodeServerHello = (bytes: Uint8Array): ServerHello =>
   unpackHello(bytes, "a node's hello", (from) => {
-    const kind = from.whole();
+    const kind = from.unsignedInteger();
     if (kind === 1) return { kind: 'welcome', ...welcome.read(from) };
     if (kind !== 2) from.fail(`unknown kind ${kind}`);
     const { code, ...rest } = refused.read(from);

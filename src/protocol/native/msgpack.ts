@@ -16,16 +16,16 @@ export class Unpacker {
   readonly #bytes: Uint8Array;
   /** Caches `bytes.buffer` and `bytes.byteOffset`, whose getters are slow. */
   readonly #buffer: ArrayBufferLike;
-  readonly #offset: number;
-  readonly #what: string;
-  #at = 0;
-  #left = 1;
+  readonly #bufferByteOffset: number;
+  readonly #inputName: string;
+  #readOffset = 0;
+  #valuesLeftInList = 1;
 
-  constructor(bytes: Uint8Array, what: string) {
+  constructor(bytes: Uint8Array, inputName: string) {
     this.#bytes = bytes;
     this.#buffer = bytes.buffer;
-    this.#offset = bytes.byteOffset;
-    this.#what = what;
+    this.#bufferByteOffset = bytes.byteOffset;
+    this.#inputName = inputName;
     const { frameBytesMax } = limits;
     if (bytes.length > frameBytesMax)
       this.fail(`${bytes.length} bytes exceed the limit of ${frameBytesMax}`);
@@ -34,39 +34,39 @@ export class Unpacker {
   fail(reason: string): never {
     throw new ClusterError(
       'ERR_BAD_FRAME',
-      `Cannot read ${this.#what} at byte ${this.#at}: ${reason}`,
+      `Cannot read ${this.#inputName} at byte ${this.#readOffset}: ${reason}`,
     );
   }
 
   /** The number of values remaining in the current list. */
-  get left(): number {
-    return this.#left;
+  get valuesLeftInList(): number {
+    return this.#valuesLeftInList;
   }
 
   /** Returns true and consumes the next value if it is nil. */
-  isNull(): boolean {
-    if (this.#left === 0 || this.#bytes[this.#at] !== 0xc0) return false;
-    this.#type();
+  consumeNull(): boolean {
+    if (this.#valuesLeftInList === 0 || this.#bytes[this.#readOffset] !== 0xc0) return false;
+    this.#readTypeByte();
     return true;
   }
 
   flag(): boolean {
-    const type = this.#type();
+    const type = this.#readTypeByte();
     return type === 0xc3 || (type !== 0xc2 && this.#failType('true or false', type));
   }
 
   /** Reads an integer from 0 to 2^53 - 1. */
-  whole(): number {
-    const value = this.signed();
+  unsignedInteger(): number {
+    const value = this.signedInteger();
     return value >= 0 ? value : this.fail(`expected a non-negative number, not ${value}`);
   }
 
   /** Reads a safe integer in any msgpack width, including floats. */
-  signed(): number {
-    const type = this.#type();
+  signedInteger(): number {
+    const type = this.#readTypeByte();
     if (type < 0x80) return type;
     if (type >= 0xe0) return type - 0x100;
-    const value = this.#number(type);
+    const value = this.#readNumber(type);
     // Adding 0 turns the float -0 into 0.
     return Number.isSafeInteger(value)
       ? value + 0
@@ -74,60 +74,61 @@ export class Unpacker {
   }
 
   text(): string {
-    const type = this.#type();
+    const type = this.#readTypeByte();
     const length = this.#textLength(type) ?? this.#failType('a string', type);
     return decodeUtf8Range(this.#bytes, this.#skip(length), length);
   }
 
   /** Like `text`, but returns `likely` itself if that is the value, which saves creating a string. */
-  textLike(likely: string): string {
+  textReusing(likely: string): string {
     const { length } = likely;
     const bytes = this.#bytes;
-    const at = this.#at + 1;
-    if (this.#left === 0 || length >= 0x20 || bytes[at - 1] !== 0xa0 + length) return this.text();
+    const at = this.#readOffset + 1;
+    if (this.#valuesLeftInList === 0 || length >= 0x20 || bytes[at - 1] !== 0xa0 + length)
+      return this.text();
     for (let i = 0; i < length; i++) {
       const code = likely.charCodeAt(i);
       if (code > 0x7f || bytes[at + i] !== code) return this.text();
     }
-    this.#left--;
-    this.#at = at + length;
+    this.#valuesLeftInList--;
+    this.#readOffset = at + length;
     return likely;
   }
 
   binary(): Uint8Array {
-    const type = this.#type();
+    const type = this.#readTypeByte();
     const length = this.#bytesLength(type) ?? this.#failType('bytes', type);
     const at = this.#skip(length);
-    return new Uint8Array(this.#buffer, this.#offset + at, length);
+    return new Uint8Array(this.#buffer, this.#bufferByteOffset + at, length);
   }
 
-  kind(): number {
-    return this.whole();
+  recordKind(): number {
+    return this.unsignedInteger();
   }
 
   /** Decodes the next list with `read`, which must consume all of its values. */
   list<T>(read: () => T, lengthMax = Infinity): T {
     const length = this.#openList(lengthMax);
-    const outer = this.#left;
-    this.#left = length;
+    const outer = this.#valuesLeftInList;
+    this.#valuesLeftInList = length;
     const value = read();
-    if (this.#left > 0) this.fail(`a list has ${this.#left} extra values`);
-    this.#left = outer;
+    if (this.#valuesLeftInList > 0) this.fail(`a list has ${this.#valuesLeftInList} extra values`);
+    this.#valuesLeftInList = outer;
     return value;
   }
 
   /** Skips the remaining values of the current list. */
   skipRest(): void {
-    while (this.#left > 0) {
+    while (this.#valuesLeftInList > 0) {
       this.#skipShortValues();
-      if (this.#left === 0) return;
-      const type = this.#type();
+      if (this.#valuesLeftInList === 0) return;
+      const type = this.#readTypeByte();
       const items = this.#listLength(type);
       // Flatten nested lists by adding their items to the remaining count.
-      if (items !== null) this.#left += items;
+      if (items !== null) this.#valuesLeftInList += items;
       else if (type >= 0x80 && type < 0xe0 && type !== 0xc0 && type !== 0xc2 && type !== 0xc3) {
         const length = this.#textLength(type) ?? this.#bytesLength(type);
-        if (length === null) this.#number(type);
+        if (length === null) this.#readNumber(type);
         else this.#skip(length);
       }
     }
@@ -136,8 +137,8 @@ export class Unpacker {
   /** The fast path of `skipRest`: a message can hold millions of values whose first byte gives their size. */
   #skipShortValues(): void {
     const bytes = this.#bytes;
-    let at = this.#at;
-    let left = this.#left;
+    let at = this.#readOffset;
+    let left = this.#valuesLeftInList;
     for (; left > 0 && at + 32 < bytes.length; left--) {
       const type = bytes[at] as number;
       if (type < 0x80 || type >= 0xe0 || type === 0xc0 || type === 0xc2 || type === 0xc3) at++;
@@ -147,18 +148,18 @@ export class Unpacker {
         at++;
       } else break;
     }
-    this.#at = at;
-    this.#left = left;
+    this.#readOffset = at;
+    this.#valuesLeftInList = left;
   }
 
-  /** Enters the list that is the whole message and returns its length. The caller reads the items, then calls `end`. */
+  /** Enters the list that is the whole message and returns its length. The caller reads the items, then calls `expectEnd`. */
   enterList(lengthMax: number): number {
-    this.#left = this.#openList(lengthMax);
-    return this.#left;
+    this.#valuesLeftInList = this.#openList(lengthMax);
+    return this.#valuesLeftInList;
   }
 
   #openList(lengthMax: number): number {
-    const type = this.#type();
+    const type = this.#readTypeByte();
     const length = this.#listLength(type) ?? this.#failType('a list', type);
     if (length > lengthMax)
       this.fail(`a list of ${length} items exceeds the limit of ${lengthMax}`);
@@ -166,53 +167,53 @@ export class Unpacker {
   }
 
   /** Fails unless the message ends here. */
-  end(): void {
+  expectEnd(): void {
     const { length } = this.#bytes;
-    if (this.#at < length) this.fail(`${length - this.#at} trailing bytes`);
+    if (this.#readOffset < length) this.fail(`${length - this.#readOffset} trailing bytes`);
   }
 
-  #type(): number {
-    if (this.#left === 0) this.fail('a list has too few values');
-    this.#left -= 1;
+  #readTypeByte(): number {
+    if (this.#valuesLeftInList === 0) this.fail('a list has too few values');
+    this.#valuesLeftInList -= 1;
     return this.#bytes[this.#skip(1)] ?? 0;
   }
 
   #failType(expected: string, type: number): never {
-    this.#at -= 1;
+    this.#readOffset -= 1;
     return this.fail(`expected ${expected}, not type 0x${type.toString(16)}`);
   }
 
   #textLength(type: number): number | null {
     if (type >= 0xa0 && type < 0xc0) return type & 0x1f;
-    return type >= 0xd9 && type <= 0xdb ? this.#integer(1 << (type - 0xd9), 0) : null;
+    return type >= 0xd9 && type <= 0xdb ? this.#readInteger(1 << (type - 0xd9), 0) : null;
   }
 
   #bytesLength(type: number): number | null {
-    return type >= 0xc4 && type <= 0xc6 ? this.#integer(1 << (type - 0xc4), 0) : null;
+    return type >= 0xc4 && type <= 0xc6 ? this.#readInteger(1 << (type - 0xc4), 0) : null;
   }
 
   #listLength(type: number): number | null {
     if (type >= 0x90 && type < 0xa0) return type & 0x0f;
-    return type === 0xdc || type === 0xdd ? this.#integer(type === 0xdc ? 2 : 4, 0) : null;
+    return type === 0xdc || type === 0xdd ? this.#readInteger(type === 0xdc ? 2 : 4, 0) : null;
   }
 
-  #number(type: number): number {
-    if (type >= 0xcc && type <= 0xcf) return this.#integer(1 << (type - 0xcc), 0);
+  #readNumber(type: number): number {
+    if (type >= 0xcc && type <= 0xcf) return this.#readInteger(1 << (type - 0xcc), 0);
     if (type >= 0xd0 && type <= 0xd3) {
-      const negative = (this.#bytes[this.#at] ?? 0) > 0x7f;
-      return this.#integer(1 << (type - 0xd0), negative ? -1 : 0);
+      const negative = (this.#bytes[this.#readOffset] ?? 0) > 0x7f;
+      return this.#readInteger(1 << (type - 0xd0), negative ? -1 : 0);
     }
     if (type !== 0xca && type !== 0xcb) this.#failType('an integer', type);
     const width = type === 0xca ? 4 : 8;
     const at = this.#skip(width);
-    const view = new DataView(this.#buffer, this.#offset + at, width);
+    const view = new DataView(this.#buffer, this.#bufferByteOffset + at, width);
     return width === 4 ? view.getFloat32(0) : view.getFloat64(0);
   }
 
   /**
    * Reads `width` big-endian bytes. `signExtension` is -1 for a negative number and 0 otherwise.
    */
-  #integer(width: number, signExtension: number): number {
+  #readInteger(width: number, signExtension: number): number {
     const at = this.#skip(width);
     let value = signExtension;
     for (let i = at; i < at + width; i++) value = value * 0x100 + (this.#bytes[i] ?? 0);
@@ -220,10 +221,10 @@ export class Unpacker {
   }
 
   #skip(length: number): number {
-    const at = this.#at;
+    const at = this.#readOffset;
     const left = this.#bytes.length - at;
     if (length > left) this.fail(`needed ${length} bytes, only ${left} left`);
-    this.#at = at + length;
+    this.#readOffset = at + length;
     return at;
   }
 }

@@ -12,15 +12,19 @@ export type Packer = {
   text(value: string): void;
   binary(value: Uint8Array): void;
   /** Writes the kind or magic string that starts a record. */
-  first(item: number | string): void;
+  recordTag(item: number | string): void;
   /** Starts a list. The next `length` values become its items. */
-  list(length: number): void;
+  beginList(length: number): void;
 };
 
 type MsgpackValue = null | boolean | number | string | Uint8Array | MsgpackValue[];
 
-/** `outer` is the enclosing list. */
-type OpenList = { readonly items: MsgpackValue[]; filled: number; readonly outer: OpenList | null };
+/** `parent` is the enclosing list. */
+type OpenList = {
+  readonly items: MsgpackValue[];
+  filledCount: number;
+  readonly parent: OpenList | null;
+};
 
 // Plain msgpack, without msgpackr's record extension.
 const packr = new Packr({ useRecords: false });
@@ -31,9 +35,9 @@ const packr = new Packr({ useRecords: false });
  */
 class ValuePacker implements Packer {
   readonly version: number;
-  #value: MsgpackValue = null;
+  #rootValue: MsgpackValue = null;
   /** The list that was last written to. */
-  #open: OpenList | null = null;
+  #openList: OpenList | null = null;
 
   constructor(version: number) {
     this.version = version;
@@ -41,7 +45,7 @@ class ValuePacker implements Packer {
 
   /** Returns the encoded message. The caller owns the bytes. */
   end(): Uint8Array {
-    const packed = packr.pack(this.#value);
+    const packed = packr.pack(this.#rootValue);
     return new Uint8Array(packed.buffer, packed.byteOffset, packed.length);
   }
 
@@ -71,22 +75,22 @@ class ValuePacker implements Packer {
     this.#add(value instanceof Uint8Array ? value : new Uint8Array(buffer, byteOffset, length));
   }
 
-  first(item: number | string): void {
+  recordTag(item: number | string): void {
     this.#add(item);
   }
 
-  list(length: number): void {
+  beginList(length: number): void {
     const items = new Array<MsgpackValue>(length);
     this.#add(items);
-    this.#open = { items, filled: 0, outer: this.#open };
+    this.#openList = { items, filledCount: 0, parent: this.#openList };
   }
 
   #add(value: MsgpackValue): void {
-    let open = this.#open;
-    while (open !== null && open.filled === open.items.length) open = open.outer;
-    this.#open = open;
-    if (open === null) this.#value = value;
-    else open.items[open.filled++] = value;
+    let open = this.#openList;
+    while (open !== null && open.filledCount === open.items.length) open = open.parent;
+    this.#openList = open;
+    if (open === null) this.#rootValue = value;
+    else open.items[open.filledCount++] = value;
   }
 }
 

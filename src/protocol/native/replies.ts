@@ -67,7 +67,7 @@ const value = kind(
   { ...read, revision, body: bytes, created: revision, lease: leaseId, ageMs, by },
   (from) => ({
     kind: 'value',
-    tag: from.whole(),
+    tag: from.unsignedInteger(),
     at: revision.read(from),
     revision: revision.read(from),
     body: from.binary(),
@@ -81,7 +81,7 @@ const value = kind(
 /** Hand-written, because the table-driven encoder takes 5 % of the time of a `get`. */
 const writeValue: typeof value.write = (to, reply) => {
   const author = by.isOmitted(reply.by, to) ? null : reply.by;
-  to.list(author === null ? 8 : 9);
+  to.beginList(author === null ? 8 : 9);
   to.number(value.number);
   to.number(reply.tag);
   to.number(reply.at);
@@ -107,7 +107,7 @@ const kinds = {
    */
   revision: kind(2, { tag, revision }, (from) => ({
     kind: 'revision',
-    tag: from.whole(),
+    tag: from.unsignedInteger(),
     revision: revision.read(from),
   })),
   self: kind(3, { tag, nodeId }),

@@ -19,87 +19,87 @@ class ReplyWriter extends OutputBuffer implements Packer {
 
   /** Makes room for `length` more bytes, so that a large message is not copied as it grows. */
   reserve(length: number): void {
-    this.at = this.skip(length);
+    this.writeOffset = this.skip(length);
   }
 
   null(): void {
-    this.put(0xc0);
+    this.writeByte(0xc0);
   }
 
   flag(value: boolean): void {
     assert(typeof value === 'boolean', 'expected a boolean');
-    this.put(value ? 0xc3 : 0xc2);
+    this.writeByte(value ? 0xc3 : 0xc2);
   }
 
   /** Numbers that do not fit into 32 bits are written as floats. */
   number(value: number): void {
     assert(typeof value === 'number', 'expected a number');
     if (value >>> 0 === value) {
-      if (value < 0x80) this.put(value);
-      else this.#unsigned(0xcc, value);
+      if (value < 0x80) this.writeByte(value);
+      else this.#writeUnsigned(0xcc, value);
     } else if (value >> 0 === value) {
-      if (value >= -0x20) this.put(value);
+      if (value >= -0x20) this.writeByte(value);
       else if (value >= -0x80) this.#int8(0xd0, value);
       else if (value >= -0x8000) this.#int16(0xd1, value);
       else this.#int32(0xd2, value);
     } else {
       float.setFloat64(0, value);
-      this.put(0xcb);
-      this.raw(floatBytes);
+      this.writeByte(0xcb);
+      this.writeBytes(floatBytes);
     }
   }
 
   text(value: string): void {
     assert(typeof value === 'string', 'expected a string');
-    if (value.length <= loopedLengthMax && this.#ascii(value)) return;
+    if (value.length <= loopedLengthMax && this.#tryWriteAscii(value)) return;
     const bytes = utf8(value);
-    this.#textHeader(bytes.length);
-    this.raw(bytes);
+    this.#writeTextHeader(bytes.length);
+    this.writeBytes(bytes);
   }
 
   binary(value: Uint8Array): void {
     assert(isBytes(value), 'expected a Uint8Array');
     const { length } = value;
     this.reserve(length + trailingBytes);
-    this.#unsigned(0xc4, length);
-    this.raw(value);
+    this.#writeUnsigned(0xc4, length);
+    this.writeBytes(value);
   }
 
-  first(item: number | string): void {
+  recordTag(item: number | string): void {
     if (typeof item === 'string') this.text(item);
     else this.number(item);
   }
 
-  list(length: number): void {
-    if (length < 0x10) this.put(0x90 + length);
+  beginList(length: number): void {
+    if (length < 0x10) this.writeByte(0x90 + length);
     else if (length < 0x10000) this.#int16(0xdc, length);
     else this.#int32(0xdd, length);
   }
 
   /** Returns false, and writes nothing, unless the string is ASCII. */
-  #ascii(value: string): boolean {
+  #tryWriteAscii(value: string): boolean {
     const { length } = value;
     this.reserve(2 + length);
-    const { at: from, bytes } = this;
-    this.#textHeader(length);
-    const { at } = this;
+    const { writeOffset: from, bytes } = this;
+    this.#writeTextHeader(length);
+    const { writeOffset } = this;
     let union = 0;
     for (let i = 0; i < length; i++) {
       const code = value.charCodeAt(i);
       union |= code;
-      bytes[at + i] = code;
+      bytes[writeOffset + i] = code;
     }
-    this.at = union < 0x80 ? at + length : from;
+    this.writeOffset = union < 0x80 ? writeOffset + length : from;
     return union < 0x80;
   }
 
-  #textHeader(length: number): void {
-    if (length < 0x20) this.put(0xa0 + length);
-    else this.#unsigned(0xd9, length);
+  #writeTextHeader(length: number): void {
+    if (length < 0x20) this.writeByte(0xa0 + length);
+    else this.#writeUnsigned(0xd9, length);
   }
 
   /** `type` is that of the 8-bit form. The types of the 16-bit and 32-bit forms follow it. */
-  #unsigned(type: number, value: number): void {
+  #writeUnsigned(type: number, value: number): void {
     if (value < 0x100) this.#int8(type, value);
     else if (value < 0x10000) this.#int16(type + 1, value);
     else this.#int32(type + 2, value);
@@ -136,6 +136,6 @@ const writer = new ReplyWriter();
 /** Like `pack`, for replies. `write` must not call this function. */
 export function packReplies(version: number, write: (to: ReplyWriter) => void): Uint8Array {
   writer.version = version;
-  write(writer.begin());
-  return writer.end();
+  write(writer.beginMessage());
+  return writer.endMessage();
 }

@@ -60,7 +60,7 @@ const isQuiet: TrailingMsgpackCodec<boolean> = {
 const requests = {
   get: kind(1, { tag, path: text, ...freshness }, (from) => ({
     kind: 'get',
-    tag: from.whole(),
+    tag: from.unsignedInteger(),
     path: from.text(),
     rev: freshness.rev.read(from),
     least: freshness.least.read(from),
@@ -78,14 +78,14 @@ const requests = {
     },
     (from) => ({
       kind: 'set',
-      tag: from.whole(),
+      tag: from.unsignedInteger(),
       path: from.text(),
       body: from.binary(),
-      rev: from.signed(),
+      rev: from.signedInteger(),
       session: sessionId.read(from),
-      seq: from.whole(),
-      ackedBelow: from.whole(),
-      lease: from.left === 0 ? noLease : leaseId.read(from),
+      seq: from.unsignedInteger(),
+      ackedBelow: from.unsignedInteger(),
+      lease: from.valuesLeftInList === 0 ? noLease : leaseId.read(from),
     }),
   ),
   delete: kind(3, { tag, path: text, rev: signed, ...inSession }),
@@ -246,7 +246,7 @@ type UnknownRequest = { readonly kind: 'unknown'; readonly tag: number; readonly
 export type NativeRequest = OneOf<typeof requests> | UnknownRequest;
 
 const request = oneOf(requests, (verb, from): UnknownRequest => {
-  const tag = from.whole();
+  const tag = from.unsignedInteger();
   from.skipRest();
   return { kind: 'unknown', tag, verb };
 });

@@ -161,22 +161,22 @@ export const result: MsgpackCodec<NativeResult> = oneOf({
 /** Encoded in whole seconds, which takes half the space. */
 const time: MsgpackCodec<number> = {
   write: (to, value) => to.number(value / 1000),
-  read: (from) => from.whole() * 1000,
+  read: (from) => from.unsignedInteger() * 1000,
 };
 /** Consecutive files usually have the same author. */
 const lastAuthor = { name: '', address: '' };
 /** Hand-written for speed, because it accompanies every file that is read. */
 const writtenBy: MsgpackCodec<WrittenBy> = {
   write(to, value) {
-    to.list(3);
+    to.beginList(3);
     to.text(value.name);
     to.text(value.address);
     time.write(to, value.time);
   },
   read: (from) =>
     from.list(() => {
-      lastAuthor.name = from.textLike(lastAuthor.name);
-      lastAuthor.address = from.textLike(lastAuthor.address);
+      lastAuthor.name = from.textReusing(lastAuthor.name);
+      lastAuthor.address = from.textReusing(lastAuthor.address);
       return { name: lastAuthor.name, address: lastAuthor.address, time: time.read(from) };
     }),
 };
@@ -201,7 +201,7 @@ const leaseOfEvent: TrailingMsgpackCodec<LeaseId> = {
 export const file: MsgpackCodec<NativeFile> = {
   write(to, value) {
     const author = to.version < 7 ? null : (value.by ?? null);
-    to.list(author === null ? 5 : 6);
+    to.beginList(author === null ? 5 : 6);
     to.text(value.path);
     to.binary(value.body);
     to.number(value.revision);

@@ -34,8 +34,8 @@ export const decodePeerFrame = (bytes: Uint8Array): PeerFrame =>
     if (bytes.length > limits.frameBytesMax) {
       from.fail(`${bytes.length} bytes exceed the limit of ${limits.frameBytesMax}`);
     }
-    const messageCount = from.count(from.u32(), 9);
-    const nodeMessageCount = from.count(from.u32(), 9);
+    const messageCount = from.checkItemCount(from.u32(), 9);
+    const nodeMessageCount = from.checkItemCount(from.u32(), 9);
     const messages: Message[] = [];
     for (let i = 0; i < messageCount; i++) messages.push(message.read(from));
     const nodeMessages: NodeMessage[] = [];

@@ -37,10 +37,10 @@ export const peerVersionFor = (behaviourVersion: number): number => {
 const nonce: BinaryCodec<Uint8Array> = {
   write: shortBytes.write,
   read(from) {
-    const { at } = from;
-    const bytes = from.short();
+    const { offset } = from;
+    const bytes = from.bytesWithU16Length();
     const fits = bytes.length === 0 || bytes.length === proofBytes;
-    return fits ? bytes : from.fail(`a nonce must be ${proofBytes} bytes or empty`, at);
+    return fits ? bytes : from.fail(`a nonce must be ${proofBytes} bytes or empty`, offset);
   },
 };
 
@@ -75,7 +75,7 @@ export const encodePeerHello = (value: PeerHello): Uint8Array =>
 /** @throws ERR_BAD_FRAME if `bytes` is not a hello. */
 export const decodePeerHello = (bytes: Uint8Array): PeerHello =>
   decode(bytes, 'a peer hello', (from) => {
-    from.magic(magic);
+    from.expectMagic(magic);
     const read = hello.read(from);
     if (read.version > peerProtocol.newest) from.rest();
     return read;

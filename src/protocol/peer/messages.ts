@@ -20,7 +20,7 @@ import {
   readEntry,
 } from '../entry.ts';
 import type { Reader } from '../reader.ts';
-import { putWord, type Writer } from '../writer.ts';
+import { type Writer, writeU32At } from '../writer.ts';
 
 type Vote = { readonly term: Term } & VoteAnswer;
 
@@ -32,14 +32,14 @@ const voteReply = (number: number) => ({
   number,
   write(to: Writer, { term, granted, doubt }: Vote): void {
     to.u8(number);
-    to.whole(term);
+    to.u64(term);
     to.u8(granted ? (doubt === null ? 1 : 2) : 0);
     if (doubt !== null) position.write(to, doubt);
   },
   read(from: Reader, kind: object): Vote {
     const entryTerm = term.read(from);
     const answer = from.u8();
-    if (answer > 2) from.fail(`invalid vote result ${answer}`, from.at - 1);
+    if (answer > 2) from.fail(`invalid vote result ${answer}`, from.offset - 1);
     const doubt = answer === 2 ? position.read(from) : null;
     return { ...kind, term: entryTerm, granted: answer > 0, doubt };
   },
@@ -54,14 +54,14 @@ const appendRequest = {
     let bytes = 0;
     for (const entry of entries) bytes += 4 + encodedEntryLength(entry);
     to.u8(5);
-    to.whole(term);
+    to.u64(term);
     position.write(to, previous);
-    to.whole(commit);
+    to.u64(commit);
     to.u32(entries.length);
     let at = to.skip(bytes);
     for (const entry of entries) {
       const length = encodedEntryLength(entry);
-      putWord(to.bytes, at, length);
+      writeU32At(to.bytes, at, length);
       putEntry(to.bytes, at + 4, entry);
       at += 4 + length;
     }
@@ -71,17 +71,20 @@ const appendRequest = {
     const entryTerm = term.read(from);
     const previous = position.read(from);
     const commit = logIndex.read(from);
-    const count = from.count(from.u32(), 36);
+    const count = from.checkItemCount(from.u32(), 36);
     const entries: Entry[] = [];
     let before: Position = previous;
     for (let i = 0; i < count; i++) {
-      const { at } = from;
+      const { offset } = from;
       const entry = readEntry(from, from.u32());
       if (entry.index !== before.index + 1) {
-        from.fail(`entry ${entry.index} follows ${before.index}`, at);
+        from.fail(`entry ${entry.index} follows ${before.index}`, offset);
       }
       if (entry.term < before.term || entry.term > entryTerm) {
-        from.fail(`entry term ${entry.term} is not between ${before.term} and ${entryTerm}`, at);
+        from.fail(
+          `entry term ${entry.term} is not between ${before.term} and ${entryTerm}`,
+          offset,
+        );
       }
       entries.push(entry);
       before = entry;
@@ -94,8 +97,8 @@ const appendReply = {
   number: 6,
   write(to: Writer, { term, matched }: Extract<Message, { kind: 'appendReply' }>): void {
     to.u8(6);
-    to.whole(term);
-    to.whole(matched);
+    to.u64(term);
+    to.u64(matched);
   },
   read: (from: Reader) =>
     ({ kind: 'appendReply', term: term.read(from), matched: logIndex.read(from) }) as const,
@@ -105,10 +108,10 @@ const heartbeat = {
   number: 8,
   write(to: Writer, message: Extract<Message, { kind: 'heartbeat' }>): void {
     to.u8(8);
-    to.whole(message.term);
-    to.whole(message.commit);
-    to.whole(message.newest);
-    to.whole(message.round);
+    to.u64(message.term);
+    to.u64(message.commit);
+    to.u64(message.newest);
+    to.u64(message.round);
   },
   read: (from: Reader) =>
     ({
@@ -116,7 +119,7 @@ const heartbeat = {
       term: term.read(from),
       commit: logIndex.read(from),
       newest: logIndex.read(from),
-      round: from.whole(),
+      round: from.u64(),
     }) as const,
 };
 
@@ -133,7 +136,7 @@ export const message: BinaryCodec<Message> = oneOf({
   heartbeatReply: kind(9, { term, round: whole }, (from) => ({
     kind: 'heartbeatReply',
     term: term.read(from),
-    round: from.whole(),
+    round: from.u64(),
   })),
   readRequest: kind(10, { term, n: whole }),
   readReply: kind(11, { term, n: whole, index: orNull(logIndex) }),

@@ -94,9 +94,9 @@ const backupProgress = record({
 export type BackupProgress = ReturnType<typeof backupProgress.read>;
 
 const meta: BinaryCodec<SnapshotMeta | null> = {
-  write: (to, value) => to.long(value === null ? noBytes : encodeSnapshotMeta(value)),
+  write: (to, value) => to.bytesWithU32Length(value === null ? noBytes : encodeSnapshotMeta(value)),
   read(from) {
-    const bytes = from.long();
+    const bytes = from.bytesWithU32Length();
     return bytes.length === 0 ? null : decodeSnapshotMeta(bytes);
   },
 };

@@ -14,12 +14,12 @@ const magic = 'dzq1';
 export const encodePeerProof = (proof: Uint8Array): Uint8Array =>
   encode((to) => {
     to.ascii(magic);
-    to.raw(proof);
+    to.writeBytes(proof);
   });
 
 /** @throws ERR_BAD_FRAME if `bytes` is not a proof. */
 export const decodePeerProof = (bytes: Uint8Array): Uint8Array =>
   decode(bytes, 'a peer proof', (from) => {
-    from.magic(magic);
+    from.expectMagic(magic);
     return from.take(proofBytes);
   });

@@ -84,32 +84,35 @@ export const encodeStartsReport = (it: StartsReport): Uint8Array =>
 /** @throws ERR_BAD_FRAME if `bytes` is not a report. */
 export const decodeStartsReport = (bytes: Uint8Array): StartsReport =>
   decode(bytes, 'a start report', (from) => {
-    from.magic(magic);
+    from.expectMagic(magic);
     return report.read(from);
   });
 
 /** The start history stored in a data directory. */
 export type KnownStarts = {
   /** This node's starts, oldest first, at most `limits.startsKept`. The last is the current one. */
-  readonly own: readonly NodeStart[];
+  readonly ownStarts: readonly NodeStart[];
   /** The latest start that each peer has reported for itself. */
-  readonly peers: ReadonlyMap<NodeId, NodeStart>;
+  readonly latestStartByPeer: ReadonlyMap<NodeId, NodeStart>;
 };
 
 const peers = list(record({ id: nodeId, start }), undefined, 'u16');
 
 export const encodeKnownStarts = (known: KnownStarts): Uint8Array =>
   encode((to) => {
-    starts.write(to, known.own);
+    starts.write(to, known.ownStarts);
     peers.write(
       to,
-      [...known.peers].map(([id, start]) => ({ id, start })),
+      [...known.latestStartByPeer].map(([id, start]) => ({ id, start })),
     );
   });
 
 /** @throws ERR_BAD_FRAME if `bytes` is malformed. */
 export const decodeKnownStarts = (bytes: Uint8Array): KnownStarts =>
   decode(bytes, 'the start history', (from) => {
-    const own = starts.read(from);
-    return { own, peers: new Map(peers.read(from).map(({ id, start }) => [id, start])) };
+    const ownStarts = starts.read(from);
+    return {
+      ownStarts,
+      latestStartByPeer: new Map(peers.read(from).map(({ id, start }) => [id, start])),
+    };
   });

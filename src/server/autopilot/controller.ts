@@ -23,7 +23,7 @@ import {
 } from '../../core/tree/index.ts';
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
 import { defaultTiming, type NodeHandle, type NodeStatus } from '../node/index.ts';
-import { decide } from './policy.ts';
+import { decideMembershipStep } from './policy.ts';
 import type {
   ControllerOptions,
   MembershipDecision,
@@ -66,13 +66,13 @@ export class MembershipController {
    * Voters that are down but cannot be marked as such, because a client's file or directory blocks
    * the path of their `state` file.
    */
-  readonly #unmarkable = new Set<NodeId>();
+  readonly #unmarkableVoters = new Set<NodeId>();
   #timer: Timer | null = null;
-  #acting = false;
-  #transferAtMs = Number.NEGATIVE_INFINITY;
+  #isActing = false;
+  #lastTransferAtMs = Number.NEGATIVE_INFINITY;
   #transferBackoffMs = 0;
   #transferAttempts = 0;
-  #stopped = false;
+  #isStopped = false;
   #lastRefusal = '';
 
   constructor(deps: MembershipControllerDeps, options: ControllerOptions) {
@@ -82,7 +82,7 @@ export class MembershipController {
   }
 
   start(): void {
-    if (this.#stopped) return;
+    if (this.#isStopped) return;
     this.#timer = this.#deps.clock.after(checkEveryMs, () => {
       this.#reconcile();
       this.start();
@@ -90,23 +90,26 @@ export class MembershipController {
   }
 
   stop(): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#timer?.cancel();
   }
 
   #reconcile(): void {
     const { node, clock } = this.#deps;
-    if (!node.leads()) {
+    if (!node.isLeader()) {
       this.#caughtUpSince.clear();
-      this.#unmarkable.clear();
+      this.#unmarkableVoters.clear();
       return;
     }
     const status = node.status();
     const view = node.view();
     this.#trackCaughtUp(status, clock.now());
-    if (this.#acting || status.life !== 'ready' || view.lineage === null) return;
+    if (this.#isActing || status.phase !== 'ready' || view.lineage === null) return;
     if (!isSettled(status, view)) return;
-    const decision = decide(this.#createView(status, view, clock.now()), this.#options);
+    const decision = decideMembershipStep(
+      this.#createView(status, view, clock.now()),
+      this.#options,
+    );
     if (decision === null) return;
     if (decision.kind === 'transfer' && !this.#mayTransfer()) return;
     void this.#act(decision, status);
@@ -117,7 +120,7 @@ export class MembershipController {
    * resets it.
    */
   #mayTransfer(): boolean {
-    const sinceMs = this.#deps.clock.now() - this.#transferAtMs;
+    const sinceMs = this.#deps.clock.now() - this.#lastTransferAtMs;
     if (sinceMs < this.#transferBackoffMs) return false;
     if (sinceMs > 2 * transferBackoffMsMax) this.#transferBackoffMs = 0;
     return true;
@@ -129,14 +132,14 @@ export class MembershipController {
    */
   #recordTransfer(): void {
     this.#transferAttempts++;
-    this.#transferAtMs = this.#deps.clock.now();
+    this.#lastTransferAtMs = this.#deps.clock.now();
     const twice = Math.max(transferBackoffMsMin, 2 * this.#transferBackoffMs);
     this.#transferBackoffMs = Math.min(twice, transferBackoffMsMax);
   }
 
   #trackCaughtUp(status: NodeStatus, nowMs: number): void {
     const caughtUp = new Set<NodeId>();
-    for (const p of status.raft.progress) {
+    for (const p of status.raft.followerProgress) {
       if (!p.caughtUp || p.ticksQuiet >= this.#electionTimeoutTicks) continue;
       caughtUp.add(p.id);
       if (!this.#caughtUpSince.has(p.id)) this.#caughtUpSince.set(p.id, nowMs);
@@ -146,17 +149,17 @@ export class MembershipController {
   }
 
   #createView(status: NodeStatus, view: TreeState, nowMs: number): MembershipView {
-    const { membership, progress } = status.raft;
-    const others = new Map<NodeId, OtherMember>();
+    const { membership, followerProgress } = status.raft;
+    const otherMembers = new Map<NodeId, OtherMember>();
     for (const { id, silentMs } of status.peers) {
-      const p = progress.find((candidate) => candidate.id === id);
+      const p = followerProgress.find((candidate) => candidate.id === id);
       const since = this.#caughtUpSince.get(id);
-      const acknowledges = p !== undefined && p.ticksQuiet < this.#electionTimeoutTicks;
-      if (acknowledges) this.#unmarkable.delete(id);
-      others.set(id, {
+      const isResponsive = p !== undefined && p.ticksQuiet < this.#electionTimeoutTicks;
+      if (isResponsive) this.#unmarkableVoters.delete(id);
+      otherMembers.set(id, {
         id,
         silentMs,
-        acknowledges,
+        isResponsive,
         caughtUpForMs: since === undefined ? 0 : nowMs - since,
       });
     }
@@ -165,24 +168,24 @@ export class MembershipController {
       voters: membership.voters,
       learners: membership.learners,
       parked: membership.parked,
-      others,
+      otherMembers,
       slots: readSlots(view),
       leadingForMs: status.leadingForMs ?? 0,
-      sinceChangeMs: status.sinceChangeMs,
+      sinceVoterChangeMs: status.sinceVoterChangeMs,
       transferAttempts: this.#transferAttempts,
       markedDown: markedDown(view, [...membership.voters, ...membership.learners]),
     };
   }
 
   async #act(decision: MembershipDecision, status: NodeStatus): Promise<void> {
-    this.#acting = true;
+    this.#isActing = true;
     try {
       await this.#execute(decision, status);
       this.#lastRefusal = '';
     } catch (error) {
       this.#logRejection(decision, error);
     } finally {
-      this.#acting = false;
+      this.#isActing = false;
     }
   }
 
@@ -190,34 +193,34 @@ export class MembershipController {
     const { node, logger } = this.#deps;
     switch (decision.kind) {
       case 'change': {
-        const { change, why } = decision;
+        const { change, reason } = decision;
         await node.changeMembership(change, status.raft.membershipAt);
-        logger.info({ ...toLogFields(change), why }, 'members changed');
+        logger.info({ ...toLogFields(change), why: reason }, 'members changed');
         this.#warnIfSmaller(decision, status);
         return;
       }
       case 'transfer':
         this.#recordTransfer();
         await node.transferLeadership(decision.to);
-        logger.info({ to: decision.to, why: decision.why }, 'leadership transferred');
+        logger.info({ to: decision.to, why: decision.reason }, 'leadership transferred');
         return;
       case 'markDown':
-        if (this.#unmarkable.has(decision.id)) return;
+        if (this.#unmarkableVoters.has(decision.id)) return;
         if (canHoldFile(node.view(), nodeFile(decision.id, 'state'))) {
           await this.#propose({
             kind: 'publish',
             node: decision.id,
-            files: [{ name: 'state', body: utf8(downMark + decision.why) }],
+            files: [{ name: 'state', body: utf8(downMark + decision.reason) }],
           });
-        } else this.#unmarkable.add(decision.id);
+        } else this.#unmarkableVoters.add(decision.id);
         logger.error(
-          { voter: decision.id, why: decision.why },
+          { voter: decision.id, why: decision.reason },
           'voter is down and cannot be replaced: attach a spare',
         );
         return;
       case 'clearMark':
         await this.#propose({ kind: 'delete', path: nodeFile(decision.id, 'state'), guard: -1 });
-        logger.info({ voter: decision.id, why: decision.why }, 'voter is back');
+        logger.info({ voter: decision.id, why: decision.reason }, 'voter is back');
         return;
     }
   }
@@ -227,31 +230,31 @@ export class MembershipController {
    * (consul#5922, consul#8118).
    */
   #warnIfSmaller(
-    { change, why }: MembershipDecision & { kind: 'change' },
+    { change, reason }: MembershipDecision & { kind: 'change' },
     { raft }: NodeStatus,
   ): void {
     const { voters } = raft.membership;
     if (change.kind !== 'remove' || !voters.includes(change.id)) return;
     this.#deps.logger.error(
-      { removed: change.id, voters: voters.length - 1, why },
+      { removed: change.id, voters: voters.length - 1, why: reason },
       'a voter was removed without a replacement: attach a spare',
     );
   }
 
   #propose(command: Command): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#deps.node.propose(command, { applied: () => resolve(), failed: reject });
+      this.#deps.node.propose(command, { onApplied: () => resolve(), onFailed: reject });
     });
   }
 
   /** Logs a rejected step, unless it repeats the previous rejection. */
   #logRejection(decision: MembershipDecision, error: unknown): void {
     if (!(error instanceof ClusterError)) throw error;
-    const text = `${decision.kind} ${decision.why} ${error.message}`;
+    const text = `${decision.kind} ${decision.reason} ${error.message}`;
     if (text === this.#lastRefusal) return;
     this.#lastRefusal = text;
     this.#deps.logger.debug(
-      { decision: decision.kind, why: decision.why, error: error.message },
+      { decision: decision.kind, why: decision.reason, error: error.message },
       'membership step rejected',
     );
   }
@@ -277,7 +280,12 @@ function readSlots(view: UnfilteredView): Slot[] {
  * no change pending. Only then are the slots consistent with the membership.
  */
 function isSettled({ raft, appliedIndex }: NodeStatus, view: TreeState): boolean {
-  if (raft.role !== 'leader' || !raft.established || raft.changePending || raft.transferring) {
+  if (
+    raft.role !== 'leader' ||
+    !raft.isEstablishedLeader ||
+    raft.isMembershipChanging ||
+    raft.isTransferringLeadership
+  ) {
     return false;
   }
   return view.appliedTerm === raft.term && appliedIndex >= raft.membershipAt.index;

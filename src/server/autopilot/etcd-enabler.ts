@@ -51,7 +51,7 @@ export class EtcdEnabler {
       ended();
     };
     // Without the barrier, a node that is still replaying its log would report obstacles of the past.
-    node.read({ ready: () => this.#enable(node.view(), retry), failed: retry });
+    node.read({ onReady: () => this.#enable(node.view(), retry), onFailed: retry });
   }
 
   #enable(state: TreeState, ended: () => void): void {
@@ -71,13 +71,13 @@ export class EtcdEnabler {
       limits.etcdHistoryBytes,
       Math.floor((quotaBytes * limits.etcdHistoryQuotaPercent) / 100),
     );
-    const applied = (): void => {
+    const onApplied = (): void => {
       const { etcd } = node.view();
       if (etcd !== null) logger.info({ historyBytes: etcd.historyBytesMax }, 'etcd API enabled');
       ended();
     };
     const action = { kind: 'enable', historyBytesMax } as const;
-    node.propose({ kind: 'etcd', action }, { applied, failed: ended });
+    node.propose({ kind: 'etcd', action }, { onApplied, onFailed: ended });
   }
 }
 

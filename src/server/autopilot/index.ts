@@ -1,6 +1,6 @@
 // Automatic membership management. `MembershipController` runs on the leader and promotes, replaces
 // and removes members, so that the voters match the slots in /ctl/cal and dead nodes are dropped.
-// `decide` is its pure policy. `NodeFilePublisher` runs on every member and maintains its files
+// `decideMembershipStep` is its pure policy. `NodeFilePublisher` runs on every member and maintains its files
 // under /ctl/node.
 //
 // The controller makes one change at a time, only after the leader has committed an entry of its
@@ -8,7 +8,7 @@
 export type { MembershipControllerDeps } from './controller.ts';
 export { MembershipController } from './controller.ts';
 export { EtcdEnabler } from './etcd-enabler.ts';
-export { decide } from './policy.ts';
+export { decideMembershipStep } from './policy.ts';
 export type { PublisherDeps } from './publisher.ts';
 export { NodeFilePublisher } from './publisher.ts';
 export type {

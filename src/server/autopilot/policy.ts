@@ -11,7 +11,7 @@ import type {
  * none is needed. An operator's changes to slots come first, then empty slots, then unresponsive
  * members. This function is pure.
  */
-export function decide(
+export function decideMembershipStep(
   view: MembershipView,
   options: ControllerOptions,
 ): MembershipDecision | null {
@@ -31,17 +31,18 @@ const change = (
 ): MembershipDecision => ({
   kind: 'change',
   change: c,
-  why: reason,
+  reason,
 });
 
 const holders = (view: MembershipView): ReadonlySet<NodeId> =>
   new Set(view.slots.flatMap((slot) => (slot.holder === null ? [] : [slot.holder])));
 
 const acknowledges = (view: MembershipView, id: NodeId): boolean =>
-  view.others.get(id)?.acknowledges === true;
+  view.otherMembers.get(id)?.isResponsive === true;
 
 const isCaughtUp = (view: MembershipView, id: NodeId, options: ControllerOptions): boolean =>
-  acknowledges(view, id) && (view.others.get(id)?.caughtUpForMs ?? 0) >= options.promoteAfterMs;
+  acknowledges(view, id) &&
+  (view.otherMembers.get(id)?.caughtUpForMs ?? 0) >= options.promoteAfterMs;
 
 /** Returns the learners whose id is in a voter slot, in slot order. */
 const namedLearners = (view: MembershipView): NodeId[] =>
@@ -123,7 +124,7 @@ function replaceLeader(view: MembershipView, successor: NodeId | null): Membersh
   // Rotate through the candidates, because a voter with a full disk ignores the transfer.
   const next = candidates[view.transferAttempts % candidates.length];
   if (next === undefined) return null;
-  return { kind: 'transfer', to: next, why: 'the leader no longer has a slot' };
+  return { kind: 'transfer', to: next, reason: 'the leader no longer has a slot' };
 }
 
 function promoteNamed(view: MembershipView, options: ControllerOptions): MembershipDecision | null {
@@ -159,7 +160,7 @@ function isUnresponsive(
 
 function unresponsiveVoters(view: MembershipView, options: ControllerOptions): OtherMember[] {
   return view.voters.flatMap((id) => {
-    const member = view.others.get(id);
+    const member = view.otherMembers.get(id);
     return member !== undefined && isUnresponsive(view, member, options) ? [member] : [];
   });
 }
@@ -187,11 +188,11 @@ function removeUnresponsiveVoter(
   }
   const unmarked = silent.find(({ id }) => !view.markedDown.has(id));
   if (!isAtFloor || unmarked === undefined) return null;
-  return { kind: 'markDown', id: unmarked.id, why: formatSilence(unmarked) };
+  return { kind: 'markDown', id: unmarked.id, reason: formatSilence(unmarked) };
 }
 
 function mayRemove(view: MembershipView, out: NodeId, options: ControllerOptions): boolean {
-  if (view.sinceChangeMs < options.silenceMs) return false;
+  if (view.sinceVoterChangeMs < options.silenceMs) return false;
   const remaining = view.voters.filter((id) => id !== out);
   const allAcknowledge = remaining.every((id) => id === view.self || acknowledges(view, id));
   // If all remaining voters respond, they are a majority of the new membership. They must be a
@@ -205,11 +206,11 @@ const formatSilence = ({ silentMs }: OtherMember): string =>
 /** Clears the "down" mark in the `state` file of a member that responds again. */
 function unmark(view: MembershipView, options: ControllerOptions): MembershipDecision | null {
   for (const id of view.markedDown) {
-    const member = view.others.get(id);
+    const member = view.otherMembers.get(id);
     const hasRecovered =
       acknowledges(view, id) && member !== undefined && !isUnresponsive(view, member, options);
     if (id === view.self || hasRecovered)
-      return { kind: 'clearMark', id, why: 'the voter responds again' };
+      return { kind: 'clearMark', id, reason: 'the voter responds again' };
   }
   return null;
 }
@@ -223,7 +224,7 @@ function removeUnresponsiveLearner(
   options: ControllerOptions,
 ): MembershipDecision | null {
   for (const id of view.learners) {
-    const member = view.others.get(id);
+    const member = view.otherMembers.get(id);
     if (member === undefined || !isUnresponsive(view, member, options)) continue;
     return change({ kind: 'remove', id }, 'the spare is unresponsive');
   }

@@ -7,7 +7,7 @@ import type { NodeHandle, NodeStatus } from '../node/index.ts';
 export type PublisherDeps = {
   readonly node: NodeHandle;
   readonly clock: Clock;
-  readonly pulseMs: number;
+  readonly heartbeatIntervalMs: number;
   readonly address: string;
   readonly hostname: string;
   readonly version: string;
@@ -19,7 +19,7 @@ type NamedBody = { readonly name: string; readonly body: Uint8Array };
 
 /**
  * The check interval while files are missing, so that a new member appears quickly even if the
- * interval for publishing `applied` (the pulse) is long.
+ * interval for publishing `onApplied` (the pulse) is long.
  */
 const initialCheckMs = 100;
 /** The check interval once all files exist, to notice a deleted file or a promotion. */
@@ -28,63 +28,63 @@ const steadyCheckMs = 1000;
 /**
  * Publishes this node's files under /ctl/node/ID: `addr`, `hostname`, `version`, `quota` and `etcd`
  * once it is a member, and `writable` while it is a voter. Like the legacy doozerd, it also writes
- * `applied` at a fixed interval (the pulse), but only if something other than `applied` files has
+ * `onApplied` at a fixed interval (the pulse), but only if something other than `onApplied` files has
  * changed since the last write, so that an idle cluster writes nothing.
  */
 export class NodeFilePublisher {
   readonly #deps: PublisherDeps;
   #timer: Timer | null = null;
-  #busy = false;
-  #stopped = false;
-  #heartbeatAtMs = 0;
-  /** The revision that was last published in `applied`, or 0 if it must be published again. */
+  #isBusy = false;
+  #isStopped = false;
+  #nextHeartbeatAtMs = 0;
+  /** The revision that was last published in `onApplied`, or 0 if it must be published again. */
   #publishedRevision = 0;
-  /** True if all files are up to date, apart from `applied`. */
-  #complete = false;
+  /** True if all files are up to date, apart from `onApplied`. */
+  #isUpToDate = false;
   /**
    * The files that were missing at the last attempt. They may stay missing if a client's directory
    * blocks the path.
    */
-  #lastMissing = '';
+  #lastMissingFiles = '';
 
   constructor(deps: PublisherDeps) {
     this.#deps = deps;
   }
 
   start(): void {
-    if (this.#stopped) return;
-    const { clock, pulseMs } = this.#deps;
-    const checkMs = this.#complete ? steadyCheckMs : initialCheckMs;
-    this.#timer = clock.after(Math.min(checkMs, pulseMs), () => {
+    if (this.#isStopped) return;
+    const { clock, heartbeatIntervalMs } = this.#deps;
+    const checkMs = this.#isUpToDate ? steadyCheckMs : initialCheckMs;
+    this.#timer = clock.after(Math.min(checkMs, heartbeatIntervalMs), () => {
       this.#publish();
       this.start();
     });
   }
 
   stop(): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#timer?.cancel();
   }
 
   #publish(): void {
-    const { node, clock, pulseMs } = this.#deps;
+    const { node, clock, heartbeatIntervalMs } = this.#deps;
     const status = node.status();
-    if (this.#busy || status.lineage === null || status.life !== 'ready') return;
+    if (this.#isBusy || status.lineage === null || status.phase !== 'ready') return;
     if (!status.raft.membership.addresses.has(status.id)) return;
-    if (this.#retract(status) || this.#updateNameEntry(status)) return;
-    const files = this.#missing(status);
+    if (this.#deleteObsoleteFiles(status) || this.#updateNameEntry(status)) return;
+    const files = this.#findOutdatedFiles(status);
     const nowMs = clock.now();
     const missing = files.map(({ name }) => name).join();
-    this.#complete = missing === '';
-    const isDue = nowMs >= this.#heartbeatAtMs && status.workRevision > this.#publishedRevision;
-    if (!isDue && missing === this.#lastMissing) return;
-    this.#lastMissing = missing;
+    this.#isUpToDate = missing === '';
+    const isDue = nowMs >= this.#nextHeartbeatAtMs && status.workRevision > this.#publishedRevision;
+    if (!isDue && missing === this.#lastMissingFiles) return;
+    this.#lastMissingFiles = missing;
     if (isDue && isVoter(status.raft.membership, status.id)) {
       files.push({ name: 'applied', body: utf8(String(status.revision)) });
       this.#publishedRevision = status.revision;
     }
     if (files.length === 0) return;
-    this.#heartbeatAtMs = nowMs + pulseMs;
+    this.#nextHeartbeatAtMs = nowMs + heartbeatIntervalMs;
     this.#propose({ kind: 'publish', node: status.id, files });
   }
 
@@ -92,8 +92,8 @@ export class NodeFilePublisher {
    * Deletes `writable` after a demotion, `etcd` after a restart without that API, and
    * `awaits-seeds` once the seeds have joined. Returns false if there is nothing to delete.
    */
-  #retract({ id, missingVoters, raft }: NodeStatus): boolean {
-    if (missingVoters === 0 && this.#deleteFile(id, awaitsSeedsName)) return true;
+  #deleteObsoleteFiles({ id, missingVoterCount, raft }: NodeStatus): boolean {
+    if (missingVoterCount === 0 && this.#deleteFile(id, awaitsSeedsName)) return true;
     if (!isVoter(raft.membership, id) && this.#deleteFile(id, 'writable')) return true;
     return this.#deps.etcdUrl === undefined && this.#deleteFile(id, 'etcd');
   }
@@ -122,7 +122,7 @@ export class NodeFilePublisher {
   }
 
   /** Returns the files that are missing or have different contents. */
-  #missing(status: NodeStatus): NamedBody[] {
+  #findOutdatedFiles(status: NodeStatus): NamedBody[] {
     const { address, hostname, version, node, memory, etcdUrl } = this.#deps;
     const expected: NamedBody[] = [
       { name: 'addr', body: utf8(address) },
@@ -144,14 +144,14 @@ export class NodeFilePublisher {
   }
 
   #propose(command: Command): void {
-    this.#busy = true;
+    this.#isBusy = true;
     this.#deps.node.propose(command, {
-      applied: () => {
-        this.#busy = false;
+      onApplied: () => {
+        this.#isBusy = false;
       },
-      failed: () => {
-        this.#busy = false;
-        this.#lastMissing = '';
+      onFailed: () => {
+        this.#isBusy = false;
+        this.#lastMissingFiles = '';
         this.#publishedRevision = 0;
       },
     });

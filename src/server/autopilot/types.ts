@@ -14,7 +14,7 @@ export type OtherMember = {
    */
   readonly silentMs: number | null;
   /** True if the member has replied to the leader within an election timeout. */
-  readonly acknowledges: boolean;
+  readonly isResponsive: boolean;
   /** How long the member has been continuously caught up, or 0 if it is lagging. */
   readonly caughtUpForMs: number;
 };
@@ -29,11 +29,11 @@ export type MembershipView = {
   /** In the order in which they attached. */
   readonly learners: readonly NodeId[];
   readonly parked: readonly NodeId[];
-  readonly others: ReadonlyMap<NodeId, OtherMember>;
+  readonly otherMembers: ReadonlyMap<NodeId, OtherMember>;
   readonly slots: readonly Slot[];
   readonly leadingForMs: number;
   /** The time since the voters last changed. Adding or removing a learner does not reset it. */
-  readonly sinceChangeMs: number;
+  readonly sinceVoterChangeMs: number;
   /** How many leadership transfers this node has attempted. */
   readonly transferAttempts: number;
   /** Members that the membership controller marked as down in /ctl/node/ID/state. */
@@ -51,11 +51,11 @@ export type ControllerOptions = {
   readonly timing?: Timing;
 };
 
-/** One step towards the desired membership. `why` is a human-readable reason for the log. */
+/** One step towards the desired membership. `reason` is a human-readable reason for the log. */
 export type MembershipDecision =
-  | { readonly kind: 'change'; readonly change: MembershipChange; readonly why: string }
+  | { readonly kind: 'change'; readonly change: MembershipChange; readonly reason: string }
   /** Transfer leadership first; the next leader completes the change. */
-  | { readonly kind: 'transfer'; readonly to: NodeId | null; readonly why: string }
+  | { readonly kind: 'transfer'; readonly to: NodeId | null; readonly reason: string }
   /** The unresponsive voter cannot be removed, so mark it as down for operators to see. */
-  | { readonly kind: 'markDown'; readonly id: NodeId; readonly why: string }
-  | { readonly kind: 'clearMark'; readonly id: NodeId; readonly why: string };
+  | { readonly kind: 'markDown'; readonly id: NodeId; readonly reason: string }
+  | { readonly kind: 'clearMark'; readonly id: NodeId; readonly reason: string };

@@ -7,10 +7,10 @@ import type { Clock } from '../../io/interfaces/index.ts';
 const samplesMax = 1024;
 
 /** Tracks for how long committed entries have been missing from the store. */
-export class Backlog {
+export class UploadBacklog {
   readonly #clock: Clock;
-  /** Entries through `index` were first seen at `seenMs`. In log order. */
-  #samples: { index: number; readonly seenMs: number }[] = [];
+  /** Entries through `index` were first seen at `firstSeenAtMs`. In log order. */
+  #samples: { index: number; readonly firstSeenAtMs: number }[] = [];
   #storedIndex = 0;
 
   constructor(clock: Clock) {
@@ -22,20 +22,22 @@ export class Backlog {
   }
 
   /** The age of the oldest missing entry; 0 only if none is missing. */
-  get ageMs(): number {
+  get oldestEntryAgeMs(): number {
     const [oldest] = this.#samples;
-    return oldest === undefined ? 0 : Math.max(1, Math.round(this.#clock.now() - oldest.seenMs));
+    return oldest === undefined
+      ? 0
+      : Math.max(1, Math.round(this.#clock.now() - oldest.firstSeenAtMs));
   }
 
-  committed(index: number): void {
+  recordCommitted(index: number): void {
     const last = this.#samples.at(-1);
     if (index <= (last?.index ?? this.#storedIndex)) return;
     if (last !== undefined && this.#samples.length >= samplesMax) last.index = index;
-    else this.#samples.push({ index, seenMs: this.#clock.now() });
+    else this.#samples.push({ index, firstSeenAtMs: this.#clock.now() });
   }
 
   /** Records that the store contains at least the entries through `index`. */
-  stored(index: number): void {
+  recordStored(index: number): void {
     this.#storedIndex = Math.max(this.#storedIndex, index);
     this.#samples = this.#samples.filter((sample) => sample.index > index);
   }
@@ -44,9 +46,9 @@ export class Backlog {
    * Records that the store contains exactly the entries through `index`, which may be fewer than
    * before.
    */
-  endsAt(index: number): void {
+  resetStoredIndex(index: number): void {
     this.#storedIndex = 0;
-    this.stored(index);
+    this.recordStored(index);
   }
 
   /** Resets the backlog when the node moves to another epoch or cluster. */

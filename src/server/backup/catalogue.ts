@@ -8,9 +8,9 @@ import {
   type FullCopyName,
   fullCopyPrefix,
   type IncrementName,
-  logNamesFrom,
+  incrementListingStart,
   logPrefix,
-  namesAfterData,
+  nameAfterEpochData,
   outcomeName,
   parseDataName,
   parseFullCopyName,
@@ -23,20 +23,20 @@ export type BackupStore = { readonly store: ObjectStore; readonly key: BackupKey
 
 export type StoredIncrement = IncrementName & StoredObject;
 
-/** A full copy. `storedMs` is when its last object was stored, by the store's clock. */
+/** A full copy. `storedAtMs` is when its last object was stored, by the store's clock. */
 export type StoredFullCopy = FullCopyName & {
-  readonly full: string;
-  readonly isWhole: boolean;
-  readonly bytes: number;
-  readonly storedMs: number;
-  readonly names: readonly string[];
+  readonly prefix: string;
+  readonly isComplete: boolean;
+  readonly sizeBytes: number;
+  readonly storedAtMs: number;
+  readonly objectNames: readonly string[];
 };
 
 export type StoredEpoch = {
   readonly claim: EpochClaim;
   /** `claimed` means that it is not yet decided whether the epoch starts. */
   readonly state: 'claimed' | 'begun' | 'given up';
-  readonly storedMs: number;
+  readonly storedAtMs: number;
 };
 
 /** Reads, unseals and decodes the object `name`. Returns `null` if it does not exist. */
@@ -58,7 +58,7 @@ export async function readObject<T>(
 
 /** Returns the ids of all clusters that have written to the store. */
 export const listClusterIds = async (store: ObjectStore): Promise<ClusterId[]> =>
-  (await store.folders()).flatMap((name) => parseClusterId(name) ?? []);
+  (await store.listTopDirectories()).flatMap((name) => parseClusterId(name) ?? []);
 
 export async function firstObject(
   objects: AsyncIterable<StoredObject>,
@@ -76,7 +76,7 @@ export async function listDataLineages(store: ObjectStore, cluster: ClusterId): 
     if (object === null || object.name >= epochsPrefix(cluster)) return lineages;
     const lineage = parseDataName(cluster, object.name);
     if (lineage !== null) lineages.push(lineage);
-    after = lineage === null ? object.name : namesAfterData(lineage);
+    after = lineage === null ? object.name : nameAfterEpochData(lineage);
   }
 }
 
@@ -115,7 +115,10 @@ export async function listIncrements(
   from = 0,
 ): Promise<StoredIncrement[]> {
   const logs: StoredIncrement[] = [];
-  for await (const object of store.list(`${logPrefix(lineage)}/`, logNamesFrom(lineage, from))) {
+  for await (const object of store.list(
+    `${logPrefix(lineage)}/`,
+    incrementListingStart(lineage, from),
+  )) {
     const parsed = parseIncrementName(object.name);
     if (parsed !== null) logs.push({ ...object, ...parsed });
   }
@@ -127,7 +130,7 @@ export async function listFullCopies(
   store: ObjectStore,
   lineage: Lineage,
 ): Promise<StoredFullCopy[]> {
-  return (await listAllFullCopies(store, lineage)).filter(({ isWhole }) => isWhole);
+  return (await listAllFullCopies(store, lineage)).filter(({ isComplete }) => isComplete);
 }
 
 /** Lists all full copies, including incomplete ones. */
@@ -136,18 +139,18 @@ export async function listAllFullCopies(
   lineage: Lineage,
 ): Promise<StoredFullCopy[]> {
   const fulls: StoredFullCopy[] = [];
-  for await (const { name, bytes, storedMs } of store.list(`${fullCopyPrefix(lineage)}/`)) {
+  for await (const { name, sizeBytes, storedAtMs } of store.list(`${fullCopyPrefix(lineage)}/`)) {
     const parsed = parseFullCopyName(name);
     if (parsed === null) continue;
     // The end object, which completes a full copy, sorts after its chunks.
-    const { isEnd: isWhole, ...about } = parsed;
-    const before = fulls.at(-1)?.full === parsed.full ? fulls.pop() : undefined;
+    const { isEndMarker: isComplete, ...about } = parsed;
+    const before = fulls.at(-1)?.prefix === parsed.prefix ? fulls.pop() : undefined;
     fulls.push({
       ...about,
-      isWhole,
-      bytes: bytes + (before?.bytes ?? 0),
-      storedMs: Math.max(storedMs, before?.storedMs ?? 0),
-      names: [...(before?.names ?? []), name],
+      isComplete,
+      sizeBytes: sizeBytes + (before?.sizeBytes ?? 0),
+      storedAtMs: Math.max(storedAtMs, before?.storedAtMs ?? 0),
+      objectNames: [...(before?.objectNames ?? []), name],
     });
   }
   return fulls;

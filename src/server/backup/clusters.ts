@@ -35,11 +35,11 @@ export type StoredCluster = {
 
 /** The time range, last index and size of an epoch's stored data. */
 export type EpochExtent = {
-  readonly firstMs: number;
-  readonly lastMs: number;
+  readonly firstWallMs: number;
+  readonly lastWallMs: number;
   readonly lastIndex: number;
   /** When the latest object was stored, by the store's clock. */
-  readonly storedMs: number;
+  readonly lastStoredAtMs: number;
   readonly bytes: number;
 };
 
@@ -56,7 +56,7 @@ export async function listClusters(
     if (epochs.length === 0) continue;
     const claimed = epochs.findLast(({ claim }) => claim.clusterName !== '')?.claim.clusterName;
     const clusterName =
-      claimed ?? (names.get(clusterId) || (await nameInData(backupStore, epochs)));
+      claimed ?? (names.get(clusterId) || (await readClusterNameFromData(backupStore, epochs)));
     names.set(clusterId, clusterName);
     clusters.push({ clusterName, clusterId, epochs });
   }
@@ -82,7 +82,7 @@ export async function findCluster(
   // Ignore clusters that ended before anything was copied.
   const stored = named.flatMap((cluster, i) => {
     const extent = extents[i];
-    return extent ? [{ ...cluster, lastMs: extent.lastMs }] : [];
+    return extent ? [{ ...cluster, lastMs: extent.lastWallMs }] : [];
   });
   if (stored.length < 2) return stored[0] ?? named[0] ?? null;
   const each = stored.map(
@@ -114,7 +114,7 @@ export async function checkNoData(
     if (extent === null) continue;
     throw new ClusterError(
       'ERR_BACKUP_CORRUPT',
-      `${backupStore.store.name} contains data of cluster ${clusterId} up to ${formatWallTime(extent.lastMs)} that may belong to "${name}" but cannot be restored, because objects are missing, archived or unreadable; recover them, or delete the directory ${clusterId} from the store to create an empty cluster`,
+      `${backupStore.store.name} contains data of cluster ${clusterId} up to ${formatWallTime(extent.lastWallMs)} that may belong to "${name}" but cannot be restored, because objects are missing, archived or unreadable; recover them, or delete the directory ${clusterId} from the store to create an empty cluster`,
     );
   }
 }
@@ -228,9 +228,9 @@ export async function readFullCopyRevision(
   fulls: readonly StoredFullCopy[],
   skipsArchived: boolean,
 ): Promise<number> {
-  for (const { full } of fulls) {
+  for (const { prefix } of fulls) {
     try {
-      return (await readFullCopy(backupStore, full)).revision;
+      return (await readFullCopy(backupStore, prefix)).revision;
     } catch (error) {
       if (!isCorrupt(error) && !(skipsArchived && isArchived(error))) throw error;
     }
@@ -246,17 +246,23 @@ export async function readExtent(
     listIncrements(store, claim.lineage),
     listFullCopies(store, claim.lineage),
   ]);
-  const ends = [...logs.map((log) => ({ ...log, index: log.last })), ...fulls];
+  const ends = [...logs.map((log) => ({ ...log, index: log.lastIndex })), ...fulls];
   const [first] = ends;
   if (first === undefined) return null;
   // Use a loop, because a busy day has more objects than a call accepts as arguments.
-  const extent = { firstMs: first.wallMs, lastMs: 0, lastIndex: 0, storedMs: 0, bytes: 0 };
-  for (const { wallMs, index, storedMs, bytes } of ends) {
-    extent.firstMs = Math.min(extent.firstMs, wallMs);
-    extent.lastMs = Math.max(extent.lastMs, wallMs);
+  const extent = {
+    firstWallMs: first.wallMs,
+    lastWallMs: 0,
+    lastIndex: 0,
+    lastStoredAtMs: 0,
+    bytes: 0,
+  };
+  for (const { wallMs, index, storedAtMs, sizeBytes } of ends) {
+    extent.firstWallMs = Math.min(extent.firstWallMs, wallMs);
+    extent.lastWallMs = Math.max(extent.lastWallMs, wallMs);
     extent.lastIndex = Math.max(extent.lastIndex, index);
-    extent.storedMs = Math.max(extent.storedMs, storedMs);
-    extent.bytes += bytes;
+    extent.lastStoredAtMs = Math.max(extent.lastStoredAtMs, storedAtMs);
+    extent.bytes += sizeBytes;
   }
   return extent;
 }
@@ -267,14 +273,16 @@ export const epochName = ({ claim }: StoredEpoch): string => formatEpoch(claim.l
 // Reads a cluster's name from its data, for a store in which all of its claims have expired.
 
 /** Returns an empty string if no readable object contains the name. */
-async function nameInData(
+async function readClusterNameFromData(
   backupStore: BackupStore,
   epochs: readonly StoredEpoch[],
 ): Promise<string> {
   for (const { claim, state } of epochs.toReversed()) {
     if (state !== 'begun') continue;
-    for (const { full } of (await listFullCopies(backupStore.store, claim.lineage)).toReversed()) {
-      const name = await nameInFull(backupStore, full).catch(skipUnreadable);
+    for (const { prefix } of (
+      await listFullCopies(backupStore.store, claim.lineage)
+    ).toReversed()) {
+      const name = await nameInFull(backupStore, prefix).catch(skipUnreadable);
       if (name !== '') return name;
     }
     const name = await nameInLog(backupStore, claim.lineage).catch(skipUnreadable);
@@ -302,8 +310,8 @@ async function nameInFull(backupStore: BackupStore, full: string): Promise<strin
  */
 async function nameInLog(backupStore: BackupStore, lineage: Lineage): Promise<string> {
   let state = emptyTree();
-  for (const { name, first } of await listIncrements(backupStore.store, lineage)) {
-    if (first > state.appliedIndex + 1) break;
+  for (const { name, firstIndex } of await listIncrements(backupStore.store, lineage)) {
+    if (firstIndex > state.appliedIndex + 1) break;
     for (const bytes of (await readObject(backupStore, name, decodeIncrement))?.entries ?? []) {
       const entry = decodeEntry(bytes);
       if (entry.index === state.appliedIndex + 1) state = apply(state, toChange(entry)).state;

@@ -1,7 +1,7 @@
 // Migrates a store that has both encrypted and unencrypted objects, because a key was added after it was first used.
 import type { ObjectStore } from '../../io/interfaces/index.ts';
 import type { BackupKey } from './key.ts';
-import { headBytes, isCorrupt, isUnencrypted, seal, unseal } from './seal.ts';
+import { isCorrupt, isUnencrypted, seal, sealHeaderBytes, unseal } from './seal.ts';
 
 /** Lists the unencrypted objects whose names start with one of `prefixes`. */
 export async function* unencryptedObjects(
@@ -9,8 +9,11 @@ export async function* unencryptedObjects(
   prefixes: readonly string[],
 ): AsyncGenerator<string> {
   for (const prefix of prefixes) {
-    for await (const { name, bytes } of store.list(prefix)) {
-      const head = bytes < headBytes ? null : await store.read(name, { from: 0, bytes: headBytes });
+    for await (const { name, sizeBytes } of store.list(prefix)) {
+      const head =
+        sizeBytes < sealHeaderBytes
+          ? null
+          : await store.read(name, { from: 0, bytes: sealHeaderBytes });
       if (head !== null && isUnencrypted(head)) yield name;
     }
   }

@@ -15,7 +15,7 @@ export type EpochEnds = {
    * The unique keys of each epoch. `null` if they cannot be determined, because the store cannot
    * prevent two nodes from starting the same epoch or because part of it is damaged.
    */
-  readonly keys: readonly KeySpaceState[] | null;
+  readonly keySpaces: readonly KeySpaceState[] | null;
   /** The highest etcd revision, or 0 if no readable epoch had the etcd API. */
   readonly etcdRevision: number;
   /** The history limit that the cluster had at that revision. */
@@ -49,7 +49,7 @@ export async function readEpochEnds(
   }
   const isComplete = !isDamaged && !isLatestArchived;
   return {
-    keys: holdsClaims && isComplete ? keys : null,
+    keySpaces: holdsClaims && isComplete ? keys : null,
     etcdRevision,
     etcdHistoryBytesMax,
     isComplete,

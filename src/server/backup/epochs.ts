@@ -4,8 +4,8 @@ import {
   ClusterError,
   type ClusterId,
   formatEpoch,
+  formatShellCommand,
   type Lineage,
-  lineForShell,
   sameLineage,
 } from '../../base/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
@@ -27,7 +27,10 @@ export async function claimEpoch(backupStore: BackupStore, claim: EpochClaim): P
   const name = claimName(clusterId, epoch);
   const known = await readObject(backupStore, name, decodeEpochClaim);
   if (known !== null) return known;
-  await backupStore.store.claim(name, seal(name, encodeEpochClaim(claim), backupStore.key));
+  await backupStore.store.createIfAbsent(
+    name,
+    seal(name, encodeEpochClaim(claim), backupStore.key),
+  );
   return (await readObject(backupStore, name, decodeEpochClaim)) ?? claim;
 }
 
@@ -35,7 +38,7 @@ export async function claimEpoch(backupStore: BackupStore, claim: EpochClaim): P
  * Records that the epoch has started or is abandoned. The first decision wins. @returns the
  * recorded outcome.
  */
-export async function settleEpoch(
+export async function recordEpochOutcome(
   backupStore: BackupStore,
   lineage: Lineage,
   hasStarted: boolean,
@@ -43,7 +46,10 @@ export async function settleEpoch(
   const known = await readEpochState(backupStore, lineage);
   if (known !== 'claimed') return known;
   const name = outcomeName(lineage.clusterId, lineage.epoch);
-  await backupStore.store.claim(name, seal(name, encodeEpochOutcome(hasStarted), backupStore.key));
+  await backupStore.store.createIfAbsent(
+    name,
+    seal(name, encodeEpochOutcome(hasStarted), backupStore.key),
+  );
   const settled = await readEpochState(backupStore, lineage);
   return settled === 'claimed' ? (hasStarted ? 'begun' : 'given up') : settled;
 }
@@ -61,7 +67,7 @@ export async function enterEpoch(backupStore: BackupStore, claim: EpochClaim): P
       `Cannot back up cluster "${clusterName}": the store's epoch ${lineage.epoch} is ${formatEpoch(owner.lineage)}, started at ${owner.address}, but this node's is ${formatEpoch(lineage)}; keep one of the two clusters and stop the other, then run ${nextEpochCommand(backupStore)}`,
     );
   }
-  if ((await settleEpoch(backupStore, lineage, true)) === 'begun') return;
+  if ((await recordEpochOutcome(backupStore, lineage, true)) === 'begun') return;
   throw new ClusterError(
     'ERR_STORE_REFUSED',
     `Cannot back up cluster "${clusterName}": its epoch ${formatEpoch(lineage)} was abandoned in the store before it started; start a new epoch with ${nextEpochCommand(backupStore)}`,
@@ -73,12 +79,12 @@ export async function enterEpoch(backupStore: BackupStore, claim: EpochClaim): P
  * store.
  */
 export const nextEpochCommand = ({ key, store }: BackupStore): string =>
-  `\`${lineForShell(['doozerd', 'new-epoch', '--backup', store.name, ...keyOption(key), 'DIR'])}\``;
+  `\`${formatShellCommand(['doozerd', 'new-epoch', '--backup', store.name, ...keyOption(key), 'DIR'])}\``;
 
 /** Returns the command that replaces the cluster with its backup. */
 export const restoreCommand = ({ key, store }: BackupStore, clusterName: string): string => {
   const from = ['--from', store.name, ...keyOption(key), '--cluster', clusterName];
-  return lineForShell(['doozerd', 'restore', 'DIR', ...from, '--replace']);
+  return formatShellCommand(['doozerd', 'restore', 'DIR', ...from, '--replace']);
 };
 
 const keyOption = (key: BackupStore['key']): string[] =>
@@ -88,9 +94,9 @@ const keyOption = (key: BackupStore['key']): string[] =>
  * Epochs up to this one are already decided and are not read again, so that a running member can
  * object to a new claim in time.
  */
-export type SettledEpochs = { epoch: number };
+export type SettledEpochs = { throughEpoch: number };
 
-type MemberDeps = BackupStore & { readonly logger: Logger };
+type SuccessorSearchDeps = BackupStore & { readonly logger: Logger };
 
 /**
  * Returns the claim of the latest started epoch after `past`, or `null` if there is none. The
@@ -98,11 +104,11 @@ type MemberDeps = BackupStore & { readonly logger: Logger };
  * nodes that made them wrongly assumed that the cluster was dead.
  */
 export async function findSuccessor(
-  backupStore: MemberDeps,
+  backupStore: SuccessorSearchDeps,
   { clusterId }: Lineage,
   past: SettledEpochs,
 ): Promise<EpochClaim | null> {
-  let epoch = past.epoch + 1;
+  let epoch = past.throughEpoch + 1;
   let successor: EpochClaim | null = null;
   // After a restart there may be thousands of abandoned epochs to read, so the batch size doubles.
   for (let batchSize = 1; ; batchSize = Math.min(2 * batchSize, concurrentReadsMax)) {
@@ -116,19 +122,19 @@ export async function findSuccessor(
       const isOpen = successor === null && found.state === 'claimed' && !claim.isForced;
       const state = isOpen ? await objectTo(backupStore, claim) : found.state;
       if (state === 'begun') successor = claim;
-      if (state === 'given up' && epoch === past.epoch + 1) past.epoch = epoch;
+      if (state === 'given up' && epoch === past.throughEpoch + 1) past.throughEpoch = epoch;
       epoch++;
     }
   }
 }
 
 async function objectTo(
-  deps: MemberDeps,
+  deps: SuccessorSearchDeps,
   { address, lineage }: EpochClaim,
 ): Promise<'begun' | 'given up'> {
   // The record comes first, so that a claimant which restarts cannot miss it.
   await recordObjection(deps, lineage);
-  const outcome = await settleEpoch(deps, lineage, false);
+  const outcome = await recordEpochOutcome(deps, lineage, false);
   if (outcome === 'given up') {
     deps.logger.error(
       { claimant: address, store: deps.store.name },
@@ -145,10 +151,10 @@ async function readEpoch(backupStore: BackupStore, clusterId: ClusterId, epoch: 
 
 /** Like `findSuccessor`, with an explanation for the operator. */
 export async function describeSuccessor(
-  backupStore: MemberDeps,
+  backupStore: SuccessorSearchDeps,
   clusterName: string,
   lineage: Lineage,
-  past: SettledEpochs = { epoch: lineage.epoch },
+  past: SettledEpochs = { throughEpoch: lineage.epoch },
 ): Promise<CopyReport['successor']> {
   const successor = await findSuccessor(backupStore, lineage, past);
   if (successor === null) return null;

@@ -5,26 +5,28 @@ import type { BackupStore } from './catalogue.ts';
 import { identifyEntry, isSameEntry } from './entries.ts';
 import { restoreCommand } from './epochs.ts';
 import type { NodeResponse, NodeView } from './node-view.ts';
-import { readStoredEnd, type StoredEnd } from './stored-end.ts';
+import { readStoredEnd, type StoredLogEnd } from './stored-end.ts';
 
 /** Compares the last entry that both the store and the node have. @throws ERR_BACKUP_CORRUPT if it differs. */
 export async function checkNoFork(
   backupStore: BackupStore,
   node: NodeView,
   nodeState: NodeResponse,
-  end: StoredEnd,
+  end: StoredLogEnd,
   signal: AbortSignal,
 ): Promise<void> {
   const { index } = nodeState.committed;
   const common =
-    index < end.place.index ? await readStoredEnd(backupStore, nodeState.lineage, 0, index) : end;
-  const { place, before } = common;
-  if (place === before) return;
-  const response = await node.after(before, 0, signal);
+    index < end.lastEntry.index
+      ? await readStoredEnd(backupStore, nodeState.lineage, 0, index)
+      : end;
+  const { lastEntry, previousEntry } = common;
+  if (lastEntry === previousEntry) return;
+  const response = await node.readEntriesAfter(previousEntry, 0, signal);
   const [first] = response?.entries ?? [];
-  const isDifferent = first !== undefined && !isSameEntry(identifyEntry(first), place);
+  const isDifferent = first !== undefined && !isSameEntry(identifyEntry(first), lastEntry);
   if (response?.outcome === 'diverged' || isDifferent)
-    throw forkError(backupStore, place, nodeState);
+    throw forkError(backupStore, lastEntry, nodeState);
 }
 
 export function forkError(

@@ -8,13 +8,13 @@ import {
 } from '../../core/tree/index.ts';
 import { decodeFullCopy, encodeFullCopy, type FullCopy } from '../../protocol/index.ts';
 import { type BackupStore, readObject } from './catalogue.ts';
-import { chunkName, endName, formatFullCopyName } from './names.ts';
+import { chunkName, formatFullCopyName, fullCopyEndName } from './names.ts';
 import { corruptObjectError, seal } from './seal.ts';
 
 const chunkBytes = 8 * 1024 * 1024;
 
-/** `progress` receives a description of each step of a long operation. */
-export type Progress = { readonly progress?: (step: string) => void };
+/** `onProgress` receives a description of each step of a long operation. */
+export type ProgressListener = { readonly onProgress?: (step: string) => void };
 
 export type FullCopyOrigin = {
   readonly wallMs: number;
@@ -24,7 +24,7 @@ export type FullCopyOrigin = {
 
 /** Stores `state` as a full copy in the epoch `lineage`. @returns the copy's name. */
 export async function storeFullCopy(
-  { store, key, progress }: BackupStore & Progress,
+  { store, key, onProgress }: BackupStore & ProgressListener,
   lineage: Lineage,
   state: TreeState,
   { wallMs, entryHash, isRestored }: FullCopyOrigin,
@@ -37,7 +37,7 @@ export async function storeFullCopy(
   let bytes = 0;
   const put = async () => {
     const name = chunkName(full, chunks++);
-    progress?.(`uploading chunk ${chunks} of the new full copy`);
+    onProgress?.(`uploading chunk ${chunks} of the new full copy`);
     await store.create(name, seal(name, concatBytes(buffered), key));
     buffered = [];
     bytes = 0;
@@ -48,7 +48,7 @@ export async function storeFullCopy(
     if (bytes >= chunkBytes) await put();
   }
   if (bytes > 0) await put();
-  const end = endName(full);
+  const end = fullCopyEndName(full);
   const meta = { index, term, time, membership, membershipAt: { index, term } };
   const copy: FullCopy = { meta, entryHash, revision, wallMs, digest, pieces: chunks, isRestored };
   await store.create(end, seal(end, encodeFullCopy(copy), key));
@@ -57,8 +57,8 @@ export async function storeFullCopy(
 
 /** Reads a full copy's metadata. @throws ERR_BACKUP_CORRUPT */
 export async function readFullCopy(backupStore: BackupStore, full: string): Promise<FullCopy> {
-  const copy = await readObject(backupStore, endName(full), decodeFullCopy);
-  if (copy === null) throw corruptObjectError(endName(full), 'it is missing');
+  const copy = await readObject(backupStore, fullCopyEndName(full), decodeFullCopy);
+  if (copy === null) throw corruptObjectError(fullCopyEndName(full), 'it is missing');
   return copy;
 }
 
@@ -67,14 +67,14 @@ export async function readFullCopy(backupStore: BackupStore, full: string): Prom
  * and index.
  */
 export async function readFullState(
-  backupStore: BackupStore & Progress,
+  backupStore: BackupStore & ProgressListener,
   full: string,
   { pieces, digest, meta }: FullCopy,
 ): Promise<TreeState> {
   const decoder = createSnapshotDecoder();
   let next = readChunk(backupStore, full, 0);
   for (let chunk = 0; chunk < pieces; chunk++) {
-    backupStore.progress?.(`downloading chunk ${chunk + 1} of ${pieces} of the full copy`);
+    backupStore.onProgress?.(`downloading chunk ${chunk + 1} of ${pieces} of the full copy`);
     const bytes = await next;
     if (chunk + 1 < pieces) next = readChunk(backupStore, full, chunk + 1);
     // The next iteration awaits the promise. Avoid an unhandled rejection until then.

@@ -6,7 +6,7 @@ import { hashEntry, identifyEntry, isCheckpoint, totalBytes } from './entries.ts
 import { formatIncrementName } from './names.ts';
 import type { NodeResponse } from './node-view.ts';
 import { seal } from './seal.ts';
-import type { StoredEnd } from './stored-end.ts';
+import type { StoredLogEnd } from './stored-end.ts';
 
 /**
  * Returns true if the new entries are all lease checkpoints. An idle cluster with a long lease
@@ -21,28 +21,28 @@ export function hasOnlyCheckpoints({ committed, entries }: NodeResponse): boolea
 /** Uploads the entries that follow `end`, of which there is at least one. Returns the new end of the stored log. */
 export async function storeIncrement(
   { store, key, wallMs }: BackupStore & { readonly wallMs: () => number },
-  end: StoredEnd,
+  end: StoredLogEnd,
   { lineage, entries, digests }: Pick<NodeResponse, 'lineage' | 'entries' | 'digests'>,
   clocks: readonly ClockPair[],
-): Promise<StoredEnd> {
+): Promise<StoredLogEnd> {
   const last = entries.at(-1) as Uint8Array;
-  const place = identifyEntry(last);
-  const { index, term, hash: beforeHash } = end.place;
+  const lastEntry = identifyEntry(last);
+  const { index, term, hash: beforeHash } = end.lastEntry;
   assert(
-    place.index === index + entries.length,
+    lastEntry.index === index + entries.length,
     'B2: an increment must continue the stored log without a gap or an overlap',
   );
   const body = encodeIncrement({ before: { index, term }, beforeHash, clocks, digests, entries });
   const committedMs = wallMsAt(clocks, decodeEntry(last).time) ?? wallMs();
   const range = {
-    first: index + 1,
-    last: place.index,
+    firstIndex: index + 1,
+    lastIndex: lastEntry.index,
     wallMs: Math.max(end.wallMs, Math.round(committedMs)),
     isFinal: totalBytes(entries) >= limits.backupIncrementBytesMax / 2,
   };
-  const name = formatIncrementName(lineage, range, hashEntry(body));
-  await store.create(name, seal(name, body, key));
+  const objectName = formatIncrementName(lineage, range, hashEntry(body));
+  await store.create(objectName, seal(objectName, body, key));
   const previous = entries.at(-2);
-  const before = previous === undefined ? end.place : identifyEntry(previous);
-  return { place, before, wallMs: range.wallMs, name };
+  const previousEntry = previous === undefined ? end.lastEntry : identifyEntry(previous);
+  return { lastEntry, previousEntry, wallMs: range.wallMs, objectName };
 }

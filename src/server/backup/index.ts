@@ -37,9 +37,9 @@ export { MaintenanceScheduler, noVerification } from './maintenance-scheduler.ts
 export {
   checkReadable,
   checkStore,
+  describeLostMarker,
   hasMarker,
   initStore,
-  lostMarkerText,
   type StoreMarker,
 } from './marker.ts';
 export { hasObjection } from './objections.ts';
@@ -48,8 +48,8 @@ export type { RetentionPolicy } from './retention.ts';
 export { seal, unseal } from './seal.ts';
 export { isStoredEnd, readStoredEnd } from './stored-end.ts';
 export {
+  type ClaimedEpoch,
   readHighWaterMark,
-  type Succession,
   startNextEpoch,
   startNextEpochUnattended,
 } from './successor.ts';

@@ -36,14 +36,14 @@ export const noVerification: VerificationReport = {
  */
 export class MaintenanceScheduler {
   readonly #deps: MaintenanceSchedulerDeps;
-  readonly #stop = new AbortController();
+  readonly #stopController = new AbortController();
   #verification = noVerification;
 
   constructor(deps: MaintenanceSchedulerDeps) {
     this.#deps = deps;
   }
 
-  get proof(): VerificationReport {
+  get verificationReport(): VerificationReport {
     return this.#verification;
   }
 
@@ -53,12 +53,12 @@ export class MaintenanceScheduler {
 
   /** Cancels maintenance, to free the machine for copying the last writes. */
   stop(): void {
-    this.#stop.abort();
+    this.#stopController.abort();
   }
 
   async #run(): Promise<void> {
     const { clock, address } = this.#deps;
-    const { signal } = this.#stop;
+    const { signal } = this.#stopController;
     // Delay the first run, because a starting node is busy and nodes that start together should not
     // run together.
     await pause(clock, limits.backupFirstCheckMs, signal);
@@ -72,7 +72,7 @@ export class MaintenanceScheduler {
 
   async #runOnce(mayWork: boolean): Promise<void> {
     const { isCopying, runMaintenance } = this.#deps;
-    const { signal } = this.#stop;
+    const { signal } = this.#stopController;
     if (signal.aborted) return;
     const proof = await runMaintenance(
       { mayWork, isCopying: isCopying(), proof: this.#verification },

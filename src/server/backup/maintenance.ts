@@ -16,7 +16,12 @@ import { markerName } from './names.ts';
 import { NodeView } from './node-view.ts';
 import { formatWallTime } from './restore.ts';
 import type { EpochObjects, RetentionPolicy } from './retention.ts';
-import { findPrunable, findRetentionBase, mergedBefore, type RetentionTimes } from './retention.ts';
+import {
+  findMergedBefore,
+  findPrunable,
+  findRetentionBase,
+  type RetentionTimes,
+} from './retention.ts';
 import { isCorrupt } from './seal.ts';
 import { listEpochs } from './stored-epochs.ts';
 import type { NodeLog, VerificationReport } from './types.ts';
@@ -46,7 +51,7 @@ export type MaintenanceDeps = BackupStore & {
   readonly logger: Logger;
   /** Returns the wall time in ms since 1970. */
   readonly wallMs: () => number;
-  readonly keep: RetentionPolicy;
+  readonly retentionPolicy: RetentionPolicy;
 };
 
 /**
@@ -58,7 +63,7 @@ export async function runMaintenance(
   request: MaintenanceRequest,
 ): Promise<VerificationReport | null> {
   const maintenance = new MaintenanceRun(deps);
-  return maintenance.attempt(() =>
+  return maintenance.tryStep(() =>
     maintenance.run(request).catch((error: unknown) => {
       if (!isCorrupt(error)) throw error;
       // Even the store's metadata is unreadable.
@@ -72,7 +77,7 @@ type StoreInventory = {
   readonly nowMs: number;
   readonly lineage: Lineage;
   readonly epochs: readonly StoredEpoch[];
-  readonly held: EpochObjects;
+  readonly epochObjects: EpochObjects;
   readonly verifications: readonly StoredObject[];
 };
 
@@ -80,7 +85,7 @@ class MaintenanceRun {
   readonly #deps: MaintenanceDeps;
   readonly #node: NodeView;
   /** Never aborted. A run is cancelled by killing its process. */
-  readonly #never = new AbortController().signal;
+  readonly #neverAbortedSignal = new AbortController().signal;
 
   constructor(deps: MaintenanceDeps) {
     this.#deps = deps;
@@ -90,7 +95,7 @@ class MaintenanceRun {
   /**
    * Runs one step. On failure it logs the error and returns `null`, so that later steps still run.
    */
-  async attempt<T>(run: () => Promise<T>): Promise<T | null> {
+  async tryStep<T>(run: () => Promise<T>): Promise<T | null> {
     try {
       return await run();
     } catch (error) {
@@ -104,26 +109,26 @@ class MaintenanceRun {
     const inventory = await this.#readInventory();
     if (inventory === null) return null;
     if (!mayWork) return this.#buildReport(inventory, proof);
-    const { held, nowMs } = inventory;
+    const { epochObjects, nowMs } = inventory;
     const extraDelayMs = isCopying ? limits.backupMaintenanceMs : 0;
     const isDue = (sinceMs: number | null) => sinceMs !== null && sinceMs + extraDelayMs <= nowMs;
     // Prune first, because the store may be full.
-    await this.attempt(() => this.#prune(inventory).catch(this.#ignoreDenied));
-    const small = findUnmerged(held.logs);
-    if (isDue((small[0]?.storedMs ?? nowMs) + limits.backupMaintenanceMs)) {
-      await this.attempt(() => mergeIncrements(this.#deps, inventory.lineage, small));
+    await this.tryStep(() => this.#prune(inventory).catch(this.#ignoreDeniedDeletion));
+    const small = findUnmerged(epochObjects.increments);
+    if (isDue((small[0]?.storedAtMs ?? nowMs) + limits.backupMaintenanceMs)) {
+      await this.tryStep(() => mergeIncrements(this.#deps, inventory.lineage, small));
     }
-    if (!isDue(verificationDueMs(held, inventory.verifications.at(-1)?.storedMs ?? null)))
+    if (!isDue(verificationDueMs(epochObjects, inventory.verifications.at(-1)?.storedAtMs ?? null)))
       return this.#buildReport(inventory, proof);
-    const result = await this.attempt(() => this.#verify(inventory));
-    const fulls = await listAllFullCopies(this.#deps.store, inventory.lineage);
+    const result = await this.tryStep(() => this.#verify(inventory));
+    const fullCopies = await listAllFullCopies(this.#deps.store, inventory.lineage);
     const verifications = await listVerifications(this.#deps, inventory.lineage);
-    const after = { ...inventory, held: { ...held, fulls }, verifications };
+    const after = { ...inventory, epochObjects: { ...epochObjects, fullCopies }, verifications };
     return this.#buildReport(after, { ...proof, ...result });
   }
 
   async #readInventory(): Promise<StoreInventory | null> {
-    const summary = await this.#node.status(this.#never);
+    const summary = await this.#node.readStatus(this.#neverAbortedSignal);
     if (summary === null) return null;
     const { lineage } = summary;
     await checkStore(this.#deps);
@@ -134,14 +139,20 @@ class MaintenanceRun {
     if (newest === undefined || !sameLineage(newest.claim.lineage, lineage)) return null;
     const nowMs = await this.#deps.store.nowMs();
     const verifications = await listVerifications(this.#deps, lineage);
-    return { nowMs, lineage, epochs, held: await this.#listObjects(lineage), verifications };
+    return {
+      nowMs,
+      lineage,
+      epochs,
+      epochObjects: await this.#listObjects(lineage),
+      verifications,
+    };
   }
 
   async #listObjects(lineage: Lineage): Promise<EpochObjects> {
     const { store } = this.#deps;
     return {
-      logs: await listIncrements(store, lineage),
-      fulls: await listAllFullCopies(store, lineage),
+      increments: await listIncrements(store, lineage),
+      fullCopies: await listAllFullCopies(store, lineage),
     };
   }
 
@@ -153,9 +164,10 @@ class MaintenanceRun {
     const { clock, logger, wallMs } = this.#deps;
     const startMs = clock.now();
     try {
-      const { damage, index } = await verifyBackup(this.#deps, lineage);
+      const { damageWarnings, index } = await verifyBackup(this.#deps, lineage);
       const tookMs = Math.round(clock.now() - startMs);
-      for (const what of damage) logger.error({ what }, 'worked around damage in the backup');
+      for (const what of damageWarnings)
+        logger.error({ what }, 'worked around damage in the backup');
       logger.info({ index, tookMs }, 'the backup was verified by a test restore');
       return { atMs: null, tookMs };
     } catch (error) {
@@ -165,7 +177,9 @@ class MaintenanceRun {
         { error: problem },
         'the backup cannot be restored; storing a new full copy from the node',
       );
-      await this.attempt(() => storeNodeState(this.#deps, this.#node, wallMs(), this.#never));
+      await this.tryStep(() =>
+        storeNodeState(this.#deps, this.#node, wallMs(), this.#neverAbortedSignal),
+      );
       return { failedMs: nowMs, trouble: problem };
     }
   }
@@ -175,16 +189,16 @@ class MaintenanceRun {
    * backup.
    */
   async #buildReport(
-    { held, nowMs, verifications }: StoreInventory,
+    { epochObjects, nowMs, verifications }: StoreInventory,
     known: VerificationReport,
   ): Promise<VerificationReport> {
-    const { fulls, logs } = held;
-    const proofs = [await findVerifiedFullCopy(this.#deps, fulls), verifications.at(-1)];
-    const atMs = Math.max(...proofs.map((proof) => proof?.storedMs ?? 0)) || null;
+    const { fullCopies, increments } = epochObjects;
+    const proofs = [await findVerifiedFullCopy(this.#deps, fullCopies), verifications.at(-1)];
+    const atMs = Math.max(...proofs.map((proof) => proof?.storedAtMs ?? 0)) || null;
     const isOwn = known.atMs === null || known.atMs === atMs;
     const summary = { atMs, tookMs: isOwn ? known.tookMs : null };
     if (known.failedMs !== null && known.failedMs >= (atMs ?? 0)) return { ...known, ...summary };
-    const sinceMs = atMs ?? (logs[0] ?? fulls[0])?.storedMs ?? nowMs;
+    const sinceMs = atMs ?? (increments[0] ?? fullCopies[0])?.storedAtMs ?? nowMs;
     const isLate = nowMs - sinceMs >= limits.backupUnverifiedMs;
     const problem = isLate
       ? `no test restore has succeeded since ${formatWallTime(sinceMs)}`
@@ -193,31 +207,37 @@ class MaintenanceRun {
   }
 
   /** Ignores a denied deletion. Some operators deliberately make their backup undeletable. */
-  readonly #ignoreDenied = (error: unknown): void => {
+  readonly #ignoreDeniedDeletion = (error: unknown): void => {
     if (!(error instanceof ClusterError) || error.code !== 'ERR_STORE_REFUSED') throw error;
     this.#deps.logger.debug({ why: error.message }, 'not permitted to prune the backup');
   };
 
-  async #prune({ epochs, held, lineage, nowMs, verifications }: StoreInventory): Promise<void> {
-    const { keep, logger, wallMs } = this.#deps;
+  async #prune({
+    epochs,
+    epochObjects,
+    lineage,
+    nowMs,
+    verifications,
+  }: StoreInventory): Promise<void> {
+    const { retentionPolicy, logger, wallMs } = this.#deps;
     let endMs: number | null = null;
     let isVerified = false;
     let removed = 0;
-    for (const { claim, state, storedMs } of epochs.toReversed()) {
+    for (const { claim, state, storedAtMs } of epochs.toReversed()) {
       // Skip an epoch that was abandoned long ago, because its objects have already been pruned.
-      if (state === 'given up' && nowMs - storedMs > 2 * limits.backupGraceMs) continue;
+      if (state === 'given up' && nowMs - storedAtMs > 2 * limits.backupGraceMs) continue;
       const isNewest = sameLineage(claim.lineage, lineage);
-      const objects = isNewest ? held : await this.#listObjects(claim.lineage);
+      const objects = isNewest ? epochObjects : await this.#listObjects(claim.lineage);
       // Use the earlier of the two clocks, so that one that runs ahead deletes nothing.
       const when = {
         nowMs: Math.min(nowMs, wallMs()),
         // An abandoned epoch is never restored.
-        endMs: state === 'given up' ? 0 : endMs,
+        epochEndedAtMs: state === 'given up' ? 0 : endMs,
       };
-      const done = await prune(this.#deps, objects, keep, when, isVerified);
-      isVerified ||= done.isProved;
-      removed += done.removed;
-      if (state === 'begun') endMs = storedMs;
+      const done = await prune(this.#deps, objects, retentionPolicy, when, isVerified);
+      isVerified ||= done.hasVerifiedCopy;
+      removed += done.removedCount;
+      if (state === 'begun') endMs = storedAtMs;
     }
     await this.#deps.store.remove(verifications.slice(0, -1).map(({ name }) => name));
     if (removed > 0) logger.debug({ removed }, 'pruned old objects from the backup');
@@ -236,7 +256,7 @@ export async function prune(
   keep: RetentionPolicy,
   times: RetentionTimes,
   isProved: boolean,
-): Promise<{ readonly removed: number; readonly isProved: boolean }> {
+): Promise<{ readonly removedCount: number; readonly hasVerifiedCopy: boolean }> {
   const deleted = new Set<string>();
   const remove = async (names: readonly string[]) => {
     for (let at = 0; at < names.length; at += limits.storePageNames) {
@@ -244,39 +264,41 @@ export async function prune(
     }
     for (const name of names) deleted.add(name);
   };
-  const verified = isProved ? null : await findVerifiedFullCopy(backupStore, objects.fulls);
-  const end = { isProved: isProved || verified !== null };
+  const verified = isProved ? null : await findVerifiedFullCopy(backupStore, objects.fullCopies);
+  const end = { hasVerifiedCopy: isProved || verified !== null };
   const merged = findReplacedParts(objects, times.nowMs);
   const isDue =
-    merged.length + findPrunable(objects, keep, times, verified?.full ?? null).length > 0;
-  if (!isDue) return { ...end, removed: 0 };
+    merged.length + findPrunable(objects, keep, times, verified?.prefix ?? null).length > 0;
+  if (!isDue) return { ...end, removedCount: 0 };
   // Test the permission to delete before reading anything.
   await backupStore.store.remove([`${markerName}-none`]);
-  for (const { final, parts } of merged) {
+  for (const { mergedIncrement, parts } of merged) {
     // If the merged increment is damaged, delete it and keep its parts to be merged again.
-    const isIntact = (await readIntactIncrement(backupStore, final)) !== null;
-    await remove(isIntact ? parts.map(({ name }) => name) : [final.name]);
+    const isIntact = (await readIntactIncrement(backupStore, mergedIncrement)) !== null;
+    await remove(isIntact ? parts.map(({ name }) => name) : [mergedIncrement.name]);
   }
   for (;;) {
     const remaining = {
-      logs: objects.logs.filter(({ name }) => !deleted.has(name)),
-      fulls: objects.fulls.filter(({ names }) => !names.some((name) => deleted.has(name))),
+      increments: objects.increments.filter(({ name }) => !deleted.has(name)),
+      fullCopies: objects.fullCopies.filter(
+        ({ objectNames }) => !objectNames.some((name) => deleted.has(name)),
+      ),
     };
-    const names = findPrunable(remaining, keep, times, verified?.full ?? null);
+    const names = findPrunable(remaining, keep, times, verified?.prefix ?? null);
     const first = findRetentionBase(remaining, keep, times);
     if (names.length === 0 || first === null || (await isReadable(backupStore, first))) {
       await remove(names);
-      return { ...end, removed: deleted.size };
+      return { ...end, removedCount: deleted.size };
     }
     // The full copy from which the retained log starts is unreadable. Delete it, so that the
     // previous full copy takes its place.
-    await remove(first.names);
+    await remove(first.objectNames);
   }
 }
 
-async function isReadable(backupStore: BackupStore, { full }: StoredFullCopy): Promise<boolean> {
+async function isReadable(backupStore: BackupStore, { prefix }: StoredFullCopy): Promise<boolean> {
   try {
-    await readFullState(backupStore, full, await readFullCopy(backupStore, full));
+    await readFullState(backupStore, prefix, await readFullCopy(backupStore, prefix));
     return true;
   } catch (error) {
     if (isCorrupt(error)) return false;
@@ -286,19 +308,22 @@ async function isReadable(backupStore: BackupStore, { full }: StoredFullCopy): P
 
 /** Returns each merged increment that is old enough, with the parts that it replaces. */
 function findReplacedParts(
-  { logs }: EpochObjects,
+  { increments }: EpochObjects,
   nowMs: number,
-): { readonly final: StoredIncrement; readonly parts: readonly StoredIncrement[] }[] {
-  const small = logs.filter(({ isFinal }) => !isFinal);
+): { readonly mergedIncrement: StoredIncrement; readonly parts: readonly StoredIncrement[] }[] {
+  const small = increments.filter(({ isFinal }) => !isFinal);
   let from = 0;
-  return mergedBefore(logs, nowMs - limits.backupMergedGraceMs).flatMap((final) => {
-    while ((small[from]?.first ?? final.first) < final.first) from++;
-    const parts: StoredIncrement[] = [];
-    for (let at = from; at < small.length; at++) {
-      const part = small[at] as StoredIncrement;
-      if (part.first > final.last) break;
-      if (part.last <= final.last) parts.push(part);
-    }
-    return parts.length === 0 ? [] : [{ final, parts }];
-  });
+  return findMergedBefore(increments, nowMs - limits.backupMergedGraceMs).flatMap(
+    (mergedIncrement) => {
+      while ((small[from]?.firstIndex ?? mergedIncrement.firstIndex) < mergedIncrement.firstIndex)
+        from++;
+      const parts: StoredIncrement[] = [];
+      for (let at = from; at < small.length; at++) {
+        const part = small[at] as StoredIncrement;
+        if (part.firstIndex > mergedIncrement.lastIndex) break;
+        if (part.lastIndex <= mergedIncrement.lastIndex) parts.push(part);
+      }
+      return parts.length === 0 ? [] : [{ mergedIncrement, parts }];
+    },
+  );
 }

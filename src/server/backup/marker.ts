@@ -5,7 +5,7 @@ import {
   ClusterError,
   type ClusterId,
   decodeUtf8,
-  lineForShell,
+  formatShellCommand,
   parseRecord,
   utf8,
 } from '../../base/index.ts';
@@ -17,7 +17,7 @@ import {
   listFullCopies,
   listIncrements,
 } from './catalogue.ts';
-import { endName, markerName } from './names.ts';
+import { fullCopyEndName, markerName } from './names.ts';
 import { isCorrupt, isEncrypted, isUnencrypted, unseal } from './seal.ts';
 
 export type StoreMarker = {
@@ -51,7 +51,7 @@ export async function initStore(
     // would cause the correct key to be rejected.
     if ((await detectEncryption(backupStore, await clustersWithData(store))) === 'locked')
       throw wrongKeyError(backupStore);
-    await store.claim(markerName, utf8(text));
+    await store.createIfAbsent(markerName, utf8(text));
   }
   return checkStore(backupStore);
 }
@@ -80,11 +80,11 @@ const wrongKeyError = ({ store, key }: BackupStore): ClusterError =>
   );
 
 /** Returns the message for a store that has data but has lost its marker object. */
-export const lostMarkerText = (backupStore: BackupStore): string =>
+export const describeLostMarker = (backupStore: BackupStore): string =>
   `${backupStore.store.name} contains backups but no "${markerName}", which an expiry rule may have deleted; remove such rules, then run \`${initCommand(backupStore)}\``;
 
 const initCommand = ({ store, key }: BackupStore): string =>
-  lineForShell([
+  formatShellCommand([
     'doozer',
     'backup',
     'init',
@@ -101,7 +101,7 @@ export async function checkStore(backupStore: BackupStore): Promise<StoreMarker>
   const bytes = await store.read(markerName);
   if (bytes === null) {
     if ((await clustersWithData(store)).length > 0)
-      throw unusableStoreError(lostMarkerText(backupStore));
+      throw unusableStoreError(describeLostMarker(backupStore));
     throw unusableStoreError(
       `${store.name} has no "${markerName}": check the name, and that the directory is mounted. Initialise a new store with \`${initCommand(backupStore)}\``,
     );
@@ -155,7 +155,9 @@ async function detectEncryption(
   for (const cluster of clusters) {
     const lineage = (await listDataLineages(store, cluster)).at(-1);
     if (lineage === undefined) continue;
-    const ends = (await listFullCopies(store, lineage)).map(({ full }) => endName(full));
+    const ends = (await listFullCopies(store, lineage)).map(({ prefix }) =>
+      fullCopyEndName(prefix),
+    );
     const logs = (await listIncrements(store, lineage)).map(({ name }) => name);
     for (const name of [...ends.slice(-samplesPerKind), ...logs.slice(-samplesPerKind)]) {
       const sample = await detectObjectEncryption(backupStore, name);

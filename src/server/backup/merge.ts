@@ -25,28 +25,29 @@ import { isCorrupt, seal } from './seal.ts';
  * Returns the increments in `logs` whose entries are all contained in the merged increments in
  * `finals`. Both lists are ordered by first index.
  */
-export function coveredBy(
+export function findCoveredIncrements(
   finals: readonly StoredIncrement[],
   logs: readonly StoredIncrement[],
 ): StoredIncrement[] {
-  const spans: { first: number; last: number }[] = [];
-  for (const { first, last } of finals) {
+  const spans: { firstIndex: number; lastIndex: number }[] = [];
+  for (const { firstIndex, lastIndex } of finals) {
     const span = spans.at(-1);
-    if (span !== undefined && first <= span.last + 1) span.last = Math.max(span.last, last);
-    else spans.push({ first, last });
+    if (span !== undefined && firstIndex <= span.lastIndex + 1)
+      span.lastIndex = Math.max(span.lastIndex, lastIndex);
+    else spans.push({ firstIndex, lastIndex });
   }
   let at = 0;
-  return logs.filter(({ first, last }) => {
-    while ((spans[at]?.last ?? first) < first) at++;
+  return logs.filter(({ firstIndex: first, lastIndex: last }) => {
+    while ((spans[at]?.lastIndex ?? first) < first) at++;
     const span = spans[at];
-    return span !== undefined && span.first <= first && last <= span.last;
+    return span !== undefined && span.firstIndex <= first && last <= span.lastIndex;
   });
 }
 
 /** Returns the increments whose entries are not yet contained in a final (merged) increment. */
 export function findUnmerged(logs: readonly StoredIncrement[]): StoredIncrement[] {
   const held = new Set(
-    coveredBy(
+    findCoveredIncrements(
       logs.filter(({ isFinal }) => isFinal),
       logs,
     ),
@@ -66,7 +67,7 @@ export async function mergeIncrements(
   let merged = null as MergedIncrement | null;
   const put = async () => {
     // Leave a single increment for the next run, when others may follow it.
-    if (merged === null || merged.parts < 2) return;
+    if (merged === null || merged.partCount < 2) return;
     const { range, increment } = merged;
     const body = encodeIncrement(increment);
     const name = formatIncrementName(lineage, range, hashEntry(body));
@@ -74,7 +75,7 @@ export async function mergeIncrements(
   };
   for (const log of longestChain(logs)) {
     const increment = await readIntactIncrement(backupStore, log);
-    if (increment === null || merged?.accepts(increment) === false) {
+    if (increment === null || merged?.canAppend(increment) === false) {
       await put();
       merged = null;
     }
@@ -90,14 +91,14 @@ function* longestChain(logs: readonly StoredIncrement[]): Generator<StoredIncrem
   let next = 0;
   let best: StoredIncrement | null = null;
   for (const log of logs) {
-    if (best !== null && log.first > next) {
+    if (best !== null && log.firstIndex > next) {
       yield best;
-      next = best.last + 1;
+      next = best.lastIndex + 1;
       best = null;
     }
     // Start a new chain at the beginning and after a gap.
-    if (best === null && log.first > next) next = log.first;
-    if (log.last >= next && log.last > (best?.last ?? 0)) best = log;
+    if (best === null && log.firstIndex > next) next = log.firstIndex;
+    if (log.lastIndex >= next && log.lastIndex > (best?.lastIndex ?? 0)) best = log;
   }
   if (best !== null) yield best;
 }
@@ -117,43 +118,43 @@ export async function readIntactIncrement(
 
 /** Accumulates consecutive increments into one. */
 class MergedIncrement {
-  parts = 0;
-  readonly #first: StoredIncrement;
-  readonly #before: EntryIdentity;
-  readonly #clocks: ClockPair[] = [];
-  readonly #digests = new Map<number, Increment['digests'][number]>();
+  partCount = 0;
+  readonly #firstPart: StoredIncrement;
+  readonly #precedingEntry: EntryIdentity;
+  readonly #clockPairs: ClockPair[] = [];
+  readonly #digestsByIndex = new Map<number, Increment['digests'][number]>();
   readonly #entries: Uint8Array[] = [];
-  #last: EntryIdentity;
+  #lastEntry: EntryIdentity;
   #bytes = 0;
   #wallMs = 0;
 
-  constructor(first: StoredIncrement, { before, beforeHash }: Increment) {
-    this.#first = first;
-    this.#before = { ...before, hash: beforeHash };
-    this.#last = this.#before;
+  constructor(firstPart: StoredIncrement, { before, beforeHash }: Increment) {
+    this.#firstPart = firstPart;
+    this.#precedingEntry = { ...before, hash: beforeHash };
+    this.#lastEntry = this.#precedingEntry;
   }
 
   /** Returns true if the increment continues this one and fits within the size limit. */
-  accepts(increment: Increment): boolean {
-    const overlap = identifyEntryAt(increment, this.#last.index);
+  canAppend(increment: Increment): boolean {
+    const overlap = identifyEntryAt(increment, this.#lastEntry.index);
     const bytes = this.#bytes + totalBytes(increment.entries);
     return (
       overlap !== null &&
-      isSameEntry(overlap, this.#last) &&
+      isSameEntry(overlap, this.#lastEntry) &&
       bytes <= limits.backupIncrementBytesMax
     );
   }
 
   add({ wallMs }: StoredIncrement, { before, clocks, digests, entries }: Increment): void {
-    for (const entry of entries.slice(this.#last.index - before.index)) {
+    for (const entry of entries.slice(this.#lastEntry.index - before.index)) {
       this.#recordClock(decodeEntry(entry).time, clocks);
       this.#entries.push(entry);
       this.#bytes += entry.length;
     }
-    for (const digest of digests) this.#digests.set(digest.index, digest);
-    this.#last = identifyEntry(this.#entries.at(-1) as Uint8Array);
+    for (const digest of digests) this.#digestsByIndex.set(digest.index, digest);
+    this.#lastEntry = identifyEntry(this.#entries.at(-1) as Uint8Array);
     this.#wallMs = Math.max(this.#wallMs, wallMs);
-    this.parts++;
+    this.partCount++;
   }
 
   /**
@@ -162,24 +163,24 @@ class MergedIncrement {
    */
   #recordClock(time: number, clocks: readonly ClockPair[]): void {
     const wallMs = wallMsAt(clocks, time);
-    const last = this.#clocks.at(-1);
+    const last = this.#clockPairs.at(-1);
     if (wallMs === null || last?.clusterMs === time) return;
     if (last !== undefined && wallMsAt([last], time) === wallMs) return;
-    this.#clocks.push({ clusterMs: time, wallMs });
+    this.#clockPairs.push({ clusterMs: time, wallMs });
   }
 
   get range() {
-    const { first } = this.#first;
-    return { first, last: this.#last.index, wallMs: this.#wallMs, isFinal: true };
+    const { firstIndex } = this.#firstPart;
+    return { firstIndex, lastIndex: this.#lastEntry.index, wallMs: this.#wallMs, isFinal: true };
   }
 
   get increment(): Increment {
-    const { hash: beforeHash, index, term } = this.#before;
+    const { hash: beforeHash, index, term } = this.#precedingEntry;
     return {
       before: { index, term },
       beforeHash,
-      clocks: this.#clocks,
-      digests: [...this.#digests.values()],
+      clocks: this.#clockPairs,
+      digests: [...this.#digestsByIndex.values()],
       entries: this.#entries,
     };
   }

@@ -45,7 +45,7 @@ export const verifiedName = (lineage: Lineage, wallMs: number): string =>
   `${verifiedPrefix(lineage)}/${padded(wallMs, timeDigits)}`;
 
 /** Sorts after every name under the data prefix of `lineage`, and before the next prefix. */
-export const namesAfterData = (lineage: Lineage): string => `${dataPrefix(lineage)}0`;
+export const nameAfterEpochData = (lineage: Lineage): string => `${dataPrefix(lineage)}0`;
 
 /** Returns the epoch that an increment or a full copy of `clusterId` belongs to. */
 export function parseDataName(clusterId: ClusterId, name: string): Lineage | null {
@@ -59,19 +59,19 @@ export function parseDataName(clusterId: ClusterId, name: string): Lineage | nul
  * is already large enough.
  */
 export type IncrementName = {
-  readonly first: number;
-  readonly last: number;
+  readonly firstIndex: number;
+  readonly lastIndex: number;
   readonly wallMs: number;
   readonly isFinal: boolean;
 };
 
 export function formatIncrementName(
   lineage: Lineage,
-  { first, last, wallMs, isFinal }: IncrementName,
+  { firstIndex, lastIndex, wallMs, isFinal }: IncrementName,
   sum: Uint8Array,
 ): string {
   const digits = [...sum.subarray(0, 8)].map((byte) => byte.toString(16).padStart(2, '0')).join('');
-  const range = `${padded(first, indexDigits)}-${padded(last, indexDigits)}`;
+  const range = `${padded(firstIndex, indexDigits)}-${padded(lastIndex, indexDigits)}`;
   return `${logPrefix(lineage)}/${range}-${padded(wallMs, timeDigits)}-${digits}${isFinal ? '-final' : ''}`;
 }
 
@@ -79,7 +79,7 @@ export function formatIncrementName(
  * Returns the name after which to list increments that start at `index` or later. A merged
  * increment that starts earlier may also contain `index`.
  */
-export const logNamesFrom = (lineage: Lineage, index: number): string =>
+export const incrementListingStart = (lineage: Lineage, index: number): string =>
   `${logPrefix(lineage)}/${padded(index, indexDigits)}`;
 
 export function parseIncrementName(name: string): IncrementName | null {
@@ -88,7 +88,7 @@ export function parseIncrementName(name: string): IncrementName | null {
   // Beyond 2^53, adding 1 does not change an index, so a restore would never get past it.
   if (first === undefined || !Number.isSafeInteger(Number(last))) return null;
   const isFinal = final !== undefined;
-  return { first: Number(first), last: Number(last), wallMs: Number(wallMs), isFinal };
+  return { firstIndex: Number(first), lastIndex: Number(last), wallMs: Number(wallMs), isFinal };
 }
 
 /** The parsed name of a full copy of the state at `index`. */
@@ -102,16 +102,16 @@ export const formatFullCopyName = (
   `${fullCopyPrefix(lineage)}/${padded(index, indexDigits)}-${padded(wallMs, timeDigits)}-${digest.slice(0, 16)}`;
 export const chunkName = (full: string, chunk: number): string =>
   `${full}/${padded(chunk, chunkDigits)}`;
-export const endName = (full: string): string => `${full}/end`;
+export const fullCopyEndName = (full: string): string => `${full}/end`;
 
-/** `isEnd` marks the object that completes the full copy. */
+/** `isEndMarker` marks the object that completes the full copy. */
 export function parseFullCopyName(
   name: string,
-): (FullCopyName & { readonly full: string; readonly isEnd: boolean }) | null {
-  const [, full = '', index, wallMs, last] =
+): (FullCopyName & { readonly prefix: string; readonly isEndMarker: boolean }) | null {
+  const [, prefix = '', index, wallMs, last] =
     /^(.*\/full\/(\d{16})-(\d{15})-[0-9a-f]{16})\/(end|\d{6})$/.exec(name) ?? [];
   if (index === undefined) return null;
-  return { full, index: Number(index), wallMs: Number(wallMs), isEnd: last === 'end' };
+  return { prefix, index: Number(index), wallMs: Number(wallMs), isEndMarker: last === 'end' };
 }
 
 /** Returns the epoch number in the name of a claim or an outcome. */

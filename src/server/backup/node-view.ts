@@ -19,14 +19,14 @@ const beyondLog: Position = { index: anyIndex, term: noTerm };
 export class NodeView {
   readonly #node: NodeLog;
   #lineage: Lineage | null = null;
-  #clocks: ClockPair[] = [];
+  #clockPairs: ClockPair[] = [];
 
   constructor(node: NodeLog) {
     this.#node = node;
   }
 
   /** Returns the node's status, or `null` if it is not in a cluster. */
-  status(signal: AbortSignal): Promise<NodeResponse | null> {
+  readStatus(signal: AbortSignal): Promise<NodeResponse | null> {
     return this.#request(beyondLog, 0, signal);
   }
 
@@ -34,7 +34,7 @@ export class NodeView {
    * Reads the entries after a position, if there are any. Returns `null` if the node's epoch
    * changed since the last request.
    */
-  async after(
+  async readEntriesAfter(
     position: Position,
     waitMs: number,
     signal: AbortSignal,
@@ -46,7 +46,7 @@ export class NodeView {
   }
 
   /** Extends `response` with further committed entries, up to the size limit of an increment. */
-  async readMore(response: NodeResponse, signal: AbortSignal): Promise<NodeResponse> {
+  async readMoreEntries(response: NodeResponse, signal: AbortSignal): Promise<NodeResponse> {
     const entries = [...response.entries];
     const digests = new Map(response.digests.map((digest) => [digest.index, digest]));
     let bytes = totalBytes(entries);
@@ -54,7 +54,7 @@ export class NodeView {
     while (bytes < limits.backupIncrementBytesMax) {
       const last: EntryIdentity = identifyEntry(entries.at(-1) as Uint8Array);
       if (last.index >= committed.index) break;
-      const more = await this.after(last, 0, signal);
+      const more = await this.readEntriesAfter(last, 0, signal);
       if (more === null || more.entries.length === 0) break;
       ({ committed } = more);
       for (const digest of more.digests) digests.set(digest.index, digest);
@@ -65,7 +65,7 @@ export class NodeView {
   }
 
   /** Downloads the node's latest snapshot. */
-  async state(signal: AbortSignal): Promise<TreeState> {
+  async downloadSnapshot(signal: AbortSignal): Promise<TreeState> {
     const decoder = createSnapshotDecoder();
     for await (const chunk of (await this.#node.state({ signal })).pieces) decoder.push(chunk);
     return decoder.finish();
@@ -73,7 +73,7 @@ export class NodeView {
 
   /** Converts a cluster time to wall time. Returns `null` if no clock pair is known. */
   wallMsAt(time: number): number | null {
-    const wallMs = wallMsAt(this.clocksFrom(time), time);
+    const wallMs = wallMsAt(this.retainClockPairsFrom(time), time);
     return wallMs === null ? null : Math.round(wallMs);
   }
 
@@ -81,10 +81,10 @@ export class NodeView {
    * Returns the clock pairs needed to compute the wall time of entries from `time` on, and discards
    * earlier pairs.
    */
-  clocksFrom(time: number): readonly ClockPair[] {
-    const from = this.#clocks.findLastIndex(({ clusterMs }) => clusterMs <= time);
-    if (from > 0) this.#clocks.splice(0, from);
-    return [...this.#clocks];
+  retainClockPairsFrom(time: number): readonly ClockPair[] {
+    const from = this.#clockPairs.findLastIndex(({ clusterMs }) => clusterMs <= time);
+    if (from > 0) this.#clockPairs.splice(0, from);
+    return [...this.#clockPairs];
   }
 
   async #request({ index, term }: Position, waitMs: number, signal: AbortSignal) {
@@ -92,9 +92,9 @@ export class NodeView {
     const response = await this.#node.entries({ epochId, index, term }, { waitMs, signal });
     const { clock, lineage } = response;
     this.#lineage = lineage;
-    if (clock !== null && clock.clusterMs !== this.#clocks.at(-1)?.clusterMs) {
-      this.#clocks.push(clock);
-      if (this.#clocks.length > limits.backupClocksMax) this.#clocks.shift();
+    if (clock !== null && clock.clusterMs !== this.#clockPairs.at(-1)?.clusterMs) {
+      this.#clockPairs.push(clock);
+      if (this.#clockPairs.length > limits.backupClocksMax) this.#clockPairs.shift();
     }
     return lineage === null ? null : { ...response, lineage };
   }

@@ -17,10 +17,10 @@ import {
   type StoredFullCopy,
   type StoredIncrement,
 } from './catalogue.ts';
-import { ClockSteps } from './clock-steps.ts';
+import { ClockStepDetector } from './clock-steps.ts';
 import { wallMsAt } from './clocks.ts';
 import { type EntryIdentity, hashEntry, identifyEntryAt, isSameEntry, noHash } from './entries.ts';
-import { type Progress, readFullCopy, readFullState } from './full-copy.ts';
+import { type ProgressListener, readFullCopy, readFullState } from './full-copy.ts';
 import { corruptObjectError, isCorrupt } from './seal.ts';
 
 /** The state to restore: the latest, the one at a time, or the one at a revision. */
@@ -33,17 +33,17 @@ export type RestoredState = {
   readonly state: TreeState;
   /** When the state's last entry was committed. */
   readonly wallMs: number;
-  readonly place: EntryIdentity;
+  readonly lastEntry: EntryIdentity;
   /** The state is verified against the digests of a majority of voters up to this index. */
-  readonly provenIndex: number;
+  readonly verifiedIndex: number;
   /** Damage that the restore worked around. */
-  readonly damage: readonly string[];
+  readonly damageWarnings: readonly string[];
   /** Explains why the requested time may also mean another state. `null` if it is unambiguous. */
   readonly clockWarning: string | null;
 };
 
 export type RestoreDeps = BackupStore &
-  Progress & {
+  ProgressListener & {
     /** Used to yield to the event loop. */
     readonly clock: Clock;
   };
@@ -75,9 +75,12 @@ export async function restore(
   ]);
   const result = await restoreFrom(deps, lineage, fulls, logs, target);
   if (target.kind !== 'time') return result;
-  const { index } = result.place;
+  const { index } = result.lastEntry;
   const isFullCopy = fulls.some((full) => full.index === index && full.wallMs <= target.wallMs);
-  if (!isFullCopy || !logs.some(({ first, last }) => first <= index && index <= last))
+  if (
+    !isFullCopy ||
+    !logs.some(({ firstIndex, lastIndex }) => firstIndex <= index && index <= lastIndex)
+  )
     return result;
   // The timestamp of a full copy may come from a clock that was set back. That can only be detected
   // by replaying the log from an earlier full copy.
@@ -107,7 +110,7 @@ async function restoreFrom(
   }
   const [first] = fulls;
   const hasLogFromStart =
-    first === undefined ? logs.length > 0 : logs.some((log) => log.first === 1);
+    first === undefined ? logs.length > 0 : logs.some((log) => log.firstIndex === 1);
   if (!hasLogFromStart && first !== undefined && damage.length > 0) {
     const { epoch } = lineage;
     const at = formatWallTime(first.wallMs - 1);
@@ -120,13 +123,13 @@ async function restoreFrom(
 
 type ReplayStart = {
   readonly state: TreeState;
-  readonly place: EntryIdentity;
+  readonly lastEntry: EntryIdentity;
   readonly wallMs: number;
 };
 
 const emptyStart: ReplayStart = {
   state: emptyTree(),
-  place: { index: 0 as LogIndex, term: noTerm, hash: noHash },
+  lastEntry: { index: 0 as LogIndex, term: noTerm, hash: noHash },
   wallMs: 0,
 };
 
@@ -136,15 +139,15 @@ const emptyStart: ReplayStart = {
  */
 async function loadStart(
   deps: RestoreDeps,
-  { full, wallMs }: StoredFullCopy,
+  { prefix, wallMs }: StoredFullCopy,
   target: RestoreTarget,
   damage: string[],
 ): Promise<ReplayStart | null> {
   try {
-    const copy = await readFullCopy(deps, full);
+    const copy = await readFullCopy(deps, prefix);
     if (target.kind === 'revision' && copy.revision > target.revision) return null;
-    const state = await readFullState(deps, full, copy);
-    return { state, place: { ...copy.meta, hash: copy.entryHash }, wallMs };
+    const state = await readFullState(deps, prefix, copy);
+    return { state, lastEntry: { ...copy.meta, hash: copy.entryHash }, wallMs };
   } catch (error) {
     if (!isCorrupt(error)) throw error;
     damage.push(error.message);
@@ -180,10 +183,10 @@ export const formatWallTime = (wallMs: number): string =>
 class LogReplay {
   readonly #deps: RestoreDeps;
   readonly #lineage: Lineage;
-  #logs: readonly StoredIncrement[];
+  #increments: readonly StoredIncrement[];
   /** The index of the entry whose absence last caused the increments to be listed again. */
-  #listedFor = 0;
-  readonly #damage: string[];
+  #relistedForIndex = 0;
+  readonly #damageWarnings: string[];
   readonly #lastIndex: number;
   #state: TreeState;
   #position: EntryIdentity;
@@ -200,112 +203,115 @@ class LogReplay {
    * The candidate state for the requested time. It is dropped if the next entries only seem later
    * because a clock ran ahead.
    */
-  #candidate: RestoredState | null = null;
-  #steps: ClockSteps<RestoredState> | null = null;
+  #candidateResult: RestoredState | null = null;
+  #clockStepDetector: ClockStepDetector<RestoredState> | null = null;
   /**
    * Offset of the first increment that may still be needed. Avoids rescanning, as a busy day has
    * 100,000 increments.
    */
-  #from = 0;
+  #incrementCursor = 0;
 
   constructor(
     deps: RestoreDeps,
     lineage: Lineage,
-    logs: readonly StoredIncrement[],
-    { state, place, wallMs }: ReplayStart,
-    damage: string[],
+    increments: readonly StoredIncrement[],
+    { state, lastEntry, wallMs }: ReplayStart,
+    damageWarnings: string[],
   ) {
     this.#deps = deps;
     this.#lineage = lineage;
-    this.#logs = logs;
-    this.#damage = damage;
-    this.#lastIndex = logs.reduce((most, { last }) => Math.max(most, last), 0);
+    this.#increments = increments;
+    this.#damageWarnings = damageWarnings;
+    this.#lastIndex = increments.reduce((most, { lastIndex }) => Math.max(most, lastIndex), 0);
     this.#state = state;
-    this.#position = place;
+    this.#position = lastEntry;
     this.#wallMs = wallMs;
-    this.#verifiedIndex = place.index;
+    this.#verifiedIndex = lastEntry.index;
     this.#verifiedRevision = state.revision;
   }
 
   async run(target: RestoreTarget): Promise<RestoredState> {
     // The starting state may already be the target. For older days only a full copy is retained,
     // without the log after it.
-    let result = hasReachedRevision(this.#state.revision, target) ? this.#current() : null;
+    let result = hasReachedRevision(this.#state.revision, target) ? this.#currentResult() : null;
     const { index } = this.#position;
     if (target.kind === 'time') {
       const offsetMs = index === 0 ? null : this.#wallMs - this.#state.clusterTime;
-      this.#steps = new ClockSteps(target.wallMs, offsetMs);
+      this.#clockStepDetector = new ClockStepDetector(target.wallMs, offsetMs);
     }
     const isAlone =
       index > 0 && index < this.#lastIndex && this.#incrementsContaining(index + 1).length === 0;
     if (result === null && isAlone && target.kind !== 'newest') throw this.#prunedError(target);
     while (this.#position.index < this.#lastIndex && result === null) {
-      const next = await (this.#candidate === null ? this.#next() : this.#nextIntact());
-      result = next === null ? this.#candidate : await this.#applyIncrement(next, target);
+      const next = await (this.#candidateResult === null
+        ? this.#readNextIncrement()
+        : this.#tryReadNextIncrement());
+      result = next === null ? this.#candidateResult : await this.#applyIncrement(next, target);
     }
-    result ??= this.#candidate ?? this.#current();
-    const choice = this.#steps?.choose(result);
+    result ??= this.#candidateResult ?? this.#currentResult();
+    const choice = this.#clockStepDetector?.choose(result);
     if (choice !== undefined) result = { ...choice.chosen, clockWarning: choice.warning };
-    if (result.place.index === 0) throw tooEarlyError(this.#logs, target);
+    if (result.lastEntry.index === 0) throw tooEarlyError(this.#increments, target);
     await this.#verifyResult(result);
     const { revision } = result.state;
     if (target.kind === 'revision' && revision < target.revision) {
       const message = `Cannot restore revision ${target.revision}: the store has epoch ${this.#lineage.epoch} up to revision ${revision}`;
       throw new ClusterError('ERR_BAD_ARGUMENT', message);
     }
-    return { ...result, provenIndex: Math.min(this.#verifiedIndex, result.place.index) };
+    return { ...result, verifiedIndex: Math.min(this.#verifiedIndex, result.lastEntry.index) };
   }
 
   /** Verifies the restored state by replaying further, up to the next digest of a majority. */
-  async #verifyResult({ place }: RestoredState): Promise<void> {
-    while (this.#position.index < this.#lastIndex && this.#verifiedIndex < place.index) {
-      const increment = await this.#nextIntact();
+  async #verifyResult({ lastEntry }: RestoredState): Promise<void> {
+    while (this.#position.index < this.#lastIndex && this.#verifiedIndex < lastEntry.index) {
+      const increment = await this.#tryReadNextIncrement();
       if (increment === null) return;
       await this.#applyIncrement(increment, { kind: 'newest' });
     }
   }
 
-  #current(): RestoredState {
-    const [state, place, wallMs] = [this.#state, this.#position, this.#wallMs];
-    const [provenIndex, damage] = [this.#verifiedIndex, this.#damage];
-    return { state, place, wallMs, provenIndex, damage, clockWarning: null };
+  #currentResult(): RestoredState {
+    const [state, lastEntry, wallMs] = [this.#state, this.#position, this.#wallMs];
+    const [verifiedIndex, damageWarnings] = [this.#verifiedIndex, this.#damageWarnings];
+    return { state, lastEntry, wallMs, verifiedIndex, damageWarnings, clockWarning: null };
   }
 
   /**
    * Reads the increment that contains the next entry and reaches furthest. Falls back to another if
    * that one is damaged.
    */
-  async #next(): Promise<Increment> {
+  async #readNextIncrement(): Promise<Increment> {
     const next = this.#position.index + 1;
-    while ((this.#logs[this.#from]?.last ?? next) < next) this.#from++;
+    while ((this.#increments[this.#incrementCursor]?.lastIndex ?? next) < next)
+      this.#incrementCursor++;
     const errors: string[] = [];
     for (const { name } of this.#incrementsContaining(next)) {
       try {
-        const increment = await this.#read(name);
+        const increment = await this.#readCached(name);
         const joined = this.#checkContinuity(name, increment);
         this.#prefetch(increment);
-        this.#damage.push(...errors);
+        this.#damageWarnings.push(...errors);
         return joined;
       } catch (error) {
         if (!isCorrupt(error)) throw error;
         errors.push(error.message);
       }
     }
-    if (this.#listedFor !== next) {
+    if (this.#relistedForIndex !== next) {
       // List again, because the increment may have been merged into a larger one in the meantime.
-      this.#listedFor = next;
-      this.#logs = await listIncrements(this.#deps.store, this.#lineage);
-      this.#from = 0;
-      return this.#next();
+      this.#relistedForIndex = next;
+      this.#increments = await listIncrements(this.#deps.store, this.#lineage);
+      this.#incrementCursor = 0;
+      return this.#readNextIncrement();
     }
     const what =
       errors.length === 0 ? `entry ${next} is missing from the backup` : errors.join('; ');
     throw new ClusterError('ERR_BACKUP_CORRUPT', `${what}; ${this.#recoveryHint()}`);
   }
 
-  /** Like `#next`, but returns `null` on damage. */
-  #nextIntact(): Promise<Increment | null> {
-    return this.#next().catch((error: unknown) => {
+  /** Like `#readNextIncrement`, but returns `null` on damage. */
+  #tryReadNextIncrement(): Promise<Increment | null> {
+    return this.#readNextIncrement().catch((error: unknown) => {
       if (isCorrupt(error)) return null;
       throw error;
     });
@@ -314,12 +320,12 @@ class LogReplay {
   /** Returns the increments that contain `index`, furthest-reaching first. */
   #incrementsContaining(index: number): StoredIncrement[] {
     const result: StoredIncrement[] = [];
-    for (let at = this.#from; at < this.#logs.length; at++) {
-      const log = this.#logs[at] as StoredIncrement;
-      if (log.first > index) break;
-      if (log.last >= index) result.push(log);
+    for (let at = this.#incrementCursor; at < this.#increments.length; at++) {
+      const log = this.#increments[at] as StoredIncrement;
+      if (log.firstIndex > index) break;
+      if (log.lastIndex >= index) result.push(log);
     }
-    return result.sort((a, b) => b.last - a.last);
+    return result.sort((a, b) => b.lastIndex - a.lastIndex);
   }
 
   #prunedError(target: RestoreTarget): ClusterError {
@@ -338,17 +344,17 @@ class LogReplay {
     return `everything before it can be restored with --at ${revision} (revision ${revision}, from ${at})`;
   }
 
-  #read(name: string): Promise<Increment> {
+  #readCached(name: string): Promise<Increment> {
     const known = this.#prefetched.get(name);
     if (known !== undefined) return known;
-    const read = this.#readNow(name);
+    const read = this.#readFromStore(name);
     this.#prefetched.set(name, read);
     // The promise is awaited later, if at all.
     read.catch(() => {});
     return read;
   }
 
-  async #readNow(name: string): Promise<Increment> {
+  async #readFromStore(name: string): Promise<Increment> {
     const increment = await readObject(this.#deps, name, decodeIncrement);
     if (increment === null) throw corruptObjectError(name, 'it is missing');
     for (const { index, version, digest } of increment.digests) {
@@ -368,11 +374,11 @@ class LogReplay {
       const [next] = this.#incrementsContaining(at + 1);
       if (next === undefined) break;
       target.add(next.name);
-      at = next.last;
+      at = next.lastIndex;
     }
     for (const name of this.#prefetched.keys())
       if (!target.has(name)) this.#prefetched.delete(name);
-    for (const name of target) void this.#read(name);
+    for (const name of target) void this.#readCached(name);
   }
 
   /**
@@ -407,17 +413,18 @@ class LogReplay {
       const bytes = entries[at] as Uint8Array;
       const entry = decodeEntry(bytes);
       const shownMs = wallMsAt(clocks, entry.time);
-      if (shownMs !== null) this.#steps?.observe(entry.time, shownMs, () => this.#current());
+      if (shownMs !== null)
+        this.#clockStepDetector?.observe(entry.time, shownMs, () => this.#currentResult());
       // Keep the time monotonic, because the clocks of different machines differ slightly.
       const wallMs = Math.max(this.#wallMs, shownMs ?? 0);
       if (target.kind === 'time' && wallMs > target.wallMs) {
-        this.#candidate ??= this.#current();
-        if (isAfter(this.#candidate, entry.time, target.wallMs)) return this.#candidate;
+        this.#candidateResult ??= this.#currentResult();
+        if (isAfter(this.#candidateResult, entry.time, target.wallMs)) return this.#candidateResult;
       } else {
-        this.#candidate = null;
+        this.#candidateResult = null;
         this.#wallMs = wallMs;
       }
-      if (hasReachedRevision(this.#state.revision, target)) return this.#current();
+      if (hasReachedRevision(this.#state.revision, target)) return this.#currentResult();
       this.#state = apply(this.#state, toChange(entry)).state;
       this.#position = { index: entry.index, term: entry.term, hash: noHash };
       this.#checkDigest(entry.index);
@@ -425,7 +432,7 @@ class LogReplay {
     }
     const last = entries.at(-1);
     if (last !== undefined) this.#position = { ...this.#position, hash: hashEntry(last) };
-    return hasReachedRevision(this.#state.revision, target) ? this.#current() : null;
+    return hasReachedRevision(this.#state.revision, target) ? this.#currentResult() : null;
   }
 
   #checkDigest(index: number): void {
@@ -442,7 +449,7 @@ class LogReplay {
   }
 
   #yield(index: number): Promise<void> {
-    this.#deps.progress?.(`entry ${index} of ${this.#lastIndex}`);
+    this.#deps.onProgress?.(`entry ${index} of ${this.#lastIndex}`);
     return new Promise((resolve) => this.#deps.clock.soon(resolve));
   }
 }
@@ -452,8 +459,11 @@ class LogReplay {
  * the wall clock showed. At least as much real time as cluster time has passed since the given
  * state, because cluster time stops while there is no leader.
  */
-const isAfter = ({ state, place, wallMs: fromMs }: RestoredState, time: number, wallMs: number) =>
-  place.index === 0 || fromMs + time - state.clusterTime > wallMs;
+const isAfter = (
+  { state, lastEntry, wallMs: fromMs }: RestoredState,
+  time: number,
+  wallMs: number,
+) => lastEntry.index === 0 || fromMs + time - state.clusterTime > wallMs;
 
 /** A revision inside a transaction selects the end of that transaction. */
 const hasReachedRevision = (revision: Revision, target: RestoreTarget): boolean =>

@@ -1,7 +1,7 @@
 // Decides which objects of a backup store can be pruned.
 import { assert, limits } from '../../base/index.ts';
 import type { StoredFullCopy, StoredIncrement } from './catalogue.ts';
-import { coveredBy } from './merge.ts';
+import { findCoveredIncrements } from './merge.ts';
 
 /**
  * Retains every state of the last `everyMs`, and the state at the end of each UTC day of the last
@@ -11,23 +11,23 @@ export type RetentionPolicy = { readonly everyMs: number; readonly dailyMs: numb
 
 /** All stored objects of an epoch, in order. */
 export type EpochObjects = {
-  readonly logs: readonly StoredIncrement[];
+  readonly increments: readonly StoredIncrement[];
   /** Includes incomplete full copies. */
-  readonly fulls: readonly StoredFullCopy[];
+  readonly fullCopies: readonly StoredFullCopy[];
 };
 
 /** Times by the store's clock. */
 export type RetentionTimes = {
   readonly nowMs: number;
   /** When the next epoch started, or `null` for the latest epoch. */
-  readonly endMs: number | null;
+  readonly epochEndedAtMs: number | null;
 };
 
 const dayMs = 86_400_000;
 
 /** Returns the complete full copies that are old enough to replace others. */
-const settledFulls = ({ fulls }: EpochObjects, thenMs: number): StoredFullCopy[] =>
-  fulls.filter(({ isWhole, storedMs }) => isWhole && storedMs <= thenMs);
+const settledFulls = ({ fullCopies }: EpochObjects, thenMs: number): StoredFullCopy[] =>
+  fullCopies.filter(({ isComplete, storedAtMs }) => isComplete && storedAtMs <= thenMs);
 
 /**
  * Returns the full copy from which the point-in-time window starts, or `null` if there is none or
@@ -36,11 +36,11 @@ const settledFulls = ({ fulls }: EpochObjects, thenMs: number): StoredFullCopy[]
 export function findRetentionBase(
   objects: EpochObjects,
   { everyMs }: RetentionPolicy,
-  { nowMs, endMs }: RetentionTimes,
+  { nowMs, epochEndedAtMs }: RetentionTimes,
 ): StoredFullCopy | null {
   const thenMs = nowMs - limits.backupGraceMs;
   const fromMs = thenMs - everyMs;
-  if (endMs !== null && endMs <= fromMs) return null;
+  if (epochEndedAtMs !== null && epochEndedAtMs <= fromMs) return null;
   return settledFulls(objects, thenMs).findLast(({ wallMs }) => wallMs <= fromMs) ?? null;
 }
 
@@ -54,17 +54,17 @@ export function findPrunable(
   times: RetentionTimes,
   verified: string | null,
 ): string[] {
-  const { logs, fulls } = objects;
-  const { nowMs, endMs } = times;
+  const { increments, fullCopies } = objects;
+  const { nowMs, epochEndedAtMs } = times;
   // Allow a grace period, because a running restore may still be reading recently expired objects.
   const thenMs = nowMs - limits.backupGraceMs;
   const settled = settledFulls(objects, thenMs);
 
   const kept = new Set(verified === null ? [] : [verified]);
-  const untilMs = endMs ?? Number.POSITIVE_INFINITY;
+  const untilMs = epochEndedAtMs ?? Number.POSITIVE_INFINITY;
   for (let at = thenMs - (thenMs % dayMs); at > thenMs - keep.dailyMs; at -= dayMs) {
     const full = settled.findLast(({ wallMs }) => wallMs <= at);
-    if (full !== undefined && at - dayMs < untilMs) kept.add(full.full);
+    if (full !== undefined && at - dayMs < untilMs) kept.add(full.prefix);
   }
 
   /**
@@ -75,26 +75,36 @@ export function findPrunable(
   const base = findRetentionBase(objects, keep, times);
   const through = isOver ? Number.POSITIVE_INFINITY : (base?.index ?? 0);
 
-  const oldFulls = fulls.filter(
-    ({ full, index, isWhole, storedMs }) =>
-      storedMs <= thenMs && !(isWhole && (index >= through || kept.has(full))),
+  const oldFulls = fullCopies.filter(
+    ({ prefix, index, isComplete, storedAtMs }) =>
+      storedAtMs <= thenMs && !(isComplete && (index >= through || kept.has(prefix))),
   );
   assert(
-    oldFulls.every((old) => old !== base && !(old.isWhole && old.full === verified)),
+    oldFulls.every((old) => old !== base && !(old.isComplete && old.prefix === verified)),
     'B1: retention must keep the verified full copy and the one that the retained log starts from',
   );
-  const merged = new Set(coveredBy(mergedBefore(logs, nowMs - limits.backupMergedGraceMs), logs));
+  const merged = new Set(
+    findCoveredIncrements(
+      findMergedBefore(increments, nowMs - limits.backupMergedGraceMs),
+      increments,
+    ),
+  );
   const isOld = (log: StoredIncrement) =>
-    (log.last <= through && log.storedMs <= thenMs) || (merged.has(log) && !log.isFinal);
-  return [...oldFulls.flatMap(({ names }) => names), ...logs.filter(isOld).map(({ name }) => name)];
+    (log.lastIndex <= through && log.storedAtMs <= thenMs) || (merged.has(log) && !log.isFinal);
+  return [
+    ...oldFulls.flatMap(({ objectNames }) => objectNames),
+    ...increments.filter(isOld).map(({ name }) => name),
+  ];
 }
 
 /**
  * Returns the merged increments that were stored by `thenMs`. The small increments that they
  * replace can be deleted.
  */
-export const mergedBefore = (logs: readonly StoredIncrement[], thenMs: number): StoredIncrement[] =>
-  finalIncrements(logs).filter(({ storedMs }) => storedMs <= thenMs);
+export const findMergedBefore = (
+  logs: readonly StoredIncrement[],
+  thenMs: number,
+): StoredIncrement[] => finalIncrements(logs).filter(({ storedAtMs }) => storedAtMs <= thenMs);
 
 export const finalIncrements = (logs: readonly StoredIncrement[]): StoredIncrement[] =>
   logs.filter(({ isFinal }) => isFinal);

@@ -18,14 +18,14 @@ import type { BackupKey } from './key.ts';
 
 const magic = utf8('dzr-copy');
 const version = 1;
-export const headBytes = 16;
+export const sealHeaderBytes = 16;
 const bodyAt = 48;
 
 /** Compresses `body` and wraps it in the envelope for the object `name`. */
 export function seal(name: string, body: Uint8Array, key: BackupKey | null): Uint8Array {
   // Use the fastest level, because a copier must keep up with the write rate.
   const compressed = gzipSync(body, { level: 1 });
-  const head = new Uint8Array(headBytes);
+  const head = new Uint8Array(sealHeaderBytes);
   head.set(magic);
   head[8] = version;
   if (key === null) return concatBytes([head, computeChecksum(head, name, compressed), compressed]);
@@ -54,7 +54,7 @@ export function unseal(
   key: BackupKey | null,
   bodyBytesMax: number = limits.backupObjectBytesMax,
 ): Uint8Array {
-  const [head, body] = [bytes.subarray(0, headBytes), bytes.subarray(bodyAt)];
+  const [head, body] = [bytes.subarray(0, sealHeaderBytes), bytes.subarray(bodyAt)];
   if (bytes.length < bodyAt || !sameBytes(head.subarray(0, 8), magic)) {
     throw corruptObjectError(name, `its ${bytes.length} bytes are not a backup object`);
   }
@@ -64,7 +64,7 @@ export function unseal(
   if (encryptedFlag === 0) {
     // Only the key proves who wrote an object: anyone can compute a checksum.
     if (key !== null) throw corruptObjectError(name, notEncrypted);
-    if (!sameBytes(bytes.subarray(headBytes, bodyAt), computeChecksum(head, name, body))) {
+    if (!sameBytes(bytes.subarray(sealHeaderBytes, bodyAt), computeChecksum(head, name, body))) {
       throw corruptObjectError(name, 'its checksum does not match');
     }
     return decompress(name, body, bodyBytesMax);
@@ -74,10 +74,10 @@ export function unseal(
       name,
       'it is encrypted (pass the key file with --backup-key), or damaged',
     );
-  const { secret, nonce } = deriveKey(key, bytes.subarray(headBytes, headBytes + 16));
+  const { secret, nonce } = deriveKey(key, bytes.subarray(sealHeaderBytes, sealHeaderBytes + 16));
   const cipher = createDecipheriv('aes-256-gcm', secret, nonce, { authTagLength: 16 });
   cipher.setAAD(concatBytes([head, utf8(name)]));
-  cipher.setAuthTag(bytes.subarray(headBytes + 16, bodyAt));
+  cipher.setAuthTag(bytes.subarray(sealHeaderBytes + 16, bodyAt));
   const compressed = cipher.update(body);
   try {
     return decompress(name, concatBytes([compressed, cipher.final()]), bodyBytesMax);

@@ -12,24 +12,29 @@ import {
 } from './catalogue.ts';
 import { type EntryIdentity, identifyEntryAt, noHash } from './entries.ts';
 import { readFullCopy } from './full-copy.ts';
-import { endName, logPrefix, parseIncrementName } from './names.ts';
+import { fullCopyEndName, logPrefix, parseIncrementName } from './names.ts';
 import { corruptObjectError, isCorrupt } from './seal.ts';
 
-export type StoredEnd = {
+export type StoredLogEnd = {
   /** The last stored entry. */
-  readonly place: EntryIdentity;
+  readonly lastEntry: EntryIdentity;
   /**
    * The entry before the last. Reading a node's log from here returns the last entry for
    * comparison.
    */
-  readonly before: EntryIdentity;
+  readonly previousEntry: EntryIdentity;
   readonly wallMs: number;
   /** The object that ends with the last entry, or `null` if nothing is stored. */
-  readonly name: string | null;
+  readonly objectName: string | null;
 };
 
 const noEntry: EntryIdentity = { index: 0 as LogIndex, term: noTerm, hash: noHash };
-const emptyEnd: StoredEnd = { place: noEntry, before: noEntry, wallMs: 0, name: null };
+const emptyEnd: StoredLogEnd = {
+  lastEntry: noEntry,
+  previousEntry: noEntry,
+  wallMs: 0,
+  objectName: null,
+};
 
 /** Returns the furthest-reaching increment among those that start at `from` or later. */
 export async function findLatestIncrement(
@@ -39,7 +44,7 @@ export async function findLatestIncrement(
 ): Promise<StoredIncrement | null> {
   let latest: StoredIncrement | null = null;
   for (const log of await listIncrements(store, lineage, from)) {
-    if (latest === null || log.last > latest.last) latest = log;
+    if (latest === null || log.lastIndex > latest.lastIndex) latest = log;
   }
   return latest;
 }
@@ -52,7 +57,7 @@ export const isStoredEnd = async (
   backupStore: BackupStore,
   lineage: Lineage,
   { index }: Pick<EntryIdentity, 'index'>,
-): Promise<boolean> => ((await findLatestIncrement(backupStore, lineage))?.last ?? 0) <= index;
+): Promise<boolean> => ((await findLatestIncrement(backupStore, lineage))?.lastIndex ?? 0) <= index;
 
 /**
  * Finds the last stored entry, ignoring entries after `through`. Damaged objects are ignored too,
@@ -64,7 +69,7 @@ export async function readStoredEnd(
   lineage: Lineage,
   near = 0,
   through = Number.POSITIVE_INFINITY,
-): Promise<StoredEnd> {
+): Promise<StoredLogEnd> {
   let logs: StoredIncrement[] = [];
   for (let back = 1000; logs.length === 0 && back < 10 * near; back *= 10) {
     logs = await listIncrements(backupStore.store, lineage, Math.max(0, near - back));
@@ -73,17 +78,17 @@ export async function readStoredEnd(
   const fulls = await listFullCopies(backupStore.store, lineage);
   // A log that starts neither at index 1 nor at a full copy cannot be restored.
   const first = await firstObject(backupStore.store.list(`${logPrefix(lineage)}/`));
-  if (fulls.length === 0 && (first === null || parseIncrementName(first.name)?.first !== 1))
+  if (fulls.length === 0 && (first === null || parseIncrementName(first.name)?.firstIndex !== 1))
     return emptyEnd;
   const ends = [
     ...logs
-      .filter(({ first }) => first <= through)
-      .map((log) => ({ ...log, index: Math.min(log.last, through) })),
+      .filter(({ firstIndex }) => firstIndex <= through)
+      .map((log) => ({ ...log, index: Math.min(log.lastIndex, through) })),
     ...fulls.filter(({ index }) => index <= through),
   ];
   for (const end of ends.sort((a, b) => b.index - a.index)) {
     try {
-      return 'full' in end
+      return 'prefix' in end
         ? await readFullCopyEnd(backupStore, end)
         : await readIncrementEnd(backupStore, end);
     } catch (error) {
@@ -95,21 +100,21 @@ export async function readStoredEnd(
 
 async function readFullCopyEnd(
   backupStore: BackupStore,
-  { full, wallMs }: StoredFullCopy,
-): Promise<StoredEnd> {
-  const { meta, entryHash } = await readFullCopy(backupStore, full);
-  const place = { index: meta.index, term: meta.term, hash: entryHash };
-  return { place, before: place, wallMs, name: endName(full) };
+  { prefix, wallMs }: StoredFullCopy,
+): Promise<StoredLogEnd> {
+  const { meta, entryHash } = await readFullCopy(backupStore, prefix);
+  const lastEntry = { index: meta.index, term: meta.term, hash: entryHash };
+  return { lastEntry, previousEntry: lastEntry, wallMs, objectName: fullCopyEndName(prefix) };
 }
 
 async function readIncrementEnd(
   backupStore: BackupStore,
-  { name, index, wallMs }: StoredIncrement & { readonly index: number },
-): Promise<StoredEnd> {
-  const increment = await readObject(backupStore, name, decodeIncrement);
-  const place = increment && identifyEntryAt(increment, index);
-  const before = increment && identifyEntryAt(increment, index - 1);
-  if (place === null || before === null)
-    throw corruptObjectError(name, `it does not contain entry ${index}`);
-  return { place, before, wallMs, name };
+  { name: objectName, index, wallMs }: StoredIncrement & { readonly index: number },
+): Promise<StoredLogEnd> {
+  const increment = await readObject(backupStore, objectName, decodeIncrement);
+  const lastEntry = increment && identifyEntryAt(increment, index);
+  const previousEntry = increment && identifyEntryAt(increment, index - 1);
+  if (lastEntry === null || previousEntry === null)
+    throw corruptObjectError(objectName, `it does not contain entry ${index}`);
+  return { lastEntry, previousEntry, wallMs, objectName };
 }

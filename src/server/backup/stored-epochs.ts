@@ -23,7 +23,7 @@ type EpochRecord = {
   readonly epoch: number;
   readonly claim: EpochClaim | null;
   readonly state: StoredEpoch['state'] | 'archived';
-  readonly storedMs: number | null;
+  readonly storedAtMs: number | null;
 };
 
 /** Returns the epochs of a cluster in order. An epoch whose claim is gone has an empty cluster name and address. */
@@ -43,7 +43,11 @@ export async function listEpochs(
       // An outcome that is old enough to be archived was decided long ago, and nothing is left to restore.
       const state = record.state === 'archived' ? 'given up' : record.state;
       const lineage = { clusterId, epoch, epochId: '' };
-      epochs.push({ claim: claim ?? lostClaim(lineage), state, storedMs: record.storedMs ?? 0 });
+      epochs.push({
+        claim: claim ?? lostClaim(lineage),
+        state,
+        storedAtMs: record.storedAtMs ?? 0,
+      });
     }
     for (const lineage of lineages) {
       const found: StoredEpoch = await epochWithData(backupStore, record, lineage, hasEarlierData);
@@ -60,9 +64,9 @@ async function readEpochRecords(
   withData: readonly Lineage[],
 ): Promise<EpochRecord[]> {
   const stored = new Map<number, number | null>(withData.map(({ epoch }) => [epoch, null]));
-  for await (const { name, storedMs } of backupStore.store.list(`${epochsPrefix(clusterId)}/`)) {
+  for await (const { name, storedAtMs } of backupStore.store.list(`${epochsPrefix(clusterId)}/`)) {
     const epoch = parseEpochName(name);
-    if (epoch !== null) stored.set(epoch, storedMs);
+    if (epoch !== null) stored.set(epoch, storedAtMs);
   }
   const read = async ([epoch, storedMs]: readonly [
     number,
@@ -71,7 +75,7 @@ async function readEpochRecords(
     const name = claimName(clusterId, epoch);
     const claim = await unlessArchived(readObject(backupStore, name, decodeEpochClaim));
     const state = await unlessArchived(readEpochState(backupStore, { clusterId, epoch }));
-    return { epoch, claim: claim === 'archived' ? null : claim, state, storedMs };
+    return { epoch, claim: claim === 'archived' ? null : claim, state, storedAtMs: storedMs };
   };
   const all = [...stored].sort(([a], [b]) => a - b);
   const records: EpochRecord[] = [];
@@ -104,7 +108,7 @@ async function epochWithData(
   const claim = record.claim ?? lostClaim(lineage);
   const { state } = record;
   if (state === 'begun' || state === 'given up') {
-    return { claim, state, storedMs: record.storedMs ?? 0 };
+    return { claim, state, storedAtMs: record.storedAtMs ?? 0 };
   }
   const log = await firstObject(backupStore.store.list(`${logPrefix(lineage)}/`));
   const [full, second] = await listFullCopies(backupStore.store, lineage);
@@ -112,9 +116,10 @@ async function epochWithData(
   const hasRun =
     log !== null ||
     second !== undefined ||
-    (full !== undefined && (!hasEarlierData || (await mayBeRestoredCopy(backupStore, full.full))));
-  const storedMs = record.storedMs ?? (full ?? log)?.storedMs ?? 0;
-  return { claim, state: hasRun ? 'begun' : 'claimed', storedMs };
+    (full !== undefined &&
+      (!hasEarlierData || (await mayBeRestoredCopy(backupStore, full.prefix))));
+  const storedAtMs = record.storedAtMs ?? (full ?? log)?.storedAtMs ?? 0;
+  return { claim, state: hasRun ? 'begun' : 'claimed', storedAtMs };
 }
 
 /**

@@ -14,13 +14,13 @@ import { type BackupStore, listFullCopies, readEpochState, type StoredEpoch } fr
 import { readExtent, readFullCopyRevision, type StoredCluster } from './clusters.ts';
 import { noHash } from './entries.ts';
 import { type EpochEnds, readEpochEnds } from './epoch-ends.ts';
-import { claimEpoch, settleEpoch } from './epochs.ts';
+import { claimEpoch, recordEpochOutcome } from './epochs.ts';
 import { storeFullCopy } from './full-copy.ts';
 import { hasObjection, recordClaimants, recordObjection } from './objections.ts';
 import type { RestoreDeps, RestoredState } from './restore.ts';
 
 /** The node that wants to continue the cluster. */
-export type Claimant = {
+export type EpochClaimant = {
   readonly epochId: string;
   readonly address: string;
   /** Overrides another node's claim that has not started yet, and does not wait for objections. */
@@ -33,11 +33,11 @@ export type Claimant = {
 };
 
 /** An empty node that wants to continue the cluster without an operator. */
-export type UnattendedClaimant = Pick<Claimant, 'epochId' | 'address'> & {
+export type UnattendedClaimant = Pick<EpochClaimant, 'epochId' | 'address'> & {
   /** The empty nodes that take part. An objection stops all of them. */
-  readonly nodes: readonly NodeId[];
+  readonly emptyNodeIds: readonly NodeId[];
   /** How long a running member has to object. */
-  readonly waitMs: number;
+  readonly objectionWaitMs: number;
   /** Returns the wall time. Defaults to the store's clock. */
   readonly wallMs?: () => number;
 };
@@ -49,7 +49,7 @@ export type UnattendedOutcome =
   | { readonly kind: 'contested'; readonly reason: string };
 
 /** An exclusively claimed epoch, and what was issued before it. */
-export type Succession = EpochEnds & { readonly claim: EpochClaim };
+export type ClaimedEpoch = EpochEnds & { readonly claim: EpochClaim };
 
 /**
  * Claims the epoch after the last one in the store. Epochs are consecutive, so reading a single
@@ -61,12 +61,16 @@ async function claimNextEpoch(
   deps: RestoreDeps,
   { clusterName, epochs }: StoredCluster,
   state: TreeState,
-  { epochId, address, isForced }: Claimant,
-  unattended: Pick<UnattendedClaimant, 'nodes' | 'waitMs'> | null = null,
-): Promise<Succession> {
+  { epochId, address, isForced }: EpochClaimant,
+  unattended: Pick<UnattendedClaimant, 'emptyNodeIds' | 'objectionWaitMs'> | null = null,
+): Promise<ClaimedEpoch> {
   const last = epochs.at(-1) as StoredEpoch;
   const isGone = isForced || last.claim.address === address;
-  await abandonOpenClaim(deps, last, isGone ? 0 : limits.backupClaimMs + (unattended?.waitMs ?? 0));
+  await abandonOpenClaim(
+    deps,
+    last,
+    isGone ? 0 : limits.backupClaimMs + (unattended?.objectionWaitMs ?? 0),
+  );
   const { clusterId, epoch } = last.claim.lineage;
   const known = await readHighWaterMark(deps, epochs);
   const ends = await readEpochEnds(deps, epochs, state);
@@ -79,7 +83,7 @@ async function claimNextEpoch(
     address,
     isForced,
   };
-  if (unattended !== null) await recordClaimants(deps, lineage, unattended.nodes);
+  if (unattended !== null) await recordClaimants(deps, lineage, unattended.emptyNodeIds);
   const owner = await claimEpoch(deps, claim);
   if (owner.lineage.epochId === epochId) return { ...ends, claim };
   throw restoreInProgressError(owner);
@@ -126,9 +130,9 @@ async function abandonOpenClaim(
   validMs: number,
 ): Promise<void> {
   if (last.state !== 'claimed') return;
-  const ageMs = (await backupStore.store.nowMs()) - last.storedMs;
+  const ageMs = (await backupStore.store.nowMs()) - last.storedAtMs;
   if (validMs > 0 && ageMs < validMs) throw restoreInProgressError(last.claim);
-  if ((await settleEpoch(backupStore, last.claim.lineage, false)) === 'begun')
+  if ((await recordEpochOutcome(backupStore, last.claim.lineage, false)) === 'begun')
     throw restoreInProgressError(last.claim);
 }
 
@@ -150,8 +154,8 @@ export async function startNextEpoch(
   deps: RestoreDeps,
   cluster: StoredCluster,
   { state: before, wallMs }: Pick<RestoredState, 'state' | 'wallMs'>,
-  claimant: Claimant,
-  firstState: (succession: Succession) => TreeState,
+  claimant: EpochClaimant,
+  firstState: (succession: ClaimedEpoch) => TreeState,
 ): Promise<TreeState> {
   const succession = await claimNextEpoch(deps, cluster, before, claimant);
   const { lineage } = succession.claim;
@@ -179,10 +183,10 @@ export async function startNextEpochUnattended(
   cluster: StoredCluster,
   { state: before, wallMs }: Pick<RestoredState, 'state' | 'wallMs'>,
   claimant: UnattendedClaimant,
-  firstState: (succession: Succession) => TreeState,
+  firstState: (succession: ClaimedEpoch) => TreeState,
 ): Promise<UnattendedOutcome> {
-  const { address, epochId, nodes, waitMs } = claimant;
-  let succession: Succession;
+  const { address, epochId, emptyNodeIds, objectionWaitMs } = claimant;
+  let succession: ClaimedEpoch;
   try {
     const own = { address, epochId, isForced: false };
     succession = await claimNextEpoch(deps, cluster, before, own, claimant);
@@ -193,10 +197,10 @@ export async function startNextEpochUnattended(
   const { claim } = succession;
   const { lineage } = claim;
   const isUnopposed =
-    (await staysUndecided(deps, lineage, waitMs)) &&
+    (await staysUndecided(deps, lineage, objectionWaitMs)) &&
     // A member may have lost the store between recording its objection and abandoning the claim,
     // or may have objected to an earlier claim while this one was being made.
-    !(await hasObjection(deps, [...cluster.epochs, { claim, state: 'claimed' }], nodes));
+    !(await hasObjection(deps, [...cluster.epochs, { claim, state: 'claimed' }], emptyNodeIds));
   if (isUnopposed) {
     const state = firstState(succession);
     if (await beginEpoch(deps, lineage, state, wallMs, claimant.wallMs?.())) {
@@ -205,7 +209,7 @@ export async function startNextEpochUnattended(
   }
   // Members of earlier releases abandon the claim without leaving a record.
   await recordObjection(deps, lineage);
-  await settleEpoch(deps, lineage, false);
+  await recordEpochOutcome(deps, lineage, false);
   return { kind: 'objected' };
 }
 
@@ -218,9 +222,9 @@ async function staysUndecided(
   lineage: Lineage,
   waitMs: number,
 ): Promise<boolean> {
-  const { clock, progress, signal } = deps;
+  const { clock, onProgress, signal } = deps;
   for (let leftMs = waitMs; leftMs > 0; leftMs -= limits.backupCheckMs) {
-    progress?.(
+    onProgress?.(
       `waiting ${Math.ceil(leftMs / 1000)} s in case the cluster is still running and objects`,
     );
     await pause(clock, Math.min(leftMs, limits.backupCheckMs), signal);
@@ -242,5 +246,5 @@ async function beginEpoch(
   // epoch.
   const wallMs = Math.max(restoredMs, nowMs ?? (await deps.store.nowMs()));
   await storeFullCopy(deps, lineage, state, { wallMs, entryHash: noHash, isRestored: false });
-  return (await settleEpoch(deps, lineage, true)) === 'begun';
+  return (await recordEpochOutcome(deps, lineage, true)) === 'begun';
 }

@@ -8,11 +8,11 @@ export type TakeoverWatchDeps = {
    * Checks the store for an undecided claim to the next epoch, and objects to it. Returns false if
    * this node has no epoch yet or its cluster has already been replaced.
    */
-  readonly check: () => Promise<boolean>;
+  readonly checkForTakeover: () => Promise<boolean>;
   /** When the latest check by another member started, if this copier may rely on it. */
   readonly peerCheckedAtMs: () => number;
   /** Called after each check. */
-  readonly checked: (hasFailed: boolean) => void;
+  readonly onChecked: (hasFailed: boolean) => void;
 };
 
 /** Time for a peer's check to finish and for its report to arrive. */
@@ -48,14 +48,14 @@ export class TakeoverWatch {
   }
 
   async #check(startMs: number): Promise<void> {
-    const { check, checked } = this.#deps;
+    const { checkForTakeover, onChecked } = this.#deps;
     try {
-      if (!(await check())) return;
+      if (!(await checkForTakeover())) return;
       this.checkedAtMs = startMs;
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       this.checkedAtMs = null;
     }
-    checked(this.checkedAtMs === null);
+    onChecked(this.checkedAtMs === null);
   }
 }

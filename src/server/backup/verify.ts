@@ -16,27 +16,27 @@ import { isCorrupt, seal } from './seal.ts';
 
 /** When the next test restore is due, by the store's clock; `null` if nothing is stored. */
 export function verificationDueMs(
-  { logs, fulls }: EpochObjects,
+  { increments, fullCopies }: EpochObjects,
   verifiedMs: number | null,
 ): number | null {
-  const latest = fulls.findLast(({ isWhole }) => isWhole);
-  const since = [...finalIncrements(logs), ...findUnmerged(logs)]
-    .filter(({ last }) => last > (latest?.index ?? 0))
-    .sort((a, b) => a.storedMs - b.storedMs);
+  const latest = fullCopies.findLast(({ isComplete }) => isComplete);
+  const since = [...finalIncrements(increments), ...findUnmerged(increments)]
+    .filter(({ lastIndex }) => lastIndex > (latest?.index ?? 0))
+    .sort((a, b) => a.storedAtMs - b.storedAtMs);
   const [first] = since;
   if (first === undefined) {
     // Verify periodically even without new data, because stored objects can be damaged while the
     // cluster is idle.
-    return latest ? Math.max(latest.storedMs, verifiedMs ?? 0) + limits.backupFullMs : null;
+    return latest ? Math.max(latest.storedAtMs, verifiedMs ?? 0) + limits.backupFullMs : null;
   }
-  const bytesMax = Math.max(limits.backupFullBytesMin, latest?.bytes ?? 0);
+  const bytesMax = Math.max(limits.backupFullBytesMin, latest?.sizeBytes ?? 0);
   let bytes = 0;
   const beyond = since.find((log) => {
-    bytes += log.bytes;
+    bytes += log.sizeBytes;
     return bytes > bytesMax;
   });
-  const byAge = (latest ?? first).storedMs + limits.backupFullMs;
-  return Math.min(byAge, beyond?.storedMs ?? byAge);
+  const byAge = (latest ?? first).storedAtMs + limits.backupFullMs;
+  return Math.min(byAge, beyond?.storedAtMs ?? byAge);
 }
 
 /** Returns the latest full copy that was created by a test restore. */
@@ -45,14 +45,14 @@ export async function findVerifiedFullCopy(
   fulls: readonly StoredFullCopy[],
 ): Promise<StoredFullCopy | null> {
   for (const full of fulls.toReversed()) {
-    if (full.isWhole && (await isVerified(backupStore, full))) return full;
+    if (full.isComplete && (await isVerified(backupStore, full))) return full;
   }
   return null;
 }
 
-async function isVerified(backupStore: BackupStore, { full }: StoredFullCopy): Promise<boolean> {
+async function isVerified(backupStore: BackupStore, { prefix }: StoredFullCopy): Promise<boolean> {
   try {
-    return (await readFullCopy(backupStore, full)).isRestored;
+    return (await readFullCopy(backupStore, prefix)).isRestored;
   } catch (error) {
     if (isCorrupt(error)) return false;
     throw error;
@@ -77,17 +77,24 @@ export async function listVerifications(
 export async function verifyBackup(
   deps: RestoreDeps,
   lineage: Lineage,
-): Promise<{ readonly index: number; readonly damage: readonly string[] }> {
+): Promise<{ readonly index: number; readonly damageWarnings: readonly string[] }> {
   const restored = await restore(deps, lineage, { kind: 'newest' });
-  const { state, wallMs, place, damage } = restored;
+  const { state, wallMs, lastEntry, damageWarnings } = restored;
   const { store, key } = deps;
-  if (damage.length === 0 && (await listFullCopies(store, lineage)).at(-1)?.index === place.index) {
+  if (
+    damageWarnings.length === 0 &&
+    (await listFullCopies(store, lineage)).at(-1)?.index === lastEntry.index
+  ) {
     const name = verifiedName(lineage, Math.floor(await store.nowMs()));
     await store.create(name, seal(name, noBytes, key));
   } else {
-    await storeFullCopy(deps, lineage, state, { wallMs, entryHash: place.hash, isRestored: true });
+    await storeFullCopy(deps, lineage, state, {
+      wallMs,
+      entryHash: lastEntry.hash,
+      isRestored: true,
+    });
   }
-  return { index: place.index, damage };
+  return { index: lastEntry.index, damageWarnings };
 }
 
 /**
@@ -100,14 +107,14 @@ export async function storeNodeState(
   nowMs: number,
   signal: AbortSignal,
 ): Promise<void> {
-  const nodeState = await node.status(signal);
+  const nodeState = await node.readStatus(signal);
   if (nodeState === null) return;
-  let state = await node.state(signal);
+  let state = await node.downloadSnapshot(signal);
   let entryHash: Uint8Array = noHash;
   // Replay the log too, because the snapshot may predate the damage.
   while (state.appliedIndex < nodeState.committed.index) {
     const { appliedIndex: index, appliedTerm: term } = state;
-    const { entries = [] } = (await node.after({ index, term }, 0, signal)) ?? {};
+    const { entries = [] } = (await node.readEntriesAfter({ index, term }, 0, signal)) ?? {};
     const last = entries.at(-1);
     if (last === undefined) throw compactedError();
     state = entries.reduce(applyEntry, state);

@@ -2,16 +2,16 @@ import { createServer, type Server } from 'node:net';
 import { ClusterError, type NodeId } from '../../base/index.ts';
 import { defaultWebPort, parseAddress } from '../../client/discovery/index.ts';
 import {
-  bareHost,
   formatHostPort,
+  getAddressHost,
+  getAddressPort,
   getBoundAddress,
-  hostOf,
   isLoopback,
   isWildcard,
   listenOn,
   listLocalAddresses,
   listReachableAddresses,
-  portOf,
+  stripHostBrackets,
   systemRandom,
 } from '../../io/system/index.ts';
 import { generateNodeId } from '../lifecycle/index.ts';
@@ -25,7 +25,7 @@ const webPortsTried = 100;
  *
  * @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT, naming the address.
  */
-export async function claimAddresses(listens: readonly string[]): Promise<string[]> {
+export async function resolveFreeAddresses(listens: readonly string[]): Promise<string[]> {
   const servers: Server[] = [];
   try {
     for (const listen of listens) {
@@ -43,7 +43,7 @@ export async function claimAddresses(listens: readonly string[]): Promise<string
 
 /** Allocates ids and free addresses for the members of an in-process cluster. */
 export async function allocateInitialMembers(count: number): Promise<ReadonlyMap<NodeId, string>> {
-  const addresses = await claimAddresses(Array.from({ length: count }, () => '127.0.0.1:0'));
+  const addresses = await resolveFreeAddresses(Array.from({ length: count }, () => '127.0.0.1:0'));
   const random = systemRandom();
   return new Map(addresses.map((address) => [generateNodeId(random), address]));
 }
@@ -55,14 +55,14 @@ export async function allocateInitialMembers(count: number): Promise<ReadonlyMap
  *
  * @throws ERR_BAD_ARGUMENT listing the candidates if the choice is ambiguous.
  */
-export function publishedAddress(
+export function chooseAdvertisedAddress(
   address: string,
   members: readonly string[] = [],
   own: readonly string[] = listLocalAddresses(),
 ): string {
   const [only, ...more] = listReachableAddresses(address, members, own);
   if (more.length === 0) return only;
-  const hosts = [only, ...more].map(hostOf);
+  const hosts = [only, ...more].map(getAddressHost);
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
     `Cannot listen on "${address}": other nodes need a single address for this node, but the machine has ${hosts.length}: ${hosts.join(', ')}; listen on one of them, or choose one with --advertise`,
@@ -74,9 +74,9 @@ export function publishedAddress(
  *
  * @throws ERR_BAD_ARGUMENT naming the value.
  */
-export function advertisedAddress(configured: string, listen: string): string {
-  const address = parseAddress(configured, portOf(listen));
-  if (address !== null && !isWildcard(hostOf(address))) return address;
+export function resolveAdvertisedAddress(configured: string, listen: string): string {
+  const address = parseAddress(configured, getAddressPort(listen));
+  if (address !== null && !isWildcard(getAddressHost(address))) return address;
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
     `Cannot advertise "${configured}": expected a HOST or HOST:PORT at which other nodes can reach this node`,
@@ -92,8 +92,9 @@ export function advertisedSecondAddress(
   bound: string,
   node: { readonly listen: string; readonly address: string },
 ): string {
-  const isShared = isWildcard(hostOf(bound)) || hostOf(bound) === hostOf(node.listen);
-  return `${hostOf(isShared ? node.address : configured)}:${portOf(bound)}`;
+  const isShared =
+    isWildcard(getAddressHost(bound)) || getAddressHost(bound) === getAddressHost(node.listen);
+  return `${getAddressHost(isShared ? node.address : configured)}:${getAddressPort(bound)}`;
 }
 
 /**
@@ -107,16 +108,19 @@ export function explainUnreachable(
   members: readonly string[],
   own: readonly string[] = listLocalAddresses(),
 ): string | null {
-  const isLocal = (host: string): boolean => isLoopback(host) || own.includes(bareHost(host));
-  if (!isLoopback(hostOf(address))) return null;
-  const name = hostOf(parseAddress(configured) ?? address);
-  const other = members.find((member) => !isLocal(hostOf(member)) && hostOf(member) !== name);
+  const isLocal = (host: string): boolean =>
+    isLoopback(host) || own.includes(stripHostBrackets(host));
+  if (!isLoopback(getAddressHost(address))) return null;
+  const name = getAddressHost(parseAddress(configured) ?? address);
+  const other = members.find(
+    (member) => !isLocal(getAddressHost(member)) && getAddressHost(member) !== name,
+  );
   const resolvesToLoopback = !isLoopback(name) && !isWildcard(name);
   if (!resolvesToLoopback && other === undefined) return null;
   const reason = resolvesToLoopback
     ? `"${name}" resolves to the loopback address on this machine, see /etc/hosts`
     : `${other} is on another machine, but this is the loopback address`;
-  const port = portOf(address);
+  const port = getAddressPort(address);
   const [only] = own;
   const flags =
     only !== undefined && own.length === 1
@@ -128,7 +132,7 @@ export function explainUnreachable(
 /**
  * Calls `start` with successive ports of `host`, from the default web port on, until one is free.
  */
-export async function onNextFreePort<T>(
+export async function startOnNextFreePort<T>(
   host: string,
   start: (address: string) => Promise<T>,
 ): Promise<T> {

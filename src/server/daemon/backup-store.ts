@@ -15,7 +15,7 @@ import {
 type Env = Parameters<typeof openStore>[1];
 
 /** Selects a backup store, a cluster in it, and a state of that cluster. */
-export type StateRequest = {
+export type BackupStateRequest = {
   readonly url: string;
   readonly keyFile: string | null;
   /**
@@ -23,8 +23,8 @@ export type StateRequest = {
    * store.
    */
   readonly cluster: string | null;
-  readonly wanted: RestoreTarget;
-  readonly progress: (step: string) => void;
+  readonly restoreTarget: RestoreTarget;
+  readonly onProgress: (step: string) => void;
 };
 
 /**
@@ -32,7 +32,7 @@ export type StateRequest = {
  * `restoreCluster`.
  */
 export async function readBackupState(
-  { url, keyFile, cluster, wanted, progress }: StateRequest,
+  { url, keyFile, cluster, restoreTarget, onProgress }: BackupStateRequest,
   env: Env,
 ): Promise<{
   readonly backupStore: BackupStore;
@@ -40,8 +40,8 @@ export async function readBackupState(
   readonly restored: RestoredState;
 }> {
   const backupStore = await openBackupStore(url, keyFile, env);
-  const deps = { ...backupStore, clock: systemClock(), progress };
-  return { backupStore, ...(await restoreCluster(deps, cluster, wanted)) };
+  const deps = { ...backupStore, clock: systemClock(), onProgress };
+  return { backupStore, ...(await restoreCluster(deps, cluster, restoreTarget)) };
 }
 
 /**

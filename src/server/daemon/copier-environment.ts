@@ -2,7 +2,12 @@ import { parseLogLevel } from '../../base/index.ts';
 import { connect } from '../../client/connect/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { Clock, Logger, TlsTexts } from '../../io/interfaces/index.ts';
-import { bareHost, hostOf, pinoLogger, systemClock } from '../../io/system/index.ts';
+import {
+  getAddressHost,
+  pinoLogger,
+  stripHostBrackets,
+  systemClock,
+} from '../../io/system/index.ts';
 import type { BackupStore, NodeLog } from '../backup/index.ts';
 import { openBackupStore } from './backup-store.ts';
 import type { CopierConfig } from './copier-process.ts';
@@ -37,7 +42,7 @@ function createNodeLog(
   tls: () => TlsTexts | null,
 ): NodeLog {
   // The certificate names the advertised host, but the copier connects to the listening address.
-  const certifiedHost = bareHost(hostOf(address));
+  const certifiedHost = stripHostBrackets(getAddressHost(address));
   let client: Promise<Client> | null = null;
   const open = (): Promise<Client> => {
     const texts = tls();

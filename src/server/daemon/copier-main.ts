@@ -52,16 +52,16 @@ export function runCopier(): void {
       case 'flush':
         void running
           ?.then((started) => {
-            started?.upkeep.stop();
+            started?.maintenanceScheduler.stop();
             return started?.copier.flush();
           })
           .then(() => sendToNode({ kind: 'flushed' }));
         return;
       case 'peer':
-        void running?.then((started) => started?.copier.peerReported(message.progress));
+        void running?.then((started) => started?.copier.onPeerProgress(message.progress));
         return;
       case 'expedite':
-        void running?.then((started) => started?.copier.expedite());
+        void running?.then((started) => started?.copier.requestUpload());
         return;
       case 'turn':
         void runMaintenanceChild(message);
@@ -73,7 +73,10 @@ const sendToNode = (message: MessageFromCopier): void => {
   process.send?.(message, undefined, undefined, () => {});
 };
 
-type RunningCopier = { readonly copier: Copier; readonly upkeep: MaintenanceScheduler };
+type RunningCopier = {
+  readonly copier: Copier;
+  readonly maintenanceScheduler: MaintenanceScheduler;
+};
 
 /** @throws ERR_BAD_ARGUMENT if the store URL or the key file is invalid. */
 async function startCopier(
@@ -86,12 +89,16 @@ async function startCopier(
   const about = { store: store.name, keyFingerprint: key?.fingerprint ?? null };
   const copier = new Copier({
     ...world,
-    everyMs: backup.everyMs,
+    uploadIntervalMs: backup.everyMs,
     address,
     onReport: (report) =>
-      sendToNode({ kind: 'report', report: { ...report, proof: upkeep.proof }, ...about }),
+      sendToNode({
+        kind: 'report',
+        report: { ...report, proof: maintenanceScheduler.verificationReport },
+        ...about,
+      }),
   });
-  const upkeep = new MaintenanceScheduler({
+  const maintenanceScheduler = new MaintenanceScheduler({
     clock,
     address,
     isCopying: () => copier.report().state === 'copying',
@@ -99,8 +106,8 @@ async function startCopier(
       forkMaintenance({ ...orders, tls: tls() }, turn, { signal, logger }),
   });
   copier.start();
-  upkeep.start();
-  return { copier, upkeep };
+  maintenanceScheduler.start();
+  return { copier, maintenanceScheduler };
 }
 
 /**

@@ -49,13 +49,13 @@ export type MessageFromCopier =
 export type CopierReportMessage = Extract<MessageFromCopier, { kind: 'report' }>;
 
 export type CopierProcessDeps = {
-  readonly orders: () => CopierConfig;
+  readonly getConfig: () => CopierConfig;
   readonly alarms: Alarms;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly onReport: (message: CopierReportMessage) => void;
   /** Receives the copier's log lines. By default they go to standard error. */
-  readonly takeLine?: (line: string) => void;
+  readonly onLogLine?: (line: string) => void;
 };
 
 /** The report of a copier that could not start. */
@@ -82,16 +82,16 @@ export class CopierProcess {
   readonly #deps: CopierProcessDeps;
   #child: ChildProcess | null = null;
   #isStopped = false;
-  #restarts = 0;
+  #restartCount = 0;
   #onFlushed: () => void = () => {};
   #successor: CopierReport['successor'] = null;
-  #latest: CopierReportMessage = {
+  #latestReport: CopierReportMessage = {
     kind: 'report',
     report: initialReport,
     store: '',
     keyFingerprint: null,
   };
-  #watchdog: Timer | null = null;
+  #reportTimeoutTimer: Timer | null = null;
   /** True while the copier has not yet read an earlier message. */
   #isSending = false;
 
@@ -100,25 +100,25 @@ export class CopierProcess {
   }
 
   start(): void {
-    const { orders, clock, logger, takeLine } = this.#deps;
-    const { program } = orders().backup;
-    const log = takeLine === undefined ? 'inherit' : 'pipe';
+    const { getConfig, clock, logger, onLogLine } = this.#deps;
+    const { program } = getConfig().backup;
+    const log = onLogLine === undefined ? 'inherit' : 'pipe';
     const child = fork(program, ['copier'], { stdio: ['ignore', 'inherit', log, 'ipc'] });
-    if (takeLine !== undefined && child.stderr !== null) {
-      createInterface(child.stderr).on('line', (line) => takeLine(`${line}\n`));
+    if (onLogLine !== undefined && child.stderr !== null) {
+      createInterface(child.stderr).on('line', (line) => onLogLine(`${line}\n`));
     }
     this.#child = child;
     this.#isSending = false;
-    if (this.#watchdog === null) this.#expectReport();
-    this.send({ kind: 'begin', orders: orders() });
-    child.on('message', (message: MessageFromCopier) => this.#received(message));
+    if (this.#reportTimeoutTimer === null) this.#setReportDeadline();
+    this.send({ kind: 'begin', orders: getConfig() });
+    child.on('message', (message: MessageFromCopier) => this.#onMessage(message));
     // A process that fails to spawn emits `error` but no `exit`.
     const onExit = (how: unknown) => {
       if (this.#child !== child) return;
       this.#child = null;
       this.#onFlushed();
       if (this.#isStopped) return;
-      const againMs = backoffMs(this.#restarts++, restartDelayMsMin, restartDelayMsMax);
+      const againMs = backoffMs(this.#restartCount++, restartDelayMsMin, restartDelayMsMax);
       logger.error({ how: String(how), againMs }, 'the copier exited; restarting it');
       clock.after(againMs, () => {
         if (!this.#isStopped) this.start();
@@ -133,19 +133,19 @@ export class CopierProcess {
     this.#child?.send(message, () => {});
   }
 
-  peerReported(progress: BackupProgress): void {
-    this.#sendHint({ kind: 'peer', progress });
+  onPeerProgress(progress: BackupProgress): void {
+    this.#sendUnlessBusy({ kind: 'peer', progress });
   }
 
-  expedite(): void {
-    this.#sendHint({ kind: 'expedite' });
+  requestUpload(): void {
+    this.#sendUnlessBusy({ kind: 'expedite' });
   }
 
   /**
    * Sends a message that will be repeated later anyway. It is dropped instead of queued if the
    * copier is not reading.
    */
-  #sendHint(message: MessageToCopier): void {
+  #sendUnlessBusy(message: MessageToCopier): void {
     if (this.#isSending || this.#child === null) return;
     const hasCapacity = this.#child.send(message, () => {
       this.#isSending = false;
@@ -171,17 +171,17 @@ export class CopierProcess {
 
   stop(): void {
     this.#isStopped = true;
-    this.#watchdog?.cancel();
+    this.#reportTimeoutTimer?.cancel();
     // The child exits when the IPC channel closes.
     if (this.#child?.connected === true) this.#child.disconnect();
   }
 
-  #received(message: MessageFromCopier): void {
+  #onMessage(message: MessageFromCopier): void {
     if (message.kind === 'flushed') return this.#onFlushed();
     if (message.kind !== 'report') return;
-    if (message.report.trouble === null) this.#restarts = 0;
-    this.#latest = message;
-    this.#expectReport();
+    if (message.report.trouble === null) this.#restartCount = 0;
+    this.#latestReport = message;
+    this.#setReportDeadline();
     this.#publish(message);
   }
 
@@ -189,11 +189,11 @@ export class CopierProcess {
    * Sets a deadline for the next report, so that the last report of a hung or crashing copier is
    * not mistaken for the current state.
    */
-  #expectReport(silentMs: number = limits.backupReportTimeoutMs, delayMs = silentMs): void {
-    this.#watchdog?.cancel();
+  #setReportDeadline(silentMs: number = limits.backupReportTimeoutMs, delayMs = silentMs): void {
+    this.#reportTimeoutTimer?.cancel();
     if (this.#isStopped) return;
-    this.#watchdog = this.#deps.clock.after(delayMs, () => {
-      const { report: last } = this.#latest;
+    this.#reportTimeoutTimer = this.#deps.clock.after(delayMs, () => {
+      const { report: last } = this.#latestReport;
       const report: CopierReport = {
         ...last,
         state: last.successor === null ? 'failing' : last.state,
@@ -201,8 +201,8 @@ export class CopierProcess {
         trouble: last.trouble ?? unresponsive,
         progress: null,
       };
-      this.#publish({ ...this.#latest, report });
-      this.#expectReport(silentMs + limits.backupCheckMs, limits.backupCheckMs);
+      this.#publish({ ...this.#latestReport, report });
+      this.#setReportDeadline(silentMs + limits.backupCheckMs, limits.backupCheckMs);
     });
   }
 

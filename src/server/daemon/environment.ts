@@ -20,8 +20,8 @@ import { timedLog } from './timed-log.ts';
 /** `metrics` and `budgets` return those of the latest instance once it is listening. */
 export type SystemEnvironment = Environment & {
   readonly metrics: () => Metrics | null;
-  readonly budgets: () => ClientListener['budgets'] | null;
-  readonly saveSeconds: HistogramView;
+  readonly budgets: () => ClientListener['bufferBudgets'] | null;
+  readonly logWriteSeconds: HistogramView;
 };
 
 /** The addresses to listen on. `etcd` is absent if the node does not serve that API. */
@@ -36,16 +36,18 @@ export function createSystemEnvironment(
   host: ProcessHost,
   limiter: ConnectionLimiter,
   tls: ListenerTls | null,
-  browsers: BrowserRules,
+  browserRules: BrowserRules,
   memory: MemoryBudget,
 ): SystemEnvironment {
   const clock = systemClock();
   const random = systemRandom();
   let transport: PeerTransport | null = null;
   let listener: ClientListener | null = null;
-  const saveSeconds = host.saves.seconds;
-  const links = () =>
-    transport === null ? null : { ...transport.counts(), linked: transport.linked().length };
+  const logWriteSeconds = host.logWriteTimes.secondsHistogram;
+  const getPeerLinkStats = () =>
+    transport === null
+      ? null
+      : { ...transport.counts(), linked: transport.connectedPeers().length };
   return {
     clock,
     random,
@@ -61,26 +63,31 @@ export function createSystemEnvironment(
       });
       return transport;
     },
-    observeLog: (log) => timedLog(log, host.saves),
+    observeLog: (log) => timedLog(log, host.logWriteTimes),
     createListener: ({ server, logger }) => {
-      const shared = { server, clock, logger, limiter, browsers, tls };
+      const shared = { server, clock, logger, limiter, browserRules, tls };
       let etcd: EtcdListener | null = null;
       const main = new ClientListener({
         ...shared,
         address: listen.main,
         unsentTotalBytesMax: memory.unsentBytes,
-        partialMessageBytesMax: memory.unfinishedBytes,
-        meters: { links, saveSeconds, ofProcess: true, etcd: () => etcd?.counts() ?? null },
+        partialMessageBytesMax: memory.partialMessageBytes,
+        metricSources: {
+          getPeerLinkStats,
+          saveSeconds: logWriteSeconds,
+          includesProcessMetrics: true,
+          getEtcdCounts: () => etcd?.counts() ?? null,
+        },
         // Peers connect on the same port as clients.
-        peers: (...upgrade) => transport?.handleUpgrade(...upgrade) ?? null,
+        handlePeerUpgrade: (...upgrade) => transport?.handleUpgrade(...upgrade) ?? null,
       });
       listener = main;
-      host.load = () => ({
+      host.clientLoad = () => ({
         connections: {
-          used: main.connections + (etcd?.counts().connections ?? 0),
+          used: main.connectionCount + (etcd?.counts().connections ?? 0),
           max: limiter.clientsMax,
         },
-        watches: { used: server.waiting.waits, max: memory.watches },
+        watches: { used: server.waitCounter.waitCount, max: memory.watchesMax },
       });
       const address = listen.etcd;
       if (address === undefined) return main;
@@ -91,12 +98,12 @@ export function createSystemEnvironment(
           const { EtcdListener } = await import('../api/etcd/listener/index.ts');
           if (!isStopped) await main.start();
           if (isStopped) return;
-          const { unfinished, unsent } = main.budgets;
+          const { partialFrameBudget, unsentBudget } = main.bufferBudgets;
           etcd = new EtcdListener({
             ...shared,
             address,
-            unfinished,
-            unsent,
+            partialFrameBudget,
+            unsentBudget,
             metrics: main.metrics,
           });
           await etcd.start();
@@ -108,8 +115,8 @@ export function createSystemEnvironment(
       };
     },
     metrics: () => listener?.metrics ?? null,
-    budgets: () => listener?.budgets ?? null,
-    saveSeconds,
+    budgets: () => listener?.bufferBudgets ?? null,
+    logWriteSeconds,
     connect: (options) => connect({ client: 'doozerd', ...options, tls: selectTls(options, tls) }),
     host,
   };
@@ -122,7 +129,7 @@ function selectTls(
 ): NonNullable<ConnectOptions['tls']> {
   if (files === false) return false;
   if (files?.caFile !== undefined || own === null) return files ?? false;
-  return own.certificates.dialTexts;
+  return own.certificates.getDialCertificates;
 }
 
 function readHostname(): string {

@@ -2,9 +2,9 @@ import { readdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { Alarms } from '../../core/health/index.ts';
 import type { Clock, Host, Timer } from '../../io/interfaces/index.ts';
-import { freeSpaceAt, type ProcessLogger } from '../../io/system/index.ts';
+import { createFreeSpaceReader, type ProcessLogger } from '../../io/system/index.ts';
 import type { BackupHealth } from '../../protocol/native/index.ts';
-import { SaveTimes } from './timed-log.ts';
+import { LogWriteTimes } from './timed-log.ts';
 
 /** How often the data directory is measured, and the maximum number of files examined. */
 const measureEveryMs = 5000;
@@ -20,55 +20,58 @@ export type HostDeps = {
 /** Process-wide state that outlives individual node instances. */
 export class ProcessHost implements Host {
   readonly alarms: Alarms;
-  readonly saves: SaveTimes;
+  readonly logWriteTimes: LogWriteTimes;
   /** From the copier's latest report. */
   backupHealth: BackupHealth | null = null;
   /** Replaced by each node instance when it creates its listeners. */
-  load: NonNullable<Host['load']> = () => null;
+  clientLoad: NonNullable<Host['clientLoad']> = () => null;
   readonly #deps: HostDeps;
   readonly #startedAtMs: number;
-  #disk: { readonly freeBytes: number | null; readonly dataBytes: number | null };
-  #freeBytes: (() => Promise<number | null>) | null = null;
+  #diskUsage: { readonly freeBytes: number | null; readonly dataBytes: number | null };
+  #readFreeBytes: (() => Promise<number | null>) | null = null;
   #timer: Timer | null = null;
-  #stopped = false;
+  #isStopped = false;
 
   constructor(deps: HostDeps) {
     this.#deps = deps;
     this.#startedAtMs = deps.clock.now();
-    this.saves = new SaveTimes(deps.clock);
-    this.#disk = { freeBytes: null, dataBytes: null };
+    this.logWriteTimes = new LogWriteTimes(deps.clock);
+    this.#diskUsage = { freeBytes: null, dataBytes: null };
     const { logger } = deps;
     this.alarms = new Alarms(({ name, cause, next }, state) => {
       if (state === 'raised') logger.error({ alarm: name, cause, next }, 'alarm');
       else logger.info({ alarm: name }, 'alarm cleared');
     });
-    logger.output.changed = (cause) => this.#logChanged(cause);
+    logger.output.onFailureChanged = (cause) => this.#onLogFailureChanged(cause);
   }
 
   /** Measures disk usage now and then periodically. */
   async start(): Promise<void> {
     const { clock, dataDirectory } = this.#deps;
-    if (dataDirectory === null || this.#stopped) return;
+    if (dataDirectory === null || this.#isStopped) return;
     const directory = resolve(dataDirectory);
-    this.#freeBytes ??= freeSpaceAt(directory);
+    this.#readFreeBytes ??= createFreeSpaceReader(directory);
     const [freeBytes, dataBytes] = await Promise.all([
-      this.#freeBytes().catch(() => null),
-      measureDiskUsage(directory, { left: filesMax }).catch(() => null),
+      this.#readFreeBytes().catch(() => null),
+      measureDiskUsage(directory, { filesRemaining: filesMax }).catch(() => null),
     ]);
-    this.#disk = { freeBytes, dataBytes };
+    this.#diskUsage = { freeBytes, dataBytes };
     this.#timer = clock.after(measureEveryMs, () => void this.start());
   }
 
   stop(): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#timer?.cancel();
   }
 
-  #logChanged(cause: string | null): void {
+  #onLogFailureChanged(cause: string | null): void {
     const name = 'log-lost';
     if (cause === null) {
-      const { lost } = this.#deps.logger.output;
-      this.#deps.logger.error({ lost }, 'log lines were lost because they could not be written');
+      const { lostLineCount } = this.#deps.logger.output;
+      this.#deps.logger.error(
+        { lost: lostLineCount },
+        'log lines were lost because they could not be written',
+      );
       this.alarms.clear(name);
       return;
     }
@@ -79,13 +82,13 @@ export class ProcessHost implements Host {
     });
   }
 
-  readonly lostLogLines = () => this.#deps.logger.output.lost;
+  readonly lostLogLines = () => this.#deps.logger.output.lostLineCount;
   readonly uptimeMs = () => this.#deps.clock.now() - this.#startedAtMs;
-  readonly disk = () => this.#disk;
-  readonly syncMs = () => this.saves.recentMs();
-  readonly sustainedSyncMs = () => this.saves.sustainedMs();
-  readonly clockMs = () => Date.now();
-  readonly backup = () => this.backupHealth;
+  readonly diskUsage = () => this.#diskUsage;
+  readonly meanSyncMs = () => this.logWriteTimes.recentMeanMs();
+  readonly sustainedSyncMs = () => this.logWriteTimes.sustainedMs();
+  readonly wallClockMs = () => Date.now();
+  readonly backupStatus = () => this.backupHealth;
   readonly logLevel = () => this.#deps.logger.level;
   readonly setLogLevel: Host['setLogLevel'] = (level) => this.#deps.logger.setLevel(level);
 }
@@ -94,10 +97,13 @@ export class ProcessHost implements Host {
  * Returns the disk usage of the files under `directory`. Files that disappear meanwhile are
  * skipped.
  */
-async function measureDiskUsage(directory: string, budget: { left: number }): Promise<number> {
+async function measureDiskUsage(
+  directory: string,
+  budget: { filesRemaining: number },
+): Promise<number> {
   let bytes = 0;
   for (const entry of await readdir(directory, { withFileTypes: true })) {
-    if (budget.left-- <= 0) break;
+    if (budget.filesRemaining-- <= 0) break;
     const path = join(directory, entry.name);
     if (entry.isDirectory()) bytes += await measureDiskUsage(path, budget).catch(() => 0);
     else bytes += ((await stat(path).catch(() => null))?.blocks ?? 0) * 512;

@@ -55,7 +55,7 @@ export async function runMaintenanceChild({
 }: Extract<MessageToCopier, { readonly kind: 'turn' }>): Promise<void> {
   lowerPriority();
   const world = await createCopierEnvironment(orders, () => orders.tls);
-  const proof = await runMaintenance({ ...world, keep: orders.backup.keep }, turn);
+  const proof = await runMaintenance({ ...world, retentionPolicy: orders.backup.keep }, turn);
   const result: MessageFromCopier = { kind: 'turned', proof };
   process.send?.(result, undefined, undefined, () => process.exit(0));
 }

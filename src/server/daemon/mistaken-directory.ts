@@ -2,7 +2,7 @@
 // start empty and pass every probe.
 import { readdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { lineForShell } from '../../base/index.ts';
+import { formatShellCommand } from '../../base/index.ts';
 import { systemErrorCode } from '../../io/system/index.ts';
 
 const list = (directory: string): Promise<string[]> => readdir(directory).catch(() => []);
@@ -60,7 +60,7 @@ const isEtcdMember = (directory: string): Promise<boolean> =>
   );
 
 function describeMigration(database: string): string {
-  const offline = lineForShell(['doozer', 'etcd', 'import', '--skip-hash-check', database]);
+  const offline = formatShellCommand(['doozer', 'etcd', 'import', '--skip-hash-check', database]);
   return [
     'it contains the data of etcd, which must be imported.',
     'Stop the clients of etcd, run "etcdctl snapshot save etcd.db" against etcd, and stop it.',
@@ -76,7 +76,7 @@ async function explainOtherData(
   const has = async (name: string, pattern: RegExp): Promise<boolean> =>
     names.includes(name) && (await list(join(directory, name))).some((file) => pattern.test(file));
   if (names.includes('doozer-backup')) {
-    const restore = lineForShell(['doozerd', 'restore', 'DIR', '--from', directory]);
+    const restore = formatShellCommand(['doozerd', 'restore', 'DIR', '--from', directory]);
     return `it is a backup store; pass it as --backup, or run "${restore} --cluster NAME"`;
   }
   if (names.some((name) => /^(\d{8,16}\.seg|\d{16}-\d{16}\.snap)$/.test(name)))

@@ -6,10 +6,10 @@ import type { Position } from '../../core/raft/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
 import { requireStoreOwner } from '../../io/object-store/index.ts';
 import {
-  bareHost,
-  hostOf,
+  getAddressHost,
+  getAddressPort,
   pinoLogger,
-  portOf,
+  stripHostBrackets,
   systemClock,
   systemRandom,
 } from '../../io/system/index.ts';
@@ -29,18 +29,18 @@ import { openBackupStore } from './backup-store.ts';
 import { openExistingDirectory, requireDirectoryOwner } from './data-directory.ts';
 
 /**
- * The result of probing another member's address. `answers` is `null` if nothing there could belong
+ * The result of probing another member's address. `responderDescription` is `null` if nothing there could belong
  * to the old epoch.
  */
 export type MemberProbe = {
   readonly nodeId: string;
   readonly address: string;
-  readonly answers: string | null;
+  readonly responderDescription: string | null;
 };
 
 export type NewEpochRequest = {
   /** False for a dry run. */
-  readonly isSure: boolean;
+  readonly isConfirmed: boolean;
   /** Used to probe the other members' addresses. */
   readonly secret: string;
   /** `null` for plain TCP. */
@@ -52,7 +52,7 @@ export type NewEpochRequest = {
 const probeTimeoutMs = 3000;
 
 /**
- * Plans a new epoch for a data directory, and starts it if `isSure` is set.
+ * Plans a new epoch for a data directory, and starts it if `isConfirmed` is set.
  *
  * @throws ERR_BAD_ARGUMENT if another member responds or the directory is unusable; ERR_LOCKED,
  * ERR_DISK_CORRUPT, ERR_DISK_FAILED. The directory then stays in the old epoch.
@@ -60,7 +60,7 @@ const probeTimeoutMs = 3000;
 export async function newEpoch(
   directory: string,
   request: NewEpochRequest,
-): Promise<{ readonly plan: EpochPlan; readonly others: readonly MemberProbe[] }> {
+): Promise<{ readonly plan: EpochPlan; readonly otherMembers: readonly MemberProbe[] }> {
   await requireDirectoryOwner(directory);
   const disk = await openExistingDirectory(directory);
   const logger = pinoLogger('error', {});
@@ -76,15 +76,15 @@ export async function newEpoch(
       others = await Promise.all(
         otherMembers.map(async (member) => ({
           ...member,
-          answers: await probeMember(member.address, clusterName, request),
+          responderDescription: await probeMember(member.address, clusterName, request),
         })),
       );
-      const running = others.filter(({ answers }) => answers !== null);
-      if (request.isSure && running.length > 0) throw membersRunningError(running);
-      return request.isSure;
+      const running = others.filter(({ responderDescription }) => responderDescription !== null);
+      if (request.isConfirmed && running.length > 0) throw membersRunningError(running);
+      return request.isConfirmed;
     },
   );
-  return { plan, others };
+  return { plan, otherMembers: others };
 }
 
 /**
@@ -100,8 +100,8 @@ async function readKnownEpochs(
   await requireStoreOwner(backupStore.store, from.clusterId);
   const all = await listClusters(backupStore);
   const cluster = all.find(({ clusterId }) => clusterId === from.clusterId);
-  const { place } = await readStoredEnd(backupStore, from);
-  if (cluster !== undefined && place.index > last.index) {
+  const { lastEntry } = await readStoredEnd(backupStore, from);
+  if (cluster !== undefined && lastEntry.index > last.index) {
     const command = restoreCommand(backupStore, cluster.clusterName);
     const { epoch } =
       cluster.epochs.findLast(({ state }) => state === 'begun')?.claim.lineage ?? from;
@@ -113,7 +113,7 @@ async function readKnownEpochs(
         : '';
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `Cannot start a new epoch from this data directory: it ends at index ${last.index}, but the backup ends at index ${place.index}; use the directory of a node that is further ahead, or restore the backup: ${command}${at}`,
+      `Cannot start a new epoch from this data directory: it ends at index ${last.index}, but the backup ends at index ${lastEntry.index}; use the directory of a node that is further ahead, or restore the backup: ${command}${at}`,
     );
   }
   const epochs = cluster?.epochs ?? [];
@@ -135,7 +135,7 @@ async function readKnownEpochs(
 const membersRunningError = (running: readonly MemberProbe[]): ClusterError =>
   new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot start a new epoch while other members are running: ${running.map(({ address, answers }) => `${address} (${answers})`).join(', ')}; if they form a majority, the cluster still works; otherwise stop them first`,
+    `Cannot start a new epoch while other members are running: ${running.map(({ address, responderDescription }) => `${address} (${responderDescription})`).join(', ')}; if they form a majority, the cluster still works; otherwise stop them first`,
   );
 
 /**
@@ -174,8 +174,8 @@ export async function probeMember(
 /** Returns true if the address accepts TCP connections. */
 function isListening(address: string): Promise<boolean> {
   return new Promise((resolve) => {
-    const host = bareHost(hostOf(address));
-    const socket = dial({ host, port: portOf(address), timeout: probeTimeoutMs });
+    const host = stripHostBrackets(getAddressHost(address));
+    const socket = dial({ host, port: getAddressPort(address), timeout: probeTimeoutMs });
     const end = (open: boolean) => {
       socket.destroy();
       resolve(open);

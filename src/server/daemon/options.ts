@@ -19,7 +19,7 @@ export type DaemonOptions = InstanceOptions & {
    */
   readonly web: string | null;
   /** True if the operator set `web`. A port conflict is then an error. */
-  readonly webExplicit: boolean;
+  readonly isWebAddressExplicit: boolean;
   /** Lets the web view change data. */
   readonly webEdit?: boolean;
   /** The host:port of the etcd API. If absent, the node does not serve it. */
@@ -43,14 +43,14 @@ export type DaemonOptions = InstanceOptions & {
   readonly backup?: BackupOptions;
   readonly logLevel: LogLevel;
   /** Default: JSON. */
-  readonly logForm?: LogFormat;
+  readonly logFormat?: LogFormat;
   /**
    * Writes log output and returns the number of bytes written, or throws. Defaults to standard
    * error.
    */
   readonly writeLog?: (bytes: Buffer) => number;
   /** Called with the node's id each time an instance starts. */
-  readonly began?: (id: NodeId) => void;
+  readonly onInstanceStarted?: (id: NodeId) => void;
 };
 
 /** Settings for the continuous backup of committed entries. */
@@ -87,11 +87,11 @@ export type Daemon = {
   /** The advertised host:port of the etcd API, or `null` if it is disabled. */
   readonly etcdAddress: string | null;
   /** Reloads the certificate files immediately. */
-  readonly reload: () => void;
+  readonly reloadCertificates: () => void;
   readonly logLevel: () => LogLevel;
   readonly setLogLevel: (level: LogLevel) => void;
   /** Transfers leadership (unless all members are stopping), drains and syncs. Idempotent. */
   readonly stop: (withAll?: boolean) => Promise<void>;
   /** Resolves when the node has stopped. Rejects if it failed. */
-  readonly done: Promise<void>;
+  readonly stopped: Promise<void>;
 };

@@ -9,7 +9,7 @@ import {
   type NodeId,
   soleMembership,
 } from '../../base/index.ts';
-import { heldSpaces, type TreeState } from '../../core/tree/index.ts';
+import { listKeySpacesOnHold, type TreeState } from '../../core/tree/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
 import { requireStoreOwner, supportsExclusiveClaims } from '../../io/object-store/index.ts';
 import { openDisk, pinoLogger, systemClock, systemRandom } from '../../io/system/index.ts';
@@ -23,17 +23,17 @@ import {
   startNextEpoch,
 } from '../backup/index.ts';
 import { nextEpoch, restoreDataDirectory, successorState } from '../lifecycle/index.ts';
-import { readBackupState, type StateRequest } from './backup-store.ts';
+import { type BackupStateRequest, readBackupState } from './backup-store.ts';
 import { explainSuspiciousName, requireDirectoryOwner } from './data-directory.ts';
 import { probeMember } from './new-epoch.ts';
 
-export type RestoreRequest = StateRequest & {
+export type RestoreRequest = BackupStateRequest & {
   /** The address to record for the node. It may still be started at another one. */
   readonly address: string;
   /**
    * True to replace the lost cluster. Otherwise the result is a copy that forms a separate cluster.
    */
-  readonly replaces: boolean;
+  readonly replacesCluster: boolean;
   readonly isForced: boolean;
   /** Used to probe the members' addresses. */
   readonly secret: string;
@@ -42,19 +42,19 @@ export type RestoreRequest = StateRequest & {
 };
 
 /** A summary of the restored data directory. */
-export type RestoreSummary = Pick<RestoredState, 'wallMs' | 'damage' | 'clockWarning'> & {
+export type RestoreSummary = Pick<RestoredState, 'wallMs' | 'damageWarnings' | 'clockWarning'> & {
   readonly clusterName: string;
   readonly clusterId: string;
   readonly epoch: number;
   /**
-   * The revision of the restored state. `revisionAfter` is the first revision of the new cluster or
+   * The revision of the restored state. `firstNewRevision` is the first revision of the new cluster or
    * epoch.
    */
-  readonly revision: number;
-  readonly revisionAfter: number;
-  readonly files: number;
+  readonly restoredRevision: number;
+  readonly firstNewRevision: number;
+  readonly fileCount: number;
   /** Key spaces that issue no keys until an operator sets their starting point. */
-  readonly heldSpaces: readonly string[];
+  readonly heldKeySpaces: readonly string[];
 };
 
 const idBytes = 10;
@@ -73,13 +73,14 @@ export async function restoreInto(
   const random = systemRandom();
   const createState = async (nodeId: NodeId) => {
     const { backupStore, cluster, restored } = await readBackupState(request, process.env);
-    if (request.replaces) await checkClusterStopped(backupStore, cluster, restored.state, request);
+    if (request.replacesCluster)
+      await checkClusterStopped(backupStore, cluster, restored.state, request);
     const id = encodeBase32(random.bytes(idBytes));
-    if (!request.replaces) {
+    if (!request.replacesCluster) {
       const membership = soleMembership(nodeId, request.address);
       const next = { term: restored.state.appliedTerm, membership };
       const lineage = { clusterId: clusterId(id), epoch: 1, epochId: '' };
-      return { restored, state: nextEpoch(restored.state, { ...next, lineage, keys: null }) };
+      return { restored, state: nextEpoch(restored.state, { ...next, lineage, keySpaces: null }) };
     }
     await requireStoreOwner(backupStore.store, cluster.clusterId);
     // The nodes of the new epoch need the store's marker object, which may have expired.
@@ -87,7 +88,7 @@ export async function restoreInto(
       await initStore(backupStore, await supportsExclusiveClaims(backupStore.store));
     const { address, isForced } = request;
     const claimant = { epochId: id, address, isForced, wallMs: Date.now() };
-    const deps = { ...backupStore, clock: systemClock(), progress: request.progress };
+    const deps = { ...backupStore, clock: systemClock(), onProgress: request.onProgress };
     const state = await startNextEpoch(deps, cluster, restored, claimant, (succession) =>
       successorState(restored.state, nodeId, address, succession),
     );
@@ -107,12 +108,12 @@ export async function restoreInto(
       clusterName: state.name,
       clusterId: state.lineage?.clusterId ?? '',
       epoch: state.lineage?.epoch ?? 0,
-      revision: restored.state.revision,
-      revisionAfter: state.revision,
-      files: state.files.size,
-      heldSpaces: heldSpaces(state),
+      restoredRevision: restored.state.revision,
+      firstNewRevision: state.revision,
+      fileCount: state.files.size,
+      heldKeySpaces: listKeySpacesOnHold(state),
       wallMs: restored.wallMs,
-      damage: restored.damage,
+      damageWarnings: restored.damageWarnings,
       clockWarning: restored.clockWarning,
     };
   } catch (error) {
@@ -148,7 +149,7 @@ async function checkClusterStopped(
   const logs = await Promise.all(
     epochs.map(({ claim }) => listIncrements(backupStore.store, claim.lineage)),
   );
-  const storedMs = logs.flat().reduce((newest, log) => Math.max(newest, log.storedMs), 0);
+  const storedMs = logs.flat().reduce((newest, log) => Math.max(newest, log.storedAtMs), 0);
   const ageMs = (await backupStore.store.nowMs()) - storedMs;
   if (ageMs >= limits.backupFreshMs || request.isForced) return;
   const seconds = Math.max(0, Math.round(ageMs / 1000));

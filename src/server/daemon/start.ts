@@ -7,13 +7,13 @@ import {
 } from '../../base/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
 import {
-  hostOf,
+  getAddressHost,
+  getAddressPort,
   LogOutput,
   memoryLimits,
   openFilesMax,
   type ProcessLogger,
   pinoLogger,
-  portOf,
   setOpenFilesAlarms,
   systemClock,
 } from '../../io/system/index.ts';
@@ -31,12 +31,12 @@ import {
   startNodeInstance,
 } from '../lifecycle/index.ts';
 import {
-  advertisedAddress,
   advertisedSecondAddress,
-  claimAddresses,
+  chooseAdvertisedAddress,
   explainUnreachable,
-  onNextFreePort,
-  publishedAddress,
+  resolveAdvertisedAddress,
+  resolveFreeAddresses,
+  startOnNextFreePort,
 } from './address.ts';
 import { openBackupStore } from './backup-store.ts';
 import { CopierProcess, type CopierReportMessage } from './copier-process.ts';
@@ -57,7 +57,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     throw new ClusterError('ERR_BAD_ARGUMENT', `${reason}: give --web an address`);
   }
   const output = new LogOutput(options.writeLog);
-  const logger = pinoLogger(options.logLevel, {}, options.logForm ?? 'json', output);
+  const logger = pinoLogger(options.logLevel, {}, options.logFormat ?? 'json', output);
   for (const [name, secret] of Object.entries(options.secrets)) {
     const oddity = diagnoseSecret(secret);
     if (oddity !== null)
@@ -83,14 +83,14 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   const { etcd, web } = options;
   const webAddresses = web === null || web === 'default' ? [] : [web];
   const etcdAddresses = etcd === undefined ? [] : [etcd];
-  const claimed = await claimAddresses([options.listen, ...etcdAddresses, ...webAddresses]);
+  const claimed = await resolveFreeAddresses([options.listen, ...etcdAddresses, ...webAddresses]);
   const [listen = options.listen, etcdListen = ''] = claimed;
   const { advertise: configured } = options;
   const members = configuredAddresses(options);
   const address =
     configured === undefined
-      ? publishedAddress(listen, members)
-      : advertisedAddress(configured, listen);
+      ? chooseAdvertisedAddress(listen, members)
+      : resolveAdvertisedAddress(configured, listen);
   const reason = explainUnreachable(address, configured ?? options.listen, members);
   if (reason !== null)
     logger.error({ address, why: reason }, 'other machines cannot reach this node');
@@ -99,7 +99,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   setOpenFilesAlarms(host.alarms);
   const budgeted = withMemoryBudget(options, logger);
   const limiter = new ConnectionLimiter({
-    connectionsMax: budgeted.memory.connections,
+    connectionsMax: budgeted.memory.connectionsMax,
     openFilesMax: openFilesMax(),
     alarms: host.alarms,
     perAddressMax: options.clientsPerAddress,
@@ -122,16 +122,16 @@ function openTls(
   { alarms }: ProcessHost,
 ): ListenerTls | null {
   if (tls === null) return null;
-  const { clientsCertified, ...files } = tls;
+  const { clientsCertified: requiresClientCertificates, ...files } = tls;
   const certificates = new Certificates({
     files,
     address,
-    clientsCertified,
+    requiresClientCertificates,
     clock: systemClock(),
     logger,
     alarms,
   });
-  return { certificates, clientsCertified };
+  return { certificates, clientsCertified: requiresClientCertificates };
 }
 
 /** Reported until the copier's first report arrives. */
@@ -179,44 +179,44 @@ const keepAliveMs = 60_000;
 class RunningDaemon implements Daemon {
   readonly address: string;
   /** A numeric address that was free when it was checked. */
-  readonly #listen: string;
+  readonly #listenAddress: string;
   readonly #options: BudgetedOptions;
   readonly #logger: ProcessLogger;
   readonly #host: ProcessHost;
   readonly #connectionLimiter: ConnectionLimiter;
   /** Keeps the process alive. The components' timers do not, and at times no socket is open. */
-  readonly #keepAlive = setInterval(() => {}, keepAliveMs);
+  readonly #keepAliveTimer = setInterval(() => {}, keepAliveMs);
   readonly #tls: ListenerTls | null;
   #environment: SystemEnvironment | null = null;
   #web: WebListener | null = null;
   readonly #copier: CopierProcess | null;
   #instance: NodeInstance | ReplicaInstance | null = null;
   #supervising: Promise<void> = Promise.resolve();
-  readonly #stop = new AbortController();
-  #stopped: Promise<void> | null = null;
-  #resolve!: () => void;
-  #reject!: (error: unknown) => void;
-  readonly done: Promise<void>;
+  readonly #stopController = new AbortController();
+  #pendingStop: Promise<void> | null = null;
+  #resolveStopped!: () => void;
+  #rejectStopped!: (error: unknown) => void;
+  readonly stopped: Promise<void>;
 
   constructor(
     options: BudgetedOptions,
     { logger, host, limiter, tls }: ProcessResources,
-    listen: string,
+    listenAddress: string,
     address: string,
   ) {
     this.#options = options;
     this.#logger = logger;
     this.#host = host;
     this.#connectionLimiter = limiter;
-    this.#listen = listen;
+    this.#listenAddress = listenAddress;
     this.address = address;
     this.#tls = tls;
     this.#copier = this.#createCopier(options);
-    this.done = new Promise((resolve, reject) => {
-      this.#resolve = resolve;
-      this.#reject = reject;
+    this.stopped = new Promise((resolve, reject) => {
+      this.#resolveStopped = resolve;
+      this.#rejectStopped = reject;
     });
-    this.done.catch(() => {});
+    this.stopped.catch(() => {});
   }
 
   readonly logLevel = () => this.#logger.level;
@@ -230,7 +230,7 @@ class RunningDaemon implements Daemon {
     return this.#options.etcdUrl?.replace(/^https?:\/\//, '') ?? null;
   }
 
-  reload(): void {
+  reloadCertificates(): void {
     this.#tls?.certificates.reload();
   }
 
@@ -243,16 +243,16 @@ class RunningDaemon implements Daemon {
     } catch (error) {
       await this.#instance?.stop();
       this.#tls?.certificates.stop();
-      clearInterval(this.#keepAlive);
+      clearInterval(this.#keepAliveTimer);
       throw error;
     }
     this.#copier?.start();
     const cleanUp = () => {
       this.#copier?.stop();
-      clearInterval(this.#keepAlive);
+      clearInterval(this.#keepAliveTimer);
       this.#tls?.certificates.stop();
     };
-    this.done.then(cleanUp, cleanUp);
+    this.stopped.then(cleanUp, cleanUp);
     this.#supervising = this.#supervise(this.#instance);
   }
 
@@ -262,37 +262,40 @@ class RunningDaemon implements Daemon {
     const { address } = this;
     const certificates = this.#tls?.certificates;
     const copier = new CopierProcess({
-      orders: () => ({
+      getConfig: () => ({
         backup,
-        listen: this.#listen,
+        listen: this.#listenAddress,
         address,
         clusterName,
         secret: secrets.rw,
         logLevel: this.#logger.level,
-        tls: certificates?.dialTexts() ?? null,
+        tls: certificates?.getDialCertificates() ?? null,
       }),
       alarms: this.#host.alarms,
       clock: systemClock(),
       logger: this.#logger,
-      ...(this.#options.writeLog && { takeLine: this.#logger.output.line }),
+      ...(this.#options.writeLog && { onLogLine: this.#logger.output.writeLine }),
       onReport: (message) => {
         const { report } = message;
-        if (knowsSuccessor(report)) this.#instance?.node.superseded(report.successor?.why ?? null);
-        this.#instance?.node.copierReported(report.progress);
+        if (knowsSuccessor(report))
+          this.#instance?.node.setSuperseded(report.successor?.why ?? null);
+        this.#instance?.node.onCopierReport(report.progress);
         this.#host.backupHealth = toBackupHealth(message, this.#host.backupHealth);
       },
     });
-    certificates?.onChange(() => copier.send({ kind: 'tls', tls: certificates.dialTexts() }));
+    certificates?.onChange(() =>
+      copier.send({ kind: 'tls', tls: certificates.getDialCertificates() }),
+    );
     return copier;
   }
 
   stop(withAll = false): Promise<void> {
-    this.#stopped ??= this.#stopAll(withAll);
-    return this.#stopped;
+    this.#pendingStop ??= this.#stopAll(withAll);
+    return this.#pendingStop;
   }
 
   async #stopAll(withAll: boolean): Promise<void> {
-    this.#stop.abort();
+    this.#stopController.abort();
     this.#host.stop();
     this.#logger.info({ address: this.address }, 'stopping');
     this.#web?.stop();
@@ -303,15 +306,16 @@ class RunningDaemon implements Daemon {
     // That instance may have started a new web view.
     this.#web?.stop();
     this.#logger.info({ address: this.address }, 'stopped');
-    this.#resolve();
+    this.#resolveStopped();
   }
 
   /** Allows the web view's pages to call this node, whichever port the web view uses. */
-  get #browsers(): BrowserRules {
+  get #createBrowserRules(): BrowserRules {
     const { browsers = { origins: [], hosts: [] } } = this.#options;
-    const webPort = () => (this.webAddress === null ? null : portOf(this.webAddress));
+    const webPort = () => (this.webAddress === null ? null : getAddressPort(this.webAddress));
     // etcd clients dial the advertised URL from the member list, often without credentials.
-    const advertised = this.etcdAddress === null ? [] : [hostOf(this.etcdAddress).toLowerCase()];
+    const advertised =
+      this.etcdAddress === null ? [] : [getAddressHost(this.etcdAddress).toLowerCase()];
     return { ...browsers, hosts: [...browsers.hosts, ...advertised], webPort };
   }
 
@@ -323,11 +327,11 @@ class RunningDaemon implements Daemon {
     const { backup, disk } = this.#options;
     this.#environment = {
       ...createSystemEnvironment(
-        { main: this.#listen, etcd: this.#options.etcd },
+        { main: this.#listenAddress, etcd: this.#options.etcd },
         this.#host,
         this.#connectionLimiter,
         this.#tls,
-        this.#browsers,
+        this.#createBrowserRules,
         this.#options.memory,
       ),
       ...(disk && { openDisk: async () => disk }),
@@ -349,13 +353,13 @@ class RunningDaemon implements Daemon {
       logger: this.#logger,
       joinAddresses,
       isRejoining,
-      shutdownSignal: this.#stop.signal,
+      shutdownSignal: this.#stopController.signal,
     };
-    const { began, isReplica } = this.#options;
+    const { onInstanceStarted, isReplica } = this.#options;
     const instance = await (isReplica === true
       ? ReplicaInstance.start(deps)
       : startNodeInstance(deps));
-    began?.(instance.node.id);
+    onInstanceStarted?.(instance.node.id);
     return instance;
   }
 
@@ -368,23 +372,23 @@ class RunningDaemon implements Daemon {
     try {
       for (;;) {
         const end = await instance.ended;
-        if (end.kind === 'stopped' || this.#stop.signal.aborted) return;
+        if (end.kind === 'stopped' || this.#stopController.signal.aborted) return;
         this.#web?.stop();
         instance = await (end.kind === 'restart'
           ? this.#startInstance([], false)
           : this.#startInstance(end.joinAddresses, true));
         this.#instance = instance;
         // `stop` was called during the start and could not see this instance.
-        if (this.#stop.signal.aborted) return await instance.stop();
+        if (this.#stopController.signal.aborted) return await instance.stop();
         this.#web = await this.#startWeb(instance);
       }
     } catch (error) {
-      if (!this.#stop.signal.aborted) this.#reject(error);
+      if (!this.#stopController.signal.aborted) this.#rejectStopped(error);
     }
   }
 
   async #startWeb(instance: NodeInstance | ReplicaInstance): Promise<WebListener | null> {
-    const { web, webEdit = false, webExplicit } = this.#options;
+    const { web, webEdit = false, isWebAddressExplicit } = this.#options;
     if (web === null) return null;
     const start = async (address: string) => {
       const webListener = new WebListener({
@@ -394,9 +398,9 @@ class RunningDaemon implements Daemon {
         clock: systemClock(),
         logger: this.#logger,
         nodeAddress: () => this.address,
-        hosts: this.#options.browsers?.hosts ?? [],
-        editing: webEdit ? (this.#environment?.budgets() ?? null) : null,
-        saveSeconds: this.#environment?.saveSeconds ?? null,
+        allowedHosts: this.#options.browsers?.hosts ?? [],
+        editingBudgets: webEdit ? (this.#environment?.budgets() ?? null) : null,
+        saveSeconds: this.#environment?.logWriteSeconds ?? null,
         limiter: this.#connectionLimiter,
         tls: this.#tls,
       });
@@ -404,9 +408,15 @@ class RunningDaemon implements Daemon {
       return webListener;
     };
     const webListener =
-      web === 'default' ? await onNextFreePort(hostOf(this.#listen), start) : await start(web);
+      web === 'default'
+        ? await startOnNextFreePort(getAddressHost(this.#listenAddress), start)
+        : await start(web);
     this.#logger.info(
-      { web: webListener.address(), default: !webExplicit, ...(webEdit && { edit: true }) },
+      {
+        web: webListener.address(),
+        default: !isWebAddressExplicit,
+        ...(webEdit && { edit: true }),
+      },
       'web view',
     );
     return webListener;

@@ -13,22 +13,22 @@ const slowCount = 3;
 const sampleAgeMsMax = 60_000;
 
 /** Measures how long writes to the Raft log take. */
-export class SaveTimes {
+export class LogWriteTimes {
   /** The durations of all log writes since startup. */
-  readonly seconds = new Histogram(secondsBounds);
+  readonly secondsHistogram = new Histogram(secondsBounds);
   readonly #clock: Clock;
-  readonly #samples: { readonly endedMs: number; readonly ms: number }[] = [];
+  readonly #samples: { readonly endedAtMs: number; readonly durationMs: number }[] = [];
   #saveStartMs: number | null = null;
   #windowStartMs: number;
-  #current = { count: 0, ms: 0 };
-  #previous = { count: 0, ms: 0 };
+  #currentWindow = { count: 0, ms: 0 };
+  #previousWindow = { count: 0, ms: 0 };
 
   constructor(clock: Clock) {
     this.#clock = clock;
     this.#windowStartMs = clock.now();
   }
 
-  async time(save: () => Promise<void>): Promise<void> {
+  async measure(save: () => Promise<void>): Promise<void> {
     const startMs = this.#clock.now();
     this.#saveStartMs ??= startMs;
     try {
@@ -36,23 +36,23 @@ export class SaveTimes {
     } finally {
       this.#saveStartMs = null;
     }
-    const ms = this.#clock.now() - startMs;
-    this.seconds.observe(ms / 1000);
-    this.#samples.push({ endedMs: startMs + ms, ms });
+    const durationMs = this.#clock.now() - startMs;
+    this.secondsHistogram.observe(durationMs / 1000);
+    this.#samples.push({ endedAtMs: startMs + durationMs, durationMs });
     if (this.#samples.length > sampleCount) this.#samples.shift();
     this.#rotateWindow();
-    this.#current.count += 1;
-    this.#current.ms += ms;
+    this.#currentWindow.count += 1;
+    this.#currentWindow.ms += durationMs;
   }
 
   /**
    * Returns the mean duration of recent log writes, or the duration of the write in progress if
    * that is longer. Returns `null` if there were no recent writes.
    */
-  recentMs(): number | null {
+  recentMeanMs(): number | null {
     this.#rotateWindow();
-    const count = this.#current.count + this.#previous.count;
-    const meanMs = count === 0 ? null : (this.#current.ms + this.#previous.ms) / count;
+    const count = this.#currentWindow.count + this.#previousWindow.count;
+    const meanMs = count === 0 ? null : (this.#currentWindow.ms + this.#previousWindow.ms) / count;
     if (this.#saveStartMs === null) return meanMs;
     return Math.max(meanMs ?? 0, this.#clock.now() - this.#saveStartMs);
   }
@@ -64,8 +64,8 @@ export class SaveTimes {
    */
   sustainedMs(): number {
     const nowMs = this.#clock.now();
-    const recent = this.#samples.filter(({ endedMs }) => nowMs - endedMs < sampleAgeMsMax);
-    const slowest = recent.map(({ ms }) => ms).sort((a, b) => b - a);
+    const recent = this.#samples.filter(({ endedAtMs }) => nowMs - endedAtMs < sampleAgeMsMax);
+    const slowest = recent.map(({ durationMs }) => durationMs).sort((a, b) => b - a);
     return Math.max(slowest[slowCount - 1] ?? 0, nowMs - (this.#saveStartMs ?? nowMs));
   }
 
@@ -73,21 +73,21 @@ export class SaveTimes {
     const nowMs = this.#clock.now();
     if (nowMs - this.#windowStartMs < windowMs) return;
     const isNext = nowMs - this.#windowStartMs < 2 * windowMs;
-    this.#previous = isNext ? this.#current : { count: 0, ms: 0 };
-    this.#current = { count: 0, ms: 0 };
+    this.#previousWindow = isNext ? this.#currentWindow : { count: 0, ms: 0 };
+    this.#currentWindow = { count: 0, ms: 0 };
     this.#windowStartMs = nowMs;
   }
 }
 
 /** Wraps `log` to record the duration of each call to `save`. */
-export function timedLog(log: LogStore, times: SaveTimes): LogStore {
-  const { upkeep } = log;
+export function timedLog(log: LogStore, times: LogWriteTimes): LogStore {
+  const { diskMaintenance } = log;
   const read = log.read?.bind(log);
   return {
-    save: (batch) => times.time(() => log.save(batch)),
+    save: (batch) => times.measure(() => log.save(batch)),
     compact: (through) => log.compact(through),
     stop: () => log.stop(),
-    ...(upkeep && { upkeep }),
+    ...(diskMaintenance && { diskMaintenance }),
     ...(read && { read }),
   };
 }

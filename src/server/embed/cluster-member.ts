@@ -2,23 +2,23 @@ import type { Client } from '../../client/connect/index.ts';
 import type { ThreadNode } from './thread-node.ts';
 import type { ClientOfNode, ClusterNode } from './types.ts';
 
-type MemberDeps = {
+type ClusterMemberDeps = {
   /** Starts the node again, with its data and addresses. */
   readonly restart: () => Promise<ThreadNode>;
   /** Runs after each restart. */
-  readonly restarted: () => Promise<void>;
+  readonly onRestarted: () => Promise<void>;
   /** Registers a client to be closed with the cluster. */
-  readonly track: (connecting: Promise<Client>) => Promise<Client>;
+  readonly trackClient: (connecting: Promise<Client>) => Promise<Client>;
 };
 
 /** A node of `startCluster`, across its restarts. Starts and stops run in the order of the calls. */
 export class ClusterMember implements ClusterNode {
-  readonly #deps: MemberDeps;
+  readonly #deps: ClusterMemberDeps;
   #node: ThreadNode;
   #isRunning = true;
-  #lastStep: Promise<unknown> = Promise.resolve();
+  #lastQueuedStep: Promise<unknown> = Promise.resolve();
 
-  constructor(node: ThreadNode, deps: MemberDeps) {
+  constructor(node: ThreadNode, deps: ClusterMemberDeps) {
     this.#node = node;
     this.#deps = deps;
   }
@@ -52,11 +52,11 @@ export class ClusterMember implements ClusterNode {
   }
 
   readonly connect = (options?: ClientOfNode): Promise<Client> =>
-    this.#deps.track(this.#node.connect(options));
+    this.#deps.trackClient(this.#node.connect(options));
 
-  readonly stop = (): Promise<void> => this.#end((node) => node.stop());
+  readonly stop = (): Promise<void> => this.#stopNode((node) => node.stop());
 
-  readonly crash = (): Promise<void> => this.#end((node) => node.stopWithAll());
+  readonly crash = (): Promise<void> => this.#stopNode((node) => node.stopWithoutHandover());
 
   readonly start = async (): Promise<void> => {
     await this.#enqueue(async () => {
@@ -64,12 +64,12 @@ export class ClusterMember implements ClusterNode {
       this.#node = await this.#deps.restart();
       this.#isRunning = true;
     });
-    await this.#deps.restarted();
+    await this.#deps.onRestarted();
   };
 
   readonly [Symbol.asyncDispose] = this.stop;
 
-  #end(how: (node: ThreadNode) => Promise<void>): Promise<void> {
+  #stopNode(how: (node: ThreadNode) => Promise<void>): Promise<void> {
     return this.#enqueue(() => {
       this.#isRunning = false;
       return how(this.#node);
@@ -77,8 +77,8 @@ export class ClusterMember implements ClusterNode {
   }
 
   #enqueue(step: () => Promise<void>): Promise<void> {
-    const done = this.#lastStep.then(step);
-    this.#lastStep = done.catch(() => {});
+    const done = this.#lastQueuedStep.then(step);
+    this.#lastQueuedStep = done.catch(() => {});
     return done;
   }
 }

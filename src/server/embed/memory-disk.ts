@@ -5,44 +5,44 @@ import type { Disk, DiskFile, DiskLock } from '../../io/interfaces/index.ts';
 export class MemoryDisk implements Disk {
   readonly name = 'memory';
   /** Files and directories by path. `null` marks a directory. */
-  readonly #entries = new Map<string, MemoryFile | null>();
+  readonly #entriesByPath = new Map<string, MemoryFile | null>();
 
   async open(path: string, how: 'create' | 'write' | 'read'): Promise<DiskFile | null> {
-    if (how !== 'create') return this.#entries.get(path) ?? null;
-    if (this.#entries.has(path))
+    if (how !== 'create') return this.#entriesByPath.get(path) ?? null;
+    if (this.#entriesByPath.has(path))
       throw new ClusterError('ERR_DISK_FAILED', `Cannot create "${path}": it already exists`);
     const file = new MemoryFile();
-    this.#entries.set(path, file);
+    this.#entriesByPath.set(path, file);
     return file;
   }
 
   async list(directory: string): Promise<readonly string[]> {
     const prefix = directory === '' ? '' : `${directory}/`;
-    return [...this.#entries.keys()]
+    return [...this.#entriesByPath.keys()]
       .filter((path) => path.startsWith(prefix) && !path.includes('/', prefix.length))
       .map((path) => path.slice(prefix.length))
       .sort();
   }
 
   async exists(path: string): Promise<boolean> {
-    return this.#entries.has(path);
+    return this.#entriesByPath.has(path);
   }
 
   async makeDirectory(directory: string): Promise<void> {
     const names = directory === '' ? [] : directory.split('/');
     for (let count = 1; count <= names.length; count++)
-      this.#entries.set(names.slice(0, count).join('/'), null);
+      this.#entriesByPath.set(names.slice(0, count).join('/'), null);
   }
 
   async rename(from: string, to: string): Promise<void> {
-    if (!this.#entries.has(from))
+    if (!this.#entriesByPath.has(from))
       throw new ClusterError('ERR_DISK_FAILED', `Cannot rename "${from}": it does not exist`);
-    for (const [path, entry] of this.#take(from))
-      this.#entries.set(to + path.slice(from.length), entry);
+    for (const [path, entry] of this.#removeSubtree(from))
+      this.#entriesByPath.set(to + path.slice(from.length), entry);
   }
 
   async remove(path: string): Promise<void> {
-    this.#take(path);
+    this.#removeSubtree(path);
   }
 
   async syncDirectory(): Promise<void> {}
@@ -53,9 +53,9 @@ export class MemoryDisk implements Disk {
   }
 
   /** Removes and returns the entries at and below `root`. */
-  #take(root: string): [string, MemoryFile | null][] {
-    const taken = [...this.#entries].filter(([path]) => `${path}/`.startsWith(`${root}/`));
-    for (const [path] of taken) this.#entries.delete(path);
+  #removeSubtree(root: string): [string, MemoryFile | null][] {
+    const taken = [...this.#entriesByPath].filter(([path]) => `${path}/`.startsWith(`${root}/`));
+    for (const [path] of taken) this.#entriesByPath.delete(path);
     return taken;
   }
 }

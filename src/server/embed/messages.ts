@@ -22,12 +22,12 @@ export type StartNodesMessage = {
   readonly target: StartTarget;
   /** One port for each node. */
   readonly ports: readonly MessagePort[];
-  readonly orders: EmbeddedNodeConfig;
+  readonly config: EmbeddedNodeConfig;
   readonly logTo: 'program' | 'standard error' | 'nowhere';
 };
 
 /** A message to a node. `heard` acknowledges one log line. */
-export type MessageToNode = 'stop' | 'stop with all' | 'heard';
+export type MessageToNode = 'stop' | 'stop with all' | 'logReceived';
 
 export type MessageFromNode =
   | { readonly kind: 'began'; readonly id: string }
@@ -38,7 +38,7 @@ export type MessageFromNode =
       readonly etcdAddress: string | null;
     }
   /** The reason why startup has not finished. */
-  | { readonly kind: 'waits'; readonly why: string }
+  | { readonly kind: 'waiting'; readonly reason: string }
   | { readonly kind: 'log'; readonly line: LogLine }
   | { readonly kind: 'ended'; readonly error: SerialisedError | null };
 

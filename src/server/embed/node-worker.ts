@@ -32,7 +32,12 @@ const wal = { segmentBytes: 4 * 1024 * 1024, firstSegmentBytes: 64 * 1024, reser
 /** A test should not wait long for a restarted node to become a voter. */
 const promoteAfterMs = 200;
 
-async function startNodes({ ports, orders, logTo, target }: StartNodesMessage): Promise<void> {
+async function startNodes({
+  ports,
+  config: orders,
+  logTo,
+  target,
+}: StartNodesMessage): Promise<void> {
   const [port] = ports;
   if (port === undefined) return;
   const config = { ...orders, version };
@@ -62,10 +67,10 @@ async function runNode(
   onStarted?: (daemon: Daemon) => void,
 ): Promise<void> {
   const send = (message: MessageFromNode): void => port.postMessage(message);
-  const log = new NodeLog(port, logTo);
+  const log = new WorkerLogWriter(port, logTo);
   let daemon: Daemon | null = null;
   port.on('message', (message: MessageToNode) => {
-    if (message === 'heard') log.acknowledge();
+    if (message === 'logReceived') log.acknowledge();
     else if (daemon !== null) {
       const withAll = message === 'stop with all';
       void stop(daemon, withAll).then(() => send({ kind: 'ended', error: null }));
@@ -75,12 +80,12 @@ async function runNode(
     daemon = await startDaemon({
       ...config,
       writeLog: log.write,
-      began: (id) => send({ kind: 'began', id }),
+      onInstanceStarted: (id) => send({ kind: 'began', id }),
     });
     onStarted?.(daemon);
-    const { address, webAddress, etcdAddress, done } = daemon;
+    const { address, webAddress, etcdAddress, stopped } = daemon;
     send({ kind: 'ready', address, webAddress, etcdAddress });
-    await done;
+    await stopped;
   } catch (error) {
     send({ kind: 'ended', error: packError(error) });
   }
@@ -100,31 +105,31 @@ function parseLogLine(text: string): LogLine {
   return { level: 'error', time: new Date().toISOString(), msg: text };
 }
 
-class NodeLog {
+class WorkerLogWriter {
   readonly #port: MessagePort;
-  readonly #to: StartNodesMessage['logTo'];
+  readonly #destination: StartNodesMessage['logTo'];
   /** The number of lines that the program has not acknowledged yet. */
-  #unacknowledged = 0;
+  #unacknowledgedLineCount = 0;
 
-  constructor(port: MessagePort, to: StartNodesMessage['logTo']) {
+  constructor(port: MessagePort, destination: StartNodesMessage['logTo']) {
     this.#port = port;
-    this.#to = to;
+    this.#destination = destination;
   }
 
   acknowledge(): void {
-    this.#unacknowledged--;
+    this.#unacknowledgedLineCount--;
   }
 
   readonly write = (bytes: Buffer): number => {
-    if (this.#to === 'standard error') return writeSync(2, bytes);
+    if (this.#destination === 'standard error') return writeSync(2, bytes);
     const line = parseLogLine(bytes.toString().trim());
     const { error, why } = line;
-    if (typeof why === 'string') this.#send({ kind: 'waits', why: `it was waiting ${why}` });
-    else if (typeof error === 'string') this.#send({ kind: 'waits', why: error });
-    if (this.#to === 'program') {
-      if (this.#unacknowledged >= limits.logLinesWaitingMax)
+    if (typeof why === 'string') this.#send({ kind: 'waiting', reason: `it was waiting ${why}` });
+    else if (typeof error === 'string') this.#send({ kind: 'waiting', reason: error });
+    if (this.#destination === 'program') {
+      if (this.#unacknowledgedLineCount >= limits.logLinesWaitingMax)
         throw new Error('the program is not consuming log lines');
-      this.#unacknowledged++;
+      this.#unacknowledgedLineCount++;
       this.#send({ kind: 'log', line });
     }
     return bytes.length;

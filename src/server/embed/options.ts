@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { isAbortSignal, optionHint } from '../../base/index.ts';
 import { parseAdvertisedAddress } from '../../client/discovery/index.ts';
 import {
-  type FrontEnd,
+  type OptionFrontEnd,
   type OptionSpec,
   type OptionValues,
   optionEntries,
@@ -17,10 +17,10 @@ const copier = new URL('./node-copier.js', import.meta.url);
 /** The longest delay of a timer. */
 const timerMsMax = 2 ** 31 - 1;
 
-type Type = OptionSpec['type'] | 'function' | 'object' | 'signal';
+type OptionType = OptionSpec['type'] | 'function' | 'object' | 'signal';
 
 /** The type of every option. Nested options have names such as `tls.keyFile`. */
-const types = new Map<string, Type>([
+const types = new Map<string, OptionType>([
   ...optionEntries.map(([name, { type }]) => [name, type] as const),
   ['tls', 'object'],
   ['backup', 'object'],
@@ -32,13 +32,13 @@ const types = new Map<string, Type>([
 const mustBe = (name: string, value: unknown, expected: string): string =>
   `The option "${name}" must be ${expected}, not ${typeof value === 'number' ? value : (JSON.stringify(value) ?? typeof value)}`;
 
-const frontEnd: FrontEnd = {
+const frontEnd: OptionFrontEnd = {
   isCommandLine: false,
-  label: (name) => `"${name}"`,
+  formatOptionName: (name) => `"${name}"`,
   formatNumber: String,
-  invalid: (name, value, expected) =>
+  createInvalidValueError: (name, value, expected) =>
     new (typeof value === 'number' ? RangeError : TypeError)(mustBe(name, value, expected)),
-  error: (kind, message) =>
+  createError: (kind, message) =>
     new (kind === 'range' ? RangeError : TypeError)(`The option ${message}`),
 };
 
@@ -76,7 +76,7 @@ function checkTypes(options: object, prefix: string): void {
   }
 }
 
-function checkType(name: string, value: unknown, type: Type): void {
+function checkType(name: string, value: unknown, type: OptionType): void {
   if (type === 'signal') {
     if (isAbortSignal(value)) return;
     throw new TypeError(mustBe(name, value, 'an AbortSignal'));

@@ -48,7 +48,7 @@ async function startWithRetries(
 ): Promise<{ readonly nodes: readonly ThreadNode[]; readonly thread: NodeThread }> {
   const thread = idleThread ?? new NodeThread();
   idleThread = null;
-  thread.keepAlive(true);
+  thread.setKeepAlive(true);
   try {
     return {
       nodes: await startNodesInThread(thread, { target: 'cluster', count }, config, options),
@@ -101,7 +101,7 @@ function manageCluster(
   const addresses = first.map(({ address }) => address);
   const clients = new Set<Promise<Client>>();
   let stopped: Promise<void> | null = null;
-  const track = (connecting: Promise<Client>): Promise<Client> => {
+  const trackClient = (connecting: Promise<Client>): Promise<Client> => {
     clients.add(connecting);
     return connecting;
   };
@@ -111,17 +111,17 @@ function manageCluster(
     return (await startNodesInThread(thread, { target, count: 1 }, config, options))[0];
   };
   const isComplete = (): boolean => stopped === null && nodes.every((node) => node.isRunning);
-  const restarted = () => waitForVoters(nodes, config, isComplete, options.timeoutMs);
+  const onRestarted = () => waitForVoters(nodes, config, isComplete, options.timeoutMs);
   const nodes: readonly ClusterMember[] = first.map(
-    (node, i) => new ClusterMember(node, { restart: () => restart(i), restarted, track }),
+    (node, i) => new ClusterMember(node, { restart: () => restart(i), onRestarted, trackClient }),
   );
   const stopAll = async () => {
     await Promise.allSettled([...clients].map(async (client) => (await client).close()));
     await Promise.all(nodes.map((node) => node.crash()));
     const errors = await Promise.all(nodes.map(({ ended }) => ended));
-    if (idleThread !== null || errors.some((error) => error !== null)) return thread.end();
+    if (idleThread !== null || errors.some((error) => error !== null)) return thread.terminate();
     thread.discardCluster();
-    thread.keepAlive(false);
+    thread.setKeepAlive(false);
     idleThread = thread;
   };
   const stop = () => {
@@ -131,7 +131,7 @@ function manageCluster(
   return {
     nodes,
     uri: formatUri(addresses, config),
-    connect: (clientOptions = {}) => track(connectTo(addresses, config, clientOptions)),
+    connect: (clientOptions = {}) => trackClient(connectTo(addresses, config, clientOptions)),
     stop,
     [Symbol.asyncDispose]: stop,
   };

@@ -38,7 +38,7 @@ export async function startNodesInThread(
 ): Promise<[ThreadNode, ...ThreadNode[]]> {
   const { log, logLevel, signal, timeoutMs = limits.nodeStartMs } = options;
   // Terminating the thread releases any sockets and locks that a failed node left behind.
-  const afterExit = async () => (target === 'node' ? thread.end() : undefined);
+  const afterExit = async () => (target === 'node' ? thread.terminate() : undefined);
   const start = () => {
     const { port1, port2 } = new MessageChannel();
     return { node: new ThreadNode(port1, thread, config, log, afterExit), port: port2 };
@@ -51,17 +51,17 @@ export async function startNodesInThread(
   // The nodes share one heap, and leave half of the process's memory to the program.
   const { heapBytes, processBytes } = memoryLimits();
   const share = { heapBytes: heapBytes / count, processBytes: processBytes / 2 / count };
-  thread.run({
+  thread.startNodes({
     target,
-    orders: { ...config, memoryLimits: share },
+    config: { ...config, memoryLimits: share },
     logTo,
     ports: all.map(({ port }) => port),
   });
   try {
-    await Promise.all(all.map(({ node }) => node.ready(timeoutMs, signal)));
+    await Promise.all(all.map(({ node }) => node.waitUntilReady(timeoutMs, signal)));
     return [first.node, ...more.map(({ node }) => node)];
   } catch (error) {
-    if (typeof target !== 'number') await thread.end();
+    if (typeof target !== 'number') await thread.terminate();
     throw error;
   }
 }

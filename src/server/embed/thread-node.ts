@@ -20,7 +20,7 @@ export class ThreadNode implements RunningNode {
   #webAddress: string | null = null;
   #etcdAddress: string | null = null;
   /** The reason why startup has not finished. */
-  #waitReason: string | null = null;
+  #startupWaitReason: string | null = null;
   readonly #started: Promise<void>;
   readonly ended: Promise<Error | null>;
 
@@ -61,18 +61,18 @@ export class ThreadNode implements RunningNode {
           this.#etcdAddress = message.etcdAddress;
           ready();
           break;
-        case 'waits':
-          this.#waitReason = message.why;
+        case 'waiting':
+          this.#startupWaitReason = message.reason;
           break;
         case 'log':
-          this.#send('heard');
+          this.#send('logReceived');
           log?.(message.line);
           break;
         case 'ended':
           end(message.error && unpackError(message.error));
       }
     });
-    void thread.ended.then(end);
+    void thread.exited.then(end);
     this.#started = Promise.race([
       isReady,
       this.ended.then((error) => {
@@ -86,11 +86,11 @@ export class ThreadNode implements RunningNode {
    * Resolves when the node is ready for requests. @throws The startup error, ERR_TIMEOUT or
    * ERR_CANCELLED.
    */
-  async ready(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+  async waitUntilReady(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
     let cleanUp = () => {};
     const givenUp = new Promise<never>((_, reject) => {
       const giveUp = (code: 'ERR_TIMEOUT' | 'ERR_CANCELLED', how: string) => {
-        const detail = this.#waitReason === null ? '' : `; ${this.#waitReason}`;
+        const detail = this.#startupWaitReason === null ? '' : `; ${this.#startupWaitReason}`;
         const cause = signal?.reason;
         reject(new ClusterError(code, `Cannot start the node${how}${detail}`, { cause }));
       };
@@ -142,7 +142,7 @@ export class ThreadNode implements RunningNode {
   };
 
   /** Stops the node without a transfer of leadership and without leaving the cluster. */
-  async stopWithAll(): Promise<void> {
+  async stopWithoutHandover(): Promise<void> {
     this.#send('stop with all');
     await this.ended;
   }

@@ -8,7 +8,7 @@ const program = new URL('./node-worker.js', import.meta.url);
 export class NodeThread {
   readonly #worker: Worker;
   /** Resolves with an error that gives the reason when the thread exits. */
-  readonly ended: Promise<Error>;
+  readonly exited: Promise<Error>;
 
   constructor() {
     if (process.versions['bun'] !== undefined) {
@@ -18,14 +18,14 @@ export class NodeThread {
     }
     // The program's Node options, such as loaders for its own source, do not apply to the worker.
     this.#worker = new Worker(program, { name: 'doozer', execArgv: [] });
-    this.ended = new Promise((resolve) => {
+    this.exited = new Promise((resolve) => {
       this.#worker.once('error', resolve);
       this.#worker.once('exit', () => resolve(new Error("The node's worker thread exited")));
     });
   }
 
   /** Starts one node for each port in the message. */
-  run(message: StartNodesMessage): void {
+  startNodes(message: StartNodesMessage): void {
     this.#worker.postMessage(message, message.ports);
   }
 
@@ -35,13 +35,13 @@ export class NodeThread {
   }
 
   /** Sets whether the thread keeps the program alive. An idle thread should not. */
-  keepAlive(isEnabled: boolean): void {
+  setKeepAlive(isEnabled: boolean): void {
     if (isEnabled) this.#worker.ref();
     else this.#worker.unref();
   }
 
   /** Terminates the thread. For its nodes this is like a crash. */
-  async end(): Promise<void> {
+  async terminate(): Promise<void> {
     await this.#worker.terminate();
   }
 }

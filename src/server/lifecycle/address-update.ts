@@ -38,6 +38,6 @@ export async function keepAddressCurrent(
  * may still be running at the recorded address.
  */
 function mayUpdateAddress(node: Node): boolean {
-  const { waitsFor, isOlderCopy } = node.status();
-  return waitsFor === null && !isOlderCopy;
+  const { awaitedConfirmers, isDataDirectoryOutdated } = node.status();
+  return awaitedConfirmers === null && !isDataDirectoryOutdated;
 }

@@ -137,14 +137,20 @@ export class Announcer {
     const isDue =
       clock.now() - this.#comparedAtMs >= (announcement.knowsLeader ? compareMs : searchMs);
     if (!isNew && text === this.#publishedSummary && !isDue) return;
-    const { announced, kept } = await readBootRecords(client, announcement.clusterName, { signal });
-    this.#deps.onAddresses(
-      [...announced, ...kept].flatMap(({ address }) => (address === null ? [] : [address])),
+    const { runningVoters, nodesWithData } = await readBootRecords(
+      client,
+      announcement.clusterName,
+      { signal },
     );
-    const ifTrue = planUpdates(announcement, { announced, kept }, this.#lease, isNew);
+    this.#deps.onAddresses(
+      [...runningVoters, ...nodesWithData].flatMap(({ address }) =>
+        address === null ? [] : [address],
+      ),
+    );
+    const ifTrue = planUpdates(announcement, { runningVoters, nodesWithData }, this.#lease, isNew);
     if (ifTrue.length > 0) await client.transact({ ifTrue }, { signal });
     if (announcement.memberIds !== null)
-      await this.#pruneFormerMembers(client, announcement, { announced, kept });
+      await this.#pruneFormerMembers(client, announcement, { runningVoters, nodesWithData });
     this.#publishedSummary = text;
     this.#comparedAtMs = clock.now();
   }
@@ -153,10 +159,15 @@ export class Announcer {
   async #pruneFormerMembers(
     client: Client,
     announcement: Announcement,
-    names: Pick<BootRecords, 'announced' | 'kept'>,
+    names: Pick<BootRecords, 'runningVoters' | 'nodesWithData'>,
   ) {
-    const clusterOf = new Map(names.kept.map(({ clusterId, id }) => [id, clusterId]));
-    for (const { created, id, path } of [...names.announced, ...names.kept]) {
+    const clusterOf = new Map(
+      names.nodesWithData.map(({ clusterId, nodeId }) => [nodeId, clusterId]),
+    );
+    for (const { createdRevision, nodeId: id, path } of [
+      ...names.runningVoters,
+      ...names.nodesWithData,
+    ]) {
       if (id === announcement.id || announcement.memberIds?.has(id) !== false) continue;
       const theirs = clusterOf.get(id) ?? announcement.clusterId;
       if (theirs !== announcement.clusterId) {
@@ -167,7 +178,7 @@ export class Announcer {
         continue;
       }
       await client.transact(
-        { compares: [when.created(path, '=', created)], ifTrue: [del(path)] },
+        { compares: [when.created(path, '=', createdRevision)], ifTrue: [del(path)] },
         { signal: this.#stopping.signal },
       );
     }
@@ -180,20 +191,20 @@ export class Announcer {
  */
 function planUpdates(
   announcement: Announcement,
-  { announced, kept }: Pick<BootRecords, 'announced' | 'kept'>,
+  { runningVoters, nodesWithData }: Pick<BootRecords, 'runningVoters' | 'nodesWithData'>,
   lease: Lease,
   isNew: boolean,
 ): Operation[] {
   const { clusterName, id, address, clusterId, isVoter, hasDataDirectory } = announcement;
   const operations: Operation[] = [];
-  const entry = announced.find((each) => each.id === id);
+  const entry = runningVoters.find((each) => each.nodeId === id);
   const ns = nameServiceFile(clusterName, id);
   if (!isVoter) {
     if (entry !== undefined) operations.push(del(ns));
   } else if (isNew || entry?.address !== address || !entry.isLeased) {
     operations.push(put(ns, address, { lease }));
   }
-  const mark = kept.find((each) => each.id === id);
+  const mark = nodesWithData.find((each) => each.nodeId === id);
   const isUpToDate =
     mark?.address === address &&
     mark.clusterId === clusterId &&
@@ -218,7 +229,7 @@ export function createAnnouncer(
   const connect = (signal: AbortSignal) =>
     env.connect({ ...boot, signal, client: `doozerd ${node.id}` });
   const currentAnnouncement = () => {
-    const { members, raft } = node.status();
+    const { membership, raft } = node.status();
     const clusterId = lineage()?.clusterId;
     if (clusterId === undefined) return null;
     return {
@@ -229,7 +240,7 @@ export function createAnnouncer(
       isVoter: isVoter(raft.membership, node.id),
       knowsLeader: raft.leader !== null,
       hasDataDirectory: options.dataDirectory !== null,
-      memberIds: raft.established ? new Set<string>(members.addresses.keys()) : null,
+      memberIds: raft.isEstablishedLeader ? new Set<string>(membership.addresses.keys()) : null,
     };
   };
   return new Announcer(

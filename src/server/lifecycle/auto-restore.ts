@@ -178,12 +178,12 @@ export class BackupSearch {
     const { logger, options, env } = this.#context.deps;
     const cached = this.#cached;
     const isSame = cached !== null && sameLineage(cached.lineage, lineage);
-    if (isSame && (await isStoredEnd(backupStore, lineage, cached.restored.place))) {
+    if (isSame && (await isStoredEnd(backupStore, lineage, cached.restored.lastEntry))) {
       return cached.restored;
     }
     const { clock } = env;
-    const restored = await withProgressLog(clock, logger, 'reading the backup', (progress) =>
-      restore({ ...backupStore, clock, progress }, lineage, { kind: 'newest' }),
+    const restored = await withProgressLog(clock, logger, 'reading the backup', (onProgress) =>
+      restore({ ...backupStore, clock, onProgress }, lineage, { kind: 'newest' }),
     ).catch(withCommand('ERR_BACKUP_CORRUPT', restoreCommand(backupStore, options.clusterName)));
     this.#cached = { lineage, restored };
     return restored;
@@ -213,13 +213,13 @@ export class BackupSearch {
     const claimant = {
       epochId: encodeBase32(random.bytes(idBytes)),
       address,
-      nodes: emptyNodeIds,
-      waitMs: options.restoreWaitMs ?? limits.backupRestoreWaitMs,
-      ...(host && { wallMs: host.clockMs }),
+      emptyNodeIds,
+      objectionWaitMs: options.restoreWaitMs ?? limits.backupRestoreWaitMs,
+      ...(host && { wallMs: host.wallClockMs }),
     };
-    const outcome = await withProgressLog(clock, logger, 'claiming the next epoch', (progress) =>
+    const outcome = await withProgressLog(clock, logger, 'claiming the next epoch', (onProgress) =>
       startNextEpochUnattended(
-        { ...backupStore, clock, progress, signal: this.#signal },
+        { ...backupStore, clock, onProgress, signal: this.#signal },
         cluster,
         restored,
         claimant,

@@ -97,7 +97,9 @@ async function pollBootCluster(
   const { clusterName, dataDirectory } = options;
   const startMs = env.clock.now();
   const names = await readBootRecords(client, clusterName, { signal });
-  const others = [...names.announced, ...names.kept].flatMap(({ address: at }) => at ?? []);
+  const others = [...names.runningVoters, ...names.nodesWithData].flatMap(
+    ({ address: at }) => at ?? [],
+  );
   const addressesToQuery = others.filter((other) => other !== address);
   const responses = await probeNodes(context, addressesToQuery, signal);
   if (belongsToCluster()) return { kind: 'joined' };
@@ -133,7 +135,9 @@ export function evaluateBootEntries(
   responses: ReadonlyMap<string, DiscoveryResponse>,
 ): BootDecision {
   const { nodeId, address, clusterName, attachOnly } = plan;
-  const others = [...names.announced, ...names.kept].filter(({ id }) => id !== nodeId);
+  const others = [...names.runningVoters, ...names.nodesWithData].filter(
+    ({ nodeId: id }) => id !== nodeId,
+  );
   const members = others.flatMap((entry) => {
     const response = entry.address === null ? undefined : responses.get(entry.address);
     return response?.kind === 'responded' && response.belongsToCluster && response.nodeId !== nodeId
@@ -142,12 +146,14 @@ export function evaluateBootEntries(
   });
   if (members.length > 0) return { kind: 'attach', addresses: [...new Set(members)] };
   if (attachOnly) return waitDecision(`for a node of cluster "${clusterName}" to be announced`);
-  if (names.kept.some(({ id }) => id === nodeId)) return { kind: 'bootstrap' };
+  if (names.nodesWithData.some(({ nodeId: id }) => id === nodeId)) return { kind: 'bootstrap' };
   const isStale = (entry: BootRecord): boolean => {
     if (entry.address === address) return true;
     const response = entry.address === null ? undefined : responses.get(entry.address);
     return (
-      response?.kind === 'responded' && !response.belongsToCluster && response.nodeId !== entry.id
+      response?.kind === 'responded' &&
+      !response.belongsToCluster &&
+      response.nodeId !== entry.nodeId
     );
   };
   const pending = others.filter((entry) => !isStale(entry));
@@ -155,8 +161,8 @@ export function evaluateBootEntries(
     return waitDecision(
       `for ${pending.map((entry) => describePendingEntry(entry, responses)).join(', ')}`,
     );
-  if (names.founder === null) return { kind: 'claim', staleEntries: others };
-  const { id, isLeased } = names.founder;
+  if (names.bootstrapNode === null) return { kind: 'claim', staleEntries: others };
+  const { id, isLeased } = names.bootstrapNode;
   if (isLeased) return waitDecision(`for ${id}, which is bootstrapping cluster "${clusterName}"`);
   return waitDecision(
     `on a stale claim: /ctl/boot/${clusterName} in the boot cluster names ${id} and has no lease, so it never expires; delete it`,
@@ -169,7 +175,7 @@ function describePendingEntry(
   entry: BootRecord,
   responses: ReadonlyMap<string, DiscoveryResponse>,
 ): string {
-  const { address, id, isLeased, path } = entry;
+  const { address, nodeId, isLeased, path } = entry;
   const response = address === null ? undefined : responses.get(address);
   const reason =
     response?.kind === 'failed'
@@ -178,7 +184,7 @@ function describePendingEntry(
         ? 'its entry has no address'
         : 'it is bootstrapping the cluster';
   const remedy = isLeased ? '' : `; if it is permanently gone, delete ${path} in the boot cluster`;
-  return `${id} at ${address ?? '?'} (${reason}${remedy})`;
+  return `${nodeId} at ${address ?? '?'} (${reason}${remedy})`;
 }
 
 /**

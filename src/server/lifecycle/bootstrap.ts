@@ -28,7 +28,7 @@ import {
   type TreeState,
 } from '../../core/tree/index.ts';
 import { pause } from '../../io/async/index.ts';
-import type { Recovered } from '../../io/interfaces/index.ts';
+import type { RecoveredState } from '../../io/interfaces/index.ts';
 import type { NodeHandle } from '../node/index.ts';
 import { BackupSearch } from './auto-restore.ts';
 import { type BootstrapPermission, throwIfAborted } from './discovery.ts';
@@ -43,7 +43,7 @@ const idBytes = 10;
 const bootstrapRetryMs = 50;
 
 /** Returns true if the log has never had an entry. */
-export const isLogEmpty = ({ snapshot, entries }: Recovered): boolean =>
+export const isLogEmpty = ({ snapshot, entries }: RecoveredState): boolean =>
   snapshot.index === 0 && entries.length === 0;
 
 /**
@@ -111,10 +111,10 @@ async function restoreAlone(deps: InstanceDeps, { nodeId }: NodeStore): Promise<
 export async function saveFirstEntry(membership: Membership, store: NodeStore): Promise<NodeStore> {
   const { log, recovered } = store;
   assert(isLogEmpty(recovered), 'E1: a cluster is bootstrapped only on an empty log');
-  const through = { index: logIndex(1), term: term(1) };
-  const hardState = { term: through.term, votedFor: membership.voters[0] ?? null };
-  const entries = [{ ...through, time: noTime, kind: 'membership' as const, membership }];
-  await log.save({ snapshot: null, hardState, truncateFrom: null, entries, through });
+  const lastPosition = { index: logIndex(1), term: term(1) };
+  const hardState = { term: lastPosition.term, votedFor: membership.voters[0] ?? null };
+  const entries = [{ ...lastPosition, time: noTime, kind: 'membership' as const, membership }];
+  await log.save({ snapshot: null, hardState, truncateFrom: null, entries, lastPosition });
   return { ...store, recovered: { ...recovered, hardState, entries } };
 }
 
@@ -134,8 +134,8 @@ export function proposeBootstrap(
     if (isOver() || node.view().lineage !== null) return;
     // Retry after a delay. A failed node rejects proposals synchronously, so an immediate retry
     // would loop forever.
-    const failed = () => deps.env.clock.after(bootstrapRetryMs, propose);
-    node.propose(command, { applied: () => {}, failed });
+    const onFailed = () => deps.env.clock.after(bootstrapRetryMs, propose);
+    node.propose(command, { onApplied: () => {}, onFailed });
   };
   propose();
 }

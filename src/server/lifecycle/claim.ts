@@ -85,14 +85,19 @@ async function claimUnder(
   const ownsBootFile = when.created(boot, '=', firstResult.revision);
   // If another node won the claim earlier, its entry is visible by now, because it was written
   // while that node's boot file existed.
-  const { announced, kept } = await readBootRecords(client, clusterName, options);
+  const { runningVoters, nodesWithData } = await readBootRecords(client, clusterName, options);
   const isStale = (entry: BootRecord) =>
-    staleEntries.some(({ path, created }) => path === entry.path && created === entry.created);
-  const left = [...announced, ...kept];
+    staleEntries.some(
+      ({ path, createdRevision }) =>
+        path === entry.path && createdRevision === entry.createdRevision,
+    );
+  const left = [...runningVoters, ...nodesWithData];
   if (!left.every(isStale)) return false;
   for (let at = 0; at < left.length; at += deleteBatchSize) {
     const batch = left.slice(at, at + deleteBatchSize);
-    const guards = batch.map(({ path, created }) => when.created(path, '=', created));
+    const guards = batch.map(({ path, createdRevision }) =>
+      when.created(path, '=', createdRevision),
+    );
     const removal = {
       compares: [ownsBootFile, ...guards],
       ifTrue: batch.map(({ path }) => del(path)),

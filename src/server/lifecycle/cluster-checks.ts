@@ -79,7 +79,7 @@ export async function checkSameCluster(
  */
 export async function checkForSuccessor(
   { logger, options, env }: InstanceDeps,
-  node: Pick<Node, 'superseded'>,
+  node: Pick<Node, 'setSuperseded'>,
   lineage: Lineage,
 ): Promise<void> {
   if (env.backup === undefined) return;
@@ -89,7 +89,7 @@ export async function checkForSuccessor(
       options.clusterName,
       lineage,
     );
-    if (successor !== null) node.superseded(successor.why);
+    if (successor !== null) node.setSuperseded(successor.why);
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     logger.debug({ error: error.message }, 'failed to check the backup store for a successor');
@@ -103,5 +103,5 @@ export async function checkForSuccessor(
  */
 export function objectToRestoreEarly(deps: InstanceDeps, { lineage, recovered }: NodeStore): void {
   if (lineage === null || recovered.snapshot.index === 0) return;
-  checkForSuccessor(deps, { superseded: () => {} }, lineage).catch(() => {});
+  checkForSuccessor(deps, { setSuperseded: () => {} }, lineage).catch(() => {});
 }

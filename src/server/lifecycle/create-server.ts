@@ -7,8 +7,8 @@ import type { InstanceDeps } from './types.ts';
 export const createServer = (
   { address, logger, options, env }: InstanceDeps,
   node: Node,
-  home: NonNullable<NodeInfo['home']>,
-  links?: Pick<PeerLinks, 'oldSecretPeers'>,
+  getBootstrapState: NonNullable<NodeInfo['getBootstrapState']>,
+  links?: Pick<PeerLinks, 'listOldSecretPeers'>,
 ): Server =>
   new Server({
     node,
@@ -16,16 +16,16 @@ export const createServer = (
     random: env.random,
     logger,
     secrets: options.secrets,
-    audit: options.audit,
+    auditedGlobs: options.audit,
     ...(options.serverLimits && { limits: options.serverLimits }),
-    ...(options.memory && { limits: { watchersMax: options.memory.watches } }),
-    rethrows: env.rethrowsInternalErrors,
+    ...(options.memory && { limits: { watchersMax: options.memory.watchesMax } }),
+    shouldRethrow: env.rethrowsInternalErrors,
     ...(env.sha256 && { sha256: env.sha256 }),
-    about: {
+    nodeInfo: {
       address: () => address,
       version: options.version,
-      home,
-      oldSecretPeers: () => links?.oldSecretPeers?.() ?? [],
+      getBootstrapState,
+      oldSecretPeers: () => links?.listOldSecretPeers?.() ?? [],
       ...(env.host && { host: env.host }),
     },
   });

@@ -36,17 +36,17 @@ import {
   encodeSnapshot,
   etcdVersion,
   fileAt,
-  heldSpaces,
   jumpEtcdRevision,
   type KeySpaceState,
   keysInNextEpoch,
+  listKeySpacesOnHold,
   noAuthorship,
   type TreeState,
   withoutSessions,
 } from '../../core/tree/index.ts';
-import type { Disk, Logger, Random, Recovered } from '../../io/interfaces/index.ts';
+import type { Disk, Logger, Random, RecoveredState } from '../../io/interfaces/index.ts';
 import { type EpochClaim, nilOrigin, toChange } from '../../protocol/index.ts';
-import type { EpochEnds, Succession } from '../backup/index.ts';
+import type { ClaimedEpoch, EpochEnds } from '../backup/index.ts';
 import { openWal, type Wal } from '../wal/index.ts';
 import type { NodeStore } from './node-store.ts';
 import { loadState } from './recovery.ts';
@@ -139,7 +139,7 @@ export async function startEpoch(
     const epoch = Math.max(from.epoch, known?.epoch ?? 0) + 1;
     const to = { clusterId: from.clusterId, epoch, epochId };
     const address = must(membership.addresses.get(nodeId), 'every member must have an address');
-    const buildState = (ends: Pick<EpochEnds, 'keys'>): TreeState =>
+    const buildState = (ends: Pick<EpochEnds, 'keySpaces'>): TreeState =>
       nextEpoch(before, {
         term: recovered.hardState.term,
         membership: soleMembership(nodeId, address),
@@ -147,7 +147,7 @@ export async function startEpoch(
         ...(known && { highestKnown: known }),
         ...ends,
       });
-    let after = buildState({ keys: known === undefined ? null : [] });
+    let after = buildState({ keySpaces: known === undefined ? null : [] });
     const plan: EpochPlan = {
       nodeId,
       clusterName,
@@ -163,7 +163,7 @@ export async function startEpoch(
       hasAllAcknowledgedWrites:
         recovered.suspect === null &&
         lastMemberships(recovered).every((m) => isInEveryMajority(m, nodeId)),
-      heldSpaces: heldSpaces(after),
+      heldSpaces: listKeySpacesOnHold(after),
     };
     if (await decide(plan)) {
       if (known !== undefined) {
@@ -182,7 +182,7 @@ export async function startEpoch(
         after,
       );
     }
-    return { ...plan, heldSpaces: heldSpaces(after) };
+    return { ...plan, heldSpaces: listKeySpacesOnHold(after) };
   } finally {
     await wal.stop();
   }
@@ -209,7 +209,7 @@ const unusableDirectoryError = (reason: string): ClusterError =>
 /**
  * Returns the state at the end of the log, including entries that may never have been committed.
  */
-async function replayLog(wal: Wal, recovered: Recovered): Promise<TreeState> {
+async function replayLog(wal: Wal, recovered: RecoveredState): Promise<TreeState> {
   let state = await loadState({ recovered, snapshots: wal.snapshots });
   for (const entry of recovered.entries) state = apply(state, toChange(entry)).state;
   return state;
@@ -226,7 +226,7 @@ function requireLineage({ lineage }: TreeState, membership: Membership, nodeId: 
  * Returns the last two memberships in the log. Both matter because the latest may never have been
  * committed.
  */
-function lastMemberships({ snapshot, entries }: Recovered): Membership[] {
+function lastMemberships({ snapshot, entries }: RecoveredState): Membership[] {
   const all = entries.flatMap((entry) => (entry.kind === 'membership' ? [entry.membership] : []));
   return [snapshot.membership, ...all].filter((m) => m.voters.length > 0).slice(-2);
 }
@@ -240,7 +240,7 @@ function isInEveryMajority({ voters, outgoing }: Membership, nodeId: NodeId): bo
   return isRequiredIn(voters) || (outgoing !== null && isRequiredIn(outgoing));
 }
 
-function listOtherMembers(recovered: Recovered, nodeId: NodeId): EpochPlan['otherMembers'] {
+function listOtherMembers(recovered: RecoveredState, nodeId: NodeId): EpochPlan['otherMembers'] {
   const addresses = new Map(lastMemberships(recovered).flatMap((m) => [...m.addresses]));
   addresses.delete(nodeId);
   return [...addresses].map(([id, address]) => ({ nodeId: id, address }));
@@ -260,7 +260,7 @@ export type NextEpochOptions = Partial<EpochEnds> & {
    * The unique keys known to have been issued, or `null` if other nodes may have issued further
    * keys or may still do so.
    */
-  readonly keys: readonly KeySpaceState[] | null;
+  readonly keySpaces: readonly KeySpaceState[] | null;
   /** True if the epoch accepts no writes until a majority of its seeds are voters. */
   readonly awaitsSeeds?: boolean;
 };
@@ -270,7 +270,7 @@ export const successorState = (
   restored: TreeState,
   nodeId: NodeId,
   address: string,
-  { claim, ...ends }: Succession,
+  { claim, ...ends }: ClaimedEpoch,
 ): TreeState =>
   nextEpoch(restored, {
     term: restored.appliedTerm,
@@ -327,7 +327,7 @@ export function nextEpoch(before: TreeState, next: NextEpochOptions): TreeState 
   const highestEtcdRevision = Math.max(etcdRevision, isComplete ? 0 : highestKnown.revision);
   const newRevision = revision(Math.max(highestKnown.revision, state.revision) + limits.epochJump);
   return {
-    ...keysInNextEpoch(state, lineage.epoch, next.keys),
+    ...keysInNextEpoch(state, lineage.epoch, next.keySpaces),
     lineage,
     etcd: state.etcd && jumpEtcdRevision(state.etcd, highestEtcdRevision),
     appliedIndex: index,
@@ -356,7 +356,7 @@ export type StateStorage = Pick<NodeStore, 'log' | 'snapshots' | 'saveLineage'>;
 export async function saveState(
   { log, snapshots, saveLineage }: StateStorage,
   state: TreeState,
-): Promise<Pick<Recovered, 'hardState' | 'snapshot'>> {
+): Promise<Pick<RecoveredState, 'hardState' | 'snapshot'>> {
   const { appliedIndex: index, appliedTerm, clusterTime: time, membership } = state;
   const lineage = must(state.lineage, 'E3: the first state of an epoch must belong to a cluster');
   const [voter, ...others] = membership.voters;
@@ -381,7 +381,7 @@ export async function saveState(
     hardState,
     truncateFrom: null,
     entries: [],
-    through: position,
+    lastPosition: position,
   });
   await saveLineage(lineage, state.behaviourVersion);
   return { hardState, snapshot: meta };

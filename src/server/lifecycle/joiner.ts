@@ -157,7 +157,7 @@ export class Joiner {
     const known = store.lineage ?? store.rejoinNote?.lineage ?? null;
     this.#isAttaching = true;
     try {
-      const isOlderCopy = () => node.status().isOlderCopy;
+      const isOlderCopy = () => node.status().isDataDirectoryOutdated;
       const plan = { nodeId: node.id, lineage: known, addresses, retryForMs, isOlderCopy };
       const { lineage, membership } = await attach(deps, plan, signal);
       await onAttached(lineage);

@@ -1,7 +1,7 @@
 import { type Lineage, limits, type Membership, type NodeId } from '../../base/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
 import { forwardAbort, pause } from '../../io/async/index.ts';
-import type { LogStore, PeerLinks, Recovered } from '../../io/interfaces/index.ts';
+import type { LogStore, PeerLinks, RecoveredState } from '../../io/interfaces/index.ts';
 import { AlarmMonitor, type Server } from '../api/rpc/index.ts';
 import { EtcdEnabler, MembershipController, NodeFilePublisher } from '../autopilot/index.ts';
 import { defaultNodeOptions, Node } from '../node/index.ts';
@@ -85,7 +85,7 @@ export class NodeInstance {
     forwardAbort(this.#lifetime, deps.shutdownSignal);
     const { env, options, address } = deps;
     const { clock } = env;
-    const { etcdUrl, memory, pulseMs, version } = options;
+    const { etcdUrl, memory, pulseMs: heartbeatIntervalMs, version } = options;
 
     const identity = this.#createLinkIdentity();
     this.#links = env.createLinks(identity);
@@ -104,7 +104,7 @@ export class NodeInstance {
     this.#publisher = new NodeFilePublisher({
       node,
       clock,
-      pulseMs,
+      heartbeatIntervalMs,
       address,
       hostname: env.hostname,
       version,
@@ -190,9 +190,9 @@ export class NodeInstance {
     const { options, address, logger, joinAddresses } = this.#deps;
     return {
       nodeId: this.#store.nodeId,
-      boot: this.#store.recovered.boot,
+      boot: this.#store.recovered.bootNumber,
       address,
-      elsewhere: () => [
+      getExtraAddresses: () => [
         ...configuredAddresses(options),
         ...joinAddresses,
         ...this.#announcedAddresses,
@@ -206,9 +206,9 @@ export class NodeInstance {
     };
   }
 
-  #createNode(state: TreeState, log: LogStore, recovered: Recovered): Node {
+  #createNode(recoveredState: TreeState, log: LogStore, recovered: RecoveredState): Node {
     const { env, options, logger } = this.#deps;
-    const { nodeId, snapshots, starts } = this.#store;
+    const { nodeId, snapshots: snapshotStore, starts: bootHistoryStore } = this.#store;
     const hasHints = configuredAddresses(options).some((other) => other !== this.#deps.address);
     // A cluster or epoch that is only starting now has no other members yet.
     const isNewCluster = this.#lineage === null || this.#permission !== null;
@@ -226,19 +226,19 @@ export class NodeInstance {
         random: env.random,
         logger,
         log,
-        snapshots,
+        snapshotStore,
         // An in-memory node has no previous runs in which it could have acknowledged entries.
-        ...(options.dataDirectory !== null && { starts }),
+        ...(options.dataDirectory !== null && { bootHistoryStore }),
         links: this.#links,
-        ...(env.host && { wallMs: env.host.clockMs }),
-        ...(env.backup && { copier: env.backup.copier }),
+        ...(env.host && { wallMs: env.host.wallClockMs }),
+        ...(env.backup && { backupCopier: env.backup.copier }),
         recovered,
-        state,
+        recoveredState,
         events: {
-          fatal: (error) => this.#halt(error),
+          onFatalError: (error) => this.#halt(error),
           onRemovalNotice: () => void this.#checkRemoved(),
-          olderCopy: () => void this.#handleOlderCopy(),
-          lineageKnown: (lineage) => this.#recordLineage(lineage),
+          onOutdatedDataDirectory: () => void this.#handleOlderCopy(),
+          onLineageChange: (lineage) => this.#recordLineage(lineage),
         },
       },
     );
@@ -304,10 +304,10 @@ export class NodeInstance {
   /** Starts the periodic work of a node that is in a cluster. */
   async #startMemberTasks(votersAtStart: readonly NodeId[]): Promise<void> {
     const { options, logger } = this.#deps;
-    const { missingVoters } = this.#node.status();
-    if (missingVoters > 0) {
+    const { missingVoterCount } = this.#node.status();
+    if (missingVoterCount > 0) {
       logger.info(
-        { missingVoters },
+        { missingVoters: missingVoterCount },
         'accepting no writes until a majority of the seeds are voters',
       );
     }
@@ -318,7 +318,7 @@ export class NodeInstance {
     this.#announcer?.start();
     const etcdEnabled = this.#etcdEnabler?.start();
     // A new cluster serves etcd clients as soon as it has started. Other nodes may lack a quorum.
-    const isAlone = votersAtStart.length === 1 && missingVoters === 0;
+    const isAlone = votersAtStart.length === 1 && missingVoterCount === 0;
     if (options.founders !== undefined || isAlone) await etcdEnabled;
   }
 
@@ -332,8 +332,8 @@ export class NodeInstance {
    * and epoch or received the first log entries.
    */
   #belongsToCluster(): boolean {
-    const { last, membership } = this.#node.status().raft;
-    const holdsAny = last.index > 0 || membership.addresses.size > 0;
+    const { lastPosition, membership } = this.#node.status().raft;
+    const holdsAny = lastPosition.index > 0 || membership.addresses.size > 0;
     return holdsAny || this.#lineage !== null || this.#store.rejoinNote !== null;
   }
 
@@ -457,13 +457,13 @@ export class NodeInstance {
       logger.info({}, 'setting the data directory aside; rejoining under a new id');
       this.#stopping = this.#rejoin(end.joinAddresses, end.lineage);
     } else {
-      const { term, known } = end;
+      const { term, knownStarts } = end;
       logger.error(
         { term },
         'the cluster needs this node for a quorum; continuing with an outdated copy of its data directory, which may lack acknowledged entries',
       );
       this.#stopping = this.#stop({ kind: 'restart' }, () =>
-        this.#store.resumeOutdatedCopy(term, known),
+        this.#store.resumeOutdatedCopy(term, knownStarts),
       );
     }
   }

@@ -5,22 +5,28 @@ import {
   encodeBase32,
   errorMessage,
   formatEpoch,
+  formatShellCommand,
   type Lineage,
-  lineForShell,
   type NodeId,
   sameLineage,
   type Term,
 } from '../../base/index.ts';
 import type {
+  BootHistoryStore,
   LogStore,
   Random,
-  Recovered,
+  RecoveredState,
   SnapshotStore,
-  StartsStore,
 } from '../../io/interfaces/index.ts';
 import type { KnownStarts } from '../../protocol/index.ts';
-import { startsInMemory } from '../node/index.ts';
-import { createMemoryLog, isLost, openWal, type RejoinNote, type Wal } from '../wal/index.ts';
+import { createMemoryStartsStore } from '../node/index.ts';
+import {
+  createMemoryLog,
+  isUnrecoverableError,
+  openWal,
+  type RejoinNote,
+  type Wal,
+} from '../wal/index.ts';
 import { queryCluster } from './query.ts';
 import { createRejoinNote, generateNodeId } from './removal.ts';
 import { configuredAddresses, type InstanceDeps, type InstanceOptions } from './types.ts';
@@ -30,10 +36,10 @@ export type NodeStore = {
   readonly nodeId: NodeId;
   /** The cluster that the data directory belongs to, if that has been recorded. */
   readonly lineage: Lineage | null;
-  readonly recovered: Recovered;
+  readonly recovered: RecoveredState;
   readonly log: LogStore;
   readonly snapshots: SnapshotStore;
-  readonly starts: StartsStore;
+  readonly starts: BootHistoryStore;
   /**
    * The note that a removed node writes before it rejoins. While it exists, the node may attach
    * only to the cluster that it names.
@@ -45,7 +51,7 @@ export type NodeStore = {
   readonly setAsideForRejoin: (note: RejoinNote) => Promise<void>;
   /**
    * Lets the next instance continue with an outdated copy of the data directory. Call `stop` next.
-   * See `Wal.resumeAfter`.
+   * See `Wal.resumeFromOutdatedCopy`.
    */
   readonly resumeOutdatedCopy: (term: Term, known: KnownStarts) => Promise<void>;
   readonly stop: () => Promise<void>;
@@ -77,7 +83,7 @@ function createMemoryStore(deps: InstanceDeps): NodeStore {
     recovered,
     log,
     snapshots,
-    starts: startsInMemory(recovered.boot, generateNonce(random)),
+    starts: createMemoryStartsStore(recovered.bootNumber, generateNonce(random)),
     rejoinNote: null,
     saveLineage: noop,
     clearRejoinNote: noop,
@@ -134,7 +140,7 @@ function checkClusterName(stored: string, requested: string): void {
  * Refuses to start a sole voter whose log may lack acknowledged entries. No other node could
  * restore them, and serving without them could lose acknowledged writes.
  */
-function checkSoleVoterIntact(id: NodeId, { suspect, snapshot, entries }: Recovered): void {
+function checkSoleVoterIntact(id: NodeId, { suspect, snapshot, entries }: RecoveredState): void {
   // `anyIndex` means that the node resumed from an outdated copy of its data directory. Other nodes
   // detected that, so this node is not alone.
   if (suspect === null || suspect.index === anyIndex) return;
@@ -154,7 +160,7 @@ async function recoverOrReset(wal: Wal, deps: InstanceDeps): Promise<NodeStore> 
   try {
     return await recovered(wal, deps);
   } catch (error) {
-    if (!(error instanceof ClusterError) || !isLost(error)) throw error;
+    if (!(error instanceof ClusterError) || !isUnrecoverableError(error)) throw error;
     await wal.writeRejoinNote(await prepareRejoinAfterLoss(deps, wal, error));
     return recovered(wal, deps);
   }
@@ -166,7 +172,7 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
   let note = await wal.readRejoinNote();
   // The directory's identity file was lost, and that node may have run under the id in the rejoin
   // note. Its boot count is unknown, so the id must not be reused.
-  if (note !== null && (await wal.wasUsedByUnknown())) {
+  if (note !== null && (await wal.wasUsedWithoutIdentity())) {
     note = { ...note, nodeId: generateNodeId(random) };
   }
   // A crash may have occurred between writing the note and setting the data aside.
@@ -174,7 +180,7 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
     // The rejoin note may be only in the page cache. It prevents a bootstrap, so make it durable
     // before the other files are moved.
     await wal.writeRejoinNote(note);
-    await wal.setAside();
+    await wal.moveDataAside();
   }
   checkClusterName(wal.identity?.clusterName ?? note?.clusterName ?? clusterName, clusterName);
   if (wal.identity === null) {
@@ -192,7 +198,7 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
     recovered: found,
     log: wal.log,
     snapshots: wal.snapshots,
-    starts: await wal.begin(found.boot, generateNonce(random)),
+    starts: await wal.recordBoot(found.bootNumber, generateNonce(random)),
     rejoinNote: note,
     saveLineage: async (lineage, behaviourVersion) => {
       const { identity: stored } = wal;
@@ -205,9 +211,9 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
     setAsideForRejoin: async (rejoin) => {
       assert(rejoin.nodeId !== identity.nodeId, 'E2: a removed node must rejoin under a new id');
       await wal.writeRejoinNote(rejoin);
-      await wal.setAside();
+      await wal.moveDataAside();
     },
-    resumeOutdatedCopy: (term, known) => wal.resumeAfter(term, known),
+    resumeOutdatedCopy: (term, known) => wal.resumeFromOutdatedCopy(term, known),
     stop: () => wal.stop(),
   };
 }
@@ -233,7 +239,7 @@ async function prepareRejoinAfterLoss(
   const { clock } = env;
   const { nodeId: was } = identity;
   const addresses = [
-    ...new Set([...configuredAddresses(options), ...(await wal.knownAddresses())]),
+    ...new Set([...configuredAddresses(options), ...(await wal.readMemberAddresses())]),
   ];
   if (addresses.length === 0) throw cannotRejoinError(options, cause, 'no other member is known');
   const endMs = clock.now() + queryDeadlineMs;
@@ -287,6 +293,6 @@ const cannotRejoinError = (
 ): ClusterError =>
   new ClusterError(
     'ERR_DISK_CORRUPT',
-    `${cause.message}. The node rejoins automatically once it is given the address of the cluster (${reason}): ${lineForShell(['doozerd', '--cluster', options.clusterName, '--data-dir', `${options.dataDirectory}`, '--join', 'HOST:PORT'])}`,
+    `${cause.message}. The node rejoins automatically once it is given the address of the cluster (${reason}): ${formatShellCommand(['doozerd', '--cluster', options.clusterName, '--data-dir', `${options.dataDirectory}`, '--join', 'HOST:PORT'])}`,
     { cause },
   );

@@ -64,13 +64,13 @@ export async function resolveOlderCopy(
         }
         break;
       case 'wait':
-        if (plan.for === null) {
+        if (plan.awaitedMembers === null) {
           waitLogger.report(
             'no other node is a voter, and this data directory is older than the state that the other nodes have seen: restore the newer directory, or run "doozerd new-epoch" to continue with this one',
             true,
           );
-        } else if (plan.for.length > 0)
-          waitLogger.report(`for ${plan.for.join(', ')} to report their state`, false);
+        } else if (plan.awaitedMembers.length > 0)
+          waitLogger.report(`for ${plan.awaitedMembers.join(', ')} to report their state`, false);
     }
     await pause(env.clock, pollIntervalMs, signal);
   }

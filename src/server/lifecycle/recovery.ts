@@ -8,11 +8,11 @@ export async function loadState(
   store: Pick<NodeStore, 'recovered' | 'snapshots'>,
 ): Promise<TreeState> {
   if (store.recovered.snapshot.index === 0) return emptyTree();
-  const source = await store.snapshots.newest();
+  const source = await store.snapshots.openLatest();
   if (source === null) throw new TypeError('the recovered snapshot is missing');
   try {
     const decoder = createSnapshotDecoder();
-    for (let offset = 0; offset < source.bytes; ) {
+    for (let offset = 0; offset < source.sizeBytes; ) {
       const bytes = await source.read(offset, snapshotReadBytes);
       decoder.push(bytes);
       offset += bytes.length;

@@ -121,7 +121,7 @@ export class ReplicaFeed implements PeerLinks {
     this.#onProgress();
   }
 
-  versionOf(): null {
+  getProtocolVersion(): null {
     return null;
   }
 
@@ -360,7 +360,7 @@ export class ReplicaFeed implements PeerLinks {
       points: digests,
     }));
     const append = { previous: from, commit: committed.index, entries } as const;
-    this.#events?.frame(leader ?? this.#anyVoter(voters), anyBoot, {
+    this.#events?.onFrame(leader ?? this.#anyVoter(voters), anyBoot, {
       messages: [{ kind: 'appendRequest', term: this.#term, ...append }],
       nodeMessages: [{ kind: 'digest', term: this.#term, claims }],
     });
@@ -383,7 +383,7 @@ export class ReplicaFeed implements PeerLinks {
     this.#term = term(Math.max(this.#term, snapshotTerm, this.#deps.node().status().raft.term));
     const from = this.#anyVoter(listVoters(membership));
     const frame = (one: Partial<PeerFrame>) =>
-      this.#events?.frame(from, anyBoot, { messages: [], nodeMessages: [], ...one });
+      this.#events?.onFrame(from, anyBoot, { messages: [], nodeMessages: [], ...one });
     let position = 0;
     this.#ackedSnapshotBytes = 0;
     for await (const bytes of pieces) {
@@ -441,14 +441,14 @@ export class ReplicaFeed implements PeerLinks {
   }
 
   #lastPosition(): Position & { readonly index: LogIndex } {
-    return this.#deps.node().status().raft.last;
+    return this.#deps.node().status().raft.lastPosition;
   }
 }
 
 const tooLargeFor = (replica: Replica, usedBytes: number): ClusterError =>
   new ClusterError(
     'ERR_QUOTA_EXCEEDED',
-    `the data uses ${formatByteSize(usedBytes)} and this replica can hold ${formatByteSize(replica.memory.replicaBytes)}; start it with more memory or a larger --quota`,
+    `the data uses ${formatByteSize(usedBytes)} and this replica can hold ${formatByteSize(replica.memory.replicaTreeBytesMax)}; start it with more memory or a larger --quota`,
   );
 
 /**
@@ -458,7 +458,7 @@ const tooLargeFor = (replica: Replica, usedBytes: number): ClusterError =>
  */
 function throwIfReplicaFull(replica: Replica): void {
   const usedBytes = stateUsage(replica.view());
-  if (usedBytes >= replica.memory.replicaBytes) throw tooLargeFor(replica, usedBytes);
+  if (usedBytes >= replica.memory.replicaTreeBytesMax) throw tooLargeFor(replica, usedBytes);
 }
 
 /**
@@ -469,14 +469,14 @@ function throwIfReplicaFull(replica: Replica): void {
  * @throws ERR_QUOTA_EXCEEDED if the data does not fit.
  */
 export function checkReplicaMemory(replica: Replica, { memory }: Health): 'follow' | 'reload' {
-  const { replicaBytes } = replica.memory;
+  const { replicaTreeBytesMax } = replica.memory;
   const state = replica.view();
-  const half = replicaBytes / 2;
+  const half = replicaTreeBytesMax / 2;
   // A reload cannot help a replica that is mostly filled by the etcd history.
   const hasShrunk = memory && memory.usedBytes <= half && treeUsage(state) > half;
-  if (hasShrunk && stateUsage(state) >= replicaBytes) return 'reload';
+  if (hasShrunk && stateUsage(state) >= replicaTreeBytesMax) return 'reload';
   throwIfReplicaFull(replica);
-  if (state.lineage === null && memory && memory.usedBytes >= replicaBytes) {
+  if (state.lineage === null && memory && memory.usedBytes >= replicaTreeBytesMax) {
     throw tooLargeFor(replica, memory.usedBytes);
   }
   return 'follow';

@@ -43,10 +43,10 @@ export class ReplicaInstance {
   /** See `NodeInstance.ended`. */
   readonly ended: Promise<InstanceEnd>;
 
-  private constructor(deps: InstanceDeps, store: NodeStore, state: TreeState) {
+  private constructor(deps: InstanceDeps, store: NodeStore, recoveredState: TreeState) {
     this.#deps = deps;
     this.#store = store;
-    this.#lineage = state.lineage ?? store.lineage ?? store.rejoinNote?.lineage ?? null;
+    this.#lineage = recoveredState.lineage ?? store.lineage ?? store.rejoinNote?.lineage ?? null;
     this.ended = new Promise((resolve, reject) => {
       this.#resolveEnded = resolve;
       this.#rejectEnded = reject;
@@ -81,10 +81,10 @@ export class ReplicaInstance {
       onFatalError: (error) => this.#halt(error),
     });
     this.#upstream = new ReplicaUpstream({
-      source: () => this.node.status().replica?.source ?? null,
+      source: () => this.node.status().replica?.sourceAddress ?? null,
       connect: (source) => this.#connectUpstream(source),
     });
-    const { log, nodeId: id, recovered, snapshots } = store;
+    const { log, nodeId: id, recovered, snapshots: snapshotStore } = store;
     this.node = new Replica(
       { ...defaultNodeOptions, ...options, id },
       {
@@ -92,16 +92,16 @@ export class ReplicaInstance {
         random,
         logger,
         log,
-        snapshots,
+        snapshotStore,
         links: this.#feed,
-        ...(env.host && { wallMs: env.host.clockMs }),
+        ...(env.host && { wallMs: env.host.wallClockMs }),
         recovered,
-        state,
+        recoveredState,
         events: {
-          fatal: (error) => this.#halt(error),
+          onFatalError: (error) => this.#halt(error),
           onRemovalNotice: () => {},
-          olderCopy: () => {},
-          lineageKnown: (lineage) => this.#recordLineage(lineage),
+          onOutdatedDataDirectory: () => {},
+          onLineageChange: (lineage) => this.#recordLineage(lineage),
         },
       },
       this.#upstream,
@@ -162,11 +162,11 @@ export class ReplicaInstance {
   #waitForReplay(): Promise<void> {
     const { signal } = this.#lifetime;
     const { feed } = this.node;
-    const { index } = this.node.status().raft.last;
+    const { index } = this.node.status().raft.lastPosition;
     if (feed.committed.index >= index) return Promise.resolve();
     return new Promise((resolve) => {
       onAbort(signal, resolve);
-      feed.whenAfter(previousIndex(index), resolve);
+      feed.waitForEntryAfter(previousIndex(index), resolve);
     });
   }
 
@@ -177,7 +177,7 @@ export class ReplicaInstance {
   }
 
   #connectUpstream(source: string | null): Promise<Client> {
-    const members = [...this.node.status().members.addresses.values()];
+    const members = [...this.node.status().membership.addresses.values()];
     const prefer = source === null ? [] : [source];
     const addresses = [...new Set([...prefer, ...members])];
     // Pass the lineage, because members of a superseded epoch may still respond.
@@ -207,7 +207,7 @@ export class ReplicaInstance {
     const lineage = this.#lineage;
     this.#stopping = this.#stop({ kind: 'restart' }, async () => {
       if (lineage === null) return;
-      const addresses = [...this.node.status().members.addresses.values()];
+      const addresses = [...this.node.status().membership.addresses.values()];
       await this.#store.setAsideForRejoin(createRejoinNote(this.#deps, lineage, addresses));
     });
   }

@@ -32,14 +32,15 @@ export class ReplicaUpstream implements Upstream {
     this.#deps = deps;
   }
 
-  readonly relay: Upstream['relay'] = (command) =>
+  readonly forwardCommand: Upstream['forwardCommand'] = (command) =>
     this.#request((client) => client.admin.relay(command));
 
-  readonly revision: Upstream['revision'] = () => this.#request((client) => client.rev());
+  readonly fetchRevision: Upstream['fetchRevision'] = () => this.#request((client) => client.rev());
 
-  readonly index: Upstream['index'] = () => this.#request((client) => client.admin.barrier());
+  readonly fetchAppliedIndex: Upstream['fetchAppliedIndex'] = () =>
+    this.#request((client) => client.admin.barrier());
 
-  readonly leftOf: Upstream['leftOf'] = (leases, renew) =>
+  readonly fetchLeaseRemainingMs: Upstream['fetchLeaseRemainingMs'] = (leases, renew) =>
     this.#request((client) => client.admin.leftOf(leases, renew));
 
   async close(): Promise<void> {

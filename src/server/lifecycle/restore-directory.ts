@@ -24,10 +24,10 @@ export async function restoreDataDirectory<T extends { readonly state: TreeState
     const result = await createState(nodeId);
     const { behaviourVersion, lineage, name } = result.state;
     const identity = { nodeId, clusterName: name, lineage, behaviourVersion };
-    await wal.createIdentity({ ...identity, isUnfinished: true });
+    await wal.createIdentity({ ...identity, isRestoreUnfinished: true });
     await wal.recover();
     const { log, snapshots } = wal;
-    const saveLineage = () => wal.updateIdentity({ isUnfinished: false });
+    const saveLineage = () => wal.updateIdentity({ isRestoreUnfinished: false });
     await saveState({ log, snapshots, saveLineage }, result.state);
     return result;
   } finally {

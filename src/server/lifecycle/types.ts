@@ -89,7 +89,7 @@ export type LinkIdentity = {
   /** The advertised address (host:port). */
   readonly address: string;
   /** Addresses at which members may be found, in addition to those in the membership. */
-  readonly elsewhere: () => readonly string[];
+  readonly getExtraAddresses: () => readonly string[];
   readonly clusterName: string;
   /** The cluster that this node belongs to, or `null` until a joining node has learned it. */
   readonly lineage: () => Lineage | null;

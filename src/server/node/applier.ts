@@ -22,14 +22,14 @@ import { toChange } from '../../protocol/index.ts';
 import type { CommonDeps } from './common.ts';
 import type { DigestExchange } from './integrity/digest-exchange.ts';
 import { digestEveryEntries } from './integrity/digest-exchange.ts';
-import type { Leases } from './leases/leases.ts';
+import type { LeaderLeases } from './leases/leases.ts';
 import type { KeyGuard } from './writes/key-guard.ts';
 import type { Writes } from './writes/writes.ts';
 
 export type ApplierDeps = CommonDeps & {
   readonly writes: Writes;
-  readonly leases: Leases;
-  readonly digests: DigestExchange;
+  readonly leases: LeaderLeases;
+  readonly digestExchange: DigestExchange;
   readonly keyGuard: KeyGuard;
 };
 
@@ -40,7 +40,7 @@ export class Applier {
   readonly #deps: ApplierDeps;
   readonly #history: History;
   /** Delivers events to watches. */
-  readonly hub: WatchHub;
+  readonly watchHub: WatchHub;
   #state: TreeState;
   #membership: Membership;
   #membershipAt: Position;
@@ -64,13 +64,13 @@ export class Applier {
     this.#notifiedEtcd = state.etcd;
     this.#history = new History({
       revisionsMax: deps.options.historyRevisions,
-      viewSweeps: deps.options.historySeconds,
+      viewRetentionSweeps: deps.options.historySeconds,
       bytesMax: deps.memory.historyBytes,
-      eventSweeps: deps.options.eventSeconds,
+      eventRetentionSweeps: deps.options.eventSeconds,
       eventBytesMax: deps.memory.historyEventBytes,
     });
-    this.#history.start(state);
-    this.hub = new WatchHub(this.#history, (task) => deps.clock.soon(task));
+    this.#history.resetTo(state);
+    this.watchHub = new WatchHub(this.#history, (task) => deps.clock.soon(task));
     this.#membership = meta.membership;
     this.#membershipAt = meta.membershipAt;
     this.#applied = { index: meta.index, term: meta.term };
@@ -86,16 +86,16 @@ export class Applier {
   }
 
   /**
-   * The number of entries that `run` would apply, or 0 while applying is suspended because the
+   * The number of entries that `applyQueued` would apply, or 0 while applying is suspended because the
    * state has diverged. Entries queued meanwhile are shared with the log, not copied.
    */
   get pendingCount(): number {
-    return this.#isFrozen ? 0 : this.#queue.end - this.#queue.first;
+    return this.#isFrozen ? 0 : this.#queue.endIndex - this.#queue.firstIndex;
   }
 
   /** The index of the last committed entry that was queued, whether or not it is applied. */
-  get takenIndex(): LogIndex {
-    return logIndex(this.#queue.end - 1);
+  get lastQueuedIndex(): LogIndex {
+    return logIndex(this.#queue.endIndex - 1);
   }
 
   /**
@@ -106,12 +106,12 @@ export class Applier {
     return this.#workRevision;
   }
 
-  get oldest(): Revision {
-    return this.#history.oldest;
+  get oldestRevision(): Revision {
+    return this.#history.oldestRevision;
   }
 
   /** Returns the metadata for a snapshot of the current state. */
-  meta(): SnapshotMeta {
+  snapshotMeta(): SnapshotMeta {
     return {
       ...this.#applied,
       time: this.#state.clusterTime,
@@ -120,7 +120,7 @@ export class Applier {
     };
   }
 
-  push(committed: readonly Entry[]): void {
+  enqueue(committed: readonly Entry[]): void {
     for (const entry of committed) this.#queue.push(entry);
   }
 
@@ -128,7 +128,7 @@ export class Applier {
    * Applies queued entries, at least one, until `isLate()` returns true. Returns true if the queue
    * is empty.
    */
-  run(isLate: () => boolean): boolean {
+  applyQueued(isLate: () => boolean): boolean {
     assert(!this.#isFrozen, 'C2: entries must not be applied to a diverged state');
     let count = 0;
     while (this.pendingCount > 0) {
@@ -149,7 +149,7 @@ export class Applier {
    * Replaces the state with a snapshot. Watches that would miss revisions are notified of a
    * compaction instead of skipping them.
    */
-  install(state: TreeState, meta: SnapshotMeta): void {
+  installSnapshot(state: TreeState, meta: SnapshotMeta): void {
     assert(
       meta.index > this.#applied.index,
       'an installed snapshot must be newer than the applied state',
@@ -171,14 +171,17 @@ export class Applier {
    * Replaces the diverged state with another node's state; later entries are then applied on top of
    * it. The log is not affected, so `meta` must lie within the entries that were already queued.
    */
-  replace(state: TreeState, meta: SnapshotMeta): void {
+  replaceDivergedState(state: TreeState, meta: SnapshotMeta): void {
     assert(this.#isFrozen, 'C2: only a diverged state may be replaced');
     assert(
       meta.index >= this.#applied.index,
       'C2: the replacement must not be older than the applied state',
     );
-    assert(meta.index <= this.takenIndex, 'C2: the log must continue from the replacement state');
-    while (this.#queue.first <= meta.index) this.#queue.shift();
+    assert(
+      meta.index <= this.lastQueuedIndex,
+      'C2: the log must continue from the replacement state',
+    );
+    while (this.#queue.firstIndex <= meta.index) this.#queue.shift();
     this.#resetTo(state, meta);
   }
 
@@ -188,10 +191,10 @@ export class Applier {
     this.#state = state;
     this.#workRevision = state.revision;
     this.#applied = { index: meta.index, term: meta.term };
-    this.#history.start(state);
+    this.#history.resetTo(state);
     this.#setMembership(meta.membership, meta.membershipAt);
     this.#deps.keyGuard.load(state, meta.index);
-    this.hub.restart();
+    this.watchHub.onHistoryReset();
     this.#notifyEtcd();
   }
 
@@ -210,15 +213,15 @@ export class Applier {
   }
 
   /** Evicts history that is past its retention. Call once a second. */
-  sweep(): void {
+  evictExpiredHistory(): void {
     this.#history.sweep();
   }
 
   #evictOutrunHistory(): void {
-    const { core, options } = this.#deps;
+    const { raft, options } = this.#deps;
     // Every committed entry will be applied eventually, so history that the backlog will displace
     // can be evicted now.
-    if (core.commitIndex - this.#applied.index > options.historyRevisions)
+    if (raft.commitIndex - this.#applied.index > options.historyRevisions)
       this.#history.evictPastViews();
   }
 
@@ -238,35 +241,35 @@ export class Applier {
     const newTerm = entry.term > this.#applied.term;
     this.#applied = { index: entry.index, term: entry.term };
     this.#history.push(state, events);
-    if (events.length > 0) this.hub.publish(events);
-    if (entry.index % digestEveryEntries === 0) this.#deps.digests.passed(state);
-    if (newTerm) this.#deps.owner.termApplied(entry.term);
+    if (events.length > 0) this.watchHub.publish(events);
+    if (entry.index % digestEveryEntries === 0) this.#deps.digestExchange.recordCheckpoint(state);
+    if (newTerm) this.#deps.owner.onTermApplied(entry.term);
     if (change.body.kind === 'membership')
       this.#setMembership(change.body.membership, this.#applied);
     if (change.body.kind === 'command' && reply !== null) {
       if (reply.kind === 'granted' || reply.kind === 'enqueued')
-        this.#deps.leases.granted(reply.lease);
+        this.#deps.leases.onGranted(reply.lease);
       const { command, origin } = change.body.envelope;
-      if (command.kind === 'revoke') this.#deps.leases.revoked(command.lease);
+      if (command.kind === 'revoke') this.#deps.leases.onRevoked(command.lease);
       if (reply.kind === 'etcd') this.#trackEtcdLease(reply);
       if (command.kind === 'takeKeys' && reply.kind === 'keys' && reply.form === 'short') {
-        this.#deps.keyGuard.changed(command.space, state, entry.index);
+        this.#deps.keyGuard.onSpaceChanged(command.space, state, entry.index);
       }
       if (origin.node === this.#deps.id && origin.boot === this.#deps.boot) {
-        this.#deps.writes.applied(origin.n, reply);
+        this.#deps.writes.onApplied(origin.n, reply);
       }
     }
   }
 
   #trackEtcdLease({ outcome }: Extract<Reply, { kind: 'etcd' }>): void {
-    if (outcome.kind === 'granted') this.#deps.leases.granted(outcome.lease);
-    else if (outcome.kind === 'revoked') this.#deps.leases.revoked(outcome.lease);
+    if (outcome.kind === 'granted') this.#deps.leases.onGranted(outcome.lease);
+    else if (outcome.kind === 'revoked') this.#deps.leases.onRevoked(outcome.lease);
   }
 
   #setMembership(membership: Membership, at: Position): void {
     this.#membership = membership;
     this.#membershipAt = at;
-    this.#deps.owner.membershipApplied(membership, at);
+    this.#deps.owner.onMembershipApplied(membership, at);
   }
 }
 

@@ -24,26 +24,26 @@ export type ComponentOwner = {
    */
   readonly transferLeadership: (to: NodeId) => Promise<void>;
   /** Queues an input for the Raft core's next loop iteration. */
-  readonly offer: (input: Input) => void;
+  readonly queueRaftInput: (input: Input) => void;
   /** Requests another loop iteration. */
-  readonly wake: () => void;
+  readonly wakeLoop: () => void;
   /** Called when the first entry of a new term has been applied. */
-  readonly termApplied: (term: Term) => void;
-  readonly membershipApplied: (membership: Membership, at: Position) => void;
+  readonly onTermApplied: (term: Term) => void;
+  readonly onMembershipApplied: (membership: Membership, at: Position) => void;
   /**
    * Called when this node's tree differs from the majority's. The node must stop serving clients.
    */
-  readonly diverged: () => void;
+  readonly onDiverged: () => void;
   /**
    * Called when the data directory turns out to be an outdated copy: peers know of later starts of
    * this node than it records.
    */
-  readonly olderCopy: () => void;
+  readonly onOutdatedDataDirectory: () => void;
   /**
    * Called when the disk fails or an invariant is violated. The node must not acknowledge anything
    * afterwards.
    */
-  readonly failed: (error: unknown) => void;
+  readonly onFatalError: (error: unknown) => void;
 };
 
 /** The dependencies that every component of a node shares. */
@@ -57,7 +57,7 @@ export type CommonDeps = {
   readonly logger: Logger;
   readonly links: PeerLinks;
   readonly log: LogStore;
-  readonly core: Raft;
+  readonly raft: Raft;
   readonly counters: Counters;
   readonly outbox: Outbox;
   /** Returns monotonic time, excluding this node's own stalls. */

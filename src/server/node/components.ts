@@ -17,7 +17,7 @@ import type {
   Logger,
   LogStore,
   PeerLinks,
-  Recovered,
+  RecoveredState,
   SnapshotStore,
 } from '../../io/interfaces/index.ts';
 import { Applier } from './applier.ts';
@@ -25,10 +25,10 @@ import type { CommonDeps, ComponentOwner } from './common.ts';
 import { Counters } from './counters.ts';
 import { DigestExchange } from './integrity/digest-exchange.ts';
 import { Quarantine } from './integrity/quarantine.ts';
-import { RollbackDetector, startsInMemory } from './integrity/rollback-detector.ts';
-import { KeepAlives } from './leases/keep-alives.ts';
+import { createMemoryStartsStore, RollbackDetector } from './integrity/rollback-detector.ts';
+import { KeepAliveForwarder } from './leases/keep-alives.ts';
 import { LeaderClock } from './leases/leader-clock.ts';
-import { Leases } from './leases/leases.ts';
+import { LeaderLeases } from './leases/leases.ts';
 import {
   defaultTiming,
   type LocalCopier,
@@ -37,7 +37,7 @@ import {
   type Timing,
 } from './options.ts';
 import { LagTracker } from './peers/lag.ts';
-import { Liveness } from './peers/liveness.ts';
+import { PeerLiveness } from './peers/liveness.ts';
 import { Outbox } from './peers/outbox.ts';
 import { Peers } from './peers/peers.ts';
 import { Feed } from './reads/feed.ts';
@@ -72,35 +72,35 @@ export class Components implements CommonDeps {
   readonly snapshotStore: SnapshotStore;
   readonly timing: Timing;
   readonly prng: Prng;
-  readonly core: Raft;
+  readonly raft: Raft;
   readonly counters = new Counters();
-  readonly age = new StateAge();
-  readonly lag = new LagTracker();
+  readonly stateAge = new StateAge();
+  readonly lagTracker = new LagTracker();
   readonly leaderClock = new LeaderClock();
-  readonly liveness: Liveness;
+  readonly liveness: PeerLiveness;
   readonly peers: Peers;
   readonly outbox: Outbox;
-  readonly starts: RollbackDetector;
+  readonly rollbackDetector: RollbackDetector;
   readonly reads: Reads;
-  readonly changes = new MembershipChanges(limits.changesMax);
+  readonly membershipChanges = new MembershipChanges(limits.changesMax);
   readonly writes: Writes;
   readonly applier: Applier;
-  readonly revisions: RevisionWaiters;
-  readonly leases: Leases = new Leases(this);
-  readonly keepAlives: KeepAlives = new KeepAlives(this);
+  readonly revisionWaiters: RevisionWaiters;
+  readonly leases: LeaderLeases = new LeaderLeases(this);
+  readonly keepAlives: KeepAliveForwarder = new KeepAliveForwarder(this);
   readonly snapshotSender: SnapshotSender = new SnapshotSender(this);
   readonly snapshotReceiver: SnapshotReceiver = new SnapshotReceiver(this);
   readonly snapshotWriter: SnapshotWriter = new SnapshotWriter(this);
-  readonly digests: DigestExchange = new DigestExchange(this);
+  readonly digestExchange: DigestExchange = new DigestExchange(this);
   readonly quarantine: Quarantine = new Quarantine(this);
   readonly wallMs: (() => number) | null;
   readonly feed: Feed = new Feed(this);
-  readonly openStates: SnapshotReaders = new SnapshotReaders(this);
+  readonly snapshotReaders: SnapshotReaders = new SnapshotReaders(this);
   readonly diskSpace: DiskSpaceMonitor;
   readonly quota: Quota;
-  readonly copier: LocalCopier | null;
+  readonly backupCopier: LocalCopier | null;
   readonly keyGuard: KeyGuard;
-  readonly backup: BackupRelay = new BackupRelay(this);
+  readonly backupRelay: BackupRelay = new BackupRelay(this);
 
   /**
    * Does not retain `deps` itself, because that would keep the recovered entries and state in
@@ -108,45 +108,46 @@ export class Components implements CommonDeps {
    */
   constructor(options: NodeOptions, deps: NodeDeps, owner: ComponentOwner) {
     const { clock, links, random, recovered } = deps;
-    const { boot, hardState, snapshot } = recovered;
+    const { bootNumber, hardState, snapshot } = recovered;
     this.id = options.id;
-    this.boot = boot;
+    this.boot = bootNumber;
     this.options = options;
     this.memory = options.memory ?? unlimitedBudget;
-    this.reads = new Reads(this.memory.pendingRequests);
+    this.reads = new Reads(this.memory.pendingRequestsMax);
     this.owner = owner;
     this.clock = clock;
     this.logger = deps.logger;
     this.wallMs = deps.wallMs ?? null;
     this.links = links;
     this.log = deps.log;
-    this.snapshotStore = deps.snapshots;
+    this.snapshotStore = deps.snapshotStore;
     this.timing = options.timing ?? defaultTiming;
     this.prng = createPrng(random.seed());
-    this.core = new Raft(createRaftOptions(this.options, this.prng, recovered, this.timing));
+    this.raft = new Raft(createRaftOptions(this.options, this.prng, recovered, this.timing));
     const { tickMs, electionTimeoutTicks } = this.timing;
-    this.liveness = new Liveness(clock.now(), tickMs);
+    this.liveness = new PeerLiveness(clock.now(), tickMs);
     this.peers = new Peers(this.id, links, 2 * electionTimeoutTicks * tickMs);
-    this.outbox = new Outbox(links, (to) => this.digests.messageFor(to));
-    const store = deps.starts ?? startsInMemory(boot, encodeBase32(random.bytes(10)));
-    this.starts = new RollbackDetector(
+    this.outbox = new Outbox(links, (to) => this.digestExchange.messageFor(to));
+    const store =
+      deps.bootHistoryStore ?? createMemoryStartsStore(bootNumber, encodeBase32(random.bytes(10)));
+    this.rollbackDetector = new RollbackDetector(
       this,
       store,
-      deps.starts !== undefined && hardState.term > 0,
+      deps.bootHistoryStore !== undefined && hardState.term > 0,
     );
     this.writes = new Writes(this, hardState.term);
-    this.applier = new Applier(this, deps.state, snapshot);
-    this.revisions = new RevisionWaiters((revision) => this.applier.viewAt(revision));
+    this.applier = new Applier(this, deps.recoveredState, snapshot);
+    this.revisionWaiters = new RevisionWaiters((revision) => this.applier.viewAt(revision));
     this.diskSpace = new DiskSpaceMonitor(this);
     this.quota = new Quota(this);
-    this.copier = deps.copier ?? null;
+    this.backupCopier = deps.backupCopier ?? null;
     this.keyGuard = new KeyGuard({
       clock,
       appliedIndex: () => this.applier.applied.index,
-      heldMax: this.memory.pendingRequests,
-      expedite: () => this.backup.expedite(),
+      heldRepliesMax: this.memory.pendingRequestsMax,
+      requestUpload: () => this.backupRelay.requestUpload(),
     });
-    this.keyGuard.load(deps.state, snapshot.index);
+    this.keyGuard.load(deps.recoveredState, snapshot.index);
   }
 
   /**
@@ -154,7 +155,7 @@ export class Components implements CommonDeps {
    * `null`.
    */
   get leadingTerm(): Term | null {
-    const { role, term } = this.core;
+    const { role, term } = this.raft;
     return role === 'leader' && this.applier.applied.term === term ? term : null;
   }
 
@@ -172,7 +173,7 @@ export const createRaftOptions = (
     packedEntries = limits.packedEntries,
   }: NodeOptions,
   prng: Prng,
-  recovered: Recovered,
+  recovered: RecoveredState,
   timing: Timing,
 ): RaftOptions => ({
   ...recovered,

@@ -6,13 +6,13 @@ import { Histogram, secondsBounds } from '../../base/index.ts';
  */
 export class Counters {
   /** How often this node became a candidate after winning a pre-vote. */
-  elections = 0;
+  electionCount = 0;
   /** How often this node saw a different leader than before, including itself. */
-  leaderChanges = 0;
+  leaderChangeCount = 0;
   /**
    * Commands from this node's clients, and how many of them failed without a reply from the tree.
    */
-  proposals = 0;
+  proposalCount = 0;
   proposalsFailed = 0;
   /** The time from receiving a client's command to applying it on this node, in seconds. */
   readonly commitSeconds = new Histogram(secondsBounds);
@@ -22,7 +22,7 @@ export class Counters {
    * The size of the latest snapshot that this node wrote, or 0 if it has written none since it
    * started.
    */
-  snapshotBytes = 0;
+  latestSnapshotBytes = 0;
 }
 
 /** The counters plus the current queue lengths, for metrics. */

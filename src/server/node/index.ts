@@ -6,11 +6,11 @@
 // the entry is applied or has failed (N2); every queue is bounded (N3); a node on an outdated copy
 // of its data directory stays out of Raft (N5, N6); a diverged state is frozen until it is replaced
 // (C1, C2); a lease never expires early (L1, L2, L5); a restore never reissues a unique key (K2).
-export type { EventWatcher, PastEvent, PinStep } from '../../core/watch/index.ts';
+export type { EventWatcher, PastEventSearch, PinStep } from '../../core/watch/index.ts';
 export type { ClientNode } from './client-node.ts';
 export type { NodeCounts } from './counters.ts';
 export type { OlderCopyPlan } from './integrity/older-copy-plan.ts';
-export { startsInMemory } from './integrity/rollback-detector.ts';
+export { createMemoryStartsStore } from './integrity/rollback-detector.ts';
 export { Node, type NodeHandle } from './node.ts';
 export type { LocalCopier, NodeDeps, NodeEvents, NodeOptions, Timing } from './options.ts';
 export { defaultNodeOptions, defaultTiming } from './options.ts';

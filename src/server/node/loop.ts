@@ -50,7 +50,7 @@ export class Loop {
   #appliedIndex: LogIndex;
   #readRetryAtMs = 0;
   /** If true, messages to peers are sent at the end of the step, after the replies to clients. */
-  #repliesFirst = false;
+  #shouldReplyFirst = false;
   /** When the log write in progress started, on a clock that excludes stalls of this process. */
   #saveStartMs: number | null = null;
 
@@ -66,13 +66,15 @@ export class Loop {
   }
 
   /** Dispatches the messages in a peer's frame. Most are queued for the next iteration. */
-  frame(from: NodeId, boot: BootNumber, { messages, nodeMessages }: PeerFrame): void {
-    const { clock, liveness, age, snapshotReceiver, diskSpace, starts } = this.#components;
-    if (!starts.acceptsFrames(from)) return;
+  onFrame(from: NodeId, boot: BootNumber, { messages, nodeMessages }: PeerFrame): void {
+    const { clock, liveness, stateAge, snapshotReceiver, diskSpace, rollbackDetector } =
+      this.#components;
+    if (!rollbackDetector.acceptsFrames(from)) return;
     const nowMs = clock.now();
-    liveness.heard(from, nowMs);
+    liveness.onMessage(from, nowMs);
     // Include messages that are dropped below, since they still carry the leader's commit index.
-    for (const message of messages) age.heard(from, message, nowMs, liveness.readThroughMs);
+    for (const message of messages)
+      stateAge.onMessage(from, message, nowMs, liveness.readThroughMs);
     // The inbox fills up only while this node's disk is stalled. Raft retransmits dropped messages.
     if (this.#inbox.length >= limits.inboxMessagesMax) return;
     for (const message of messages) {
@@ -80,37 +82,38 @@ export class Loop {
       // another successor.
       if (message.kind === 'timeoutNow' && diskSpace.isFull) continue;
       // Dropping the request is safe, because the leader will resend the entries.
-      if (message.kind === 'appendRequest' && this.#mustWait(message.entries)) continue;
-      if (message.kind !== 'snapshot') this.offer({ kind: 'message', from, boot, message });
-      else void snapshotReceiver.arrived(from, boot, message);
+      if (message.kind === 'appendRequest' && this.#mustWaitForSnapshot(message.entries)) continue;
+      if (message.kind !== 'snapshot')
+        this.queueRaftInput({ kind: 'message', from, boot, message });
+      else void snapshotReceiver.onSnapshotMessage(from, boot, message);
     }
-    for (const message of nodeMessages) this.#nodeMessage(from, boot, message);
+    for (const message of nodeMessages) this.#onNodeMessage(from, boot, message);
   }
 
   /**
    * Restarts the timeouts that wait for `peer`, because a message that is slow to transfer to or
    * from it made progress.
    */
-  linkProgress(peer: NodeId, direction: Direction): void {
-    const { clock, liveness, snapshotReceiver, starts } = this.#components;
-    if (!starts.acceptsFrames(peer)) return;
-    liveness.progressed(peer, clock.now());
-    if (direction === 'inbound') snapshotReceiver.progressed(peer);
-    else this.#components.snapshotSender.progressed(peer);
+  onLinkProgress(peer: NodeId, direction: Direction): void {
+    const { clock, liveness, snapshotReceiver, rollbackDetector } = this.#components;
+    if (!rollbackDetector.acceptsFrames(peer)) return;
+    liveness.onLinkProgress(peer, clock.now());
+    if (direction === 'inbound') snapshotReceiver.onLinkProgress(peer);
+    else this.#components.snapshotSender.onLinkProgress(peer);
     if (this.#inbox.length >= limits.inboxMessagesMax) return;
-    this.offer({ kind: 'linkProgress', peer, direction });
+    this.queueRaftInput({ kind: 'linkProgress', peer, direction });
   }
 
   /** Called when a link to `peer` closes, or when dialling fails and no other link exists. */
-  linkClosed(peer: NodeId): void {
-    const { links, starts, writes } = this.#components;
-    if (links.versionOf(peer) === null) starts.unlinked(peer);
-    writes.linkClosed(peer);
-    this.offer({ kind: 'linkClosed', peer });
+  onLinkClosed(peer: NodeId): void {
+    const { links, rollbackDetector, writes } = this.#components;
+    if (links.getProtocolVersion(peer) === null) rollbackDetector.onPeerDisconnected(peer);
+    writes.onLinkClosed(peer);
+    this.queueRaftInput({ kind: 'linkClosed', peer });
   }
 
   /** Queues an input for the core's next iteration. */
-  offer(input: Input): void {
+  queueRaftInput(input: Input): void {
     if (this.#isStopped) return;
     this.#inbox.push(input);
     this.wake();
@@ -143,7 +146,7 @@ export class Loop {
     return liveness.awakeMs(clock.now());
   }
 
-  #mustWait(entries: readonly Entry[]): boolean {
+  #mustWaitForSnapshot(entries: readonly Entry[]): boolean {
     return (
       this.#components.snapshotWriter.isLogFull && isLargeBatch(entries.map(encodedEntryLength))
     );
@@ -161,7 +164,7 @@ export class Loop {
       }
     } catch (error) {
       this.#isStopped = true;
-      this.#components.owner.failed(error);
+      this.#components.owner.onFatalError(error);
     }
     this.#isIterating = false;
     for (const resolve of this.#idleWaiters.splice(0)) resolve();
@@ -171,10 +174,10 @@ export class Loop {
 
   /** Runs one iteration. Returns true if another is needed. */
   async #iterate(): Promise<boolean> {
-    const { core, log } = this.#components;
+    const { raft, log } = this.#components;
     this.#isWakePending = false;
-    this.#stepArrived();
-    for (let out = core.take(); out !== null; out = core.take()) {
+    this.#stepQueuedInputs();
+    for (let out = raft.takeOutput(); out !== null; out = raft.takeOutput()) {
       this.#beforePersist(out);
       if (out.persist === null) {
         this.#apply();
@@ -194,7 +197,7 @@ export class Loop {
         // Report the save to the core before any input that arrived meanwhile. If a truncation came
         // in between, the report would confirm entries that the truncation replaced (the ABA
         // problem of etcd's asynchronous appends).
-        core.step({ kind: 'persisted', through: out.persist.through });
+        raft.step({ kind: 'persisted', through: out.persist.lastPosition });
       }
       this.#afterPersist(out);
     }
@@ -206,26 +209,26 @@ export class Loop {
    * Reports the applied index to the core, then steps all inputs that arrived since the last
    * iteration.
    */
-  #stepArrived(): void {
-    const { core, clock, applier, quarantine, changes, writes, reads } = this.#components;
+  #stepQueuedInputs(): void {
+    const { raft, clock, applier, quarantine, membershipChanges, writes, reads } = this.#components;
     const { snapshotReceiver } = this.#components;
-    snapshotReceiver.settle();
-    if (quarantine.settle()) this.#progressed();
+    snapshotReceiver.discardPassedSnapshot();
+    if (quarantine.tryReplaceState()) this.#notifyWaiters();
     const { index } = applier.applied;
-    if (index !== this.#appliedIndex) core.step({ kind: 'applied', through: index });
+    if (index !== this.#appliedIndex) raft.step({ kind: 'applied', through: index });
     this.#appliedIndex = index;
     const inputs = this.#inbox;
     this.#inbox = [];
-    for (const input of inputs) core.step(input);
-    const snapshot = snapshotReceiver.take();
-    if (snapshot !== null) core.step(snapshot);
-    for (const input of changes.take()) core.step(input);
+    for (const input of inputs) raft.step(input);
+    const snapshot = snapshotReceiver.takeRaftInput();
+    if (snapshot !== null) raft.step(snapshot);
+    for (const input of membershipChanges.takeInputs()) raft.step(input);
     const nowMs = clock.now();
     writes.submit(nowMs);
     if (reads.hasWaiting && nowMs >= this.#readRetryAtMs) {
-      core.step({ kind: 'read', ref: reads.startBarrier() });
+      raft.step({ kind: 'read', requestId: reads.startBarrier() });
     }
-    if (this.#isTickDue) core.step({ kind: 'tick' });
+    if (this.#isTickDue) raft.step({ kind: 'tick' });
     this.#isTickDue = false;
   }
 
@@ -234,24 +237,24 @@ export class Loop {
    * notices. Sends its peer requests, or leaves them for `#apply`.
    */
   #beforePersist(out: Output): void {
-    const { core, changes, writes, clock, outbox, snapshotSender } = this.#components;
+    const { raft, membershipChanges, writes, clock, outbox, snapshotSender } = this.#components;
     // Handle receipts first, because a notice may already report the outcome of a leadership
     // transfer that a receipt accepts.
     for (const receipt of out.receipts) {
-      if (receipt.ref < 0) changes.receipt(receipt, core);
-      else writes.receipt(receipt, clock.now());
+      if (receipt.requestId < 0) membershipChanges.onReceipt(receipt, raft);
+      else writes.onReceipt(receipt, clock.now());
     }
-    for (const notice of out.notices) this.#notifications.notice(notice);
+    for (const notice of out.notices) this.#notifications.onRaftNotice(notice);
     const { committed, persist } = out;
-    this.#repliesFirst =
+    this.#shouldReplyFirst =
       persist === null && committed.length > 0 && committed.length <= replyFirstEntriesMax;
     const entries = persist?.entries.length ?? 0;
     const isWrittenFirst = entries > 0 && entries <= writeFirstEntriesMax;
     for (const { to, message } of out.sendNow) {
       if (message.kind === 'snapshot') snapshotSender.send(to, message);
-      else outbox.addCore(to, message);
+      else outbox.addRaftMessage(to, message);
     }
-    if (!this.#repliesFirst && !isWrittenFirst) outbox.flush();
+    if (!this.#shouldReplyFirst && !isWrittenFirst) outbox.flush();
     // Entries committed after a snapshot must wait until the snapshot is installed.
     if ((persist?.snapshot ?? null) === null) this.#takeCommitted(out);
   }
@@ -264,25 +267,25 @@ export class Loop {
     const { applier, clock, outbox } = this.#components;
     // An iteration can have peer messages without any output from the core, usually forwarded
     // writes.
-    if (!this.#repliesFirst) outbox.flush();
+    if (!this.#shouldReplyFirst) outbox.flush();
     if (applier.pendingCount === 0) return true;
     const isSmall = applier.pendingCount <= limits.smallBatchEntriesMax;
     const endMs = clock.now() + (isSmall ? limits.smallBatchSliceMs : limits.applySliceMs);
-    const isDone = applier.run(() => clock.now() >= endMs);
-    this.#progressed();
+    const isDone = applier.applyQueued(() => clock.now() >= endMs);
+    this.#notifyWaiters();
     return isDone;
   }
 
   /** Notifies everything that waits for the tree to advance. */
-  #progressed(): void {
-    const { applier, reads, revisions, snapshotWriter, feed } = this.#components;
+  #notifyWaiters(): void {
+    const { applier, reads, revisionWaiters, snapshotWriter, feed } = this.#components;
     const { state, applied } = applier;
-    reads.applied(applied.index, state);
-    revisions.reached(state.revision);
-    feed.progressed();
-    this.#notifications.stateChanged(state);
-    snapshotWriter.applied();
-    if (snapshotWriter.due) snapshotWriter.write();
+    reads.onApplied(applied.index, state);
+    revisionWaiters.onRevisionReached(state.revision);
+    feed.notifyWaiters();
+    this.#notifications.onStateChanged(state);
+    snapshotWriter.onApplied();
+    if (snapshotWriter.isDue) snapshotWriter.write();
   }
 
   /**
@@ -291,66 +294,66 @@ export class Loop {
    */
   #afterPersist(out: Output): void {
     const { outbox } = this.#components;
-    for (const { to, message } of out.sendAfterPersist) outbox.addCore(to, message);
-    this.#repliesFirst = false;
+    for (const { to, message } of out.sendAfterPersist) outbox.addRaftMessage(to, message);
+    this.#shouldReplyFirst = false;
     outbox.flush();
     const snapshot = out.persist?.snapshot ?? null;
     if (snapshot === null) return;
-    this.#install(snapshot.index);
+    this.#installSnapshot(snapshot.index);
     this.#takeCommitted(out);
   }
 
   /** Queues the committed entries and releases the reads whose barrier has completed. */
   #takeCommitted({ committed, reads: results }: Output): void {
-    const { core, applier, reads, snapshotWriter, age, clock, feed } = this.#components;
-    if (committed.length > 0 && core.role === 'leader')
-      age.caughtUp.committed(committed, clock.now());
-    applier.push(committed);
-    snapshotWriter.committed(committed);
+    const { raft, applier, reads, snapshotWriter, stateAge, clock, feed } = this.#components;
+    if (committed.length > 0 && raft.role === 'leader')
+      stateAge.commitTracker.onCommitted(committed, clock.now());
+    applier.enqueue(committed);
+    snapshotWriter.onCommitted(committed);
     feed.recordCommitted(committed);
     if (results.length === 0) return;
-    for (const { ref, index } of results) {
-      reads.result(ref, index);
+    for (const { requestId, index } of results) {
+      reads.onBarrierResult(requestId, index);
       if (index === null) this.#readRetryAtMs = clock.now() + retryMs;
     }
-    reads.applied(applier.applied.index, applier.state);
+    reads.onApplied(applier.applied.index, applier.state);
   }
 
-  #install(index: LogIndex): void {
+  #installSnapshot(index: LogIndex): void {
     const { applier, writes, snapshotReceiver, quarantine } = this.#components;
     const { state, meta } = snapshotReceiver.install(index);
-    writes.jumped();
-    applier.install(state, meta);
-    quarantine.installed();
-    this.#progressed();
+    writes.onSnapshotInstalled();
+    applier.installSnapshot(state, meta);
+    quarantine.onStateReplaced();
+    this.#notifyWaiters();
   }
 
-  #nodeMessage(from: NodeId, boot: BootNumber, message: PeerFrame['nodeMessages'][number]): void {
-    const { clock, writes, digests, keepAlives, starts } = this.#components;
+  #onNodeMessage(from: NodeId, boot: BootNumber, message: PeerFrame['nodeMessages'][number]): void {
+    const { clock, writes, digestExchange, keepAlives, rollbackDetector } = this.#components;
     const { snapshotReceiver, snapshotSender } = this.#components;
     switch (message.kind) {
       case 'forward':
-        writes.arrived(from, boot, message);
+        writes.onForward(from, boot, message);
         return this.wake();
       case 'forwardRefused':
-        writes.refused(message.batch, message.reason, clock.now());
+        writes.onBatchRefused(message.batch, message.reason, clock.now());
         return this.wake();
       case 'snapshotPiece':
         return snapshotReceiver.onChunk(from, message);
       case 'snapshotAck':
-        return snapshotSender.acked(from, message);
+        return snapshotSender.onAck(from, message);
       case 'digest':
-        return digests.arrived(message);
+        return digestExchange.onMessage(message);
       case 'snapshotWanted':
         return snapshotSender.onRequest(from, message.index);
       case 'keepAlive':
-        return keepAlives.arrived(from, message);
+        return keepAlives.onRequest(from, message);
       case 'keptAlive':
-        return keepAlives.answered(message);
+        return keepAlives.onResponse(message);
       case 'beat':
-        return starts.onHeartbeat(from, message.start);
+        return rollbackDetector.onHeartbeat(from, message.start);
       case 'backup':
-        return this.#components.backup.arrived(message);
+        return this.#components.backupRelay.onMessage(message);
     }
   }
 }

@@ -16,7 +16,7 @@ import {
   type TreeState,
   type View,
 } from '../../core/tree/index.ts';
-import type { EventWatcher, PastEvent, PinStep } from '../../core/watch/index.ts';
+import type { EventWatcher, PastEventSearch, PinStep } from '../../core/watch/index.ts';
 import type { Timer } from '../../io/interfaces/index.ts';
 import { type BackupProgress, peerVersionFor } from '../../protocol/index.ts';
 import { Components } from './components.ts';
@@ -27,7 +27,12 @@ import { Notifications } from './notifications.ts';
 import type { NodeDeps, NodeEvents, NodeOptions } from './options.ts';
 import type { Peers } from './peers/peers.ts';
 import type { LogFeed } from './reads/feed.ts';
-import { diverged, outcomeError, overloaded, unavailableError } from './refusals.ts';
+import {
+  nodeDivergedError,
+  overloadedError,
+  proposalTimeoutError,
+  unavailableError,
+} from './refusals.ts';
 import type { SnapshotReaders } from './snapshots/readers.ts';
 import { createNodeStatus } from './status.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
@@ -41,7 +46,7 @@ const expireEveryMs = 50;
  * The part of a node that request handlers and the web view use: everything except startup and
  * shutdown.
  */
-export type NodeHandle = Omit<Node, LifecycleMethod | 'superseded' | 'copierReported'>;
+export type NodeHandle = Omit<Node, LifecycleMethod | 'setSuperseded' | 'onCopierReport'>;
 type LifecycleMethod =
   | 'start'
   | 'stop'
@@ -58,7 +63,7 @@ export class Node {
   readonly id: NodeId;
   /** The log and the snapshots, for readers outside the cluster. */
   readonly feed: LogFeed;
-  readonly openStates: Pick<SnapshotReaders, 'open'>;
+  readonly snapshotReaders: Pick<SnapshotReaders, 'open'>;
   readonly #events: NodeEvents;
   readonly #components: Components;
   readonly #notifications: Notifications;
@@ -68,7 +73,7 @@ export class Node {
   /** `null` until shutdown starts. */
   #shutdownPhase: 'draining' | 'stopped' | null = null;
   #acceptsWrites = true;
-  #superseded: ClusterError | null = null;
+  #supersededError: ClusterError | null = null;
   #ticker: Timer | null = null;
   #sweepAtMs = 0;
   #expireAtMs = 0;
@@ -81,19 +86,19 @@ export class Node {
       propose: (command, waiter) => this.propose(command, waiter),
       read: (waiter) => this.read(waiter),
       transferLeadership: (to) => this.transferLeadership(to),
-      offer: (input) => this.#loop.offer(input),
-      wake: () => this.#loop.wake(),
-      termApplied: (term) => this.#notifications.termApplied(term),
-      membershipApplied: (membership, at) => {
-        this.#notifications.membershipApplied(membership, at);
+      queueRaftInput: (input) => this.#loop.queueRaftInput(input),
+      wakeLoop: () => this.#loop.wake(),
+      onTermApplied: (term) => this.#notifications.onTermApplied(term),
+      onMembershipApplied: (membership, at) => {
+        this.#notifications.onMembershipApplied(membership, at);
         for (const listener of [...this.#membersListeners]) listener();
       },
-      diverged: () => this.#rejectPending(),
-      olderCopy: () => this.#onOlderCopy(),
-      failed: (error) => this.#fatal(error),
+      onDiverged: () => this.#rejectPending(),
+      onOutdatedDataDirectory: () => this.#onOlderCopy(),
+      onFatalError: (error) => this.#onFatalError(error),
     });
     this.feed = this.#components.feed;
-    this.openStates = this.#components.openStates;
+    this.snapshotReaders = this.#components.snapshotReaders;
     const { entries, snapshot } = deps.recovered;
     const recoveredThrough = entries.at(-1)?.index ?? snapshot.index;
     this.#notifications = new Notifications(this.#components, deps.events, recoveredThrough);
@@ -102,24 +107,26 @@ export class Node {
 
   /** Opens the peer links and starts the loop. */
   start(): void {
-    const { core, applier, clock, starts, links, log, snapshotWriter, timing } = this.#components;
+    const { raft, applier, clock, rollbackDetector, links, log, snapshotWriter, timing } =
+      this.#components;
     links.start({
-      frame: (from, boot, frame) => {
-        if (this.#shutdownPhase !== 'stopped') this.#loop.frame(from, boot, frame);
+      onFrame: (from, boot, frame) => {
+        if (this.#shutdownPhase !== 'stopped') this.#loop.onFrame(from, boot, frame);
       },
-      progress: (peer, direction) => this.#loop.linkProgress(peer, direction),
-      closed: (peer) => this.#loop.linkClosed(peer),
-      report: (peer, isLinkedElsewhere) => starts.report(peer, isLinkedElsewhere),
-      reported: (peer, ...what) => starts.onReport(peer, ...what),
+      onFrameProgress: (peer, direction) => this.#loop.onLinkProgress(peer, direction),
+      onLinkClosed: (peer) => this.#loop.onLinkClosed(peer),
+      createHandshakeReport: (peer, isLinkedElsewhere) =>
+        rollbackDetector.encodeReport(peer, isLinkedElsewhere),
+      onHandshakeReport: (peer, ...what) => rollbackDetector.onReport(peer, ...what),
     });
-    this.#notifications.membershipAppended(core.membership);
-    this.#notifications.stateChanged(applier.state);
+    this.#notifications.onMembershipAppended(raft.membership);
+    this.#notifications.onStateChanged(applier.state);
     const tick = () => {
       this.#ticker = clock.after(timing.tickMs, tick);
       this.#tick();
     };
     this.#ticker = clock.after(timing.tickMs, tick);
-    log.upkeep?.watch((through) => snapshotWriter.repair(through));
+    log.diskMaintenance?.startScrubbing((through) => snapshotWriter.requestRepair(through));
     this.#loop.wake();
   }
 
@@ -133,7 +140,7 @@ export class Node {
   }
 
   /** Starts an election if there is no leader. */
-  readonly campaign = (): void => this.#loop.offer({ kind: 'campaign' });
+  readonly campaign = (): void => this.#loop.queueRaftInput({ kind: 'campaign' });
 
   /** Reports this node as draining in its status, without stopping it yet. */
   drain(acceptsWrites = true): void {
@@ -145,16 +152,16 @@ export class Node {
    * Marks this cluster as replaced by another, after which the node serves only past state. Pass
    * `null` to clear the mark.
    */
-  superseded(reason: string | null): void {
-    this.#superseded = reason === null ? null : new ClusterError('ERR_SUPERSEDED', reason);
+  setSuperseded(reason: string | null): void {
+    this.#supersededError = reason === null ? null : new ClusterError('ERR_SUPERSEDED', reason);
   }
 
   /**
    * Passes the progress reported by this node's backup copier to `KeyGuard` and to the other
    * members.
    */
-  copierReported(progress: BackupProgress | null): void {
-    if (this.#shutdownPhase !== 'stopped') this.#components.backup.reported(progress);
+  onCopierReport(progress: BackupProgress | null): void {
+    if (this.#shutdownPhase !== 'stopped') this.#components.backupRelay.onCopierReport(progress);
   }
 
   /**
@@ -166,14 +173,14 @@ export class Node {
    * @param author  the requesting client. Omit it for the cluster's own commands.
    */
   propose(command: Command, waiter: ProposalWaiter, inSession?: InSession, author?: Author): void {
-    const { backup, counters, keyGuard, writes } = this.#components;
-    counters.proposals += 1;
-    const refusal = this.#acceptsWrites ? this.#refusal() : unavailableError('stopped');
+    const { backupRelay, counters, keyGuard, writes } = this.#components;
+    counters.proposalCount += 1;
+    const refusal = this.#acceptsWrites ? this.#unavailabilityError() : unavailableError('stopped');
     if (refusal !== null) {
       counters.proposalsFailed += 1;
-      return waiter.failed(refusal);
+      return waiter.onFailed(refusal);
     }
-    const isGuarded = command.kind === 'takeKeys' && backup.hasBackup;
+    const isGuarded = command.kind === 'takeKeys' && backupRelay.hasBackup;
     const retry = () => this.propose(command, waiter, inSession, author);
     const guarded = isGuarded ? keyGuard.admit(command, waiter, retry) : waiter;
     if (guarded === null) return;
@@ -186,12 +193,12 @@ export class Node {
    * an effect.
    */
   read(waiter: ViewWaiter): void {
-    const refusal = this.#refusal();
-    if (refusal !== null) return waiter.failed(refusal);
+    const refusal = this.#unavailabilityError();
+    if (refusal !== null) return waiter.onFailed(refusal);
     const { reads } = this.#components;
-    if (reads.full)
-      return waiter.failed(overloaded('reads', this.#components.memory.pendingRequests));
-    reads.add(waiter, this.#deadlineMs());
+    if (reads.isFull)
+      return waiter.onFailed(overloadedError('reads', this.#components.memory.pendingRequestsMax));
+    reads.add(waiter, this.#requestDeadlineMs());
     this.#loop.wake();
   }
 
@@ -201,14 +208,14 @@ export class Node {
    * confirmed its leadership. Fails like `read`.
    */
   keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
-    const refusal = this.#refusal();
-    if (refusal !== null) return waiter.failed(refusal);
+    const refusal = this.#unavailabilityError();
+    if (refusal !== null) return waiter.onFailed(refusal);
     this.#components.keepAlives.add(
       leases,
       renew,
       waiter,
       this.#components.clock.now(),
-      this.#deadlineMs(),
+      this.#requestDeadlineMs(),
     );
   }
 
@@ -218,16 +225,16 @@ export class Node {
    * leader or has not caught up with it. The state may be older than this by the network delay,
    * plus the election timeout that a partitioned leader takes to step down.
    */
-  ageMs(): number | null {
-    const { core, age, applier, leadingTerm } = this.#components;
-    const { leader, term } = core;
+  stateAgeMs(): number | null {
+    const { raft, stateAge, applier, leadingTerm } = this.#components;
+    const { leader, term } = raft;
     // The successor takes writes that this cluster never sees. Replicas learn of it through the age.
-    if (leader === null || this.#superseded !== null) return null;
+    if (leader === null || this.#supersededError !== null) return null;
     const nowMs = this.#components.clock.now();
     const { applied } = applier;
-    if (leader !== this.id) return age.followerAgeMs(term, applied, nowMs);
+    if (leader !== this.id) return stateAge.followerAgeMs(term, applied, nowMs);
     // A new leader may not yet have applied writes that its predecessor acknowledged.
-    return leadingTerm === null ? null : age.leaderAgeMs(this.id, core, applied, nowMs);
+    return leadingTerm === null ? null : stateAge.leaderAgeMs(this.id, raft, applied, nowMs);
   }
 
   /** Returns this node's latest state, which may be stale. */
@@ -247,7 +254,7 @@ export class Node {
 
   /** Returns the oldest revision that `viewAt` can serve without a pin. */
   oldestRevision(): Revision {
-    return this.#components.applier.oldest;
+    return this.#components.applier.oldestRevision;
   }
 
   /**
@@ -255,10 +262,10 @@ export class Node {
    * a read of a future revision in the legacy protocol. Fails with ERR_COMPACTED if a snapshot
    * skips the revision.
    */
-  whenRevision(revision: Revision, waiter: ViewWaiter): Cancel {
-    const refusal = this.#refusal();
-    if (refusal === null) return this.#components.revisions.add(revision, waiter);
-    waiter.failed(refusal);
+  waitForRevision(revision: Revision, waiter: ViewWaiter): Cancel {
+    const refusal = this.#unavailabilityError();
+    if (refusal === null) return this.#components.revisionWaiters.add(revision, waiter);
+    waiter.onFailed(refusal);
     return () => {};
   }
 
@@ -267,8 +274,8 @@ export class Node {
    * The cost grows with that number, so a caller can scan a long history in steps and yield in
    * between.
    */
-  pastEvent(glob: Glob, from: Revision, revisionsMax: number): PastEvent {
-    return this.#components.applier.hub.findPastEvent(glob, from, revisionsMax);
+  findPastEvent(glob: Glob, from: Revision, revisionsMax: number): PastEventSearch {
+    return this.#components.applier.watchHub.findPastEvent(glob, from, revisionsMax);
   }
 
   /**
@@ -276,7 +283,7 @@ export class Node {
    * cancelled or compacted.
    */
   watch(glob: Glob, from: Revision, watcher: EventWatcher): Cancel {
-    return this.#components.applier.hub.watch(glob, from, watcher);
+    return this.#components.applier.watchHub.watch(glob, from, watcher);
   }
 
   /**
@@ -295,7 +302,7 @@ export class Node {
    * reason; ERR_OUTCOME_UNKNOWN.
    */
   async changeMembership(change: MembershipChange, ifMembershipAt: Position | null): Promise<void> {
-    if (change.kind === 'add' && this.leads()) {
+    if (change.kind === 'add' && this.isLeader()) {
       const { behaviourVersion } = this.view();
       const snapshot = this.#components.snapshotWriter.prepareForNewMember();
       if (snapshot !== null) await snapshot;
@@ -305,11 +312,11 @@ export class Node {
         throw new ClusterError('ERR_MEMBERSHIP_REFUSED', message);
       }
     }
-    if (!this.serves()) throw diverged();
+    if (!this.isServing()) throw nodeDivergedError();
     const time = this.#components.clusterTime();
-    await this.#openChange('change', (ref) => ({
+    await this.#requestChange('change', (requestId) => ({
       kind: 'changeMembership',
-      ref,
+      requestId,
       change,
       ifMembershipAt,
       time,
@@ -323,26 +330,30 @@ export class Node {
   async transferLeadership(to: NodeId | null): Promise<void> {
     if (to === this.id)
       throw new ClusterError('ERR_BAD_ARGUMENT', 'A node cannot transfer leadership to itself');
-    await this.#openChange('transfer', (ref) => ({ kind: 'transfer', ref, to }));
+    await this.#requestChange('transfer', (requestId) => ({ kind: 'transfer', requestId, to }));
   }
 
   /**
    * Returns true if this node considers itself the leader and is serving. Much cheaper than
    * `status`.
    */
-  leads(): boolean {
+  isLeader(): boolean {
     return (
-      this.serves() && this.#components.liveness.leadingForMs(this.#components.clock.now()) !== null
+      this.isServing() &&
+      this.#components.liveness.leadingForMs(this.#components.clock.now()) !== null
     );
   }
 
   /**
    * Returns false while this node's state differs from the majority's, or its data directory is an
-   * outdated copy. `propose`, `read` and `whenRevision` then fail with ERR_CONDEMNED, and callers
-   * must not pass results of `view`, `viewAt`, `pastEvent` or `watch` to clients.
+   * outdated copy. `propose`, `read` and `waitForRevision` then fail with ERR_CONDEMNED, and callers
+   * must not pass results of `view`, `viewAt`, `findPastEvent` or `watch` to clients.
    */
-  serves(): boolean {
-    return this.#components.quarantine.divergence === null && !this.#components.starts.isOlderCopy;
+  isServing(): boolean {
+    return (
+      this.#components.quarantine.divergence === null &&
+      !this.#components.rollbackDetector.isDataDirectoryOutdated
+    );
   }
 
   /**
@@ -350,21 +361,22 @@ export class Node {
    * members cannot elect a leader.
    */
   olderCopyPlan(isStuck = false): OlderCopyPlan {
-    const { starts, peers, clock } = this.#components;
+    const { rollbackDetector, peers, clock } = this.#components;
     // Dial the members that peers have reported, because an outdated log may list none of the
     // current ones.
-    if (starts.isOlderCopy) peers.set(starts.membership.addresses, clock.now());
-    return starts.plan(isStuck);
+    if (rollbackDetector.isDataDirectoryOutdated)
+      peers.setMembers(rollbackDetector.membership.addresses, clock.now());
+    return rollbackDetector.planRecovery(isStuck);
   }
 
   /** Records the member addresses that other nodes of this cluster have reported. */
   setReportedMembers(addresses: ReadonlyMap<NodeId, string>): void {
-    this.#components.peers.reported(addresses);
+    this.#components.peers.setReportedMembers(addresses);
   }
 
   /** Returns all known addresses of other members, from the log and from peers' reports. */
   otherAddresses(): string[] {
-    return this.#components.starts.addresses();
+    return this.#components.rollbackDetector.otherMemberAddresses();
   }
 
   /**
@@ -376,7 +388,7 @@ export class Node {
   }
 
   /** Calls `listener` whenever a new membership is applied. Read it from `status`. */
-  onMembers(listener: () => void): Cancel {
+  onMembershipChange(listener: () => void): Cancel {
     return addListener(this.#membersListeners, listener);
   }
 
@@ -393,18 +405,18 @@ export class Node {
     const { counters, writes, reads, snapshotWriter } = this.#components;
     return {
       ...counters,
-      proposalsWaiting: writes.waiting,
+      proposalsWaiting: writes.pendingCount,
       readsWaiting: reads.waiting,
-      logTailBytes: snapshotWriter.tailBytes,
+      logTailBytes: snapshotWriter.logTailBytes,
     };
   }
 
   status(): NodeStatus {
     return createNodeStatus(
       {
-        life: this.#shutdownPhase ?? (this.#notifications.isReady ? 'ready' : 'joining'),
+        phase: this.#shutdownPhase ?? (this.#notifications.isReady ? 'ready' : 'joining'),
         diskWaitMs: this.#loop.diskWaitMs,
-        isSuperseded: this.#superseded !== null,
+        isSuperseded: this.#supersededError !== null,
       },
       this.#components,
     );
@@ -412,10 +424,10 @@ export class Node {
 
   /** Fails all pending requests, so that clients move to another node. */
   #rejectPending(): void {
-    const { writes, reads, revisions } = this.#components;
-    writes.diverged();
-    reads.failAll(diverged());
-    revisions.failAll(diverged());
+    const { writes, reads, revisionWaiters } = this.#components;
+    writes.onDiverged();
+    reads.failAll(nodeDivergedError());
+    revisionWaiters.failAll(nodeDivergedError());
     for (const listener of [...this.#divergedListeners]) listener();
   }
 
@@ -428,57 +440,66 @@ export class Node {
     this.#rejectPending();
     // Deferred, because this may be called during a link's handshake.
     this.#components.clock.soon(() => this.#components.peers.redial());
-    this.#events.olderCopy();
+    this.#events.onOutdatedDataDirectory();
   }
 
   #tick(): void {
-    const { liveness, applier, starts, core, prng, digests, quarantine, diskSpace } =
-      this.#components;
+    const {
+      liveness,
+      applier,
+      rollbackDetector,
+      raft,
+      prng,
+      digestExchange,
+      quarantine,
+      diskSpace,
+    } = this.#components;
     const nowMs = this.#components.clock.now();
     // Deferred, so that messages queued in the sockets are read first.
-    this.#components.clock.soon(() => liveness.ticked(nowMs));
+    this.#components.clock.soon(() => liveness.onTick(nowMs));
     if (nowMs >= this.#expireAtMs) {
       this.#expireAtMs = nowMs + expireEveryMs;
       this.#expire(nowMs);
     }
     if (nowMs >= this.#sweepAtMs) {
       this.#sweepAtMs = nowMs + sweepEveryMs;
-      applier.sweep();
+      applier.evictExpiredHistory();
     }
-    const unconfirmed = starts.tick(nowMs);
+    const unconfirmed = rollbackDetector.tick(nowMs);
     if (unconfirmed !== null) {
       // The data directory may be a copy too recent to detect, and the original node may have voted
       // in any term that peers know.
-      const known = starts.newestTerm - core.term;
+      const known = rollbackDetector.highestKnownTerm - raft.term;
       const unknown = unconfirmed > 0 ? 1 + prng.below(termsToSkipMax) : 0;
-      this.#loop.offer({ kind: 'skipTerms', count: known + unknown });
+      this.#loop.queueRaftInput({ kind: 'skipTerms', count: known + unknown });
     }
-    if (!starts.participates) return;
-    if (digests.beat(nowMs, applier.state)) quarantine.beat();
+    if (!rollbackDetector.mayParticipate) return;
+    if (digestExchange.runRoundIfDue(nowMs, applier.state)) quarantine.onDigestRound();
     diskSpace.tick(nowMs);
     this.#loop.tick();
   }
 
   #expire(nowMs: number): void {
     const parts = this.#components;
-    const { core, writes, reads, changes } = parts;
-    parts.lag.sample(core, parts.liveness.awakeMs(nowMs));
-    writes.expire(nowMs, core.term, parts.liveness.progressAtMs);
+    const { raft, writes, reads, membershipChanges } = parts;
+    parts.lagTracker.sample(raft, parts.liveness.awakeMs(nowMs));
+    writes.expire(nowMs, raft.term, parts.liveness.progressAtMs);
     reads.expire(nowMs, () => unavailableError('quorum'));
-    if (core.role === 'leader' && !core.transferring) changes.transfersEnded('on');
-    changes.expire(nowMs);
-    parts.peers.expire(nowMs, parts.starts.shouldQueryAgain(nowMs));
+    if (raft.role === 'leader' && !raft.isTransferringLeadership)
+      membershipChanges.settleTransfers('stillLeader');
+    membershipChanges.expire(nowMs);
+    parts.peers.expire(nowMs, parts.rollbackDetector.shouldQueryAgain(nowMs));
     parts.keepAlives.expire(nowMs);
     parts.keyGuard.expire(nowMs);
-    if (this.serves()) parts.leases.expire();
+    if (this.isServing()) parts.leases.expire();
     parts.snapshotReceiver.expire(nowMs);
   }
 
-  #openChange(kind: 'change' | 'transfer', createInput: (ref: number) => Input): Promise<void> {
+  #requestChange(kind: 'change' | 'transfer', createInput: (ref: number) => Input): Promise<void> {
     if (this.#shutdownPhase === 'stopped') throw unavailableError('stopped');
-    const { changes } = this.#components;
-    if (changes.full) throw overloaded('membership changes', limits.changesMax);
-    const { done } = changes.open(kind, this.#deadlineMs(), createInput);
+    const { membershipChanges } = this.#components;
+    if (membershipChanges.isFull) throw overloadedError('membership changes', limits.changesMax);
+    const { done } = membershipChanges.addRequest(kind, this.#requestDeadlineMs(), createInput);
     this.#loop.wake();
     return done;
   }
@@ -486,41 +507,49 @@ export class Node {
   async #stop(): Promise<void> {
     this.#shutdownPhase = 'stopped';
     this.#ticker?.cancel();
-    const { diskSpace, starts, writes, reads, keepAlives, changes, revisions } = this.#components;
+    const {
+      diskSpace,
+      rollbackDetector,
+      writes,
+      reads,
+      keepAlives,
+      membershipChanges,
+      revisionWaiters,
+    } = this.#components;
     const { snapshotSender, snapshotWriter, snapshotReceiver } = this.#components;
     await this.#loop.stop();
     await diskSpace.stop();
     await Promise.all([snapshotSender.stop(), snapshotWriter.stop(), snapshotReceiver.stop()]);
-    await starts.stop();
-    writes.endAll();
-    this.#components.keyGuard.failAll(outcomeError(true, limits.backupKeysWaitMs));
+    await rollbackDetector.stop();
+    writes.failAll();
+    this.#components.keyGuard.failAll(proposalTimeoutError(true, limits.backupKeysWaitMs));
     reads.failAll(unavailableError('stopped'));
     keepAlives.failAll();
-    changes.failAll(unavailableError('stopped'));
-    revisions.failAll(unavailableError('stopped'));
+    membershipChanges.failAll(unavailableError('stopped'));
+    revisionWaiters.failAll(unavailableError('stopped'));
   }
 
   /**
    * Stops the node after a fatal error, and notifies the owner once. Nothing is stepped or
    * acknowledged afterwards.
    */
-  #fatal(error: unknown): void {
+  #onFatalError(error: unknown): void {
     const text = errorMessage(error);
     this.#components.logger.error({ error: text }, 'node stopped after a fatal error');
     if (this.#shutdownPhase === 'stopped') return;
     this.#shutdownPhase = 'stopped';
     this.#ticker?.cancel();
     void this.#loop.stop();
-    this.#events.fatal(error);
+    this.#events.onFatalError(error);
   }
 
   /** Returns the error with which to reject requests, or `null` if the node is serving. */
-  #refusal(): ClusterError | null {
+  #unavailabilityError(): ClusterError | null {
     if (this.#shutdownPhase === 'stopped') return unavailableError('stopped');
-    return this.serves() ? this.#superseded : diverged();
+    return this.isServing() ? this.#supersededError : nodeDivergedError();
   }
 
-  #deadlineMs(): number {
+  #requestDeadlineMs(): number {
     return this.#components.clock.now() + this.#components.options.requestTimeoutMs;
   }
 }

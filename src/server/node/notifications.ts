@@ -25,7 +25,7 @@ export class Notifications {
   readonly #recoveredThrough: LogIndex;
   #lineage: Lineage | null = null;
   #behaviourVersion = 0;
-  #voters: string;
+  #formattedVoters: string;
   #leader: NodeId | null = null;
   #isReady = false;
 
@@ -33,7 +33,7 @@ export class Notifications {
     this.#components = components;
     this.#events = events;
     this.#recoveredThrough = recoveredThrough;
-    this.#voters = formatVoters(components.applier.meta().membership);
+    this.#formattedVoters = formatVoters(components.applier.snapshotMeta().membership);
   }
 
   /** True once this node knows its cluster and has been a member of it. */
@@ -41,20 +41,20 @@ export class Notifications {
     return this.#isReady;
   }
 
-  notice(notice: Notice): void {
-    const { logger, starts } = this.#components;
+  onRaftNotice(notice: Notice): void {
+    const { logger, rollbackDetector } = this.#components;
     switch (notice.kind) {
       case 'role':
-        return this.#roleChanged(notice);
+        return this.#onRoleChanged(notice);
       case 'membership':
-        return this.membershipAppended(notice.membership);
-      case 'onRemovalNotice':
-        return this.#events.onRemovalNotice(notice.by, notice.membershipAt);
-      case 'givenUp':
+        return this.onMembershipAppended(notice.membership);
+      case 'removalReported':
+        return this.#events.onRemovalNotice(notice.peer, notice.membershipAt);
+      case 'entriesAbandoned':
         return this.#logDiscardedEntries(notice);
-      case 'overruled':
-        return starts.overruled();
-      case 'aloneInDoubt':
+      case 'committedConflict':
+        return rollbackDetector.onOverruled();
+      case 'soleVoterSuspect':
         return logger.error(
           { suspectIndex: notice.suspect.index, suspectTerm: notice.suspect.term },
           'not serving: this node is the only voter it knows, and its log is damaged. Start the other voters if there are any; otherwise accept the data loss with `doozerd new-epoch` (docs/operations/troubleshooting.md, "Loss of the quorum")',
@@ -63,35 +63,35 @@ export class Notifications {
   }
 
   /** Updates the peers. A membership takes effect as soon as its entry is appended (R10). */
-  membershipAppended({ addresses }: Membership): void {
+  onMembershipAppended({ addresses }: Membership): void {
     const { peers, liveness, clock } = this.#components;
     const nowMs = clock.now();
-    peers.set(addresses, nowMs);
+    peers.setMembers(addresses, nowMs);
     liveness.track(peers.ids(), nowMs);
   }
 
   /**
    * Called when the first entry of `term` is applied. On that term's leader, this is its own no-op.
    */
-  termApplied(term: Term): void {
-    const { core, writes, leases } = this.#components;
-    writes.termApplied(term);
-    if (core.role !== 'leader') return;
-    this.#lead();
-    if (core.term === term) leases.established(term);
+  onTermApplied(term: Term): void {
+    const { raft, writes, leases } = this.#components;
+    writes.onTermApplied(term);
+    if (raft.role !== 'leader') return;
+    this.#onBecameLeader();
+    if (raft.term === term) leases.onLeadershipEstablished(term);
   }
 
-  membershipApplied(membership: Membership, at: Position): void {
-    const { changes, liveness, writes, peers, clock, logger } = this.#components;
-    changes.applied(membership, at);
+  onMembershipApplied(membership: Membership, at: Position): void {
+    const { membershipChanges, liveness, writes, peers, clock, logger } = this.#components;
+    membershipChanges.onMembershipApplied(membership, at);
     const isKnown = (id: NodeId) => isMember(membership, id) || peers.isPeer(id);
-    liveness.retain(isKnown);
-    writes.forget(isKnown);
+    liveness.evictNonPeers(isKnown);
+    writes.evictUnknownPeers(isKnown);
     const { voters, outgoing, learners } = membership;
     const text = formatVoters(membership);
-    if (text === this.#voters) return;
-    if (this.#voters !== noVoters) liveness.votersChanged(clock.now());
-    this.#voters = text;
+    if (text === this.#formattedVoters) return;
+    if (this.#formattedVoters !== noVoters) liveness.onVotersChanged(clock.now());
+    this.#formattedVoters = text;
     const joint = outgoing !== null;
     const fields = { voters, learners, joint, index: at.index };
     // Entries that are replayed at startup are not new changes.
@@ -103,46 +103,50 @@ export class Notifications {
    * Notifies the node's owner when the cluster's id and epoch (its lineage) are first known, and
    * whenever they or the behaviour version change.
    */
-  stateChanged({ lineage, behaviourVersion }: TreeState): void {
+  onStateChanged({ lineage, behaviourVersion }: TreeState): void {
     const known = this.#lineage;
     if (lineage === null) return;
-    const { core, id } = this.#components;
-    this.#isReady ||= isMember(core.membership, id);
+    const { raft, id } = this.#components;
+    this.#isReady ||= isMember(raft.membership, id);
     const isSameVersion = behaviourVersion === this.#behaviourVersion;
     if (lineage === known && isSameVersion) return;
     this.#lineage = lineage;
     this.#behaviourVersion = behaviourVersion;
     if (known !== null && sameLineage(known, lineage) && isSameVersion) return;
-    this.#events.lineageKnown(lineage);
+    this.#events.onLineageChange(lineage);
   }
 
-  #roleChanged({ role, term, leader }: NoticeOf<'role'>): void {
-    const { liveness, leaderClock, changes, clock, logger, counters } = this.#components;
-    if (role === 'candidate') counters.elections += 1;
+  #onRoleChanged({ role, term, leader }: NoticeOf<'role'>): void {
+    const { liveness, leaderClock, membershipChanges, clock, logger, counters } = this.#components;
+    if (role === 'candidate') counters.electionCount += 1;
     if (leader !== null && leader !== this.#leader) {
       this.#leader = leader;
-      counters.leaderChanges += 1;
+      counters.leaderChangeCount += 1;
     }
-    liveness.leading(role === 'leader', clock.now());
+    liveness.setLeading(role === 'leader', clock.now());
     if (role === 'leader') {
-      this.#lead();
+      this.#onBecameLeader();
     } else {
-      leaderClock.follow();
-      changes.transfersEnded('no more');
+      leaderClock.stopLeading();
+      membershipChanges.settleTransfers('steppedDown');
     }
     const isSettled = role === 'leader' || (role === 'follower' && leader !== null);
     logger[isSettled ? 'info' : 'debug']({ role, term, leader }, 'role changed');
   }
 
-  #logDiscardedEntries({ after, through, neverHeld }: NoticeOf<'givenUp'>): void {
+  #logDiscardedEntries({
+    lastKept,
+    lastAbandoned,
+    neverReachedQuorum,
+  }: NoticeOf<'entriesAbandoned'>): void {
     const { logger } = this.#components;
     const fields = {
-      lastIndex: after.index,
-      lastTerm: after.term,
-      suspectIndex: through.index,
-      suspectTerm: through.term,
+      lastIndex: lastKept.index,
+      lastTerm: lastKept.term,
+      suspectIndex: lastAbandoned.index,
+      suspectTerm: lastAbandoned.term,
     };
-    if (neverHeld) {
+    if (neverReachedQuorum) {
       logger.info(fields, 'suspect entries discarded: they never reached a quorum');
     } else {
       logger.error(
@@ -152,9 +156,9 @@ export class Notifications {
     }
   }
 
-  #lead(): void {
+  #onBecameLeader(): void {
     const { leaderClock, applier, awakeMs } = this.#components;
-    leaderClock.lead(applier.state.clusterTime, awakeMs());
+    leaderClock.startLeading(applier.state.clusterTime, awakeMs());
   }
 }
 

@@ -2,23 +2,23 @@ import { type Lineage, limits, type MemoryBudget, type NodeId } from '../../base
 import type { Position } from '../../core/raft/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
 import type {
+  BootHistoryStore,
   Clock,
   Logger,
   LogStore,
   PeerLinks,
   Random,
-  Recovered,
+  RecoveredState,
   SnapshotStore,
-  StartsStore,
 } from '../../io/interfaces/index.ts';
 import type { BackupProgress } from '../../protocol/index.ts';
 
 /** The component on this node that uploads to the backup store. */
 export type LocalCopier = {
   /** Passes on the backup progress that another member reported. */
-  readonly peerReported: (progress: BackupProgress) => void;
+  readonly onPeerProgress: (progress: BackupProgress) => void;
   /** Requests a backup upload now instead of at the next interval. */
-  readonly expedite: () => void;
+  readonly requestUpload: () => void;
 };
 
 /** The timing of a node. All members of a cluster must use the same values. */
@@ -84,9 +84,9 @@ export type NodeDeps = {
   readonly random: Random;
   readonly logger: Logger;
   readonly log: LogStore;
-  readonly snapshots: SnapshotStore;
+  readonly snapshotStore: SnapshotStore;
   /** Stores the boot history. If omitted, the node treats this start as its first and only one. */
-  readonly starts?: StartsStore;
+  readonly bootHistoryStore?: BootHistoryStore;
   readonly links: PeerLinks;
   /**
    * Returns wall-clock time in ms since the Unix epoch. It is only reported, and no decision
@@ -94,10 +94,10 @@ export type NodeDeps = {
    */
   readonly wallMs?: () => number;
   /** Omitted if this node was started without a backup. */
-  readonly copier?: LocalCopier;
-  readonly recovered: Recovered;
+  readonly backupCopier?: LocalCopier;
+  readonly recovered: RecoveredState;
   /** The state in `recovered.snapshot`, or the empty tree at index 0. */
-  readonly state: TreeState;
+  readonly recoveredState: TreeState;
   readonly events: NodeEvents;
 };
 
@@ -107,17 +107,17 @@ export type NodeEvents = {
    * The disk failed or an invariant was violated. The node acknowledges nothing more, and the
    * process must exit.
    */
-  readonly fatal: (error: unknown) => void;
+  readonly onFatalError: (error: unknown) => void;
   /** A peer reports that this node was removed. The owner must confirm that with another node. */
   readonly onRemovalNotice: (by: NodeId, membershipAt: Position) => void;
   /**
    * The data directory is an outdated copy: peers know of later starts of this node than it
    * records. The node has stopped participating. Called once.
    */
-  readonly olderCopy: () => void;
+  readonly onOutdatedDataDirectory: () => void;
   /**
    * Called when the cluster's id and epoch (its lineage) are first known, and whenever they or the
    * behaviour version change.
    */
-  readonly lineageKnown: (lineage: Lineage) => void;
+  readonly onLineageChange: (lineage: Lineage) => void;
 };

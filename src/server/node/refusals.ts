@@ -9,10 +9,10 @@ import {
   enqueueVersion,
 } from '../../core/tree/index.ts';
 
-export const overloaded = (what: string, max: number): ClusterError =>
+export const overloadedError = (what: string, max: number): ClusterError =>
   new ClusterError('ERR_OVERLOADED', `Too many pending ${what} on this node: the limit is ${max}`);
 
-export const leaderOverloaded = (): ClusterError =>
+export const leaderOverloadedError = (): ClusterError =>
   new ClusterError(
     'ERR_OVERLOADED',
     'The leader has too many uncommitted bytes, or its log is waiting for a snapshot; retry',
@@ -31,14 +31,14 @@ const noLeaderReasons = {
 } as const;
 
 /** Creates the error for a write that timed out while a new cluster had too few voters. */
-export const awaitingSeeds = (missingVoters: number): ClusterError =>
+export const awaitingSeedsError = (missingVoters: number): ClusterError =>
   new ClusterError(
     'ERR_NO_LEADER',
     `No quorum: this new or restored cluster accepts no writes until ${missingVoters} more of its seeds have joined; start them, or restart this node without --seed`,
   );
 
 /** Creates the error for a node whose state has diverged. The client should use another node. */
-export const diverged = (): ClusterError =>
+export const nodeDivergedError = (): ClusterError =>
   new ClusterError(
     'ERR_CONDEMNED',
     "The state of this node differs from the majority's and is being replaced; use another node",
@@ -63,7 +63,7 @@ const upgradeNotFinished = (action: string): ClusterError =>
   );
 
 /** Creates the error for a proposal that timed out. */
-export const outcomeError = (sent: boolean, timeoutMs: number): ClusterError =>
+export const proposalTimeoutError = (sent: boolean, timeoutMs: number): ClusterError =>
   sent
     ? new ClusterError(
         'ERR_OUTCOME_UNKNOWN',
@@ -78,7 +78,7 @@ export const outcomeError = (sent: boolean, timeoutMs: number): ClusterError =>
  * Returns true if the command can add data to the tree, not just to the log. The voter slots in
  * /ctl/cal are exempt, so that operators can always change them.
  */
-export function grows(command: Command): boolean {
+export function canGrowTree(command: Command): boolean {
   switch (command.kind) {
     case 'set':
       return !isSlot(command.path);
@@ -92,7 +92,7 @@ export function grows(command: Command): boolean {
       return command.window === 0;
     case 'transaction':
       return [...command.ifTrue, ...command.ifFalse].some(
-        (operation) => operation.kind !== 'get' && grows(operation),
+        (operation) => operation.kind !== 'get' && canGrowTree(operation),
       );
     case 'etcd':
       return etcdGrows(command.action);
@@ -126,7 +126,7 @@ export const isLargeBatch = (sizes: readonly number[]): boolean =>
   sizes.reduce((sum, size) => sum + size, 0) >= largeBatchBytes;
 
 /** Creates the error for a write that the leader rejects because its disk is full. */
-export const diskFull = (): ClusterError =>
+export const diskFullError = (): ClusterError =>
   new ClusterError(
     'ERR_DISK_FULL',
     'disk full: the leader has no free disk space and no other voter took over; deletes are still accepted',

@@ -23,7 +23,12 @@ import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
 import { Node } from './node.ts';
 import type { NodeDeps, NodeOptions } from './options.ts';
 import { CommitTracker } from './reads/state-age.ts';
-import { checkVersion, diverged, outcomeError, overloaded } from './refusals.ts';
+import {
+  checkVersion,
+  nodeDivergedError,
+  overloadedError,
+  proposalTimeoutError,
+} from './refusals.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
 
 /**
@@ -31,16 +36,19 @@ import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from
  */
 export type Upstream = {
   /** Forwards an encoded `CommandEnvelope`, and resolves with the tree's encoded reply. */
-  readonly relay: (command: Uint8Array) => Promise<Uint8Array>;
+  readonly forwardCommand: (command: Uint8Array) => Promise<Uint8Array>;
   /** Resolves with the cluster's revision at some moment after the call. */
-  readonly revision: () => Promise<number>;
+  readonly fetchRevision: () => Promise<number>;
   /** Like `revision`, for the applied log index. Needs behaviour version 4. */
-  readonly index: () => Promise<number>;
+  readonly fetchAppliedIndex: () => Promise<number>;
   /**
    * Resolves with the remaining time of each lease in ms, and renews the leases if `renew` is true.
    * See `LeaseWaiter`.
    */
-  readonly leftOf: (leases: readonly LeaseId[], renew: boolean) => Promise<readonly number[]>;
+  readonly fetchLeaseRemainingMs: (
+    leases: readonly LeaseId[],
+    renew: boolean,
+  ) => Promise<readonly number[]>;
 };
 
 /** The status reported by the node that a replica reads from. */
@@ -64,15 +72,15 @@ export class Replica extends Node {
   readonly #timeoutMs: number;
   readonly #upstream: Upstream;
   readonly memory: MemoryBudget;
-  readonly #fresh = new CommitTracker();
+  readonly #commitTracker = new CommitTracker();
   #freshAtMs = Number.NEGATIVE_INFINITY;
   #source: SourceStatus | null = null;
   /** Reads that have no barrier yet. */
-  #readers: ViewWaiter[] = [];
-  #reads = 0;
+  #queuedReads: ViewWaiter[] = [];
+  #pendingReadCount = 0;
   /** Forwarded writes that have no response yet. */
-  #relayed = 0;
-  #relayedBytes = 0;
+  #pendingWriteCount = 0;
+  #pendingWriteBytes = 0;
 
   constructor(options: NodeOptions, deps: NodeDeps, upstream: Upstream) {
     super({ ...options, isLogCommitted: true }, deps);
@@ -90,7 +98,7 @@ export class Replica extends Node {
     // Keep the later time, since a report with a higher age does not invalidate an earlier report.
     this.#freshAtMs = Math.max(this.#freshAtMs, sourceStatus.atMs - sourceStatus.ageMs);
     const beat = { kind: 'heartbeat', term, commit: index, newest: index, round: 0 } as const;
-    this.#fresh.heard(beat, this.#freshAtMs);
+    this.#commitTracker.onLeaderMessage(beat, this.#freshAtMs);
   }
 
   override propose(
@@ -99,51 +107,51 @@ export class Replica extends Node {
     inSession: InSession = { session: noSession, seq: 0, ackedBelow: 0 },
     by: Author | null = null,
   ): void {
-    if (!this.serves()) return waiter.failed(diverged());
+    if (!this.isServing()) return waiter.onFailed(nodeDivergedError());
     // The source may run a release that cannot decode the command.
     const unsupported = checkVersion(command, this.view().behaviourVersion);
-    if (unsupported !== null) return waiter.failed(unsupported);
-    if (this.#relayed >= this.memory.pendingRequests) {
-      return waiter.failed(overloaded('proposals', this.memory.pendingRequests));
+    if (unsupported !== null) return waiter.onFailed(unsupported);
+    if (this.#pendingWriteCount >= this.memory.pendingRequestsMax) {
+      return waiter.onFailed(overloadedError('proposals', this.memory.pendingRequestsMax));
     }
-    if (this.#relayedBytes >= this.memory.proposalBytes) {
-      return waiter.failed(overloaded('bytes of writes', this.memory.proposalBytes));
+    if (this.#pendingWriteBytes >= this.memory.proposalBytes) {
+      return waiter.onFailed(overloadedError('bytes of writes', this.memory.proposalBytes));
     }
     const envelope = { origin: nilOrigin, ...inSession, by, wallSeconds: 0, command };
     const bytes = encodeEnvelope(envelope);
-    this.#relayed += 1;
-    this.#relayedBytes += bytes.length;
-    const answered = this.#upstream.relay(bytes).finally(() => {
-      this.#relayed -= 1;
-      this.#relayedBytes -= bytes.length;
+    this.#pendingWriteCount += 1;
+    this.#pendingWriteBytes += bytes.length;
+    const answered = this.#upstream.forwardCommand(bytes).finally(() => {
+      this.#pendingWriteCount -= 1;
+      this.#pendingWriteBytes -= bytes.length;
     });
     answered.then(parseReply).then(
       (reply) => {
         if (reply.kind === 'etcd') return this.#completeEtcd(reply, waiter);
         // The write has taken effect, so reply even if this replica does not catch up in time.
         this.#waitForRevision(reply.revision, () =>
-          this.#waitForLease(reply, () => waiter.applied(reply)),
+          this.#waitForLease(reply, () => waiter.onApplied(reply)),
         );
       },
-      (error: unknown) => waiter.failed(toClusterError(error)),
+      (error: unknown) => waiter.onFailed(toClusterError(error)),
     );
   }
 
   override read(waiter: ViewWaiter): void {
-    if (!this.serves()) return waiter.failed(diverged());
-    if (this.#reads >= this.memory.pendingRequests) {
-      return waiter.failed(overloaded('reads', this.memory.pendingRequests));
+    if (!this.isServing()) return waiter.onFailed(nodeDivergedError());
+    if (this.#pendingReadCount >= this.memory.pendingRequestsMax) {
+      return waiter.onFailed(overloadedError('reads', this.memory.pendingRequestsMax));
     }
-    this.#reads += 1;
-    this.#readers.push(waiter);
-    if (this.#readers.length === 1) this.#clock.soon(() => this.#requestBarrier());
+    this.#pendingReadCount += 1;
+    this.#queuedReads.push(waiter);
+    if (this.#queuedReads.length === 1) this.#clock.soon(() => this.#requestBarrier());
   }
 
   override keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
-    if (!this.serves()) return waiter.failed(diverged());
-    this.#upstream.leftOf(leases, renew).then(
-      (leftMs) => waiter.left(leftMs),
-      (error: unknown) => waiter.failed(toClusterError(error)),
+    if (!this.isServing()) return waiter.onFailed(nodeDivergedError());
+    this.#upstream.fetchLeaseRemainingMs(leases, renew).then(
+      (leftMs) => waiter.onRemainingMs(leftMs),
+      (error: unknown) => waiter.onFailed(toClusterError(error)),
     );
   }
 
@@ -151,8 +159,8 @@ export class Replica extends Node {
    * Returns the time since this replica last had every committed entry, according to the nodes
    * between it and the leader.
    */
-  override ageMs(): number | null {
-    const atMs = this.#fresh.freshAtMs(this.feed.committed);
+  override stateAgeMs(): number | null {
+    const atMs = this.#commitTracker.freshAtMs(this.feed.committed);
     return atMs === null ? null : Math.max(0, this.#clock.now() - atMs);
   }
 
@@ -160,16 +168,16 @@ export class Replica extends Node {
     const status = super.status();
     const { lineage, raft } = status;
     const source = this.#source;
-    const { replicaBytes: quotaBytes } = this.memory;
+    const { replicaTreeBytesMax: quotaBytes } = this.memory;
     const memory = { usedBytes: stateUsage(this.view()), quotaBytes, limitedBy: this.id };
     return {
       ...status,
       memory: Number.isFinite(quotaBytes) ? memory : null,
-      life: status.life === 'joining' && lineage !== null ? 'ready' : status.life,
+      phase: status.phase === 'joining' && lineage !== null ? 'ready' : status.phase,
       raft: { ...raft, leader: source?.leader ?? null },
       replica: {
-        source: source?.address ?? null,
-        via: source?.via ?? [],
+        sourceAddress: source?.address ?? null,
+        relayChain: source?.via ?? [],
         clusterMemory: status.memory,
       },
     };
@@ -177,31 +185,37 @@ export class Replica extends Node {
 
   /** Sends one barrier request for all reads that arrived in the same event loop iteration. */
   #requestBarrier(): void {
-    const readers = this.#readers;
-    this.#readers = [];
+    const readers = this.#queuedReads;
+    this.#queuedReads = [];
     const over = (notify: (reader: ViewWaiter) => void): void => {
-      this.#reads -= readers.length;
+      this.#pendingReadCount -= readers.length;
       for (const reader of readers) notify(reader);
     };
     const ended = (goal: string) => (isReached: boolean) =>
-      over((reader) => (isReached ? reader.ready(this.view()) : reader.failed(behindError(goal))));
-    const failed = (error: unknown) => over((reader) => reader.failed(toClusterError(error)));
+      over((reader) =>
+        isReached ? reader.onReady(this.view()) : reader.onFailed(behindError(goal)),
+      );
+    const failed = (error: unknown) => over((reader) => reader.onFailed(toClusterError(error)));
     // Etcd reads also depend on entries that take no revision: grants, revocations and compactions.
     if (this.view().etcd !== null) {
-      this.#upstream.index().then((at) => this.#waitForIndex(at, ended(`index ${at}`)), failed);
+      this.#upstream
+        .fetchAppliedIndex()
+        .then((at) => this.#waitForIndex(at, ended(`index ${at}`)), failed);
       return;
     }
     this.#upstream
-      .revision()
+      .fetchRevision()
       .then((at) => this.#waitForRevision(at, ended(`revision ${at}`)), failed);
   }
 
   /** Completes an etcd command once this replica has applied it, since its response depends on that state. */
   #completeEtcd(reply: Extract<Reply, { kind: 'etcd' }>, waiter: ProposalWaiter): void {
     const complete = (isReached: boolean): void =>
-      isReached ? waiter.applied(reply) : waiter.failed(outcomeError(true, this.#timeoutMs));
+      isReached
+        ? waiter.onApplied(reply)
+        : waiter.onFailed(proposalTimeoutError(true, this.#timeoutMs));
     if (reply.outcome.kind === 'decided') return this.#waitForRevision(reply.revision, complete);
-    this.#upstream.index().then(
+    this.#upstream.fetchAppliedIndex().then(
       (index) => this.#waitForIndex(index, complete),
       () => complete(false),
     );
@@ -214,7 +228,7 @@ export class Replica extends Node {
       cancel();
       callback(false);
     });
-    const cancel = this.feed.whenAfter(logIndex(index - 1), () => {
+    const cancel = this.feed.waitForEntryAfter(logIndex(index - 1), () => {
       timer.cancel();
       callback(true);
     });
@@ -236,10 +250,10 @@ export class Replica extends Node {
       callback(isReached);
     };
     const timer = this.#clock.after(this.#timeoutMs, () => end(false));
-    cancel = this.whenRevision(revision as Revision, {
-      ready: () => end(true),
+    cancel = this.waitForRevision(revision as Revision, {
+      onReady: () => end(true),
       // If a snapshot skipped the revision, this replica is already past it.
-      failed: ({ code }) => end(code === 'ERR_COMPACTED'),
+      onFailed: ({ code }) => end(code === 'ERR_COMPACTED'),
     });
     if (isOver) cancel();
   }
@@ -260,7 +274,7 @@ export class Replica extends Node {
       if (this.view().leases.has(key)) {
         timer.cancel();
         callback();
-      } else cancel = this.feed.whenAfter(this.feed.committed.index, check);
+      } else cancel = this.feed.waitForEntryAfter(this.feed.committed.index, check);
     };
     check();
   }

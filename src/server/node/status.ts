@@ -4,53 +4,63 @@ import type { NodeStatus } from './types.ts';
 
 /** Builds the node's status. Call between loop iterations. */
 export function createNodeStatus(
-  own: Pick<NodeStatus, 'life' | 'diskWaitMs' | 'isSuperseded'>,
+  own: Pick<NodeStatus, 'phase' | 'diskWaitMs' | 'isSuperseded'>,
   components: Components,
 ): NodeStatus {
-  const { clock, core, applier, liveness, lag, digests, starts } = components;
+  const {
+    clock,
+    raft: core,
+    applier,
+    liveness,
+    lagTracker,
+    digestExchange,
+    rollbackDetector,
+  } = components;
   const { id, options } = components;
   const nowMs = clock.now();
   const awakeMs = liveness.awakeMs(nowMs);
   const raft = core.view();
   const { state, applied } = applier;
-  const { membership: members, membershipAt: membersAt } = applier.meta();
-  const { outvoted, dispute } = digests.judgement;
+  const { membership, membershipAt } = applier.snapshotMeta();
+  const { divergedPeers, dispute } = digestExchange.comparison;
   const others = [...raft.membership.addresses].filter(([other]) => other !== id);
   return {
     id,
     boot: components.boot,
-    life: own.life,
+    phase: own.phase,
     clusterName: options.clusterName,
     lineage: state.lineage,
     raft,
     appliedIndex: applied.index,
-    newestCommit: logIndex(Math.max(raft.commitIndex, components.age.caughtUp.newest)),
-    commits: lag.commits(awakeMs),
-    members,
-    membersAt,
+    highestKnownCommit: logIndex(
+      Math.max(raft.commitIndex, components.stateAge.commitTracker.highestKnownCommit),
+    ),
+    commitLag: lagTracker.commitLag(awakeMs),
+    membership,
+    membershipAt,
     revision: state.revision,
     workRevision: applier.workRevision,
     peers: others.map(([other, address]) => ({
       id: other,
       address,
       silentMs: liveness.silentMs(other, nowMs),
-      behindMs: lag.behindMs(other, awakeMs),
+      behindMs: lagTracker.behindMs(other, awakeMs),
       trouble: components.links.lastErrorFor?.(other) ?? null,
     })),
     leadingForMs: liveness.leadingForMs(nowMs),
-    sinceChangeMs: liveness.sinceChangeMs(nowMs),
-    digests: { diverged: components.quarantine.divergence, outvoted, dispute },
-    diskFull: components.diskSpace.isFull,
+    sinceVoterChangeMs: liveness.sinceVoterChangeMs(nowMs),
+    digestComparison: { ownDivergence: components.quarantine.divergence, divergedPeers, dispute },
+    isDiskFull: components.diskSpace.isFull,
     diskWaitMs: own.diskWaitMs,
     isSuperseded: own.isSuperseded,
     memory: components.quota.status(),
-    hasBackup: components.backup.hasBackup,
-    keysAtRisk: components.backup.hasBackup ? components.keyGuard.atRisk : null,
+    hasBackup: components.backupRelay.hasBackup,
+    keysAtRisk: components.backupRelay.hasBackup ? components.keyGuard.keysAtRisk : null,
     isSnapshotTooLarge: components.snapshotReceiver.isTooLarge,
     isLogFull: components.snapshotWriter.isLogFull,
-    missingVoters: components.writes.missingVoters,
-    waitsFor: starts.waitsFor,
-    isOlderCopy: starts.isOlderCopy,
+    missingVoterCount: components.writes.missingVoterCount,
+    awaitedConfirmers: rollbackDetector.awaitedConfirmers,
+    isDataDirectoryOutdated: rollbackDetector.isDataDirectoryOutdated,
     replica: null,
   };
 }

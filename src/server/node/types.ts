@@ -14,15 +14,15 @@ import type { DigestComparison } from './integrity/digest-comparison.ts';
 /** Callbacks for the outcome of a command. Exactly one of them is called, once (N2). */
 export type ProposalWaiter = {
   /** Receives the tree's reply once the command is committed and applied on this node. */
-  readonly applied: (reply: Reply) => void;
+  readonly onApplied: (reply: Reply) => void;
   /** The error's `effect` says whether the command may still take effect. */
-  readonly failed: (error: ClusterError) => void;
+  readonly onFailed: (error: ClusterError) => void;
 };
 
 /** Callbacks for a read. Exactly one of them is called, once. */
 export type ViewWaiter = {
-  readonly ready: (view: View) => void;
-  readonly failed: (error: ClusterError) => void;
+  readonly onReady: (view: View) => void;
+  readonly onFailed: (error: ClusterError) => void;
 };
 
 /** Callbacks for a keep-alive or a lease query. Exactly one of them is called, once. */
@@ -31,9 +31,9 @@ export type LeaseWaiter = {
    * Receives the remaining time of each requested lease, in order, in cluster time from when this
    * node received the request. 0 means that the lease does not exist or is being expired.
    */
-  readonly left: (leftMs: readonly number[]) => void;
+  readonly onRemainingMs: (leftMs: readonly number[]) => void;
   /** The caller must not assume that any lease was renewed. */
-  readonly failed: (error: ClusterError) => void;
+  readonly onFailed: (error: ClusterError) => void;
 };
 
 /** Cancels a wait. Can be called at any time, and more than once. */
@@ -64,7 +64,7 @@ export type PeerStatus = {
 export type NodeStatus = {
   readonly id: NodeId;
   readonly boot: BootNumber;
-  readonly life: NodePhase;
+  readonly phase: NodePhase;
   readonly clusterName: string;
   /**
    * The cluster's id and epoch, or `null` until the first entries or a snapshot have been applied.
@@ -73,15 +73,15 @@ export type NodeStatus = {
   readonly raft: RaftView;
   readonly appliedIndex: LogIndex;
   /** The highest commit index that this node knows of. It may not have that entry yet. */
-  readonly newestCommit: LogIndex;
+  readonly highestKnownCommit: LogIndex;
   /**
    * How long entries have waited to be committed (near 0 in a healthy cluster), and the time since
    * the last commit. `null` unless this node is the leader.
    */
-  readonly commits: { readonly waitingMs: number; readonly sinceMs: number } | null;
+  readonly commitLag: { readonly waitingMs: number; readonly sinceCommitMs: number } | null;
   /** The last membership that was applied here, joint or final, and its log position. */
-  readonly members: Membership;
-  readonly membersAt: Position;
+  readonly membership: Membership;
+  readonly membershipAt: Position;
   readonly revision: Revision;
   /** The latest revision, ignoring writes in which a node only publishes its applied index. */
   readonly workRevision: Revision;
@@ -92,10 +92,10 @@ export type NodeStatus = {
    */
   readonly leadingForMs: number | null;
   /** The time since this node last applied a change of voters. */
-  readonly sinceChangeMs: number;
-  readonly digests: DigestComparison;
+  readonly sinceVoterChangeMs: number;
+  readonly digestComparison: DigestComparison;
   /** True if the disk is full. The node then rejects writes that add data while it is leader. */
-  readonly diskFull: boolean;
+  readonly isDiskFull: boolean;
   /** How long the current log write has taken, or 0 if there is none. */
   readonly diskWaitMs: number;
   /** True if another cluster was restored from this one's backup, and has replaced it. */
@@ -114,17 +114,17 @@ export type NodeStatus = {
   /** True if the node rejects large writes until its running snapshot is finished. */
   readonly isLogFull: boolean;
   /** How many more seeds must become voters before a new or restored cluster accepts writes. */
-  readonly missingVoters: number;
+  readonly missingVoterCount: number;
   /**
    * The members that have yet to confirm that this node's data directory is current. `null` once
    * the node participates.
    */
-  readonly waitsFor: readonly NodeId[] | null;
+  readonly awaitedConfirmers: readonly NodeId[] | null;
   /**
    * True if the data directory is an outdated copy: peers know of later starts of this node than it
    * records. The node does not participate until it has a new id.
    */
-  readonly isOlderCopy: boolean;
+  readonly isDataDirectoryOutdated: boolean;
   /** `null` if this node is a member or is joining as one. */
   readonly replica: ReplicaStatus | null;
 };
@@ -143,9 +143,9 @@ export type MemoryStatus = {
 /** The status of a replica, which is not a member and reads the log feed like any client. */
 export type ReplicaStatus = {
   /** The host:port of the node that the replica reads from, or `null` if it is not connected. */
-  readonly source: string | null;
+  readonly sourceAddress: string | null;
   /** The replicas that relay the log, starting with the source. Empty if the source is a member. */
-  readonly via: readonly NodeId[];
+  readonly relayChain: readonly NodeId[];
   /** The quota that applies to the writes that the replica forwards, or `null` if there is none. */
   readonly clusterMemory: MemoryStatus | null;
 };

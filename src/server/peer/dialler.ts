@@ -11,12 +11,12 @@ export type DiallerDeps = {
   /** Opens a link. Returns `null` if the address is not valid in a URL. */
   readonly dial: (address: string, events: LinkEvents) => Link | null;
   readonly events: LinkEvents;
-  readonly unusable: (reason: string) => void;
+  readonly onUnusableAddress: (reason: string) => void;
   /**
    * Checked before each attempt. Returns false if the peer last seen at this address is already
    * connected.
    */
-  readonly isWanted: () => boolean;
+  readonly shouldDial: () => boolean;
 };
 
 /** A link that lasts this long resets the backoff. */
@@ -30,7 +30,7 @@ export class Dialler {
   #timer: Timer | null = null;
   #backoffMs: number = limits.peerRedialMsMin;
   #upAtMs: number | null = null;
-  #stopped = false;
+  #isStopped = false;
   /**
    * The last peer at this address. Reset when the link breaks, since another node may have the
    * address by then.
@@ -53,25 +53,25 @@ export class Dialler {
 
   start(): void {
     this.#timer = null;
-    const { address, clock, dial, events, isWanted } = this.#deps;
-    if (!isWanted()) return this.#scheduleRetry();
+    const { address, clock, dial, events, shouldDial } = this.#deps;
+    if (!shouldDial()) return this.#scheduleRetry();
     const link = dial(address, {
       ...events,
-      up: (opened) => {
+      onUp: (opened) => {
         this.#upAtMs = clock.now();
         this.#lastPeer = opened.peer?.nodeId ?? null;
-        events.up(opened);
+        events.onUp(opened);
       },
-      down: (closed, reason, expected) => this.#onDown(closed, reason, expected),
+      onDown: (closed, reason, expected) => this.#onDown(closed, reason, expected),
     });
     if (link === null) {
       this.#scheduleRetry();
-      this.#deps.unusable(`"${address}" is not a valid address`);
+      this.#deps.onUnusableAddress(`"${address}" is not a valid address`);
     }
     this.#link = link;
   }
 
-  beat(): void {
+  checkLiveness(): void {
     this.#link?.checkLiveness();
   }
 
@@ -79,25 +79,25 @@ export class Dialler {
    * Resets the backoff and dials immediately. Call when a peer is known to be running at this
    * address.
    */
-  wake(): void {
-    if (this.#stopped) return;
+  dialNow(): void {
+    if (this.#isStopped) return;
     this.#backoffMs = limits.peerRedialMsMin;
     if (this.#timer === null) return;
     this.#timer.cancel();
     this.start();
   }
 
-  /** Stops dialling and closes the link gracefully. Its `down` event still fires. */
+  /** Stops dialling and closes the link gracefully. Its `onDown` event still fires. */
   stop(code: number, reason: string): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#timer?.cancel();
     this.#timer = null;
     this.#link?.close(code, reason, true);
   }
 
   /** Terminates the link without a closing handshake. */
-  end(): void {
-    this.#link?.end('stopped');
+  terminate(): void {
+    this.#link?.terminate('stopped');
   }
 
   get isIdle(): boolean {
@@ -112,8 +112,8 @@ export class Dialler {
       this.#backoffMs = limits.peerRedialMsMin;
     }
     if (!expected) this.#lastPeer = null;
-    if (!this.#stopped) this.#scheduleRetry();
-    this.#deps.events.down(link, reason, expected);
+    if (!this.#isStopped) this.#scheduleRetry();
+    this.#deps.events.onDown(link, reason, expected);
   }
 
   #scheduleRetry(): void {

@@ -14,33 +14,33 @@ const reasonsMax = 512;
 export class LinkLogger {
   readonly #logger: Logger;
   /** The boot number of each peer that was logged as connected. */
-  readonly #linked = new Map<NodeId, number>();
+  readonly #bootByConnectedPeer = new Map<NodeId, number>();
   readonly #lastReasons = new Map<string, string>();
 
   constructor(logger: Logger) {
     this.#logger = logger;
   }
 
-  up(peer: NodeId, boot: number, dialled: boolean): void {
+  logUp(peer: NodeId, boot: number, dialled: boolean): void {
     this.#lastReasons.delete(peer);
     const fields = { peer, boot, dialled };
     // Peers dial each other, so log the second link only at debug level.
-    if (this.#linked.get(peer) === boot) this.#logger.debug(fields, 'link up');
+    if (this.#bootByConnectedPeer.get(peer) === boot) this.#logger.debug(fields, 'link up');
     else this.#logger.info(fields, 'link up');
-    this.#linked.set(peer, boot);
+    this.#bootByConnectedPeer.set(peer, boot);
   }
 
   /**
    * Logs a closed link. `peer` is `null` if the other end did not identify itself, and `from` is
    * then used as the key.
    */
-  down(peer: NodeId | null, reason: string, from: string | null, isUnreachable = false): void {
+  logDown(peer: NodeId | null, reason: string, from: string | null, isUnreachable = false): void {
     const key = peer ?? from ?? '';
     const before = this.#lastReasons.get(key);
     if (before === reason) return;
     if (this.#lastReasons.size >= reasonsMax) this.#lastReasons.clear();
     this.#lastReasons.set(key, reason);
-    if (peer !== null) this.#linked.delete(peer);
+    if (peer !== null) this.#bootByConnectedPeer.delete(peer);
     const fields = { peer, from, reason };
     // It is expected that a peer is unreachable after its link has closed.
     if (before !== undefined && isUnreachable) {
@@ -60,6 +60,6 @@ export class LinkLogger {
 
   forget(peer: NodeId): void {
     this.#lastReasons.delete(peer);
-    this.#linked.delete(peer);
+    this.#bootByConnectedPeer.delete(peer);
   }
 }

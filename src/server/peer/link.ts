@@ -16,7 +16,7 @@ export const closeCodes = {
 /** One connection to one peer, independent of the transport. */
 export type Link = {
   /** True if this node opened the link. */
-  readonly dialled: boolean;
+  readonly isOutbound: boolean;
   /** The other end's hello, once the link is up. */
   readonly peer: PeerHello | null;
   /** True if frames can be sent. */
@@ -33,11 +33,11 @@ export type Link = {
    */
   readonly checkLiveness: () => void;
   /**
-   * Closes the link and sends the reason to the other end. See `LinkEvents.down` for `expected`.
+   * Closes the link and sends the reason to the other end. See `LinkEvents.onDown` for `expected`.
    */
   readonly close: (code: number, reason: string, expected: boolean) => void;
   /** Terminates the link without a closing handshake. */
-  readonly end: (reason: string) => void;
+  readonly terminate: (reason: string) => void;
 };
 
 /**
@@ -47,32 +47,32 @@ export type Link = {
 export const reportsPeerVersion = 3;
 
 /**
- * Callbacks from a link to its owner. Each is called at most once, except for `frame` and
- * `progress`.
+ * Callbacks from a link to its owner. Each is called at most once, except for `onFrame` and
+ * `onProgress`.
  */
 export type LinkEvents = {
   /**
    * Returns this node's boot history (start report) to send to the peer, once both ends are
    * authenticated.
    */
-  readonly report: (peer: PeerHello) => Uint8Array;
+  readonly createStartReport: (peer: PeerHello) => Uint8Array;
   /**
    * Receives the peer's boot history (start report), or `null` if its protocol version has none.
    * Returns the reason to reject the link, or `null` to accept it.
    */
-  readonly reported: (peer: PeerHello, report: Uint8Array | null) => string | null;
+  readonly onStartReport: (peer: PeerHello, report: Uint8Array | null) => string | null;
   /**
    * The handshake succeeded: the hello messages and boot histories are compatible, and the secret
    * is verified.
    */
-  readonly up: (link: Link) => void;
-  readonly frame: (link: Link, bytes: Uint8Array) => void;
-  readonly progress: (link: Link, direction: Direction) => void;
+  readonly onUp: (link: Link) => void;
+  readonly onFrame: (link: Link, bytes: Uint8Array) => void;
+  readonly onProgress: (link: Link, direction: Direction) => void;
   /**
    * `expected` is true if either end closed the link for a harmless reason, which does not indicate
    * a failed peer.
    */
-  readonly down: (link: Link, reason: string, expected: boolean) => void;
+  readonly onDown: (link: Link, reason: string, expected: boolean) => void;
 };
 
 /**

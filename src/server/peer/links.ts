@@ -24,7 +24,7 @@ export type LinksDeps = {
    * Returns more addresses to try besides those in the membership, since all members may have
    * moved.
    */
-  readonly elsewhere: () => readonly string[];
+  readonly getExtraAddresses: () => readonly string[];
   readonly clock: Clock;
   /** Randomises the reconnection delays. */
   readonly prng: Prng;
@@ -71,7 +71,7 @@ export class Links implements PeerLinks {
   #formerAddress: string | null = null;
   readonly #diallers = new Map<string, Dialler>();
   /** Diallers whose link is still closing. */
-  readonly #leaving = new Set<Dialler>();
+  readonly #closingDiallers = new Set<Dialler>();
   /** The established outbound link for each peer. */
   readonly #outboundByPeer = new Map<NodeId, Link>();
   /** All inbound links, including those still in the handshake. At most `limits.peerLinksMax`. */
@@ -79,16 +79,16 @@ export class Links implements PeerLinks {
   /** The established inbound link for each peer. */
   readonly #inboundByPeer = new Map<NodeId, Link>();
   /** True if a peer had no link at the last heartbeat. */
-  #wasMissing = false;
+  #wasPeerMissing = false;
   /**
    * True if a peer was missing at two consecutive heartbeats, so that the extra addresses are
    * dialled too.
    */
-  #isSearching = false;
+  #dialsExtraAddresses = false;
   #events: PeerEvents | null = null;
   #heartbeatTimer: Timer | null = null;
   #stopped: Promise<void> | null = null;
-  #idle: (() => void) | null = null;
+  #onIdle: (() => void) | null = null;
   #framesSent = 0;
   #bytesSent = 0;
   #framesReceived = 0;
@@ -100,16 +100,19 @@ export class Links implements PeerLinks {
     this.linkLogger = new LinkLogger(deps.logger);
   }
 
-  readonly #sharedEvents: Pick<LinkEvents, 'report' | 'reported' | 'progress'> = {
-    progress: ({ peer }, direction) => {
-      if (peer !== null && this.#stopped === null) this.#events?.progress(peer.nodeId, direction);
+  readonly #sharedEvents: Pick<LinkEvents, 'createStartReport' | 'onStartReport' | 'onProgress'> = {
+    onProgress: ({ peer }, direction) => {
+      if (peer !== null && this.#stopped === null)
+        this.#events?.onFrameProgress(peer.nodeId, direction);
     },
-    report: (peer) => this.#events?.report(peer.nodeId, this.#isLinkedElsewhere(peer)) ?? noBytes,
-    reported: (peer, report) => {
+    createStartReport: (peer) =>
+      this.#events?.createHandshakeReport(peer.nodeId, this.#isLinkedElsewhere(peer)) ?? noBytes,
+    onStartReport: (peer, report) => {
       if (this.#stopped !== null) return 'stopping';
       const isLinkedElsewhere = this.#isLinkedElsewhere(peer);
       const refusal =
-        this.#events?.reported(peer.nodeId, peer.address, isLinkedElsewhere, report) ?? null;
+        this.#events?.onHandshakeReport(peer.nodeId, peer.address, isLinkedElsewhere, report) ??
+        null;
       const { nodeId } = this.#deps;
       // Reject a peer with this node's id only after processing its boot history, so that the node
       // on the copied data directory learns that it must give up the id.
@@ -159,7 +162,7 @@ export class Links implements PeerLinks {
     else this.#sendInParts(to, link, frame);
   }
 
-  versionOf(peer: NodeId): number | null {
+  getProtocolVersion(peer: NodeId): number | null {
     return this.#linkTo(peer)?.peer?.version ?? null;
   }
 
@@ -185,7 +188,7 @@ export class Links implements PeerLinks {
   inboundEvents(from: string): LinkEvents {
     return {
       ...this.#sharedEvents,
-      up: (link) => {
+      onUp: (link) => {
         const hello = link.peer;
         assert(hello !== null, 'an established link must have the hello of its peer');
         // The peer has opened a new link, so its previous one is obsolete.
@@ -196,10 +199,10 @@ export class Links implements PeerLinks {
         this.#onInboundHello(hello);
         this.#onUp(hello.nodeId, link);
       },
-      frame: (link, bytes) => {
+      onFrame: (link, bytes) => {
         if (link.peer !== null) this.#onFrame(link.peer.nodeId, link, bytes);
       },
-      down: (link, reason, expected) => {
+      onDown: (link, reason, expected) => {
         this.#inbound.delete(link);
         const peer = link.peer?.nodeId ?? null;
         if (peer !== null && this.#inboundByPeer.get(peer) === link)
@@ -220,7 +223,7 @@ export class Links implements PeerLinks {
   }
 
   /** Returns the peers that have an established link. */
-  linked(): readonly NodeId[] {
+  connectedPeers(): readonly NodeId[] {
     const peers = new Set([...this.#outboundByPeer.keys(), ...this.#inboundByPeer.keys()]);
     return [...peers].filter((peer) => this.#linkTo(peer) !== null).sort();
   }
@@ -229,7 +232,7 @@ export class Links implements PeerLinks {
     return this.linkLogger.lastErrorFor(peer);
   }
 
-  oldSecretPeers(): readonly { readonly id: NodeId; readonly address: string }[] {
+  listOldSecretPeers(): readonly { readonly id: NodeId; readonly address: string }[] {
     const links = [...this.#outboundByPeer.values(), ...this.#inboundByPeer.values()].flatMap(
       (link) =>
         link.isUp && link.peer !== null ? [{ ...link.peer, isOld: link.usesOldSecret }] : [],
@@ -252,24 +255,24 @@ export class Links implements PeerLinks {
     this.#heartbeatTimer?.cancel();
     for (const dialler of this.#diallers.values()) {
       dialler.stop(closeCodes.stopping, 'stopping');
-      if (!dialler.isIdle) this.#leaving.add(dialler);
+      if (!dialler.isIdle) this.#closingDiallers.add(dialler);
     }
     this.#diallers.clear();
     for (const link of this.#inbound) link.close(closeCodes.stopping, 'stopping', true);
     if (this.#isIdle()) return;
     const idle = new Promise<void>((resolve) => {
-      this.#idle = resolve;
+      this.#onIdle = resolve;
     });
     const grace = this.#deps.clock.after(graceMs, () => {
-      for (const dialler of this.#leaving) dialler.end();
-      for (const link of this.#inbound) link.end('stopped');
+      for (const dialler of this.#closingDiallers) dialler.terminate();
+      for (const link of this.#inbound) link.terminate('stopped');
     });
     await idle;
     grace.cancel();
   }
 
   #isIdle(): boolean {
-    return this.#inbound.size === 0 && this.#leaving.size === 0;
+    return this.#inbound.size === 0 && this.#closingDiallers.size === 0;
   }
 
   /**
@@ -327,15 +330,15 @@ export class Links implements PeerLinks {
   }
 
   #candidateAddresses(): ReadonlySet<string> {
-    const { address, elsewhere } = this.#deps;
+    const { address, getExtraAddresses } = this.#deps;
     const candidates = new Set(this.#peers.values());
     for (const [peer, { peer: hello }] of this.#inboundByPeer) {
       const needsLink = this.#peers.has(peer) && !this.#outboundByPeer.has(peer);
       if (needsLink && hello !== null) candidates.add(hello.address);
     }
-    if (this.#isSearching) {
+    if (this.#dialsExtraAddresses) {
       if (this.#formerAddress !== null) candidates.add(this.#formerAddress);
-      for (const other of elsewhere()) {
+      for (const other of getExtraAddresses()) {
         if (candidates.size < limits.peerAddressesMax) candidates.add(other);
       }
     }
@@ -350,27 +353,28 @@ export class Links implements PeerLinks {
       clock,
       prng,
       dial: (to, events) => dial(to, (theirs) => this.#checkIdentity(theirs, to), events),
-      isWanted: () => dialler.lastPeer === null || !this.#outboundByPeer.has(dialler.lastPeer),
+      shouldDial: () => dialler.lastPeer === null || !this.#outboundByPeer.has(dialler.lastPeer),
       events: {
         ...this.#sharedEvents,
-        up: (link) => {
+        onUp: (link) => {
           const peer = link.peer?.nodeId;
           assert(peer !== undefined, 'an established link must have the hello of its peer');
           this.#outboundByPeer.set(peer, link);
           this.#onUp(peer, link);
         },
-        frame: (link, bytes) => {
+        onFrame: (link, bytes) => {
           if (link.peer !== null) this.#onFrame(link.peer.nodeId, link, bytes);
         },
-        down: (link, reason, expected) => {
-          this.#leaving.delete(dialler);
+        onDown: (link, reason, expected) => {
+          this.#closingDiallers.delete(dialler);
           const peer = link.peer?.nodeId ?? this.#memberAt(address);
           if (peer !== null && this.#outboundByPeer.get(peer) === link)
             this.#outboundByPeer.delete(peer);
           this.#onDown(peer, link, reason, expected, address);
         },
       },
-      unusable: (reason) => this.linkLogger.down(this.#memberAt(address), reason, address),
+      onUnusableAddress: (reason) =>
+        this.linkLogger.logDown(this.#memberAt(address), reason, address),
     });
     this.#diallers.set(address, dialler);
     dialler.start();
@@ -380,7 +384,7 @@ export class Links implements PeerLinks {
     const { address, peer } = dialler;
     this.#diallers.delete(address);
     dialler.stop(closeCodes.replaced, 'this address is no longer dialled');
-    if (!dialler.isIdle) this.#leaving.add(dialler);
+    if (!dialler.isIdle) this.#closingDiallers.add(dialler);
     if (peer !== null) this.linkLogger.forget(peer.nodeId);
   }
 
@@ -398,7 +402,7 @@ export class Links implements PeerLinks {
     // the two gives up the id.
     if (this.#peers.has(nodeId) || nodeId === this.#deps.nodeId) return null;
     // All members that this node knew may be gone, and their successors may not know its address.
-    if (this.#isSearching && this.#deps.elsewhere().includes(address)) return null;
+    if (this.#dialsExtraAddresses && this.#deps.getExtraAddresses().includes(address)) return null;
     const member = this.#memberAt(address);
     return `node id: ${address} is ${nodeId}, ${member === null ? 'not a member' : `not ${member}`}`;
   }
@@ -409,18 +413,19 @@ export class Links implements PeerLinks {
    */
   #onInboundHello({ nodeId, boot, address }: PeerHello): void {
     const dialled = this.#outboundByPeer.get(nodeId);
-    if ((dialled?.peer?.boot ?? boot) < boot) dialled?.end(`peer has restarted (boot ${boot})`);
+    if ((dialled?.peer?.boot ?? boot) < boot)
+      dialled?.terminate(`peer has restarted (boot ${boot})`);
     if (this.#stopped !== null) return;
     this.#updateDiallers();
     for (const at of [this.#peers.get(nodeId), address]) {
-      if (at !== undefined) this.#diallers.get(at)?.wake();
+      if (at !== undefined) this.#diallers.get(at)?.dialNow();
     }
   }
 
   // --- Link events ---
 
   #onUp(peer: NodeId, link: Link): void {
-    this.linkLogger.up(peer, link.peer?.boot ?? 0, link.dialled);
+    this.linkLogger.logUp(peer, link.peer?.boot ?? 0, link.isOutbound);
   }
 
   #onFrame(peer: NodeId, link: Link, bytes: Uint8Array): void {
@@ -436,7 +441,7 @@ export class Links implements PeerLinks {
       link.close(closeCodes.badFrame, String(error), false);
       return;
     }
-    this.#events?.frame(peer, boot, frame);
+    this.#events?.onFrame(peer, boot, frame);
   }
 
   /**
@@ -444,31 +449,31 @@ export class Links implements PeerLinks {
    */
   #onDown(peer: NodeId | null, link: Link, reason: string, expected: boolean, from: string): void {
     if (this.#stopped !== null) {
-      if (this.#isIdle()) this.#idle?.();
+      if (this.#isIdle()) this.#onIdle?.();
       return;
     }
     // Do not log failures at a peer's old address while it is connected at its new one.
     const isLinkedElsewhere = link.peer === null && peer !== null && this.#outboundByPeer.has(peer);
     if (!expected && !isLinkedElsewhere)
-      this.linkLogger.down(peer, reason, from, link.isUnreachable);
+      this.linkLogger.logDown(peer, reason, from, link.isUnreachable);
     if (peer === null || expected) return;
     // Always report the loss of an established link: when a peer is killed both links close, and
     // the first is the earliest signal. Report a failed dial only if there is no other link.
-    if (link.peer !== null || this.#linkTo(peer) === null) this.#events?.closed(peer);
+    if (link.peer !== null || this.#linkTo(peer) === null) this.#events?.onLinkClosed(peer);
   }
 
   #scheduleHeartbeat(): void {
     const everyMs = this.#deps.peerIdleMs ?? limits.peerIdleMs;
     this.#heartbeatTimer = this.#deps.clock.after(everyMs, () => {
-      for (const dialler of this.#diallers.values()) dialler.beat();
+      for (const dialler of this.#diallers.values()) dialler.checkLiveness();
       for (const link of this.#inbound) link.checkLiveness();
       // A member that knows no others may have been restored from a data directory that predates
       // them.
       const isMissing =
         (this.#peers.size === 0 && this.#formerAddress !== null) ||
         [...this.#peers.keys()].some((peer) => this.#linkTo(peer) === null);
-      this.#isSearching = isMissing && this.#wasMissing;
-      this.#wasMissing = isMissing;
+      this.#dialsExtraAddresses = isMissing && this.#wasPeerMissing;
+      this.#wasPeerMissing = isMissing;
       this.#updateDiallers();
       this.#scheduleHeartbeat();
     });

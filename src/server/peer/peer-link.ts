@@ -19,7 +19,7 @@ export type LinkWire = {
   readonly ping: () => void;
   readonly close: (code: number, reason: string) => void;
   /** Terminates the connection without a closing handshake. */
-  readonly cut: (reason: string) => void;
+  readonly destroy: (reason: string) => void;
 };
 
 /** The hello messages from both ends of a link, exactly as they were sent. */
@@ -28,29 +28,29 @@ export type Hellos = { readonly dialler: Uint8Array; readonly listener: Uint8Arr
 /** Creates and compares proofs that an end knows a secret. */
 export type SecretProver = {
   /** True for the old secret, which is still accepted during a rotation. */
-  readonly isOld: boolean;
-  readonly make: (by: keyof Hellos, hellos: Hellos) => Uint8Array;
+  readonly isOldSecret: boolean;
+  readonly createProof: (by: keyof Hellos, hellos: Hellos) => Uint8Array;
   readonly isSame: (a: Uint8Array, b: Uint8Array) => boolean;
 };
 
 export type PeerLinkDeps = {
   readonly wire: LinkWire;
   readonly clock: Clock;
-  readonly hello: () => PeerHello;
+  readonly createHello: () => PeerHello;
   /**
    * One prover per accepted secret. The dialling end uses the first, and the listening end accepts
    * any. If empty, there is no secret and no proofs are exchanged.
    */
-  readonly proofs: readonly SecretProver[];
+  readonly provers: readonly SecretProver[];
   /**
    * Called when the dialling end fails to prove that it knows the secret. Returns the delay in ms
    * before the rejection is sent.
    */
-  readonly wrongProof: () => number;
+  readonly onWrongProof: () => number;
   /** True if this node dialled, and therefore sends its hello first. */
-  readonly dialled: boolean;
+  readonly isOutbound: boolean;
   /** An extra check of the peer's hello. Returns the reason to reject it, or `null`. */
-  readonly expect: (theirs: PeerHello) => string | null;
+  readonly checkHello: (theirs: PeerHello) => string | null;
   /** An override for tests. Default: `limits.peerHelloTimeoutMs`. */
   readonly helloTimeoutMs?: number | undefined;
   readonly events: LinkEvents;
@@ -63,34 +63,34 @@ export type PeerLinkDeps = {
  * one. The transport reports its events through the methods below.
  */
 export class PeerLink implements Link {
-  readonly dialled: boolean;
+  readonly isOutbound: boolean;
   readonly #deps: PeerLinkDeps;
   /** The encoded hellos, as sent and received. */
-  #mine: Uint8Array | null = null;
-  #theirs: Uint8Array | null = null;
+  #ownHelloBytes: Uint8Array | null = null;
+  #peerHelloBytes: Uint8Array | null = null;
   /** The peer's hello message, until the peer has proved that it knows the secret. */
-  #unproven: PeerHello | null = null;
+  #helloAwaitingProof: PeerHello | null = null;
   /** The peer's hello message, until its boot history (start report) has arrived. */
-  #unreported: PeerHello | null = null;
+  #helloAwaitingReport: PeerHello | null = null;
   #peer: PeerHello | null = null;
   /** The secret that the peer has proved it knows. */
   #matchedProver: SecretProver | null = null;
   #isProofRefused = false;
-  #reason: string | null = null;
-  #expected = false;
-  #deadline: Timer;
-  #refused = false;
+  #closeReason: string | null = null;
+  #isCloseExpected = false;
+  #handshakeTimer: Timer;
+  #hasRejectedProof = false;
   #hasReceived = true;
   #missedHeartbeats = 0;
-  #closed = false;
+  #isClosed = false;
   #isUnreachable = false;
 
   constructor(deps: PeerLinkDeps) {
-    const { clock, dialled, helloTimeoutMs = limits.peerHelloTimeoutMs } = deps;
+    const { clock, isOutbound, helloTimeoutMs = limits.peerHelloTimeoutMs } = deps;
     this.#deps = deps;
-    this.dialled = dialled;
-    this.#deadline = clock.after(helloTimeoutMs, () =>
-      this.end(`no hello within ${helloTimeoutMs} ms`),
+    this.isOutbound = isOutbound;
+    this.#handshakeTimer = clock.after(helloTimeoutMs, () =>
+      this.terminate(`no hello within ${helloTimeoutMs} ms`),
     );
   }
 
@@ -103,7 +103,7 @@ export class PeerLink implements Link {
   }
 
   get usesOldSecret(): boolean {
-    return this.#matchedProver?.isOld === true;
+    return this.#matchedProver?.isOldSecret === true;
   }
 
   /** True if this node dialled and the other end rejected its proof of the secret. */
@@ -128,12 +128,12 @@ export class PeerLink implements Link {
   checkLiveness(): void {
     if (this.#peer === null) return;
     // The cluster may have moved to a behaviour version that the peer does not support.
-    const refusal = checkHellos(this.#deps.hello(), this.#peer);
+    const refusal = checkHellos(this.#deps.createHello(), this.#peer);
     if (refusal !== null) return this.close(closeCodes.refused, refusal, false);
     this.#missedHeartbeats = this.#hasReceived ? 0 : this.#missedHeartbeats + 1;
     this.#hasReceived = false;
     if (this.#missedHeartbeats >= limits.peerIdleIntervalsMax) {
-      this.end(`no response to ${this.#missedHeartbeats} heartbeats`);
+      this.terminate(`no response to ${this.#missedHeartbeats} heartbeats`);
     } else {
       // Ping even while messages arrive: a peer that is sending a lot may receive nothing else from
       // this node for a while.
@@ -143,28 +143,28 @@ export class PeerLink implements Link {
 
   close(code: number, reason: string, expected: boolean): void {
     const { wire } = this.#deps;
-    this.#reason ??= reason;
-    this.#expected ||= expected;
+    this.#closeReason ??= reason;
+    this.#isCloseExpected ||= expected;
     if (wire.isOpen) wire.close(code, reason);
-    else wire.cut(reason);
+    else wire.destroy(reason);
   }
 
-  end(reason: string): void {
-    this.failed(reason);
-    this.#deps.wire.cut(reason);
+  terminate(reason: string): void {
+    this.recordFailure(reason);
+    this.#deps.wire.destroy(reason);
   }
 
   // --- Transport events ---
 
   /** Starts the handshake. Call only on the dialling end. */
-  opened(): void {
+  onOpen(): void {
     this.#sendHello();
   }
 
   /** Records why the link is about to close, unless a reason is already set. */
-  failed(reason: string, isUnreachable = false): void {
+  recordFailure(reason: string, isUnreachable = false): void {
     this.#isUnreachable ||= isUnreachable;
-    this.#reason ??= reason;
+    this.#closeReason ??= reason;
   }
 
   get isUnreachable(): boolean {
@@ -180,39 +180,39 @@ export class PeerLink implements Link {
    * Records that a message that is slow to transfer made progress. Pings and pongs may be queued
    * behind it.
    */
-  progressed(direction: Direction): void {
+  onProgress(direction: Direction): void {
     this.#hasReceived = true;
-    if (this.isUp) this.#deps.events.progress(this, direction);
+    if (this.isUp) this.#deps.events.onProgress(this, direction);
   }
 
   /** Handles a complete message. `bytes` is `null` for a text message. */
-  received(bytes: Uint8Array | null): void {
+  onMessage(bytes: Uint8Array | null): void {
     this.#hasReceived = true;
     // Ignore messages that arrive after this end has closed.
     if (!this.#deps.wire.isOpen) return;
     if (bytes === null) this.close(closeCodes.badFrame, 'unexpected text message', false);
-    else if (this.#peer !== null) this.#deps.events.frame(this, bytes);
-    else if (this.#unreported !== null) this.#onReport(bytes, this.#unreported);
-    else if (this.#unproven !== null) this.#onProof(bytes, this.#unproven);
+    else if (this.#peer !== null) this.#deps.events.onFrame(this, bytes);
+    else if (this.#helloAwaitingReport !== null) this.#onReport(bytes, this.#helloAwaitingReport);
+    else if (this.#helloAwaitingProof !== null) this.#onProof(bytes, this.#helloAwaitingProof);
     else this.#onHello(bytes);
   }
 
-  closed(code: number, theirReason: string): void {
-    assert(!this.#closed, 'a link must close only once');
-    this.#closed = true;
-    this.#deadline.cancel();
-    const isRejectedByPeer = this.#reason === null && code === closeCodes.refused;
-    this.#isProofRefused = this.dialled && this.#unproven !== null && isRejectedByPeer;
+  onClose(code: number, theirReason: string): void {
+    assert(!this.#isClosed, 'a link must close only once');
+    this.#isClosed = true;
+    this.#handshakeTimer.cancel();
+    const isRejectedByPeer = this.#closeReason === null && code === closeCodes.refused;
+    this.#isProofRefused = this.isOutbound && this.#helloAwaitingProof !== null && isRejectedByPeer;
     const closeReason = theirReason === '' ? `closed (${code})` : `closed by peer: ${theirReason}`;
-    const expected = this.#expected || code === closeCodes.replaced;
-    this.#deps.events.down(this, this.#reason ?? closeReason, expected);
+    const expected = this.#isCloseExpected || code === closeCodes.replaced;
+    this.#deps.events.onDown(this, this.#closeReason ?? closeReason, expected);
   }
 
   // --- Handshake ---
 
   #sendHello(): void {
-    this.#mine = encodePeerHello(this.#deps.hello());
-    this.#deps.wire.send(this.#mine);
+    this.#ownHelloBytes = encodePeerHello(this.#deps.createHello());
+    this.#deps.wire.send(this.#ownHelloBytes);
   }
 
   /** Decodes `bytes`. On failure, closes the link and returns `null`. */
@@ -228,63 +228,63 @@ export class PeerLink implements Link {
   #onHello(bytes: Uint8Array): void {
     const theirs = this.#decode(decodePeerHello, bytes);
     if (theirs === null) return;
-    const mine = this.#deps.hello();
+    const mine = this.#deps.createHello();
     if (isSelf(mine, theirs)) return this.close(closeCodes.replaced, 'connected to itself', true);
-    const refusal = checkHellos(mine, theirs) ?? this.#deps.expect(theirs);
+    const refusal = checkHellos(mine, theirs) ?? this.#deps.checkHello(theirs);
     if (refusal !== null) return this.close(closeCodes.refused, refusal, false);
-    this.#theirs = bytes.slice();
-    if (!this.dialled) this.#sendHello();
-    const { proofs, wire } = this.#deps;
-    const [first] = proofs;
+    this.#peerHelloBytes = bytes.slice();
+    if (!this.isOutbound) this.#sendHello();
+    const { provers, wire } = this.#deps;
+    const [first] = provers;
     if (first === undefined) return this.#onAuthenticated(theirs);
-    this.#unproven = theirs;
-    if (this.dialled) wire.send(encodePeerProof(this.#proof(first, 'dialler')));
+    this.#helloAwaitingProof = theirs;
+    if (this.isOutbound) wire.send(encodePeerProof(this.#createProof(first, 'dialler')));
   }
 
-  #proof({ make }: SecretProver, by: keyof Hellos): Uint8Array {
-    const [mine, theirs] = [this.#mine, this.#theirs];
+  #createProof({ createProof }: SecretProver, by: keyof Hellos): Uint8Array {
+    const [mine, theirs] = [this.#ownHelloBytes, this.#peerHelloBytes];
     assert(mine !== null && theirs !== null, 'proofs must not be exchanged before both hellos');
-    return make(
+    return createProof(
       by,
-      this.dialled ? { dialler: mine, listener: theirs } : { dialler: theirs, listener: mine },
+      this.isOutbound ? { dialler: mine, listener: theirs } : { dialler: theirs, listener: mine },
     );
   }
 
   #onProof(bytes: Uint8Array, theirs: PeerHello): void {
     // Only one attempt is allowed. Ignore further messages until the delayed rejection is sent.
-    if (this.#refused) return;
+    if (this.#hasRejectedProof) return;
     const proof = this.#decode(decodePeerProof, bytes);
-    const { clock, proofs, wire, wrongProof } = this.#deps;
+    const { clock, provers, wire, onWrongProof } = this.#deps;
     if (proof === null) return;
-    const known = this.dialled ? proofs.slice(0, 1) : proofs;
-    const by = this.dialled ? 'listener' : 'dialler';
-    const matched = known.find((prover) => prover.isSame(proof, this.#proof(prover, by)));
+    const known = this.isOutbound ? provers.slice(0, 1) : provers;
+    const by = this.isOutbound ? 'listener' : 'dialler';
+    const matched = known.find((prover) => prover.isSame(proof, this.#createProof(prover, by)));
     if (matched !== undefined) {
       this.#matchedProver = matched;
-      if (!this.dialled) wire.send(encodePeerProof(this.#proof(matched, 'listener')));
+      if (!this.isOutbound) wire.send(encodePeerProof(this.#createProof(matched, 'listener')));
       return this.#onAuthenticated(theirs);
     }
-    this.#refused = true;
-    this.#deadline.cancel();
+    this.#hasRejectedProof = true;
+    this.#handshakeTimer.cancel();
     const refuse = () =>
       this.close(closeCodes.refused, 'secret: peer has a different secret', false);
-    if (this.dialled) refuse();
-    else this.#deadline = clock.after(wrongProof(), refuse);
+    if (this.isOutbound) refuse();
+    else this.#handshakeTimer = clock.after(onWrongProof(), refuse);
   }
 
   #onAuthenticated(theirs: PeerHello): void {
-    this.#unproven = null;
+    this.#helloAwaitingProof = null;
     if (theirs.version < reportsPeerVersion) return this.#onReport(null, theirs);
-    this.#unreported = theirs;
-    this.#deps.wire.send(this.#deps.events.report(theirs));
+    this.#helloAwaitingReport = theirs;
+    this.#deps.wire.send(this.#deps.events.createStartReport(theirs));
   }
 
   #onReport(bytes: Uint8Array | null, theirs: PeerHello): void {
-    const refusal = this.#deps.events.reported(theirs, bytes);
+    const refusal = this.#deps.events.onStartReport(theirs, bytes);
     if (refusal !== null) return this.close(closeCodes.refused, refusal, false);
-    this.#deadline.cancel();
-    this.#unreported = null;
+    this.#handshakeTimer.cancel();
+    this.#helloAwaitingReport = null;
     this.#peer = theirs;
-    this.#deps.events.up(this);
+    this.#deps.events.onUp(this);
   }
 }

@@ -2,7 +2,7 @@
 // disk is full.
 import { isDiskFull, limits } from '../../base/index.ts';
 import type { Disk, DiskSpace } from '../../io/interfaces/index.ts';
-import { names } from './format/layout.ts';
+import { dataDirNames } from './format/layout.ts';
 import type { OldSegments } from './old-segments.ts';
 import { createZeroFilled, type SegmentPreallocator } from './segment-preallocator.ts';
 
@@ -14,13 +14,13 @@ const refillFromCheck = 2;
 
 export type ReserveDeps = {
   readonly disk: Disk;
-  readonly preparer: SegmentPreallocator;
+  readonly preallocator: SegmentPreallocator;
   /** Segments that recovery no longer needs. They are removed first when space is short. */
-  readonly old: OldSegments;
+  readonly oldSegments: OldSegments;
   /** The size of the reserve file; 0 disables it. */
   readonly reserveBytes: number;
   /** Returns the size of the next segment. */
-  readonly nextSize: () => number;
+  readonly nextSegmentBytes: () => number;
 };
 
 /**
@@ -33,8 +33,8 @@ export class DiskReserve {
   #isFull = false;
   #checkCount = 0;
   #hasReserve: boolean | null = null;
-  #filling: Promise<void> = Promise.resolve();
-  #stopped = false;
+  #pendingFill: Promise<void> = Promise.resolve();
+  #isStopped = false;
 
   constructor(deps: ReserveDeps) {
     this.#deps = deps;
@@ -42,18 +42,19 @@ export class DiskReserve {
 
   /** True if the last space check or segment allocation found the disk full. Does no I/O. */
   get isFull(): boolean {
-    return this.#isFull || this.#deps.preparer.lackingBytes > 0;
+    return this.#isFull || this.#deps.preallocator.failedAllocationBytes > 0;
   }
 
-  async check(): Promise<DiskSpace> {
-    const { disk, preparer, old, nextSize } = this.#deps;
-    let freeBytes = (await disk.free?.()) ?? null;
-    if (await old.fit(freeBytes)) freeBytes = (await disk.free?.()) ?? null;
-    const lacking = preparer.lackingBytes;
+  async checkSpace(): Promise<DiskSpace> {
+    const { disk, preallocator, oldSegments, nextSegmentBytes } = this.#deps;
+    let freeBytes = (await disk.getFreeBytes?.()) ?? null;
+    if (await oldSegments.shrinkForFreeSpace(freeBytes))
+      freeBytes = (await disk.getFreeBytes?.()) ?? null;
+    const lacking = preallocator.failedAllocationBytes;
     const hasSpaceFor = (bytes: number) => freeBytes === null || freeBytes >= bytes;
     const isLow = !hasSpaceFor(this.#isFull ? limits.diskClearBytes : limits.diskLowBytes);
     this.#isFull = lacking > 0 || isLow;
-    if (lacking > 0 && hasSpaceFor(limits.diskClearBytes)) preparer.retry(nextSize());
+    if (lacking > 0 && hasSpaceFor(limits.diskClearBytes)) preallocator.retry(nextSegmentBytes());
     this.#checkCount++;
     if (
       !this.#isFull &&
@@ -65,39 +66,44 @@ export class DiskReserve {
     return { isFull: this.#isFull, freeBytes };
   }
 
-  async spendReserve(): Promise<boolean> {
-    const { disk, old } = this.#deps;
-    if (await old.shrink(0)) return true;
-    await this.#filling;
-    if (!(await disk.exists(names.reserve))) return false;
+  async releaseReservedSpace(): Promise<boolean> {
+    const { disk, oldSegments } = this.#deps;
+    if (await oldSegments.shrinkTo(0)) return true;
+    await this.#pendingFill;
+    if (!(await disk.exists(dataDirNames.reserve))) return false;
     this.#hasReserve = false;
-    await disk.remove(names.reserve);
+    await disk.remove(dataDirNames.reserve);
     await disk.syncDirectory('');
     return true;
   }
 
   /** Records that the log may have used up the reserve file by turning it into a segment. */
-  markPossiblySpent(): void {
+  markPossiblyConsumed(): void {
     this.#hasReserve = null;
   }
 
   async stop(): Promise<void> {
-    this.#stopped = true;
-    await this.#filling.catch(() => undefined);
+    this.#isStopped = true;
+    await this.#pendingFill.catch(() => undefined);
   }
 
   #refill(): Promise<void> {
-    this.#filling = this.#fill();
-    return this.#filling;
+    this.#pendingFill = this.#fill();
+    return this.#pendingFill;
   }
 
   async #fill(): Promise<void> {
     const { disk, reserveBytes } = this.#deps;
-    if (reserveBytes === 0 || this.#stopped) return;
-    this.#hasReserve ??= await disk.exists(names.reserve);
+    if (reserveBytes === 0 || this.#isStopped) return;
+    this.#hasReserve ??= await disk.exists(dataDirNames.reserve);
     if (this.#hasReserve) return;
     try {
-      const file = await createZeroFilled(disk, names.reserve, reserveBytes, () => this.#stopped);
+      const file = await createZeroFilled(
+        disk,
+        dataDirNames.reserve,
+        reserveBytes,
+        () => this.#isStopped,
+      );
       await file?.close();
       this.#hasReserve = file !== null;
     } catch (error) {

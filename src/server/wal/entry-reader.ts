@@ -5,8 +5,8 @@ import type { Position } from '../../core/raft/index.ts';
 import type { Disk, LogReadResult } from '../../io/interfaces/index.ts';
 import type { LogExtent } from './extent.ts';
 import { withFile } from './files.ts';
-import { Replay } from './recovery/replay.ts';
-import { type ReadRecord, SegmentScanner, type SyncMark } from './recovery/segment-scanner.ts';
+import { RecordReplay } from './recovery/replay.ts';
+import { type ScannedRecord, SegmentScanner, type SyncMark } from './recovery/segment-scanner.ts';
 import { type ReadRange, SparseIndex } from './sparse-index.ts';
 
 /** The number of bytes that are parsed without yielding to the event loop. */
@@ -20,14 +20,14 @@ export type EntryReaderDeps = {
   readonly disk: Disk;
   /** The range of positions that the durable log contains. */
   readonly extent: LogExtent;
-  readonly stretches: SparseIndex;
+  readonly sparseIndex: SparseIndex;
 };
 
 export class EntryReader {
   readonly #deps: EntryReaderDeps;
   readonly #pendingReads = new Set<Promise<unknown>>();
-  #indexing: Promise<void> = Promise.resolve();
-  #stopped = false;
+  #pendingIndexing: Promise<void> = Promise.resolve();
+  #isStopped = false;
 
   constructor(deps: EntryReaderDeps) {
     this.#deps = deps;
@@ -35,12 +35,12 @@ export class EntryReader {
 
   async read(after: Position, through: LogIndex, bytesMax: number): Promise<LogReadResult> {
     const { extent } = this.#deps;
-    const upTo = through < extent.last.index ? through : extent.last.index;
+    const upTo = through < extent.lastPosition.index ? through : extent.lastPosition.index;
     if (after.index > upTo) return noEntries;
     const term = extent.termAt(after.index);
     if (term !== null && term !== after.term) return diverged;
     if (term !== null && after.index === upTo) return noEntries;
-    if (this.#stopped) return compacted;
+    if (this.#isStopped) return compacted;
     const reading = this.#read(after, upTo, bytesMax);
     this.#pendingReads.add(reading);
     return reading.finally(() => this.#pendingReads.delete(reading));
@@ -48,28 +48,31 @@ export class EntryReader {
 
   /** Resolves once all reads have closed their files. */
   async stop(): Promise<void> {
-    this.#stopped = true;
+    this.#isStopped = true;
     await Promise.allSettled(this.#pendingReads);
   }
 
   async #read(after: Position, upTo: LogIndex, bytesMax: number): Promise<LogReadResult> {
-    const { stretches } = this.#deps;
-    let range = stretches.findRangeAfter(after.index, bytesMax);
-    if (range?.isRead === false) {
+    const { sparseIndex } = this.#deps;
+    let range = sparseIndex.findRangeAfter(after.index, bytesMax);
+    if (range?.isScanned === false) {
       await this.#indexSegment(range);
-      range = stretches.findRangeAfter(after.index, bytesMax);
+      range = sparseIndex.findRangeAfter(after.index, bytesMax);
     }
-    if (range === null || !range.isRead) return compacted;
-    const { segment, start, through } = range;
-    const replay = new Replay(start, start, after.index);
+    if (range === null || !range.isScanned) return compacted;
+    const { segment, previousPosition, lastIndex } = range;
+    const replay = new RecordReplay(previousPosition, previousPosition, after.index);
     const isIntact = await this.#scan(range, (records) => {
       for (const record of records) replay.apply(record, segment.path);
     });
     const term = replay.extent.termAt(after.index);
     if (!isIntact || term === null) return compacted;
     if (term !== after.term) return diverged;
-    const count = Math.min(through, upTo) - after.index;
-    return { kind: 'entries', entries: takeUpToBytes(replay.bodies.slice(0, count), bytesMax) };
+    const count = Math.min(lastIndex, upTo) - after.index;
+    return {
+      kind: 'entries',
+      entries: takeUpToBytes(replay.encodedEntries.slice(0, count), bytesMax),
+    };
   }
 
   /**
@@ -77,35 +80,40 @@ export class EntryReader {
    * unreadable segment is dropped from the index.
    */
   #indexSegment(range: ReadRange): Promise<void> {
-    const { stretches } = this.#deps;
-    const { segment, from, start, through } = range;
+    const { sparseIndex } = this.#deps;
+    const { segment, startMark, previousPosition, lastIndex } = range;
     const buildIndex = async () => {
-      if (this.#stopped || stretches.isRead(segment)) return;
+      if (this.#isStopped || sparseIndex.isScanned(segment)) return;
       const segmentIndex = new SparseIndex();
-      segmentIndex.begin(segment, from, start);
-      const replay = new Replay(start, start, through);
+      segmentIndex.beginSegment(segment, startMark, previousPosition);
+      const replay = new RecordReplay(previousPosition, previousPosition, lastIndex);
       const isIntact = await this.#scan(range, (records, mark) => {
         for (const record of records) replay.apply(record, segment.path);
-        segmentIndex.addSync(records, mark, replay.extent.last);
+        segmentIndex.addSync(records, mark, replay.extent.lastPosition);
       });
-      if (isIntact) stretches.replace(segment, segmentIndex);
-      else stretches.drop(segment);
+      if (isIntact) sparseIndex.replaceSegmentSpans(segment, segmentIndex);
+      else sparseIndex.dropThroughSegment(segment);
     };
-    this.#indexing = this.#indexing.then(buildIndex, buildIndex);
-    return this.#indexing;
+    this.#pendingIndexing = this.#pendingIndexing.then(buildIndex, buildIndex);
+    return this.#pendingIndexing;
   }
 
   /** Returns true if the whole range could be read. */
   async #scan(
-    { segment, from, to, end }: ReadRange,
-    take: (records: readonly ReadRecord[], mark: SyncMark) => void,
+    { segment, startMark, endMark, endOffset }: ReadRange,
+    take: (records: readonly ScannedRecord[], mark: SyncMark) => void,
   ): Promise<boolean> {
     try {
       const file = await this.#deps.disk.open(segment.path, 'read');
       if (file === null) return false;
-      const scanner = new SegmentScanner(file, end, segment.seed, windowBytes);
-      const { mark } = await withFile(file, () => scanner.followChain(from, take));
-      return mark.sync === to.sync && mark.chain === to.chain;
+      const scanner = new SegmentScanner(file, endOffset, segment.checksumSeed, windowBytes);
+      const { lastSyncMark } = await withFile(file, () =>
+        scanner.followChecksumChain(startMark, take),
+      );
+      return (
+        lastSyncMark.syncNumber === endMark.syncNumber &&
+        lastSyncMark.chainChecksum === endMark.chainChecksum
+      );
     } catch (error) {
       // Corruption is reported by the scrubber, and I/O errors by the writer.
       if (error instanceof ClusterError) return false;

@@ -3,15 +3,15 @@
 import { ClusterError, decodeUtf8 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { withFile } from './files.ts';
-import { isSnapshotName, names, parseSegmentNumber } from './format/layout.ts';
+import { dataDirNames, isSnapshotName, parseSegmentNumber } from './format/layout.ts';
 import { slotBytes } from './hard-state.ts';
-import { type Identity, isUnfinished, readIdentity } from './identity.ts';
+import { hasUnfinishedRestore, type Identity, readIdentity } from './identity.ts';
 import { tryRead, unreadable } from './recovery/unreadable.ts';
 
 const isOurs: Readonly<Record<string, (name: string) => boolean>> = {
-  [names.log]: (name) =>
+  [dataDirNames.log]: (name) =>
     parseSegmentNumber(name) !== null || /^(prepared|again)(\.part)?$/.test(name),
-  [names.snapshots]: (name) => isSnapshotName(name) || name === 'next.part',
+  [dataDirNames.snapshots]: (name) => isSnapshotName(name) || name === 'next.part',
 };
 
 /**
@@ -24,7 +24,12 @@ export async function rejectForeignFiles(disk: Disk): Promise<void> {
     const others = (await disk.list(directory)).filter((name) => !isKnown(name));
     found.push(...others.map((name) => `${directory}/${name}`));
   }
-  for (const name of [names.hardState, names.starts, names.replica, names.reserve]) {
+  for (const name of [
+    dataDirNames.hardState,
+    dataDirNames.starts,
+    dataDirNames.replica,
+    dataDirNames.reserve,
+  ]) {
     if (await isForeign(disk, name)) found.push(name);
   }
   if (found.length === 0) return;
@@ -40,9 +45,9 @@ export async function rejectForeignFiles(disk: Disk): Promise<void> {
  * @throws ERR_BAD_ARGUMENT if the directory contains anything else.
  */
 export async function clearForRestore(disk: Disk): Promise<void> {
-  const known = ['lost+found', `${names.identity}.part`];
-  if (await isUnfinished(disk)) {
-    const { hardState, identity, log, reserve, snapshots } = names;
+  const known = ['lost+found', `${dataDirNames.identity}.part`];
+  if (await hasUnfinishedRestore(disk)) {
+    const { hardState, identity, log, reserve, snapshots } = dataDirNames;
     for (const name of [hardState, log, reserve, snapshots]) await disk.remove(name);
     known.push(identity);
   }
@@ -74,7 +79,7 @@ const describeOwner = ({ clusterName, lineage, nodeId }: Identity): string =>
 async function isForeign(disk: Disk, path: string): Promise<boolean> {
   const head = await readMagic(disk, path, 0);
   if (head === null || head.every((byte) => byte === 0) || isMagic(head)) return false;
-  return path !== names.hardState || !isMagic(await readMagic(disk, path, slotBytes));
+  return path !== dataDirNames.hardState || !isMagic(await readMagic(disk, path, slotBytes));
 }
 
 const isMagic = (bytes: Uint8Array | null): boolean =>

@@ -12,9 +12,9 @@ import type { HardState, Position } from '../../core/raft/index.ts';
 import type { Disk, DiskFile } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
 import { createFile, openExisting, withFile } from './files.ts';
-import { unwrap, wrap } from './format/envelope.ts';
+import { unwrapEnvelope, wrapInEnvelope } from './format/envelope.ts';
 import { encodeFlag, encodePosition, encodeText, encodeU64 } from './format/fields.ts';
-import { names } from './format/layout.ts';
+import { dataDirNames } from './format/layout.ts';
 import { type Damage, dataLostError, decodeVerified } from './recovery/corrupt.ts';
 import { tryRead, unreadable } from './recovery/unreadable.ts';
 
@@ -35,14 +35,14 @@ export type SavedState = HardState & {
 const format = { magic: 'dzr-vows', version: 1 };
 export const slotBytes = 4096;
 
-type Slot = { readonly generation: number; readonly state: SavedState };
+type HardStateSlot = { readonly generation: number; readonly state: SavedState };
 
 type LoadedHardState = {
-  readonly newest: Slot;
-  /** Which of the file's two slots contains `newest`. */
-  readonly at: 0 | 1;
+  readonly latestSlot: HardStateSlot;
+  /** Which of the file's two slots contains `latestSlot`. */
+  readonly latestSlotIndex: 0 | 1;
   /** The corruption in the other slot, if any. */
-  readonly damage: Damage | null;
+  readonly otherSlotDamage: Damage | null;
 };
 
 /**
@@ -53,16 +53,16 @@ type LoadedHardState = {
 export class HardStateFile {
   readonly #file: DiskFile;
   readonly #nodeId: NodeId;
-  readonly #newestAt: 0 | 1;
+  readonly #latestSlotIndex: 0 | 1;
   #generation: number;
   #state: SavedState;
 
-  constructor(file: DiskFile, nodeId: NodeId, { newest, at }: LoadedHardState) {
+  constructor(file: DiskFile, nodeId: NodeId, { latestSlot, latestSlotIndex }: LoadedHardState) {
     this.#file = file;
     this.#nodeId = nodeId;
-    this.#newestAt = at;
-    this.#generation = newest.generation;
-    this.#state = newest.state;
+    this.#latestSlotIndex = latestSlotIndex;
+    this.#generation = latestSlot.generation;
+    this.#state = latestSlot.state;
   }
 
   get state(): SavedState {
@@ -74,7 +74,7 @@ export class HardStateFile {
     const bytes = encodeSlot(this.#generation + 1, this.#nodeId, state);
     // Write the slot with the newest state last. It may be the only intact slot, and a torn write
     // to it would then leave no valid copy.
-    for (const slot of [1 - this.#newestAt, this.#newestAt]) {
+    for (const slot of [1 - this.#latestSlotIndex, this.#latestSlotIndex]) {
       await this.#file.write(slot * slotBytes, [bytes]);
       await this.#file.sync();
     }
@@ -91,7 +91,7 @@ export class HardStateFile {
 export async function createHardState(disk: Disk, nodeId: NodeId): Promise<void> {
   const state = { term: term(0), votedFor: null, boot: bootNumber(0), suspect: null };
   const slot = encodeSlot(1, nodeId, state);
-  await withFile(await createFile(disk, names.hardState), async (file) => {
+  await withFile(await createFile(disk, dataDirNames.hardState), async (file) => {
     await file.write(0, [slot, slot]);
     await file.sync();
   });
@@ -99,7 +99,11 @@ export async function createHardState(disk: Disk, nodeId: NodeId): Promise<void>
 
 export async function openHardState(disk: Disk, nodeId: NodeId): Promise<HardStateFile> {
   const found = await readHardState(disk, nodeId);
-  return new HardStateFile(await openExisting(disk, names.hardState, 'write'), nodeId, found);
+  return new HardStateFile(
+    await openExisting(disk, dataDirNames.hardState, 'write'),
+    nodeId,
+    found,
+  );
 }
 
 /**
@@ -108,18 +112,20 @@ export async function openHardState(disk: Disk, nodeId: NodeId): Promise<HardSta
 export async function readHardState(disk: Disk, nodeId: NodeId): Promise<LoadedHardState> {
   const [a, b] = (await readSlots(disk, nodeId)) ?? ['no file', 'no file'];
   if (typeof a === 'string') {
-    if (typeof b !== 'string') return { newest: b, at: 1, damage: damageAt(0, a) };
+    if (typeof b !== 'string')
+      return { latestSlot: b, latestSlotIndex: 1, otherSlotDamage: damageAt(0, a) };
     const found = a === 'no file' ? a : `${a}; and in the second slot ${b}`;
     throw dataLostError(damageAt(0, found), 'the term and vote of this node are lost');
   }
-  if (typeof b === 'string') return { newest: a, at: 0, damage: damageAt(slotBytes, b) };
+  if (typeof b === 'string')
+    return { latestSlot: a, latestSlotIndex: 0, otherSlotDamage: damageAt(slotBytes, b) };
   return a.generation > b.generation
-    ? { newest: a, at: 0, damage: null }
-    : { newest: b, at: 1, damage: null };
+    ? { latestSlot: a, latestSlotIndex: 0, otherSlotDamage: null }
+    : { latestSlot: b, latestSlotIndex: 1, otherSlotDamage: null };
 }
 
 const damageAt = (offset: number, found: string): Damage => ({
-  file: names.hardState,
+  file: dataDirNames.hardState,
   offset,
   expected: 'the term and vote of this node',
   found,
@@ -138,14 +144,14 @@ export async function wasEverStarted(disk: Disk): Promise<boolean> {
 async function readSlots(
   disk: Disk,
   nodeId: NodeId | null,
-): Promise<readonly [Slot | string, Slot | string] | null> {
-  const file = await disk.open(names.hardState, 'read');
+): Promise<readonly [HardStateSlot | string, HardStateSlot | string] | null> {
+  const file = await disk.open(dataDirNames.hardState, 'read');
   if (file === null) return null;
   const slotAt = async (at: number) => {
     const bytes = await tryRead(() => file.read(at, slotBytes));
     return bytes === unreadable
       ? bytes
-      : decodeVerified(names.hardState, () => decodeSlot(bytes, nodeId));
+      : decodeVerified(dataDirNames.hardState, () => decodeSlot(bytes, nodeId));
   };
   return withFile(file, async () => [await slotAt(0), await slotAt(slotBytes)]);
 }
@@ -162,22 +168,22 @@ function encodeSlot(generation: number, nodeId: NodeId, state: SavedState): Uint
     ...(suspect === null ? [] : [encodePosition(suspect)]),
   ];
   const slot = new Uint8Array(slotBytes);
-  slot.set(wrap(format, concatBytes(fields)));
+  slot.set(wrapInEnvelope(format, concatBytes(fields)));
   return slot;
 }
 
-function decodeSlot(bytes: Uint8Array, nodeId: NodeId | null): Slot | string {
-  const unwrapped = unwrap(format, bytes);
+function decodeSlot(bytes: Uint8Array, nodeId: NodeId | null): HardStateSlot | string {
+  const unwrapped = unwrapEnvelope(format, bytes);
   if (typeof unwrapped === 'string') return unwrapped;
-  const reader = new Reader(unwrapped.body, names.hardState);
-  const generation = reader.whole();
+  const reader = new Reader(unwrapped.body, dataDirNames.hardState);
+  const generation = reader.u64();
   const owner = reader.text();
   if (nodeId !== null && owner !== nodeId) return `the state of node ${owner}`;
   const state = {
-    term: term(reader.whole()),
+    term: term(reader.u64()),
     votedFor: parseNodeId(reader.text()),
-    boot: bootNumber(reader.whole()),
-    suspect: reader.flag() ? { index: logIndex(reader.whole()), term: term(reader.whole()) } : null,
+    boot: bootNumber(reader.u64()),
+    suspect: reader.flag() ? { index: logIndex(reader.u64()), term: term(reader.u64()) } : null,
   };
   return { generation, state };
 }

@@ -10,7 +10,7 @@ import type { Disk } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
 import { readWrapped, writeWrapped } from './format/envelope.ts';
 import { encodeFlag, encodeText, encodeU32, encodeU64, readNodeId } from './format/fields.ts';
-import { names } from './format/layout.ts';
+import { dataDirNames } from './format/layout.ts';
 import { corruptError, decodeVerified } from './recovery/corrupt.ts';
 import { unreadable } from './recovery/unreadable.ts';
 
@@ -28,7 +28,7 @@ export type Identity = {
    */
   readonly behaviourVersion: number;
   /** True while a restore into this directory is incomplete. No node may use it yet. */
-  readonly isUnfinished?: boolean;
+  readonly isRestoreUnfinished?: boolean;
 };
 
 /** Node id, cluster name, and a flag followed by the cluster id, epoch and epoch id if set. */
@@ -62,13 +62,13 @@ export const readLineage = (reader: Reader): Lineage | null =>
   reader.flag()
     ? {
         clusterId: parseClusterId(reader.text()) ?? reader.fail('a cluster id is malformed'),
-        epoch: reader.whole(),
+        epoch: reader.u64(),
         epochId: reader.text(),
       }
     : null;
 
-export async function isUnfinished(disk: Disk): Promise<boolean> {
-  const body = await readWrapped(disk, names.identity, unfinishedFormat);
+export async function hasUnfinishedRestore(disk: Disk): Promise<boolean> {
+  const body = await readWrapped(disk, dataDirNames.identity, unfinishedFormat);
   return body !== null && typeof body !== 'string';
 }
 
@@ -77,23 +77,23 @@ export async function readIdentity(disk: Disk): Promise<Identity | null> {
   let body: Uint8Array | string | null = null;
   let hasBehaviourVersion = false;
   for (const candidate of formats) {
-    body = await readWrapped(disk, names.identity, candidate);
+    body = await readWrapped(disk, dataDirNames.identity, candidate);
     hasBehaviourVersion = candidate.from > 0;
     if (typeof body !== 'string' || body === unreadable) break;
   }
   if (body === null) return null;
   if (typeof body === 'string') {
-    if (await isUnfinished(disk)) {
+    if (await hasUnfinishedRestore(disk)) {
       throw new ClusterError(
         'ERR_BAD_ARGUMENT',
         `Cannot use "${disk.name}": a restore into it was interrupted; run the same "doozerd restore" again, or choose another directory`,
       );
     }
     const expected = 'the identity of this node';
-    throw corruptError({ file: names.identity, offset: 0, expected, found: body });
+    throw corruptError({ file: dataDirNames.identity, offset: 0, expected, found: body });
   }
-  const reader = new Reader(body, names.identity);
-  return decodeVerified(names.identity, () => ({
+  const reader = new Reader(body, dataDirNames.identity);
+  return decodeVerified(dataDirNames.identity, () => ({
     nodeId: readNodeId(reader),
     clusterName: reader.text(),
     lineage: readLineage(reader),
@@ -103,9 +103,10 @@ export async function readIdentity(disk: Disk): Promise<Identity | null> {
 
 export function writeIdentity(disk: Disk, identity: Identity): Promise<void> {
   const { behaviourVersion, clusterName, lineage } = identity;
-  if (identity.isUnfinished) return writeWrapped(disk, names.identity, unfinishedFormat, noBytes);
+  if (identity.isRestoreUnfinished)
+    return writeWrapped(disk, dataDirNames.identity, unfinishedFormat, noBytes);
   const fields = [encodeText(identity.nodeId), encodeText(clusterName), encodeLineage(lineage)];
   const chosen = formats.find(({ from }) => behaviourVersion >= from) ?? format;
   if (chosen.version > format.version) fields.push(encodeU32(behaviourVersion));
-  return writeWrapped(disk, names.identity, chosen, concatBytes(fields));
+  return writeWrapped(disk, dataDirNames.identity, chosen, concatBytes(fields));
 }

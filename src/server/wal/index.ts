@@ -11,7 +11,7 @@ export type { MemoryLog } from './memory-log.ts';
 export { createMemoryLog } from './memory-log.ts';
 export type { DataDirProblem, DataDirReport, DataDirVerdict } from './recovery/check.ts';
 export { checkDataDir } from './recovery/check.ts';
-export { isLost } from './recovery/corrupt.ts';
+export { isUnrecoverableError } from './recovery/corrupt.ts';
 export type { RejoinNote } from './rejoin.ts';
 export type { WalDeps, WalOptions } from './wal.ts';
 export { openWal, Wal, walDefaults } from './wal.ts';

@@ -2,7 +2,7 @@ import { assert, bootNumber, concatBytes, noTerm } from '../../base/index.ts';
 import type { SnapshotMeta } from '../../core/raft/index.ts';
 import type {
   LogStore,
-  Recovered,
+  RecoveredState,
   SnapshotSink,
   SnapshotSource,
   SnapshotStore,
@@ -15,7 +15,7 @@ import { noSnapshot } from './recovery/recovery.ts';
  */
 export type MemoryLog = {
   /** The empty initial state. */
-  readonly recovered: Recovered;
+  readonly recovered: RecoveredState;
   readonly log: LogStore;
   readonly snapshots: SnapshotStore;
 };
@@ -23,7 +23,7 @@ export type MemoryLog = {
 export const createMemoryLog = (): MemoryLog => ({
   recovered: {
     hardState: { term: noTerm, votedFor: null },
-    boot: bootNumber(1),
+    bootNumber: bootNumber(1),
     snapshot: noSnapshot,
     entries: [],
     suspect: null,
@@ -35,37 +35,37 @@ export const createMemoryLog = (): MemoryLog => ({
 
 class MemorySnapshots implements SnapshotStore {
   #latest: SnapshotSource | null = null;
-  #writing = false;
+  #isWriting = false;
 
   async begin(meta: SnapshotMeta): Promise<SnapshotSink> {
-    assert(!this.#writing, 'only one snapshot may be written at a time');
-    this.#writing = true;
+    assert(!this.#isWriting, 'only one snapshot may be written at a time');
+    this.#isWriting = true;
     const parts: Uint8Array[] = [];
     return {
       write: async (bytes) => {
         parts.push(bytes.slice());
       },
       finish: async () => {
-        assert(this.#writing, 'a snapshot must be finished only once');
-        this.#writing = false;
+        assert(this.#isWriting, 'a snapshot must be finished only once');
+        this.#isWriting = false;
         if (this.#latest !== null && this.#latest.meta.index > meta.index) return;
         this.#latest = createSource(meta, parts);
       },
       abort: async () => {
-        this.#writing = false;
+        this.#isWriting = false;
       },
     };
   }
 
-  async newest(): Promise<SnapshotSource | null> {
+  async openLatest(): Promise<SnapshotSource | null> {
     return this.#latest;
   }
 }
 
 /** Reads from the chunks as they were written: joining them would briefly need the memory twice. */
 function createSource(meta: SnapshotMeta, chunks: readonly Uint8Array[]): SnapshotSource {
-  let bytes = 0;
-  const ends = chunks.map((chunk) => (bytes += chunk.length));
+  let sizeBytes = 0;
+  const ends = chunks.map((chunk) => (sizeBytes += chunk.length));
   const read = async (position: number, length: number): Promise<Uint8Array> => {
     const first = ends.findIndex((end) => end > position);
     const slices: Uint8Array[] = [];
@@ -78,5 +78,5 @@ function createSource(meta: SnapshotMeta, chunks: readonly Uint8Array[]): Snapsh
     }
     return concatBytes(slices);
   };
-  return { meta, bytes, read, close: async () => {} };
+  return { meta, sizeBytes, read, close: async () => {} };
 }

@@ -1,5 +1,5 @@
 import type { Disk } from '../../io/interfaces/index.ts';
-import { names } from './format/layout.ts';
+import { dataDirNames } from './format/layout.ts';
 import type { Segment } from './segments.ts';
 import type { SparseIndex } from './sparse-index.ts';
 
@@ -8,7 +8,7 @@ const freeSpaceShareMax = 1 / 10;
 
 export type OldSegmentsDeps = {
   readonly disk: Disk;
-  readonly stretches: SparseIndex;
+  readonly sparseIndex: SparseIndex;
   readonly bytesMax: number;
 };
 
@@ -20,14 +20,14 @@ export class OldSegments {
   readonly #deps: OldSegmentsDeps;
   /** Oldest first. */
   #segments: Segment[];
-  #removing: Promise<unknown> = Promise.resolve();
+  #pendingRemoval: Promise<unknown> = Promise.resolve();
 
   constructor(deps: OldSegmentsDeps, held: readonly Segment[]) {
     this.#deps = deps;
     this.#segments = [...held];
   }
 
-  get held(): readonly Segment[] {
+  get segments(): readonly Segment[] {
     return this.#segments;
   }
 
@@ -39,22 +39,22 @@ export class OldSegments {
    * Removes segments until the rest fit the size limit for `freeBytes` of free disk space (`null`
    * if unknown). Returns true if a segment was removed.
    */
-  fit(freeBytes: number | null): Promise<boolean> {
-    const availableBytes = (freeBytes ?? Number.POSITIVE_INFINITY) + this.#bytes();
-    return this.shrink(Math.min(this.#deps.bytesMax, availableBytes * freeSpaceShareMax));
+  shrinkForFreeSpace(freeBytes: number | null): Promise<boolean> {
+    const availableBytes = (freeBytes ?? Number.POSITIVE_INFINITY) + this.#totalBytes();
+    return this.shrinkTo(Math.min(this.#deps.bytesMax, availableBytes * freeSpaceShareMax));
   }
 
   /**
    * Removes the oldest segments until the rest fit in `bytesMax`. Returns true if a segment was
    * removed.
    */
-  shrink(bytesMax: number): Promise<boolean> {
-    return this.#removeWhile(() => this.#bytes() > bytesMax);
+  shrinkTo(bytesMax: number): Promise<boolean> {
+    return this.#removeWhile(() => this.#totalBytes() > bytesMax);
   }
 
   /** Removes the segments that no reader can use. Returns true if a segment was removed. */
   removeUnreachable(): Promise<boolean> {
-    return this.#removeWhile((first) => !this.#deps.stretches.covers(first));
+    return this.#removeWhile((first) => !this.#deps.sparseIndex.covers(first));
   }
 
   /**
@@ -63,17 +63,17 @@ export class OldSegments {
    */
   async removeThrough(segment: Segment): Promise<boolean> {
     if (!this.#segments.includes(segment)) return false;
-    await this.#removeWhile((first) => first.header.number <= segment.header.number);
+    await this.#removeWhile((first) => first.header.segmentNumber <= segment.header.segmentNumber);
     return true;
   }
 
-  #bytes(): number {
-    return this.#segments.reduce((sum, { bytes }) => sum + bytes, 0);
+  #totalBytes(): number {
+    return this.#segments.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
   }
 
   #removeWhile(shouldRemove: (first: Segment) => boolean): Promise<boolean> {
     const remove = async () => {
-      const { disk, stretches } = this.#deps;
+      const { disk, sparseIndex } = this.#deps;
       let removed = false;
       for (
         let [first] = this.#segments;
@@ -81,17 +81,17 @@ export class OldSegments {
         [first] = this.#segments
       ) {
         this.#segments.shift();
-        stretches.drop(first);
+        sparseIndex.dropThroughSegment(first);
         await disk.remove(first.path);
         // Sync after each removal. Otherwise a crash could bring back only an older segment and
         // leave a gap.
-        await disk.syncDirectory(names.log);
+        await disk.syncDirectory(dataDirNames.log);
         removed = true;
       }
       return removed;
     };
-    const removing = this.#removing.then(remove, remove);
-    this.#removing = removing;
+    const removing = this.#pendingRemoval.then(remove, remove);
+    this.#pendingRemoval = removing;
     return removing;
   }
 }

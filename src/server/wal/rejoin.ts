@@ -3,7 +3,7 @@ import type { Disk } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
 import { readWrapped, writeWrapped } from './format/envelope.ts';
 import { encodeText, readNodeId } from './format/fields.ts';
-import { names } from './format/layout.ts';
+import { dataDirNames } from './format/layout.ts';
 import { encodeLineage, readLineage } from './identity.ts';
 import { corruptError, decodeVerified } from './recovery/corrupt.ts';
 
@@ -25,15 +25,20 @@ const format = { magic: 'dzr-rejn', version: 1 };
 
 /** @throws ERR_DISK_CORRUPT */
 export async function readRejoinNote(disk: Disk): Promise<RejoinNote | null> {
-  const body = await readWrapped(disk, names.rejoin, format);
+  const body = await readWrapped(disk, dataDirNames.rejoin, format);
   if (body === null) return null;
   if (typeof body === 'string') {
     throw corruptError(
-      { file: names.rejoin, offset: 0, expected: 'the rejoin note of a removed node', found: body },
+      {
+        file: dataDirNames.rejoin,
+        offset: 0,
+        expected: 'the rejoin note of a removed node',
+        found: body,
+      },
       'move the whole data directory aside and attach a new node',
     );
   }
-  return decodeVerified(names.rejoin, () => readNote(new Reader(body, names.rejoin)));
+  return decodeVerified(dataDirNames.rejoin, () => readNote(new Reader(body, dataDirNames.rejoin)));
 }
 
 function readNote(reader: Reader): RejoinNote {
@@ -51,14 +56,14 @@ export async function writeRejoinNote(disk: Disk, note: RejoinNote): Promise<voi
   const fields = [encodeLineage(lineage), encodeText(clusterName), encodeText(note.nodeId), count];
   await writeWrapped(
     disk,
-    names.rejoin,
+    dataDirNames.rejoin,
     format,
     concatBytes([...fields, ...addresses.map(encodeText)]),
   );
 }
 
 export async function clearRejoinNote(disk: Disk): Promise<void> {
-  await disk.remove(names.rejoin);
+  await disk.remove(dataDirNames.rejoin);
   await disk.syncDirectory('');
 }
 
@@ -67,12 +72,12 @@ export async function clearRejoinNote(disk: Disk): Promise<void> {
  * incomplete.
  */
 const movedNames = [
-  names.log,
-  names.snapshots,
-  names.damaged,
-  names.starts,
-  names.hardState,
-  names.identity,
+  dataDirNames.log,
+  dataDirNames.snapshots,
+  dataDirNames.damaged,
+  dataDirNames.starts,
+  dataDirNames.hardState,
+  dataDirNames.identity,
 ];
 
 /**
@@ -83,7 +88,7 @@ export async function moveDataAside(disk: Disk): Promise<void> {
   const existing: string[] = [];
   for (const name of movedNames) if (await disk.exists(name)) existing.push(name);
   if (existing.length === 0) return;
-  const target = `${names.aside}/${await nextAsideNumber(disk, existing)}`;
+  const target = `${dataDirNames.aside}/${await nextAsideNumber(disk, existing)}`;
   await disk.makeDirectory(target);
   for (const name of existing) {
     await disk.rename(name, `${target}/${name}`);
@@ -97,13 +102,13 @@ export async function moveDataAside(disk: Disk): Promise<void> {
  * move, which contains neither an identity file nor any of the files still to be moved.
  */
 async function nextAsideNumber(disk: Disk, remaining: readonly string[]): Promise<number> {
-  const newest = (await disk.list(names.aside))
+  const newest = (await disk.list(dataDirNames.aside))
     .map(Number)
     .filter(Number.isSafeInteger)
     .reduce((max, n) => Math.max(max, n), 0);
   if (newest === 0) return 1;
-  for (const name of [names.identity, ...remaining]) {
-    if (await disk.exists(`${names.aside}/${newest}/${name}`)) return newest + 1;
+  for (const name of [dataDirNames.identity, ...remaining]) {
+    if (await disk.exists(`${dataDirNames.aside}/${newest}/${name}`)) return newest + 1;
   }
   return newest;
 }

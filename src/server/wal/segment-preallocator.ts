@@ -2,7 +2,7 @@
 import { assert, isDiskFull } from '../../base/index.ts';
 import type { Disk, DiskFile, Logger } from '../../io/interfaces/index.ts';
 import { createFile, parentDirectory } from './files.ts';
-import { headerBytes, names, preparedPath } from './format/layout.ts';
+import { dataDirNames, headerBytes, preparedSegmentPath } from './format/layout.ts';
 
 export type PreparedSegment = { readonly file: DiskFile; readonly size: number };
 
@@ -72,22 +72,22 @@ export class SegmentPreallocator {
   readonly #disk: Disk;
   readonly #logger: Logger;
   /** Frees space by removing expendable files. Returns false if there was nothing to remove. */
-  readonly #freeSpace: () => Promise<boolean>;
-  #next: Promise<PreparedSegment | null> | null = null;
+  readonly #tryFreeSpace: () => Promise<boolean>;
+  #nextSegment: Promise<PreparedSegment | null> | null = null;
   /**
    * An error from background preparation, thrown when the segment is needed. It is never retried.
    */
   #failure: unknown = null;
   /** The size of the allocation that failed for lack of space, or 0. */
-  #lackingBytes = 0;
-  #taking = false;
+  #failedAllocationBytes = 0;
+  #isTakingSegment = false;
   #isPreparing = false;
-  #stopped = false;
+  #isStopped = false;
 
-  constructor(disk: Disk, logger: Logger, freeSpace = async (): Promise<boolean> => false) {
+  constructor(disk: Disk, logger: Logger, tryFreeSpace = async (): Promise<boolean> => false) {
     this.#disk = disk;
     this.#logger = logger;
-    this.#freeSpace = freeSpace;
+    this.#tryFreeSpace = tryFreeSpace;
   }
 
   /** The background error, if any, so that callers can fail early. */
@@ -96,21 +96,27 @@ export class SegmentPreallocator {
   }
 
   /** The size of the last allocation if it failed for lack of space, otherwise 0. */
-  get lackingBytes(): number {
-    return this.#lackingBytes;
+  get failedAllocationBytes(): number {
+    return this.#failedAllocationBytes;
   }
 
   start(size: number): void {
-    if (this.#next !== null || this.#failure !== null || this.#stopped) return;
-    this.#next = this.#prepareOrFail(size, null);
+    if (this.#nextSegment !== null || this.#failure !== null || this.#isStopped) return;
+    this.#nextSegment = this.#prepareOrFail(size, null);
   }
 
   /** Retries a preparation that failed for lack of space. */
   retry(size: number): void {
-    if (this.#lackingBytes === 0 || this.#taking || this.#failure !== null || this.#stopped) return;
+    if (
+      this.#failedAllocationBytes === 0 ||
+      this.#isTakingSegment ||
+      this.#failure !== null ||
+      this.#isStopped
+    )
+      return;
     // On a slow disk, the previous attempt may still be running at the next disk space check.
     if (this.#isPreparing) return;
-    this.#next = this.#prepareOrFail(size, this.#next);
+    this.#nextSegment = this.#prepareOrFail(size, this.#nextSegment);
   }
 
   async #prepareOrFail(
@@ -134,11 +140,11 @@ export class SegmentPreallocator {
     for (let bytes = size; ; ) {
       try {
         const prepared = await this.#prepare(bytes);
-        this.#lackingBytes = 0;
+        this.#failedAllocationBytes = 0;
         return prepared;
       } catch (error) {
         if (!isDiskFull(error)) throw error;
-        if (await this.#freeSpace()) continue;
+        if (await this.#tryFreeSpace()) continue;
         this.#recordNoSpace(size);
         bytes = Math.floor(bytes / 2);
         if (bytes < fallbackBytesMin) throw error;
@@ -147,16 +153,16 @@ export class SegmentPreallocator {
   }
 
   #recordNoSpace(size: number): void {
-    if (this.#lackingBytes === 0) {
+    if (this.#failedAllocationBytes === 0) {
       this.#logger.info({ bytes: size }, 'not enough disk space for the next segment');
     }
-    this.#lackingBytes = size;
+    this.#failedAllocationBytes = size;
   }
 
   #handleFailure(error: unknown, size: number): void {
     if (isDiskFull(error)) {
       this.#recordNoSpace(size);
-      this.#next = null;
+      this.#nextSegment = null;
     } else {
       this.#failure = error;
       this.#logger.error({ error: String(error) }, 'next segment could not be prepared');
@@ -168,49 +174,49 @@ export class SegmentPreallocator {
    * full.
    * @throws ERR_DISK_FAILED, including when there is neither free space nor a reserve file.
    */
-  async take(size: number): Promise<PreparedSegment> {
-    this.#taking = true;
+  async takeSegment(size: number): Promise<PreparedSegment> {
+    this.#isTakingSegment = true;
     try {
-      const prepared = (await this.#awaitPrepared(size)) ?? (await this.#fromReserve());
+      const prepared = (await this.#awaitPrepared(size)) ?? (await this.#takeReserveFile());
       if (prepared !== null) return prepared;
       // This is the last attempt. If it fails, the log cannot continue and the process exits.
       const last = await this.#prepareLargestFitting(size);
       assert(last !== null, 'a stopped log must not request a segment');
       return last;
     } finally {
-      this.#taking = false;
+      this.#isTakingSegment = false;
     }
   }
 
   /** Stops all further I/O after a disk error elsewhere in the log. */
-  halt(): void {
-    this.#stopped = true;
+  haltAfterError(): void {
+    this.#isStopped = true;
   }
 
   async stop(): Promise<void> {
-    this.#stopped = true;
-    const prepared = await this.#next;
-    this.#next = null;
+    this.#isStopped = true;
+    const prepared = await this.#nextSegment;
+    this.#nextSegment = null;
     await prepared?.file.close();
   }
 
   async #awaitPrepared(size: number): Promise<PreparedSegment | null> {
     // Retry a failed allocation only if space was freed, because the log is blocked meanwhile.
-    if (this.#lackingBytes === 0 || (await this.#freeSpace())) this.start(size);
-    const prepared = await this.#next;
-    this.#next = null;
+    if (this.#failedAllocationBytes === 0 || (await this.#tryFreeSpace())) this.start(size);
+    const prepared = await this.#nextSegment;
+    this.#nextSegment = null;
     if (this.#failure !== null) throw this.#failure;
     return prepared;
   }
 
-  async #fromReserve(): Promise<PreparedSegment | null> {
-    const reserve = await this.#disk.open(names.reserve, 'write');
+  async #takeReserveFile(): Promise<PreparedSegment | null> {
+    const reserve = await this.#disk.open(dataDirNames.reserve, 'write');
     if (reserve === null) return null;
     const size = await reserve.size();
-    await this.#disk.remove(preparedPath);
-    await this.#disk.rename(names.reserve, preparedPath);
+    await this.#disk.remove(preparedSegmentPath);
+    await this.#disk.rename(dataDirNames.reserve, preparedSegmentPath);
     await this.#disk.syncDirectory('');
-    await this.#disk.syncDirectory(names.log);
+    await this.#disk.syncDirectory(dataDirNames.log);
     this.#logger.error(
       { disk: this.#disk.name, bytes: size },
       'disk is full: the log is using its reserve; free up disk space',
@@ -219,7 +225,7 @@ export class SegmentPreallocator {
   }
 
   async #prepare(size: number): Promise<PreparedSegment | null> {
-    const leftover = await this.#disk.open(preparedPath, 'write');
+    const leftover = await this.#disk.open(preparedSegmentPath, 'write');
     if (leftover !== null) {
       // A leftover file is complete and all zeros, except perhaps for a header, because it only
       // gets this name once it is durable.
@@ -228,9 +234,14 @@ export class SegmentPreallocator {
         return { file: leftover, size };
       }
       await leftover.close();
-      await this.#disk.remove(preparedPath);
+      await this.#disk.remove(preparedSegmentPath);
     }
-    const file = await createZeroFilled(this.#disk, preparedPath, size, () => this.#stopped);
+    const file = await createZeroFilled(
+      this.#disk,
+      preparedSegmentPath,
+      size,
+      () => this.#isStopped,
+    );
     return file === null ? null : { file, size };
   }
 }

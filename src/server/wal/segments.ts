@@ -4,11 +4,11 @@ import type { Disk } from '../../io/interfaces/index.ts';
 import { openExisting, withFile } from './files.ts';
 import { readChecksum } from './format/envelope.ts';
 import {
+  dataDirNames,
   headerBytes,
-  names,
   nextMarkerOffset,
   parseSegmentNumber,
-  preparedPath,
+  preparedSegmentPath,
   segmentPath,
 } from './format/layout.ts';
 import {
@@ -28,11 +28,11 @@ export type Segment = {
   readonly path: string;
   readonly header: SegmentHeader;
   /** The seed of every checksum in the segment. */
-  readonly seed: number;
+  readonly checksumSeed: number;
   /** The marker that names the following segment, as it was when the header was read. */
-  readonly next: NextSegmentMarker | null;
+  readonly nextMarker: NextSegmentMarker | null;
   /** The file size. */
-  bytes: number;
+  fileBytes: number;
 };
 
 /**
@@ -45,12 +45,18 @@ export async function activateSegment(
   header: SegmentHeader,
 ): Promise<Segment> {
   const block = encodeHeader(header);
-  const path = segmentPath(header.number);
+  const path = segmentPath(header.segmentNumber);
   await prepared.file.write(0, [block]);
   await prepared.file.sync();
-  await disk.rename(preparedPath, path);
-  await disk.syncDirectory(names.log);
-  return { path, header, seed: readChecksum(block), next: null, bytes: prepared.size };
+  await disk.rename(preparedSegmentPath, path);
+  await disk.syncDirectory(dataDirNames.log);
+  return {
+    path,
+    header,
+    checksumSeed: readChecksum(block),
+    nextMarker: null,
+    fileBytes: prepared.size,
+  };
 }
 
 /** A missing or unreadable segment. */
@@ -85,11 +91,11 @@ export async function listSegments(disk: Disk): Promise<(Segment | SegmentGap)[]
   if (
     last !== undefined &&
     !isGap(last) &&
-    last.next !== null &&
-    last.next.number > last.header.number
+    last.nextMarker !== null &&
+    last.nextMarker.segmentNumber > last.header.segmentNumber
   ) {
     segmentFiles.push(
-      missingSegment(last.header.number + 1, `the segment that follows ${last.path}`),
+      missingSegment(last.header.segmentNumber + 1, `the segment that follows ${last.path}`),
     );
   }
   return segmentFiles;
@@ -97,7 +103,7 @@ export async function listSegments(disk: Disk): Promise<(Segment | SegmentGap)[]
 
 /** Returns the segment numbers in ascending order. */
 export const listSegmentNumbers = async (disk: Disk): Promise<number[]> =>
-  (await disk.list(names.log))
+  (await disk.list(dataDirNames.log))
     .map(parseSegmentNumber)
     .filter((number) => number !== null)
     .sort((a, b) => a - b);
@@ -110,19 +116,29 @@ function missingSegment(number: number, expected: string): SegmentGap {
 
 async function readSegment(disk: Disk, number: number): Promise<Segment | SegmentGap> {
   const path = segmentPath(number);
-  const { block, bytes } = await withFile(await openExisting(disk, path, 'read'), async (file) => ({
-    block: await tryRead(() => file.read(0, headerBytes)),
-    bytes: await file.size(),
-  }));
+  const { block, bytes: fileBytes } = await withFile(
+    await openExisting(disk, path, 'read'),
+    async (file) => ({
+      block: await tryRead(() => file.read(0, headerBytes)),
+      bytes: await file.size(),
+    }),
+  );
   const decoded = block === unreadable ? block : decodeVerified(path, () => decodeHeader(block));
-  if (block !== unreadable && typeof decoded !== 'string' && decoded.header.number === number) {
-    return { path, ...decoded, next: decodeNextMarker(block), bytes };
+  if (
+    block !== unreadable &&
+    typeof decoded !== 'string' &&
+    decoded.header.segmentNumber === number
+  ) {
+    return { path, ...decoded, nextMarker: decodeNextMarker(block), fileBytes };
   }
   const damage = {
     file: path,
     offset: 0,
     expected: `the header of segment ${number}`,
-    found: typeof decoded === 'string' ? decoded : `the header of segment ${decoded.header.number}`,
+    found:
+      typeof decoded === 'string'
+        ? decoded
+        : `the header of segment ${decoded.header.segmentNumber}`,
   };
   // An intact file from a later release must not be treated as corrupt.
   if (isLaterRelease(damage)) throw corruptError(damage);

@@ -4,7 +4,7 @@ import type { NodeId } from '../../base/index.ts';
 import type { SnapshotMeta } from '../../core/raft/index.ts';
 import type { Disk, ReadableFile } from '../../io/interfaces/index.ts';
 import { withFile } from './files.ts';
-import { isSnapshotName, names } from './format/layout.ts';
+import { dataDirNames, isSnapshotName } from './format/layout.ts';
 import { readChunk, readLayout, type SnapshotLayout } from './format/snapshot-format.ts';
 import { CorruptError, corruptError } from './recovery/corrupt.ts';
 import { tryRead, unreadable } from './recovery/unreadable.ts';
@@ -16,12 +16,12 @@ export type StoredSnapshot = {
   /**
    * True if the log is known to contain the snapshot's position or to have been restarted from it.
    */
-  confirmed: boolean;
+  isConfirmedByLog: boolean;
 };
 
 export type SnapshotList = {
   /** In ascending order of index. */
-  readonly held: readonly StoredSnapshot[];
+  readonly intact: readonly StoredSnapshot[];
   readonly damaged: readonly { readonly path: string; readonly error: CorruptError }[];
 };
 
@@ -30,11 +30,11 @@ export type SnapshotList = {
  * reported as damaged.
  */
 export async function listSnapshots(disk: Disk, owner: NodeId | null): Promise<SnapshotList> {
-  const held: StoredSnapshot[] = [];
+  const intact: StoredSnapshot[] = [];
   const damaged: { path: string; error: CorruptError }[] = [];
-  for (const name of await disk.list(names.snapshots)) {
+  for (const name of await disk.list(dataDirNames.snapshots)) {
     if (!isSnapshotName(name)) continue;
-    const path = `${names.snapshots}/${name}`;
+    const path = `${dataDirNames.snapshots}/${name}`;
     try {
       const layout = await tryRead(async () => {
         const file = await disk.open(path, 'read');
@@ -44,19 +44,19 @@ export async function listSnapshots(disk: Disk, owner: NodeId | null): Promise<S
       if (layout === unreadable) {
         throw corruptError({ file: path, offset: 0, expected: 'a snapshot', found: layout });
       }
-      const { nodeId, meta, confirmed } = layout;
+      const { nodeId, meta, isConfirmedByLog } = layout;
       if (owner !== null && nodeId !== owner) {
         const [expected, found] = [`a snapshot of node ${owner}`, `a snapshot of node ${nodeId}`];
         throw corruptError({ file: path, offset: 0, expected, found });
       }
-      held.push({ path, meta, confirmed });
+      intact.push({ path, meta, isConfirmedByLog });
     } catch (error) {
       // A snapshot from a later release is not corrupt, so it must not be moved aside or skipped.
       if (!(error instanceof CorruptError) || error.isLaterRelease) throw error;
       damaged.push({ path, error });
     }
   }
-  return { held, damaged };
+  return { intact, damaged };
 }
 
 /**

@@ -14,9 +14,9 @@ import { createFile } from './files.ts';
 import { readChecksum } from './format/envelope.ts';
 import { toDataView } from './format/fields.ts';
 import {
+  dataDirNames,
   divergedStatePath,
   isDivergedStateName,
-  names,
   snapshotPartPath,
   snapshotPath,
 } from './format/layout.ts';
@@ -47,51 +47,51 @@ export type SnapshotDeps = {
 export class DiskSnapshotStore implements SnapshotStore {
   readonly #deps: SnapshotDeps;
   /** In ascending order of index. */
-  #stored: StoredSnapshot[];
-  #writing = false;
+  #snapshots: StoredSnapshot[];
+  #isWriting = false;
   #damaged: StoredSnapshot | null = null;
   /** The path of the most recently finished snapshot. */
-  #latest = '';
+  #lastFinishedPath = '';
 
-  constructor(deps: SnapshotDeps, { held }: SnapshotList) {
+  constructor(deps: SnapshotDeps, { intact }: SnapshotList) {
     this.#deps = deps;
-    this.#stored = [...held];
+    this.#snapshots = [...intact];
   }
 
-  get held(): readonly StoredSnapshot[] {
-    return this.#stored;
+  get snapshots(): readonly StoredSnapshot[] {
+    return this.#snapshots;
   }
 
   /** Moves corrupt snapshots to the `damaged` directory, so that they are never read or sent. */
   async moveDamagedAside({ damaged }: SnapshotList): Promise<void> {
     const { disk, logger } = this.#deps;
     for (const { path, error } of damaged) {
-      logger.error({ ...error.damage, kept: names.damaged }, 'snapshot is damaged');
+      logger.error({ ...error.damage, kept: dataDirNames.damaged }, 'snapshot is damaged');
       await moveToDamaged(disk, path);
     }
   }
 
   async begin(meta: SnapshotMeta): Promise<SnapshotSink> {
-    assert(!this.#writing, 'only one snapshot may be written at a time');
-    this.#writing = true;
+    assert(!this.#isWriting, 'only one snapshot may be written at a time');
+    this.#isWriting = true;
     const file = await this.#deps.disk
       .remove(snapshotPartPath)
       .then(() => this.#create(snapshotPartPath, meta))
       .catch((error: unknown) => {
-        this.#writing = false;
+        this.#isWriting = false;
         throw error;
       });
     const abort = async () => {
-      if (!this.#writing) return;
-      this.#writing = false;
+      if (!this.#isWriting) return;
+      this.#isWriting = false;
       await file.abort();
     };
     const finish = async () => {
-      assert(this.#writing, 'a snapshot must be finished only once');
+      assert(this.#isWriting, 'a snapshot must be finished only once');
       const confirmed = this.#deps.extent.contains(meta);
       await file.finish(confirmed);
       await this.#publish(meta, confirmed);
-      this.#writing = false;
+      this.#isWriting = false;
     };
     return { write: (bytes) => file.write(bytes), finish, abort };
   }
@@ -100,35 +100,35 @@ export class DiskSnapshotStore implements SnapshotStore {
    * Saves a tree that differs from the majority's, in snapshot format, in the `damaged` directory.
    * The node never reads it back.
    */
-  async setAside(meta: SnapshotMeta): Promise<SnapshotSink | null> {
+  async beginDivergedDump(meta: SnapshotMeta): Promise<SnapshotSink | null> {
     const { disk } = this.#deps;
-    await disk.makeDirectory(names.damaged);
-    const kept = (await disk.list(names.damaged)).filter(isDivergedStateName);
+    await disk.makeDirectory(dataDirNames.damaged);
+    const kept = (await disk.list(dataDirNames.damaged)).filter(isDivergedStateName);
     const path = divergedStatePath(meta.index, meta.term);
     if (kept.length >= limits.divergedStatesMax || (await disk.exists(path))) return null;
     const file = await this.#create(path, meta);
     const finish = async () => {
       await file.finish(false);
-      await disk.syncDirectory(names.damaged);
+      await disk.syncDirectory(dataDirNames.damaged);
     };
     return { write: (bytes) => file.write(bytes), finish, abort: () => file.abort() };
   }
 
-  async #create(path: string, meta: SnapshotMeta): Promise<SnapshotWriter> {
+  async #create(path: string, meta: SnapshotMeta): Promise<SnapshotFileWriter> {
     const { disk, nodeId } = this.#deps;
     const file = await createFile(disk, path);
-    return new SnapshotWriter(disk, path, file, encodeSnapshotHeader(nodeId, meta));
+    return new SnapshotFileWriter(disk, path, file, encodeSnapshotHeader(nodeId, meta));
   }
 
   /** Stops serving a corrupt snapshot until the next one replaces it. */
   markDamaged(path: string): void {
-    for (const held of this.#stored) if (held.path === path) this.#damaged = held;
+    for (const held of this.#snapshots) if (held.path === path) this.#damaged = held;
   }
 
-  async newest(): Promise<SnapshotSource | null> {
+  async openLatest(): Promise<SnapshotSource | null> {
     const { disk } = this.#deps;
     for (;;) {
-      const held = this.#stored.at(-1);
+      const held = this.#snapshots.at(-1);
       if (held === undefined || held === this.#damaged) return null;
       const file = await disk.open(held.path, 'read');
       if (file !== null) {
@@ -140,7 +140,7 @@ export class DiskSnapshotStore implements SnapshotStore {
       }
       // Retry if a newer snapshot replaced the file in the meantime. Otherwise something else
       // deleted it.
-      if (this.#stored.at(-1) === held) {
+      if (this.#snapshots.at(-1) === held) {
         throw new ClusterError(
           'ERR_DISK_FAILED',
           `Cannot open "${held.path}": the file is missing`,
@@ -150,10 +150,10 @@ export class DiskSnapshotStore implements SnapshotStore {
   }
 
   /** Marks a snapshot as belonging to the log, and removes older ones. */
-  async confirm(position: Position): Promise<void> {
-    for (const held of this.#stored) {
+  async confirmBelongsToLog(position: Position): Promise<void> {
+    for (const held of this.#snapshots) {
       if (held.meta.index === position.index && held.meta.term === position.term)
-        held.confirmed = true;
+        held.isConfirmedByLog = true;
     }
     await this.#prune();
   }
@@ -163,31 +163,31 @@ export class DiskSnapshotStore implements SnapshotStore {
    * durable locally, and it now is.
    */
   async confirmDurable(): Promise<void> {
-    for (const held of this.#stored) {
-      if (held.confirmed || !this.#deps.extent.contains(held.meta)) continue;
-      held.confirmed = true;
+    for (const held of this.#snapshots) {
+      if (held.isConfirmedByLog || !this.#deps.extent.contains(held.meta)) continue;
+      held.isConfirmedByLog = true;
     }
     await this.#prune();
   }
 
   /** Removes snapshots that do not belong to the log. */
-  async drop(unwanted: readonly StoredSnapshot[]): Promise<void> {
+  async removeUnrelated(unwanted: readonly StoredSnapshot[]): Promise<void> {
     if (unwanted.length === 0) return;
     const { disk } = this.#deps;
-    this.#stored = this.#stored.filter((held) => !unwanted.includes(held));
+    this.#snapshots = this.#snapshots.filter((held) => !unwanted.includes(held));
     for (const { path } of unwanted) await disk.remove(path);
-    await disk.syncDirectory(names.snapshots);
+    await disk.syncDirectory(dataDirNames.snapshots);
   }
 
-  async #publish(meta: SnapshotMeta, confirmed: boolean): Promise<void> {
+  async #publish(meta: SnapshotMeta, isConfirmedByLog: boolean): Promise<void> {
     const { disk, logger } = this.#deps;
     const path = snapshotPath(meta.index, meta.term);
     await disk.rename(snapshotPartPath, path);
-    await disk.syncDirectory(names.snapshots);
-    this.#stored = this.#stored.filter((held) => held.path !== path);
-    this.#latest = path;
-    this.#stored.push({ path, meta, confirmed });
-    this.#stored.sort((a, b) => a.meta.index - b.meta.index || a.meta.term - b.meta.term);
+    await disk.syncDirectory(dataDirNames.snapshots);
+    this.#snapshots = this.#snapshots.filter((held) => held.path !== path);
+    this.#lastFinishedPath = path;
+    this.#snapshots.push({ path, meta, isConfirmedByLog });
+    this.#snapshots.sort((a, b) => a.meta.index - b.meta.index || a.meta.term - b.meta.term);
     logger.debug({ index: meta.index, term: meta.term }, 'snapshot is durable');
     await this.#prune();
   }
@@ -198,10 +198,11 @@ export class DiskSnapshotStore implements SnapshotStore {
    * has been restarted from it. Until then, recovery needs the previous one.
    */
   async #prune(): Promise<void> {
-    const keep = this.#stored.findLast((held) => held.confirmed);
-    const isPending = (held: StoredSnapshot) => !held.confirmed && held.path === this.#latest;
-    await this.drop(
-      this.#stored.filter((held) => held !== keep && !(isPending(held) && isAfter(held, keep))),
+    const keep = this.#snapshots.findLast((held) => held.isConfirmedByLog);
+    const isPending = (held: StoredSnapshot) =>
+      !held.isConfirmedByLog && held.path === this.#lastFinishedPath;
+    await this.removeUnrelated(
+      this.#snapshots.filter((held) => held !== keep && !(isPending(held) && isAfter(held, keep))),
     );
   }
 }
@@ -210,41 +211,41 @@ const isAfter = (held: StoredSnapshot, keep: StoredSnapshot | undefined): boolea
   keep === undefined || held.meta.index > keep.meta.index;
 
 /** Writes a snapshot file: the header, chunks with their checksums, and the trailer. */
-class SnapshotWriter {
+class SnapshotFileWriter {
   readonly #disk: Disk;
   readonly #path: string;
   readonly #file: DiskFile;
   readonly #header: Uint8Array;
-  readonly #seed: number;
+  readonly #checksumSeed: number;
   readonly #chunk = new Uint8Array(chunkBytes + 4);
-  #filled = 0;
-  #number = 0;
+  #chunkFilledBytes = 0;
+  #chunkNumber = 0;
   #bodyBytes = 0;
-  #at = 0;
-  #unsynced = 0;
+  #writeOffset = 0;
+  #unsyncedBytes = 0;
 
   constructor(disk: Disk, path: string, file: DiskFile, header: Uint8Array) {
     this.#disk = disk;
     this.#path = path;
     this.#file = file;
     this.#header = header;
-    this.#seed = readChecksum(header);
+    this.#checksumSeed = readChecksum(header);
   }
 
   async write(bytes: Uint8Array): Promise<void> {
     for (let from = 0; from < bytes.length; ) {
-      const count = Math.min(bytes.length - from, chunkBytes - this.#filled);
-      this.#chunk.set(bytes.subarray(from, from + count), this.#filled);
-      this.#filled += count;
+      const count = Math.min(bytes.length - from, chunkBytes - this.#chunkFilledBytes);
+      this.#chunk.set(bytes.subarray(from, from + count), this.#chunkFilledBytes);
+      this.#chunkFilledBytes += count;
       from += count;
-      if (this.#filled === chunkBytes) await this.#flushChunk();
+      if (this.#chunkFilledBytes === chunkBytes) await this.#flushChunk();
     }
   }
 
   async finish(confirmed: boolean): Promise<void> {
-    if (this.#filled > 0) await this.#flushChunk();
-    const trailer = encodeSnapshotTrailer(this.#bodyBytes, confirmed, this.#seed);
-    await this.#put(trailer);
+    if (this.#chunkFilledBytes > 0) await this.#flushChunk();
+    const trailer = encodeSnapshotTrailer(this.#bodyBytes, confirmed, this.#checksumSeed);
+    await this.#appendToFile(trailer);
     await this.#file.sync();
     await this.#file.close();
   }
@@ -255,25 +256,25 @@ class SnapshotWriter {
   }
 
   async #flushChunk(): Promise<void> {
-    const body = this.#chunk.subarray(0, this.#filled);
-    const sum = crc32(body, chunkSeed(this.#seed, this.#number));
-    toDataView(this.#chunk).setUint32(this.#filled, sum, true);
-    const stored = this.#chunk.subarray(0, this.#filled + 4);
-    this.#bodyBytes += this.#filled;
-    this.#number++;
-    await this.#put(stored);
-    this.#filled = 0;
-    if (this.#unsynced < syncEveryBytes) return;
-    this.#unsynced = 0;
+    const body = this.#chunk.subarray(0, this.#chunkFilledBytes);
+    const sum = crc32(body, chunkSeed(this.#checksumSeed, this.#chunkNumber));
+    toDataView(this.#chunk).setUint32(this.#chunkFilledBytes, sum, true);
+    const stored = this.#chunk.subarray(0, this.#chunkFilledBytes + 4);
+    this.#bodyBytes += this.#chunkFilledBytes;
+    this.#chunkNumber++;
+    await this.#appendToFile(stored);
+    this.#chunkFilledBytes = 0;
+    if (this.#unsyncedBytes < syncEveryBytes) return;
+    this.#unsyncedBytes = 0;
     await this.#file.sync();
   }
 
-  async #put(bytes: Uint8Array): Promise<void> {
-    const parts = this.#at === 0 ? [this.#header, bytes] : [bytes];
+  async #appendToFile(bytes: Uint8Array): Promise<void> {
+    const parts = this.#writeOffset === 0 ? [this.#header, bytes] : [bytes];
     const length = parts.reduce((sum, part) => sum + part.length, 0);
-    await this.#file.write(this.#at, parts);
-    this.#at += length;
-    this.#unsynced += length;
+    await this.#file.write(this.#writeOffset, parts);
+    this.#writeOffset += length;
+    this.#unsyncedBytes += length;
   }
 }
 
@@ -303,5 +304,5 @@ function createSnapshotSource(
     }
     return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
   };
-  return { meta: layout.meta, bytes: layout.bodyBytes, read, close: () => file.close() };
+  return { meta: layout.meta, sizeBytes: layout.bodyBytes, read, close: () => file.close() };
 }

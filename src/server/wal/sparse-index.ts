@@ -4,7 +4,7 @@ import { type LogIndex, logIndex } from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
 import { recordsOffset } from './format/layout.ts';
 import { restartKind, truncateKind } from './format/record.ts';
-import type { ReadRecord, SyncMark } from './recovery/segment-scanner.ts';
+import type { ScannedRecord, SyncMark } from './recovery/segment-scanner.ts';
 import type { Segment } from './segments.ts';
 
 /**
@@ -20,20 +20,20 @@ const spansMax = 16_384;
  */
 type IndexSpan = {
   readonly segment: Segment;
-  readonly from: SyncMark;
+  readonly startMark: SyncMark;
   /** The last log position before the span. */
-  readonly start: Position;
+  readonly previousPosition: Position;
   /** The last index reached by the end of this span that no later truncation has discarded. */
-  through: LogIndex;
-  readonly isRead: boolean;
+  lastIndex: LogIndex;
+  readonly isScanned: boolean;
 };
 
 /** The range to read for the entries after a given index. */
 export type ReadRange = Readonly<IndexSpan> & {
   /** The sync number and checksum at which the range ends. */
-  readonly to: Pick<SyncMark, 'sync' | 'chain'>;
+  readonly endMark: Pick<SyncMark, 'syncNumber' | 'chainChecksum'>;
   /** An upper bound for the range's byte offsets. */
-  readonly end: number;
+  readonly endOffset: number;
 };
 
 export class SparseIndex {
@@ -41,10 +41,10 @@ export class SparseIndex {
   #spans: IndexSpan[] = [];
   #spanBytes: number;
   /** Readers cannot start before this index. */
-  #floor: LogIndex = logIndex(0);
-  #segment: Segment | null = null;
-  #end: SyncMark = { offset: recordsOffset, sync: 0, chain: 0 };
-  #lowest: LogIndex | null = null;
+  #earliestReadableIndex: LogIndex = logIndex(0);
+  #activeSegment: Segment | null = null;
+  #endMark: SyncMark = { offset: recordsOffset, syncNumber: 0, chainChecksum: 0 };
+  #lowestEndIndex: LogIndex | null = null;
 
   constructor(spanBytes: number = spanBytesMin) {
     this.#spanBytes = spanBytes;
@@ -54,65 +54,71 @@ export class SparseIndex {
    * The lowest index at which the log has ended in the active segment, or `null` if readers cannot
    * use the whole segment.
    */
-  get lowest(): LogIndex | null {
-    return this.#lowest;
+  get lowestEndIndex(): LogIndex | null {
+    return this.#lowestEndIndex;
   }
 
   /** Returns true if the index covers this segment or an earlier one. */
   covers(segment: Segment): boolean {
     const first = this.#spans[0];
-    return first !== undefined && first.segment.header.number <= segment.header.number;
+    return (
+      first !== undefined && first.segment.header.segmentNumber <= segment.header.segmentNumber
+    );
   }
 
   /** Records that the log, which ends at `last`, continues in `segment`. */
-  begin(segment: Segment, mark: SyncMark, last: Position): void {
-    this.#segment = segment;
-    this.#lowest = last.index;
-    this.#end = mark;
-    this.#add(mark, last, true);
+  beginSegment(segment: Segment, mark: SyncMark, last: Position): void {
+    this.#activeSegment = segment;
+    this.#lowestEndIndex = last.index;
+    this.#endMark = mark;
+    this.#addSpan(mark, last, true);
   }
 
   /**
    * Adds a closed segment that has not been read yet. `last` is the last log position when it was
    * closed.
    */
-  addClosed(segment: Segment, last: Position): void {
-    const { previous, previousSync, previousChecksum } = segment.header;
-    const lowest = segment.next?.lowest ?? null;
+  addClosedSegment(segment: Segment, last: Position): void {
+    const { previousPosition, previousSyncNumber, previousChecksum } = segment.header;
+    const lowest = segment.nextMarker?.lowestEndIndex ?? null;
     if (lowest === null) return this.clear();
-    this.#segment = segment;
-    const mark = { offset: recordsOffset, sync: previousSync, chain: previousChecksum };
-    this.#add(mark, previous, false);
+    this.#activeSegment = segment;
+    const mark = {
+      offset: recordsOffset,
+      syncNumber: previousSyncNumber,
+      chainChecksum: previousChecksum,
+    };
+    this.#addSpan(mark, previousPosition, false);
     this.truncate(lowest);
     const added = this.#spans.at(-1);
-    if (added !== undefined) added.through = last.index;
+    if (added !== undefined) added.lastIndex = last.index;
   }
 
   /** Indexes the records of a sync that ends at `mark` and leaves the log at `last`. */
-  addSync(records: readonly ReadRecord[], mark: SyncMark, last: Position): void {
+  addSync(records: readonly ScannedRecord[], mark: SyncMark, last: Position): void {
     for (const { kind, index } of records) {
       if (kind === truncateKind) this.truncate(logIndex(index - 1));
       else if (kind === restartKind) this.clear();
     }
-    this.synced(mark, last);
+    this.recordSyncEnd(mark, last);
   }
 
-  synced(mark: SyncMark, last: Position): void {
-    this.#end = mark;
+  recordSyncEnd(mark: SyncMark, last: Position): void {
+    this.#endMark = mark;
     const newest = this.#spans.at(-1);
-    if (newest !== undefined) newest.through = last.index;
-    const isLong = newest === undefined || mark.offset - newest.from.offset >= this.#spanBytes;
-    if (isLong) this.#add(mark, last, true);
+    if (newest !== undefined) newest.lastIndex = last.index;
+    const isLong = newest === undefined || mark.offset - newest.startMark.offset >= this.#spanBytes;
+    if (isLong) this.#addSpan(mark, last, true);
   }
 
   /** Records that the entries after `last` were discarded. */
   truncate(last: LogIndex): void {
-    if (this.#lowest !== null && last < this.#lowest) this.#lowest = last;
-    if (last < this.#floor) this.#floor = last;
+    if (this.#lowestEndIndex !== null && last < this.#lowestEndIndex) this.#lowestEndIndex = last;
+    if (last < this.#earliestReadableIndex) this.#earliestReadableIndex = last;
     for (let i = this.#spans.length - 1; i >= 0; i--) {
       const span = this.#spans[i];
-      if (span === undefined || span.through <= last) return;
-      span.through = last;
+      if (span === undefined || span.lastIndex <= last) return;
+      span.lastIndex = last;
     }
   }
 
@@ -122,14 +128,16 @@ export class SparseIndex {
    */
   clear(): void {
     this.#spans = [];
-    this.#lowest = null;
+    this.#lowestEndIndex = null;
   }
 
   /** Removes the spans of all segments up to and including the given one. */
-  drop({ header }: Segment): void {
-    const left = this.#spans.findIndex((span) => span.segment.header.number > header.number);
+  dropThroughSegment({ header }: Segment): void {
+    const left = this.#spans.findIndex(
+      (span) => span.segment.header.segmentNumber > header.segmentNumber,
+    );
     const dropped = this.#spans.splice(0, left < 0 ? this.#spans.length : left);
-    this.#floor = dropped.at(-1)?.through ?? this.#floor;
+    this.#earliestReadableIndex = dropped.at(-1)?.lastIndex ?? this.#earliestReadableIndex;
   }
 
   /**
@@ -137,41 +145,48 @@ export class SparseIndex {
    * `null` if the readable log starts later.
    */
   findRangeAfter(after: LogIndex, bytesMax: number): ReadRange | null {
-    const at = this.#spans.findLastIndex(({ through }) => through <= after) + 1;
+    const at = this.#spans.findLastIndex(({ lastIndex }) => lastIndex <= after) + 1;
     const first = this.#spans[at];
-    if (first === undefined || after < this.#floor) return null;
-    const { segment, from } = first;
+    if (first === undefined || after < this.#earliestReadableIndex) return null;
+    const { segment, startMark } = first;
     let last = first;
     let next = this.#spans[at + 1];
     for (let i = at + 1; next?.segment === segment; next = this.#spans[++i]) {
-      if (next.from.offset - from.offset >= bytesMax + this.#spanBytes) break;
+      if (next.startMark.offset - startMark.offset >= bytesMax + this.#spanBytes) break;
       last = next;
     }
-    const to = next?.from ?? this.#end;
-    const end = next !== undefined && next.segment !== segment ? segment.bytes : to.offset;
-    return { ...first, through: last.through, to, end };
+    const endMark = next?.startMark ?? this.#endMark;
+    const endOffset =
+      next !== undefined && next.segment !== segment ? segment.fileBytes : endMark.offset;
+    return { ...first, lastIndex: last.lastIndex, endMark, endOffset };
   }
 
-  isRead(segment: Segment): boolean {
-    return this.#spans.every((span) => span.isRead || span.segment !== segment);
+  isScanned(segment: Segment): boolean {
+    return this.#spans.every((span) => span.isScanned || span.segment !== segment);
   }
 
   /** Replaces the single span of an unread segment with the spans found by reading it. */
-  replace(segment: Segment, segmentIndex: SparseIndex): void {
+  replaceSegmentSpans(segment: Segment, segmentIndex: SparseIndex): void {
     const at = this.#spans.findIndex((span) => span.segment === segment);
     const unreadSpan = this.#spans[at];
-    if (unreadSpan === undefined || unreadSpan.isRead) return;
-    const through = (span: IndexSpan) => logIndex(Math.min(span.through, unreadSpan.through));
-    const parts = segmentIndex.#spans.map((span) => ({ ...span, through: through(span) }));
+    if (unreadSpan === undefined || unreadSpan.isScanned) return;
+    const through = (span: IndexSpan) => logIndex(Math.min(span.lastIndex, unreadSpan.lastIndex));
+    const parts = segmentIndex.#spans.map((span) => ({ ...span, lastIndex: through(span) }));
     this.#spans.splice(at, 1, ...parts);
   }
 
-  #add(from: SyncMark, { index, term }: Position, isRead: boolean): void {
-    const segment = this.#segment;
+  #addSpan(startMark: SyncMark, { index, term }: Position, isScanned: boolean): void {
+    const segment = this.#activeSegment;
     if (segment === null) return;
-    if (this.#spans.length === 0) this.#floor = index;
+    if (this.#spans.length === 0) this.#earliestReadableIndex = index;
     // Copy the position. It may be a whole entry, which would keep its network frame alive.
-    this.#spans.push({ segment, from, start: { index, term }, through: index, isRead });
+    this.#spans.push({
+      segment,
+      startMark,
+      previousPosition: { index, term },
+      lastIndex: index,
+      isScanned,
+    });
     if (this.#spans.length > spansMax) this.#mergeSpans();
   }
 
@@ -181,8 +196,9 @@ export class SparseIndex {
     for (const span of this.#spans) {
       const before = merged.at(-1);
       const isNear =
-        before?.segment === span.segment && span.from.offset - before.from.offset < this.#spanBytes;
-      if (isNear) before.through = span.through;
+        before?.segment === span.segment &&
+        span.startMark.offset - before.startMark.offset < this.#spanBytes;
+      if (isNear) before.lastIndex = span.lastIndex;
       else merged.push(span);
     }
     this.#spans = merged;

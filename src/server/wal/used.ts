@@ -1,7 +1,7 @@
 import type { Disk } from '../../io/interfaces/index.ts';
 import { openExisting, withFile } from './files.ts';
-import { names } from './format/layout.ts';
-import { readRing } from './format/segment-header.ts';
+import { dataDirNames } from './format/layout.ts';
+import { readSyncRing } from './format/segment-header.ts';
 import { wasEverStarted } from './hard-state.ts';
 import { isGap, listSegments } from './segments.ts';
 
@@ -10,12 +10,12 @@ import { isGap, listSegments } from './segments.ts';
  * is written last, so an interrupted first start leaves at most an empty segment and a state file
  * that records no boot. Only such leftovers may be cleared.
  */
-export async function wasUsed(disk: Disk): Promise<boolean> {
-  if ((await disk.list(names.snapshots)).length > 0) return true;
+export async function wasDataDirUsed(disk: Disk): Promise<boolean> {
+  if ((await disk.list(dataDirNames.snapshots)).length > 0) return true;
   const [first, ...others] = await listSegments(disk);
   if (first === undefined) return false;
-  if (others.length > 0 || isGap(first) || first.header.number !== 1) return true;
+  if (others.length > 0 || isGap(first) || first.header.segmentNumber !== 1) return true;
   if (await wasEverStarted(disk)) return true;
   const file = await openExisting(disk, first.path, 'read');
-  return (await withFile(file, () => readRing(file, first.seed))).length > 0;
+  return (await withFile(file, () => readSyncRing(file, first.checksumSeed))).length > 0;
 }

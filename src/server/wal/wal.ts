@@ -13,26 +13,31 @@ import {
 } from '../../base/index.ts';
 import type { Position, SnapshotMeta } from '../../core/raft/index.ts';
 import type {
+  BootHistoryStore,
   Clock,
   Disk,
   DiskLock,
   Logger,
   LogStore,
-  Recovered,
+  RecoveredState,
   SnapshotStore,
-  StartsStore,
 } from '../../io/interfaces/index.ts';
 import type { KnownStarts } from '../../protocol/index.ts';
 import { openExisting, writeAtomically } from './files.ts';
 import { clearForRestore, rejectForeignFiles } from './foreign.ts';
-import { names, preparingPath, segmentBytesMin, snapshotPartPath } from './format/layout.ts';
+import {
+  dataDirNames,
+  partialSegmentPath,
+  segmentBytesMin,
+  snapshotPartPath,
+} from './format/layout.ts';
 import { createHardState, type HardStateFile, openHardState } from './hard-state.ts';
 import { type Identity, readIdentity, writeIdentity } from './identity.ts';
-import { Log } from './log.ts';
+import { DiskLog } from './log.ts';
 import { corruptError } from './recovery/corrupt.ts';
-import { type ExaminedDataDir, examine, readLatestMembership } from './recovery/examine.ts';
-import type { LogImage } from './recovery/recovery.ts';
-import { repair } from './recovery/repair.ts';
+import { type ExaminedDataDir, examineDataDir, readLatestMembership } from './recovery/examine.ts';
+import type { ScannedLog } from './recovery/recovery.ts';
+import { repairLog } from './recovery/repair.ts';
 import { finishTailRewrite, rewriteTail } from './recovery/rewrite-tail.ts';
 import {
   clearRejoinNote,
@@ -44,8 +49,8 @@ import {
 import { SegmentPreallocator } from './segment-preallocator.ts';
 import { activateSegment, writeNextMarker } from './segments.ts';
 import { DiskSnapshotStore } from './snapshots.ts';
-import { readStarts, writeStarts } from './starts.ts';
-import { wasUsed } from './used.ts';
+import { readBootHistory, writeBootHistory } from './starts.ts';
+import { wasDataDirUsed } from './used.ts';
 
 export type WalOptions = {
   /** The maximum segment size, at least 16 KiB. */
@@ -84,12 +89,12 @@ export type WalDeps = {
  * @throws ERR_LOCKED, ERR_DISK_CORRUPT, ERR_DISK_FAILED
  */
 export async function openWal(deps: WalDeps): Promise<Wal> {
-  const lock = await deps.disk.lock(names.lock).catch(async (error: unknown) => {
+  const lock = await deps.disk.lock(dataDirNames.lock).catch(async (error: unknown) => {
     if (!isDiskFull(error)) throw error;
     // Startup needs some disk space too. Delete the reserve file, which is recreated once there is
     // space again.
-    await deps.disk.remove(names.reserve);
-    return deps.disk.lock(names.lock);
+    await deps.disk.remove(dataDirNames.reserve);
+    return deps.disk.lock(dataDirNames.lock);
   });
   try {
     const wal = new Wal(deps, lock);
@@ -114,7 +119,7 @@ export class Wal {
   readonly #clock: Clock | null;
   readonly #lock: DiskLock;
   #identity: Identity | null = null;
-  #open: { readonly log: Log; readonly snapshots: DiskSnapshotStore } | null = null;
+  #openStores: { readonly log: DiskLog; readonly snapshots: DiskSnapshotStore } | null = null;
 
   constructor(deps: WalDeps, lock: DiskLock) {
     this.#disk = deps.disk;
@@ -144,18 +149,18 @@ export class Wal {
   }
 
   /** Returns true if a node has run here but its identity is missing. */
-  async wasUsedByUnknown(): Promise<boolean> {
-    return this.#identity === null && (await wasUsed(this.#disk));
+  async wasUsedWithoutIdentity(): Promise<boolean> {
+    return this.#identity === null && (await wasDataDirUsed(this.#disk));
   }
 
   isReplica(): Promise<boolean> {
-    return this.#disk.exists(names.replica);
+    return this.#disk.exists(dataDirNames.replica);
   }
 
   /** Durably marks or unmarks the directory as belonging to a replica. */
   async setReplica(isReplica: boolean): Promise<void> {
-    if (isReplica) return writeAtomically(this.#disk, names.replica, noBytes);
-    await this.#disk.remove(names.replica);
+    if (isReplica) return writeAtomically(this.#disk, dataDirNames.replica, noBytes);
+    await this.#disk.remove(dataDirNames.replica);
     await this.#disk.syncDirectory('');
   }
 
@@ -166,25 +171,25 @@ export class Wal {
    */
   async createIdentity(identity: Identity): Promise<void> {
     assert(this.#identity === null, 'the directory must not already have an identity');
-    await this.#clearUnused();
+    await this.#clearInterruptedFirstStart();
     const disk = this.#disk;
     // For a restore, write the identity first, marked as unfinished, so that an interrupted restore
     // cannot be mistaken for a node's data.
-    if (identity.isUnfinished) await writeIdentity(disk, identity);
-    await disk.makeDirectory(names.log);
-    await disk.makeDirectory(names.snapshots);
+    if (identity.isRestoreUnfinished) await writeIdentity(disk, identity);
+    await disk.makeDirectory(dataDirNames.log);
+    await disk.makeDirectory(dataDirNames.snapshots);
     await createHardState(disk, identity.nodeId);
     // The new directory entries must be durable before the identity file is.
     await disk.syncDirectory('');
     const preparer = new SegmentPreallocator(disk, this.#logger);
-    const prepared = await preparer.take(this.#options.firstSegmentBytes);
+    const prepared = await preparer.takeSegment(this.#options.firstSegmentBytes);
     const origin: Position = { index: logIndex(0), term: noTerm };
     const { nodeId, lineage } = identity;
     const firstHeader = {
-      number: 1,
-      previous: origin,
-      base: origin,
-      previousSync: 0,
+      segmentNumber: 1,
+      previousPosition: origin,
+      restartPosition: origin,
+      previousSyncNumber: 0,
       previousChecksum: 0,
     };
     await activateSegment(disk, prepared, { nodeId, lineage, ...firstHeader });
@@ -210,25 +215,28 @@ export class Wal {
    * Reads the log and snapshots, repairs the effects of a crash, and durably increments the boot
    * number.
    */
-  async recover(): Promise<Recovered> {
-    assert(this.#open === null, 'an open log must not be recovered again');
+  async recover(): Promise<RecoveredState> {
+    assert(this.#openStores === null, 'an open log must not be recovered again');
     const identity = this.#requireIdentity();
     const disk = this.#disk;
-    const free = (await disk.free?.()) ?? null;
-    if (free !== null && free < limits.diskLowBytes) await disk.remove(names.reserve);
+    const free = (await disk.getFreeBytes?.()) ?? null;
+    if (free !== null && free < limits.diskLowBytes) await disk.remove(dataDirNames.reserve);
     // File contents and directory entries may exist only in the page cache (see `rewrite-tail.ts`).
     await writeIdentity(disk, identity);
-    for (const directory of [names.log, names.snapshots]) await disk.syncDirectory(directory);
+    for (const directory of [dataDirNames.log, dataDirNames.snapshots])
+      await disk.syncDirectory(directory);
     await finishTailRewrite(disk);
-    for (const tempPath of [preparingPath, snapshotPartPath]) await disk.remove(tempPath);
+    for (const tempPath of [partialSegmentPath, snapshotPartPath]) await disk.remove(tempPath);
     const hardState = await openHardState(disk, identity.nodeId);
-    const found = await examine(disk, identity, hardState.state).catch(async (error: unknown) => {
-      await hardState.close();
-      throw error;
-    });
-    const { image, snapshot, entries, suspect } = found;
+    const found = await examineDataDir(disk, identity, hardState.state).catch(
+      async (error: unknown) => {
+        await hardState.close();
+        throw error;
+      },
+    );
+    const { scannedLog, snapshot, entries, suspect } = found;
     const { nodeId } = identity;
-    const { extent } = image.replay;
+    const { extent } = scannedLog.replay;
     const deps = { disk, logger: this.#logger, nodeId, extent };
     const snapshots = new DiskSnapshotStore(deps, found.snapshots);
     // After a crash between saving a snapshot and saving the hard state, the snapshot may have the
@@ -239,31 +247,34 @@ export class Wal {
     const boot = bootNumber(hardState.state.boot + 1);
     await hardState.save({ term, votedFor, boot, suspect });
     logRecoveryFindings(this.#logger, found);
-    await repair(disk, image);
-    await this.#markLastSegment(image);
-    await rewriteTail(disk, image);
-    await snapshots.drop(found.unwanted);
+    await repairLog(disk, scannedLog);
+    await this.#markLastSegment(scannedLog);
+    await rewriteTail(disk, scannedLog);
+    await snapshots.removeUnrelated(found.unrelatedSnapshots);
     await snapshots.moveDamagedAside(found.snapshots);
-    await this.#openLog(image, hardState, snapshots, snapshot);
+    await this.#openLog(scannedLog, hardState, snapshots, snapshot);
     const end = entries.at(-1) ?? snapshot;
     this.#logger.info(
       { boot, term, snapshotIndex: snapshot.index, lastIndex: end.index, entries: entries.length },
       'log recovered',
     );
-    return { hardState: { term, votedFor }, boot, snapshot, entries, suspect };
+    return { hardState: { term, votedFor }, bootNumber: boot, snapshot, entries, suspect };
   }
 
   /**
    * Durably records this start in the boot history, after `recover`. The 16-character `nonce`
    * distinguishes it from a start on a copy of the directory.
    */
-  async begin(boot: BootNumber, nonce: string): Promise<StartsStore> {
+  async recordBoot(boot: BootNumber, nonce: string): Promise<BootHistoryStore> {
     const { nodeId } = this.#requireIdentity();
-    const { own, peers } = await readStarts(this.#disk, nodeId);
-    const found = { own: [...own, { boot, nonce, beats: 0 }], peers };
-    const save = (known: KnownStarts) => writeStarts(this.#disk, nodeId, known);
-    await save(found);
-    return { found, save };
+    const { ownStarts, latestStartByPeer } = await readBootHistory(this.#disk, nodeId);
+    const loadedHistory = {
+      ownStarts: [...ownStarts, { boot, nonce, beats: 0 }],
+      latestStartByPeer,
+    };
+    const save = (known: KnownStarts) => writeBootHistory(this.#disk, nodeId, known);
+    await save(loadedHistory);
+    return { loadedHistory, save };
   }
 
   /**
@@ -272,12 +283,12 @@ export class Wal {
    * number above all `known` ones, votes only in later terms, and assumes that its log may lack
    * acknowledged entries.
    */
-  async resumeAfter(term: Term, known: KnownStarts): Promise<void> {
+  async resumeFromOutdatedCopy(term: Term, known: KnownStarts): Promise<void> {
     await this.#close();
     const { nodeId } = this.#requireIdentity();
     const hardState = await openHardState(this.#disk, nodeId);
     try {
-      const boots = [hardState.state.boot, ...known.own.map(({ boot }) => boot)];
+      const boots = [hardState.state.boot, ...known.ownStarts.map(({ boot }) => boot)];
       await hardState.save({
         term: termOf(term + 1),
         votedFor: null,
@@ -289,7 +300,7 @@ export class Wal {
     }
     // Write the boot history last. It stops peers from detecting that the directory is outdated, so
     // the log must already be marked as possibly incomplete.
-    await writeStarts(this.#disk, nodeId, known);
+    await writeBootHistory(this.#disk, nodeId, known);
   }
 
   get log(): LogStore {
@@ -316,14 +327,14 @@ export class Wal {
    * Returns the addresses of other members that can still be read from the directory. They are only
    * hints.
    */
-  async knownAddresses(): Promise<string[]> {
+  async readMemberAddresses(): Promise<string[]> {
     const { nodeId } = this.#requireIdentity();
     const { membership } = await readLatestMembership(this.#disk, this.#requireIdentity());
     return [...membership.addresses].filter(([id]) => id !== nodeId).map(([, address]) => address);
   }
 
   /** Moves all data into a new numbered subdirectory. Afterwards the directory has no owner. */
-  async setAside(): Promise<void> {
+  async moveDataAside(): Promise<void> {
     await this.#close();
     await moveDataAside(this.#disk);
     this.#identity = null;
@@ -336,8 +347,8 @@ export class Wal {
   }
 
   async #close(): Promise<void> {
-    await this.#open?.log.stop();
-    this.#open = null;
+    await this.#openStores?.log.stop();
+    this.#openStores = null;
   }
 
   #requireIdentity(): Identity {
@@ -345,19 +356,19 @@ export class Wal {
     return this.#identity;
   }
 
-  #requireOpen(): { readonly log: Log; readonly snapshots: DiskSnapshotStore } {
-    assert(this.#open !== null, 'the log must be recovered before it is used');
-    return this.#open;
+  #requireOpen(): { readonly log: DiskLog; readonly snapshots: DiskSnapshotStore } {
+    assert(this.#openStores !== null, 'the log must be recovered before it is used');
+    return this.#openStores;
   }
 
   async #openLog(
-    image: LogImage,
+    image: ScannedLog,
     hardState: HardStateFile,
     snapshots: DiskSnapshotStore,
     snapshot: SnapshotMeta,
   ): Promise<void> {
-    const { last, truncatedTo, replay } = image;
-    const file = await openExisting(this.#disk, last.path, 'write');
+    const { lastSegment, truncatedTo, replay } = image;
+    const file = await openExisting(this.#disk, lastSegment.path, 'write');
     const deps = {
       disk: this.#disk,
       logger: this.#logger,
@@ -367,59 +378,68 @@ export class Wal {
       lineage: () => this.#identity?.lineage ?? null,
       ...this.#options,
     };
-    const log = new Log(deps, image, file, await file.size());
-    this.#open = { log, snapshots };
-    if (!replay.extent.contains(snapshot)) await log.restart(snapshot);
+    const log = new DiskLog(deps, image, file, await file.size());
+    this.#openStores = { log, snapshots };
+    if (!replay.extent.contains(snapshot)) await log.restartAfter(snapshot);
     else if (truncatedTo !== null) await log.redoTruncation(truncatedTo);
-    await snapshots.confirm(snapshot);
-    assert(replay.extent.last.index >= snapshot.index, 'D1: the log must reach its snapshot');
+    await snapshots.confirmBelongsToLog(snapshot);
+    assert(
+      replay.extent.lastPosition.index >= snapshot.index,
+      'D1: the log must reach its snapshot',
+    );
   }
 
   /**
    * Rewrites the previous segment's marker that names the last segment, because a crash may have
    * left it unwritten.
    */
-  async #markLastSegment({ segments }: LogImage): Promise<void> {
+  async #markLastSegment({ segments }: ScannedLog): Promise<void> {
     const [before, last] = segments.slice(-2);
     if (before === undefined || last === undefined) return;
-    const { number } = last.header;
-    const lowest = before.next?.number === number ? before.next.lowest : null;
-    await writeNextMarker(this.#disk, before.path, { number, lowest });
+    const { segmentNumber } = last.header;
+    const lowestEndIndex =
+      before.nextMarker?.segmentNumber === segmentNumber ? before.nextMarker.lowestEndIndex : null;
+    await writeNextMarker(this.#disk, before.path, { segmentNumber, lowestEndIndex });
   }
 
   /** Removes the leftovers of a first start that was interrupted before it wrote the identity. */
-  async #clearUnused(): Promise<void> {
+  async #clearInterruptedFirstStart(): Promise<void> {
     const disk = this.#disk;
-    if (await this.wasUsedByUnknown()) {
+    if (await this.wasUsedWithoutIdentity()) {
       throw corruptError({
-        file: names.identity,
+        file: dataDirNames.identity,
         offset: 0,
         expected: 'the identity of the node that wrote this log',
         found: 'no file',
       });
     }
-    for (const name of [names.hardState, names.log, names.snapshots]) await disk.remove(name);
+    for (const name of [dataDirNames.hardState, dataDirNames.log, dataDirNames.snapshots])
+      await disk.remove(name);
     await disk.syncDirectory('');
   }
 }
 
-function logRecoveryFindings(logger: Logger, { image, suspect }: ExaminedDataDir): void {
-  const { dirtyTo, last, mark, covered, damage } = image;
-  for (const { resumedAt, ...location } of covered) {
-    const fields = { ...location, ...(resumedAt !== null && { goodFrom: resumedAt }) };
+function logRecoveryFindings(logger: Logger, { scannedLog, suspect }: ExaminedDataDir): void {
+  const { nonZeroEndOffset, lastSegment, lastSyncMark, snapshotCoveredDamage, damage } = scannedLog;
+  for (const { resumeOffset, ...location } of snapshotCoveredDamage) {
+    const fields = { ...location, ...(resumeOffset !== null && { goodFrom: resumeOffset }) };
     logger.error(fields, 'log is damaged in a range covered by a snapshot: nothing is lost');
   }
-  const isLost = image.suspect !== null && suspect !== null;
+  const isLost = scannedLog.suspect !== null && suspect !== null;
   if (isLost && damage !== null) {
-    const fields = { ...damage, copies: names.damaged };
+    const fields = { ...damage, copies: dataDirNames.damaged };
     logger.error(fields, 'log is damaged: durable entries cannot be read');
   } else if (damage !== null) {
     logger.error(
-      { ...damage, copies: names.damaged },
+      { ...damage, copies: dataDirNames.damaged },
       'log is damaged, but its end is known from other records',
     );
-  } else if (dirtyTo > mark.offset) {
-    const fields = { file: last.path, offset: mark.offset, bytes: dirtyTo - mark.offset };
+  } else if (nonZeroEndOffset > lastSyncMark.offset) {
+    const fields = {
+      file: lastSegment.path,
+      offset: lastSyncMark.offset,
+      bytes: nonZeroEndOffset - lastSyncMark.offset,
+    };
     logger.info(fields, 'torn end of the log was truncated');
   }
   if (suspect === null) return;

@@ -7,7 +7,7 @@ import { countThrough } from './naive/tree.ts';
  * The staleness that a node reported, with the facts needed to check it. Times are on the node's
  * clock, except for `nowMs`.
  */
-export type AgeSample = {
+export type StalenessSample = {
   readonly node: NodeId;
   /** The age that the node would report to a client. */
   readonly ageMs: number | null;
@@ -17,13 +17,13 @@ export type AgeSample = {
   readonly membership: Membership;
   readonly localMs: number;
   /** How far the clock of a machine with simulated CPU delays may run ahead of simulated time. */
-  readonly aheadMs: number;
+  readonly clockAheadMsMax: number;
   readonly nowMs: number;
   /**
    * How much older than the reported age the state may be, in simulated ms. It is `null` while
    * there are network faults between nodes.
    */
-  readonly lagMs: number | null;
+  readonly allowedLagMs: number | null;
 };
 
 /** Allows for rounding to whole ms and for the clock advancing between two readings. */
@@ -36,9 +36,9 @@ const slackMs = 2;
  * state is also no older than reported, apart from messages in flight. Its true age is the time
  * since any node first applied a newer revision.
  */
-export class AgeChecker {
+export class StalenessChecker {
   readonly #counts: Pick<Counts, 'ages'>;
-  readonly #heard = new Map<NodeId, Map<NodeId, number>>();
+  readonly #lastContactMsByNode = new Map<NodeId, Map<NodeId, number>>();
   /** The time at which each new highest revision was first applied, in order. */
   readonly #firstApplied: { readonly revision: number; readonly atMs: number }[] = [];
 
@@ -47,46 +47,47 @@ export class AgeChecker {
   }
 
   /** Resets the contact times, because a new node instance has not heard from any peer. */
-  started(node: NodeId): void {
-    this.#heard.delete(node);
+  onStarted(node: NodeId): void {
+    this.#lastContactMsByNode.delete(node);
   }
 
-  heard(node: NodeId, from: NodeId, localMs: number): void {
-    let heard = this.#heard.get(node);
+  onReceive(node: NodeId, from: NodeId, localMs: number): void {
+    let heard = this.#lastContactMsByNode.get(node);
     if (heard === undefined) {
       heard = new Map();
-      this.#heard.set(node, heard);
+      this.#lastContactMsByNode.set(node, heard);
     }
     heard.set(from, localMs);
   }
 
-  applied(revision: number, nowMs: number): void {
+  onApplied(revision: number, nowMs: number): void {
     if (revision <= (this.#firstApplied.at(-1)?.revision ?? 0)) return;
     this.#firstApplied.push({ revision, atMs: nowMs });
   }
 
-  sampled(sample: AgeSample): void {
-    const { node, ageMs, leader, aheadMs, nowMs, revision, lagMs } = sample;
+  checkSample(sample: StalenessSample): void {
+    const { node, ageMs, leader, clockAheadMsMax, nowMs, revision, allowedLagMs } = sample;
     if (ageMs === null || leader === null) return;
     this.#counts.ages++;
-    const silentMs = leader === node ? this.#majorityMs(sample) : this.#silentMs(sample, leader);
-    if (ageMs < silentMs - aheadMs - slackMs) {
+    const silentMs =
+      leader === node ? this.#msSinceQuorumContact(sample) : this.#msSinceContact(sample, leader);
+    if (ageMs < silentMs - clockAheadMsMax - slackMs) {
       const source = leader === node ? 'a majority' : leader;
       throw new Violation(
         'age',
         `${node} reports at ${nowMs.toFixed(1)} that its state is ${ageMs.toFixed(1)} ms old, but has not heard from ${source} for ${silentMs.toFixed(1)} ms`,
       );
     }
-    const staleMs = nowMs - this.#supersededMs(revision, nowMs);
-    if (lagMs === null || staleMs <= ageMs + lagMs) return;
+    const staleMs = nowMs - this.#supersededAtMs(revision, nowMs);
+    if (allowedLagMs === null || staleMs <= ageMs + allowedLagMs) return;
     throw new Violation(
       'age',
       `${node} reports at ${nowMs.toFixed(1)} that its state is ${ageMs.toFixed(1)} ms old, but revision ${revision} has been outdated for ${staleMs.toFixed(1)} ms`,
     );
   }
 
-  #silentMs({ node, localMs }: AgeSample, peer: NodeId): number {
-    const heardMs = this.#heard.get(node)?.get(peer);
+  #msSinceContact({ node, localMs }: StalenessSample, peer: NodeId): number {
+    const heardMs = this.#lastContactMsByNode.get(node)?.get(peer);
     return heardMs === undefined ? 0 : localMs - heardMs;
   }
 
@@ -94,13 +95,15 @@ export class AgeChecker {
    * Returns the time since the node last heard from a majority, counting itself. A joint membership
    * requires both majorities.
    */
-  #majorityMs(sample: AgeSample): number {
+  #msSinceQuorumContact(sample: StalenessSample): number {
     const { voters, outgoing } = sample.membership;
-    return Math.max(...[voters, outgoing ?? []].map((ids) => this.#majorityOf(sample, ids)));
+    return Math.max(
+      ...[voters, outgoing ?? []].map((ids) => this.#msSinceMajorityContact(sample, ids)),
+    );
   }
 
-  #majorityOf(sample: AgeSample, ids: readonly NodeId[]): number {
-    const silences = ids.map((id) => (id === sample.node ? 0 : this.#silentMs(sample, id)));
+  #msSinceMajorityContact(sample: StalenessSample, ids: readonly NodeId[]): number {
+    const silences = ids.map((id) => (id === sample.node ? 0 : this.#msSinceContact(sample, id)));
     return silences.sort((a, b) => a - b)[Math.floor(ids.length / 2)] ?? 0;
   }
 
@@ -108,7 +111,7 @@ export class AgeChecker {
    * Returns the time at which a revision after `revision` was first applied, or `nowMs` if there is
    * none yet.
    */
-  #supersededMs(revision: number, nowMs: number): number {
+  #supersededAtMs(revision: number, nowMs: number): number {
     return this.#firstApplied[countThrough(this.#firstApplied, revision)]?.atMs ?? nowMs;
   }
 }

@@ -14,7 +14,7 @@ import {
 import { decodeEnvelope } from '../../protocol/index.ts';
 import { Violation } from '../witness.ts';
 import type { Counts } from './counts.ts';
-import { type EventTable, sameEvent } from './events.ts';
+import { type EventTable, isSameEvent } from './events.ts';
 import { findFirstDifference, matchesPartially } from './matches-partially.ts';
 import type { ExpectedOutcome, ReferenceModel } from './naive/model.ts';
 import { formatPosition, type SeenEntry } from './seen-entries.ts';
@@ -50,22 +50,22 @@ export type ReplayedEntry = {
   /** `null` for a leader's first entry and for a membership entry. */
   readonly envelope: CommandEnvelope | null;
   readonly reply: Reply | null;
-  readonly before: number;
-  readonly after: number;
+  readonly revisionBefore: number;
+  readonly revisionAfter: number;
   readonly events: readonly Event[];
 };
 
-export type CommandsDeps = {
+export type CommandCheckerDeps = {
   readonly counts: Counts;
-  readonly events: EventTable;
-  readonly book: ReferenceModel;
-  readonly writes: Pick<WriteChecker, 'ran'>;
+  readonly eventTable: EventTable;
+  readonly referenceModel: ReferenceModel;
+  readonly writeChecker: Pick<WriteChecker, 'recordExecuted'>;
   readonly etcd?: {
-    readonly replayed: (entry: ReplayedEntry, after: TreeState) => void;
-    readonly compare: (id: string, view: TreeState) => void;
+    readonly onReplayed: (entry: ReplayedEntry, after: TreeState) => void;
+    readonly compareState: (id: string, view: TreeState) => void;
   };
   /** The final state of each node, by node id. */
-  readonly views: ReadonlyMap<string, TreeState>;
+  readonly finalStatesByNode: ReadonlyMap<string, TreeState>;
 };
 
 /**
@@ -82,91 +82,98 @@ export type CommandsDeps = {
  * - `tree`: the final state is consistent (T1 to T7).
  */
 export class CommandChecker {
-  readonly #deps: CommandsDeps;
-  readonly #rangeEnds = new Map<number, number>();
+  readonly #deps: CommandCheckerDeps;
+  readonly #entryEndByRevision = new Map<number, number>();
   /** The revision after each entry, by log index. */
-  readonly #revisions = [0];
+  readonly #revisionByIndex = [0];
 
-  constructor(deps: CommandsDeps) {
+  constructor(deps: CommandCheckerDeps) {
     this.#deps = deps;
   }
 
-  run(committed: readonly SeenEntry[]): void {
-    const { events: emitted } = this.#deps;
+  replay(committed: readonly SeenEntry[]): void {
+    const { eventTable: emitted } = this.#deps;
     let state = emptyTree();
     for (const made of committed.slice(1)) {
       const envelope = decodeEntryCommand(made);
       const done = apply(state, toChange(made, envelope));
       for (const event of done.events) {
         const other = emitted.at(event.revision);
-        if (other !== undefined && sameEvent(other, event)) continue;
+        if (other !== undefined && isSameEvent(other, event)) continue;
         throw new Violation(
           'stateMachine',
           `entry ${formatPosition(made)} produces ${formatValue(event)}, but the nodes emitted ${formatValue(other)}`,
         );
       }
       const { index, term } = made;
-      const [before, after] = [state.revision, done.state.revision];
+      const [revisionBefore, revisionAfter] = [state.revision, done.state.revision];
       const entry = {
         index,
         term,
         envelope,
-        before,
-        after,
+        revisionBefore,
+        revisionAfter,
         reply: done.reply,
         events: done.events,
       };
-      this.#deps.etcd?.replayed(entry, done.state);
-      this.take(entry);
+      this.#deps.etcd?.onReplayed(entry, done.state);
+      this.checkEntry(entry);
       state = done.state;
     }
-    if (emitted.newest <= state.revision) return;
+    if (emitted.highestRevision <= state.revision) return;
     throw new Violation(
       'stateMachine',
-      `the nodes emitted ${formatValue(emitted.at(emitted.newest))}, but the log ends at revision ${state.revision}`,
+      `the nodes emitted ${formatValue(emitted.at(emitted.highestRevision))}, but the log ends at revision ${state.revision}`,
     );
   }
 
   /** Returns the last revision of the entry that produced `revision`. */
-  readonly endOfRange = (revision: number): number => this.#rangeEnds.get(revision) ?? revision;
+  readonly getEntryEndRevision = (revision: number): number =>
+    this.#entryEndByRevision.get(revision) ?? revision;
 
   /** The revision after the entry at `index`. */
-  readonly revisionAt = (index: number): number => this.#revisions[index] ?? 0;
+  readonly revisionAt = (index: number): number => this.#revisionByIndex[index] ?? 0;
 
-  take(step: ReplayedEntry): void {
-    const { envelope, reply, events, before, after, index } = step;
-    this.#revisions[index] = after;
-    const { book, views } = this.#deps;
+  checkEntry(step: ReplayedEntry): void {
+    const { envelope, reply, events, revisionBefore, revisionAfter, index } = step;
+    this.#revisionByIndex[index] = revisionAfter;
+    const { referenceModel, finalStatesByNode } = this.#deps;
     if (envelope === null || reply === null || isInternalCommand(envelope)) {
-      book.tree.begin(envelope ?? noAuthorship);
-      for (const event of events) book.tree.follow(event);
+      referenceModel.tree.beginCommand(envelope ?? noAuthorship);
+      for (const event of events) referenceModel.tree.applyEvent(event);
     } else this.#checkCommand(step, envelope, reply);
-    for (let at = before + 1; at < after; at++) this.#rangeEnds.set(at, after);
-    for (const [id, view] of views) if (view.appliedIndex === index) this.#compare(id, view);
+    for (let at = revisionBefore + 1; at < revisionAfter; at++)
+      this.#entryEndByRevision.set(at, revisionAfter);
+    for (const [id, view] of finalStatesByNode)
+      if (view.appliedIndex === index) this.#compareState(id, view);
   }
 
   #checkCommand(step: ReplayedEntry, envelope: CommandEnvelope, reply: Reply): void {
-    const { book, writes } = this.#deps;
-    const expected = book.take(step, envelope, reply);
-    const { events } = book.tree;
-    if (!matchesPartially(events, step.events) || !matchesPartially(expected.reply, reply)) {
+    const { referenceModel, writeChecker } = this.#deps;
+    const expected = referenceModel.apply(step, envelope, reply);
+    const { lastCommandEvents } = referenceModel.tree;
+    if (
+      !matchesPartially(lastCommandEvents, step.events) ||
+      !matchesPartially(expected.reply, reply)
+    ) {
       const rule =
-        expected.standing === 'new' ? ruleByCommand[envelope.command.kind] : 'exactlyOnce';
+        expected.requestStatus === 'new' ? ruleByCommand[envelope.command.kind] : 'exactlyOnce';
       throw new Violation(
         rule,
-        `entry ${formatPosition(step)}, ${formatValue(envelope)} (${expected.standing}), produces ${formatValue(step.events)} and replies ${describeReply(reply)}; expected ${formatValue(events)} and ${describeReply(expected.reply)}`,
+        `entry ${formatPosition(step)}, ${formatValue(envelope)} (${expected.requestStatus}), produces ${formatValue(step.events)} and replies ${describeReply(reply)}; expected ${formatValue(lastCommandEvents)} and ${describeReply(expected.reply)}`,
       );
     }
-    this.#count(envelope, expected);
-    if (expected.standing === 'new') writes.ran({ ...step, ...envelope, reply });
+    this.#countCoverage(envelope, expected);
+    if (expected.requestStatus === 'new')
+      writeChecker.recordExecuted({ ...step, ...envelope, reply });
   }
 
-  #count({ command }: CommandEnvelope, { standing, reply }: ExpectedOutcome): void {
+  #countCoverage({ command }: CommandEnvelope, { requestStatus, reply }: ExpectedOutcome): void {
     const { counts } = this.#deps;
-    if (standing === 'answered') counts.answeredAgain++;
-    else if (standing === 'lost') counts.sessionsLost++;
-    else if (standing === 'number') counts.numbersRefused++;
-    if (standing !== 'new' || reply.kind === 'refused') return;
+    if (requestStatus === 'answered') counts.answeredAgain++;
+    else if (requestStatus === 'lost') counts.sessionsLost++;
+    else if (requestStatus === 'number') counts.numbersRefused++;
+    if (requestStatus !== 'new' || reply.kind === 'refused') return;
     if (command.kind === 'grant' || command.kind === 'enqueue') counts.leasesGranted++;
     else if (command.kind === 'revoke') counts.leasesRevoked++;
     else if (command.kind === 'expire') counts.leasesExpired += command.leases.length;
@@ -177,8 +184,8 @@ export class CommandChecker {
     else if (reply.kind === 'decided') counts[reply.succeeded ? 'ifTrue' : 'ifFalse']++;
   }
 
-  #compare(id: string, view: TreeState): void {
-    const { tree, leases } = this.#deps.book;
+  #compareState(id: string, view: TreeState): void {
+    const { tree, leases } = this.#deps.referenceModel;
     const check = (what: string, made: readonly unknown[], held: readonly unknown[]): void => {
       const at = findFirstDifference(made, held);
       if (at === -1) return;
@@ -188,13 +195,15 @@ export class CommandChecker {
       );
     };
     check('file', tree.walk('/**'), [...view.files.entries()]);
-    const made = [...leases.values()].map(({ id, lengthMs, owner, ackedBelow, answers }) => ({
+    const made = [...leases.values()].map(({ id, lengthMs, owner, ackedBelow, cachedReplies }) => ({
       id,
       lengthMs,
       owner,
       ackedBelow,
-      files: tree.filesOf(id),
-      replies: [...answers].map(([seq, reply]) => ({ seq, reply })).sort((a, b) => a.seq - b.seq),
+      files: tree.getLeasePaths(id),
+      replies: [...cachedReplies]
+        .map(([seq, reply]) => ({ seq, reply }))
+        .sort((a, b) => a.seq - b.seq),
     }));
     const held = [...view.leases.entries()].map(([, { id, lengthMs, owner, files, session }]) => ({
       id,
@@ -209,7 +218,7 @@ export class CommandChecker {
       made,
       held.sort((a, b) => a.id - b.id),
     );
-    this.#deps.etcd?.compare(id, view);
+    this.#deps.etcd?.compareState(id, view);
     try {
       checkTree(view);
     } catch (error) {

@@ -5,7 +5,7 @@ import type { NodeStatus } from '../../server/node/index.ts';
 import { type InstanceId, Violation } from '../witness.ts';
 import type { ClusterModel } from './cluster-model.ts';
 import type { Counts } from './counts.ts';
-import type { NodeLog } from './node-log.ts';
+import type { NodeModel } from './node-log.ts';
 import { findMembershipEntry, formatPosition } from './seen-entries.ts';
 
 /**
@@ -13,7 +13,7 @@ import { findMembershipEntry, formatPosition } from './seen-entries.ts';
  *
  * - `election`: a term has at most one leader (R4), which holds every entry committed in earlier
  *   terms (R7) and steps down when it is no longer a voter.
- * - `vote`: a node votes once per term, across restarts (R3).
+ * - `recordVote`: a node votes once per term, across restarts (R3).
  * - `promise`: a node sends a vote, vote request or acknowledgement only after the state behind it
  *   is durable (R8).
  */
@@ -21,64 +21,65 @@ export class ElectionChecker {
   readonly #cluster: ClusterModel;
   readonly #counts: Counts;
   /** The leader of each term. */
-  readonly #leaders = new Map<number, NodeId>();
+  readonly #leadersByTerm = new Map<number, NodeId>();
 
   constructor(cluster: ClusterModel, counts: Counts) {
     this.#cluster = cluster;
     this.#counts = counts;
   }
 
-  status(node: NodeLog, { raft }: NodeStatus): void {
+  onStatus(node: NodeModel, { raft }: NodeStatus): void {
     if (raft.term > node.term) node.term = raft.term;
     if (raft.role !== 'leader') {
-      node.leadsIn = null;
+      node.leaderTerm = null;
       return;
     }
     this.#recordLeader(node.id, raft.term, 'claims leadership');
-    if (node.leadsIn === raft.term) return;
-    node.leadsIn = raft.term;
-    this.checkComplete(node);
+    if (node.leaderTerm === raft.term) return;
+    node.leaderTerm = raft.term;
+    this.checkLeaderCompleteness(node);
   }
 
   /** A leader's log holds everything that was committed before its term. */
-  checkComplete(node: NodeLog): void {
-    const term = node.leadsIn;
+  checkLeaderCompleteness(node: NodeModel): void {
+    const term = node.leaderTerm;
     if (term === null || node.term > term) return;
-    const index = this.#cluster.committedBefore(term);
-    const committedEntry = this.#cluster.committed[index];
-    if (committedEntry === undefined || node.holds(committedEntry)) return;
-    const actual = node.at(index);
+    const index = this.#cluster.commitIndexBeforeTerm(term);
+    const committedEntry = this.#cluster.committedEntries[index];
+    if (committedEntry === undefined || node.containsEntry(committedEntry)) return;
+    const actual = node.entryAt(index);
     throw new Violation(
       'election',
-      `${node.id} is leader in term ${term} without the previously committed entry ${formatPosition(committedEntry)}; ${actual === null ? `its log ends at ${formatPosition(node.tip)}` : `it holds ${formatPosition(actual)} at that index`}`,
+      `${node.id} is leader in term ${term} without the previously committed entry ${formatPosition(committedEntry)}; ${actual === null ? `its log ends at ${formatPosition(node.lastEntry)}` : `it holds ${formatPosition(actual)} at that index`}`,
     );
   }
 
   /** Checks that leaders of later terms hold the newly committed entries. */
   checkLeaders(): void {
     for (const node of this.#cluster.nodes.values()) {
-      if (node.alive && node.leadsIn !== null) this.checkComplete(node);
+      if (node.isAlive && node.leaderTerm !== null) this.checkLeaderCompleteness(node);
     }
   }
 
-  sent(node: NodeLog, instanceId: InstanceId, to: NodeId, { messages }: PeerFrame): void {
-    for (const message of messages) this.#message(node, instanceId, to, message);
+  onSent(node: NodeModel, instanceId: InstanceId, to: NodeId, { messages }: PeerFrame): void {
+    for (const message of messages) this.#checkMessage(node, instanceId, to, message);
   }
 
   /**
    * Forgets the leaders of later terms. No node remembers those terms, so they may get a new
    * leader.
    */
-  forgetAfter(term: number): void {
-    for (const later of this.#leaders.keys()) if (later > term) this.#leaders.delete(later);
+  forgetLeadersAfterTerm(term: number): void {
+    for (const later of this.#leadersByTerm.keys())
+      if (later > term) this.#leadersByTerm.delete(later);
   }
 
-  leadsAfterLoss(id: NodeId, { kind, term }: Message): void {
+  checkLeaderAfterLoss(id: NodeId, { kind, term }: Message): void {
     if (kind === 'heartbeat' || kind === 'appendRequest')
       this.#recordLeader(id, term, `sends "${kind}"`);
   }
 
-  #message(node: NodeLog, instanceId: InstanceId, to: NodeId, message: Message): void {
+  #checkMessage(node: NodeModel, instanceId: InstanceId, to: NodeId, message: Message): void {
     switch (message.kind) {
       case 'appendRequest':
       case 'heartbeat':
@@ -87,21 +88,21 @@ export class ElectionChecker {
         if (message.kind === 'heartbeat') this.#checkLeaderIsVoter(node, message.term);
         if (message.kind === 'heartbeat' || message.kind === 'appendRequest')
           this.#checkCommit(node, message);
-        if (this.#leaders.get(message.term) === instanceId.node) return;
+        if (this.#leadersByTerm.get(message.term) === instanceId.node) return;
         this.#recordLeader(instanceId.node, message.term, `sends "${message.kind}"`);
         return;
       case 'voteReply':
         if (!message.granted) return;
         this.#counts.votes++;
-        node.vote(message.term, to);
+        node.recordVote(message.term, to);
         this.#checkVote(node, message.term, to, `grants ${to} its vote`);
         return;
       case 'voteRequest':
-        node.vote(message.term, instanceId.node);
+        node.recordVote(message.term, instanceId.node);
         this.#checkVote(node, message.term, instanceId.node, 'requests votes');
         return;
       case 'appendReply':
-        this.#checkMatched(node, to, message.term, message.matched);
+        this.#checkMatchIndex(node, to, message.term, message.matched);
         return;
       default:
         return;
@@ -113,12 +114,12 @@ export class ElectionChecker {
    * counting replicas (Raft 5.4.2).
    */
   #checkCommit(
-    node: NodeLog,
+    node: NodeModel,
     { kind, term, commit }: { kind: string; term: number; commit: number },
   ): void {
-    if (commit <= this.#cluster.committable()) return;
-    this.#cluster.recount();
-    const committable = this.#cluster.committable();
+    if (commit <= this.#cluster.committableIndex()) return;
+    this.#cluster.recomputeCommittable();
+    const committable = this.#cluster.committableIndex();
     if (commit <= committable) return;
     throw new Violation(
       'quorum',
@@ -127,9 +128,9 @@ export class ElectionChecker {
   }
 
   #recordLeader(id: NodeId, term: number, action: string): void {
-    const leader = this.#leaders.get(term);
+    const leader = this.#leadersByTerm.get(term);
     if (leader === undefined) {
-      this.#leaders.set(term, id);
+      this.#leadersByTerm.set(term, id);
       this.#counts.elections++;
     } else if (leader !== id) {
       throw new Violation('election', `${id} ${action} in term ${term}, whose leader is ${leader}`);
@@ -140,24 +141,24 @@ export class ElectionChecker {
    * A leader steps down once it has applied a membership in which it is not a voter (Raft thesis
    * 4.2.2).
    */
-  #checkLeaderIsVoter(node: NodeLog, term: number): void {
-    const { config } = this.#cluster;
-    const membership = config?.membership ?? null;
-    if (config === null || membership === null || membership.outgoing !== null) return;
-    if (node.applied < config.index || membership.voters.includes(node.id)) return;
+  #checkLeaderIsVoter(node: NodeModel, term: number): void {
+    const { membershipEntry } = this.#cluster;
+    const membership = membershipEntry?.membership ?? null;
+    if (membershipEntry === null || membership === null || membership.outgoing !== null) return;
+    if (node.appliedIndex < membershipEntry.index || membership.voters.includes(node.id)) return;
     // A leader that is no longer a voter may stay leader until it has committed an entry of its own
     // term, which brings a voter up to date.
-    if ((this.#cluster.committed[node.applied]?.term ?? 0) < term) return;
+    if ((this.#cluster.committedEntries[node.appliedIndex]?.term ?? 0) < term) return;
     // The node may be a voter in a membership that is in force but not yet committed.
-    const own = findMembershipEntry(node.tip)?.membership ?? null;
+    const own = findMembershipEntry(node.lastEntry)?.membership ?? null;
     if (own?.voters.includes(node.id) === true || own?.outgoing?.includes(node.id) === true) return;
     throw new Violation(
       'election',
-      `${node.id} sends heartbeats in term ${term} after applying ${formatPosition(config)}, in which it is not a voter`,
+      `${node.id} sends heartbeats in term ${term} after applying ${formatPosition(membershipEntry)}, in which it is not a voter`,
     );
   }
 
-  #checkVote(node: NodeLog, term: number, candidate: NodeId, action: string): void {
+  #checkVote(node: NodeModel, term: number, candidate: NodeId, action: string): void {
     const { durableTerm, durableVote } = node;
     if (durableTerm > term) return;
     if (durableTerm === term && (durableVote === candidate || durableVote === 'any')) return;
@@ -167,23 +168,23 @@ export class ElectionChecker {
     );
   }
 
-  #checkMatched(node: NodeLog, to: NodeId, term: number, matched: number): void {
-    const { durable } = node;
+  #checkMatchIndex(node: NodeModel, to: NodeId, term: number, matched: number): void {
+    const { lastDurableEntry } = node;
     if (node.durableTerm < term) {
       throw new Violation(
         'promise',
         `${node.id} acknowledges ${matched} to ${to} in term ${term}, but has durable term ${node.durableTerm}`,
       );
     }
-    if (matched > durable.index) {
+    if (matched > lastDurableEntry.index) {
       throw new Violation(
         'promise',
-        `${node.id} acknowledges ${matched} to ${to} in term ${term}, but its log is durable only to ${formatPosition(durable)}`,
+        `${node.id} acknowledges ${matched} to ${to} in term ${term}, but its log is durable only to ${formatPosition(lastDurableEntry)}`,
       );
     }
     const leader = this.#cluster.nodes.get(to);
-    if (leader?.leadsIn !== term || !leader.alive || leader.term !== term) return;
-    const [mine, theirs] = [node.at(matched), leader.at(matched)];
+    if (leader?.leaderTerm !== term || !leader.isAlive || leader.term !== term) return;
+    const [mine, theirs] = [node.entryAt(matched), leader.entryAt(matched)];
     if (mine !== null && theirs !== null && mine !== theirs) {
       throw new Violation(
         'promise',

@@ -1,7 +1,7 @@
 import { sameBytes } from '../../base/index.ts';
 import { describeEvent, type Event } from '../../core/tree/index.ts';
 import { Violation } from '../witness.ts';
-import type { NodeLog } from './node-log.ts';
+import type { NodeModel } from './node-log.ts';
 
 /**
  * The global event history. Checks that revisions and events correspond one to one on every node,
@@ -10,16 +10,16 @@ import type { NodeLog } from './node-log.ts';
  */
 export class EventTable {
   readonly #events: (Event | undefined)[] = [];
-  #known = 0;
+  #knownThroughRevision = 0;
 
   /** Every event through this revision is known. */
-  get known(): number {
-    while (this.#events[this.#known + 1] !== undefined) this.#known++;
-    return this.#known;
+  get knownThroughRevision(): number {
+    while (this.#events[this.#knownThroughRevision + 1] !== undefined) this.#knownThroughRevision++;
+    return this.#knownThroughRevision;
   }
 
   /** The highest revision that any node has emitted. */
-  get newest(): number {
+  get highestRevision(): number {
     return Math.max(0, this.#events.length - 1);
   }
 
@@ -27,12 +27,12 @@ export class EventTable {
     return this.#events[revision];
   }
 
-  started(node: NodeLog, revision: number): void {
-    node.nextEvent = { least: 1, most: revision + 1 };
+  onStarted(node: NodeModel, revision: number): void {
+    node.nextEventRevisions = { min: 1, max: revision + 1 };
   }
 
-  jumped(node: NodeLog, oldest: number): void {
-    const next = node.nextEvent?.least ?? 1;
+  onSnapshotInstalled(node: NodeModel, oldest: number): void {
+    const next = node.nextEventRevisions?.min ?? 1;
     if (oldest + 1 < next) {
       throw new Violation(
         'revision',
@@ -40,22 +40,25 @@ export class EventTable {
       );
     }
     // The event at the snapshot's own revision may already have been emitted.
-    node.nextEvent = { least: oldest, most: Math.max(oldest, Math.min(oldest + 1, next)) };
+    node.nextEventRevisions = { min: oldest, max: Math.max(oldest, Math.min(oldest + 1, next)) };
   }
 
-  event(node: NodeLog, event: Event): void {
+  onEvent(node: NodeModel, event: Event): void {
     const { revision } = event;
-    const { nextEvent } = node;
-    if (nextEvent !== null && (revision < nextEvent.least || revision > nextEvent.most)) {
+    const { nextEventRevisions } = node;
+    if (
+      nextEventRevisions !== null &&
+      (revision < nextEventRevisions.min || revision > nextEventRevisions.max)
+    ) {
       throw new Violation(
         'revision',
-        `${node.id} emits ${describeEvent(event)}, expected revision ${nextEvent.least === nextEvent.most ? nextEvent.least : `${nextEvent.least} to ${nextEvent.most}`}`,
+        `${node.id} emits ${describeEvent(event)}, expected revision ${nextEventRevisions.min === nextEventRevisions.max ? nextEventRevisions.min : `${nextEventRevisions.min} to ${nextEventRevisions.max}`}`,
       );
     }
-    node.nextEvent = { least: revision + 1, most: revision + 1 };
+    node.nextEventRevisions = { min: revision + 1, max: revision + 1 };
     const other = this.#events[revision];
     if (other === undefined) this.#events[revision] = event;
-    else if (!sameEvent(other, event)) {
+    else if (!isSameEvent(other, event)) {
       throw new Violation(
         'stateMachine',
         `${node.id} emits ${describeEvent(event)}, but other nodes emitted ${describeEvent(other)}`,
@@ -65,13 +68,13 @@ export class EventTable {
 
   /** Checks that every revision has an event. */
   checkNoGaps(): void {
-    if (this.known === this.newest) return;
+    if (this.knownThroughRevision === this.highestRevision) return;
     throw new Violation(
       'revision',
-      `no node emitted an event at revision ${this.known + 1}, although the latest revision is ${this.newest}`,
+      `no node emitted an event at revision ${this.knownThroughRevision + 1}, although the latest revision is ${this.highestRevision}`,
     );
   }
 }
 
-export const sameEvent = (a: Event, b: Event): boolean =>
+export const isSameEvent = (a: Event, b: Event): boolean =>
   a === b || (a.kind === b.kind && a.path === b.path && sameBytes(a.body, b.body));

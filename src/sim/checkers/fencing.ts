@@ -1,4 +1,4 @@
-import type { GuardedWrite, History } from '../history.ts';
+import type { ClientHistory, GuardedWrite } from '../history.ts';
 import { Violation } from '../witness.ts';
 import type { Counts } from './counts.ts';
 import type { NaiveTree } from './naive/tree.ts';
@@ -11,27 +11,27 @@ import { formatOperation } from './text.ts';
  * was held: its file was created at the revision of its token.
  */
 export function checkFencing(
-  { guarded, holds }: History,
+  { guardedWrites, lockHolds }: ClientHistory,
   tree: NaiveTree,
   counts: Pick<Counts, 'turns' | 'turnsFenced' | 'turnsWritten'>,
 ): void {
-  counts.turns += holds.filter(({ path }) => isLockPath(path)).length;
+  counts.turns += lockHolds.filter(({ path }) => isLockPath(path)).length;
   const last = new Map<string, { readonly at: number; readonly token: number }>();
-  for (const { at, write } of getSuccessfulWrites(guarded, counts)) {
-    const { folder, token, operation } = write;
-    const before = last.get(folder);
-    if (before !== undefined && before.token > token) {
+  for (const { at, write } of getSuccessfulWrites(guardedWrites, counts)) {
+    const { lockDirectory, fencingToken, operation } = write;
+    const before = last.get(lockDirectory);
+    if (before !== undefined && before.token > fencingToken) {
       throw new Violation(
         'fence',
-        `a write with token ${token} succeeded at ${at}, after one with token ${before.token} at ${before.at}: ${formatOperation(operation)}`,
+        `a write with token ${fencingToken} succeeded at ${at}, after one with token ${before.token} at ${before.at}: ${formatOperation(operation)}`,
       );
     }
-    last.set(folder, { at, token });
-    const first = getFirstToken(tree, folder, at - 1);
-    if (first === token) continue;
+    last.set(lockDirectory, { at, token: fencingToken });
+    const first = getFirstToken(tree, lockDirectory, at - 1);
+    if (first === fencingToken) continue;
     throw new Violation(
       'fence',
-      `a write with token ${token} succeeded at ${at}, but the first token in ${folder} was ${first ?? 'none'}: ${formatOperation(operation)}`,
+      `a write with token ${fencingToken} succeeded at ${at}, but the first token in ${lockDirectory} was ${first ?? 'none'}: ${formatOperation(operation)}`,
     );
   }
 }

@@ -1,5 +1,5 @@
 import { type Command, leaseKey, type TreeState } from '../../core/tree/index.ts';
-import type { History, HistoryOperation, LeaseHolder, LockHold } from '../history.ts';
+import type { ClientHistory, HistoryOperation, LeaseHolder, LockHold } from '../history.ts';
 import { Violation } from '../witness.ts';
 import type { Counts } from './counts.ts';
 import { formatPosition } from './seen-entries.ts';
@@ -9,7 +9,7 @@ type EntryPosition = { readonly index: number; readonly term: number };
 /**
  * The rate of the fastest node clock relative to simulated time, and how far a clock may be ahead.
  */
-type Clocks = () => { readonly fastest: number; readonly aheadMs: number };
+type ClockBounds = () => { readonly fastestRate: number; readonly aheadMs: number };
 
 /**
  * Checks the rules `lease` and `lock` in simulated time:
@@ -23,30 +23,31 @@ type Clocks = () => { readonly fastest: number; readonly aheadMs: number };
  *   increase.
  */
 export class LeaseChecker {
-  readonly #history: History;
+  readonly #history: ClientHistory;
   readonly #counts: Counts;
-  readonly #clocks: Clocks;
+  readonly #clockBounds: ClockBounds;
   /** When any node first applied the end of each lease. */
-  readonly #ends = new Map<number, { readonly atMs: number; readonly isByTime: boolean }>();
+  readonly #endsByLease = new Map<number, { readonly atMs: number; readonly isExpiry: boolean }>();
 
-  constructor(history: History, counts: Counts, clocks: Clocks) {
+  constructor(history: ClientHistory, counts: Counts, clockBounds: ClockBounds) {
     this.#history = history;
     this.#counts = counts;
-    this.#clocks = clocks;
+    this.#clockBounds = clockBounds;
   }
 
   /**
    * Called when a node is the first to apply this command. Its view may already include later
    * entries.
    */
-  committed(at: EntryPosition, command: Command, { leases }: Pick<TreeState, 'leases'>): void {
+  onCommitted(at: EntryPosition, command: Command, { leases }: Pick<TreeState, 'leases'>): void {
     if (command.kind === 'revoke') {
       // The command may be a duplicate that was rejected.
-      if (leases.get(leaseKey(command.lease)) === undefined) this.#ended(command.lease, false);
+      if (leases.get(leaseKey(command.lease)) === undefined)
+        this.#recordLeaseEnd(command.lease, false);
     } else if (command.kind === 'expire' && command.term === at.term) {
       for (const lease of command.leases) {
-        this.#expired(at, lease);
-        this.#ended(lease, true);
+        this.#onExpired(at, lease);
+        this.#recordLeaseEnd(lease, true);
       }
     }
   }
@@ -54,40 +55,42 @@ export class LeaseChecker {
   /** Runs the checks that need the complete history. */
   check(): void {
     for (const operation of this.#history.operations) this.#checkRemainingTime(operation);
-    const { holders, leans } = this.#history;
-    for (const holder of [...holders.values(), ...leans.values()]) this.#checkRenewals(holder);
+    const { holdersByLease, extraRenewersByLease } = this.#history;
+    for (const holder of [...holdersByLease.values(), ...extraRenewersByLease.values()])
+      this.#checkRenewals(holder);
     const byPath = new Map<string, LockHold[]>();
-    for (const hold of this.#history.holds) {
+    for (const hold of this.#history.lockHolds) {
       // A client that learns of the grant after its deadline never held the lock.
-      if (this.#untilMs(hold) <= hold.fromMs) continue;
+      if (this.#heldUntilMs(hold) <= hold.acquiredAtMs) continue;
       const others = byPath.get(hold.path) ?? [];
-      for (const other of others) this.#checkHolds(other, hold);
+      for (const other of others) this.#checkLockHolds(other, hold);
       others.push(hold);
       byPath.set(hold.path, others);
     }
   }
 
   /** Returns the time until which the client can rely on holding the lock. */
-  #untilMs({ holder, releasedMs }: LockHold): number {
-    const sign = holder.sign();
+  #heldUntilMs({ holder, releasedAtMs }: LockHold): number {
+    const sign = holder.getLastRenewal();
     const certainMs = sign === null ? 0 : this.#earliestExpiryMs(sign);
-    return Math.min(releasedMs ?? Number.POSITIVE_INFINITY, certainMs);
+    return Math.min(releasedAtMs ?? Number.POSITIVE_INFINITY, certainMs);
   }
 
-  #ended(lease: number, isByTime: boolean): void {
-    if (!this.#ends.has(lease)) this.#ends.set(lease, { atMs: this.#history.nowMs, isByTime });
+  #recordLeaseEnd(lease: number, isExpiry: boolean): void {
+    if (!this.#endsByLease.has(lease))
+      this.#endsByLease.set(lease, { atMs: this.#history.nowMs, isExpiry });
   }
 
-  #expired(at: EntryPosition, lease: number): void {
-    const { holders, leans } = this.#history;
-    for (const holder of [holders.get(lease), leans.get(lease)]) {
-      if (holder !== undefined && !this.#ends.has(lease)) this.#checkExpiry(at, holder);
+  #onExpired(at: EntryPosition, lease: number): void {
+    const { holdersByLease, extraRenewersByLease } = this.#history;
+    for (const holder of [holdersByLease.get(lease), extraRenewersByLease.get(lease)]) {
+      if (holder !== undefined && !this.#endsByLease.has(lease)) this.#checkExpiry(at, holder);
     }
   }
 
   #checkExpiry(at: EntryPosition, holder: LeaseHolder): void {
     const { workload, lease } = holder;
-    const sign = holder.sign();
+    const sign = holder.getLastRenewal();
     if (sign === null) return;
     this.#counts.leasesOutlived++;
     const { nowMs } = this.#history;
@@ -95,30 +98,30 @@ export class LeaseChecker {
     if (nowMs >= earliestMs) return;
     throw new Violation(
       'lease',
-      `entry ${formatPosition(at)} expires lease ${lease} of ${workload} at ${nowMs.toFixed(1)}, but its renewal at ${sign.sentMs.toFixed(1)} was granted ${sign.holdsMs} ms, so it must last until ${earliestMs.toFixed(1)}`,
+      `entry ${formatPosition(at)} expires lease ${lease} of ${workload} at ${nowMs.toFixed(1)}, but its renewal at ${sign.sentAtMs.toFixed(1)} was granted ${sign.validForMs} ms, so it must last until ${earliestMs.toFixed(1)}`,
     );
   }
 
   /** Returns the earliest time at which any clock allowed in the run can reach the deadline. */
   #earliestExpiryMs({
-    sentMs,
-    holdsMs,
+    sentAtMs,
+    validForMs,
   }: {
-    readonly sentMs: number;
-    readonly holdsMs: number;
+    readonly sentAtMs: number;
+    readonly validForMs: number;
   }): number {
-    const { fastest, aheadMs } = this.#clocks();
-    return sentMs + holdsMs / fastest - aheadMs - roundedMs;
+    const { fastestRate, aheadMs } = this.#clockBounds();
+    return sentAtMs + validForMs / fastestRate - aheadMs - roundedMs;
   }
 
-  #checkRenewals({ workload, lease, grantedMs = 0, sign }: LeaseHolder): void {
-    const last = sign();
-    if (last !== null && last.sentMs > grantedMs) this.#counts.leasesRenewed++;
-    const endedMs = this.#ends.get(lease)?.atMs;
-    if (endedMs === undefined || last === null || last.sentMs <= endedMs) return;
+  #checkRenewals({ workload, lease, grantedAtMs = 0, getLastRenewal }: LeaseHolder): void {
+    const last = getLastRenewal();
+    if (last !== null && last.sentAtMs > grantedAtMs) this.#counts.leasesRenewed++;
+    const endedMs = this.#endsByLease.get(lease)?.atMs;
+    if (endedMs === undefined || last === null || last.sentAtMs <= endedMs) return;
     throw new Violation(
       'lease',
-      `${workload} renewed lease ${lease} successfully at ${last.sentMs.toFixed(1)}, but it had ended at ${endedMs.toFixed(1)}`,
+      `${workload} renewed lease ${lease} successfully at ${last.sentAtMs.toFixed(1)}, but it had ended at ${endedMs.toFixed(1)}`,
     );
   }
 
@@ -128,7 +131,7 @@ export class LeaseChecker {
     if (asked.kind !== 'renew' || told?.kind !== 'left' || told.leftMs === null) return;
     const { lease, isQuestion } = asked;
     const { leftMs } = told;
-    const { lengthMs } = this.#history.holders.get(lease) ?? { lengthMs: 0 };
+    const { lengthMs } = this.#history.holdersByLease.get(lease) ?? { lengthMs: 0 };
     this.#counts.leasesAsked++;
     if (!isQuestion && leftMs < lengthMs - tookMs - 2 * roundedMs) {
       throw new Violation(
@@ -136,26 +139,27 @@ export class LeaseChecker {
         `a renewal must extend the lease to ${lengthMs} ms, and this one took ${tookMs.toFixed(1)} ms: ${formatOperation(operation)}`,
       );
     }
-    const end = this.#ends.get(lease);
+    const end = this.#endsByLease.get(lease);
     if (end === undefined) return;
     // A renewal's remaining time counts from the response, but a fast clock has been counting since
     // the request.
     const earliestMs = this.#earliestExpiryMs({
-      sentMs: beganMs,
-      holdsMs: isQuestion ? leftMs : leftMs + tookMs,
+      sentAtMs: beganMs,
+      validForMs: isQuestion ? leftMs : leftMs + tookMs,
     });
-    if (beganMs <= end.atMs && !(end.isByTime && end.atMs < earliestMs)) return;
+    if (beganMs <= end.atMs && !(end.isExpiry && end.atMs < earliestMs)) return;
     throw new Violation(
       'lease',
       `the lease ended at ${end.atMs.toFixed(1)}, which contradicts the request sent at ${beganMs.toFixed(1)}: ${formatOperation(operation)}`,
     );
   }
 
-  #checkHolds(first: LockHold, second: LockHold): void {
-    const text = `${second.workload} holds ${second.path} with ${second.token} from ${second.fromMs.toFixed(1)}, ${first.workload} with ${first.token} from ${first.fromMs.toFixed(1)}`;
-    if (second.token <= first.token) throw new Violation('lock', `${text}: tokens must increase`);
-    const untilMs = this.#untilMs(first);
-    if (second.fromMs >= untilMs) return;
+  #checkLockHolds(first: LockHold, second: LockHold): void {
+    const text = `${second.workload} holds ${second.path} with ${second.fencingToken} from ${second.acquiredAtMs.toFixed(1)}, ${first.workload} with ${first.fencingToken} from ${first.acquiredAtMs.toFixed(1)}`;
+    if (second.fencingToken <= first.fencingToken)
+      throw new Violation('lock', `${text}: tokens must increase`);
+    const untilMs = this.#heldUntilMs(first);
+    if (second.acquiredAtMs >= untilMs) return;
     throw new Violation('lock', `${text} and can rely on it until ${untilMs.toFixed(1)}`);
   }
 }

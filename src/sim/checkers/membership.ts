@@ -2,19 +2,19 @@ import { isVoter, limits, listMembers, type Membership, type NodeId } from '../.
 import { Violation } from '../witness.ts';
 import type { ClusterModel } from './cluster-model.ts';
 import type { Counts } from './counts.ts';
-import type { NodeLog } from './node-log.ts';
+import type { NodeModel } from './node-log.ts';
 import { findMembershipEntry, formatPosition, type SeenEntry } from './seen-entries.ts';
 
 export type MembershipRules = {
   /** The minimum number of voters that the autopilot keeps. */
   readonly minVoters: number;
   /** Whether an operator requested a smaller cluster. */
-  readonly operatorShrinks: () => boolean;
+  readonly hasOperatorShrunkCluster: () => boolean;
   /**
    * Whether the node was rolled back to an outdated copy of its data directory. It then requests its
    * own removal.
    */
-  readonly wasCopied: (id: NodeId) => boolean;
+  readonly wasRolledBack: (id: NodeId) => boolean;
   /** Whether the node was reachable by its peers throughout the run. */
   readonly isAlwaysReachable: (id: NodeId) => boolean;
 };
@@ -42,9 +42,9 @@ export class MembershipChecker {
    * Nodes that were removed and then moved their old data out of the way. Nodes that were still
    * attaching are not included, because they may be dropped and join again.
    */
-  readonly #left = new Set<NodeId>();
+  readonly #removedNodes = new Set<NodeId>();
   /** The last committed membership that was not joint. */
-  #final: Membership | null = null;
+  #lastNonJointMembership: Membership | null = null;
 
   constructor(cluster: ClusterModel, counts: Counts, rules: MembershipRules) {
     this.#cluster = cluster;
@@ -53,22 +53,25 @@ export class MembershipChecker {
   }
 
   /** A new membership entry was appended. */
-  appended(node: NodeLog, entry: SeenEntry): void {
+  onAppended(node: NodeModel, entry: SeenEntry): void {
     const { membership, previous } = entry;
     if (membership === null || previous === null) return;
     this.#checkSizes(node, entry, membership);
     const before = findMembershipEntry(previous);
     if (before === null || before.membership === null) return;
-    this.#checkStep(node, entry, membership, before.membership);
-    this.#checkAdmitted(entry, membership, before.membership);
+    this.#checkTransition(node, entry, membership, before.membership);
+    this.#checkNewVoters(entry, membership, before.membership);
     const { termStart } = entry;
-    if (termStart === entry || !this.#cluster.isHeld(termStart, previous)) {
+    if (termStart === entry || !this.#cluster.hasReachedAnyQuorum(termStart, previous)) {
       throw new Violation(
         'membership',
         `${node.id} appends the membership ${formatPosition(entry)} before any entry of term ${entry.term} is committed: ${formatPosition(termStart)} is held by ${this.#cluster.formatHolders(termStart)}`,
       );
     }
-    if (before.index > termStart.index && !this.#cluster.isHeldBy(before, before.membership)) {
+    if (
+      before.index > termStart.index &&
+      !this.#cluster.hasReachedQuorumOf(before, before.membership)
+    ) {
       throw new Violation(
         'membership',
         `${node.id} appends the membership ${formatPosition(entry)} while ${formatPosition(before)} is not committed: held by ${this.#cluster.formatHolders(before)}`,
@@ -77,33 +80,38 @@ export class MembershipChecker {
   }
 
   /** Called when `node` is the first to apply an entry. */
-  committed(node: NodeLog, entry: SeenEntry): void {
+  onCommitted(node: NodeModel, entry: SeenEntry): void {
     this.#counts.committed++;
     const { membership } = entry;
     if (membership === null) return;
     for (const id of listMembers(membership)) {
-      if (!this.#left.has(id)) continue;
+      if (!this.#removedNodes.has(id)) continue;
       // An instance on a copy of the data directory may request to join until it meets a peer that
       // knows of the removal.
-      if (this.#rules.wasCopied(id) && !isVoter(membership, id)) continue;
+      if (this.#rules.wasRolledBack(id) && !isVoter(membership, id)) continue;
       throw new Violation(
         'membership',
         `${id} is a member again at ${formatPosition(entry)}, although it was removed and set its data aside`,
       );
     }
     if (membership.outgoing !== null) return;
-    const before = this.#final;
-    this.#final = membership;
-    if (before !== null) this.#changed(node, entry, before, membership);
+    const before = this.#lastNonJointMembership;
+    this.#lastNonJointMembership = membership;
+    if (before !== null) this.#onMembershipChanged(node, entry, before, membership);
   }
 
   /** Checks that the log through `tip` was durable on a majority before it was applied. */
-  checkQuorum(node: NodeLog, tip: SeenEntry): void {
-    const upto = node.holds(tip) ? node.tip : tip;
-    if (this.#cluster.isHeld(tip, upto)) return;
+  checkQuorum(node: NodeModel, tip: SeenEntry): void {
+    const upto = node.containsEntry(tip) ? node.lastEntry : tip;
+    if (this.#cluster.hasReachedAnyQuorum(tip, upto)) return;
     // The leader may be counting with a membership that this node has not received.
     for (const other of this.#cluster.nodes.values()) {
-      if (other !== node && other.holds(tip) && this.#cluster.isHeld(tip, other.tip)) return;
+      if (
+        other !== node &&
+        other.containsEntry(tip) &&
+        this.#cluster.hasReachedAnyQuorum(tip, other.lastEntry)
+      )
+        return;
     }
     throw new Violation(
       'quorum',
@@ -112,21 +120,26 @@ export class MembershipChecker {
   }
 
   /** Called when the node's data directory is replaced by an earlier copy. */
-  putBack(id: NodeId): void {
-    this.#left.delete(id);
+  onRolledBack(id: NodeId): void {
+    this.#removedNodes.delete(id);
   }
 
-  setsAside(node: NodeLog): void {
-    const { config } = this.#cluster;
-    this.#left.add(node.id);
-    if (config?.membership?.addresses.has(node.id) !== true) return;
+  onDataSetAside(node: NodeModel): void {
+    const { membershipEntry } = this.#cluster;
+    this.#removedNodes.add(node.id);
+    if (membershipEntry?.membership?.addresses.has(node.id) !== true) return;
     throw new Violation(
       'membership',
-      `${node.id} sets its data aside, but is still a member: ${formatPosition(config)} is ${formatMembership(config.membership)}`,
+      `${node.id} sets its data aside, but is still a member: ${formatPosition(membershipEntry)} is ${formatMembership(membershipEntry.membership)}`,
     );
   }
 
-  #changed(node: NodeLog, entry: SeenEntry, before: Membership, after: Membership): void {
+  #onMembershipChanged(
+    node: NodeModel,
+    entry: SeenEntry,
+    before: Membership,
+    after: Membership,
+  ): void {
     const counts = this.#counts;
     counts.membershipChanges++;
     const membersBefore = listMembers(before);
@@ -142,8 +155,9 @@ export class MembershipChecker {
     counts.demotions += left.filter((id) => membersAfter.includes(id)).length;
     if (after.voters.length >= before.voters.length) return;
     counts.shrinks++;
-    const { minVoters, operatorShrinks, wasCopied } = this.#rules;
-    if (after.voters.length >= minVoters || operatorShrinks() || left.some(wasCopied)) return;
+    const { minVoters, hasOperatorShrunkCluster, wasRolledBack } = this.#rules;
+    if (after.voters.length >= minVoters || hasOperatorShrunkCluster() || left.some(wasRolledBack))
+      return;
     throw new Violation(
       'membership',
       `${node.id} applied ${formatPosition(entry)}, which leaves ${after.voters.length} of ${before.voters.length} voters without an operator's request; the minimum is ${minVoters}`,
@@ -155,8 +169,8 @@ export class MembershipChecker {
    * its peers as unresponsive.
    */
   #checkDemotion(entry: SeenEntry, id: NodeId): void {
-    const { operatorShrinks, isAlwaysReachable } = this.#rules;
-    if (operatorShrinks() || !isAlwaysReachable(id)) return;
+    const { hasOperatorShrunkCluster, isAlwaysReachable } = this.#rules;
+    if (hasOperatorShrunkCluster() || !isAlwaysReachable(id)) return;
     throw new Violation(
       'membership',
       `${id} loses its vote at ${formatPosition(entry)} without an operator's request, although it was always reachable`,
@@ -167,11 +181,11 @@ export class MembershipChecker {
    * Checks that every new voter has stored at least one entry. A node that has stored nothing may
    * be dead.
    */
-  #checkAdmitted(entry: SeenEntry, { voters }: Membership, before: Membership): void {
+  #checkNewVoters(entry: SeenEntry, { voters }: Membership, before: Membership): void {
     for (const id of voters) {
       if (before.voters.includes(id)) continue;
       const log = this.#cluster.nodes.get(id);
-      if (log !== undefined && (log.everDurable > 0 || log.installed > 0)) continue;
+      if (log !== undefined && (log.everDurableIndex > 0 || log.snapshotIndex > 0)) continue;
       throw new Violation(
         'membership',
         `${id} becomes a voter at ${formatPosition(entry)}, but has never stored an entry`,
@@ -179,7 +193,7 @@ export class MembershipChecker {
     }
   }
 
-  #checkStep(node: NodeLog, entry: SeenEntry, after: Membership, before: Membership): void {
+  #checkTransition(node: NodeModel, entry: SeenEntry, after: Membership, before: Membership): void {
     const { voters, outgoing } = before;
     const isValidStep =
       outgoing === null
@@ -192,7 +206,7 @@ export class MembershipChecker {
     );
   }
 
-  #checkSizes(node: NodeLog, entry: SeenEntry, { voters, addresses }: Membership): void {
+  #checkSizes(node: NodeModel, entry: SeenEntry, { voters, addresses }: Membership): void {
     if (voters.length <= limits.votersMax && addresses.size <= limits.membersMax) return;
     throw new Violation(
       'bounds',

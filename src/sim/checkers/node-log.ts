@@ -1,44 +1,44 @@
 import type { BootNumber, NodeId } from '../../base/index.ts';
-import type { HardState, Persist, Position, RaftView } from '../../core/raft/index.ts';
+import type { HardState, PersistRequest, Position, RaftView } from '../../core/raft/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
 import { Violation } from '../witness.ts';
-import { formatPosition, root, type SeenEntries, type SeenEntry } from './seen-entries.ts';
+import { formatPosition, type SeenEntries, type SeenEntry, sentinelEntry } from './seen-entries.ts';
 
 /** The state that a copy of a data directory must contain. */
 export type LogCopy = Readonly<
-  Pick<NodeLog, 'boot' | 'durable' | 'durableTerm' | 'durableVote'>
+  Pick<NodeModel, 'boot' | 'lastDurableEntry' | 'durableTerm' | 'durableVote'>
 > & {
-  readonly pending: Persist | null;
+  readonly pendingBatch: PersistRequest | null;
 };
 
 /** The state of an unused data directory. */
 export const emptyCopy: LogCopy = {
   boot: null,
-  durable: root,
+  lastDurableEntry: sentinelEntry,
   durableTerm: 0,
   durableVote: null,
-  pending: null,
+  pendingBatch: null,
 };
 
 /** A model of one node's disk across all its instances, built from external observation. */
-export class NodeLog {
+export class NodeModel {
   readonly id: NodeId;
   /** This node's bit in `SeenEntry.holders`, or 0 if there are too many nodes. */
-  readonly bit: number;
+  readonly holderBit: number;
   boot: BootNumber | null = null;
-  alive = false;
+  isAlive = false;
   /** The highest term that the node is known to have reached. */
   term = 0;
   /** The term in which the node reports being leader, or `null` if it is not leader. */
-  leadsIn: number | null = null;
-  commit = 0;
-  applied = 0;
+  leaderTerm: number | null = null;
+  commitIndex = 0;
+  appliedIndex = 0;
   appliedRevision = 0;
   view: TreeState | null = null;
   /** The range of revisions allowed for its next event, or `null` for any. */
-  nextEvent: { readonly least: number; readonly most: number } | null = null;
+  nextEventRevisions: { readonly min: number; readonly max: number } | null = null;
   /** All votes that the node ever sent, by term. */
-  readonly votes = new Map<number, NodeId>();
+  readonly votesByTerm = new Map<number, NodeId>();
   /**
    * The durable hard state. `durableVote` is 'any' if a crash left it unknown which of two votes
    * was saved.
@@ -46,107 +46,112 @@ export class NodeLog {
   durableTerm = 0;
   durableVote: NodeId | null | 'any' = null;
   /** The position before `log`, which lists the entries that the node submitted for saving. */
-  base: SeenEntry;
+  baseEntry: SeenEntry;
   readonly log: SeenEntry[] = [];
   /** The last entry up to which the current log is durable. */
-  durable: SeenEntry;
+  lastDurableEntry: SeenEntry;
   /** The highest index that was ever durable. */
-  everDurable = 0;
+  everDurableIndex = 0;
   /** The highest index covered by an installed snapshot. */
-  installed = 0;
+  snapshotIndex = 0;
   /**
    * True if the data directory was replaced by an outdated copy, so the node may have forgotten
    * votes and acknowledgements that it sent later.
    */
-  forgot = false;
-  #pending: Persist | null = null;
+  mayHaveForgottenVotes = false;
+  #pendingBatch: PersistRequest | null = null;
 
-  constructor(id: NodeId, bit: number, root: SeenEntry) {
+  constructor(id: NodeId, holderBit: number, root: SeenEntry) {
     this.id = id;
-    this.bit = bit;
-    this.base = root;
-    this.durable = root;
+    this.holderBit = holderBit;
+    this.baseEntry = root;
+    this.lastDurableEntry = root;
   }
 
-  get tip(): SeenEntry {
-    return this.log.at(-1) ?? this.base;
+  get lastEntry(): SeenEntry {
+    return this.log.at(-1) ?? this.baseEntry;
   }
 
   /** Returns the entry at `index`, or `null` if there is none or it was compacted. */
-  at(index: number): SeenEntry | null {
-    if (index === this.base.index) return this.base;
-    return this.log[index - this.base.index - 1] ?? null;
+  entryAt(index: number): SeenEntry | null {
+    if (index === this.baseEntry.index) return this.baseEntry;
+    return this.log[index - this.baseEntry.index - 1] ?? null;
   }
 
-  holds(made: SeenEntry): boolean {
-    return made.index <= this.base.index || this.at(made.index) === made;
+  containsEntry(made: SeenEntry): boolean {
+    return made.index <= this.baseEntry.index || this.entryAt(made.index) === made;
   }
 
   hasDurable(made: SeenEntry): boolean {
-    let at: SeenEntry | null = this.durable;
+    let at: SeenEntry | null = this.lastDurableEntry;
     while (at !== null && at.index > made.index) at = at.previous;
     return at === made;
   }
 
-  held(made: SeenEntry): boolean {
-    return this.bit === 0 || (made.holders & this.bit) !== 0 || made.index <= this.installed;
+  wasEverDurable(made: SeenEntry): boolean {
+    return (
+      this.holderBit === 0 ||
+      (made.holders & this.holderBit) !== 0 ||
+      made.index <= this.snapshotIndex
+    );
   }
 
   /**
    * Records that the node started to save `batch`. Calls `appended` and `truncated` for each
    * affected entry.
    */
-  save(
-    batch: Persist,
+  onSaveStarted(
+    batch: PersistRequest,
     seenEntries: SeenEntries,
     appended: (made: SeenEntry, fresh: boolean) => void,
     truncated: (made: SeenEntry) => void,
   ): void {
-    this.#pending = batch;
+    this.#pendingBatch = batch;
     const { snapshot, hardState, truncateFrom, entries } = batch;
-    if (hardState !== null) this.#promiseTerm(hardState);
-    if (snapshot !== null) this.#install(snapshot, seenEntries);
+    if (hardState !== null) this.#checkHardState(hardState);
+    if (snapshot !== null) this.#installSnapshot(snapshot, seenEntries);
     else if (truncateFrom !== null) this.#truncate(truncateFrom, truncated);
     for (const entry of entries) {
-      const { made, fresh } = seenEntries.add(entry, this.tip, this.id);
-      this.log.push(made);
-      appended(made, fresh);
+      const { seenEntry, isNew } = seenEntries.add(entry, this.lastEntry, this.id);
+      this.log.push(seenEntry);
+      appended(seenEntry, isNew);
     }
   }
 
-  saved(): void {
-    const batch = this.#pending;
+  onSaved(): void {
+    const batch = this.#pendingBatch;
     if (batch === null) return;
-    this.#pending = null;
+    this.#pendingBatch = null;
     if (batch.hardState !== null) {
       this.durableTerm = batch.hardState.term;
       this.durableVote = batch.hardState.votedFor;
     }
-    if (batch.snapshot !== null) this.installed = Math.max(this.installed, batch.snapshot.index);
-    this.durable = this.tip;
-    this.everDurable = Math.max(this.everDurable, this.tip.index);
-    this.#recordHeld();
+    if (batch.snapshot !== null)
+      this.snapshotIndex = Math.max(this.snapshotIndex, batch.snapshot.index);
+    this.lastDurableEntry = this.lastEntry;
+    this.everDurableIndex = Math.max(this.everDurableIndex, this.lastEntry.index);
+    this.#markEntriesDurable();
   }
 
-  #recordHeld(): void {
-    for (let made: SeenEntry | null = this.tip; made !== null; made = made.previous) {
-      if ((made.holders & this.bit) !== 0 || made.index <= this.installed) break;
-      made.holders |= this.bit;
+  #markEntriesDurable(): void {
+    for (let made: SeenEntry | null = this.lastEntry; made !== null; made = made.previous) {
+      if ((made.holders & this.holderBit) !== 0 || made.index <= this.snapshotIndex) break;
+      made.holders |= this.holderBit;
     }
   }
 
   copy(): LogCopy {
-    const { boot, durable, durableTerm, durableVote } = this;
-    return { boot, durable, durableTerm, durableVote, pending: this.#pending };
+    const { boot, lastDurableEntry, durableTerm, durableVote } = this;
+    return { boot, lastDurableEntry, durableTerm, durableVote, pendingBatch: this.#pendingBatch };
   }
 
   /**
    * Returns true if the node may have voted or acknowledged entries since its data directory was
    * copied.
    */
-  hasAdvancedSince({ durable, durableTerm, durableVote }: LogCopy): boolean {
+  hasAdvancedSince({ lastDurableEntry, durableTerm, durableVote }: LogCopy): boolean {
     return (
-      durable !== this.durable ||
+      lastDurableEntry !== this.lastDurableEntry ||
       durableTerm !== this.durableTerm ||
       durableVote !== this.durableVote
     );
@@ -154,13 +159,13 @@ export class NodeLog {
 
   /** Rolls the model back to the state of the copy. */
   rollBack(copy: LogCopy): void {
-    this.forgot ||= this.hasAdvancedSince(copy);
-    const { boot, durable, durableTerm, durableVote, pending } = copy;
+    this.mayHaveForgottenVotes ||= this.hasAdvancedSince(copy);
+    const { boot, lastDurableEntry, durableTerm, durableVote, pendingBatch } = copy;
     this.boot = boot;
-    this.durable = durable;
+    this.lastDurableEntry = lastDurableEntry;
     this.durableTerm = durableTerm;
     this.durableVote = durableVote;
-    this.#pending = pending;
+    this.#pendingBatch = pendingBatch;
   }
 
   /**
@@ -169,24 +174,25 @@ export class NodeLog {
    */
   recover(raft: RaftView, seenEntries: SeenEntries, mayHaveLost: boolean): void {
     this.#recoverTerm(raft.term);
-    const last = seenEntries.find(raft.last) ?? this.#registerBootstrapEntry(raft, seenEntries);
+    const last =
+      seenEntries.find(raft.lastPosition) ?? this.#registerBootstrapEntry(raft, seenEntries);
     if (last === null) {
       throw new Violation(
         'logMatching',
-        `${this.id} recovered a log that ends at ${formatPosition(raft.last)}, which no node appended`,
+        `${this.id} recovered a log that ends at ${formatPosition(raft.lastPosition)}, which no node appended`,
       );
     }
     if (!mayHaveLost) this.#checkDurable(last, raft.suspect);
     this.#rebuild(last, raft.firstIndex - 1);
-    this.installed = Math.max(this.installed, raft.firstIndex - 1);
-    this.#recordHeld();
-    this.#pending = null;
-    this.durable = last;
-    this.commit = 0;
-    this.leadsIn = null;
+    this.snapshotIndex = Math.max(this.snapshotIndex, raft.firstIndex - 1);
+    this.#markEntriesDurable();
+    this.#pendingBatch = null;
+    this.lastDurableEntry = last;
+    this.commitIndex = 0;
+    this.leaderTerm = null;
   }
 
-  #promiseTerm({ term, votedFor }: HardState): void {
+  #checkHardState({ term, votedFor }: HardState): void {
     if (term < this.durableTerm) {
       throw new Violation('vote', `${this.id} goes back from term ${this.durableTerm} to ${term}`);
     }
@@ -202,9 +208,9 @@ export class NodeLog {
   }
 
   /** Records a vote that the node sent to a peer. */
-  vote(term: number, candidate: NodeId): void {
-    const before = this.votes.get(term);
-    if (before === undefined) this.votes.set(term, candidate);
+  recordVote(term: number, candidate: NodeId): void {
+    const before = this.votesByTerm.get(term);
+    if (before === undefined) this.votesByTerm.set(term, candidate);
     else if (before !== candidate) {
       throw new Violation(
         'vote',
@@ -213,7 +219,7 @@ export class NodeLog {
     }
   }
 
-  #install(at: Position, seenEntries: SeenEntries): void {
+  #installSnapshot(at: Position, seenEntries: SeenEntries): void {
     const made = seenEntries.find(at);
     if (made === null) {
       throw new Violation(
@@ -221,24 +227,25 @@ export class NodeLog {
         `${this.id} installs a snapshot at ${formatPosition(at)}, which no node appended`,
       );
     }
-    this.durable = this.base;
-    this.base = made;
+    this.lastDurableEntry = this.baseEntry;
+    this.baseEntry = made;
     this.log.length = 0;
   }
 
   #truncate(from: number, truncated: (made: SeenEntry) => void): void {
-    if (from <= this.base.index) {
+    if (from <= this.baseEntry.index) {
       throw new Violation(
         'durable',
-        `${this.id} truncates from ${from}, before the start of its log at ${this.base.index}`,
+        `${this.id} truncates from ${from}, before the start of its log at ${this.baseEntry.index}`,
       );
     }
-    if (from <= this.durable.index) this.durable = this.at(from - 1) ?? this.base;
-    for (let index = from; index <= this.tip.index; index++) {
-      const made = this.at(index);
+    if (from <= this.lastDurableEntry.index)
+      this.lastDurableEntry = this.entryAt(from - 1) ?? this.baseEntry;
+    for (let index = from; index <= this.lastEntry.index; index++) {
+      const made = this.entryAt(index);
       if (made !== null) truncated(made);
     }
-    this.log.length = Math.min(this.log.length, from - this.base.index - 1);
+    this.log.length = Math.min(this.log.length, from - this.baseEntry.index - 1);
   }
 
   #recoverTerm(term: number): void {
@@ -248,7 +255,7 @@ export class NodeLog {
         `${this.id} recovered in term ${term}, but had made term ${this.durableTerm} durable`,
       );
     }
-    const pending = this.#pending?.hardState ?? null;
+    const pending = this.#pendingBatch?.hardState ?? null;
     if (term > this.durableTerm) {
       this.durableVote = pending?.term === term ? pending.votedFor : 'any';
     } else if (pending?.term === term && pending.votedFor !== this.durableVote) {
@@ -263,33 +270,36 @@ export class NodeLog {
    * `null`.
    */
   #registerBootstrapEntry(
-    { last, membership }: RaftView,
+    { lastPosition, membership }: RaftView,
     seenEntries: SeenEntries,
   ): SeenEntry | null {
-    return last.index === 1 ? seenEntries.first(last, membership) : null;
+    return lastPosition.index === 1
+      ? seenEntries.registerBootstrapEntry(lastPosition, membership)
+      : null;
   }
 
   /** Checks that the node recovered every durable entry, or suspects that entries are missing. */
   #checkDurable(last: SeenEntry, suspect: Position | null): void {
-    const { durable } = this;
-    if (last.index >= durable.index && this.#reaches(last, durable)) return;
+    const { lastDurableEntry } = this;
+    if (last.index >= lastDurableEntry.index && this.#isAncestorEntry(last, lastDurableEntry))
+      return;
     const isSuspected =
       suspect !== null &&
-      (suspect.term > durable.term ||
-        (suspect.term === durable.term && suspect.index >= durable.index));
+      (suspect.term > lastDurableEntry.term ||
+        (suspect.term === lastDurableEntry.term && suspect.index >= lastDurableEntry.index));
     if (isSuspected) return;
     throw new Violation(
       'durable',
-      `${this.id} recovered a log that ends at ${formatPosition(last)} without suspecting a loss (${suspect === null ? 'no suspect' : formatPosition(suspect)}), but had made ${formatPosition(durable)} durable`,
+      `${this.id} recovered a log that ends at ${formatPosition(last)} without suspecting a loss (${suspect === null ? 'no suspect' : formatPosition(suspect)}), but had made ${formatPosition(lastDurableEntry)} durable`,
     );
   }
 
   /** Whether the log that ends at `last` holds `made`. */
-  #reaches(last: SeenEntry, made: SeenEntry): boolean {
+  #isAncestorEntry(last: SeenEntry, made: SeenEntry): boolean {
     let at: SeenEntry | null = last;
     // Shortcut: most of the recovered log equals the previous one.
     while (at !== null && at.index > made.index) {
-      if (this.at(at.index) === at && this.at(made.index) === made) return true;
+      if (this.entryAt(at.index) === at && this.entryAt(made.index) === made) return true;
       at = at.previous;
     }
     return at === made;
@@ -298,16 +308,16 @@ export class NodeLog {
   #rebuild(last: SeenEntry, baseIndex: number): void {
     const fresh: SeenEntry[] = [];
     let at: SeenEntry | null = last;
-    while (at !== null && at.index > baseIndex && this.at(at.index) !== at) {
+    while (at !== null && at.index > baseIndex && this.entryAt(at.index) !== at) {
       fresh.push(at);
       at = at.previous;
     }
-    if (at === null || at.index <= baseIndex || at.index < this.base.index) {
+    if (at === null || at.index <= baseIndex || at.index < this.baseEntry.index) {
       // The recovered log shares no entry with the known one.
       this.log.length = 0;
-      this.base = at ?? last;
+      this.baseEntry = at ?? last;
     } else {
-      this.log.length = at.index - this.base.index;
+      this.log.length = at.index - this.baseEntry.index;
     }
     for (const made of fresh.reverse()) this.log.push(made);
   }

@@ -1,14 +1,14 @@
-import type { History, HistoryOperation } from '../history.ts';
+import type { ClientHistory, HistoryOperation } from '../history.ts';
 import { Violation } from '../witness.ts';
 import type { Counts } from './counts.ts';
-import { getReadRevision, ReadChecker, type ReadsDeps } from './reads.ts';
+import { getReadRevision, ReadChecker, type ReadCheckerDeps } from './reads.ts';
 import { formatOperation } from './text.ts';
 import type { WriteChecker } from './writes.ts';
 
-export type OutcomesDeps = ReadsDeps & {
-  readonly history: Pick<History, 'operations'>;
+export type OutcomeCheckerDeps = ReadCheckerDeps & {
+  readonly history: Pick<ClientHistory, 'operations'>;
   readonly counts: Counts;
-  readonly writes: WriteChecker;
+  readonly writeChecker: WriteChecker;
   readonly hasMonotonicRevisions: (workload: string) => boolean;
   readonly hasSession: (workload: string) => boolean;
 };
@@ -27,47 +27,51 @@ const timeoutMsMin = 5000;
  * - `session`: the revisions that one client sees never decrease.
  */
 export class OutcomeChecker {
-  readonly #deps: OutcomesDeps;
-  readonly #reads: ReadChecker;
+  readonly #deps: OutcomeCheckerDeps;
+  readonly #readChecker: ReadChecker;
   /** The highest revision assigned to any completed operation. */
-  #floor = 0;
-  readonly #floors: number[] = [];
+  #highestCompletedRevision = 0;
+  readonly #minRevisionByOperation: number[] = [];
   /** The highest revision that each client has seen. */
-  readonly #seen = new Map<string, number>();
-  readonly #seenAtBegin: number[] = [];
+  readonly #seenRevisionByClient = new Map<string, number>();
+  readonly #seenRevisionByOperation: number[] = [];
 
-  constructor(deps: OutcomesDeps) {
+  constructor(deps: OutcomeCheckerDeps) {
     this.#deps = deps;
-    this.#reads = new ReadChecker(deps);
+    this.#readChecker = new ReadChecker(deps);
   }
 
   check(): void {
-    const { history, writes } = this.#deps;
-    const moments: { readonly at: number; readonly pass: () => void }[] = [];
+    const { history, writeChecker } = this.#deps;
+    const moments: { readonly logicalTime: number; readonly handle: () => void }[] = [];
     for (const operation of history.operations) {
-      this.#count(operation);
+      this.#countCoverage(operation);
       const { beganAt, endedAt } = operation;
-      moments.push({ at: beganAt, pass: () => this.#began(operation) });
-      if (endedAt !== null) moments.push({ at: endedAt, pass: () => this.#ended(operation) });
+      moments.push({ logicalTime: beganAt, handle: () => this.#onOperationStarted(operation) });
+      if (endedAt !== null)
+        moments.push({ logicalTime: endedAt, handle: () => this.#onOperationEnded(operation) });
     }
-    for (const { pass } of moments.sort((a, b) => a.at - b.at)) pass();
+    for (const { handle } of moments.sort((a, b) => a.logicalTime - b.logicalTime)) handle();
     for (const operation of history.operations) {
-      if (operation.endedAt === null) writes.linearize(operation, operation.floor);
+      if (operation.endedAt === null) writeChecker.linearize(operation, operation.floor);
     }
-    writes.check();
+    writeChecker.check();
   }
 
-  #began({ n, workload, floor }: HistoryOperation): void {
-    this.#floors[n] = Math.max(floor, this.#floor);
-    this.#seenAtBegin[n] = this.#seen.get(workload) ?? 0;
+  #onOperationStarted({ n, workload, floor }: HistoryOperation): void {
+    this.#minRevisionByOperation[n] = Math.max(floor, this.#highestCompletedRevision);
+    this.#seenRevisionByOperation[n] = this.#seenRevisionByClient.get(workload) ?? 0;
   }
 
-  #ended(operation: HistoryOperation): void {
-    const floor = this.#floors[operation.n] ?? 0;
-    this.#checkUnknown(operation);
+  #onOperationEnded(operation: HistoryOperation): void {
+    const floor = this.#minRevisionByOperation[operation.n] ?? 0;
+    this.#checkOutcomeIsKnown(operation);
     const linearizedAt =
-      this.#deps.writes.linearize(operation, floor) ?? this.#reads.linearize(operation, floor) ?? 0;
-    if (linearizedAt > this.#floor) this.#floor = linearizedAt;
+      this.#deps.writeChecker.linearize(operation, floor) ??
+      this.#readChecker.linearize(operation, floor) ??
+      0;
+    if (linearizedAt > this.#highestCompletedRevision)
+      this.#highestCompletedRevision = linearizedAt;
     this.#checkSession(operation, linearizedAt);
   }
 
@@ -75,7 +79,7 @@ export class OutcomeChecker {
    * Checks that a request in a session has a known outcome, unless the client gave up or the
    * session was lost.
    */
-  #checkUnknown(operation: HistoryOperation): void {
+  #checkOutcomeIsKnown(operation: HistoryOperation): void {
     const { workload, told, tookMs, asked } = operation;
     if (told?.kind !== 'unknown' || !this.#deps.hasSession(workload)) return;
     if (told.code === 'ERR_CANCELLED' || told.code === 'ERR_SESSION_LOST') return;
@@ -96,7 +100,7 @@ export class OutcomeChecker {
     const isNear = 'least' in asked && asked.least !== undefined;
     const revision =
       told.kind === 'revision' ? told.revision : (getReadRevision(told) ?? linearizedAt);
-    const seen = this.#seenAtBegin[n] ?? 0;
+    const seen = this.#seenRevisionByOperation[n] ?? 0;
     const mayBeOld = told.kind !== 'revision' && (!isNear || getReadRevision(told) === null);
     if (!mayBeOld && revision < seen && this.#deps.hasMonotonicRevisions(workload)) {
       throw new Violation(
@@ -105,10 +109,11 @@ export class OutcomeChecker {
       );
     }
     if (isNear) this.#deps.counts.nearReads++;
-    if (revision > (this.#seen.get(workload) ?? 0)) this.#seen.set(workload, revision);
+    if (revision > (this.#seenRevisionByClient.get(workload) ?? 0))
+      this.#seenRevisionByClient.set(workload, revision);
   }
 
-  #count({ asked, told }: HistoryOperation): void {
+  #countCoverage({ asked, told }: HistoryOperation): void {
     const { counts } = this.#deps;
     counts.operations++;
     if (asked.kind === 'wait') counts.waits++;

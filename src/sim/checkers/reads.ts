@@ -7,13 +7,13 @@ import { formatOperation } from './text.ts';
 
 type ReadRequest = Extract<ClientRequest, { readonly kind: 'get' | 'stat' | 'list' | 'walk' }>;
 
-export type ReadsDeps = {
+export type ReadCheckerDeps = {
   readonly tree: NaiveTree;
   /**
    * Returns the first revision at or after this one that ends an entry. Reads are served from such
    * states.
    */
-  readonly endOfRange: (revision: number) => number;
+  readonly getEntryEndRevision: (revision: number) => number;
   /** Whether REV may have been answered without a quorum, after the timeout. */
   readonly mayBeStale: (operation: HistoryOperation) => boolean;
 };
@@ -27,9 +27,9 @@ export type ReadsDeps = {
  * - `wait`: a wait returns the first matching event.
  */
 export class ReadChecker {
-  readonly #deps: ReadsDeps;
+  readonly #deps: ReadCheckerDeps;
 
-  constructor(deps: ReadsDeps) {
+  constructor(deps: ReadCheckerDeps) {
     this.#deps = deps;
   }
 
@@ -78,7 +78,7 @@ export class ReadChecker {
     { glob, from }: Extract<ClientRequest, { kind: 'wait' }>,
     event: Extract<ClientResponse, { kind: 'event' }>['event'],
   ): number {
-    const first = this.#deps.tree.matching(glob, from, operation.ceiling).next().value;
+    const first = this.#deps.tree.matchingEvents(glob, from, operation.ceiling).next().value;
     if (first !== undefined && matchesPartially(event, first)) return event.revision;
     throw new Violation(
       glob === '/**' ? 'follower' : 'wait',
@@ -92,13 +92,13 @@ export class ReadChecker {
     told: ClientResponse,
     floor: number,
   ): number | null {
-    const { endOfRange } = this.#deps;
+    const { getEntryEndRevision } = this.#deps;
     const { at, least } = asked;
     const seen = at === null ? getReadRevision(told) : Math.max(1, at);
     const from = Math.max(at === null ? (least ?? floor) : 1, seen ?? 0);
     const to = Math.min(operation.ceiling, seen ?? operation.ceiling);
     for (let revision = from; revision <= to; revision++) {
-      const state = at === null ? revision : endOfRange(revision);
+      const state = at === null ? revision : getEntryEndRevision(revision);
       if (!matchesPartially({ ...told, state: undefined }, this.#expectedResponse(asked, state)))
         continue;
       // A local read may be stale, so it does not constrain later operations.

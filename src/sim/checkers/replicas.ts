@@ -1,9 +1,9 @@
 import type { Event, TreeState } from '../../core/tree/index.ts';
 import type { NodeStatus } from '../../server/node/index.ts';
-import { type InstanceId, Violation, type Witness } from '../witness.ts';
+import { type InstanceId, type NodeObserver, Violation } from '../witness.ts';
 import type { EventTable } from './events.ts';
-import { NodeLog } from './node-log.ts';
-import { root } from './seen-entries.ts';
+import { NodeModel } from './node-log.ts';
+import { sentinelEntry } from './seen-entries.ts';
 import type { StateChecker } from './states.ts';
 
 const noop = (): void => {};
@@ -12,29 +12,29 @@ const noop = (): void => {};
  * Checks that a replica has the same state and events as the members at each index, and that its
  * state never goes back within one instance.
  */
-export class ReplicaChecker implements Witness {
-  readonly #states: StateChecker;
-  readonly #events: EventTable;
+export class ReplicaChecker implements NodeObserver {
+  readonly #stateChecker: StateChecker;
+  readonly #eventTable: EventTable;
   /** Keyed by node id and boot number. */
-  readonly #instances = new Map<string, NodeLog>();
+  readonly #instances = new Map<string, NodeModel>();
   /** The last index that each instance recovered from its log. */
-  readonly #recovered = new Map<string, number>();
+  readonly #recoveredIndexByInstance = new Map<string, number>();
 
-  constructor(states: StateChecker, events: EventTable) {
-    this.#states = states;
-    this.#events = events;
+  constructor(stateChecker: StateChecker, eventTable: EventTable) {
+    this.#stateChecker = stateChecker;
+    this.#eventTable = eventTable;
   }
 
-  readonly started = (instanceId: InstanceId, status: NodeStatus, view: TreeState): void => {
-    this.#recovered.set(toInstanceKey(instanceId), status.raft.last.index);
-    const log = new NodeLog(instanceId.node, 0, root);
+  readonly onStarted = (instanceId: InstanceId, status: NodeStatus, view: TreeState): void => {
+    this.#recoveredIndexByInstance.set(toInstanceKey(instanceId), status.raft.lastPosition.index);
+    const log = new NodeModel(instanceId.node, 0, sentinelEntry);
     this.#instances.set(toInstanceKey(instanceId), log);
-    this.#events.started(log, view.revision);
-    this.#states.started(log, view);
+    this.#eventTable.onStarted(log, view.revision);
+    this.#stateChecker.onStarted(log, view);
   };
 
-  readonly listening = (instanceId: InstanceId, { appliedIndex }: TreeState): void => {
-    const recovered = this.#recovered.get(toInstanceKey(instanceId)) ?? 0;
+  readonly onListening = (instanceId: InstanceId, { appliedIndex }: TreeState): void => {
+    const recovered = this.#recoveredIndexByInstance.get(toInstanceKey(instanceId)) ?? 0;
     if (appliedIndex >= recovered) return;
     throw new Violation(
       'recovery',
@@ -42,28 +42,28 @@ export class ReplicaChecker implements Witness {
     );
   };
 
-  readonly applied = (instanceId: InstanceId, view: TreeState): void => {
-    this.#states.applied(this.#log(instanceId), view);
+  readonly onApplied = (instanceId: InstanceId, view: TreeState): void => {
+    this.#stateChecker.onApplied(this.#getNodeModel(instanceId), view);
   };
 
-  readonly event = (instanceId: InstanceId, event: Event): void => {
-    this.#events.event(this.#log(instanceId), event);
+  readonly onEvent = (instanceId: InstanceId, event: Event): void => {
+    this.#eventTable.onEvent(this.#getNodeModel(instanceId), event);
   };
 
-  readonly jumped = (instanceId: InstanceId, oldest: number): void => {
-    this.#events.jumped(this.#log(instanceId), oldest);
+  readonly onSnapshotInstalled = (instanceId: InstanceId, oldest: number): void => {
+    this.#eventTable.onSnapshotInstalled(this.#getNodeModel(instanceId), oldest);
   };
 
-  readonly ended = noop;
-  readonly saving = noop;
-  readonly saved = noop;
-  readonly sent = noop;
-  readonly met = noop;
+  readonly onEnded = noop;
+  readonly onSaveStarted = noop;
+  readonly onSaved = noop;
+  readonly onSent = noop;
+  readonly onPeerStartsReceived = noop;
   readonly onReceive = noop;
-  readonly status = noop;
-  readonly setsAside = noop;
+  readonly onStatus = noop;
+  readonly onDataSetAside = noop;
 
-  #log(instanceId: InstanceId): NodeLog {
+  #getNodeModel(instanceId: InstanceId): NodeModel {
     const log = this.#instances.get(toInstanceKey(instanceId));
     if (log === undefined)
       throw new TypeError('a replica instance reported an event before it started');

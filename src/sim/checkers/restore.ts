@@ -1,10 +1,10 @@
 import { type Lineage, must } from '../../base/index.ts';
 import type { Event, TreeState } from '../../core/tree/index.ts';
 import type { NodeStatus } from '../../server/node/index.ts';
-import { type InstanceId, Violation, type Witness } from '../witness.ts';
+import { type InstanceId, type NodeObserver, Violation } from '../witness.ts';
 import type { ReplayedLog } from './checkers.ts';
-import { NodeLog } from './node-log.ts';
-import { root } from './seen-entries.ts';
+import { NodeModel } from './node-log.ts';
+import { sentinelEntry } from './seen-entries.ts';
 import { StateChecker } from './states.ts';
 
 const noop = (): void => {};
@@ -16,14 +16,14 @@ type FileRevisions = ReadonlyMap<string, number>;
 export type LostCluster = {
   readonly lineage: Lineage;
   /** The highest revision that any client may have seen. */
-  readonly revision: number;
+  readonly highestSeenRevision: number;
   readonly etcdRevision: number;
   readonly revisionAt: (index: number) => number;
   /**
    * Returns the last revision at which the tree contained exactly these files, or `null` if it
    * never did.
    */
-  readonly revisionOf: (files: FileRevisions) => number | null;
+  readonly findRevisionWithFiles: (files: FileRevisions) => number | null;
 };
 
 /** Excludes `/ctl`, which members write themselves. The former members no longer exist. */
@@ -38,16 +38,16 @@ const getClientFiles = (
 
 /** Builds the history of a cluster from its replayed log. */
 export const toLostCluster = (
-  { tree, endOfRange, revisionAt, etcdRevision }: ReplayedLog,
+  { tree, getEntryEndRevision, revisionAt, etcdRevision }: ReplayedLog,
   lineage: Lineage,
 ): LostCluster => ({
   lineage,
-  revision: tree.revision,
+  highestSeenRevision: tree.revision,
   etcdRevision,
   revisionAt,
-  revisionOf: (files) => {
+  findRevisionWithFiles: (files) => {
     for (let revision = tree.revision; revision >= 0; revision--) {
-      if (endOfRange(revision) !== revision) continue;
+      if (getEntryEndRevision(revision) !== revision) continue;
       const earlier = getClientFiles(tree.walk('/**', revision));
       if (
         earlier.size === files.size &&
@@ -65,58 +65,59 @@ export const toLostCluster = (
  * cluster id and a state that it really had, and its counters resume far beyond any value that a
  * client saw. The rules of `StateChecker` also apply to the restored nodes.
  */
-export class RestoreChecker implements Witness {
-  readonly #states = new StateChecker();
-  readonly #nodes = new Map<string, NodeLog>();
+export class RestoreChecker implements NodeObserver {
+  readonly #stateChecker = new StateChecker();
+  readonly #nodes = new Map<string, NodeModel>();
   readonly #events = new Map<number, Event>();
   /** The revision at each applied index. */
-  readonly #revisions = new Map<number, number>();
+  readonly #revisionByIndex = new Map<number, number>();
   #etcdRevision = 0;
   /** The initial state of the first restored node, or `null` if none has started. */
-  first: TreeState | null = null;
+  firstRestoredState: TreeState | null = null;
   /** The largest number of voters that the restored cluster has had. */
   votersMax = 0;
 
-  readonly started = ({ node }: InstanceId, _: NodeStatus, view: TreeState): void => {
-    const log = new NodeLog(node, 0, root);
+  readonly onStarted = ({ node }: InstanceId, _: NodeStatus, view: TreeState): void => {
+    const log = new NodeModel(node, 0, sentinelEntry);
     this.#nodes.set(node, log);
-    this.#states.started(log, view);
+    this.#stateChecker.onStarted(log, view);
     this.#recordView(view);
   };
 
-  readonly applied = ({ node }: InstanceId, view: TreeState): void => {
+  readonly onApplied = ({ node }: InstanceId, view: TreeState): void => {
     const log = this.#nodes.get(node);
-    if (log !== undefined) this.#states.applied(log, view);
+    if (log !== undefined) this.#stateChecker.onApplied(log, view);
     this.#recordView(view);
   };
 
-  readonly event = (_: InstanceId, event: Event): void => {
+  readonly onEvent = (_: InstanceId, event: Event): void => {
     this.#events.set(event.revision, event);
   };
 
-  readonly ended = noop;
-  readonly saving = noop;
-  readonly saved = noop;
-  readonly sent = noop;
-  readonly met = noop;
+  readonly onEnded = noop;
+  readonly onSaveStarted = noop;
+  readonly onSaved = noop;
+  readonly onSent = noop;
+  readonly onPeerStartsReceived = noop;
   readonly onReceive = noop;
-  readonly jumped = noop;
-  readonly status = noop;
-  readonly setsAside = noop;
+  readonly onSnapshotInstalled = noop;
+  readonly onStatus = noop;
+  readonly onDataSetAside = noop;
 
   #recordView(view: TreeState): void {
     if (view.lineage === null) return;
-    this.first ??= view;
+    this.firstRestoredState ??= view;
     this.votersMax = Math.max(this.votersMax, view.membership.voters.length);
     this.#etcdRevision = Math.max(this.#etcdRevision, view.etcd?.revision ?? 0);
-    this.#revisions.set(view.appliedIndex, view.revision);
+    this.#revisionByIndex.set(view.appliedIndex, view.revision);
   }
 
   /** Returns the revision of the lost cluster that was restored. */
   check(past: LostCluster): number {
-    const { first } = this;
-    const next = first?.lineage ?? null;
-    if (first === null || next === null) throw new Violation('return', 'no node was restored');
+    const { firstRestoredState } = this;
+    const next = firstRestoredState?.lineage ?? null;
+    if (firstRestoredState === null || next === null)
+      throw new Violation('return', 'no node was restored');
     const { lineage } = past;
     if (next.clusterId !== lineage.clusterId || next.epoch <= lineage.epoch) {
       throw new Violation(
@@ -124,20 +125,23 @@ export class RestoreChecker implements Witness {
         `cluster ${next.clusterId} in epoch ${next.epoch} replaces ${lineage.clusterId} in epoch ${lineage.epoch}`,
       );
     }
-    if (first.revision <= past.revision) {
+    if (firstRestoredState.revision <= past.highestSeenRevision) {
       throw new Violation(
         'return',
-        `the restored cluster resumes at revision ${first.revision}, but clients saw ${past.revision}`,
+        `the restored cluster resumes at revision ${firstRestoredState.revision}, but clients saw ${past.highestSeenRevision}`,
       );
     }
-    if (first.etcd !== null && first.etcd.compactRevision <= past.etcdRevision) {
+    if (
+      firstRestoredState.etcd !== null &&
+      firstRestoredState.etcd.compactRevision <= past.etcdRevision
+    ) {
       throw new Violation(
         'return',
-        `the restored cluster serves etcd revisions from ${first.etcd.compactRevision}, but clients saw ${past.etcdRevision}`,
+        `the restored cluster serves etcd revisions from ${firstRestoredState.etcd.compactRevision}, but clients saw ${past.etcdRevision}`,
       );
     }
-    const files = getClientFiles(first.files.entries());
-    const revision = past.revisionOf(files);
+    const files = getClientFiles(firstRestoredState.files.entries());
+    const revision = past.findRevisionWithFiles(files);
     if (revision !== null) return revision;
     throw new Violation(
       'return',
@@ -146,15 +150,15 @@ export class RestoreChecker implements Witness {
   }
 
   /** The history of the restored cluster, used as the reference if that cluster is lost too. */
-  get past(): LostCluster {
-    const first = must(this.first, 'the cluster must have been restored');
+  get toLostCluster(): LostCluster {
+    const first = must(this.firstRestoredState, 'the cluster must have been restored');
     return {
       lineage: must(first.lineage, 'the restored cluster must have a lineage'),
-      revision: Math.max(first.revision, ...this.#events.keys()),
+      highestSeenRevision: Math.max(first.revision, ...this.#events.keys()),
       etcdRevision: this.#etcdRevision,
       revisionAt: (index) =>
-        Math.max(0, ...[...this.#revisions].flatMap(([at, is]) => (at <= index ? is : []))),
-      revisionOf: (files) => this.#findRevision(files, first),
+        Math.max(0, ...[...this.#revisionByIndex].flatMap(([at, is]) => (at <= index ? is : []))),
+      findRevisionWithFiles: (files) => this.#findRevision(files, first),
     };
   }
 

@@ -32,14 +32,14 @@ export const formatPosition = ({
   readonly term: number;
 }) => `${index}@${term}`;
 
-/** The last entry at or before `made` that changes the membership. */
+/** The last entry at or before `seenEntry` that changes the membership. */
 export function findMembershipEntry(seenEntry: SeenEntry): SeenEntry | null {
   let at: SeenEntry | null = seenEntry;
   while (at !== null && at.membership === null) at = at.previous;
   return at;
 }
 
-export const root: SeenEntry = makeRoot();
+export const sentinelEntry: SeenEntry = makeRoot();
 
 function makeRoot(): SeenEntry {
   const seenEntry = {
@@ -62,12 +62,12 @@ export class SeenEntries {
   readonly #byIndex: SeenEntry[][] = [];
 
   /** The sentinel that precedes every log. */
-  get root(): SeenEntry {
-    return root;
+  get sentinel(): SeenEntry {
+    return sentinelEntry;
   }
 
   find({ index, term }: { readonly index: number; readonly term: number }): SeenEntry | null {
-    if (index === 0) return root;
+    if (index === 0) return sentinelEntry;
     const candidates = this.#byIndex[index];
     if (candidates === undefined) return null;
     for (const seenEntry of candidates) if (seenEntry.term === term) return seenEntry;
@@ -79,34 +79,35 @@ export class SeenEntries {
     entry: Entry,
     previous: SeenEntry,
     nodeName: string,
-  ): { readonly made: SeenEntry; readonly fresh: boolean } {
+  ): { readonly seenEntry: SeenEntry; readonly isNew: boolean } {
     const known = this.find(entry);
-    if (known === null) return { made: this.#make(entry, entry, previous, nodeName), fresh: true };
+    if (known === null)
+      return { seenEntry: this.#createEntry(entry, entry, previous, nodeName), isNew: true };
     if (known.previous !== previous) {
       throw new Violation(
         'logMatching',
-        `${nodeName} holds ${formatPosition(entry)} after ${formatPosition(previous)}, but other nodes hold it after ${formatPosition(known.previous ?? root)}`,
+        `${nodeName} holds ${formatPosition(entry)} after ${formatPosition(previous)}, but other nodes hold it after ${formatPosition(known.previous ?? sentinelEntry)}`,
       );
     }
     if (known.payload === null) {
       known.payload = entry;
-    } else if (!samePayload(known.payload, entry)) {
+    } else if (!isSamePayload(known.payload, entry)) {
       throw new Violation(
         'logMatching',
         `${nodeName} holds a ${entry.kind} at ${formatPosition(entry)} that differs from the ${known.payload.kind} on other nodes`,
       );
     }
-    return { made: known, fresh: false };
+    return { seenEntry: known, isNew: false };
   }
 
   /** Registers the bootstrap entry of a cluster, which is written before observation starts. */
-  first(at: Position, membership: Membership): SeenEntry {
-    const seenEntry = this.#make(at, null, root, 'the bootstrap node');
+  registerBootstrapEntry(at: Position, membership: Membership): SeenEntry {
+    const seenEntry = this.#createEntry(at, null, sentinelEntry, 'the bootstrap node');
     seenEntry.membership = membership.voters.length > 0 ? membership : null;
     return seenEntry;
   }
 
-  #make(
+  #createEntry(
     { index, term }: { readonly index: number; readonly term: number },
     payload: EntryPayload | null,
     previous: SeenEntry,
@@ -135,7 +136,7 @@ export class SeenEntries {
   }
 }
 
-export function samePayload(a: EntryPayload, b: EntryPayload): boolean {
+export function isSamePayload(a: EntryPayload, b: EntryPayload): boolean {
   if (a === b) return true;
   if (a.kind === 'command') return b.kind === 'command' && sameBytes(a.bytes, b.bytes);
   if (a.kind === 'membership') {

@@ -1,20 +1,24 @@
 import { limits, type NodeId } from '../../base/index.ts';
 import type { InstanceId } from '../witness.ts';
 
-type Machine = InstanceId['on'];
+type MachineName = InstanceId['machineName'];
 
 /** The latest instance of a node that a peer has heard from, and the period of contact. */
-type PeerContact = { readonly start: InstanceId; readonly sinceMs: number; untilMs: number };
+type PeerContact = {
+  readonly instanceId: InstanceId;
+  readonly firstContactMs: number;
+  lastContactMs: number;
+};
 
 type PeerContacts = ReadonlyMap<NodeId, Readonly<PeerContact>>;
 
 /** A node on an outdated copy of its data directory that has not yet participated. */
 type OlderCopy = {
   readonly id: NodeId;
-  readonly copiedMs: number;
-  start: { readonly life: InstanceId; readonly atMs: number } | null;
+  readonly copiedAtMs: number;
+  start: { readonly instanceId: InstanceId; readonly atMs: number } | null;
   /** The peers that it has exchanged messages with since that start. */
-  readonly met: Set<NodeId>;
+  readonly contactedPeers: Set<NodeId>;
 };
 
 /**
@@ -38,105 +42,112 @@ const staleLinkMs =
  */
 export class StartHistory {
   readonly #now: () => number;
-  readonly #savedWithinMs: (id: NodeId) => number;
-  readonly #last = new Map<NodeId, InstanceId>();
+  readonly #getSaveDelayMsMax: (id: NodeId) => number;
+  readonly #latestInstanceByNode = new Map<NodeId, InstanceId>();
   /** For each node, what its data directory records about its peers. */
-  readonly #known = new Map<NodeId, Map<NodeId, PeerContact>>();
-  readonly #ended = new WeakSet<InstanceId>();
-  readonly #older = new Map<Machine, OlderCopy>();
+  readonly #peerContactsByNode = new Map<NodeId, Map<NodeId, PeerContact>>();
+  readonly #endedInstances = new WeakSet<InstanceId>();
+  readonly #olderCopiesByMachine = new Map<MachineName, OlderCopy>();
 
   /**
    * @param savedWithinMs  the time after which a node has persisted that it heard from an instance.
    */
-  constructor(now: () => number, savedWithinMs: (id: NodeId) => number) {
+  constructor(now: () => number, getSaveDelayMsMax: (id: NodeId) => number) {
     this.#now = now;
-    this.#savedWithinMs = savedWithinMs;
+    this.#getSaveDelayMsMax = getSaveDelayMsMax;
   }
 
   /** Returns what a copy of this node's data directory, taken now, would record about its peers. */
-  knownTo(id: NodeId): PeerContacts {
-    return new Map([...(this.#known.get(id) ?? [])].map(([of, heard]) => [of, { ...heard }]));
+  copyPeerContacts(id: NodeId): PeerContacts {
+    return new Map(
+      [...(this.#peerContactsByNode.get(id) ?? [])].map(([of, heard]) => [of, { ...heard }]),
+    );
   }
 
-  /** Restores the records that `knownTo` returned when the copy was taken. */
-  putBack(id: NodeId, known: PeerContacts): void {
-    this.#known.set(id, new Map([...known].map(([of, heard]) => [of, { ...heard }])));
+  /** Restores the records that `copyPeerContacts` returned when the copy was taken. */
+  restorePeerContacts(id: NodeId, known: PeerContacts): void {
+    this.#peerContactsByNode.set(id, new Map([...known].map(([of, heard]) => [of, { ...heard }])));
   }
 
-  /** Records that the machine holds the data directory of `id` as of `copiedMs`. */
-  recordCopy(machine: Machine, id: NodeId, copiedMs: number): void {
-    this.#older.set(machine, { id, copiedMs, start: null, met: new Set() });
+  /** Records that the machine holds the data directory of `id` as of `copiedAtMs`. */
+  recordCopy(machine: MachineName, id: NodeId, copiedAtMs: number): void {
+    this.#olderCopiesByMachine.set(machine, {
+      id,
+      copiedAtMs,
+      start: null,
+      contactedPeers: new Set(),
+    });
   }
 
   /**
    * Records that, since its last start on this machine, the node has moved to another machine with
    * a copy of its data directory.
    */
-  movedFrom(machine: Machine, id: NodeId): void {
-    this.recordCopy(machine, id, this.#last.get(id)?.openedMs ?? this.#now());
+  recordMoveFrom(machine: MachineName, id: NodeId): void {
+    this.recordCopy(machine, id, this.#latestInstanceByNode.get(id)?.openedAtMs ?? this.#now());
   }
 
   /**
    * Records that an instance started. An instance on an outdated data directory sends no frames
    * until it participates, so it does not yet count as the node's latest instance.
    */
-  started(instanceId: InstanceId): void {
-    const older = this.#older.get(instanceId.on);
+  onStarted(instanceId: InstanceId): void {
+    const older = this.#olderCopiesByMachine.get(instanceId.machineName);
     if (older?.id !== instanceId.node) {
-      this.#last.set(instanceId.node, instanceId);
+      this.#latestInstanceByNode.set(instanceId.node, instanceId);
       return;
     }
-    older.start = { life: instanceId, atMs: this.#now() };
-    older.met.clear();
+    older.start = { instanceId, atMs: this.#now() };
+    older.contactedPeers.clear();
   }
 
   /** A frame of `from` reached `by`. */
-  heard(by: NodeId, from: NodeId): void {
-    const start = this.#last.get(from);
-    if (start === undefined) return;
-    const known = this.#known.get(by) ?? new Map<NodeId, PeerContact>();
-    this.#known.set(by, known);
+  onReceive(by: NodeId, from: NodeId): void {
+    const instanceId = this.#latestInstanceByNode.get(from);
+    if (instanceId === undefined) return;
+    const known = this.#peerContactsByNode.get(by) ?? new Map<NodeId, PeerContact>();
+    this.#peerContactsByNode.set(by, known);
     const heard = known.get(from);
-    if (heard?.start === start) heard.untilMs = this.#now();
-    else known.set(from, { start, sinceMs: this.#now(), untilMs: this.#now() });
+    if (heard?.instanceId === instanceId) heard.lastContactMs = this.#now();
+    else known.set(from, { instanceId, firstContactMs: this.#now(), lastContactMs: this.#now() });
   }
 
   /** Records that this instance has learned which node starts `peer` knows of. */
-  met(instanceId: InstanceId, peer: NodeId): void {
-    const older = this.#older.get(instanceId.on);
-    if (older?.start?.life === instanceId) older.met.add(peer);
+  onPeerStartsReceived(instanceId: InstanceId, peer: NodeId): void {
+    const older = this.#olderCopiesByMachine.get(instanceId.machineName);
+    if (older?.start?.instanceId === instanceId) older.contactedPeers.add(peer);
   }
 
-  ended(instanceId: InstanceId): void {
-    this.#ended.add(instanceId);
+  onEnded(instanceId: InstanceId): void {
+    this.#endedInstances.add(instanceId);
   }
 
   /** Returns true if the instance runs on an outdated copy and has not participated. */
-  isOlder(instanceId: InstanceId): boolean {
-    return this.#older.get(instanceId.on)?.start?.life === instanceId;
+  runsOnOlderCopy(instanceId: InstanceId): boolean {
+    return this.#olderCopiesByMachine.get(instanceId.machineName)?.start?.instanceId === instanceId;
   }
 
   /**
    * Returns a peer that this instance has met and that can detect the rollback, or `null` if there
    * is none.
    */
-  findDetector({ node, on }: InstanceId): NodeId | null {
-    const older = this.#older.get(on);
-    for (const peer of older?.met ?? []) {
-      const heard = this.#known.get(peer)?.get(node);
+  findPeerDetectingRollback({ node, machineName }: InstanceId): NodeId | null {
+    const older = this.#olderCopiesByMachine.get(machineName);
+    for (const peer of older?.contactedPeers ?? []) {
+      const heard = this.#peerContactsByNode.get(peer)?.get(node);
       if (older === undefined || heard === undefined) continue;
-      const isSaved = heard.untilMs - heard.sinceMs > this.#savedWithinMs(peer);
+      const isSaved = heard.lastContactMs - heard.firstContactMs > this.#getSaveDelayMsMax(peer);
       if (isSaved && this.#provesRollback(heard, older)) return peer;
     }
     return null;
   }
 
-  #provesRollback({ start, untilMs }: PeerContact, older: OlderCopy): boolean {
-    if (start.openedMs >= older.copiedMs) return true;
-    const overlapMs = untilMs - (older.start?.atMs ?? untilMs);
+  #provesRollback({ instanceId, lastContactMs }: PeerContact, older: OlderCopy): boolean {
+    if (instanceId.openedAtMs >= older.copiedAtMs) return true;
+    const overlapMs = lastContactMs - (older.start?.atMs ?? lastContactMs);
     return (
-      (!this.#ended.has(start) && overlapMs > staleLinkMs) ||
-      untilMs - older.copiedMs > progressKnownWithinMs
+      (!this.#endedInstances.has(instanceId) && overlapMs > staleLinkMs) ||
+      lastContactMs - older.copiedAtMs > progressKnownWithinMs
     );
   }
 
@@ -144,14 +155,17 @@ export class StartHistory {
    * Returns true if the copy was taken during the previous instance. The node may then have
    * forgotten a vote in the current term.
    */
-  isRecentCopy({ node, on }: InstanceId): boolean {
-    return (this.#last.get(node)?.openedMs ?? 0) < (this.#older.get(on)?.copiedMs ?? 0);
+  isRecentCopy({ node, machineName }: InstanceId): boolean {
+    return (
+      (this.#latestInstanceByNode.get(node)?.openedAtMs ?? 0) <
+      (this.#olderCopiesByMachine.get(machineName)?.copiedAtMs ?? 0)
+    );
   }
 
   /** Records that the copy is now the node's real data directory. */
-  participates({ node, on }: InstanceId): void {
-    const start = this.#older.get(on)?.start ?? null;
-    if (start !== null) this.#last.set(node, start.life);
-    this.#older.delete(on);
+  recordParticipation({ node, machineName }: InstanceId): void {
+    const start = this.#olderCopiesByMachine.get(machineName)?.start ?? null;
+    if (start !== null) this.#latestInstanceByNode.set(node, start.instanceId);
+    this.#olderCopiesByMachine.delete(machineName);
   }
 }

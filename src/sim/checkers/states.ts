@@ -2,7 +2,7 @@ import { type Lineage, sameLineage, sameMembership } from '../../base/index.ts';
 import { formatStateDigest, type TreeState } from '../../core/tree/index.ts';
 import type { NodeHandle } from '../../server/node/index.ts';
 import { Violation } from '../witness.ts';
-import type { NodeLog } from './node-log.ts';
+import type { NodeModel } from './node-log.ts';
 
 type RecordedState = { readonly view: TreeState; readonly node: string };
 
@@ -17,26 +17,26 @@ export class StateChecker {
   readonly #byIndex = new Map<number, RecordedState>();
   #lineage: Lineage | null = null;
 
-  started(node: NodeLog, view: TreeState): void {
-    node.applied = view.appliedIndex;
+  onStarted(node: NodeModel, view: TreeState): void {
+    node.appliedIndex = view.appliedIndex;
     node.appliedRevision = view.revision;
     this.#compare(node, view);
   }
 
-  applied(node: NodeLog, view: TreeState): void {
+  onApplied(node: NodeModel, view: TreeState): void {
     const { appliedIndex, revision } = view;
-    if (appliedIndex < node.applied || revision < node.appliedRevision) {
+    if (appliedIndex < node.appliedIndex || revision < node.appliedRevision) {
       throw new Violation(
         'stateMachine',
-        `${node.id} goes back from index ${node.applied}, revision ${node.appliedRevision} to index ${appliedIndex}, revision ${revision}`,
+        `${node.id} goes back from index ${node.appliedIndex}, revision ${node.appliedRevision} to index ${appliedIndex}, revision ${revision}`,
       );
     }
-    node.applied = appliedIndex;
+    node.appliedIndex = appliedIndex;
     node.appliedRevision = revision;
     this.#compare(node, view);
   }
 
-  #compare(node: NodeLog, view: TreeState): void {
+  #compare(node: NodeModel, view: TreeState): void {
     node.view = view;
     this.#checkLineage(node, view);
     const recorded = this.#byIndex.get(view.appliedIndex);
@@ -51,7 +51,7 @@ export class StateChecker {
     );
   }
 
-  #checkLineage({ id }: NodeLog, { lineage }: TreeState): void {
+  #checkLineage({ id }: NodeModel, { lineage }: TreeState): void {
     if (lineage === null || lineage === this.#lineage) return;
     this.#lineage ??= lineage;
     if (sameLineage(lineage, this.#lineage)) return;

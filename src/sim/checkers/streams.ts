@@ -8,10 +8,10 @@ import type { NaiveTree } from './naive/tree.ts';
 import { findEventMismatch } from './watches.ts';
 
 type WatchRequest = Extract<NativeRequest, { readonly kind: 'watch' }>;
-type Events = Extract<NativeReply, { readonly kind: 'events' }>;
+type WatchEventsReply = Extract<NativeReply, { readonly kind: 'events' }>;
 
 /** One watch on one connection, as seen on the wire. */
-type Stream = {
+type ObservedWatch = {
   readonly request: WatchRequest;
   readonly name: string;
   /** Events the node may still send. */
@@ -20,7 +20,7 @@ type Stream = {
    * The messages sent. Each has a progress revision, up to which all matching events have been
    * sent.
    */
-  readonly pieces: Events[];
+  readonly sentMessages: WatchEventsReply[];
 };
 
 /**
@@ -44,29 +44,29 @@ type Stream = {
  */
 export class StreamChecker implements NativeTap {
   readonly #counts: Counts;
-  readonly #open = new Map<object, Map<number, Stream>>();
-  readonly #all: Stream[] = [];
+  readonly #openWatchesByConnection = new Map<object, Map<number, ObservedWatch>>();
+  readonly #allWatches: ObservedWatch[] = [];
 
   constructor(counts: Counts) {
     this.#counts = counts;
   }
 
-  readonly request = (connection: object, request: NativeRequest): void => {
-    if (request.kind === 'watch') return this.#begin(connection, request);
+  readonly onRequest = (connection: object, request: NativeRequest): void => {
+    if (request.kind === 'watch') return this.#onWatchRequest(connection, request);
     if (request.kind !== 'credit') return;
-    const stream = this.#open.get(connection)?.get(request.tag);
+    const stream = this.#openWatchesByConnection.get(connection)?.get(request.tag);
     if (stream !== undefined) stream.credits += request.more;
   };
 
-  readonly reply = (connection: object, reply: NativeReply): void => {
+  readonly onReply = (connection: object, reply: NativeReply): void => {
     if (reply.kind !== 'events' && reply.kind !== 'error') return;
-    const streams = this.#open.get(connection);
+    const streams = this.#openWatchesByConnection.get(connection);
     const stream = streams?.get(reply.tag);
     if (reply.kind === 'events') {
       if (stream === undefined) {
         throw new Violation('stream', `received events for tag ${reply.tag}, which has no watch`);
       }
-      this.#events(stream, reply);
+      this.#onEvents(stream, reply);
     } else if (stream !== undefined) {
       streams?.delete(reply.tag);
       if (reply.code !== 'ERR_COMPACTED' || reply.oldest === null) return;
@@ -80,8 +80,8 @@ export class StreamChecker implements NativeTap {
     }
   };
 
-  readonly closed = (connection: object): void => {
-    this.#open.delete(connection);
+  readonly onClosed = (connection: object): void => {
+    this.#openWatchesByConnection.delete(connection);
   };
 
   /**
@@ -90,10 +90,10 @@ export class StreamChecker implements NativeTap {
    * @param endOfRange  returns the last revision of the entry that produced a revision.
    */
   check(tree: NaiveTree, endOfRange: (revision: number) => number): void {
-    for (const stream of this.#all) {
+    for (const stream of this.#allWatches) {
       const { glob, previous: wantsPrevious } = stream.request;
       let after = getStartRevision(stream);
-      for (const { events, progress } of stream.pieces) {
+      for (const { events, progress } of stream.sentMessages) {
         if (progress < after || progress > tree.revision) {
           fail(
             stream,
@@ -117,30 +117,31 @@ export class StreamChecker implements NativeTap {
     }
   }
 
-  #begin(connection: object, request: WatchRequest): void {
+  #onWatchRequest(connection: object, request: WatchRequest): void {
     // The server rejects an invalid glob.
     if (compileGlob(request.glob) === null) return;
     const name = `stream ${this.#counts.streams++} on ${request.glob} from ${request.from}`;
-    const stream: Stream = { request, name, credits: request.credits, pieces: [] };
-    const streams = this.#open.get(connection) ?? new Map<number, Stream>();
-    this.#open.set(connection, streams.set(request.tag, stream));
-    this.#all.push(stream);
+    const stream: ObservedWatch = { request, name, credits: request.credits, sentMessages: [] };
+    const streams =
+      this.#openWatchesByConnection.get(connection) ?? new Map<number, ObservedWatch>();
+    this.#openWatchesByConnection.set(connection, streams.set(request.tag, stream));
+    this.#allWatches.push(stream);
   }
 
-  #events(stream: Stream, reply: Events): void {
+  #onEvents(stream: ObservedWatch, reply: WatchEventsReply): void {
     const { length } = reply.events;
     stream.credits -= length;
     if (stream.credits < 0) fail(stream, `receives ${-stream.credits} events beyond its credits`);
     if (length === 0) this.#counts.marks++;
     this.#counts.streamEvents += length;
-    stream.pieces.push(reply);
+    stream.sentMessages.push(reply);
   }
 }
 
-const getStartRevision = ({ request }: Stream): number => Math.max(1, request.from) - 1;
-const getProgress = (stream: Stream): number =>
-  stream.pieces.at(-1)?.progress ?? getStartRevision(stream);
+const getStartRevision = ({ request }: ObservedWatch): number => Math.max(1, request.from) - 1;
+const getProgress = (stream: ObservedWatch): number =>
+  stream.sentMessages.at(-1)?.progress ?? getStartRevision(stream);
 
-function fail({ name }: Stream, problem: string): never {
+function fail({ name }: ObservedWatch, problem: string): never {
   throw new Violation('stream', `${name} ${problem}`);
 }

@@ -15,7 +15,7 @@ export function findEventMismatch(
   tree: NaiveTree,
   { glob, from, to }: { readonly glob: string; readonly from: number; readonly to: number },
 ): string | null {
-  const expected = [...tree.matching(glob, from, to)];
+  const expected = [...tree.matchingEvents(glob, from, to)];
   const at = findFirstDifference(received, expected);
   return at === -1
     ? null
@@ -60,13 +60,17 @@ export function checkWatch(record: WatchRecord, tree: NaiveTree, isDrained: bool
 }
 
 /** Returns true if every open watch has received all matching events. */
-export const areDrained = (watches: readonly WatchRecord[], events: EventTable): boolean =>
+export const haveWatchesCaughtUp = (watches: readonly WatchRecord[], events: EventTable): boolean =>
   watches.every(({ glob, from, notes }) => {
     const last = notes.at(-1);
     if (last !== undefined && last.kind !== 'event') return true;
     const next = last === undefined ? from : last.event.revision + 1;
     const pattern = compileGlob(glob);
-    for (let at = Math.max(1, next ?? events.known + 1); at <= events.known; at++) {
+    for (
+      let at = Math.max(1, next ?? events.knownThroughRevision + 1);
+      at <= events.knownThroughRevision;
+      at++
+    ) {
       const event = events.at(at);
       if (event !== undefined && pattern?.matches(event.path) === true) return false;
     }

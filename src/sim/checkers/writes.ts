@@ -1,7 +1,7 @@
 import { decodeUtf8, type ErrorCode, fileLeaseWindow, noSession } from '../../base/index.ts';
 import { errorFile, type Path } from '../../core/paths/index.ts';
 import { type Author, type Command, describeReply, type Reply } from '../../core/tree/index.ts';
-import type { ClientRequest, History, HistoryOperation } from '../history.ts';
+import type { ClientHistory, ClientRequest, HistoryOperation } from '../history.ts';
 import { Violation } from '../witness.ts';
 import { replyToResponse } from '../workloads/commands.ts';
 import { isLockCommand } from '../workloads/locks.ts';
@@ -10,28 +10,28 @@ import { errorTexts, findWriteError } from './naive/commands.ts';
 import type { NaiveTree } from './naive/tree.ts';
 import { formatOperation } from './text.ts';
 
-/** An executed command. It produced the revisions `before + 1` to `after`. */
+/** An executed command. It produced the revisions `before + 1` to `revisionAfter`. */
 export type ExecutedCommand = {
   readonly command: Command;
   readonly session: number;
   readonly by: Author | null;
   readonly reply: Reply;
-  readonly before: number;
-  readonly after: number;
+  readonly revisionBefore: number;
+  readonly revisionAfter: number;
 };
 
-export type WritesDeps = {
-  readonly history: Pick<History, 'operations' | 'notDone'>;
+export type WriteCheckerDeps = {
+  readonly history: Pick<ClientHistory, 'operations' | 'noEffectWriteBodies'>;
   readonly tree: NaiveTree;
   /** Returns true for paths that writers outside the history also change. */
-  readonly isShared: (path: string) => boolean;
+  readonly isWrittenExternally: (path: string) => boolean;
 };
 
 /**
  * A request that cannot be identified in the log by a unique value, or that left only a record of
  * its rejection. It took effect after revision `floor`.
  */
-type UnmarkedRequest = { readonly operation: HistoryOperation; readonly floor: number };
+type UnmarkedRequest = { readonly operation: HistoryOperation; readonly afterRevision: number };
 
 /** Errors that only the state machine returns. */
 const treeErrorCodes: readonly ErrorCode[] = [
@@ -55,45 +55,51 @@ const hasUnknownOutcome = ({ told }: HistoryOperation): boolean =>
  *   its response.
  */
 export class WriteChecker {
-  readonly #deps: WritesDeps;
-  readonly #marked = new Map<string, HistoryOperation>();
-  readonly #ran = new Map<HistoryOperation, ExecutedCommand>();
+  readonly #deps: WriteCheckerDeps;
+  readonly #operationsByMark = new Map<string, HistoryOperation>();
+  readonly #executedByOperation = new Map<HistoryOperation, ExecutedCommand>();
   /** Revisions produced by transactions, counters, sequential names and lease ends. */
-  readonly #taken = new Set<number>();
-  readonly #unmarked: UnmarkedRequest[] = [];
+  readonly #explainedRevisions = new Set<number>();
+  readonly #unmarkedRequests: UnmarkedRequest[] = [];
 
-  constructor(deps: WritesDeps) {
+  constructor(deps: WriteCheckerDeps) {
     this.#deps = deps;
     for (const operation of deps.history.operations) {
       const mark = getMark(operation.asked);
-      if (mark !== null) this.#marked.set(mark, operation);
+      if (mark !== null) this.#operationsByMark.set(mark, operation);
     }
   }
 
   /** Records a command that its session treated as new. */
-  ran(ran: ExecutedCommand): void {
-    const { history, isShared } = this.#deps;
-    const { by, command, session, reply, before, after } = ran;
+  recordExecuted(ran: ExecutedCommand): void {
+    const { history, isWrittenExternally } = this.#deps;
+    const { by, command, session, reply, revisionBefore, revisionAfter } = ran;
     const isPlain = command.kind === 'set' || command.kind === 'delete' || command.kind === 'nop';
     if (!isPlain && reply.kind !== 'refused') {
-      for (let at = before + 1; at <= after; at++) this.#taken.add(at);
+      for (let at = revisionBefore + 1; at <= revisionAfter; at++) this.#explainedRevisions.add(at);
     }
     const mark = getMark(command);
     if (mark === null) return;
-    const operation = this.#marked.get(mark);
+    const operation = this.#operationsByMark.get(mark);
     if (operation === undefined) {
-      if (command.kind === 'set' && history.notDone.has(getBodyText(command).trimEnd())) {
+      if (
+        command.kind === 'set' &&
+        history.noEffectWriteBodies.has(getBodyText(command).trimEnd())
+      ) {
         throw new Violation(
           'outcome',
-          `${mark.trimEnd()} ran at ${after}, although it was reported as having no effect`,
+          `${mark.trimEnd()} ran at ${revisionAfter}, although it was reported as having no effect`,
         );
       }
       // A client revokes its leases automatically when it closes.
       if (command.kind === 'revoke' || isLockCommand(command)) return;
       // The library prefetches keys, and the node draws the random bits.
       if (command.kind === 'takeKeys') return;
-      if (command.kind === 'set' && isShared(command.path)) return;
-      throw new Violation('exactlyOnce', `${mark} ran at ${after}, but no client requested it`);
+      if (command.kind === 'set' && isWrittenExternally(command.path)) return;
+      throw new Violation(
+        'exactlyOnce',
+        `${mark} ran at ${revisionAfter}, but no client requested it`,
+      );
     }
     // A client tried to revoke another client's lease.
     if (command.kind === 'revoke' && by?.name && by.name !== operation.workload) return;
@@ -101,7 +107,7 @@ export class WriteChecker {
     // rejected earlier.
     const isRevokeOnClose = command.kind === 'revoke' && session === noSession;
     if (isRevokeOnClose && operation.told?.kind === 'refused') return;
-    const first = this.#ran.get(operation);
+    const first = this.#executedByOperation.get(operation);
     // A request rejected for overload may be retried under a new request number.
     const wasOverloaded = first?.reply.kind === 'refused' && first.reply.code === 'ERR_OVERLOADED';
     if (first !== undefined && command.kind === 'revoke') return;
@@ -111,25 +117,25 @@ export class WriteChecker {
         `a request ran twice (${describeReply(first.reply)}, then ${describeReply(reply)}): ${formatOperation(operation)}`,
       );
     }
-    this.#ran.set(operation, ran);
-    if (reply.kind === 'applied') this.#checkGuard(operation, before);
+    this.#executedByOperation.set(operation, ran);
+    if (reply.kind === 'applied') this.#checkGuard(operation, revisionBefore);
   }
 
   /**
    * Returns the earliest revision after `floor` at which the write can have taken effect, or `null`
    * if that is unknown.
    */
-  linearize(operation: HistoryOperation, floor: number): number | null {
+  linearize(operation: HistoryOperation, afterRevision: number): number | null {
     const { asked, told } = operation;
-    const ran = this.#ran.get(operation);
-    if (ran !== undefined) return linearizeExecuted(operation, ran, floor);
+    const ran = this.#executedByOperation.get(operation);
+    if (ran !== undefined) return linearizeExecuted(operation, ran, afterRevision);
     const isRefused = told?.kind === 'refused';
     const isUnmarked = asked.kind === 'delete' || asked.kind === 'nop';
     if (isUnmarked || (asked.kind === 'set' && isRefused)) {
       if (isRefused && !treeErrorCodes.includes(told.code)) return null;
-      this.#unmarked.push({ operation, floor });
+      this.#unmarkedRequests.push({ operation, afterRevision });
       if (hasUnknownOutcome(operation)) return null;
-      const [place] = this.#candidateRevisions({ operation, floor });
+      const [place] = this.#candidateRevisions({ operation, afterRevision });
       return place ?? failUnexplained(operation);
     }
     if (getMark(asked) === null || hasUnknownOutcome(operation) || isRefused) return null;
@@ -141,22 +147,24 @@ export class WriteChecker {
    * request has a distinct event.
    */
   check(): void {
-    const { tree, isShared } = this.#deps;
+    const { tree, isWrittenExternally } = this.#deps;
     const found: number[] = [];
     for (let at = 1; at <= tree.revision; at++) {
-      const event = tree.shown(at);
-      if (event === undefined || event.kind === 'set' || this.#taken.has(at)) continue;
-      if (!isShared(event.path) && !this.#isRejectionRecord(at)) found.push(at);
+      const event = tree.getClientEvent(at);
+      if (event === undefined || event.kind === 'set' || this.#explainedRevisions.has(at)) continue;
+      if (!isWrittenExternally(event.path) && !this.#isRejectionRecord(at)) found.push(at);
     }
-    const requests = this.#unmarked.filter(({ operation }) => operation.told?.kind !== 'refused');
+    const requests = this.#unmarkedRequests.filter(
+      ({ operation }) => operation.told?.kind !== 'refused',
+    );
     const [extra] = findUnmatched(found, (at) =>
-      requests.filter((request) => this.#fits(request, at)),
+      requests.filter((request) => this.#canTakeEffectAt(request, at)),
     );
     if (extra !== undefined) {
-      const { kind, path } = tree.shown(extra) ?? {};
+      const { kind, path } = tree.getClientEvent(extra) ?? {};
       throw new Violation('exactlyOnce', `no client requested ${kind} ${path} at ${extra}`);
     }
-    const told = this.#unmarked.filter(({ operation }) => !hasUnknownOutcome(operation));
+    const told = this.#unmarkedRequests.filter(({ operation }) => !hasUnknownOutcome(operation));
     const [lost] = findUnmatched(told, (item) => [...this.#candidateRevisions(item)]);
     if (lost !== undefined) failUnexplained(lost.operation);
   }
@@ -179,16 +187,20 @@ export class WriteChecker {
 
   /** Yields every revision at which the request can have taken effect. */
   *#candidateRevisions(item: UnmarkedRequest): Generator<number> {
-    for (let at = item.floor + 1; at <= item.operation.ceiling; at++)
-      if (this.#fits(item, at)) yield at;
+    for (let at = item.afterRevision + 1; at <= item.operation.ceiling; at++)
+      if (this.#canTakeEffectAt(item, at)) yield at;
   }
 
-  #fits({ operation, floor }: UnmarkedRequest, at: number): boolean {
+  #canTakeEffectAt({ operation, afterRevision }: UnmarkedRequest, at: number): boolean {
     const { tree } = this.#deps;
     const { asked, told, ceiling } = operation;
-    if (at <= floor || (!hasUnknownOutcome(operation) && at > ceiling) || this.#taken.has(at))
+    if (
+      at <= afterRevision ||
+      (!hasUnknownOutcome(operation) && at > ceiling) ||
+      this.#explainedRevisions.has(at)
+    )
       return false;
-    if (asked.kind === 'nop') return tree.shown(at)?.kind === 'nop';
+    if (asked.kind === 'nop') return tree.getClientEvent(at)?.kind === 'nop';
     if (asked.kind !== 'set' && asked.kind !== 'delete') return false;
     if (told?.kind === 'refused') {
       if (!this.#isRejectionRecord(at, told.code)) return false;
@@ -197,7 +209,7 @@ export class WriteChecker {
     }
     if (told?.kind === 'wrote' && told.revision !== null && told.revision !== at) return false;
     const { kind, path } = asked;
-    const isMatch = matchesPartially({ kind, path }, tree.shown(at));
+    const isMatch = matchesPartially({ kind, path }, tree.getClientEvent(at));
     return isMatch && this.#findError(asked, at - 1) === null;
   }
 
@@ -207,7 +219,7 @@ export class WriteChecker {
    */
   #isRejectionRecord(at: number, code?: ErrorCode): boolean {
     const { tree } = this.#deps;
-    const event = tree.shown(at);
+    const event = tree.getClientEvent(at);
     if (event?.kind === 'nop') return findWriteError(tree, errorFile, -1, at - 1) !== null;
     return event?.path === errorFile && (code === undefined || event.body === errorTexts[code]);
   }
@@ -219,7 +231,7 @@ function linearizeExecuted(
   floor: number,
 ): number | null {
   const { asked, told, ceiling } = operation;
-  const { before, after, reply } = ran;
+  const { revisionBefore, revisionAfter, reply } = ran;
   // The legacy protocol does not always report the revision.
   const reported =
     told?.kind === 'wrote' ? { ...told, revision: told.revision ?? undefined } : told;
@@ -230,13 +242,13 @@ function linearizeExecuted(
     );
   }
   if (asked.kind === 'grant' || asked.kind === 'revoke') return null;
-  if (before < floor || (!hasUnknownOutcome(operation) && after > ceiling)) {
+  if (revisionBefore < floor || (!hasUnknownOutcome(operation) && revisionAfter > ceiling)) {
     throw new Violation(
       'linearizable',
-      `a write ran between revisions ${before} and ${after}, but it started after ${floor} and completed when only ${ceiling} was applied: ${formatOperation(operation)}`,
+      `a write ran between revisions ${revisionBefore} and ${revisionAfter}, but it started after ${floor} and completed when only ${ceiling} was applied: ${formatOperation(operation)}`,
     );
   }
-  return hasUnknownOutcome(operation) ? null : after;
+  return hasUnknownOutcome(operation) ? null : revisionAfter;
 }
 
 function failUnexplained(operation: HistoryOperation): never {

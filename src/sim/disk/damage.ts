@@ -1,6 +1,6 @@
 // Disk faults that lose or corrupt durable data.
 import { compareText, type Prng } from '../../base/index.ts';
-import { type EntryLocation, eachFile } from './directory-tree.ts';
+import { type EntryLocation, forEachFile } from './directory-tree.ts';
 import type { SimDisk } from './disk.ts';
 import { type FileImage, pageBytes, sectorBytes } from './image.ts';
 
@@ -16,7 +16,7 @@ const isSnapshot = (path: string): boolean => /^snapshots\/.*\.snap$/.test(path)
 type DurableFile = {
   readonly path: string;
   readonly file: FileImage;
-  readonly place: EntryLocation;
+  readonly location: EntryLocation;
 };
 
 /** Returns the durable files that pass the filter, sorted by path. */
@@ -25,8 +25,9 @@ function listDurableFiles(
   filter: (path: string, file: FileImage) => boolean,
 ): DurableFile[] {
   const found: DurableFile[] = [];
-  eachFile(disk.names.root, (path, file, place) => {
-    if (filter(path, file) && disk.names.isDurable(place)) found.push({ path, file, place });
+  forEachFile(disk.directoryTree.root, (path, file, location) => {
+    if (filter(path, file) && disk.directoryTree.isDurable(location))
+      found.push({ path, file, location });
   });
   return found.sort((a, b) => compareText(a.path, b.path));
 }
@@ -67,7 +68,7 @@ export const loseSector: Damage = (disk) => {
   const sector = pickOne(found?.file.durableSectors() ?? [], disk.prng);
   if (found === null || sector === null) return null;
   const page = Math.floor((sector * sectorBytes) / pageBytes);
-  found.file.unreadable.add(page);
+  found.file.unreadablePages.add(page);
   return recordDamage(
     disk,
     'pagesUnreadable',
@@ -79,16 +80,16 @@ function flip(disk: SimDisk, found: DurableFile | null, sectors: readonly number
   const sector = pickOne(sectors, disk.prng);
   if (found === null || sector === null) return null;
   const { path, file } = found;
-  const at = sector * sectorBytes + disk.prng.below(file.lastUsed(sector) + 1);
-  file.flip(at, 1 << disk.prng.below(8));
+  const at = sector * sectorBytes + disk.prng.below(file.findLastNonZeroByte(sector) + 1);
+  file.flipBit(at, 1 << disk.prng.below(8));
   return recordDamage(disk, 'bitsFlipped', `a bit of byte ${at} of ${path}`);
 }
 
 /** Removes a durable directory entry, and its file with it. */
-export const loseName: Damage = (disk) => {
+export const loseDirectoryEntry: Damage = (disk) => {
   const found = chooseFile(disk, () => true);
   if (found === null) return null;
-  disk.names.lose(found.place);
+  disk.directoryTree.loseEntry(found.location);
   return recordDamage(disk, 'entriesVanished', `the name ${found.path}`);
 };
 
@@ -99,7 +100,7 @@ export const truncateSnapshot: Damage = (disk) => {
   if (found === undefined) return null;
   const { path, file } = found;
   const oldSize = file.size;
-  file.cut(disk.prng.below(oldSize));
+  file.truncateDurably(disk.prng.below(oldSize));
   return recordDamage(disk, 'snapshotsCut', `${path} from byte ${file.size} of ${oldSize} on`);
 };
 
@@ -109,7 +110,7 @@ function recordDamage(
   text: string,
 ): string {
   disk.counts[counter]++;
-  disk.say(() => `loses ${text}`);
+  disk.trace(() => `loses ${text}`);
   return text;
 }
 
@@ -118,7 +119,7 @@ function recordDamage(
  * same offset within the sector, and the intended location keeps its old contents. Returns false if
  * no suitable target exists.
  */
-export function misdirect(
+export function misdirectWrite(
   disk: SimDisk,
   own: FileImage,
   ownPath: string,
@@ -145,6 +146,6 @@ export function misdirect(
     next += part.length;
   }
   disk.counts.misdirected++;
-  disk.say(() => `writes ${ownPath} at ${position} to ${path} at ${at}: ${length} bytes`);
+  disk.trace(() => `writes ${ownPath} at ${position} to ${path} at ${at}: ${length} bytes`);
   return true;
 }

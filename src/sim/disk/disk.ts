@@ -11,7 +11,7 @@ import { assert, ClusterError, type Prng } from '../../base/index.ts';
 import type { SimProcess } from '../process.ts';
 import { createTally } from '../tally.ts';
 import type { World } from '../world.ts';
-import { DirectoryTree, eachFile } from './directory-tree.ts';
+import { DirectoryTree, forEachFile } from './directory-tree.ts';
 import { createDiskError } from './failure.ts';
 import { diskCountNames, type PowerCutMode } from './image.ts';
 
@@ -33,7 +33,7 @@ export type DiskRequest<T> = {
   readonly isReadOnly?: boolean;
   /** Performs part of the operation, if it is not atomic. */
   readonly applyPart?: () => void;
-  readonly after?: () => void;
+  readonly onCompleted?: () => void;
 };
 
 /**
@@ -44,29 +44,29 @@ export class SimDisk {
   readonly name: string;
   readonly world: World;
   readonly prng: Prng;
-  readonly names = new DirectoryTree();
+  readonly directoryTree = new DirectoryTree();
   /** Counts the faults that occurred. */
   readonly counts = createTally(diskCountNames);
   speed: DiskSpeed;
   /** `null` means unlimited. Lowering the capacity does not truncate existing files. */
   capacityBytes: number | null = null;
   /** The number of upcoming operations of each kind that will fail with EIO. */
-  readonly #failing = createTally(['read', 'write', 'sync']);
+  readonly #pendingFailureCounts = createTally(['read', 'write', 'sync']);
   /** The path of a failed read that has not been retried yet. */
   #failedReadPath: string | null = null;
   /** The number of upcoming writes that will be misdirected. */
-  #misdirected = 0;
+  #pendingMisdirectCount = 0;
   /** The process that holds the lock on the data directory. */
   #lockHolder: SimProcess | null = null;
   /** The operations in flight, oldest first. */
   readonly #inFlight = new Set<DiskRequest<unknown>>();
   /** Incremented when a process ends, which invalidates its open files. */
-  life = 0;
+  processGeneration = 0;
 
   constructor(world: World, name: string, speed: DiskSpeed) {
     this.world = world;
     this.name = name;
-    this.prng = world.prng(`disk ${name}`);
+    this.prng = world.createPrng(`disk ${name}`);
     this.speed = speed;
   }
 
@@ -76,8 +76,8 @@ export class SimDisk {
    * Simulates kill -9: written data stays in the page cache, and open files and the lock are
    * released. Each operation in flight completes fully, partly or not at all.
    */
-  processEnded(): void {
-    this.life++;
+  onProcessEnded(): void {
+    this.processGeneration++;
     this.#lockHolder = null;
     for (const { apply, applyPart = apply } of this.#inFlight) {
       this.counts.inFlight++;
@@ -96,22 +96,22 @@ export class SimDisk {
 
   /** Simulates a power cut: the process ends, and only data that reached the disk survives. */
   powerCut(): void {
-    const { prng, counts, names, world } = this;
-    this.processEnded();
+    const { prng, counts, directoryTree, world } = this;
+    this.onProcessEnded();
     counts.powerCuts++;
     const draw = prng.below(8);
     const mode: PowerCutMode =
       draw === 0 ? 'all lost' : draw === 1 ? 'all kept' : 'each for itself';
-    names.powerCut(prng, mode, counts);
-    eachFile(names.root, (_, file) => file.powerCut(prng, mode, counts));
-    world.mark(counts.sectorsLost * 31 + counts.sectorsKept);
-    this.say(() => `loses power, ${mode}`);
+    directoryTree.powerCut(prng, mode, counts);
+    forEachFile(directoryTree.root, (_, file) => file.powerCut(prng, mode, counts));
+    world.mixIntoFingerprint(counts.sectorsLost * 31 + counts.sectorsKept);
+    this.trace(() => `loses power, ${mode}`);
   }
 
   /** Cancels pending faults and removes the capacity limit. Lost data stays lost. */
   heal(): void {
-    Object.assign(this.#failing, createTally(['read', 'write', 'sync']));
-    this.#misdirected = 0;
+    Object.assign(this.#pendingFailureCounts, createTally(['read', 'write', 'sync']));
+    this.#pendingMisdirectCount = 0;
     this.capacityBytes = null;
   }
 
@@ -120,18 +120,18 @@ export class SimDisk {
    * that fails twice counts as corruption.
    */
   failNext(kind: FailingOperation): void {
-    if (kind === 'read') this.#failing.read = 1;
-    else this.#failing[kind]++;
+    if (kind === 'read') this.#pendingFailureCounts.read = 1;
+    else this.#pendingFailureCounts[kind]++;
   }
 
   misdirectNext(): void {
-    this.#misdirected++;
+    this.#pendingMisdirectCount++;
   }
 
   // Operations
 
   /** Draws the duration of an operation in ms. `share` is its cost relative to a sync. */
-  time(share: number): number {
+  drawDurationMs(share: number): number {
     const { slowMs, tailMs } = this.speed;
     if (slowMs === 0 && tailMs === 0) return 0;
     const { prng } = this;
@@ -144,13 +144,13 @@ export class SimDisk {
    * Starts an operation. It takes effect on completion, even if the process is paused by then, and
    * `after` is called at that moment. The process receives the result when it next runs.
    */
-  begin<T>(process: SimProcess, ms: number, request: DiskRequest<T>): Promise<T> {
-    const { life } = this;
+  startOperation<T>(process: SimProcess, ms: number, request: DiskRequest<T>): Promise<T> {
+    const { processGeneration } = this;
     if (request.isReadOnly !== true) this.#inFlight.add(request);
     return new Promise((resolve, reject) => {
       this.world.after(ms, () => {
-        // The process has ended, and `processEnded` has already decided the outcome.
-        if (life !== this.life) return;
+        // The process has ended, and `onProcessEnded` has already decided the outcome.
+        if (processGeneration !== this.processGeneration) return;
         this.#inFlight.delete(request);
         try {
           const value = request.apply();
@@ -158,7 +158,7 @@ export class SimDisk {
         } catch (error) {
           process.run('disk', () => reject(error));
         }
-        request.after?.();
+        request.onCompleted?.();
       });
     });
   }
@@ -181,25 +181,25 @@ export class SimDisk {
       this.#failedReadPath = null;
       return;
     }
-    if (this.#failing[kind] === 0) return;
+    if (this.#pendingFailureCounts[kind] === 0) return;
     if (kind === 'read') this.#failedReadPath = path;
-    this.#failing[kind]--;
+    this.#pendingFailureCounts[kind]--;
     this.counts[`${kind}sFailed`]++;
-    this.say(() => `fails a ${kind}`);
+    this.trace(() => `fails a ${kind}`);
     applyPartially?.();
     throw createDiskError(operation, path, 'EIO');
   }
 
   /** Returns true if this write must be misdirected. Call it once per write. */
-  misdirects(): boolean {
-    if (this.#misdirected === 0) return false;
-    this.#misdirected--;
+  shouldMisdirectWrite(): boolean {
+    if (this.#pendingMisdirectCount === 0) return false;
+    this.#pendingMisdirectCount--;
     return true;
   }
 
   get usedBytes(): number {
     let used = 0;
-    eachFile(this.names.root, (_, file) => {
+    forEachFile(this.directoryTree.root, (_, file) => {
       used += file.size;
     });
     return used;
@@ -209,12 +209,12 @@ export class SimDisk {
    * Returns the free space in bytes, or `null` if it is unlimited. Open but unlinked files use no
    * space.
    */
-  free(): number | null {
+  freeBytes(): number | null {
     return this.capacityBytes === null ? null : Math.max(0, this.capacityBytes - this.usedBytes);
   }
 
   /** Counts and returns an ENOSPC error. */
-  full(operation: string, path: string): ClusterError {
+  createDiskFullError(operation: string, path: string): ClusterError {
     this.counts.full++;
     return createDiskError(operation, path, 'ENOSPC');
   }
@@ -224,12 +224,12 @@ export class SimDisk {
    *
    * @throws ERR_LOCKED  if a live process holds the lock.
    */
-  take(process: SimProcess): void {
+  lock(process: SimProcess): void {
     const holder = this.#lockHolder;
     if (holder !== null && holder.state !== 'ended') {
       throw new ClusterError(
         'ERR_LOCKED',
-        `Cannot use data directory "${this.name}": process ${this.life} holds it; stop that process or choose another directory`,
+        `Cannot use data directory "${this.name}": process ${this.processGeneration} holds it; stop that process or choose another directory`,
       );
     }
     assert(process.state !== 'ended', 'an ended process must not take the lock');
@@ -240,7 +240,7 @@ export class SimDisk {
     if (this.#lockHolder === process) this.#lockHolder = null;
   }
 
-  say(text: () => string): void {
-    this.world.say(() => `disk ${this.name} ${text()}`);
+  trace(text: () => string): void {
+    this.world.trace(() => `disk ${this.name} ${text()}`);
   }
 }

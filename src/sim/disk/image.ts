@@ -51,7 +51,11 @@ const wordBytes = 8;
 const noBytes = new Uint8Array(0);
 
 /** The contents of `[from, to)` before a write. `null` means zeros. */
-type Undo = { readonly from: number; readonly to: number; readonly old: Uint8Array | null };
+type UndoRecord = {
+  readonly from: number;
+  readonly to: number;
+  readonly previousBytes: Uint8Array | null;
+};
 
 const roundUp = (bytes: number): number => Math.ceil(bytes / sectorBytes) * sectorBytes;
 
@@ -70,7 +74,7 @@ export class FileImage {
   #size = 0;
   #durableSize = 0;
   /** Oldest first. */
-  #undo: Undo[] = [];
+  #undoLog: UndoRecord[] = [];
   /**
    * Sectors that read as written, but are not on disk and that no sync will write, mapped to their
    * real contents on disk. A failed sync leaves this state on ext4 and XFS (Rebello et al., "Can
@@ -79,7 +83,7 @@ export class FileImage {
   #droppedSectors: Map<number, Uint8Array> | null = null;
 
   /** The numbers of pages that are unreadable until they are completely overwritten. */
-  readonly unreadable = new Set<number>();
+  readonly unreadablePages = new Set<number>();
 
   get size(): number {
     return this.#size;
@@ -87,7 +91,7 @@ export class FileImage {
 
   get isDirty(): boolean {
     return (
-      this.#undo.length > 0 || this.#size !== this.#durableSize || this.#droppedSectors !== null
+      this.#undoLog.length > 0 || this.#size !== this.#durableSize || this.#droppedSectors !== null
     );
   }
 
@@ -97,7 +101,7 @@ export class FileImage {
 
   isReadable(position: number, length: number): boolean {
     const end = Math.min(position + length, this.#size);
-    for (const page of this.unreadable) {
+    for (const page of this.unreadablePages) {
       if (page * pageBytes < end && (page + 1) * pageBytes > position) return false;
     }
     return true;
@@ -106,23 +110,24 @@ export class FileImage {
   write(position: number, parts: readonly Uint8Array[]): void {
     let at = position;
     for (const part of parts) {
-      this.#put(at, part);
+      this.#writePart(at, part);
       at += part.length;
     }
   }
 
-  #put(at: number, part: Uint8Array): void {
+  #writePart(at: number, part: Uint8Array): void {
     if (part.length === 0) return;
     const end = at + part.length;
     this.#reserve(end);
     this.#redirtyDroppedSectors(at, end);
-    this.#undo.push({
+    this.#undoLog.push({
       from: at,
       to: end,
-      old: at >= this.#size ? null : this.#bytes.slice(at, end),
+      previousBytes: at >= this.#size ? null : this.#bytes.slice(at, end),
     });
-    for (const page of this.unreadable) {
-      if (page * pageBytes >= at && (page + 1) * pageBytes <= end) this.unreadable.delete(page);
+    for (const page of this.unreadablePages) {
+      if (page * pageBytes >= at && (page + 1) * pageBytes <= end)
+        this.unreadablePages.delete(page);
     }
     this.#bytes.set(part, at);
     if (end > this.#size) this.#size = end;
@@ -131,7 +136,11 @@ export class FileImage {
   resize(size: number): void {
     if (size < this.#size) {
       this.#redirtyDroppedSectors(size, this.#size);
-      this.#undo.push({ from: size, to: this.#size, old: this.#bytes.slice(size, this.#size) });
+      this.#undoLog.push({
+        from: size,
+        to: this.#size,
+        previousBytes: this.#bytes.slice(size, this.#size),
+      });
       this.#bytes.fill(0, size, this.#size);
     }
     this.#reserve(size);
@@ -140,7 +149,7 @@ export class FileImage {
 
   /** Makes the file durable, except for sectors that an earlier failed sync dropped. */
   sync(): void {
-    if (this.#undo.length > 0) this.#undo = [];
+    if (this.#undoLog.length > 0) this.#undoLog = [];
     this.#durableSize = this.#size;
   }
 
@@ -151,45 +160,45 @@ export class FileImage {
   failSync(prng: Prng, counts: DiskCounts): void {
     for (const [sector, undos] of this.#dirtySectors()) {
       counts.sectorsDropped++;
-      const written = this.#sector(sector).slice();
+      const written = this.#getSectorBytes(sector).slice();
       this.#rollBack(sector, undos, 0);
       if (prng.below(2) === 0) continue;
       this.#droppedSectors ??= new Map();
-      this.#droppedSectors.set(sector, this.#sector(sector).slice());
-      this.#sector(sector).set(written);
+      this.#droppedSectors.set(sector, this.#getSectorBytes(sector).slice());
+      this.#getSectorBytes(sector).set(written);
     }
     this.#bytes.fill(0, this.#size);
-    this.#undo = [];
+    this.#undoLog = [];
   }
 
   /** Decides the fate of unsynced data, and resets the file to what is on disk. */
   powerCut(prng: Prng, mode: PowerCutMode, counts: DiskCounts): void {
     if (!this.isDirty) return;
-    const size = this.#sizeAfter(prng, mode);
+    const size = this.#drawSizeAfterPowerCut(prng, mode);
     if (size !== this.#size) counts.sizesLost++;
     for (const [sector, undos] of this.#dirtySectors())
-      this.#decide(sector, undos, prng, mode, counts);
-    for (const [sector, held] of this.#droppedSectors ?? []) this.#sector(sector).set(held);
+      this.#decideSectorFate(sector, undos, prng, mode, counts);
+    for (const [sector, held] of this.#droppedSectors ?? []) this.#getSectorBytes(sector).set(held);
     this.#bytes.fill(0, size);
     this.#size = size;
     this.#durableSize = size;
-    this.#undo = [];
+    this.#undoLog = [];
     this.#droppedSectors = null;
   }
 
   /** Returns the file as it would be on disk after a power cut at this moment. */
-  copy(prng: Prng, mode: PowerCutMode): FileImage {
+  copyAfterPowerCut(prng: Prng, mode: PowerCutMode): FileImage {
     const copy = new FileImage();
     copy.#bytes = this.#bytes.slice();
     copy.#size = this.#size;
     copy.#durableSize = this.#durableSize;
-    copy.#undo = [...this.#undo];
+    copy.#undoLog = [...this.#undoLog];
     copy.#droppedSectors = this.#droppedSectors;
     copy.powerCut(prng, mode, createTally(diskCountNames));
     return copy;
   }
 
-  #sizeAfter(prng: Prng, mode: PowerCutMode): number {
+  #drawSizeAfterPowerCut(prng: Prng, mode: PowerCutMode): number {
     const [size, durable] = [this.#size, this.#durableSize];
     if (size === durable || mode === 'all kept') return size;
     if (mode === 'all lost') return durable;
@@ -201,9 +210,9 @@ export class FileImage {
     return outcome === 0 ? durable : size;
   }
 
-  #decide(
+  #decideSectorFate(
     sector: number,
-    undos: readonly Undo[],
+    undos: readonly UndoRecord[],
     prng: Prng,
     mode: PowerCutMode,
     counts: DiskCounts,
@@ -219,7 +228,7 @@ export class FileImage {
       this.#rollBack(sector, undos, 0);
     } else if (outcome < 15) {
       counts.sectorsTorn++;
-      this.#tear(sector, undos, prng);
+      this.#tearSector(sector, undos, prng);
     } else {
       counts.sectorsGarbage++;
       this.#fillWithGarbage(sector, undos, prng);
@@ -227,21 +236,21 @@ export class FileImage {
   }
 
   /** Undoes all but the first `keep` writes to this sector. */
-  #rollBack(sector: number, undos: readonly Undo[], keep: number): void {
+  #rollBack(sector: number, undos: readonly UndoRecord[], keep: number): void {
     for (let i = undos.length - 1; i >= keep; i--) {
       const undo = undos[i];
       assert(undo !== undefined, 'every write to roll back must have an undo record');
       const [from, to] = within(sector, undo);
-      if (undo.old === null) this.#bytes.fill(0, from, to);
-      else this.#bytes.set(undo.old.subarray(from - undo.from, to - undo.from), from);
+      if (undo.previousBytes === null) this.#bytes.fill(0, from, to);
+      else this.#bytes.set(undo.previousBytes.subarray(from - undo.from, to - undo.from), from);
     }
   }
 
   /** Tears a write, so that only the front or the back of the sector is updated. */
-  #tear(sector: number, undos: readonly Undo[], prng: Prng): void {
+  #tearSector(sector: number, undos: readonly UndoRecord[], prng: Prng): void {
     const version = prng.below(undos.length);
     this.#rollBack(sector, undos, version + 1);
-    const bytes = this.#sector(sector);
+    const bytes = this.#getSectorBytes(sector);
     const written = bytes.slice();
     this.#rollBack(sector, undos.slice(0, version + 1), version);
     const cut = (1 + prng.below(sectorBytes / wordBytes - 1)) * wordBytes;
@@ -250,7 +259,7 @@ export class FileImage {
   }
 
   /** Fills the written ranges of the sector with garbage. */
-  #fillWithGarbage(sector: number, undos: readonly Undo[], prng: Prng): void {
+  #fillWithGarbage(sector: number, undos: readonly UndoRecord[], prng: Prng): void {
     let word = prng.below(2 ** 32);
     for (const undo of undos) {
       const [from, to] = within(sector, undo);
@@ -268,46 +277,46 @@ export class FileImage {
   }
 
   /** Truncates the file durably. */
-  cut(size: number): void {
+  truncateDurably(size: number): void {
     this.resize(size);
     this.sync();
     for (const sector of this.#droppedSectors?.keys() ?? [])
       if (sector * sectorBytes >= size) this.#droppedSectors?.delete(sector);
   }
 
-  flip(at: number, bit: number): void {
+  flipBit(at: number, bit: number): void {
     assert(at < this.#size, 'the flipped bit must be inside the file');
     this.#bytes[at] = (this.#bytes[at] ?? 0) ^ bit;
   }
 
   /** Returns the sectors that are durable and not all zeros. */
   durableSectors(): number[] {
-    const dirty = this.#undo.length === 0 ? null : new Set(this.#dirtySectors().keys());
+    const dirty = this.#undoLog.length === 0 ? null : new Set(this.#dirtySectors().keys());
     const sectors: number[] = [];
     const end = Math.min(this.#size, this.#durableSize);
     for (let sector = 0; sector * sectorBytes < end; sector++) {
       if (dirty?.has(sector) === true || this.#droppedSectors?.has(sector) === true) continue;
-      if (this.lastUsed(sector) >= 0) sectors.push(sector);
+      if (this.findLastNonZeroByte(sector) >= 0) sectors.push(sector);
     }
     return sectors;
   }
 
   /** Returns the offset of the last non-zero byte in a sector, or -1. */
-  lastUsed(sector: number): number {
-    const bytes = this.#sector(sector);
+  findLastNonZeroByte(sector: number): number {
+    const bytes = this.#getSectorBytes(sector);
     let at = bytes.length - 1;
     while (at >= 0 && bytes[at] === 0) at--;
     return at;
   }
 
-  #sector(sector: number): Uint8Array {
+  #getSectorBytes(sector: number): Uint8Array {
     return this.#bytes.subarray(sector * sectorBytes, (sector + 1) * sectorBytes);
   }
 
   /** Returns the sectors written since the last sync, each with its writes, oldest first. */
-  #dirtySectors(): Map<number, Undo[]> {
-    const touched = new Map<number, Undo[]>();
-    for (const undo of this.#undo) {
+  #dirtySectors(): Map<number, UndoRecord[]> {
+    const touched = new Map<number, UndoRecord[]>();
+    for (const undo of this.#undoLog) {
       const last = Math.ceil(undo.to / sectorBytes);
       for (let sector = Math.floor(undo.from / sectorBytes); sector < last; sector++) {
         const undos = touched.get(sector);
@@ -325,10 +334,14 @@ export class FileImage {
   #redirtyDroppedSectors(from: number, to: number): void {
     if (this.#droppedSectors === null) return;
     for (let sector = Math.floor(from / sectorBytes); sector * sectorBytes < to; sector++) {
-      const old = this.#droppedSectors.get(sector);
-      if (old === undefined) continue;
+      const previousBytes = this.#droppedSectors.get(sector);
+      if (previousBytes === undefined) continue;
       this.#droppedSectors.delete(sector);
-      this.#undo.push({ from: sector * sectorBytes, to: (sector + 1) * sectorBytes, old });
+      this.#undoLog.push({
+        from: sector * sectorBytes,
+        to: (sector + 1) * sectorBytes,
+        previousBytes,
+      });
     }
     if (this.#droppedSectors.size === 0) this.#droppedSectors = null;
   }
@@ -341,7 +354,7 @@ export class FileImage {
   }
 }
 
-const within = (sector: number, { from, to }: Undo): readonly [number, number] => [
+const within = (sector: number, { from, to }: UndoRecord): readonly [number, number] => [
   Math.max(from, sector * sectorBytes),
   Math.min(to, (sector + 1) * sectorBytes),
 ];

@@ -16,12 +16,12 @@ const readShare = 1 / 8;
 export class MountedDisk implements Disk {
   readonly #disk: SimDisk;
   readonly #process: SimProcess;
-  readonly #instanceId: number;
+  readonly #processGeneration: number;
 
   constructor(disk: SimDisk, process: SimProcess) {
     this.#disk = disk;
     this.#process = process;
-    this.#instanceId = disk.life;
+    this.#processGeneration = disk.processGeneration;
   }
 
   get name(): string {
@@ -29,47 +29,49 @@ export class MountedDisk implements Disk {
   }
 
   get #isStale(): boolean {
-    return this.#process.state === 'ended' || this.#instanceId !== this.#disk.life;
+    return (
+      this.#process.state === 'ended' || this.#processGeneration !== this.#disk.processGeneration
+    );
   }
 
   readonly open = (path: string, how: 'create' | 'write' | 'read'): Promise<DiskFile | null> =>
     how === 'create'
       ? this.#create(path)
-      : this.#query(() => {
-          const node = this.#disk.names.find(path);
+      : this.#runReadOnly(() => {
+          const node = this.#disk.directoryTree.find(path);
           if (node instanceof SimDirectory) throw createDiskError('open', path, 'EISDIR');
-          return node && this.#opened(node, path);
+          return node && this.#createOpenFile(node, path);
         });
 
   readonly list = (path: string): Promise<readonly string[]> =>
-    this.#query(() => {
-      const directory = this.#disk.names.find(path);
-      return directory instanceof SimDirectory ? [...directory.names.keys()].sort() : [];
+    this.#runReadOnly(() => {
+      const directory = this.#disk.directoryTree.find(path);
+      return directory instanceof SimDirectory ? [...directory.visibleEntries.keys()].sort() : [];
     });
 
   readonly exists = (path: string): Promise<boolean> =>
-    this.#query(() => this.#disk.names.find(path) !== null);
+    this.#runReadOnly(() => this.#disk.directoryTree.find(path) !== null);
 
   readonly makeDirectory = (path: string): Promise<void> =>
-    this.#change(() => this.#disk.names.makeDirectories(path));
+    this.#runChange(() => this.#disk.directoryTree.makeDirectories(path));
 
   readonly rename = (from: string, to: string): Promise<void> =>
-    this.#change(() => {
-      const { names } = this.#disk;
-      const [source, target] = [names.place(from), names.place(to)];
-      if (source === null || target === null || !source.folder.names.has(source.name))
+    this.#runChange(() => {
+      const { directoryTree } = this.#disk;
+      const [source, target] = [directoryTree.locateEntry(from), directoryTree.locateEntry(to)];
+      if (source === null || target === null || !source.directory.visibleEntries.has(source.name))
         throw createDiskError('rename', from, 'ENOENT');
-      names.rename(source, target);
+      directoryTree.rename(source, target);
     });
 
   readonly remove = (path: string): Promise<void> => {
     const remove = (entriesMax?: number): void => {
-      const location = this.#disk.names.place(path);
-      if (location?.folder.names.has(location.name) === true)
-        this.#disk.names.remove(location, entriesMax);
+      const location = this.#disk.directoryTree.locateEntry(path);
+      if (location?.directory.visibleEntries.has(location.name) === true)
+        this.#disk.directoryTree.remove(location, entriesMax);
     };
     // An interrupted removal may delete only part of a directory.
-    return this.#change(
+    return this.#runChange(
       () => remove(),
       () => remove(this.#disk.prng.below(8)),
     );
@@ -77,20 +79,20 @@ export class MountedDisk implements Disk {
 
   readonly syncDirectory = (path: string): Promise<void> => {
     // The sync does not cover changes made while it is in flight.
-    const mark = this.#disk.names.mark;
-    return this.#change(() => {
-      const directory = this.#disk.names.find(path);
+    const mark = this.#disk.directoryTree.syncMarker;
+    return this.#runChange(() => {
+      const directory = this.#disk.directoryTree.find(path);
       if (!(directory instanceof SimDirectory))
         throw createDiskError('sync folder', path, 'ENOENT');
       this.#disk.failIfInjected('sync', 'sync folder', path);
       this.#disk.counts.syncs++;
-      this.#disk.names.sync(directory, mark);
+      this.#disk.directoryTree.sync(directory, mark);
     });
   };
 
   readonly lock = (_path: string): Promise<DiskLock> =>
-    this.#query(() => {
-      this.#disk.take(this.#process);
+    this.#runReadOnly(() => {
+      this.#disk.lock(this.#process);
       return {
         release: () => {
           if (!this.#isStale) this.#disk.unlock(this.#process);
@@ -100,30 +102,33 @@ export class MountedDisk implements Disk {
     });
 
   /** Returns the free space in bytes, or `null` if it is unknown. */
-  readonly free = (): Promise<number | null> => this.#query(() => this.#disk.free());
+  readonly getFreeBytes = (): Promise<number | null> =>
+    this.#runReadOnly(() => this.#disk.freeBytes());
 
   #create(path: string): Promise<DiskFile> {
-    return this.#change(() => {
-      const location = this.#disk.names.place(path);
+    return this.#runChange(() => {
+      const location = this.#disk.directoryTree.locateEntry(path);
       if (location === null) throw createDiskError('create', path, 'ENOENT');
-      if (location.folder.names.has(location.name)) throw createDiskError('create', path, 'EEXIST');
-      if (this.#disk.free() === 0) throw this.#disk.full('create', path);
+      if (location.directory.visibleEntries.has(location.name))
+        throw createDiskError('create', path, 'EEXIST');
+      if (this.#disk.freeBytes() === 0) throw this.#disk.createDiskFullError('create', path);
       const image = new FileImage();
-      this.#disk.names.create(location, image);
-      return this.#opened(image, path);
+      this.#disk.directoryTree.create(location, image);
+      return this.#createOpenFile(image, path);
     });
   }
 
-  #opened(image: FileImage, path: string): DiskFile {
-    const [disk, process, life] = [this.#disk, this.#process, this.#instanceId];
-    return new OpenFile({ disk, process, life, image, path });
+  #createOpenFile(image: FileImage, path: string): DiskFile {
+    const [disk, process, processGeneration] = [this.#disk, this.#process, this.#processGeneration];
+    return new OpenFile({ disk, process, processGeneration, image, path });
   }
 
   /** Runs a read-only operation, which may complete immediately. */
-  #query<T>(read: () => T): Promise<T> {
+  #runReadOnly<T>(read: () => T): Promise<T> {
     if (this.#isStale) return never();
-    const ms = this.#disk.time(readShare);
-    if (ms > 0) return this.#disk.begin(this.#process, ms, { apply: read, isReadOnly: true });
+    const ms = this.#disk.drawDurationMs(readShare);
+    if (ms > 0)
+      return this.#disk.startOperation(this.#process, ms, { apply: read, isReadOnly: true });
     try {
       return Promise.resolve(read());
     } catch (error) {
@@ -131,9 +136,9 @@ export class MountedDisk implements Disk {
     }
   }
 
-  #change<T>(apply: () => T, applyPart?: () => void): Promise<T> {
+  #runChange<T>(apply: () => T, applyPart?: () => void): Promise<T> {
     if (this.#isStale) return never();
     const request = applyPart === undefined ? { apply } : { apply, applyPart };
-    return this.#disk.begin(this.#process, this.#disk.time(1), request);
+    return this.#disk.startOperation(this.#process, this.#disk.drawDurationMs(1), request);
   }
 }

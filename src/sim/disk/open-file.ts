@@ -1,7 +1,7 @@
 import { assert } from '../../base/index.ts';
 import type { DiskFile } from '../../io/interfaces/index.ts';
 import type { SimProcess } from '../process.ts';
-import { misdirect } from './damage.ts';
+import { misdirectWrite } from './damage.ts';
 import type { SimDisk } from './disk.ts';
 import { createDiskError } from './failure.ts';
 import { type FileImage, sectorBytes } from './image.ts';
@@ -10,42 +10,46 @@ import { type FileImage, sectorBytes } from './image.ts';
 const writeShare = 1 / 16;
 const readShare = 1 / 8;
 
-type Deps = {
+type OpenFileDeps = {
   readonly disk: SimDisk;
   readonly process: SimProcess;
-  /** The disk's `life` counter when the file was opened. */
-  readonly life: number;
+  /** The disk's `processGeneration` counter when the file was opened. */
+  readonly processGeneration: number;
   readonly image: FileImage;
   readonly path: string;
 };
 
 /** Describes a file operation. Operations on one file run sequentially. */
 type FileOperation = {
-  readonly share: number;
+  readonly costRelativeToSync: number;
   /** Whether it may complete immediately when the disk has no latency. */
   readonly mayCompleteAtOnce: boolean;
   readonly isReadOnly?: boolean;
   readonly applyPart?: () => void;
 };
 
-const reading: FileOperation = { share: readShare, mayCompleteAtOnce: true, isReadOnly: true };
+const reading: FileOperation = {
+  costRelativeToSync: readShare,
+  mayCompleteAtOnce: true,
+  isReadOnly: true,
+};
 
 export class OpenFile implements DiskFile {
   readonly #disk: SimDisk;
   readonly #process: SimProcess;
-  readonly #instanceId: number;
+  readonly #processGeneration: number;
   readonly #image: FileImage;
   readonly #path: string;
   #isOpen = true;
   /** True while an operation is in flight. */
-  #busy = false;
+  #isBusy = false;
   /** The operations that wait for the one in flight. */
   #queue: (() => void)[] = [];
 
-  constructor({ disk, process, life, image, path }: Deps) {
+  constructor({ disk, process, processGeneration, image, path }: OpenFileDeps) {
     this.#disk = disk;
     this.#process = process;
-    this.#instanceId = life;
+    this.#processGeneration = processGeneration;
     this.#image = image;
     this.#path = path;
   }
@@ -63,7 +67,7 @@ export class OpenFile implements DiskFile {
   readonly write = (position: number, parts: readonly Uint8Array[]): Promise<void> =>
     this.#enqueue(
       {
-        share: writeShare,
+        costRelativeToSync: writeShare,
         mayCompleteAtOnce: this.#disk.prng.below(4) > 0,
         applyPart: () => this.#writePart(position, parts),
       },
@@ -71,15 +75,16 @@ export class OpenFile implements DiskFile {
     );
 
   readonly truncate = (size: number): Promise<void> =>
-    this.#enqueue({ share: writeShare, mayCompleteAtOnce: false }, () => {
+    this.#enqueue({ costRelativeToSync: writeShare, mayCompleteAtOnce: false }, () => {
       this.#disk.failIfInjected('write', 'truncate', this.#path);
-      const freeBytes = this.#disk.free() ?? Number.POSITIVE_INFINITY;
-      if (size - this.#image.size > freeBytes) throw this.#disk.full('truncate', this.#path);
+      const freeBytes = this.#disk.freeBytes() ?? Number.POSITIVE_INFINITY;
+      if (size - this.#image.size > freeBytes)
+        throw this.#disk.createDiskFullError('truncate', this.#path);
       this.#image.resize(size);
     });
 
   readonly sync = (): Promise<void> =>
-    this.#enqueue({ share: 1, mayCompleteAtOnce: false }, () => {
+    this.#enqueue({ costRelativeToSync: 1, mayCompleteAtOnce: false }, () => {
       const { counts, prng } = this.#disk;
       this.#disk.failIfInjected('sync', 'sync', this.#path, () =>
         this.#image.failSync(prng, counts),
@@ -95,22 +100,24 @@ export class OpenFile implements DiskFile {
   };
 
   get #isStale(): boolean {
-    return this.#process.state === 'ended' || this.#instanceId !== this.#disk.life;
+    return (
+      this.#process.state === 'ended' || this.#processGeneration !== this.#disk.processGeneration
+    );
   }
 
   #enqueue<T>(step: FileOperation, apply: () => T): Promise<T> {
     if (this.#isStale) return new Promise(() => {});
     assert(this.#isOpen, 'a closed file must not be used');
-    if (this.#busy) {
+    if (this.#isBusy) {
       return new Promise((resolve, reject) => {
-        this.#queue.push(() => void this.#begin(step, apply).then(resolve, reject));
+        this.#queue.push(() => void this.#startOperation(step, apply).then(resolve, reject));
       });
     }
-    return this.#begin(step, apply);
+    return this.#startOperation(step, apply);
   }
 
-  #begin<T>(step: FileOperation, apply: () => T): Promise<T> {
-    const ms = this.#disk.time(step.share);
+  #startOperation<T>(step: FileOperation, apply: () => T): Promise<T> {
+    const ms = this.#disk.drawDurationMs(step.costRelativeToSync);
     if (ms === 0 && step.mayCompleteAtOnce) {
       // Complete synchronously, then start the next queued operation.
       try {
@@ -118,18 +125,18 @@ export class OpenFile implements DiskFile {
       } catch (error) {
         return Promise.reject(error);
       } finally {
-        if (!this.#busy) this.#next();
+        if (!this.#isBusy) this.#startNextOperation();
       }
     }
-    this.#busy = true;
-    const after = () => {
-      this.#busy = false;
-      this.#next();
+    this.#isBusy = true;
+    const onCompleted = () => {
+      this.#isBusy = false;
+      this.#startNextOperation();
     };
-    return this.#disk.begin(this.#process, ms, { ...step, apply, after });
+    return this.#disk.startOperation(this.#process, ms, { ...step, apply, onCompleted });
   }
 
-  #next(): void {
+  #startNextOperation(): void {
     this.#queue.shift()?.();
   }
 
@@ -137,13 +144,14 @@ export class OpenFile implements DiskFile {
     const [disk, image] = [this.#disk, this.#image];
     disk.failIfInjected('write', 'write', this.#path, () => this.#writePart(position, parts));
     const length = totalLength(parts);
-    const freeBytes = disk.free() ?? Number.POSITIVE_INFINITY;
+    const freeBytes = disk.freeBytes() ?? Number.POSITIVE_INFINITY;
     if (position + length - image.size > freeBytes) {
       const fits = Math.max(0, image.size + freeBytes - position);
       image.write(position, takePrefix(parts, disk.prng.below(fits + 1)));
-      throw disk.full('write', this.#path);
+      throw disk.createDiskFullError('write', this.#path);
     }
-    if (disk.misdirects() && misdirect(disk, image, this.#path, position, parts)) return;
+    if (disk.shouldMisdirectWrite() && misdirectWrite(disk, image, this.#path, position, parts))
+      return;
     image.write(position, parts);
   }
 
@@ -154,7 +162,7 @@ export class OpenFile implements DiskFile {
     const sectors = Math.ceil((position + length) / sectorBytes) - first;
     const end = (first + this.#disk.prng.below(Math.max(1, sectors))) * sectorBytes;
     const fits = Math.min(length, Math.max(0, end - position));
-    const freeBytes = this.#disk.free() ?? Number.POSITIVE_INFINITY;
+    const freeBytes = this.#disk.freeBytes() ?? Number.POSITIVE_INFINITY;
     if (position + fits - this.#image.size <= freeBytes) {
       this.#image.write(position, takePrefix(parts, fits));
     }

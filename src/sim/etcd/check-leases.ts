@@ -2,10 +2,10 @@ import { Violation } from '../witness.ts';
 import type { EtcdCounts } from './counts.ts';
 import { formatRecord } from './format.ts';
 import type { LeaseRecord } from './records.ts';
-import type { Moment, Timeline } from './timeline.ts';
+import type { EtcdStoreState, EtcdTimeline } from './timeline.ts';
 
 /** The rate of the fastest node clock, and how far a clock may be ahead. */
-export type Clocks = { readonly fastest: number; readonly aheadMs: number };
+export type ClockBounds = { readonly fastestRate: number; readonly aheadMs: number };
 
 /** Nodes round remaining times to whole ms. */
 const roundedMs = 2;
@@ -20,14 +20,14 @@ const roundedMs = 2;
  * - The keys of a lease are deleted with it.
  */
 export function checkLeases(
-  timeline: Timeline,
+  timeline: EtcdTimeline,
   records: readonly LeaseRecord[],
-  { fastest, aheadMs }: Clocks,
+  { fastestRate, aheadMs }: ClockBounds,
   counts: EtcdCounts,
 ): void {
   const ends = findEnds(timeline, counts);
   const promisedUntilMs = ({ beganMs, ttl }: LeaseRecord): number =>
-    beganMs + ((ttl ?? 0) * 1000) / fastest - aheadMs - roundedMs;
+    beganMs + ((ttl ?? 0) * 1000) / fastestRate - aheadMs - roundedMs;
   for (const record of records) {
     const { id, kind, ttl, beganMs, endedMs } = record;
     const end = ends.get(id);
@@ -36,7 +36,7 @@ export function checkLeases(
     };
     if (ttl === null) {
       counts.leasesReportedGone++;
-      if (end !== undefined && end.atMs <= endedMs) continue;
+      if (end !== undefined && end.appliedAtMs <= endedMs) continue;
       const promise = records.find(
         (it) => it.id === id && it.endedMs <= beganMs && endedMs < promisedUntilMs(it),
       );
@@ -45,18 +45,18 @@ export function checkLeases(
     }
     if (kind === 'keepAlive') counts.renewals++;
     if (end === undefined) continue;
-    if (end.atMs < beganMs) fail(`the lease had ended at ${end.atMs.toFixed(1)}`);
-    if (end.cause === 'expiry' && end.atMs < promisedUntilMs(record)) {
-      fail(`the lease expired too early, at ${end.atMs.toFixed(1)}`);
+    if (end.appliedAtMs < beganMs) fail(`the lease had ended at ${end.appliedAtMs.toFixed(1)}`);
+    if (end.cause === 'expiry' && end.appliedAtMs < promisedUntilMs(record)) {
+      fail(`the lease expired too early, at ${end.appliedAtMs.toFixed(1)}`);
     }
   }
 }
 
 /** Returns the moment at which each lease ended. */
-function findEnds({ moments }: Timeline, counts: EtcdCounts): Map<bigint, Moment> {
-  const ends = new Map<bigint, Moment>();
-  for (const [i, moment] of moments.entries()) {
-    for (const id of moments[i - 1]?.leases ?? []) {
+function findEnds({ states }: EtcdTimeline, counts: EtcdCounts): Map<bigint, EtcdStoreState> {
+  const ends = new Map<bigint, EtcdStoreState>();
+  for (const [i, moment] of states.entries()) {
+    for (const id of states[i - 1]?.leases ?? []) {
       if (moment.leases.has(id)) continue;
       ends.set(id, moment);
       if (moment.cause === 'expiry') counts.leasesExpired++;

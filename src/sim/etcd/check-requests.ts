@@ -4,7 +4,7 @@ import type { EtcdCounts } from './counts.ts';
 import { formatKey, formatRecord } from './format.ts';
 import { predict } from './model.ts';
 import type { RequestRecord } from './records.ts';
-import type { Timeline } from './timeline.ts';
+import type { EtcdTimeline } from './timeline.ts';
 
 /**
  * Checks these rules, with the order of the log as the order of operations:
@@ -16,7 +16,7 @@ import type { Timeline } from './timeline.ts';
  *   unknown, and no put takes effect twice.
  */
 export function checkRequests(
-  timeline: Timeline,
+  timeline: EtcdTimeline,
   records: readonly RequestRecord[],
   counts: EtcdCounts,
 ): void {
@@ -25,22 +25,23 @@ export function checkRequests(
     if (record.outcome === 'failed') counts.failed++;
     if (record.outcome !== 'answered') continue;
     const position = findPosition(timeline, record, claimed);
-    if (position < timeline.before(record.beganMs)) counts.staleReads++;
+    if (position < timeline.findPositionBefore(record.beganMs)) counts.staleReads++;
     countRequest(record, counts);
   }
   const unknown = new Set(records.filter(({ outcome }) => outcome === 'unknown'));
-  for (const [position, moment] of timeline.moments.entries()) {
+  for (const [position, moment] of timeline.states.entries()) {
     if (moment.cause !== 'client' || claimed.has(position)) continue;
     const before = timeline.at(position - 1);
     const source = [...unknown].find(
       ({ beganMs, request }) =>
-        beganMs <= moment.atMs && predict(timeline, before, request).isEffect?.(moment) === true,
+        beganMs <= moment.appliedAtMs &&
+        predict(timeline, before, request).isEffect?.(moment) === true,
     );
     if (source === undefined) {
       const changes = moment.changes.map(({ kv }) => formatKey(kv));
       throw new Violation(
         'etcdOutcome',
-        `the entry applied at ${moment.atMs.toFixed(1)} leaves revision ${moment.revision}, compaction ${moment.compactRevision} and leases [${[...moment.leases]}] with [${changes}], but no request that may have taken effect explains it`,
+        `the entry applied at ${moment.appliedAtMs.toFixed(1)} leaves revision ${moment.revision}, compaction ${moment.compactRevision} and leases [${[...moment.leases]}] with [${changes}], but no request that may have taken effect explains it`,
       );
     }
     counts.unknownApplied++;
@@ -50,13 +51,18 @@ export function checkRequests(
 }
 
 /** Returns the position of the moment at which the request ran, and claims its effect. */
-function findPosition(timeline: Timeline, record: RequestRecord, claimed: Set<number>): number {
+function findPosition(timeline: EtcdTimeline, record: RequestRecord, claimed: Set<number>): number {
   const { request, answer, beganMs, endedMs } = record;
-  const first = request.kind === 'range' && request.serializable ? 0 : timeline.before(beganMs);
-  const last = timeline.through(endedMs);
+  const first =
+    request.kind === 'range' && request.serializable ? 0 : timeline.findPositionBefore(beganMs);
+  const last = timeline.findPositionKnownAt(endedMs);
   const possible = new Set<string>();
   for (let position = last; position >= first; position--) {
-    const { answer: predicted, isEffect } = predict(timeline, timeline.at(position), request);
+    const { expectedResponse: predicted, isEffect } = predict(
+      timeline,
+      timeline.at(position),
+      request,
+    );
     possible.add(predicted);
     if (predicted !== answer) continue;
     if (isEffect === null) return position;

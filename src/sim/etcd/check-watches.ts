@@ -3,7 +3,7 @@ import { Violation } from '../witness.ts';
 import type { EtcdCounts } from './counts.ts';
 import { formatEvent, formatRecord } from './format.ts';
 import { isInRange, type WatchRecord } from './records.ts';
-import type { Timeline } from './timeline.ts';
+import type { EtcdTimeline } from './timeline.ts';
 
 /**
  * Checks these rules for one watch:
@@ -15,25 +15,25 @@ import type { Timeline } from './timeline.ts';
  *   revision is neither below the watch's start nor below an event that it has received.
  */
 export class WatchCheck {
-  readonly #timeline: Timeline;
+  readonly #timeline: EtcdTimeline;
   readonly #watch: WatchRecord;
   readonly #counts: EtcdCounts;
-  #next: number;
+  #nextRevision: number;
 
-  constructor(timeline: Timeline, watch: WatchRecord, counts: EtcdCounts) {
+  constructor(timeline: EtcdTimeline, watch: WatchRecord, counts: EtcdCounts) {
     this.#timeline = timeline;
     this.#watch = watch;
     this.#counts = counts;
-    this.#next = watch.startRevision;
+    this.#nextRevision = watch.startRevision;
   }
 
   run(): void {
     for (const { atMs, response } of this.#watch.responses) {
-      const known = this.#timeline.at(this.#timeline.through(atMs));
+      const known = this.#timeline.at(this.#timeline.findPositionKnownAt(atMs));
       const revision = response.header?.revision ?? 0;
       if (revision > known.revision) this.#fail('etcdWatch', `revision ${revision} does not exist`);
       if (response.canceled) this.#checkCancelled(response, known.compactRevision);
-      else if (response.created) this.#next ||= revision + 1;
+      else if (response.created) this.#nextRevision ||= revision + 1;
       else if (response.events.length === 0) this.#checkProgress(revision);
       else this.#checkEvents(response, known.compactRevision);
     }
@@ -41,38 +41,39 @@ export class WatchCheck {
 
   #checkCancelled({ compactRevision, cancelReason }: WatchResponse, compacted: number): void {
     this.#counts.watchesCompacted++;
-    if (this.#next < compactRevision && compactRevision <= compacted) return;
+    if (this.#nextRevision < compactRevision && compactRevision <= compacted) return;
     const reason = `it was cancelled with compaction ${compactRevision} and reason "${cancelReason}"`;
     this.#fail('etcdWatch', `${reason}, and the store is compacted at ${compacted}`);
   }
 
   #checkProgress(revision: number): void {
     this.#counts.progress++;
-    const [missed] = this.#expectedThrough(revision);
+    const [missed] = this.#expectedEventsThrough(revision);
     if (missed !== undefined) this.#fail('etcdProgress', `progress to ${revision} skips ${missed}`);
-    if (revision < Math.max(this.#watch.startRevision, this.#next - 1)) {
+    if (revision < Math.max(this.#watch.startRevision, this.#nextRevision - 1)) {
       this.#fail('etcdProgress', `progress goes back to ${revision}`);
     }
-    this.#next = revision + 1;
+    this.#nextRevision = revision + 1;
   }
 
   #checkEvents({ events, header }: WatchResponse, compacted: number): void {
     const last = events.at(-1)?.kv?.modRevision ?? 0;
     const actual = events.map(({ type, kv, prevKv }) => formatEvent(type, kv, prevKv)).join('; ');
-    const expected = this.#expectedThrough(last).join('; ');
+    const expected = this.#expectedEventsThrough(last).join('; ');
     if (actual !== expected || (header?.revision ?? 0) < last) {
       this.#fail('etcdWatch', `it received [${actual}] at ${header?.revision}, not [${expected}]`);
     }
-    const isAtCompaction = this.#next === compacted && events[0]?.kv?.modRevision === compacted;
+    const isAtCompaction =
+      this.#nextRevision === compacted && events[0]?.kv?.modRevision === compacted;
     if (isAtCompaction) this.#counts.watchesAtCompaction++;
     this.#counts.events += events.length;
-    this.#next = last + 1;
+    this.#nextRevision = last + 1;
   }
 
-  #expectedThrough(last: number): string[] {
+  #expectedEventsThrough(last: number): string[] {
     const { filters, prevKv } = this.#watch;
-    return this.#timeline.moments
-      .filter(({ revision }) => revision >= this.#next && revision <= last)
+    return this.#timeline.states
+      .filter(({ revision }) => revision >= this.#nextRevision && revision <= last)
       .flatMap(({ changes }) => changes)
       .flatMap(({ kv, previous }) => {
         const type = kv.version === 0 ? 'DELETE' : 'PUT';
@@ -83,6 +84,9 @@ export class WatchCheck {
 
   #fail(rule: string, reason: string): never {
     const { responses: _, ...watch } = this.#watch;
-    throw new Violation(rule, `${formatRecord(watch)} is at revision ${this.#next}, but ${reason}`);
+    throw new Violation(
+      rule,
+      `${formatRecord(watch)} is at revision ${this.#nextRevision}, but ${reason}`,
+    );
   }
 }

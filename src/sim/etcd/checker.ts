@@ -1,43 +1,43 @@
 import type { TreeState } from '../../core/tree/index.ts';
 import type { ReplayedEntry } from '../checkers/commands.ts';
 import { Violation } from '../witness.ts';
-import { type Clocks, checkLeases } from './check-leases.ts';
+import { type ClockBounds, checkLeases } from './check-leases.ts';
 import { checkRequests } from './check-requests.ts';
 import { WatchCheck } from './check-watches.ts';
 import { createEtcdCounts } from './counts.ts';
 import { formatKey } from './format.ts';
 import { EtcdRecords } from './records.ts';
-import { Timeline } from './timeline.ts';
+import { EtcdTimeline } from './timeline.ts';
 
 /** Checks what the etcd clients of a run observed against the committed log. */
 export class EtcdChecker {
   readonly counts = createEtcdCounts();
   readonly records = new EtcdRecords();
-  readonly #timeline = new Timeline();
+  readonly #timeline = new EtcdTimeline();
   /** When any node first applied each entry, by log index. */
-  readonly #appliedAtMs: number[] = [];
+  readonly #appliedAtMsByIndex: number[] = [];
 
   /** The etcd revision at the end of the replayed log. */
   get revision(): number {
     return this.#timeline.latest.revision;
   }
 
-  applied(index: number, nowMs: number): void {
-    this.#appliedAtMs[index] ??= nowMs;
+  onApplied(index: number, nowMs: number): void {
+    this.#appliedAtMsByIndex[index] ??= nowMs;
   }
 
   /** Takes the next entry of the replayed log, and the state after it. */
-  replayed(entry: ReplayedEntry, { etcd }: TreeState): void {
+  onReplayed(entry: ReplayedEntry, { etcd }: TreeState): void {
     if (etcd === null) return;
     const { compactRevision } = this.#timeline.latest;
-    this.#timeline.add(entry, this.#appliedAtMs[entry.index] ?? 0, etcd.compactRevision);
+    this.#timeline.add(entry, this.#appliedAtMsByIndex[entry.index] ?? 0, etcd.compactRevision);
     if (entry.events.length > 0 && etcd.compactRevision > compactRevision) {
       this.counts.automaticCompactions++;
     }
   }
 
   /** Checks the rule `etcdState`: a node's index has the model's keys after the same entries. */
-  compare(id: string, { etcd }: TreeState): void {
+  compareState(id: string, { etcd }: TreeState): void {
     if (etcd === null) return;
     const { keys, revision } = this.#timeline.latest;
     const held = [etcd.revision, ...[...etcd.keys].map(formatKey).sort()].join(' ');
@@ -46,7 +46,7 @@ export class EtcdChecker {
   }
 
   /** Runs the checks that need the whole log. */
-  finish(clocks: Clocks): void {
+  finish(clocks: ClockBounds): void {
     const { counts, records } = this;
     checkRequests(this.#timeline, records.requests, counts);
     checkLeases(this.#timeline, records.leases, clocks, counts);

@@ -39,7 +39,7 @@ export class EtcdClient {
   readonly process: SimProcess;
   readonly prng: Prng;
   /** The highest revision in any response. */
-  revision = 1;
+  highestSeenRevision = 1;
   /** The client drops a connection that does not respond within this time. */
   readonly #timeoutMs: number;
   #connection: GrpcClientConnection | null = null;
@@ -48,22 +48,22 @@ export class EtcdClient {
     this.cluster = cluster;
     this.name = name;
     this.process = process;
-    this.prng = cluster.world.prng(`etcd client ${name}`);
+    this.prng = cluster.world.createPrng(`etcd client ${name}`);
     // An impatient client keeps sending requests during a fault. A patient one sees the nodes' errors.
     this.#timeoutMs = this.prng.below(2) === 0 ? 250 : patientMs;
   }
 
   /** Returns `null`, after a delay, if the chosen node cannot be reached. */
-  async connection(): Promise<GrpcClientConnection | null> {
+  async ensureConnection(): Promise<GrpcClientConnection | null> {
     if (this.#connection?.isUsable === true) return this.#connection;
-    this.hangUp();
-    const { checkers, machines, net, readers } = this.cluster;
-    const hosts = [...machines, ...readers];
+    this.disconnect();
+    const { checkers, machines, net, replicaMachines } = this.cluster;
+    const hosts = [...machines, ...replicaMachines];
     const at = this.prng.below(hosts.length);
     try {
       const address = hosts[at]?.address ?? '';
       const socket = await connect(net, this.process, 'etcd', address, dialTimeoutMs);
-      if (at >= machines.length) checkers.etcd.counts.replicaConnections++;
+      if (at >= machines.length) checkers.etcdChecker.counts.replicaConnections++;
       this.#connection = new GrpcClientConnection(socket, this.prng.below(4) === 0 ? 200 : 65_535);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
@@ -72,16 +72,16 @@ export class EtcdClient {
     return this.#connection;
   }
 
-  hangUp(): void {
+  disconnect(): void {
     this.#connection?.close();
     this.#connection = null;
   }
 
   /** Sends a request, and records it with its outcome. Returns the response if it succeeded. */
   async request(request: EtcdRequest): Promise<HeaderResponse | null> {
-    const connection = await this.connection();
+    const connection = await this.ensureConnection();
     if (connection === null) return null;
-    const record = this.record(request);
+    const record = this.recordRequest(request);
     const { kind } = request;
     const result = await this.call(connection, kind, toMessage(request));
     record.endedMs = this.cluster.world.nowMs;
@@ -97,16 +97,16 @@ export class EtcdClient {
     record.answer = isKv
       ? formatResponse({ [responseFields[kind]]: result })
       : formatDone(revision);
-    this.revision = Math.max(this.revision, revision);
+    this.highestSeenRevision = Math.max(this.highestSeenRevision, revision);
     return result;
   }
 
   /** Records a request whose outcome is not known yet. */
-  record(request: EtcdRequest): RequestRecord {
+  recordRequest(request: EtcdRequest): RequestRecord {
     const { checkers, world } = this.cluster;
     const interval = { client: this.name, beganMs: world.nowMs, endedMs: Number.POSITIVE_INFINITY };
     const record: RequestRecord = { ...interval, request, outcome: 'unknown', answer: '' };
-    checkers.etcd.records.requests.push(record);
+    checkers.etcdChecker.records.requests.push(record);
     return record;
   }
 
@@ -116,20 +116,22 @@ export class EtcdClient {
     name: Name,
     request: Init<RequestOf<Name>>,
   ): Promise<ResponseOf<Name> | EtcdError | null> {
-    const timeoutMs = this.cluster.calm ? patientMs : this.#timeoutMs;
+    const timeoutMs = this.cluster.haveFaultsStopped ? patientMs : this.#timeoutMs;
     return new Promise((resolve) => {
       const timer = this.process.after(timeoutMs, () => connection.close());
       let response: ResponseOf<Name> | null = null;
-      const message = (received: ResponseOf<Name>): void => {
+      const onMessage = (received: ResponseOf<Name>): void => {
         response = received;
       };
-      const ended = (status: EtcdError | null): void => {
+      const onEnded = (status: EtcdError | null): void => {
         timer.cancel();
         const isFailure = status !== null && status.code !== 0;
         resolve(isFailure ? status : response);
-        if (isFailure && classifyError(status) !== 'answered') this.hangUp();
+        if (isFailure && classifyError(status) !== 'answered') this.disconnect();
       };
-      connection.open(name, this.prng.below(4) === 0, { message, ended }).send(request, true);
+      connection
+        .openCall(name, this.prng.below(4) === 0, { onMessage, onEnded })
+        .send(request, true);
     });
   }
 }

@@ -4,7 +4,7 @@ import { createTally } from '../tally.ts';
  * The minimum number of each situation per thousand runs with etcd clients. The coverage report
  * prints these names with the prefix `etcd.`.
  */
-export const etcdFloors = {
+export const etcdCoverageMinimums = {
   reads: 3000,
   pastReads: 1000,
   staleReads: 100,
@@ -29,7 +29,7 @@ export const etcdFloors = {
   replicaConnections: 1000,
 } as const;
 
-export type EtcdCounts = Record<keyof typeof etcdFloors, number>;
+export type EtcdCounts = Record<keyof typeof etcdCoverageMinimums, number>;
 
 export const createEtcdCounts = (): EtcdCounts =>
-  createTally(Object.keys(etcdFloors) as (keyof EtcdCounts)[]);
+  createTally(Object.keys(etcdCoverageMinimums) as (keyof EtcdCounts)[]);

@@ -16,9 +16,9 @@ import { encodeField, frameFlags, frameTypes, HpackDecoder } from '../../protoco
 import { Violation } from '../witness.ts';
 
 export type CallEvents<Name extends MethodName> = {
-  readonly message: (response: ResponseOf<Name>) => void;
+  readonly onMessage: (response: ResponseOf<Name>) => void;
   /** Called once, with the call's status, or with `null` if the call ended without one. */
-  readonly ended: (status: EtcdError | null) => void;
+  readonly onEnded: (status: EtcdError | null) => void;
 };
 
 export type ClientCall<Name extends MethodName> = {
@@ -57,12 +57,12 @@ export class GrpcClientConnection {
   constructor(socket: Socket, windowBytes: number) {
     this.#socket = socket;
     socket.onMessage((bytes) => this.#receive(bytes));
-    socket.onClose(() => this.#endAll());
+    socket.onClose(() => this.#endAllCalls());
     const settings = concatBytes([Uint8Array.of(0, initialWindowSetting), uint32(windowBytes)]);
     socket.send(concatBytes([preface, encodeFrame(frameTypes.settings, 0, 0, settings)]));
   }
 
-  open<Name extends MethodName>(
+  openCall<Name extends MethodName>(
     name: Name,
     requiresLeader: boolean,
     events: CallEvents<Name>,
@@ -91,7 +91,7 @@ export class GrpcClientConnection {
 
   close(): void {
     this.#socket.close();
-    this.#endAll();
+    this.#endAllCalls();
   }
 
   #receive(chunk: Uint8Array): void {
@@ -117,7 +117,7 @@ export class GrpcClientConnection {
       case frameTypes.headers:
         return this.#onHeaders(id, payload);
       case frameTypes.reset:
-        return this.#end(id, null);
+        return this.#endCall(id, null);
       case frameTypes.settings:
       case frameTypes.ping: {
         const echo = type === frameTypes.ping ? payload : noBytes;
@@ -147,7 +147,7 @@ export class GrpcClientConnection {
       if (call.unparsedBytes.length < end) break;
       const message = call.unparsedBytes.subarray(prefixBytes, end);
       call.unparsedBytes = call.unparsedBytes.subarray(end);
-      call.events.message(decodeProtobuf(call.method.response, message) as never);
+      call.events.onMessage(decodeProtobuf(call.method.response, message) as never);
     }
   }
 
@@ -156,17 +156,20 @@ export class GrpcClientConnection {
     const find = (name: string) => fields.find((field) => field.name === name)?.value;
     const code = find('grpc-status');
     if (code === undefined) return;
-    this.#end(id, { code: Number(code), message: decodeURIComponent(find('grpc-message') ?? '') });
+    this.#endCall(id, {
+      code: Number(code),
+      message: decodeURIComponent(find('grpc-message') ?? ''),
+    });
   }
 
-  #end(id: number, status: EtcdError | null): void {
+  #endCall(id: number, status: EtcdError | null): void {
     const call = this.#calls.get(id);
     this.#calls.delete(id);
-    call?.events.ended(status);
+    call?.events.onEnded(status);
   }
 
-  #endAll(): void {
+  #endAllCalls(): void {
     this.isUsable = false;
-    for (const id of this.#calls.keys()) this.#end(id, null);
+    for (const id of this.#calls.keys()) this.#endCall(id, null);
   }
 }

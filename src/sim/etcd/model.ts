@@ -18,29 +18,33 @@ import {
   type KvRequest,
   type Txn,
 } from './records.ts';
-import { type ModelChange, type Moment, type Timeline, writeKey } from './timeline.ts';
+import { type EtcdStoreState, type EtcdTimeline, type ModelChange, writeKey } from './timeline.ts';
 
 export type Prediction = {
-  readonly answer: string;
+  readonly expectedResponse: string;
   /** Recognises the next moment as the request's effect. `null` if the request changes nothing. */
-  readonly isEffect: ((next: Moment) => boolean) | null;
+  readonly isEffect: ((next: EtcdStoreState) => boolean) | null;
 };
 
 const rejected = ({ message }: { message: string }): Prediction => ({
-  answer: message,
+  expectedResponse: message,
   isEffect: null,
 });
 
-const sortedKeys = (keys: Moment['keys']): ModelKey[] =>
+const sortedKeys = (keys: EtcdStoreState['keys']): ModelKey[] =>
   [...keys.values()].sort((a, b) => compareText(a.key, b.key));
 
-const select = (keys: Moment['keys'], range: KeyRange): ModelKey[] =>
+const select = (keys: EtcdStoreState['keys'], range: KeyRange): ModelKey[] =>
   sortedKeys(keys).filter(({ key }) => isInRange(key, range));
 
 const formatChanges = (changes: readonly ModelChange[]): string =>
   changes.map(({ kv }) => formatKey(kv)).join();
 
-export function predict(timeline: Timeline, moment: Moment, request: EtcdRequest): Prediction {
+export function predict(
+  timeline: EtcdTimeline,
+  moment: EtcdStoreState,
+  request: EtcdRequest,
+): Prediction {
   const { compactRevision, leases, revision } = moment;
   const done = formatDone(revision);
   switch (request.kind) {
@@ -48,40 +52,40 @@ export function predict(timeline: Timeline, moment: Moment, request: EtcdRequest
       if (request.revision <= compactRevision) return rejected(etcdErrors.compacted);
       if (request.revision > revision) return rejected(etcdErrors.futureRevision);
       return {
-        answer: done,
+        expectedResponse: done,
         isEffect: (next) => next.revision === revision && next.compactRevision >= request.revision,
       };
     case 'leaseGrant':
       return {
-        answer: done,
+        expectedResponse: done,
         isEffect: (next) => !leases.has(request.id) && next.leases.has(request.id),
       };
     case 'leaseRevoke': {
       if (!leases.has(request.id)) return rejected(etcdErrors.leaseNotFound);
       const hasKeys = sortedKeys(moment.keys).some(({ lease }) => lease === request.id);
-      const answer = formatDone(revision + (hasKeys ? 1 : 0));
-      return { answer, isEffect: (next) => !next.leases.has(request.id) };
+      const expectedResponse = formatDone(revision + (hasKeys ? 1 : 0));
+      return { expectedResponse, isEffect: (next) => !next.leases.has(request.id) };
     }
     default:
-      return new Execution(timeline, moment).run(request);
+      return new KvExecution(timeline, moment).run(request);
   }
 }
 
 /** Runs one KV request on a copy of the keys. */
-class Execution {
-  readonly #timeline: Timeline;
-  readonly #before: Moment;
+class KvExecution {
+  readonly #timeline: EtcdTimeline;
+  readonly #stateBefore: EtcdStoreState;
   readonly #keys: Map<string, ModelKey>;
   readonly #changes: ModelChange[] = [];
 
-  constructor(timeline: Timeline, before: Moment) {
+  constructor(timeline: EtcdTimeline, stateBefore: EtcdStoreState) {
     this.#timeline = timeline;
-    this.#before = before;
-    this.#keys = new Map(before.keys);
+    this.#stateBefore = stateBefore;
+    this.#keys = new Map(stateBefore.keys);
   }
 
   run(request: KvRequest): Prediction {
-    const { compactRevision, leases, revision } = this.#before;
+    const { compactRevision, leases, revision } = this.#stateBefore;
     const selected = this.#flatten(request);
     if (selected.some((it) => it.kind === 'put' && it.lease !== 0n && !leases.has(it.lease))) {
       return rejected(etcdErrors.leaseNotFound);
@@ -91,27 +95,27 @@ class Execution {
       if (it.revision > revision) return rejected(etcdErrors.futureRevision);
       if (it.revision < compactRevision) return rejected(etcdErrors.compacted);
     }
-    const answer = this.#execute(request, false);
+    const expectedResponse = this.#execute(request, false);
     const changes = formatChanges(this.#changes);
-    const isEffect = (next: Moment): boolean =>
+    const isEffect = (next: EtcdStoreState): boolean =>
       next.leases.size === leases.size && formatChanges(next.changes) === changes;
-    return { answer, isEffect: changes === '' ? null : isEffect };
+    return { expectedResponse, isEffect: changes === '' ? null : isEffect };
   }
 
   get #revision(): number {
-    return this.#before.revision + (this.#changes.length > 0 ? 1 : 0);
+    return this.#stateBefore.revision + (this.#changes.length > 0 ? 1 : 0);
   }
 
   #flatten(request: KvRequest): KvRequest[] {
     if (request.kind !== 'txn') return [request];
-    const branch = this.#succeeds(request) ? request.success : request.failure;
+    const branch = this.#doComparisonsHold(request) ? request.success : request.failure;
     return branch.flatMap((it) => this.#flatten(it));
   }
 
   /** Nested comparisons also see the state before the transaction. */
-  #succeeds({ compares }: Txn): boolean {
+  #doComparisonsHold({ compares }: Txn): boolean {
     return compares.every(({ key, target, result, operand }: Comparison) => {
-      const actual = this.#before.keys.get(key)?.[target] ?? 0;
+      const actual = this.#stateBefore.keys.get(key)?.[target] ?? 0;
       return result === 'EQUAL' ? actual === operand : actual > operand;
     });
   }
@@ -134,7 +138,7 @@ class Execution {
         return formatDelete(this.#revision, deleted.length, request.prevKv ? deleted : []);
       }
       case 'txn': {
-        const succeeded = this.#succeeds(request);
+        const succeeded = this.#doComparisonsHold(request);
         const branch = succeeded ? request.success : request.failure;
         const parts = branch.map((it) => this.#execute(it, true));
         return formatTxn(isNested ? 0 : this.#revision, succeeded, parts);
@@ -143,7 +147,7 @@ class Execution {
   }
 
   #write(write: Parameters<typeof writeKey>[1]): ModelKey | null {
-    const change = writeKey(this.#keys, write, this.#before.revision + 1);
+    const change = writeKey(this.#keys, write, this.#stateBefore.revision + 1);
     if (change !== null) this.#changes.push(change);
     return change?.previous ?? null;
   }

@@ -12,9 +12,11 @@ const withinMs = 30_000;
 export async function prepareEtcd(cluster: SimCluster, plan: EtcdPlan): Promise<void> {
   const action = { kind: 'setHistoryLimit', ...plan } as const;
   const isPrepared = (): boolean => {
-    const leader = cluster.leader();
+    const leader = cluster.findLeader();
     if (leader?.node?.view().etcd?.historyBytesMax === plan.historyBytesMax) return true;
-    leader?.ask((node) => node.propose({ kind: 'etcd', action }, { applied() {}, failed() {} }));
+    leader?.callNode((node) =>
+      node.propose({ kind: 'etcd', action }, { onApplied() {}, onFailed() {} }),
+    );
     return false;
   };
   await until(cluster.world, isPrepared, 'the etcd API is enabled', withinMs);
@@ -25,19 +27,20 @@ export async function prepareEtcd(cluster: SimCluster, plan: EtcdPlan): Promise<
  * responses. It keeps writing, because a watch that starts in the future delays those responses.
  */
 export async function drainEtcdWatches(cluster: SimCluster): Promise<void> {
-  const { checkers, failed, world } = cluster;
+  const { checkers, onViolation, world } = cluster;
   const client = new EtcdClient(cluster, 'drain', new SimProcess(world));
   const source = createRequestSource(client);
   let target = Number.POSITIVE_INFINITY;
-  const isDrained = (): boolean => checkers.etcd.records.cursors.every(({ next }) => next > target);
+  const isDrained = (): boolean =>
+    checkers.etcdChecker.records.watchCursors.every(({ nextRevision }) => nextRevision > target);
   const write = async (): Promise<void> => {
     while (!isDrained()) {
-      const response = await client.request({ ...source.put(), lease: 0n });
-      if (response !== null) target = Math.min(target, client.revision);
+      const response = await client.request({ ...source.drawPut(), lease: 0n });
+      if (response !== null) target = Math.min(target, client.highestSeenRevision);
       await sleep(world, 200);
     }
   };
-  const writing = write().catch(failed);
+  const writing = write().catch(onViolation);
   await until(world, isDrained, 'all etcd watches have caught up', withinMs);
   await writing;
 }

@@ -25,7 +25,7 @@ export function withEtcd<Plan extends BasePlan>(plan: Plan): Plan & { readonly e
       const workload: WorkloadPlan = {
         ...{ name: `e${workloads.length}`, kind, seed: own, waitMaxMs: 0, sessionLengthMs: null },
         tasks: kind === 'etcdWatcher' ? [] : drawTasks(createPrng(own), tasks, meanPauseMs, 0),
-        diesMs: null,
+        killedAfterMs: null,
       };
       workloads.push(workload);
     }

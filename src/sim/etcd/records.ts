@@ -77,7 +77,7 @@ export class EtcdRecords {
   readonly leases: LeaseRecord[] = [];
   readonly watches: WatchRecord[] = [];
   /** The position of each watcher: the first revision that it has not passed, or 0 if unknown. */
-  readonly cursors: { next: number }[] = [];
+  readonly watchCursors: { nextRevision: number }[] = [];
 }
 
 export const isInRange = (key: string, range: KeyRange): boolean =>

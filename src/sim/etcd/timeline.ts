@@ -10,9 +10,9 @@ import type { ModelKey } from './format.ts';
 export type ModelChange = { readonly kv: ModelKey; readonly previous: ModelKey | null };
 
 /** The store after an entry that changed it. */
-export type Moment = {
+export type EtcdStoreState = {
   /** When any node first applied the entry. */
-  readonly atMs: number;
+  readonly appliedAtMs: number;
   /** `cluster` if no etcd client requested the entry. */
   readonly cause: 'client' | 'expiry' | 'cluster';
   readonly revision: number;
@@ -40,28 +40,33 @@ export function writeKey(
   return { kv, previous };
 }
 
-export class Timeline {
-  readonly moments: Moment[] = [
+export class EtcdTimeline {
+  readonly states: EtcdStoreState[] = [
     {
-      ...{ atMs: Number.NEGATIVE_INFINITY, cause: 'cluster', revision: 1, compactRevision: 0 },
+      ...{
+        appliedAtMs: Number.NEGATIVE_INFINITY,
+        cause: 'cluster',
+        revision: 1,
+        compactRevision: 0,
+      },
       ...{ keys: new Map(), leases: new Set(), changes: [] },
     },
   ];
   /** The etcd ids of the current leases, by their ids in the tree. */
-  readonly #leaseIds = new Map<number, bigint>();
+  readonly #etcdIdsByLease = new Map<number, bigint>();
 
-  get latest(): Moment {
-    return must(this.moments.at(-1), 'the timeline must have a first moment');
+  get latest(): EtcdStoreState {
+    return must(this.states.at(-1), 'the timeline must have a first moment');
   }
 
   /** @param compactRevision  is taken from the real index, which decides on automatic compactions. */
-  add(entry: ReplayedEntry, atMs: number, compactRevision: number): void {
+  add(entry: ReplayedEntry, appliedAtMs: number, compactRevision: number): void {
     const before = this.latest;
     const keys = new Map(before.keys);
-    const changes = entry.events.flatMap((event) => this.#follow(keys, event) ?? []);
-    this.#followLeases(entry);
+    const changes = entry.events.flatMap((event) => this.#applyEvent(keys, event) ?? []);
+    this.#applyLeaseChanges(entry);
     const isSame = compactRevision === before.compactRevision && changes.length === 0;
-    if (isSame && this.#leaseIds.size === before.leases.size) return;
+    if (isSame && this.#etcdIdsByLease.size === before.leases.size) return;
     const command = entry.envelope?.command;
     const isOperator = command?.kind === 'etcd' && command.action.kind === 'setHistoryLimit';
     // A rejected request can trigger an overdue automatic compaction, but has no effect of its own.
@@ -69,42 +74,42 @@ export class Timeline {
     const isAutomatic = isOperator || (isRejected && changes.length === 0);
     const cause = command?.kind === 'expire' ? 'expiry' : isAutomatic ? 'cluster' : 'client';
     const revision = before.revision + (changes.length > 0 ? 1 : 0);
-    const leases = new Set(this.#leaseIds.values());
-    this.moments.push({ atMs, cause, revision, compactRevision, keys, leases, changes });
+    const leases = new Set(this.#etcdIdsByLease.values());
+    this.states.push({ appliedAtMs, cause, revision, compactRevision, keys, leases, changes });
   }
 
   /** Returns the position of the last moment before `ms`. */
-  before(ms: number): number {
-    return this.moments.findLastIndex(({ atMs }) => atMs < ms);
+  findPositionBefore(ms: number): number {
+    return this.states.findLastIndex(({ appliedAtMs }) => appliedAtMs < ms);
   }
 
   /** Returns the position of the last moment that a client can know of at `ms`. */
-  through(ms: number): number {
-    return this.moments.findLastIndex(({ atMs }) => atMs <= ms);
+  findPositionKnownAt(ms: number): number {
+    return this.states.findLastIndex(({ appliedAtMs }) => appliedAtMs <= ms);
   }
 
-  at(position: number): Moment {
-    return must(this.moments[position], 'the position must be in the timeline');
+  at(position: number): EtcdStoreState {
+    return must(this.states[position], 'the position must be in the timeline');
   }
 
-  keysAt(revision: number): Moment['keys'] {
-    const moment = this.moments.find((each) => each.revision === revision);
+  keysAt(revision: number): EtcdStoreState['keys'] {
+    const moment = this.states.find((each) => each.revision === revision);
     return must(moment, 'every revision must have a moment').keys;
   }
 
-  #follow(keys: Map<string, ModelKey>, { kind, path, body, lease }: Event): ModelChange | null {
+  #applyEvent(keys: Map<string, ModelKey>, { kind, path, body, lease }: Event): ModelChange | null {
     const key = path.startsWith('/etcd/') ? etcdPathToKey(path) : null;
     if (key === null) return null;
     const value = kind === 'set' ? decodeUtf8(body) : null;
-    const write = { key, value, lease: this.#leaseIds.get(lease) ?? 0n };
+    const write = { key, value, lease: this.#etcdIdsByLease.get(lease) ?? 0n };
     return writeKey(keys, write, this.latest.revision + 1);
   }
 
-  #followLeases({ envelope, reply }: ReplayedEntry): void {
+  #applyLeaseChanges({ envelope, reply }: ReplayedEntry): void {
     const outcome = reply?.kind === 'etcd' ? reply.outcome : null;
-    if (outcome?.kind === 'granted') this.#leaseIds.set(outcome.lease, outcome.id);
-    if (outcome?.kind === 'revoked') this.#leaseIds.delete(outcome.lease);
+    if (outcome?.kind === 'granted') this.#etcdIdsByLease.set(outcome.lease, outcome.id);
+    if (outcome?.kind === 'revoked') this.#etcdIdsByLease.delete(outcome.lease);
     if (envelope?.command.kind !== 'expire' || reply?.kind !== 'applied') return;
-    for (const lease of envelope.command.leases) this.#leaseIds.delete(lease);
+    for (const lease of envelope.command.leases) this.#etcdIdsByLease.delete(lease);
   }
 }

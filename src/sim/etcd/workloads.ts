@@ -7,23 +7,26 @@ import type { LeaseRecord } from './records.ts';
 import { RequestSource } from './requests.ts';
 
 export const createRequestSource = (client: EtcdClient): RequestSource =>
-  new RequestSource(client, () => client.cluster.checkers.etcd.records.leases);
+  new RequestSource(client, () => client.cluster.checkers.etcdChecker.records.leases);
 
 /** Sends one random request per task, and moves to another node now and then. */
 export async function runKvTasks(client: EtcdClient, tasks: Iterable<Task>): Promise<void> {
   const { cluster, name, prng, process } = client;
   const source = createRequestSource(client);
-  const native = cluster.client(process, name, { sessionLengthMs: null, requestTimeoutMs: 5500 });
-  for (const { pauseMs } of tasks) {
-    await process.sleep(pauseMs);
-    if (prng.below(6) === 0) client.hangUp();
+  const native = cluster.createClient(process, name, {
+    sessionLengthMs: null,
+    requestTimeoutMs: 5500,
+  });
+  for (const { delayBeforeMs } of tasks) {
+    await process.sleep(delayBeforeMs);
+    if (prng.below(6) === 0) client.disconnect();
     if (prng.below(25) > 0) {
       await client.request(source.next());
       continue;
     }
     // A native response has no etcd revision, so the outcome stays unknown to the etcd checkers.
-    const put = { ...source.put(), lease: 0n };
-    client.record(put);
+    const put = { ...source.drawPut(), lease: 0n };
+    client.recordRequest(put);
     await native.set(etcdKeyToPath(put.key), put.value, -1).catch((error: unknown) => {
       if (!(error instanceof ClusterError)) throw error;
     });
@@ -45,15 +48,15 @@ export async function runLeaseTasks(
   const source = createRequestSource(client);
   const granted: bigint[] = [];
   let nextId = firstId;
-  for (const { pauseMs } of tasks) {
-    await process.sleep(pauseMs);
-    if (prng.below(2) === 0) client.hangUp();
+  for (const { delayBeforeMs } of tasks) {
+    await process.sleep(delayBeforeMs);
+    if (prng.below(2) === 0) client.disconnect();
     const choice = prng.below(12);
     const id = granted.at(prng.below(4) === 0 ? prng.below(granted.length || 1) : -1);
     if (id === undefined || choice < 2) {
       if (await grant(client, nextId)) granted.push(nextId);
       nextId++;
-    } else if (choice < 4) await client.request({ ...source.put(), lease: id });
+    } else if (choice < 4) await client.request({ ...source.drawPut(), lease: id });
     else if (choice < 5) await client.request({ kind: 'leaseRevoke', id });
     else await askTtl(client, choice < 7 ? 'timeToLive' : 'keepAlive', id);
   }
@@ -65,7 +68,7 @@ async function grant(client: EtcdClient, id: bigint): Promise<boolean> {
   if ((await client.request({ kind: 'leaseGrant', id, ttl })) === null) return false;
   recordLease(client, { kind: 'grant', id, ttl, beganMs });
   // The next node may not have applied the grant yet.
-  client.hangUp();
+  client.disconnect();
   await askTtl(client, 'keepAlive', id);
   return true;
 }
@@ -75,7 +78,7 @@ async function askTtl(
   kind: 'keepAlive' | 'timeToLive',
   id: bigint,
 ): Promise<void> {
-  const connection = await client.connection();
+  const connection = await client.ensureConnection();
   if (connection === null) return;
   const beganMs = client.cluster.world.nowMs;
   const isRenewal = kind === 'keepAlive';
@@ -90,7 +93,7 @@ function recordLease(
   { cluster, name }: EtcdClient,
   record: Omit<LeaseRecord, 'client' | 'endedMs'>,
 ): void {
-  cluster.checkers.etcd.records.leases.push({
+  cluster.checkers.etcdChecker.records.leases.push({
     ...record,
     client: name,
     endedMs: cluster.world.nowMs,

@@ -23,13 +23,13 @@ import type { Machine } from '../machine.ts';
  * data. Returns whether it did.
  */
 export function corrupt(cluster: SimCluster, damage: (machine: Machine) => string | null): boolean {
-  const { bad, machines, happened, touched } = cluster;
-  if (bad === null || !mayLose(cluster, bad)) return false;
-  cluster.troubled.add(bad);
-  for (const each of machines) touched.add(each);
-  if (damage(bad) === null) return false;
-  happened.rots++;
-  cluster.hit(bad);
+  const { corruptibleMachine, machines, coverageCounts, faultedMachines } = cluster;
+  if (corruptibleMachine === null || !mayLose(cluster, corruptibleMachine)) return false;
+  cluster.machinesWithDiskFaults.add(corruptibleMachine);
+  for (const each of machines) faultedMachines.add(each);
+  if (damage(corruptibleMachine) === null) return false;
+  coverageCounts.rots++;
+  cluster.recordDataLoss(corruptibleMachine);
   return true;
 }
 
@@ -39,26 +39,30 @@ export const corruptDisk = (cluster: SimCluster, damage: Damage): boolean =>
 /** Corrupts the tail of the log on the disk chosen for corruption in this run. */
 export const corruptTail = (cluster: SimCluster): boolean => corruptDisk(cluster, flipTailBit);
 
-function mayLose({ checkers, hits, machines }: SimCluster, victim: Machine): boolean {
-  for (const [machine, { starts, committed }] of hits) {
+function mayLose(
+  { checkers, unrecoveredLossByMachine, machines }: SimCluster,
+  victim: Machine,
+): boolean {
+  for (const [machine, { startCount, commitIndex }] of unrecoveredLossByMachine) {
     const applied = machine.node?.view().appliedIndex ?? -1;
-    if (machine.starts > starts && applied >= committed && !machine.isInDoubt) hits.delete(machine);
+    if (machine.startCount > startCount && applied >= commitIndex && !machine.mayHaveLostEntries)
+      unrecoveredLossByMachine.delete(machine);
   }
-  if (hits.get(victim)?.starts === victim.starts) return false;
+  if (unrecoveredLossByMachine.get(victim)?.startCount === victim.startCount) return false;
   // A node never returns once its machine has switched to a new node id.
   const isIntact = (id: NodeId): boolean =>
     machines.some(
       (candidate) =>
         candidate !== victim &&
         candidate.dataDirectoryOwner === id &&
-        !hits.has(candidate) &&
-        !candidate.isInDoubt,
+        !unrecoveredLossByMachine.has(candidate) &&
+        !candidate.mayHaveLostEntries,
     );
-  return checkers.cluster
+  return checkers.clusterModel
     .effectiveVoterSets()
     .every(
       (voters) =>
-        !voters.some((id) => victim.ids.has(id)) ||
+        !voters.some((id) => victim.nodeIds.has(id)) ||
         voters.filter(isIntact).length * 2 > voters.length,
     );
 }

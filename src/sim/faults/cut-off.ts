@@ -4,7 +4,7 @@ import type { Path } from '../../core/paths/index.ts';
 import type { MembershipChange } from '../../core/raft/index.ts';
 import type { SimCluster } from '../cluster.ts';
 import type { Machine } from '../machine.ts';
-import { split } from '../net/shapes.ts';
+import { splitPartition } from '../net/shapes.ts';
 import type { PlanStep } from '../plan.ts';
 import { SimProcess } from '../process.ts';
 import { runDoozerTasks } from '../workloads/doozer.ts';
@@ -24,30 +24,30 @@ const renewEveryMs = 40;
  * change meanwhile. The other nodes may see its connections reset at once. Their next leader may be
  * asked for a membership change before it has committed anything.
  */
-export function cutOff(cluster: SimCluster, machine: Machine, step: PlanStep): void {
-  const leader = cluster.leader();
-  const { id } = machine;
-  if (leader === null || id === null) return;
+export function isolateLeader(cluster: SimCluster, machine: Machine, step: PlanStep): void {
+  const leader = cluster.findLeader();
+  const { nodeId } = machine;
+  if (leader === null || nodeId === null) return;
   const { addresses, net, world } = cluster;
   const { choice, who } = step;
   // Sometimes heal early, so that delayed messages arrive while the old leader still believes that
   // it leads.
   const forMs = (choice >> 15) % 2 === 0 ? step.forMs : step.forMs % 500;
-  change(cluster, leader, pickChange(id, choice));
+  change(cluster, leader, pickChange(nodeId, choice));
   const other = addresses[(choice >> 12) % addresses.length] as string;
   const side = choice % 2 === 0 ? [leader.address] : [leader.address, other];
-  const shape = split(addresses, side, (who >> 2) % 3 === 0 ? 'out' : 'both');
+  const shape = splitPartition(addresses, side, (who >> 2) % 3 === 0 ? 'out' : 'both');
   world.after((choice >> 4) % 6, () => {
     cluster.partition(shape, forMs);
     if ((choice >> 6) % 2 === 0) {
       for (const to of addresses) if (!side.includes(to)) net.reset(to, leader.address, 'a');
     }
-    write(cluster, leader, (choice >> 8) % 9);
-    visit(cluster, leader, ['get', 'get', 'get', 'rev']);
+    proposeWrites(cluster, leader, (choice >> 8) % 9);
+    startSingleNodeClient(cluster, leader, ['get', 'get', 'get', 'rev']);
     if ((choice >> 10) % 2 === 0) renewThroughNode(cluster, leader);
     onNextLeader(cluster, leader, forMs, (next) => {
-      if ((choice >> 7) % 2 === 0) change(cluster, next, pickChange(id, choice >> 3));
-      visit(cluster, next, ['overwrite', 'nop']);
+      if ((choice >> 7) % 2 === 0) change(cluster, next, pickChange(nodeId, choice >> 3));
+      startSingleNodeClient(cluster, next, ['overwrite', 'nop']);
     });
   });
 }
@@ -60,19 +60,19 @@ const pickChange = (id: NodeId, choice: number): MembershipChange =>
       : { kind: 'remove', id };
 
 function change(cluster: SimCluster, { node }: Machine, membershipChange: MembershipChange): void {
-  cluster.happened.operatorChanges++;
-  cluster.operatorShrinks = true;
+  cluster.coverageCounts.operatorChanges++;
+  cluster.hasOperatorShrunkCluster = true;
   node?.changeMembership(membershipChange, null).catch(() => {});
 }
 
 /** Writes more events at once than a watcher has credits for, or than the history retains. */
-export function flood(cluster: SimCluster, _: Machine, { choice }: PlanStep): void {
-  const leader = cluster.leader();
-  if (leader !== null) write(cluster, leader, 200 + (choice % 200));
+export function floodWithEvents(cluster: SimCluster, _: Machine, { choice }: PlanStep): void {
+  const leader = cluster.findLeader();
+  if (leader !== null) proposeWrites(cluster, leader, 200 + (choice % 200));
 }
 
 /** Proposes writes directly on a node, to the run driver's own path, which no client uses. */
-export function write(
+export function proposeWrites(
   cluster: SimCluster,
   { node, isUp }: Machine,
   count: number,
@@ -81,28 +81,28 @@ export function write(
   if (node === null || !isUp) return;
   const { history } = cluster;
   for (let n = 0; n < count; n++) {
-    const text = `stranded ${history.moment()}`;
-    const failed = ({ effect }: ClusterError): void => {
-      if (effect === 'none') history.notDone.add(text);
+    const text = `stranded ${history.nextLogicalTime()}`;
+    const onFailed = ({ effect }: ClusterError): void => {
+      if (effect === 'none') history.noEffectWriteBodies.add(text);
     };
     const body = utf8(text.padEnd(bytes));
     const command = { kind: 'set', path: '/alive' as Path, body, guard: -1 } as const;
-    node.propose(command, { applied: () => {}, failed });
+    node.propose(command, { onApplied: () => {}, onFailed });
   }
 }
 
 /** Starts a legacy client that knows only this node and repeatedly reads or writes one path. */
-export function visit(cluster: SimCluster, host: Machine, verbs: TaskVerb[]): void {
+export function startSingleNodeClient(cluster: SimCluster, host: Machine, verbs: TaskVerb[]): void {
   const { world, history } = cluster;
   const process = new SimProcess(world);
-  cluster.clients.add(process);
-  const name = `v${cluster.visitors++}`;
-  const prng = world.prng(name);
+  cluster.clientProcesses.add(process);
+  const name = `v${cluster.shortLivedClientCount++}`;
+  const prng = world.createPrng(name);
   const tasks = drawTasks(prng, visitorTasks, 5 + prng.below(30), 0).map((task) => ({
     ...task,
-    verb: verbs[task.choice % verbs.length] ?? 'get',
+    verb: verbs[task.randomChoice % verbs.length] ?? 'get',
     // Make all tasks use the same path.
-    choice: task.choice - (task.choice % 12),
+    randomChoice: task.randomChoice - (task.randomChoice % 12),
   }));
   const requester = new Requester(name, history);
   void runDoozerTasks({ cluster, process, requester, prng }, [host], tasks);
@@ -115,25 +115,30 @@ export function visit(cluster: SimCluster, host: Machine, verbs: TaskVerb[]): vo
 function renewThroughNode(cluster: SimCluster, host: Machine): void {
   const { world, history } = cluster;
   const { node } = host;
-  const workload = `s${cluster.visitors++}`;
+  const workload = `s${cluster.shortLivedClientCount++}`;
   const held = [...(node?.view().leases.entries() ?? [])].find(
-    ([, { session, id }]) => session === null && !history.leans.has(id),
+    ([, { session, id }]) => session === null && !history.extraRenewersByLease.has(id),
   )?.[1];
   if (held === undefined) return;
   const { id, lengthMs } = held;
-  let sign: { readonly sentMs: number; readonly holdsMs: number } | null = null;
-  history.leans.set(id, { workload, lease: id, lengthMs, sign: () => sign });
+  let sign: { readonly sentAtMs: number; readonly validForMs: number } | null = null;
+  history.extraRenewersByLease.set(id, {
+    workload,
+    lease: id,
+    lengthMs,
+    getLastRenewal: () => sign,
+  });
   const endMs = world.nowMs + renewForMs;
   const renew = (): void => {
-    if (cluster.calm || world.nowMs > endMs) return;
+    if (cluster.haveFaultsStopped || world.nowMs > endMs) return;
     world.after(renewEveryMs, renew);
-    const sentMs = world.nowMs;
-    host.ask((asked) => {
+    const sentAtMs = world.nowMs;
+    host.callNode((asked) => {
       asked.keepAlive([id], true, {
-        left: ([leftMs = 0]) => {
-          if (leftMs > 0) sign = { sentMs, holdsMs: leftMs };
+        onRemainingMs: ([leftMs = 0]) => {
+          if (leftMs > 0) sign = { sentAtMs, validForMs: leftMs };
         },
-        failed: () => {},
+        onFailed: () => {},
       });
     });
   };
@@ -152,12 +157,12 @@ function onNextLeader(
   const endMs = world.nowMs + forMs;
   let known = counts.elections;
   const poll = (): void => {
-    if (cluster.calm || world.nowMs > endMs) return;
+    if (cluster.haveFaultsStopped || world.nowMs > endMs) return;
     world.after(pollMs, poll);
     // Poll only after an election, because querying a slow node advances its clock.
     if (counts.elections === known) return;
     known = counts.elections;
-    const leader = cluster.leader();
+    const leader = cluster.findLeader();
     if (leader !== null && leader !== before) act(leader);
   };
   poll();

@@ -1,10 +1,10 @@
 // A fault step that leaves one node as the only reachable node that has some acknowledged writes.
 import type { SimCluster } from '../cluster.ts';
 import type { Machine } from '../machine.ts';
-import { split } from '../net/shapes.ts';
+import { splitPartition } from '../net/shapes.ts';
 import type { PlanStep } from '../plan.ts';
 import { corruptTail } from './corrupt.ts';
-import { visit, write } from './cut-off.ts';
+import { proposeWrites, startSingleNodeClient } from './cut-off.ts';
 
 /** The maximum downtime after the power cut or kill. */
 const restartMsMax = 120;
@@ -16,12 +16,12 @@ const restartMsMax = 120;
  * with the bad disk is in the majority, it is the one that restarts, sometimes with a corrupt log
  * tail.
  */
-export function lastHolder(cluster: SimCluster, _: Machine, step: PlanStep): void {
-  const { bad, world, plan, checkers } = cluster;
-  const leader = cluster.leader();
-  const voters = checkers.cluster.effectiveVoterSets().at(-1) ?? [];
+export function restartLastHolder(cluster: SimCluster, _: Machine, step: PlanStep): void {
+  const { corruptibleMachine, world, plan, checkers } = cluster;
+  const leader = cluster.findLeader();
+  const voters = checkers.clusterModel.effectiveVoterSets().at(-1) ?? [];
   const available = cluster.machines.filter(
-    ({ id, isUp }) => isUp && id !== null && voters.includes(id),
+    ({ nodeId, isUp }) => isUp && nodeId !== null && voters.includes(nodeId),
   );
   const awayCount = Math.ceil(voters.length / 2) - 1;
   if (leader === null || available.length < voters.length || awayCount < 1) return;
@@ -32,11 +32,11 @@ export function lastHolder(cluster: SimCluster, _: Machine, step: PlanStep): voi
     ...others.slice(0, choice % others.length),
   ];
   // Keep the machine whose disk may be corrupted among those that receive the writes.
-  const behind = rotated.filter((machine) => machine !== bad).slice(0, awayCount);
+  const behind = rotated.filter((machine) => machine !== corruptibleMachine).slice(0, awayCount);
   const holders = available.filter((machine) => !behind.includes(machine));
   const survivor =
-    bad !== null && holders.includes(bad)
-      ? bad
+    corruptibleMachine !== null && holders.includes(corruptibleMachine)
+      ? corruptibleMachine
       : (holders[(choice >> 4) % holders.length] as Machine);
   // With an even number of voters, two up-to-date nodes stay reachable, because one of them and the
   // lagging voters would not be a majority.
@@ -44,19 +44,20 @@ export function lastHolder(cluster: SimCluster, _: Machine, step: PlanStep): voi
   const rest = holders.filter((machine) => machine !== survivor).slice(staying - 1);
   const cut = (side: readonly Machine[], forMs: number): void => {
     const sideAddresses = side.map(({ address }) => address);
-    cluster.partition(split(cluster.addresses, sideAddresses), forMs);
+    cluster.partition(splitPartition(cluster.addresses, sideAddresses), forMs);
   };
   const { electionTimeoutTicks, tickMs } = plan.shape.timing;
   const electionMs = electionTimeoutTicks * tickMs;
   // This may be shorter or longer than the time until the lagging voters start an election.
   const aloneMs = 20 + ((choice >> 6) % electionMs);
   cut(behind, aloneMs);
-  write(cluster, leader, 1 + ((choice >> 16) % 6));
-  visit(cluster, leader, ['overwrite', 'get']);
+  proposeWrites(cluster, leader, 1 + ((choice >> 16) % 6));
+  startSingleNodeClient(cluster, leader, ['overwrite', 'get']);
   world.after(aloneMs, () => {
-    if (cluster.calm || survivor.state === 'down') return;
+    if (cluster.haveFaultsStopped || survivor.state === 'down') return;
     cut(rest, 3 * electionMs + (step.forMs % 1000));
-    const isCorrupt = survivor === bad && (choice >> 20) % 2 === 0 && corruptTail(cluster);
+    const isCorrupt =
+      survivor === corruptibleMachine && (choice >> 20) % 2 === 0 && corruptTail(cluster);
     const how = isCorrupt || (choice >> 21) % 3 > 0 ? 'cutPower' : 'kill';
     cluster.restart(survivor, how, (choice >> 23) % restartMsMax);
   });

@@ -12,39 +12,39 @@ import type { ScheduledStoreFault } from '../store.ts';
  * - `inSight`: like `cutOff`, but they can still reach the backup store.
  */
 export type LossPlan = {
-  readonly how: 'killed' | 'stopped' | 'oneLeft' | 'cutOff' | 'inSight';
+  readonly mode: 'killed' | 'stopped' | 'oneLeft' | 'cutOff' | 'inSight';
   /** Whether the cluster is healed first, so that the backup is complete. */
-  readonly isCalm: boolean;
+  readonly isHealedFirst: boolean;
   /** How long clients keep writing after the cluster is healed. */
-  readonly writesMs: number;
+  readonly writeDurationMs: number;
   /**
-   * The delay before the first new machine starts. `apartMs` is the time until all have started.
+   * The delay before the first new machine starts. `startSpreadMs` is the time until all have started.
    */
-  readonly awayMs: number;
-  readonly apartMs: number;
+  readonly replacementDelayMs: number;
+  readonly startSpreadMs: number;
   /**
    * The point in the cluster's history, in percent, to which an operator restores the first
    * machine. With `null` the cluster restores itself.
    */
-  readonly oldPercent: number | null;
+  readonly restorePointPercent: number | null;
   /** Whether the new machines are lost too, a little later. */
-  readonly isTwice: boolean;
+  readonly isLostTwice: boolean;
   /** With `inSight`, whether the old machines are restarting when the new ones start. */
-  readonly isRestarting: boolean;
+  readonly areOldMachinesRestarting: boolean;
   /** Selects the surviving machine. */
-  readonly who: number;
+  readonly machineChoice: number;
   /** When to kill and immediately restart a new machine, and which one. */
-  readonly crashes: readonly { readonly atMs: number; readonly who: number }[];
+  readonly crashes: readonly { readonly atMs: number; readonly machineChoice: number }[];
   /**
-   * The backup store faults to inject before the cluster is lost. `after` lists the faults to
+   * The backup store faults to inject before the cluster is lost. `storeFaultsAfter` lists the faults to
    * inject once the new machines start.
    */
-  readonly before: readonly ScheduledStoreFault[];
-  readonly after: readonly ScheduledStoreFault[];
+  readonly storeFaultsBefore: readonly ScheduledStoreFault[];
+  readonly storeFaultsAfter: readonly ScheduledStoreFault[];
 };
 
 /** Draws a loss plan from a separate PRNG. */
-export function drawLoss(
+export function drawLossPlan(
   seed: number,
   { voters, lengthMs }: { readonly voters: number; readonly lengthMs: number },
 ): LossPlan {
@@ -55,23 +55,23 @@ export function drawLoss(
       kind: pick('away', 'refuses', 'slow', 'forgets', 'forgets', 'full', 'late'),
       atMs: below(4) === 0 ? 0 : below(withinMs),
       forMs: pick(500, 3000, 8000),
-      who: pick(null, null, 'ABCDE'.charAt(below(voters))),
+      machineLetter: pick(null, null, 'ABCDE'.charAt(below(voters))),
     }));
   return {
-    how: pick('killed', 'killed', 'stopped', 'stopped', 'oneLeft', 'cutOff', 'inSight'),
-    isCalm: below(3) > 0,
-    writesMs: 200 + below(3000),
-    awayMs: 100 + below(3000),
-    apartMs: pick(1, 300, 5000),
-    who: below(2 ** 20),
+    mode: pick('killed', 'killed', 'stopped', 'stopped', 'oneLeft', 'cutOff', 'inSight'),
+    isHealedFirst: below(3) > 0,
+    writeDurationMs: 200 + below(3000),
+    replacementDelayMs: 100 + below(3000),
+    startSpreadMs: pick(1, 300, 5000),
+    machineChoice: below(2 ** 20),
     crashes: Array.from({ length: pick(0, 0, 1, 3) }, () => ({
       atMs: below(3000),
-      who: below(voters),
+      machineChoice: below(voters),
     })),
-    before: drawStoreFaults(lengthMs),
-    after: drawStoreFaults(2000),
-    isTwice: below(3) === 0,
-    oldPercent: below(3) === 0 ? below(101) : null,
-    isRestarting: below(2) === 0,
+    storeFaultsBefore: drawStoreFaults(lengthMs),
+    storeFaultsAfter: drawStoreFaults(2000),
+    isLostTwice: below(3) === 0,
+    restorePointPercent: below(3) === 0 ? below(101) : null,
+    areOldMachinesRestarting: below(2) === 0,
   };
 }

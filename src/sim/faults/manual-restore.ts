@@ -19,14 +19,14 @@ const silentLogger: Logger = { error: noop, info: noop, debug: noop, child: () =
  * Leaves the machine empty if the store has no backup or does not respond.
  */
 export async function restoreManually(
-  { happened, world }: SimCluster,
+  { coverageCounts, world }: SimCluster,
   store: SimStore,
   machine: Machine,
   percent: number,
 ): Promise<void> {
-  const prng = world.prng(`operator at ${machine.name}`);
+  const prng = world.createPrng(`operator at ${machine.name}`);
   const process = new SimProcess(world);
-  const deps = { store: store.of(process, machine.name), key: null, clock: process };
+  const deps = { store: store.createView(process, machine.name), key: null, clock: process };
   const random = {
     bytes: (count: number) => Uint8Array.from({ length: count }, () => prng.below(256)),
     seed: () => prng.below(2 ** 32),
@@ -44,16 +44,16 @@ export async function restoreManually(
         successorState(state, nodeId, address, succession),
       ),
     }));
-    world.say(() => `-- revision ${revision} of ${restored.state.revision} was restored`);
+    world.trace(() => `-- revision ${revision} of ${restored.state.revision} was restored`);
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    world.say(() => `-- the manual restore failed: ${error.message}`);
+    world.trace(() => `-- the manual restore failed: ${error.message}`);
     machine.loseDataDirectory();
     return;
   } finally {
     process.end();
-    disk.processEnded();
+    disk.onProcessEnded();
   }
-  happened.oldRestores++;
+  coverageCounts.oldRestores++;
   machine.start([]);
 }

@@ -1,10 +1,10 @@
 // A fault step in which a later leader replaces the tail of a log with entries of earlier terms.
 import type { SimCluster } from '../cluster.ts';
 import type { Machine } from '../machine.ts';
-import { split } from '../net/shapes.ts';
+import { splitPartition } from '../net/shapes.ts';
 import type { PlanStep } from '../plan.ts';
 import { corruptTail } from './corrupt.ts';
-import { write } from './cut-off.ts';
+import { proposeWrites } from './cut-off.ts';
 
 const pollMs = 0.2;
 const electionsMax = 4;
@@ -23,14 +23,14 @@ const bytesPerSecond = 10_000_000;
  * earlier term than before, and its tail is corrupted.
  */
 export function overrule(cluster: SimCluster, _: Machine, step: PlanStep): void {
-  const { bad, world, net, plan, happened } = cluster;
-  const first = cluster.leader();
-  if (bad === null || first === null || first === bad) return;
+  const { corruptibleMachine, world, net, plan, coverageCounts } = cluster;
+  const first = cluster.findLeader();
+  if (corruptibleMachine === null || first === null || first === corruptibleMachine) return;
   const { electionTimeoutTicks, tickMs } = plan.shape.timing;
   const waitMs = electionsMax * electionTimeoutTicks * tickMs;
   cluster.hadNetworkFault = true;
-  happened.partitions += 2;
-  const cut = ({ address }: Machine) => net.cut(split(cluster.addresses, [address]));
+  coverageCounts.partitions += 2;
+  const cut = ({ address }: Machine) => net.partition(splitPartition(cluster.addresses, [address]));
   /**
    * Calls `act` once the condition holds. On a timeout it calls `open` instead, so that the
    * partition always heals.
@@ -38,41 +38,47 @@ export function overrule(cluster: SimCluster, _: Machine, step: PlanStep): void 
   const when = (condition: () => boolean, act: () => void, open: () => void): void => {
     const endMs = world.nowMs + waitMs;
     const poll = (): void => {
-      if (cluster.calm || world.nowMs > endMs) open();
-      else if (first.observed(() => bad.observed(condition))) act();
+      if (cluster.haveFaultsStopped || world.nowMs > endMs) open();
+      else if (
+        first.inspectWithoutClockCost(() => corruptibleMachine.inspectWithoutClockCost(condition))
+      )
+        act();
       else world.after(pollMs, poll);
     };
     poll();
   };
-  const leads = ({ node }: Machine) => node?.leads() === true;
-  const lastTerm = ({ node }: Machine) => node?.status().raft.last.term ?? 0;
+  const leads = ({ node }: Machine) => node?.isLeader() === true;
+  const lastTerm = ({ node }: Machine) => node?.status().raft.lastPosition.term ?? 0;
   /**
    * Returns true once the machine with the bad disk has acknowledged its whole log to the first
    * leader.
    */
   const isAcknowledged = (): boolean => {
-    const { last } = bad.node?.status().raft ?? {};
-    const known = first.node?.status().raft.progress.find(({ id }) => id === bad.id);
-    return last !== undefined && known?.matched === last.index;
+    const { lastPosition } = corruptibleMachine.node?.status().raft ?? {};
+    const known = first.node
+      ?.status()
+      .raft.followerProgress.find(({ id }) => id === corruptibleMachine.nodeId);
+    return lastPosition !== undefined && known?.matched === lastPosition.index;
   };
 
   const corrupt = (): void => {
-    if (cluster.calm || bad.state === 'down' || !corruptTail(cluster)) return;
-    happened.overruled++;
-    cluster.restart(bad, 'cutPower', (step.choice >> 8) % 100);
+    if (cluster.haveFaultsStopped || corruptibleMachine.state === 'down' || !corruptTail(cluster))
+      return;
+    coverageCounts.overruled++;
+    cluster.restart(corruptibleMachine, 'cutPower', (step.choice >> 8) % 100);
   };
   const replace = (openBad: () => void): void => {
-    const before = lastTerm(bad);
+    const before = lastTerm(corruptibleMachine);
     world.after(waitMs, net.throttle(first.address, bytesPerSecond));
     openBad();
-    when(() => lastTerm(bad) < before && isAcknowledged(), corrupt, openBad);
+    when(() => lastTerm(corruptibleMachine) < before && isAcknowledged(), corrupt, openBad);
   };
   const openFirst = cut(first);
-  write(cluster, first, 2, bodyBytes);
+  proposeWrites(cluster, first, 2, bodyBytes);
   const leadNext = (): void => {
     openFirst();
-    const openBad = cut(bad);
-    write(cluster, bad, 1 + (step.choice % 6));
+    const openBad = cut(corruptibleMachine);
+    proposeWrites(cluster, corruptibleMachine, 1 + (step.choice % 6));
     const leadAgain = () =>
       when(
         () => leads(first),
@@ -81,5 +87,5 @@ export function overrule(cluster: SimCluster, _: Machine, step: PlanStep): void 
       );
     when(() => !leads(first), leadAgain, openBad);
   };
-  when(() => leads(bad), leadNext, openFirst);
+  when(() => leads(corruptibleMachine), leadNext, openFirst);
 }

@@ -11,11 +11,11 @@ export function partitionPartly(cluster: SimCluster, machine: Machine): void {
   cluster.hadNetworkFault = true;
   // Use the same mode for all machines. In the single-peer mode, two machines may be connected to
   // different peers, only one of which can be leader.
-  const mode = world.prng('half cut').below(3);
-  const prng = world.prng(`half cut ${machine.name}`);
+  const mode = world.createPrng('half cut').below(3);
+  const prng = world.createPrng(`half cut ${machine.name}`);
   const others = machines.filter((other) => other !== machine);
   const peer = others[prng.below(others.length)];
-  world.say(
+  world.trace(
     () => `-- ${machine.name} is partly partitioned: mode ${mode}, peer ${peer?.name ?? 'none'}`,
   );
   if (machine.state === 'paused') machine.resume();

@@ -12,11 +12,14 @@ import { Violation } from '../witness.ts';
 const silenceMs = 2 * restoreWaitMs + 5000;
 
 /** Returns true if the store records an objection, and the claim in question was abandoned. */
-export async function wasObjectedTo({ world }: SimCluster, { memory }: SimStore): Promise<boolean> {
+export async function wasObjectedTo(
+  { world }: SimCluster,
+  { memoryStore }: SimStore,
+): Promise<boolean> {
   const check = async (): Promise<boolean> => {
-    const [cluster] = await listClusters({ store: memory, key: null });
+    const [cluster] = await listClusters({ store: memoryStore, key: null });
     if (cluster?.epochs.at(-1)?.state !== 'given up') return false;
-    for await (const { name } of memory.list(`${cluster.clusterId}/epochs/`)) {
+    for await (const { name } of memoryStore.list(`${cluster.clusterId}/epochs/`)) {
       if (name.endsWith('/objection')) return true;
     }
     return false;
@@ -34,10 +37,10 @@ export async function checkObjectionIsFinal(
   store: SimStore,
   isRestored: () => boolean,
 ): Promise<void> {
-  const { happened, heirs, machines, world } = cluster;
-  world.say(() => '-- the running cluster loses its store');
-  for (const { name } of machines) store.cutOff.add(name);
-  for (const [i, machine] of heirs.entries()) {
+  const { coverageCounts, replacementMachines, machines, world } = cluster;
+  world.trace(() => '-- the running cluster loses its store');
+  for (const { name } of machines) store.cutOffMachines.add(name);
+  for (const [i, machine] of replacementMachines.entries()) {
     machine.kill();
     world.after(100 * i, () => machine.start([]));
   }
@@ -45,15 +48,15 @@ export async function checkObjectionIsFinal(
   if (isRestored()) {
     throw new Violation('return', 'a running cluster was replaced although it had objected');
   }
-  happened.objections++;
+  coverageCounts.objections++;
 }
 
 /** Replaces the machines that met an objection with empty ones, which may restore the cluster. */
-export function replaceObjectedMachines({ heirs, world }: SimCluster): void {
-  world.say(() => '-- the new machines get empty disks');
-  for (const machine of heirs) {
+export function replaceObjectedMachines({ replacementMachines, world }: SimCluster): void {
+  world.trace(() => '-- the new machines get empty disks');
+  for (const machine of replacementMachines) {
     machine.kill();
     machine.loseDataDirectory();
   }
-  for (const machine of heirs) machine.start([]);
+  for (const machine of replacementMachines) machine.start([]);
 }

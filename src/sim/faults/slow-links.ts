@@ -8,18 +8,18 @@ import { calmSettings } from '../net/network.ts';
 import type { PlanStep } from '../plan.ts';
 import { sleep, until } from '../until.ts';
 import { Violation } from '../witness.ts';
-import { write } from './cut-off.ts';
+import { proposeWrites } from './cut-off.ts';
 
 const kib = 1024;
 
 /** Limits all traffic to and from one machine, and writes enough to fill its links for a while. */
 export function throttle(cluster: SimCluster, machine: Machine, { choice, forMs }: PlanStep): void {
   cluster.hadNetworkFault = true;
-  cluster.happened.throttles++;
+  cluster.coverageCounts.throttles++;
   const bytesPerSecond = (64 * kib) << (choice % 3);
   cluster.world.after(forMs, cluster.net.throttle(machine.address, bytesPerSecond));
-  const writer = (choice >> 2) % 2 === 0 ? cluster.leader() : machine;
-  if (writer !== null) write(cluster, writer, 1 + ((choice >> 3) % 3), 24 * kib);
+  const writer = (choice >> 2) % 2 === 0 ? cluster.findLeader() : machine;
+  if (writer !== null) proposeWrites(cluster, writer, 1 + ((choice >> 3) % 3), 24 * kib);
 }
 
 /**
@@ -43,22 +43,23 @@ export async function checkSlowLink(cluster: SimCluster, core: readonly Machine[
   net.settings = calmSettings;
   for (const { disk } of core) disk.speed = { slowMs: 0.2, tailMs: 0 };
   await sleep(world, settleMs);
-  const leader = cluster.leader();
-  const followers = leader?.node?.status().raft.progress.filter(({ caughtUp }) => caughtUp) ?? [];
-  const slow = core.find(({ id }) => followers.some((follower) => follower.id === id));
+  const leader = cluster.findLeader();
+  const followers =
+    leader?.node?.status().raft.followerProgress.filter(({ caughtUp }) => caughtUp) ?? [];
+  const slow = core.find(({ nodeId }) => followers.some((follower) => follower.id === nodeId));
   // A leader without a slot is about to transfer leadership, which would look like an election.
   if (leader === null || slow === undefined || !hasSlot(leader)) return;
-  world.say(() => `-- the links of ${slow.name} are slow`);
+  world.trace(() => `-- the links of ${slow.name} are slow`);
   cluster.hadNetworkFault = true;
-  cluster.happened.slowLinkChecks++;
+  cluster.coverageCounts.slowLinkChecks++;
   net.throttle(slow.address, checkBytesPerSecond);
-  const route = net.way(leader.address, slow.address);
+  const route = net.getRoute(leader.address, slow.address);
   const sentBefore = route.sentBytes;
-  write(cluster, leader, checkValues, checkValueBytes);
+  proposeWrites(cluster, leader, checkValues, checkValueBytes);
   await sleep(world, 500);
-  const { last, term } = leader.node?.status().raft ?? {};
+  const { lastPosition, term } = leader.node?.status().raft ?? {};
   const bytesMax = overhead * checkValues * checkValueBytes;
-  const hasAll = (): boolean => (slow.node?.view().appliedIndex ?? 0) >= (last?.index ?? 0);
+  const hasAll = (): boolean => (slow.node?.view().appliedIndex ?? 0) >= (lastPosition?.index ?? 0);
   const description = `${slow.name} catches up over a slow link`;
   await until(world, hasAll, description, (1000 * bytesMax) / checkBytesPerSecond);
   const sentBytes = route.sentBytes - sentBefore;
@@ -70,11 +71,11 @@ export async function checkSlowLink(cluster: SimCluster, core: readonly Machine[
   }
 }
 
-function hasSlot({ id, node }: Machine): boolean {
+function hasSlot({ nodeId, node }: Machine): boolean {
   const view = node?.view();
   if (view === undefined) return false;
   return [...children(view, slotsDirectory)].some((name) => {
     const slot = fileAt(view, joinPath(slotsDirectory, name));
-    return slot !== null && decodeUtf8(slot.body) === id;
+    return slot !== null && decodeUtf8(slot.body) === nodeId;
   });
 }

@@ -3,24 +3,24 @@ import type { NodeId } from '../../base/index.ts';
 import { slotPath } from '../../core/paths/index.ts';
 import type { MembershipChange } from '../../core/raft/index.ts';
 import type { OldCopy, SimCluster } from '../cluster.ts';
-import { flipBit, loseName, loseSector, truncateSnapshot } from '../disk/damage.ts';
+import { flipBit, loseDirectoryEntry, loseSector, truncateSnapshot } from '../disk/damage.ts';
 import type { FailingOperation } from '../disk/disk.ts';
 import type { PowerCutMode } from '../disk/image.ts';
 import type { Machine } from '../machine.ts';
 import { drawPartition } from '../net/shapes.ts';
 import type { PlanStep, StepKind } from '../plan.ts';
 import { corrupt, corruptDisk, corruptTail } from './corrupt.ts';
-import { cutOff, flood } from './cut-off.ts';
-import { lastHolder } from './last-holder.ts';
+import { floodWithEvents, isolateLeader } from './cut-off.ts';
+import { restartLastHolder } from './last-holder.ts';
 import { overrule } from './overrule.ts';
 import { throttle } from './slow-links.ts';
 
 type StepHandler = (cluster: SimCluster, machine: Machine, step: PlanStep) => void;
 
 export function executeStep(cluster: SimCluster, step: PlanStep): void {
-  if (cluster.calm) return;
-  cluster.world.say(() => `-- ${step.kind} ${step.forMs} ms`);
-  handlers[step.kind](cluster, cluster.victim(step.who), step);
+  if (cluster.haveFaultsStopped) return;
+  cluster.world.trace(() => `-- ${step.kind} ${step.forMs} ms`);
+  handlers[step.kind](cluster, cluster.pickVictim(step.who), step);
 }
 
 const pickMachine = ({ machines }: SimCluster, { choice }: PlanStep): Machine =>
@@ -28,9 +28,9 @@ const pickMachine = ({ machines }: SimCluster, { choice }: PlanStep): Machine =>
 
 const pause =
   (clockStops: boolean): StepHandler =>
-  ({ happened, touched, world }, machine, { forMs }) => {
-    touched.add(machine);
-    happened.pauses++;
+  ({ coverageCounts, faultedMachines, world }, machine, { forMs }) => {
+    faultedMachines.add(machine);
+    coverageCounts.pauses++;
     machine.pause(clockStops);
     world.after(forMs, () => machine.resume());
   };
@@ -38,9 +38,9 @@ const pause =
 const failNext =
   (what: FailingOperation): StepHandler =>
   (cluster, machine) => {
-    cluster.touched.add(machine);
-    cluster.troubled.add(machine);
-    cluster.happened.diskErrors++;
+    cluster.faultedMachines.add(machine);
+    cluster.machinesWithDiskFaults.add(machine);
+    cluster.coverageCounts.diskErrors++;
     machine.disk.failNext(what);
   };
 
@@ -48,9 +48,9 @@ const failNext =
 const slotWrite =
   (bodyOf: (cluster: SimCluster, step: PlanStep) => string): StepHandler =>
   (cluster, _, step) => {
-    cluster.operatorShrinks = true;
+    cluster.hasOperatorShrunkCluster = true;
     const slot = slotPath(`${step.choice % 6}`);
-    cluster.attempt((client) => client.set(slot, bodyOf(cluster, step), -1));
+    cluster.tryOperatorAction((client) => client.set(slot, bodyOf(cluster, step), -1));
   };
 
 /** Creates a step in which an operator requests a membership change. */
@@ -58,11 +58,11 @@ const membershipStep =
   (
     changeOf: (id: NodeId, step: PlanStep, cluster: SimCluster) => MembershipChange | null,
   ): StepHandler =>
-  (cluster, { id }, step) => {
-    const change = id === null ? null : changeOf(id, step, cluster);
+  (cluster, { nodeId }, step) => {
+    const change = nodeId === null ? null : changeOf(nodeId, step, cluster);
     if (change === null) return;
-    cluster.operatorShrinks = true;
-    cluster.attempt((client) => client.changeMembership(change, null));
+    cluster.hasOperatorShrunkCluster = true;
+    cluster.tryOperatorAction((client) => client.changeMembership(change, null));
   };
 
 const remove = membershipStep((id) => ({ kind: 'remove', id }));
@@ -71,7 +71,7 @@ const remove = membershipStep((id) => ({ kind: 'remove', id }));
  * Crashes the machine in the middle of its startup or shutdown, and restarts it shortly afterwards.
  */
 function killSoon(cluster: SimCluster, machine: Machine, ms: number): void {
-  cluster.touched.add(machine);
+  cluster.faultedMachines.add(machine);
   cluster.world.after(ms, () => {
     if (machine.state === 'down') return;
     cluster.restart(machine, ms % 2 === 0 ? 'kill' : 'cutPower', ms);
@@ -79,7 +79,7 @@ function killSoon(cluster: SimCluster, machine: Machine, ms: number): void {
 }
 
 const pickNodeId = (cluster: SimCluster, step: PlanStep): string =>
-  pickMachine(cluster, step).id ?? 'NOBODY';
+  pickMachine(cluster, step).nodeId ?? 'NOBODY';
 
 const controlPaths = (id: string): readonly string[] => [
   '/ctl/err',
@@ -101,9 +101,9 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
   crash: (cluster, machine, { forMs }) => cluster.restart(machine, 'kill', forMs),
   powerCut: (cluster, machine, { forMs }) => cluster.restart(machine, 'cutPower', forMs),
   blackout: (cluster, _, { choice, forMs }) => {
-    cluster.happened.blackouts++;
+    cluster.coverageCounts.blackouts++;
     for (const [i, each] of cluster.machines.entries()) {
-      cluster.touched.add(each);
+      cluster.faultedMachines.add(each);
       if (each.state === 'down') continue;
       cluster.world.after((choice >> i) % 7, () => each.cutPower());
       cluster.startLater(each, 10 + ((choice >> (2 * i)) % (forMs + 1)));
@@ -112,7 +112,7 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
   pause: pause(false),
   freeze: pause(true),
   terminate: (cluster, machine, { forMs }) => {
-    cluster.touched.add(machine);
+    cluster.faultedMachines.add(machine);
     machine.terminate();
     // A running process is restarted by its exit handler, so start only a machine that is already
     // down.
@@ -123,19 +123,19 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
     cluster.restart(machine, 'kill', Math.max(forMs, 2 * silenceMs + 500));
   },
   move: (cluster, machine, step) => {
-    const { happened, machines } = cluster;
-    happened.moves++;
+    const { coverageCounts, machines } = cluster;
+    coverageCounts.moves++;
     const some =
       [[machine], [machine, pickMachine(cluster, step)]][(step.choice >> 8) % 3] ?? machines;
-    cluster.move([...new Set(some)]);
+    cluster.changeAddresses([...new Set(some)]);
     for (const each of some) {
-      cluster.touched.add(each);
+      cluster.faultedMachines.add(each);
       cluster.startLater(each, step.forMs);
     }
   },
   jumpClock: (cluster, machine, { choice }) => {
-    cluster.touched.add(machine);
-    cluster.clocksJumped = true;
+    cluster.faultedMachines.add(machine);
+    cluster.hasClockJumped = true;
     machine.jumpClock(choice % 20_000);
   },
 
@@ -145,45 +145,53 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
   heal: ({ net }) => net.healAll(),
   clog: (cluster, { address }, step) => {
     cluster.hadNetworkFault = true;
-    cluster.net.clog(address, pickMachine(cluster, step).address, step.forMs);
+    cluster.net.stallRoute(address, pickMachine(cluster, step).address, step.forMs);
   },
   reset: (cluster, { address }, step) => {
     cluster.hadNetworkFault = true;
-    cluster.happened.resets++;
+    cluster.coverageCounts.resets++;
     const side = (['both', 'a', 'b'] as const)[step.choice % 3] ?? 'both';
     cluster.net.reset(address, pickMachine(cluster, step).address, side);
   },
   resetClients: (cluster, { address }) => {
     cluster.hadNetworkFault = true;
-    cluster.happened.resets++;
+    cluster.coverageCounts.resets++;
     cluster.net.resetClients(address);
   },
   throttle,
-  quota: ({ happened, touched, troubled, world }, machine, { forMs }) => {
-    touched.add(machine);
-    troubled.add(machine);
-    happened.quotas++;
-    machine.memory.quotaBytes = 1;
+  quota: (
+    { coverageCounts, faultedMachines, machinesWithDiskFaults, world },
+    machine,
+    { forMs },
+  ) => {
+    faultedMachines.add(machine);
+    machinesWithDiskFaults.add(machine);
+    coverageCounts.quotas++;
+    machine.memoryBudget.quotaBytes = 1;
     world.after(forMs, () => {
       // Use a huge but finite quota, so that the node publishes it in place of its earlier small
       // quota.
-      machine.memory.quotaBytes = 2 ** 40;
+      machine.memoryBudget.quotaBytes = 2 ** 40;
     });
   },
-  cutOff,
-  lastHolder,
+  cutOff: isolateLeader,
+  lastHolder: restartLastHolder,
   overrule,
-  flood,
+  flood: floodWithEvents,
 
   // Disks
   failRead: failNext('read'),
   failWrite: failNext('write'),
   failSync: failNext('sync'),
-  full: ({ happened, touched, troubled, world }, machine, { choice, forMs }) => {
+  full: (
+    { coverageCounts, faultedMachines, machinesWithDiskFaults, world },
+    machine,
+    { choice, forMs },
+  ) => {
     const { disk } = machine;
-    touched.add(machine);
-    troubled.add(machine);
-    happened.diskFull++;
+    faultedMachines.add(machine);
+    machinesWithDiskFaults.add(machine);
+    coverageCounts.diskFull++;
     disk.capacityBytes = disk.usedBytes + (choice % 20_000);
     world.after(forMs, () => {
       disk.capacityBytes = null;
@@ -191,9 +199,9 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
   },
   rot: (cluster) => corruptDisk(cluster, flipBit),
   rotTail: (cluster, _, { choice }) => {
-    if (cluster.bad === null || !corruptTail(cluster)) return;
+    if (cluster.corruptibleMachine === null || !corruptTail(cluster)) return;
     // Restart at once so that the damage is detected. Sometimes restart all machines.
-    for (const each of choice % 4 === 0 ? cluster.machines : [cluster.bad]) {
+    for (const each of choice % 4 === 0 ? cluster.machines : [cluster.corruptibleMachine]) {
       if (each.state !== 'down') cluster.restart(each, 'cutPower', 10 + ((choice >> 4) % 200));
     }
   },
@@ -202,14 +210,14 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
       disk.misdirectNext();
       return 'a misdirected write';
     }),
-  loseName: (cluster) => corruptDisk(cluster, loseName),
+  loseName: (cluster) => corruptDisk(cluster, loseDirectoryEntry),
   loseSector: (cluster) => corruptDisk(cluster, loseSector),
   truncateSnapshot: (cluster) => corruptDisk(cluster, truncateSnapshot),
   loseDataDirectory: (cluster, _, { forMs }) =>
     corrupt(cluster, (machine) => {
       cluster.restart(machine, 'kill', forMs);
       machine.loseDataDirectory();
-      cluster.happened.foldersLost++;
+      cluster.coverageCounts.foldersLost++;
       return 'everything';
     }),
   oldCopy: copyFolders,
@@ -220,25 +228,25 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
   attach: (cluster, _, { choice }) => {
     const machine = cluster.addMachine();
     if (machine === null) return;
-    cluster.happened.attaches++;
+    cluster.coverageCounts.attaches++;
     cluster.start(machine);
     if (choice % 3 === 0) killSoon(cluster, machine, (choice >> 4) % 60);
   },
   addSlot: (cluster, _, { choice }) =>
-    cluster.attempt((client) => client.set(slotPath(`${choice % 6}`), '', 0)),
+    cluster.tryOperatorAction((client) => client.set(slotPath(`${choice % 6}`), '', 0)),
   emptySlot: slotWrite(() => ''),
   nameSlot: slotWrite(pickNodeId),
   deleteSlot: (cluster, _, { choice }) => {
-    cluster.operatorShrinks = true;
-    cluster.attempt((client) => client.delete(slotPath(`${choice % 6}`), -1));
+    cluster.hasOperatorShrunkCluster = true;
+    cluster.tryOperatorAction((client) => client.delete(slotPath(`${choice % 6}`), -1));
   },
   scribble: (cluster, _, step) => {
     const { atMs, choice } = step;
-    cluster.happened.scribbles++;
-    cluster.operatorShrinks = true;
+    cluster.coverageCounts.scribbles++;
+    cluster.hasOperatorShrunkCluster = true;
     const paths = controlPaths(pickNodeId(cluster, step));
     const path = paths[choice % paths.length] as string;
-    cluster.attempt((client) =>
+    cluster.tryOperatorAction((client) =>
       choice % 5 === 0 ? client.delete(path, -1) : client.set(path, `scribble ${atMs}`, -1),
     );
   },
@@ -250,14 +258,14 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
     remove(cluster, machine, step);
   },
   replace: membershipStep((id, step, cluster) => {
-    const other = pickMachine(cluster, step).id;
+    const other = pickMachine(cluster, step).nodeId;
     if (other === null || other === id) return null;
     return { kind: 'replace', out: id, in: other, keep: step.choice % 2 === 0 };
   }),
-  transfer: (cluster, { id }, { choice }) => {
-    const leader = cluster.leader();
-    cluster.happened.operatorChanges++;
-    const to = choice % 2 === 0 || id === leader?.id ? null : id;
+  transfer: (cluster, { nodeId }, { choice }) => {
+    const leader = cluster.findLeader();
+    cluster.coverageCounts.operatorChanges++;
+    const to = choice % 2 === 0 || nodeId === leader?.nodeId ? null : nodeId;
     leader?.node?.transferLeadership(to).catch(() => {});
   },
 };
@@ -279,7 +287,7 @@ function copyFolders(cluster: SimCluster, machine: Machine, step: PlanStep): voi
   for (const [i, each] of copied.entries()) {
     const copy = takeCopy(cluster, each, choice >> i);
     world.after(forMs + ((choice >> i) % 20), () => {
-      if (cluster.calm) return;
+      if (cluster.haveFaultsStopped) return;
       if (kind === 'clone') startClone(cluster, copy);
       else rollBack(cluster, each, copy, choice >> i);
     });
@@ -289,13 +297,13 @@ function copyFolders(cluster: SimCluster, machine: Machine, step: PlanStep): voi
 function takeCopy(cluster: SimCluster, machine: Machine, choice: number): OldCopy {
   const isRunning = choice % 4 === 0;
   if (!isRunning) cluster.restart(machine, 'kill', (choice >> 4) % restartMsMax);
-  return cluster.copy(machine, isRunning ? modes[(choice >> 2) % 3] : 'all kept');
+  return cluster.copyDataDirectory(machine, isRunning ? modes[(choice >> 2) % 3] : 'all kept');
 }
 
 function rollBack(cluster: SimCluster, machine: Machine, copy: OldCopy, choice: number): void {
-  cluster.happened.oldCopies++;
+  cluster.coverageCounts.oldCopies++;
   cluster.restart(machine, choice % 2 === 0 ? 'kill' : 'cutPower', (choice >> 6) % restartMsMax);
-  cluster.putBack(machine, copy);
+  cluster.restoreOldCopy(machine, copy);
 }
 
 function startClone(cluster: SimCluster, copy: OldCopy): void {
@@ -306,7 +314,7 @@ function startClone(cluster: SimCluster, copy: OldCopy): void {
   if (Math.max(...members) < 2) return;
   const machine = cluster.addMachine();
   if (machine === null) return;
-  cluster.happened.clones++;
-  cluster.putBack(machine, copy);
+  cluster.coverageCounts.clones++;
+  cluster.restoreOldCopy(machine, copy);
   cluster.start(machine);
 }

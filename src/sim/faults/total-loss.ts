@@ -12,9 +12,14 @@ import type { Machine } from '../machine.ts';
 import { SimNet } from '../net/net.ts';
 import { calmSettings } from '../net/network.ts';
 import { restoreWaitMs } from '../options.ts';
-import { listedAfterMs, type ScheduledStoreFault, type SimStore, slowMs } from '../store.ts';
+import {
+  listingDelayMs,
+  type ScheduledStoreFault,
+  type SimStore,
+  storeLatencyMsMax,
+} from '../store.ts';
 import { sleep, until } from '../until.ts';
-import { createVisitor } from '../visitor.ts';
+import { createSessionlessClient } from '../visitor.ts';
 import { Violation } from '../witness.ts';
 import { writeUntilAcknowledged } from '../write-until-acknowledged.ts';
 import type { LossPlan } from './loss.ts';
@@ -44,49 +49,49 @@ const restartingMs = 3000;
 /** The maximum age of a lost write. An upload takes a few calls of up to 40 ms each. */
 const lossMsMax = 1300;
 
-type Acknowledged = { readonly revision: number; readonly atMs: number };
+type AckedWrite = { readonly revision: number; readonly atMs: number };
 
 const getEndMs = (faults: readonly ScheduledStoreFault[]): number =>
   Math.max(0, ...faults.map(({ atMs, forMs }) => atMs + forMs));
 
 export class TotalLoss {
   readonly #cluster: SimCluster;
-  readonly #loss: LossPlan;
+  readonly #lossPlan: LossPlan;
   readonly #store: SimStore;
   #restoreChecker = new RestoreChecker();
-  #acknowledged: Acknowledged[] = [];
+  #acknowledgedWrites: AckedWrite[] = [];
   #lineage: Lineage | null = null;
   /** A lock that a surviving client holds while the cluster is lost. */
   #lock: Lock | null = null;
   /** True while the restored cluster is being lost in turn, which always happens by SIGKILL. */
   #isSecondLoss = false;
   /** The revision that was restored. */
-  #revision = 0;
+  #restoredRevision = 0;
   /** True if an operator chose to restore an older state. */
   #isOlderRestore = false;
   #storeFaultsUntilMs = 0;
   /** The backup progress reports of the cluster that will be lost next. */
-  #stored: BackupProgress[];
+  #backupProgress: BackupProgress[];
 
-  constructor(cluster: SimCluster, loss: LossPlan, store: SimStore) {
+  constructor(cluster: SimCluster, lossPlan: LossPlan, store: SimStore) {
     this.#cluster = cluster;
-    this.#loss = loss;
+    this.#lossPlan = lossPlan;
     this.#store = store;
-    this.#stored = cluster.stored;
+    this.#backupProgress = cluster.backupProgress;
   }
 
   /** Initialises the store. Call it before the first machine starts. */
   async prepare(): Promise<void> {
-    const marked = initStore({ store: this.#store.memory, key: null }, true);
+    const marked = initStore({ store: this.#store.memoryStore, key: null }, true);
     await Promise.all([marked, sleep(this.#cluster.world, 1)]);
   }
 
   /** Starts the store faults. Call it after the bootstrap. */
-  begin(): void {
-    const { before } = this.#loss;
+  startStoreFaults(): void {
+    const { storeFaultsBefore } = this.#lossPlan;
     const [first] = this.#cluster.machines;
     this.#lineage = first?.node?.view().lineage ?? null;
-    this.#scheduleStoreFaults(before);
+    this.#scheduleStoreFaults(storeFaultsBefore);
   }
 
   #scheduleStoreFaults(faults: readonly ScheduledStoreFault[]): void {
@@ -97,48 +102,53 @@ export class TotalLoss {
   /** @param isAlive  true if the cluster was healed and accepts writes. */
   async run(isAlive: boolean): Promise<void> {
     const { world, machines } = this.#cluster;
-    const { how, awayMs, writesMs } = this.#loss;
+    const { mode, replacementDelayMs, writeDurationMs } = this.#lossPlan;
     takeKeys(this.#cluster, this.#cluster.net, keyForms);
     if (isAlive) {
       await this.#awaitBackup();
-      this.#write(this.#cluster.net);
-      this.#watch(this.#cluster.net).catch(this.#cluster.failed);
+      this.#startSteadyWrites(this.#cluster.net);
+      this.#watchAcrossRestore(this.#cluster.net).catch(this.#cluster.onViolation);
       await this.#acquireLock(this.#cluster.net);
-      await sleep(world, writesMs);
+      await sleep(world, writeDurationMs);
     }
-    world.say(() => `-- total loss: ${how}`);
-    const lostMs = world.nowMs;
-    const keepsRunning = how === 'cutOff' || how === 'inSight';
-    const survivors = how === 'oneLeft' ? pickSurvivor(this.#cluster, this.#loss.who) : [];
+    world.trace(() => `-- total loss: ${mode}`);
+    const lostAtMs = world.nowMs;
+    const keepsRunning = mode === 'cutOff' || mode === 'inSight';
+    const survivors =
+      mode === 'oneLeft' ? pickSurvivor(this.#cluster, this.#lossPlan.machineChoice) : [];
     const lost = machines.filter((machine) => !survivors.includes(machine));
-    if (keepsRunning) this.#isolate(how);
-    else await this.#lose(lost);
+    if (keepsRunning) this.#isolateOldMachines(mode);
+    else await this.#loseMachines(lost);
     const net = keepsRunning ? new SimNet(world) : this.#cluster.net;
-    await sleep(world, awayMs);
-    const storedIndex = this.#storedIndex();
-    this.#stored = [];
-    this.#scheduleStoreFaults(this.#loss.after);
-    if (how === 'inSight' && this.#loss.isRestarting) {
+    await sleep(world, replacementDelayMs);
+    const backedUpIndex = this.#backedUpIndex();
+    this.#backupProgress = [];
+    this.#scheduleStoreFaults(this.#lossPlan.storeFaultsAfter);
+    if (mode === 'inSight' && this.#lossPlan.areOldMachinesRestarting) {
       for (const machine of machines) this.#cluster.restart(machine, 'kill', restartingMs);
     }
-    await this.#replace(lost, net, how !== 'inSight' && how !== 'oneLeft');
-    this.#crash();
-    if (how === 'inSight') await this.#loseSurvivors(machines, isAlive);
+    await this.#replaceMachines(lost, net, mode !== 'inSight' && mode !== 'oneLeft');
+    this.#scheduleReplacementCrashes();
+    if (mode === 'inSight') await this.#loseSurvivors(machines, isAlive);
     if (survivors.length > 0) {
       await this.#loseSurvivors(survivors, isAlive);
-      await this.#replace(survivors, net, false);
+      await this.#replaceMachines(survivors, net, false);
     }
     await this.#awaitRestore(net);
-    if (how === 'cutOff' && !this.#isNewCluster) await this.#checkSuperseded();
-    this.#cluster.observe();
+    if (mode === 'cutOff' && !this.#isNewCluster) await this.#checkSuperseded();
+    this.#cluster.reportStateChanges();
     const past = toLostCluster(
       this.#cluster.checkers.finish(false),
       must(this.#lineage, 'the cluster must have been bootstrapped'),
     );
-    this.#check(past, { lostMs, storedIndex, isSure: isAlive && !keepsRunning });
+    this.#checkRestoredState(past, {
+      lostAtMs,
+      backedUpIndex,
+      isOnlyRecentLossAllowed: isAlive && !keepsRunning,
+    });
     if (!keepsRunning) await this.#checkLockPassesOn(net);
-    if (this.#loss.isTwice) await this.#runAgain(net);
-    this.#cluster.history.keys.check();
+    if (this.#lossPlan.isLostTwice) await this.#loseAndRestoreAgain(net);
+    this.#cluster.history.issuedKeys.check();
   }
 
   /**
@@ -147,8 +157,8 @@ export class TotalLoss {
   async #checkLockPassesOn(net: SimNet): Promise<void> {
     const before = this.#lock;
     // A lock acquired too late to be in the backup is protected only by its fencing token.
-    if (before === null || before.token > this.#revision) return;
-    const { client, process } = createVisitor(this.#cluster, net);
+    if (before === null || before.token > this.#restoredRevision) return;
+    const { client, process } = createSessionlessClient(this.#cluster, net);
     let isTaken = false;
     const take = async (): Promise<void> => {
       while (!isTaken) {
@@ -161,56 +171,61 @@ export class TotalLoss {
         }
       }
       if (!before.isLost) throw new Violation('return', 'two clients hold the same lock');
-      this.#cluster.happened.locksPassed++;
+      this.#cluster.coverageCounts.locksPassed++;
     };
-    take().catch(this.#cluster.failed);
+    take().catch(this.#cluster.onViolation);
     await until(this.#cluster.world, () => isTaken, 'the lock is free', lockedWithinMs);
   }
 
   /** Loses the restored cluster too, and restores it again. */
-  async #runAgain(net: SimNet): Promise<void> {
-    const { heirs, world } = this.#cluster;
+  async #loseAndRestoreAgain(net: SimNet): Promise<void> {
+    const { replacementMachines, world } = this.#cluster;
     const before = this.#restoreChecker;
-    const lost = [...heirs];
+    const lost = [...replacementMachines];
     this.#isSecondLoss = true;
-    this.#acknowledged = [];
-    this.#write(net);
-    await sleep(world, this.#loss.writesMs);
-    world.say(() => '-- second total loss');
-    const lostMs = world.nowMs;
-    for (const machine of lost) machine.retire();
-    heirs.length = 0;
+    this.#acknowledgedWrites = [];
+    this.#startSteadyWrites(net);
+    await sleep(world, this.#lossPlan.writeDurationMs);
+    world.trace(() => '-- second total loss');
+    const lostAtMs = world.nowMs;
+    for (const machine of lost) machine.killPermanently();
+    replacementMachines.length = 0;
     this.#cluster.endClients();
-    await sleep(world, listedAfterMs);
-    const storedIndex = this.#storedIndex();
-    this.#stored = [];
+    await sleep(world, listingDelayMs);
+    const backedUpIndex = this.#backedUpIndex();
+    this.#backupProgress = [];
     this.#restoreChecker = new RestoreChecker();
-    await this.#replace(lost, net, true);
-    this.#crash();
+    await this.#replaceMachines(lost, net, true);
+    this.#scheduleReplacementCrashes();
     await this.#awaitRestore(net);
-    this.#cluster.observe();
+    this.#cluster.reportStateChanges();
     // A state that an operator chose to restore may date from the original cluster, so it cannot be
     // checked here.
-    if (!this.#isOlderRestore) this.#check(before.past, { lostMs, storedIndex, isSure: true });
+    if (!this.#isOlderRestore)
+      this.#checkRestoredState(before.toLostCluster, {
+        lostAtMs,
+        backedUpIndex,
+        isOnlyRecentLossAllowed: true,
+      });
   }
 
   // Losing the cluster
 
   async #awaitBackup(): Promise<void> {
-    const { checkers, stored, world } = this.#cluster;
+    const { checkers, backupProgress, world } = this.#cluster;
     // A copier may still be waiting for a lost response.
-    await sleep(world, this.#storeFaultsUntilMs + 2 * slowMs - world.nowMs);
-    const { index } = checkers.cluster.tip;
-    const isStored = (): boolean => stored.some((one) => one.index >= index);
+    await sleep(world, this.#storeFaultsUntilMs + 2 * storeLatencyMsMax - world.nowMs);
+    const { index } = checkers.clusterModel.lastCommittedEntry;
+    const isStored = (): boolean => backupProgress.some((one) => one.index >= index);
     await until(world, isStored, `the backup is complete through index ${index}`, copiedWithinMs);
   }
 
   /** Writes at a steady rate and records the acknowledged writes. */
-  #write(net: SimNet): void {
+  #startSteadyWrites(net: SimNet): void {
     const { world } = this.#cluster;
-    const { client, process } = createVisitor(this.#cluster, net);
-    this.#cluster.clients.add(process);
-    const acknowledged = this.#acknowledged;
+    const { client, process } = createSessionlessClient(this.#cluster, net);
+    this.#cluster.clientProcesses.add(process);
+    const acknowledged = this.#acknowledgedWrites;
     const next = (n: number): void => {
       client.set('/alive', utf8(`steady ${n}`), -1).then(
         (revision) => acknowledged.push({ revision, atMs: world.nowMs }),
@@ -225,13 +240,13 @@ export class TotalLoss {
    * Runs a watch that stays open while the cluster is lost and restored, and checks that it is
    * notified of the events that it missed.
    */
-  async #watch(net: SimNet): Promise<void> {
-    const { client, process } = createVisitor(this.#cluster, net);
+  async #watchAcrossRestore(net: SimNet): Promise<void> {
+    const { client, process } = createSessionlessClient(this.#cluster, net);
     for (;;) {
       let before = Number.POSITIVE_INFINITY;
       try {
         for await (const { revision } of client.watch('/alive')) {
-          const begins = this.#restoreChecker.first?.revision ?? 0;
+          const begins = this.#restoreChecker.firstRestoredState?.revision ?? 0;
           if (before < begins && revision >= begins) {
             throw new Violation(
               'return',
@@ -242,14 +257,14 @@ export class TotalLoss {
         }
       } catch (error) {
         if (!(error instanceof ClusterError)) throw error;
-        if (error.code === 'ERR_COMPACTED') this.#cluster.happened.gapsTold++;
+        if (error.code === 'ERR_COMPACTED') this.#cluster.coverageCounts.gapsTold++;
         await process.sleep(50);
       }
     }
   }
 
   async #acquireLock(net: SimNet): Promise<void> {
-    const { client } = createVisitor(this.#cluster, net);
+    const { client } = createSessionlessClient(this.#cluster, net);
     this.#lock = await client.lock(lockDirectory, { lengthMs: lockMs }).catch((error: unknown) => {
       // The leader can change even without faults.
       if (error instanceof ClusterError) return null;
@@ -258,19 +273,19 @@ export class TotalLoss {
   }
 
   /** Keeps the old machines running, isolated from the new ones. */
-  #isolate(how: LossPlan['how']): void {
+  #isolateOldMachines(how: LossPlan['mode']): void {
     const { machines } = this.#cluster;
-    this.#cluster.calm = true;
-    if (how === 'cutOff') for (const { name } of machines) this.#store.cutOff.add(name);
+    this.#cluster.haveFaultsStopped = true;
+    if (how === 'cutOff') for (const { name } of machines) this.#store.cutOffMachines.add(name);
   }
 
-  async #lose(lost: readonly Machine[]): Promise<void> {
+  async #loseMachines(lost: readonly Machine[]): Promise<void> {
     const cluster = this.#cluster;
     const { world, net } = cluster;
-    const { how } = this.#loss;
-    cluster.calm = true;
+    const { mode } = this.#lossPlan;
+    cluster.haveFaultsStopped = true;
     for (const machine of lost) machine.preventRestart();
-    if (how === 'stopped') {
+    if (mode === 'stopped') {
       for (const machine of lost) machine.terminate();
       const areDown = (): boolean => lost.every(({ state }) => state !== 'runs');
       // A node that was just removed returns under a new id and needs another signal.
@@ -280,7 +295,7 @@ export class TotalLoss {
       await until(world, areDown, 'all nodes have stopped', stoppedWithinMs);
     }
     for (const [i, machine] of lost.entries()) {
-      world.after((this.#loss.who >> i) % 7, () => machine.retire());
+      world.after((this.#lossPlan.machineChoice >> i) % 7, () => machine.killPermanently());
     }
     await sleep(world, 7);
     cluster.endClients();
@@ -293,44 +308,44 @@ export class TotalLoss {
    * Returns the highest index that copiers reported as stored long enough ago to appear in
    * listings.
    */
-  #storedIndex(): number {
-    const sinceMs = this.#cluster.world.nowMs - listedAfterMs;
-    const listed = this.#stored.filter(({ atMs }) => atMs <= sinceMs);
+  #backedUpIndex(): number {
+    const sinceMs = this.#cluster.world.nowMs - listingDelayMs;
+    const listed = this.#backupProgress.filter(({ atMs }) => atMs <= sinceMs);
     return Math.max(0, ...listed.map(({ index }) => index));
   }
 
   // Restoring the cluster
 
-  async #replace(lost: readonly Machine[], net: SimNet, mayBeOld: boolean): Promise<void> {
+  async #replaceMachines(lost: readonly Machine[], net: SimNet, mayBeOld: boolean): Promise<void> {
     const { world } = this.#cluster;
-    const { apartMs, oldPercent, who } = this.#loss;
-    const stored = this.#stored;
+    const { startSpreadMs, restorePointPercent, machineChoice } = this.#lossPlan;
+    const stored = this.#backupProgress;
     const heirs = lost.map((machine) =>
-      this.#cluster.replace(machine, {
+      this.#cluster.createReplacement(machine, {
         net,
-        witness: this.#restoreChecker,
-        copied: ({ index }) => {
+        observer: this.#restoreChecker,
+        onCopyReport: ({ index }) => {
           stored.push({ atMs: world.nowMs, index });
         },
       }),
     );
     const [first] = heirs;
-    if (mayBeOld && oldPercent !== null && first !== undefined) {
+    if (mayBeOld && restorePointPercent !== null && first !== undefined) {
       // If the store's last response to the manual restore is lost, the cluster restores itself
       // automatically, but to the older state that the operator chose.
       this.#isOlderRestore = true;
-      await restoreManually(this.#cluster, this.#store, first, oldPercent);
+      await restoreManually(this.#cluster, this.#store, first, restorePointPercent);
     }
     for (const [i, replacement] of heirs.entries()) {
-      world.after((who >> i) % apartMs, () => replacement.start([]));
+      world.after((machineChoice >> i) % startSpreadMs, () => replacement.start([]));
     }
   }
 
-  #crash(): void {
-    const { heirs, world } = this.#cluster;
-    for (const { atMs, who } of this.#loss.crashes) {
+  #scheduleReplacementCrashes(): void {
+    const { replacementMachines, world } = this.#cluster;
+    for (const { atMs, machineChoice } of this.#lossPlan.crashes) {
       world.after(atMs, () => {
-        const replacement = heirs[who % heirs.length];
+        const replacement = replacementMachines[machineChoice % replacementMachines.length];
         if (replacement === undefined || replacement.state === 'down') return;
         replacement.kill();
         world.after(atMs % 300, () => replacement.start([]));
@@ -344,34 +359,38 @@ export class TotalLoss {
    */
   async #loseSurvivors(survivors: readonly Machine[], isAlive: boolean): Promise<void> {
     const { checkers, world } = this.#cluster;
-    const { after, apartMs, how } = this.#loss;
+    const { storeFaultsAfter, startSpreadMs, mode } = this.#lossPlan;
     const { voters } = checkers.membership;
-    const votes = survivors.some(({ ids }) => voters.some((id) => ids.has(id)));
+    const votes = survivors.some(({ nodeIds }) => voters.some((id) => nodeIds.has(id)));
     // A survivor eventually joins the new machines.
-    const untilMs = world.nowMs + apartMs + survivorUptimeMs;
-    while (world.nowMs < untilMs && this.#restoreChecker.first === null) await sleep(world, 25);
-    if (this.#restoreChecker.first !== null) {
-      if (isAlive && votes && after.length === 0) {
+    const untilMs = world.nowMs + startSpreadMs + survivorUptimeMs;
+    while (world.nowMs < untilMs && this.#restoreChecker.firstRestoredState === null)
+      await sleep(world, 25);
+    if (this.#restoreChecker.firstRestoredState !== null) {
+      if (isAlive && votes && storeFaultsAfter.length === 0) {
         throw new Violation(
           'return',
           'the cluster was restored while a surviving voter still held its data',
         );
       }
-      if (how === 'inSight' && !this.#isNewCluster) await this.#checkSuperseded();
-    } else if (how === 'inSight' && (await wasObjectedTo(this.#cluster, this.#store))) {
-      const isRestored = (): boolean => this.#restoreChecker.first !== null;
+      if (mode === 'inSight' && !this.#isNewCluster) await this.#checkSuperseded();
+    } else if (mode === 'inSight' && (await wasObjectedTo(this.#cluster, this.#store))) {
+      const isRestored = (): boolean => this.#restoreChecker.firstRestoredState !== null;
       await checkObjectionIsFinal(this.#cluster, this.#store, isRestored);
     }
-    for (const machine of survivors) machine.retire();
+    for (const machine of survivors) machine.killPermanently();
     // The requests of the survivors may still reach the store.
-    await sleep(world, slowMs);
+    await sleep(world, storeLatencyMsMax);
     if (await wasObjectedTo(this.#cluster, this.#store)) replaceObjectedMachines(this.#cluster);
   }
 
   async #awaitRestore(net: SimNet): Promise<void> {
-    const { heirs, world } = this.#cluster;
-    await sleep(world, Math.max(this.#loss.apartMs, this.#storeFaultsUntilMs - world.nowMs));
-    const { client, process } = createVisitor(this.#cluster, net);
+    const { replacementMachines, world } = this.#cluster;
+    await sleep(
+      world,
+      Math.max(this.#lossPlan.startSpreadMs, this.#storeFaultsUntilMs - world.nowMs),
+    );
+    const { client, process } = createSessionlessClient(this.#cluster, net);
     let isBack = false;
     const done = (): void => {
       this.#checkEnoughVoters();
@@ -379,11 +398,11 @@ export class TotalLoss {
     };
     writeUntilAcknowledged(client, process, () => isBack)
       .then(done)
-      .catch(this.#cluster.failed);
+      .catch(this.#cluster.onViolation);
     await until(world, () => isBack, 'the restored cluster accepts a write', backWithinMs);
-    world.say(() => '-- back');
+    world.trace(() => '-- back');
     const areEqual = (): boolean => {
-      const views = heirs.map((replacement) =>
+      const views = replacementMachines.map((replacement) =>
         replacement.isUp ? replacement.node?.view() : undefined,
       );
       const [one] = views;
@@ -391,7 +410,7 @@ export class TotalLoss {
         (view) =>
           view !== undefined &&
           view.appliedIndex === one?.appliedIndex &&
-          view.membership.addresses.size === heirs.length,
+          view.membership.addresses.size === replacementMachines.length,
       );
     };
     await until(
@@ -400,17 +419,18 @@ export class TotalLoss {
       'all machines are members and have the same applied index',
       equalWithinMs,
     );
-    const index = must(heirs[0]?.node, 'the first restored node must be up').view().appliedIndex;
-    const isStored = (): boolean => this.#stored.some((one) => one.index >= index);
+    const index = must(replacementMachines[0]?.node, 'the first restored node must be up').view()
+      .appliedIndex;
+    const isStored = (): boolean => this.#backupProgress.some((one) => one.index >= index);
     await until(world, isStored, 'the new epoch is in the backup', copiedWithinMs);
-    const first = must(this.#restoreChecker.first, 'a node must have been restored');
+    const first = must(this.#restoreChecker.firstRestoredState, 'a node must have been restored');
     await checkIssuesKeys(this.#cluster, net, first, this.#isNewCluster);
   }
 
   /** Checks that the restored cluster had a majority of its seeds as voters at its first write. */
   #checkEnoughVoters(): void {
     const { plan } = this.#cluster;
-    const slots = this.#restoreChecker.first?.directories.get(slotsDirectory) ?? 0;
+    const slots = this.#restoreChecker.firstRestoredState?.directories.get(slotsDirectory) ?? 0;
     const required = Math.min(majority(plan.shape.voters), slots);
     const voters = this.#restoreChecker.votersMax;
     if (voters >= required) return;
@@ -419,21 +439,21 @@ export class TotalLoss {
 
   /** True if the backup held nothing of the lost cluster, so a new cluster was bootstrapped. */
   get #isNewCluster(): boolean {
-    return this.#restoreChecker.first?.lineage?.clusterId !== this.#lineage?.clusterId;
+    return this.#restoreChecker.firstRestoredState?.lineage?.clusterId !== this.#lineage?.clusterId;
   }
 
   /** Checks that the old cluster finds its successor in the store and rejects requests. */
   async #checkSuperseded(): Promise<void> {
     const { machines, world } = this.#cluster;
-    this.#store.cutOff.clear();
+    this.#store.cutOffMachines.clear();
     const refused = new Set<Machine>();
     const isRefused = (): boolean => {
       for (const machine of machines) {
-        machine.ask((node) => {
+        machine.callNode((node) => {
           if (node.view().lineage === null) return;
           node.read({
-            ready: () => {},
-            failed: ({ code }) => {
+            onReady: () => {},
+            onFailed: ({ code }) => {
               if (code === 'ERR_SUPERSEDED') refused.add(machine);
             },
           });
@@ -458,30 +478,34 @@ export class TotalLoss {
     for (const machine of machines) this.#cluster.restart(machine, 'kill', 10);
     // The nodes check the store at startup, which takes seconds on slow machines.
     await sleep(world, startedWithinMs);
-    this.#acknowledged = [];
-    this.#write(net);
+    this.#acknowledgedWrites = [];
+    this.#startSteadyWrites(net);
     await sleep(world, restartedMs);
-    const { length } = this.#acknowledged;
+    const { length } = this.#acknowledgedWrites;
     if (length === 0) return;
     throw new Violation('return', `a superseded cluster accepted ${length} writes`);
   }
 
   // Checks
 
-  /** Checks the restored state. `isSure` is true if only the most recent writes may be missing. */
-  #check(
+  /** Checks the restored state. `isOnlyRecentLossAllowed` is true if only the most recent writes may be missing. */
+  #checkRestoredState(
     past: LostCluster,
-    { lostMs, storedIndex, isSure }: { lostMs: number; storedIndex: number; isSure: boolean },
+    {
+      lostAtMs,
+      backedUpIndex,
+      isOnlyRecentLossAllowed,
+    }: { lostAtMs: number; backedUpIndex: number; isOnlyRecentLossAllowed: boolean },
   ): void {
-    const { happened } = this.#cluster;
-    happened.returns++;
-    if (storedIndex === 0 && this.#isNewCluster) {
-      this.#lineage = this.#restoreChecker.first?.lineage ?? null;
+    const { coverageCounts } = this.#cluster;
+    coverageCounts.returns++;
+    if (backedUpIndex === 0 && this.#isNewCluster) {
+      this.#lineage = this.#restoreChecker.firstRestoredState?.lineage ?? null;
       return;
     }
     const revision = this.#restoreChecker.check(past);
-    this.#revision = revision;
-    const stored = past.revisionAt(storedIndex);
+    this.#restoredRevision = revision;
+    const stored = past.revisionAt(backedUpIndex);
     if (this.#isOlderRestore) return;
     if (revision < stored) {
       throw new Violation(
@@ -489,11 +513,12 @@ export class TotalLoss {
         `revision ${revision} was restored, but ${stored} was reported as stored`,
       );
     }
-    const missing = this.#acknowledged.filter((write) => write.revision > revision);
-    happened.writesLost += missing.length;
-    const oldest = lostMs - Math.min(lostMs, ...missing.map(({ atMs }) => atMs));
-    const isStopped = this.#loss.how === 'stopped' && !this.#isSecondLoss;
-    if (!isSure || (isStopped ? missing.length === 0 : oldest <= lossMsMax)) return;
+    const missing = this.#acknowledgedWrites.filter((write) => write.revision > revision);
+    coverageCounts.writesLost += missing.length;
+    const oldest = lostAtMs - Math.min(lostAtMs, ...missing.map(({ atMs }) => atMs));
+    const isStopped = this.#lossPlan.mode === 'stopped' && !this.#isSecondLoss;
+    if (!isOnlyRecentLossAllowed || (isStopped ? missing.length === 0 : oldest <= lossMsMax))
+      return;
     throw new Violation(
       'return',
       `${missing.length} acknowledged writes are missing, the oldest was ${oldest.toFixed(0)} ms old`,
@@ -505,10 +530,10 @@ export class TotalLoss {
  * Picks a surviving voter that is not a majority by itself. Returns an empty list if there is none.
  */
 function pickSurvivor({ checkers, machines }: SimCluster, choice: number): readonly Machine[] {
-  const inForce = checkers.cluster.effectiveVoterSets();
-  const candidates = machines.filter(({ ids }) =>
+  const inForce = checkers.clusterModel.effectiveVoterSets();
+  const candidates = machines.filter(({ nodeIds }) =>
     inForce.every((voters) => {
-      const own = voters.filter((id) => ids.has(id)).length;
+      const own = voters.filter((id) => nodeIds.has(id)).length;
       return own > 0 && own * 2 <= voters.length;
     }),
   );

@@ -2,7 +2,7 @@ import type { Prng } from '../../base/index.ts';
 import { Client } from '../../client/index.ts';
 import type { NodeClientOptions } from '../../server/lifecycle/index.ts';
 import type { SimProcess } from '../process.ts';
-import { dialFrom } from './dial.ts';
+import { createSimDial } from './dial.ts';
 import type { SimNet } from './net.ts';
 
 /** Creates a client and resolves once it has connected to a node. */
@@ -12,7 +12,7 @@ export async function connectClient(
   prng: Prng,
   { openTimeoutMs = 5000, signal, ...rest }: NodeClientOptions,
 ): Promise<Client> {
-  const client = new Client({ dial: dialFrom(net, process), clock: process, prng }, rest);
+  const client = new Client({ dial: createSimDial(net, process), clock: process, prng }, rest);
   try {
     await client.open({ timeoutMs: openTimeoutMs, ...(signal && { signal }) });
     return client;

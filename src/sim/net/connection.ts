@@ -24,75 +24,75 @@ const abnormalCloseCode = 1006;
 const closeTimeoutMs = 30_000;
 
 /** The events that an endpoint reports to its owner. */
-export type EndEvents = {
+export type EndpointEvents = {
   /** The peer accepted the connection, so messages may be sent. */
-  readonly opened?: () => void;
+  readonly onOpened?: () => void;
   /** The receiver owns the bytes. */
-  readonly message: (bytes: Uint8Array) => void;
+  readonly onMessage: (bytes: Uint8Array) => void;
   /**
    * Called once, as the last event, even if the connection was never accepted. Not called when the
    * process ends.
    */
-  readonly closed: (code: number, reason: string) => void;
+  readonly onClosed: (code: number, reason: string) => void;
   /** A slow message made progress. */
-  readonly progress?: (direction: Direction) => void;
+  readonly onProgress?: (direction: Direction) => void;
   /** The send buffer has drained. */
-  readonly drained?: () => void;
+  readonly onDrained?: () => void;
 };
 
-export type EndDeps = {
+export type EndpointDeps = {
   readonly network: Network;
   /** The route of outgoing data. */
-  readonly way: NetworkRoute;
+  readonly route: NetworkRoute;
   readonly process: SimProcess;
   readonly kind: WireKind;
   /** Names the process queue for this endpoint, which keeps incoming data in order. */
-  readonly name: string;
-  readonly gone: (end: Endpoint) => void;
+  readonly queueName: string;
+  readonly onGone: (end: Endpoint) => void;
 };
 
 /**
- * One endpoint of a simulated connection. It is `open` once accepted, `closing` after it has sent a
- * close frame and while it waits for the peer's, and finally `closed`.
+ * One endpoint of a simulated connection. It is `isOpen` once accepted, `closing` after it has sent a
+ * close frame and while it waits for the peer's, and finally `onClosed`.
  */
 export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   readonly address = undefined;
   /** The owner sets the handlers before any event can occur. */
-  events: EndEvents = { message: () => {}, closed: () => {} };
+  events: EndpointEvents = { onMessage: () => {}, onClosed: () => {} };
   /** If true, data that arrives after this endpoint is gone does not trigger a reset. */
   suppressesReset = false;
-  readonly #deps: EndDeps;
+  readonly #deps: EndpointDeps;
   readonly #meter = new TransferMeter(() => this.#deps.process.localMs);
-  #lane: Lane | null = null;
-  #other: Endpoint | null = null;
+  #outgoingLane: Lane | null = null;
+  #remoteEnd: Endpoint | null = null;
   #state: 'opening' | 'open' | 'closing' | 'closed' = 'opening';
   /** True if the process ended, or the connection was cut on this side. */
-  #dead = false;
-  #reading = true;
-  #stuck = false;
+  #isDead = false;
+  #isReading = true;
+  #needsDrainEvent = false;
 
-  constructor(deps: EndDeps) {
+  constructor(deps: EndpointDeps) {
     this.#deps = deps;
   }
 
   /** Pairs this endpoint with the other end of the connection. */
-  join(other: Endpoint): void {
-    const { network, way } = this.#deps;
-    this.#other = other;
-    this.#lane = new Lane(network, way, other, () => this.#drain());
+  pairWith(other: Endpoint): void {
+    const { network, route } = this.#deps;
+    this.#remoteEnd = other;
+    this.#outgoingLane = new Lane(network, route, other, () => this.#drain());
   }
 
   get kind(): WireKind {
     return this.#deps.kind;
   }
 
-  get way(): NetworkRoute {
-    return this.#deps.way;
+  get route(): NetworkRoute {
+    return this.#deps.route;
   }
 
   /** The peer endpoint, or `null` until a listener takes the connection. */
-  get other(): Endpoint | null {
-    return this.#other;
+  get remoteEnd(): Endpoint | null {
+    return this.#remoteEnd;
   }
 
   get isOpen(): boolean {
@@ -100,7 +100,7 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   }
 
   get isClosed(): boolean {
-    return this.#state === 'closed' || this.#dead;
+    return this.#state === 'closed' || this.#isDead;
   }
 
   get #isGone(): boolean {
@@ -108,15 +108,15 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   }
 
   get #isBacklogged(): boolean {
-    return this.#lane?.isBacklogged === true;
+    return this.#outgoingLane?.isBacklogged === true;
   }
 
   /** The bytes queued beyond the kernel's send buffer. */
   get unsentBytes(): number {
-    return Math.max(0, (this.#lane?.bytes ?? 0) - kernelBytes);
+    return Math.max(0, (this.#outgoingLane?.undeliveredBytes ?? 0) - kernelBytes);
   }
 
-  get isFull(): boolean {
+  get isSendBufferFull(): boolean {
     return this.unsentBytes > 0;
   }
 
@@ -124,7 +124,7 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   accept(): void {
     assert(this.#state === 'opening', 'a connection must be accepted only once');
     this.#state = 'open';
-    this.#lane?.put({ kind: 'opened' });
+    this.#outgoingLane?.enqueue({ kind: 'opened' });
   }
 
   /** Sends a message. It is dropped if the connection is not open. */
@@ -132,11 +132,11 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     if (!this.isOpen) return;
     const { kind, network } = this.#deps;
     const isByteStream = kind === 'doozer' || kind === 'etcd';
-    const isSplit = isByteStream && bytes.length > 1 && network.hits(splitPercent);
+    const isSplit = isByteStream && bytes.length > 1 && network.drawChance(splitPercent);
     const at = isSplit ? 1 + network.prng.below(bytes.length - 1) : bytes.length;
-    this.#lane?.put({ kind: 'message', bytes: bytes.subarray(0, at) });
-    if (isSplit) this.#lane?.put({ kind: 'message', bytes: bytes.subarray(at) });
-    this.#stuck ||= this.isFull;
+    this.#outgoingLane?.enqueue({ kind: 'message', bytes: bytes.subarray(0, at) });
+    if (isSplit) this.#outgoingLane?.enqueue({ kind: 'message', bytes: bytes.subarray(at) });
+    this.#needsDrainEvent ||= this.isSendBufferFull;
   }
 
   /**
@@ -145,92 +145,93 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
    * the old one arrives late.
    */
   sendFrame(bytes: Uint8Array): void {
-    const { network, way } = this.#deps;
+    const { network, route } = this.#deps;
     const { counts, settings } = network;
-    const [lane, other] = [this.#lane, this.#other];
+    const [lane, other] = [this.#outgoingLane, this.#remoteEnd];
     if (!this.isOpen || lane === null || other === null) return;
     counts.sent++;
-    if (network.hits(settings.lossPercent)) {
+    if (network.drawChance(settings.lossPercent)) {
       counts.lost++;
       return;
     }
     // A frame never overtakes the handshake.
-    if (network.hits(settings.reorderPercent) && lane.holdsFramesOnly) {
+    if (network.drawChance(settings.reorderPercent) && lane.holdsFramesOnly) {
       counts.reordered++;
-      const arrive = (): void => void other.arrived(() => other.take({ kind: 'frame', bytes }));
-      way.carry(arrive, network.tailMs());
-    } else lane.put({ kind: 'frame', bytes });
-    if (network.hits(settings.repeatPercent)) {
+      const arrive = (): void =>
+        void other.onArrival(() => other.receive({ kind: 'frame', bytes }));
+      route.deliverAfterDelay(arrive, network.drawTailDelayMs());
+    } else lane.enqueue({ kind: 'frame', bytes });
+    if (network.drawChance(settings.repeatPercent)) {
       counts.repeated++;
-      lane.put({ kind: 'frame', bytes: bytes.slice() });
+      lane.enqueue({ kind: 'frame', bytes: bytes.slice() });
     }
   }
 
   /** An arrow function, because callers pass it on unbound. */
-  readonly isPaused = (): boolean => !this.#reading;
+  readonly isPaused = (): boolean => !this.#isReading;
 
   pause(): void {
-    this.#reading = false;
+    this.#isReading = false;
   }
 
   resume(): void {
-    if (this.#reading) return;
-    this.#reading = true;
-    this.#soon(() => this.#other?.resumeDelivery());
+    if (this.#isReading) return;
+    this.#isReading = true;
+    this.#runSoon(() => this.#remoteEnd?.resumeDelivery());
   }
 
   /** Called when the peer resumes reading. */
   resumeDelivery(): void {
-    this.#lane?.resumeDelivery();
+    this.#outgoingLane?.resumeDelivery();
   }
 
   /** Sends a close frame after the pending data. The endpoint closes when the peer replies. */
   close(code: number, reason: string): void {
-    if (this.#state !== 'open') return this.cut(reason);
+    if (this.#state !== 'open') return this.destroy(reason);
     if (!this.isOpen) return;
     this.#state = 'closing';
-    this.#lane?.put({ kind: 'bye', code, reason });
-    this.#deps.network.world.after(closeTimeoutMs, () => this.cutFromOutside(reason));
+    this.#outgoingLane?.enqueue({ kind: 'bye', code, reason });
+    this.#deps.network.world.after(closeTimeoutMs, () => this.closeByNetwork(reason));
   }
 
   /** Closes immediately. The peer receives a reset if it is reachable. */
-  cut(reason = 'cut'): void {
+  destroy(reason = 'cut'): void {
     if (this.#isGone) return;
     this.#deps.network.counts.resets++;
-    this.#other?.deliverReset();
-    this.cutFromOutside(reason);
+    this.#remoteEnd?.deliverReset();
+    this.closeByNetwork(reason);
   }
 
   /** Closes as if the network had cut the connection. The owner is notified asynchronously. */
-  cutFromOutside(reason: string): void {
+  closeByNetwork(reason: string): void {
     if (this.isClosed) return;
-    this.#dead = true;
-    this.#soon(() => this.#finishClose(abnormalCloseCode, reason));
+    this.#isDead = true;
+    this.#runSoon(() => this.#finishClose(abnormalCloseCode, reason));
   }
 
   /** Called when the process ends. With `silently`, the peer receives no reset. */
-  die(silently: boolean): void {
+  onProcessEnded(silently: boolean): void {
     if (this.isClosed) return;
-    this.#dead = true;
+    this.#isDead = true;
     this.#state = 'closed';
     this.suppressesReset = silently;
-    if (!silently) this.#other?.deliverReset();
+    if (!silently) this.#remoteEnd?.deliverReset();
   }
 
   /** Delivers a reset from the peer. The reset is lost if the route is blocked. */
   deliverReset(): void {
     if (this.isClosed) return;
-    const { network, way } = this.#deps;
-    const back = network.way(way.to, way.from);
-    network.world.after(network.delayMs(), () => {
-      if (back.open) this.cutFromOutside('connection reset');
+    const { network, route } = this.#deps;
+    const back = network.getRoute(route.to, route.from);
+    network.world.after(network.drawDelayMs(), () => {
+      if (back.isOpen) this.closeByNetwork('connection reset');
     });
   }
 
   /** Returns true if a ping sent now would be answered. The ping may trigger a reset instead. */
   answersPings(): boolean {
-    const other = this.#other;
-    if (other === null || !this.way.open || !other.way.open) return false;
+    const other = this.#remoteEnd;
+    if (other === null || !this.route.isOpen || !other.route.isOpen) return false;
     if (!other.#isGone) return other.#deps.process.state === 'runs' && !other.#isBacklogged;
     if (!other.suppressesReset) this.deliverReset();
     return false;
@@ -238,65 +239,67 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
 
   // Incoming data
 
-  arrived(take: () => void): boolean {
+  onArrival(take: () => void): boolean {
     if (this.#isGone) {
       // No reset is needed after a clean close.
-      if (this.#dead && !this.suppressesReset) this.#other?.deliverReset();
+      if (this.#isDead && !this.suppressesReset) this.#remoteEnd?.deliverReset();
       return false;
     }
-    this.#deps.process.run(this.#deps.name, take);
+    this.#deps.process.run(this.#deps.queueName, take);
     return true;
   }
 
-  reads(): boolean {
-    return this.#reading;
+  isReading(): boolean {
+    return this.#isReading;
   }
 
-  take(parcel: Parcel): void {
+  receive(parcel: Parcel): void {
     if (this.#isGone) return;
     switch (parcel.kind) {
       case 'opened':
         if (this.#state !== 'opening') return;
         this.#state = 'open';
-        return this.events.opened?.();
+        return this.events.onOpened?.();
       case 'bye':
-        if (this.#state !== 'closing') this.#lane?.put(parcel);
+        if (this.#state !== 'closing') this.#outgoingLane?.enqueue(parcel);
         return this.#finishClose(parcel.code, parcel.reason);
       default:
         if (this.#state === 'closing') return;
         if (parcel.kind === 'frame') this.#deps.network.counts.delivered++;
-        this.#meter.received(0, true);
-        this.events.message(parcel.bytes);
+        this.#meter.recordChunk(0, true);
+        this.events.onMessage(parcel.bytes);
     }
   }
 
   /** Reports progress at both ends, as `observeProgress` does for a WebSocket. */
-  takeChunk(bytes: number): void {
-    const other = this.#other;
-    if (!this.isOpen || other === null || !this.#meter.received(bytes, false)) return;
+  receiveChunk(bytes: number): void {
+    const other = this.#remoteEnd;
+    if (!this.isOpen || other === null || !this.#meter.recordChunk(bytes, false)) return;
     if (!this.#isBacklogged) {
-      this.way.carry(() => void other.arrived(() => other.events.progress?.('outbound')));
+      this.route.deliverAfterDelay(
+        () => void other.onArrival(() => other.events.onProgress?.('outbound')),
+      );
     }
-    this.events.progress?.('inbound');
+    this.events.onProgress?.('inbound');
   }
 
   #drain(): void {
-    if (!this.#stuck || this.isFull) return;
-    this.#stuck = false;
-    this.#soon(() => {
-      if (!this.isClosed) this.events.drained?.();
+    if (!this.#needsDrainEvent || this.isSendBufferFull) return;
+    this.#needsDrainEvent = false;
+    this.#runSoon(() => {
+      if (!this.isClosed) this.events.onDrained?.();
     });
   }
 
-  #soon(then: () => void): void {
-    const { name, network, process } = this.#deps;
-    network.world.after(0, () => process.run(name, then));
+  #runSoon(then: () => void): void {
+    const { queueName, network, process } = this.#deps;
+    network.world.after(0, () => process.run(queueName, then));
   }
 
   #finishClose(code: number, reason: string): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
-    this.#deps.gone(this);
-    this.events.closed(code, reason);
+    this.#deps.onGone(this);
+    this.events.onClosed(code, reason);
   }
 }

@@ -16,8 +16,8 @@ export const connect = (
   timeoutMs: number,
 ): Promise<Socket> =>
   new Promise((opened, failed) => {
-    const end = net.call(process, address, kind);
-    const timer = process.after(timeoutMs, () => end.cut('no answer'));
+    const end = net.dial(process, address, kind);
+    const timer = process.after(timeoutMs, () => end.destroy('no answer'));
     let message = (_: Uint8Array): void => {};
     let progress = (): void => {};
     let closed = (reason: string): void =>
@@ -36,17 +36,17 @@ export const connect = (
       close: () => {
         if (end.isClosed) return;
         end.close(1000, 'the client is done');
-        process.after(closeTimeoutMs, () => end.cut('closed'));
+        process.after(closeTimeoutMs, () => end.destroy('closed'));
       },
     };
     end.events = {
-      opened: () => {
+      onOpened: () => {
         timer.cancel();
         opened(socket);
       },
-      message: (bytes) => message(bytes),
-      progress: () => progress(),
-      closed: (_, reason) => {
+      onMessage: (bytes) => message(bytes),
+      onProgress: () => progress(),
+      onClosed: (_, reason) => {
         timer.cancel();
         closed(reason);
       },
@@ -54,6 +54,6 @@ export const connect = (
   });
 
 /** Creates the `Dial` that the client library uses. */
-export const dialFrom = (net: SimNet, process: SimProcess): Dial => ({
+export const createSimDial = (net: SimNet, process: SimProcess): Dial => ({
   connect: (address, timeoutMs) => connect(net, process, 'native', address, timeoutMs),
 });

@@ -13,26 +13,32 @@ import type { SimNet } from './net.ts';
 
 /** The real peer links, running over simulated connections. They never use a secret. */
 export class SimLinks extends Links {
-  readonly #of: LinkIdentity & { readonly process: SimProcess };
+  readonly #identity: LinkIdentity & { readonly process: SimProcess };
 
   constructor(net: SimNet, options: LinkIdentity & { readonly process: SimProcess }) {
     super({
       ...options,
       clock: options.process,
       prng: net.prng,
-      dial: (to, expect, events) =>
-        linkOver(net.call(options.process, to, 'peer'), options, { dialled: true, expect, events }),
+      dial: (to, checkHello, events) =>
+        linkOver(net.dial(options.process, to, 'peer'), options, {
+          isOutbound: true,
+          checkHello,
+          events,
+        }),
     });
-    this.#of = options;
+    this.#identity = options;
   }
 
   /**
    * Accepts an inbound peer connection. If it returns false, the connection is closed immediately.
    */
-  open(end: Endpoint): boolean {
+  acceptInbound(end: Endpoint): boolean {
     if (!this.isRunning || this.isFull) return false;
     const events = this.inboundEvents('a peer');
-    this.accept(linkOver(end, this.#of, { dialled: false, expect: () => null, events }));
+    this.accept(
+      linkOver(end, this.#identity, { isOutbound: false, checkHello: () => null, events }),
+    );
     return true;
   }
 }
@@ -40,14 +46,14 @@ export class SimLinks extends Links {
 function linkOver(
   end: Endpoint,
   options: LinkIdentity & { readonly process: SimProcess },
-  deps: Pick<PeerLinkDeps, 'dialled' | 'expect' | 'events'>,
+  deps: Pick<PeerLinkDeps, 'isOutbound' | 'checkHello' | 'events'>,
 ): PeerLink {
   const link: PeerLink = new PeerLink({
     ...deps,
     clock: options.process,
-    hello: () => createHello(options, noBytes),
-    proofs: [],
-    wrongProof: () => 0,
+    createHello: () => createHello(options, noBytes),
+    provers: [],
+    onWrongProof: () => 0,
     wire: {
       get isOpen() {
         return end.isOpen;
@@ -66,14 +72,14 @@ function linkOver(
         assert(code !== closeCodes.badFrame, `every peer frame must decode: ${reason}`);
         end.close(code, reason);
       },
-      cut: (reason) => end.cut(reason),
+      destroy: (reason) => end.destroy(reason),
     },
   });
   end.events = {
-    opened: () => link.opened(),
-    message: (bytes) => link.received(bytes),
-    progress: (direction) => link.progressed(direction),
-    closed: (code, reason) => link.closed(code, reason),
+    onOpened: () => link.onOpen(),
+    onMessage: (bytes) => link.onMessage(bytes),
+    onProgress: (direction) => link.onProgress(direction),
+    onClosed: (code, reason) => link.onClose(code, reason),
   };
   return link;
 }

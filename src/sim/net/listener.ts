@@ -27,24 +27,24 @@ export type SimListenerDeps = {
   /**
    * Accepts an inbound peer connection. If it returns false, the connection is closed immediately.
    */
-  readonly peer: (end: Endpoint) => boolean;
+  readonly acceptPeer: (end: Endpoint) => boolean;
   /** Called when it starts to accept connections. */
-  readonly listening?: () => void;
+  readonly onListening?: () => void;
 };
 
 /** Serves all protocols on a simulated node's address. */
 export class SimListener implements Listener {
   readonly #deps: SimListenerDeps;
   readonly #connections = new Map<Connection, Endpoint>();
-  readonly #unsent = new UnsentBudget();
-  readonly #unfinished: PartialFrameBudget;
+  readonly #unsentBudget = new UnsentBudget();
+  readonly #partialFrameBudget: PartialFrameBudget;
   /** Created for the first etcd client, so that other runs are not affected. */
-  #etcd: EtcdServer | null = null;
+  #etcdServer: EtcdServer | null = null;
   #stopped: Promise<void> | null = null;
 
   constructor(deps: SimListenerDeps) {
     this.#deps = deps;
-    this.#unfinished = new PartialFrameBudget({ clock: deps.process });
+    this.#partialFrameBudget = new PartialFrameBudget({ clock: deps.process });
   }
 
   get process(): SimProcess {
@@ -54,7 +54,7 @@ export class SimListener implements Listener {
   async start(): Promise<void> {
     const { address, net, process } = this.#deps;
     if (process.state === 'ended') return;
-    if (net.listen(address, this)) return this.#deps.listening?.();
+    if (net.listen(address, this)) return this.#deps.onListening?.();
     const message = `Cannot listen on "${address}": the address is in use`;
     throw new ClusterError('ERR_ADDRESS_IN_USE', message);
   }
@@ -73,39 +73,44 @@ export class SimListener implements Listener {
     net.unlisten(address, this);
     const isDrained = () => this.#connections.size === 0;
     await drainAndClose(() => this.#connections.keys(), process, isDrained);
-    for (const end of this.#connections.values()) end.cut('the node stops');
-    this.#etcd?.close();
+    for (const end of this.#connections.values()) end.destroy('the node stops');
+    this.#etcdServer?.close();
   }
 
   accept(end: Endpoint): boolean {
-    if (end.kind === 'peer') return this.#deps.peer(end);
+    if (end.kind === 'peer') return this.#deps.acceptPeer(end);
     if (this.#stopped !== null || this.#connections.size >= limits.connectionsMax) return false;
     const connection = this.#createConnection(end);
     this.#connections.set(connection, end);
     end.events = {
-      message: (bytes) => connection.received(bytes),
-      closed: () => {
+      onMessage: (bytes) => connection.onData(bytes),
+      onClosed: () => {
         this.#connections.delete(connection);
-        connection.closed();
+        connection.onClosed();
       },
-      drained: () => connection.drained(),
+      onDrained: () => connection.onDrained(),
     };
     return true;
   }
 
   #createConnection(end: Endpoint): NativeConnection | LegacyConnection | GrpcTransport {
     const { logger, net, process, server } = this.#deps;
-    const deps = { logger, clock: process, unsent: this.#unsent, unfinished: this.#unfinished };
+    const deps = {
+      logger,
+      clock: process,
+      unsentBudget: this.#unsentBudget,
+      partialFrameBudget: this.#partialFrameBudget,
+    };
     if (end.kind === 'native') {
       return new NativeConnection({ ...deps, server: tapped(server, net.tap) }, end);
     }
     if (end.kind === 'doozer') return new LegacyConnection({ ...deps, server }, end);
-    this.#etcd ??= new EtcdServer({
+    this.#etcdServer ??= new EtcdServer({
       server,
-      unsent: this.#unsent,
+      unsent: this.#unsentBudget,
       closeSlowestConnection: () => {},
     });
-    const dispatcher = this.#etcd.createDispatcher({ address: '', commonName: null });
+    const dispatcher = this.#etcdServer.createDispatcher({ address: '', commonName: null });
     return new GrpcTransport({ ...deps, errors: server.errors }, toGrpcWire(end), dispatcher);
   }
 }
@@ -115,37 +120,40 @@ const toGrpcWire = (end: Endpoint): GrpcWire => ({
   get unsentBytes() {
     return end.unsentBytes;
   },
-  get isFull() {
-    return end.isFull;
+  get isSendBufferFull() {
+    return end.isSendBufferFull;
   },
   pause: () => end.pause(),
   resume: () => end.resume(),
-  cut: () => end.cut(),
+  destroy: () => end.destroy(),
   write: (chunks) => end.send(concatBytes(chunks)),
   close: () => end.close(1000, 'the node is done'),
 });
 
 /** Wraps the server so that `tap` sees every native request and reply. */
-function tapped(server: Server, tap: NativeTap | null): Pick<Server, 'openNative' | 'errors'> {
+function tapped(
+  server: Server,
+  tap: NativeTap | null,
+): Pick<Server, 'openNativeSession' | 'errors'> {
   if (tap === null) return server;
   return {
     errors: server.errors,
-    openNative: (hello, sink, room, address) => {
-      const answer: typeof sink.answer = (reply, pinBytes) => {
-        tap.reply(sink, reply);
-        sink.answer(reply, pinBytes);
+    openNativeSession: (hello, sink, room, address) => {
+      const answer: typeof sink.sendReply = (reply, pinBytes) => {
+        tap.onReply(sink, reply);
+        sink.sendReply(reply, pinBytes);
       };
-      const opened = server.openNative(hello, { ...sink, answer }, room, address);
+      const opened = server.openNativeSession(hello, { ...sink, sendReply: answer }, room, address);
       const { session } = opened;
       if (session === null) return opened;
       const handle = session.handle.bind(session);
       session.handle = (request) => {
-        tap.request(sink, request);
+        tap.onRequest(sink, request);
         handle(request);
       };
       const close = session.close.bind(session);
       session.close = () => {
-        tap.closed(sink);
+        tap.onClosed(sink);
         close();
       };
       return opened;

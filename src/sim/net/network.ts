@@ -44,9 +44,9 @@ export const calmSettings: NetSettings = {
 
 /** Observes the requests and replies on each native client connection. */
 export type NativeTap = {
-  readonly request: (connection: object, request: NativeRequest) => void;
-  readonly reply: (connection: object, reply: NativeReply) => void;
-  readonly closed: (connection: object) => void;
+  readonly onRequest: (connection: object, request: NativeRequest) => void;
+  readonly onReply: (connection: object, reply: NativeReply) => void;
+  readonly onClosed: (connection: object) => void;
 };
 
 /** The pseudo-address of all processes that have no address. */
@@ -60,13 +60,13 @@ export class NetworkRoute {
   readonly #network: Network;
   readonly from: string;
   readonly to: string;
-  blocked = false;
+  isBlocked = false;
   /** If true, peer frames are lost while the route is blocked. Otherwise they are delayed. */
-  drops = false;
-  clogUntilMs = 0;
+  dropsFramesWhenBlocked = false;
+  stalledUntilMs = 0;
   /** The total size of all messages sent on this route. */
   sentBytes = 0;
-  #held: (() => void)[] = [];
+  #heldDeliveries: (() => void)[] = [];
 
   constructor(network: Network, from: string, to: string) {
     this.#network = network;
@@ -74,9 +74,9 @@ export class NetworkRoute {
     this.to = to;
   }
 
-  /** True if the route is neither blocked nor temporarily stalled by `clog`. */
-  get open(): boolean {
-    return !this.blocked && this.clogUntilMs <= this.#network.world.nowMs;
+  /** True if the route is neither blocked nor temporarily stalled by `stallRoute`. */
+  get isOpen(): boolean {
+    return !this.isBlocked && this.stalledUntilMs <= this.#network.world.nowMs;
   }
 
   /** The bandwidth of each connection on this route, or `Infinity` if it is unlimited. */
@@ -87,12 +87,12 @@ export class NetworkRoute {
 
   /** Opens the route and retransmits the held data in order, after a short delay. */
   unblock(): void {
-    if (!this.blocked) return;
-    this.blocked = false;
+    if (!this.isBlocked) return;
+    this.isBlocked = false;
     const { world, prng } = this.#network;
-    const atMs = world.nowMs + this.#network.delayMs() + prng.below(resendMs);
-    const held = this.#held;
-    this.#held = [];
+    const atMs = world.nowMs + this.#network.drawDelayMs() + prng.below(resendMs);
+    const held = this.#heldDeliveries;
+    this.#heldDeliveries = [];
     for (const then of held) world.at(atMs, then);
   }
 
@@ -100,27 +100,27 @@ export class NetworkRoute {
    * Returns true if data can arrive now. Otherwise schedules `again` for when the route may be
    * open.
    */
-  admits(again: () => void): boolean {
+  admitOrRetryLater(again: () => void): boolean {
     const { world, counts } = this.#network;
-    if (this.blocked) {
+    if (this.isBlocked) {
       counts.blocked++;
-      this.#held.push(again);
+      this.#heldDeliveries.push(again);
       return false;
     }
-    if (this.clogUntilMs > world.nowMs) {
+    if (this.stalledUntilMs > world.nowMs) {
       counts.clogged++;
-      world.at(this.clogUntilMs, again);
+      world.at(this.stalledUntilMs, again);
       return false;
     }
     return true;
   }
 
   /** Runs `then` at the remote end after a network delay, retrying while the route is closed. */
-  carry(then: () => void, lateMs = 0): void {
+  deliverAfterDelay(then: () => void, lateMs = 0): void {
     const arrive = (): void => {
-      if (this.admits(arrive)) then();
+      if (this.admitOrRetryLater(arrive)) then();
     };
-    this.#network.world.after(this.#network.delayMs() + lateMs, arrive);
+    this.#network.world.after(this.#network.drawDelayMs() + lateMs, arrive);
   }
 }
 
@@ -143,7 +143,7 @@ export class Network {
     'evicted',
     /** Arrivals that a blocked route dropped or held back. */
     'blocked',
-    /** Arrivals delayed because `clog` had stalled their route. */
+    /** Arrivals delayed because `stallRoute` had stalled their route. */
     'clogged',
     /** Connection resets, each counted once. */
     'resets',
@@ -152,34 +152,34 @@ export class Network {
     'refusedDials',
   ]);
   readonly #routes = new Map<string, NetworkRoute>();
-  readonly #bandwidths = new Map<string, number>();
+  readonly #bandwidthByAddress = new Map<string, number>();
 
   constructor(world: World) {
     this.world = world;
-    this.prng = world.prng('net');
+    this.prng = world.createPrng('net');
   }
 
   /** Returns true with the given probability. `percent` may have two decimals. */
-  hits(percent: number): boolean {
+  drawChance(percent: number): boolean {
     return percent > 0 && this.prng.below(10_000) < percent * 100;
   }
 
   /** Draws a message delay. */
-  delayMs(): number {
+  drawDelayMs(): number {
     const { delayMs, delayMeanMs, tailPercent } = this.settings;
     let ms = delayMs;
     if (delayMeanMs > 0) ms -= delayMeanMs * Math.log(1 - this.prng.below(65_536) / 65_536);
-    if (this.hits(tailPercent)) ms += this.tailMs();
+    if (this.drawChance(tailPercent)) ms += this.drawTailDelayMs();
     return ms;
   }
 
   /** Draws the additional delay of a slow message. */
-  tailMs(): number {
+  drawTailDelayMs(): number {
     const { tailMs } = this.settings;
     return tailMs >= 1 ? this.prng.below(Math.floor(tailMs)) + 1 : 0;
   }
 
-  way(from: string, to: string): NetworkRoute {
+  getRoute(from: string, to: string): NetworkRoute {
     const name = `${from} ${to}`;
     let route = this.#routes.get(name);
     if (route === undefined) {
@@ -194,42 +194,42 @@ export class Network {
    * healing. Peer frames are either all lost or all delayed, chosen at random for each block.
    */
   block(from: string, to: string): void {
-    const route = this.way(from, to);
-    if (route.blocked) return;
-    route.blocked = true;
-    route.drops = this.prng.below(2) === 0;
+    const route = this.getRoute(from, to);
+    if (route.isBlocked) return;
+    route.isBlocked = true;
+    route.dropsFramesWhenBlocked = this.prng.below(2) === 0;
   }
 
   /** Blocks all directions in `shape`, and returns a function that unblocks them. */
-  cut(shape: PartitionShape): () => void {
+  partition(shape: PartitionShape): () => void {
     for (const [from, to] of shape) this.block(from, to);
     return () => {
-      for (const [from, to] of shape) this.way(from, to).unblock();
+      for (const [from, to] of shape) this.getRoute(from, to).unblock();
     };
   }
 
   /** Limits each connection to or from `address`, in each direction. Returns a function that lifts the limit. */
   throttle(address: string, bytesPerSecond: number): () => void {
-    this.#bandwidths.set(address, bytesPerSecond);
-    return () => void this.#bandwidths.delete(address);
+    this.#bandwidthByAddress.set(address, bytesPerSecond);
+    return () => void this.#bandwidthByAddress.delete(address);
   }
 
   bandwidthAt(address: string): number {
-    return this.#bandwidths.get(address) ?? Number.POSITIVE_INFINITY;
+    return this.#bandwidthByAddress.get(address) ?? Number.POSITIVE_INFINITY;
   }
 
   /**
-   * Unblocks every route and lifts bandwidth limits. Routes stalled by `clog` stay stalled until
+   * Unblocks every route and lifts bandwidth limits. Routes stalled by `stallRoute` stay stalled until
    * their delay ends.
    */
   healAll(): void {
-    this.#bandwidths.clear();
+    this.#bandwidthByAddress.clear();
     for (const route of this.#routes.values()) route.unblock();
   }
 
   /** Delays all arrivals on the route until `forMs` has passed. */
-  clog(from: string, to: string, forMs: number): void {
-    const route = this.way(from, to);
-    route.clogUntilMs = Math.max(route.clogUntilMs, this.world.nowMs + forMs);
+  stallRoute(from: string, to: string, forMs: number): void {
+    const route = this.getRoute(from, to);
+    route.stalledUntilMs = Math.max(route.stalledUntilMs, this.world.nowMs + forMs);
   }
 }

@@ -7,9 +7,9 @@ export type PartitionShape = readonly (readonly [from: string, to: string])[];
 export type Direction = 'both' | 'in' | 'out';
 
 /** Returns true if the nodes at positions `i` and `j` (`i < j`) of `count` nodes stay connected. */
-type Pattern = (i: number, j: number, count: number) => boolean;
+type PartitionPattern = (i: number, j: number, count: number) => boolean;
 
-export const patterns = {
+export const partitionPatterns = {
   /** The first node is isolated. */
   isolation: (i) => i > 0,
   halves: (i, j, count) => i < count >> 1 === j < count >> 1,
@@ -19,12 +19,12 @@ export const patterns = {
   chain: (i, j) => j - i === 1,
   /** Each node reaches a different majority: its neighbours in a ring. */
   ring: (i, j, count) => Math.min(j - i, count - (j - i)) <= Math.ceil((count >> 1) / 2),
-} as const satisfies Readonly<Record<string, Pattern>>;
+} as const satisfies Readonly<Record<string, PartitionPattern>>;
 
 /** Blocks every pair that the pattern does not connect. */
 export const buildPartition = (
   addresses: readonly string[],
-  isConnected: Pattern,
+  isConnected: PartitionPattern,
   direction: Direction = 'both',
 ): PartitionShape =>
   addresses.flatMap((a, i) =>
@@ -36,7 +36,7 @@ export const buildPartition = (
   );
 
 /** Blocks traffic between `side` and the other addresses. */
-export function split(
+export function splitPartition(
   addresses: readonly string[],
   side: readonly string[],
   direction: Direction = 'both',
@@ -59,16 +59,16 @@ export function drawPartition(
   const rest = addresses.filter((address) => address !== first);
   const order = [first];
   while (rest.length > 0) order.push(...rest.splice(below(rest.length), 1));
-  const kinds = Object.values(patterns);
+  const kinds = Object.values(partitionPatterns);
   const kind = kinds[below(kinds.length + 1)];
   if (kind === undefined) {
     const side = order.slice(0, 1 + below(Math.max(1, order.length - 1)));
-    return split(order, side, direction);
+    return splitPartition(order, side, direction);
   }
   // A ring of three nodes is fully connected, so use a chain instead.
   return buildPartition(
     order,
-    kind === patterns.ring && order.length < 4 ? patterns.chain : kind,
+    kind === partitionPatterns.ring && order.length < 4 ? partitionPatterns.chain : kind,
     direction,
   );
 }

@@ -14,11 +14,11 @@ type AttemptResult = { readonly reply: Reply } | { readonly effect: 'none' | 'un
 
 type CallerSession = {
   readonly id: SessionId;
-  readonly window: number;
-  next: number;
-  readonly open: Set<number>;
+  readonly replyWindow: number;
+  nextSeq: number;
+  readonly pendingSeqs: Set<number>;
   /** Request numbers already used for another request. */
-  readonly spent: Set<number>;
+  readonly usedSeqs: Set<number>;
 };
 
 /** The maximum number of attempts per request. */
@@ -30,29 +30,29 @@ export async function runCallerTasks(
   tasks: Iterable<Task>,
 ): Promise<void> {
   const { requester, process } = workload;
-  const caller = new Caller(workload, sessionLengthMs);
+  const caller = new DirectCaller(workload, sessionLengthMs);
   const open = new Set<Promise<void>>();
   for (const task of tasks) {
-    await process.sleep(task.pauseMs);
-    const request = requester.request(task);
+    await process.sleep(task.delayBeforeMs);
+    const request = requester.buildRequest(task);
     const command = requestToCommand(request);
     if (command === null) continue;
-    const operation = requester.began(request);
+    const operation = requester.recordRequest(request);
     const waitMaxMs = task.waitMaxMs ?? 20_000;
     const done = caller.perform(request, command, waitMaxMs).then((response) => {
-      requester.ended(operation, response);
+      requester.recordResponse(operation, response);
       open.delete(done);
     });
     open.add(done);
     const isAlone = request.kind !== 'count' && request.kind !== 'create';
-    if (isAlone || task.choice % 3 > 0) await done;
-    if (task.choice % 16 === 0) caller.sendBeyondWindow();
-    if (task.choice % 16 === 8) caller.revokeForeignLease(task.choice);
+    if (isAlone || task.randomChoice % 3 > 0) await done;
+    if (task.randomChoice % 16 === 0) caller.sendBeyondWindow();
+    if (task.randomChoice % 16 === 8) caller.revokeForeignLease(task.randomChoice);
   }
   await Promise.all(open);
 }
 
-class Caller {
+class DirectCaller {
   readonly #workload: Workload;
   readonly #sessionLengthMs: number;
   #session: CallerSession | null = null;
@@ -74,16 +74,16 @@ class Caller {
       const session = await this.#ensureSession(endMs);
       if (session === null) return { kind: 'refused', code: 'ERR_NO_LEADER' };
       const seq = await this.#nextSeq(session);
-      const answer = await this.#untilAnswered(session, seq, command, endMs);
-      session.open.delete(seq);
+      const answer = await this.#retryUntilAnswered(session, seq, command, endMs);
+      session.pendingSeqs.delete(seq);
       if (answer === null) return { kind: 'unknown', code: 'ERR_CANCELLED' };
-      const { reply, isFirst } = answer;
+      const { reply, isFirstDelivery } = answer;
       if (reply.kind === 'refused' && reply.code === 'ERR_SESSION_LOST') {
         if (this.#session === session) this.#session = null;
-        if (!isFirst) return { kind: 'unknown', code: 'ERR_SESSION_LOST' };
+        if (!isFirstDelivery) return { kind: 'unknown', code: 'ERR_SESSION_LOST' };
         continue;
       }
-      if (prng.below(6) === 0) this.#repeatLate(session, seq, command);
+      if (prng.below(6) === 0) this.#sendLateDuplicate(session, seq, command);
       return this.#toResponse(request, reply, startMs);
     }
   }
@@ -96,22 +96,22 @@ class Caller {
     const { requester, prng } = this.#workload;
     const session = this.#session;
     if (session === null) return;
-    const seq = this.#ackedBelow(session) + session.window + prng.below(3);
-    session.spent.add(seq);
-    const operation = requester.began({ kind: 'nop' });
+    const seq = this.#ackedBelow(session) + session.replyWindow + prng.below(3);
+    session.usedSeqs.add(seq);
+    const operation = requester.recordRequest({ kind: 'nop' });
     const inSession = { session: session.id, seq, ackedBelow: this.#ackedBelow(session) };
     void this.#send({ kind: 'nop' }, inSession).then((answer) => {
       if (answer === null || !('reply' in answer)) return;
       const { reply } = answer;
       if (reply.kind === 'refused')
-        requester.ended(operation, { kind: 'refused', code: reply.code });
+        requester.recordResponse(operation, { kind: 'refused', code: reply.code });
     });
   }
 
   /** Tries to revoke another client's lease, which must be invisible to this client. */
   revokeForeignLease(choice: number): void {
     const { requester } = this.#workload;
-    const others = [...requester.history.holders.values()].filter(
+    const others = [...requester.history.holdersByLease.values()].filter(
       ({ workload }) => workload !== requester.name,
     );
     const lease = others[choice % others.length]?.lease;
@@ -121,7 +121,7 @@ class Caller {
   }
 
   /** Keeps a lease alive until it ends or the client exits. */
-  keep(
+  keepLeaseAlive(
     lease: LeaseId,
     lengthMs: number,
     answered: (sentMs: number, holdsMs: number) => void,
@@ -130,7 +130,7 @@ class Caller {
     // One lease in three is renewed so late that it may just have expired.
     const everyMs = lengthMs * (prng.below(3) === 0 ? 0.9 + prng.below(25) / 100 : 0.25);
     const renewLoop = async (): Promise<void> => {
-      for (let isAlive = true; isAlive && !cluster.calm; ) {
+      for (let isAlive = true; isAlive && !cluster.haveFaultsStopped; ) {
         await process.sleep(everyMs);
         const sentMs = requester.history.nowMs;
         const leftMs = await this.#keepAlive(lease, lengthMs / 3);
@@ -141,8 +141,8 @@ class Caller {
     void renewLoop();
   }
 
-  #ackedBelow({ open, next }: CallerSession): number {
-    return Math.min(next, ...open);
+  #ackedBelow({ pendingSeqs, nextSeq }: CallerSession): number {
+    return Math.min(nextSeq, ...pendingSeqs);
   }
 
   /**
@@ -153,18 +153,18 @@ class Caller {
     const { process, prng } = this.#workload;
     const lengthMs = this.#sessionLengthMs;
     while (this.#session === null) {
-      const window = 2 + prng.below(8);
-      const answer = await this.#send({ kind: 'grant', lengthMs, window }, null);
+      const replyWindow = 2 + prng.below(8);
+      const answer = await this.#send({ kind: 'grant', lengthMs, window: replyWindow }, null);
       if (answer !== null && 'reply' in answer && answer.reply.kind === 'granted') {
         const { lease } = answer.reply;
         this.#session ??= {
           id: lease as number as SessionId,
-          window,
-          next: 1,
-          open: new Set(),
-          spent: new Set(),
+          replyWindow,
+          nextSeq: 1,
+          pendingSeqs: new Set(),
+          usedSeqs: new Set(),
         };
-        this.keep(lease, lengthMs, () => {});
+        this.keepLeaseAlive(lease, lengthMs, () => {});
       } else if (process.now() >= endMs) {
         return null;
       } else {
@@ -177,29 +177,29 @@ class Caller {
   /** Returns the next unused request number, once it fits in the window. */
   async #nextSeq(session: CallerSession): Promise<number> {
     for (;;) {
-      while (session.spent.has(session.next)) session.next++;
-      if (session.next < this.#ackedBelow(session) + session.window) break;
+      while (session.usedSeqs.has(session.nextSeq)) session.nextSeq++;
+      if (session.nextSeq < this.#ackedBelow(session) + session.replyWindow) break;
       await this.#workload.process.sleep(10);
     }
-    const seq = session.next++;
-    session.open.add(seq);
+    const seq = session.nextSeq++;
+    session.pendingSeqs.add(seq);
     return seq;
   }
 
-  async #untilAnswered(
+  async #retryUntilAnswered(
     session: CallerSession,
     seq: number,
     command: Command,
     endMs: number,
-  ): Promise<{ readonly reply: Reply; readonly isFirst: boolean } | null> {
+  ): Promise<{ readonly reply: Reply; readonly isFirstDelivery: boolean } | null> {
     const { process, prng } = this.#workload;
-    let isFirst = true;
+    let isFirstDelivery = true;
     for (let attempt = 0; attempt < attemptsMax && process.now() < endMs; attempt++) {
       const ackedBelow = this.#ackedBelow(session);
       const answer = await this.#send(command, { session: session.id, seq, ackedBelow });
-      if (answer !== null && 'reply' in answer) return { reply: answer.reply, isFirst };
+      if (answer !== null && 'reply' in answer) return { reply: answer.reply, isFirstDelivery };
       // An effect of 'none' applies only to this attempt.
-      if (answer === null || answer.effect === 'unknown') isFirst = false;
+      if (answer === null || answer.effect === 'unknown') isFirstDelivery = false;
       await process.sleep(prng.below(80));
     }
     return null;
@@ -209,7 +209,7 @@ class Caller {
    * Sends a late duplicate of a request whose reply the client has already received and
    * acknowledged.
    */
-  #repeatLate(session: CallerSession, seq: number, command: Command): void {
+  #sendLateDuplicate(session: CallerSession, seq: number, command: Command): void {
     const { process, prng } = this.#workload;
     const ackedBelow = this.#ackedBelow(session);
     const old = prng.below(2) === 0 ? Math.min(seq, ackedBelow) : ackedBelow;
@@ -220,13 +220,13 @@ class Caller {
 
   /** Sends one attempt to a random machine. */
   #send(command: Command, inSession: InSession | null): Promise<AttemptResult> {
-    return this.#exchange<AttemptResult>(
+    return this.#simulateRoundTrip<AttemptResult>(
       150 + this.#workload.prng.below(1200),
       (machine, answer) => {
-        machine.ask((node) => {
+        machine.callNode((node) => {
           const waiter = {
-            applied: (reply: Reply) => answer({ reply }),
-            failed: ({ effect }: { readonly effect: 'none' | 'unknown' }) => answer({ effect }),
+            onApplied: (reply: Reply) => answer({ reply }),
+            onFailed: ({ effect }: { readonly effect: 'none' | 'unknown' }) => answer({ effect }),
           };
           const author = { name: this.#workload.requester.name, address: 'n9' };
           node.propose(command, waiter, inSession ?? undefined, author);
@@ -236,18 +236,18 @@ class Caller {
   }
 
   #keepAlive(lease: LeaseId, waitMaxMs: number): Promise<number | null> {
-    return this.#exchange<number | null>(waitMaxMs, (machine, answer) => {
-      machine.ask((node) => {
+    return this.#simulateRoundTrip<number | null>(waitMaxMs, (machine, answer) => {
+      machine.callNode((node) => {
         node.keepAlive([lease], true, {
-          left: ([leftMs]) => answer(leftMs ?? null),
-          failed: () => answer(null),
+          onRemainingMs: ([leftMs]) => answer(leftMs ?? null),
+          onFailed: () => answer(null),
         });
       });
     });
   }
 
   /** Simulates a round trip in which either direction may be slow or lost. */
-  #exchange<T>(
+  #simulateRoundTrip<T>(
     waitMaxMs: number,
     ask: (machine: Machine, answer: (what: T) => void) => void,
   ): Promise<T | null> {
@@ -255,7 +255,7 @@ class Caller {
     const { machines } = cluster;
     const machine = machines[prng.below(machines.length)];
     if (machine === undefined) throw new TypeError('the cluster has no machines');
-    const [requestMs, responseMs] = [this.#delayMs(), this.#delayMs()];
+    const [requestMs, responseMs] = [this.#drawDelayMs(), this.#drawDelayMs()];
     return new Promise((resolve) => {
       const timer = process.after(waitMaxMs, () => resolve(null));
       if (requestMs === null) return;
@@ -271,7 +271,7 @@ class Caller {
     });
   }
 
-  #delayMs(): number | null {
+  #drawDelayMs(): number | null {
     const { below } = this.#workload.prng;
     if (below(20) === 0) return null;
     return below(12) === 0 ? below(1000) : 0.2 + below(30) / 10;
@@ -279,28 +279,28 @@ class Caller {
 
   #toResponse(request: ClientRequest, reply: Reply, startMs: number): ClientResponse {
     if (reply.kind === 'granted' && request.kind === 'grant') {
-      this.#granted(request, reply.lease, startMs);
+      this.#onGranted(request, reply.lease, startMs);
     }
     return replyToResponse(request, reply);
   }
 
-  #granted(
+  #onGranted(
     { lengthMs, keep = false }: ClientRequest & { kind: 'grant' },
     id: LeaseId,
     atMs: number,
   ): void {
     const { history, name: workload } = this.#workload.requester;
-    let sign = { sentMs: atMs, holdsMs: lengthMs };
-    history.holders.set(id, {
+    let sign = { sentAtMs: atMs, validForMs: lengthMs };
+    history.holdersByLease.set(id, {
       workload,
       lease: id,
       lengthMs,
-      grantedMs: history.nowMs,
-      sign: () => sign,
+      grantedAtMs: history.nowMs,
+      getLastRenewal: () => sign,
     });
     if (!keep) return;
-    this.keep(id, lengthMs, (sentMs, holdsMs) => {
-      if (sentMs + holdsMs > sign.sentMs + sign.holdsMs) sign = { sentMs, holdsMs };
+    this.keepLeaseAlive(id, lengthMs, (sentAtMs, validForMs) => {
+      if (sentAtMs + validForMs > sign.sentAtMs + sign.validForMs) sign = { sentAtMs, validForMs };
     });
   }
 }

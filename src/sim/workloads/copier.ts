@@ -8,7 +8,7 @@ import type { Workload } from './workload.ts';
  * that were compacted.
  */
 export async function copyLog({ prng, cluster, process }: Workload, client: Client) {
-  const { copies } = cluster.checkers;
+  const { feedChecker } = cluster.checkers;
   let position: LogPlace = { epochId: '', index: 0, term: 0 };
   for (;;) {
     try {
@@ -19,11 +19,11 @@ export async function copyLog({ prng, cluster, process }: Workload, client: Clie
       });
       if (outcome === 'entries') {
         const decoded = entries.map(decodeEntry);
-        copies.take(position, decoded);
+        feedChecker.recordServed(position, decoded);
         const last = decoded.at(-1);
         if (last !== undefined) position = { epochId: '', index: last.index, term: last.term };
-      } else if (outcome === 'diverged' && cluster.oldCopies.loss === null)
-        copies.refused(position);
+      } else if (outcome === 'diverged' && cluster.rollbackChecker.permanentLossReason === null)
+        feedChecker.onPositionRejected(position);
       else position = { epochId: '', ...committed };
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;

@@ -32,15 +32,15 @@ export async function runDoozerTasks(
   tasks: Iterable<Task>,
 ): Promise<void> {
   const { requester, process } = workload;
-  const connection = new LegacyConnection(workload, hosts);
+  const connection = new SimLegacyConnection(workload, hosts);
   for (const task of tasks) {
-    await process.sleep(task.pauseMs);
-    const asked = await pinRevision(requester, connection, requester.request(task));
+    await process.sleep(task.delayBeforeMs);
+    const asked = await pinRevision(requester, connection, requester.buildRequest(task));
     if (asked === null) continue;
-    const operation = requester.began(asked);
-    requester.ended(operation, await perform(connection, asked));
+    const operation = requester.recordRequest(asked);
+    requester.recordResponse(operation, await perform(connection, asked));
   }
-  connection.hangUp();
+  connection.disconnect();
 }
 
 /**
@@ -49,13 +49,13 @@ export async function runDoozerTasks(
  */
 async function pinRevision(
   requester: Requester,
-  connection: LegacyConnection,
+  connection: SimLegacyConnection,
   asked: ClientRequest,
 ): Promise<ClientRequest | null> {
   if ((asked.kind !== 'list' && asked.kind !== 'walk') || asked.at !== null) return asked;
-  const operation = requester.began({ kind: 'rev' });
+  const operation = requester.recordRequest({ kind: 'rev' });
   const clientResponse = await perform(connection, operation.asked);
-  requester.ended(operation, clientResponse);
+  requester.recordResponse(operation, clientResponse);
   if (clientResponse.kind !== 'revision' || clientResponse.revision < 1) return null;
   return { ...asked, at: clientResponse.revision };
 }
@@ -63,13 +63,13 @@ async function pinRevision(
 /** Follows all events with repeated WAIT requests. */
 export async function followByWait(workload: Workload): Promise<void> {
   const { cluster, requester, process } = workload;
-  const connection = new LegacyConnection(workload, cluster.machines);
+  const connection = new SimLegacyConnection(workload, cluster.machines);
   let from = 1;
-  while (!cluster.calm) {
+  while (!cluster.haveFaultsStopped) {
     const asked: ClientRequest = { kind: 'wait', glob: '/**', from };
-    const operation = requester.began(asked);
+    const operation = requester.recordRequest(asked);
     const clientResponse = await perform(connection, asked);
-    requester.ended(operation, clientResponse);
+    requester.recordResponse(operation, clientResponse);
     if (clientResponse.kind === 'event') {
       from = clientResponse.event.revision + 1;
     } else {
@@ -81,20 +81,20 @@ export async function followByWait(workload: Workload): Promise<void> {
       if (now !== null) from = now;
     }
   }
-  connection.hangUp();
+  connection.disconnect();
 }
 
-async function rev(connection: LegacyConnection): Promise<number | null> {
-  return (await connection.ask({ verb: doozerVerbs.REV }))?.rev ?? null;
+async function rev(connection: SimLegacyConnection): Promise<number | null> {
+  return (await connection.send({ verb: doozerVerbs.REV }))?.rev ?? null;
 }
 
 /** Holds one connection at a time, to a random node. */
-class LegacyConnection {
+class SimLegacyConnection {
   readonly #workload: Workload;
   readonly #hosts: Hosts;
   #socket: Socket | null = null;
-  #tag = 0;
-  #answered: (response: DoozerResponse | null) => void = () => {};
+  #lastTag = 0;
+  #onResponse: (response: DoozerResponse | null) => void = () => {};
 
   constructor(workload: Workload, hosts: Hosts) {
     this.#workload = workload;
@@ -102,16 +102,16 @@ class LegacyConnection {
   }
 
   /** Returns `null` if the connection failed, which leaves the outcome unknown. */
-  async ask(
+  async send(
     request: Partial<DoozerRequest> & { readonly verb: number },
   ): Promise<DoozerResponse | null> {
-    this.#socket ??= await this.#connected();
+    this.#socket ??= await this.#connect();
     const socket = this.#socket;
     if (socket === null) return null;
-    const tag = ++this.#tag;
+    const tag = ++this.#lastTag;
     return new Promise((resolve) => {
-      const timer = this.#workload.process.after(responseTimeoutMs, () => this.hangUp());
-      this.#answered = (response) => {
+      const timer = this.#workload.process.after(responseTimeoutMs, () => this.disconnect());
+      this.#onResponse = (response) => {
         if (response !== null && response.tag !== tag) return;
         timer.cancel();
         resolve(response);
@@ -120,12 +120,12 @@ class LegacyConnection {
     });
   }
 
-  hangUp(): void {
+  disconnect(): void {
     this.#socket?.close();
-    this.#lost();
+    this.#onConnectionLost();
   }
 
-  async #connected(): Promise<Socket | null> {
+  async #connect(): Promise<Socket | null> {
     const { cluster, process, prng } = this.#workload;
     const { address } = this.#hosts[prng.below(this.#hosts.length)] ?? { address: '' };
     const dialled = connect(cluster.net, process, 'doozer', address, limits.requestTimeoutMs);
@@ -134,25 +134,25 @@ class LegacyConnection {
     socket?.onMessage((bytes) => {
       for (const frame of framer.push(bytes)) {
         const response = decodeDoozerResponse(frame);
-        if (this.#socket === socket && response !== null) this.#answered(response);
+        if (this.#socket === socket && response !== null) this.#onResponse(response);
       }
     });
     socket?.onClose(() => {
-      if (this.#socket === socket) this.#lost();
+      if (this.#socket === socket) this.#onConnectionLost();
     });
     return socket;
   }
 
-  #lost(): void {
+  #onConnectionLost(): void {
     this.#socket = null;
-    this.#answered(null);
+    this.#onResponse(null);
   }
 }
 
 // Requests and responses
 
 async function perform(
-  connection: LegacyConnection,
+  connection: SimLegacyConnection,
   asked: ClientRequest,
 ): Promise<ClientResponse> {
   switch (asked.kind) {
@@ -160,9 +160,9 @@ async function perform(
     case 'walk':
       return browse(connection, asked);
     default: {
-      if (!isSingle(asked))
+      if (!isSingleLegacyRequest(asked))
         throw new TypeError(`the legacy protocol does not support ${asked.kind}`);
-      const response = await connection.ask(toLegacyRequest(asked));
+      const response = await connection.send(toLegacyRequest(asked));
       return response === null
         ? toUnansweredResponse(asked)
         : legacyToClientResponse(asked, response);
@@ -176,7 +176,7 @@ type SingleRequest = Extract<
   { readonly kind: 'set' | 'delete' | 'nop' | 'get' | 'stat' | 'rev' | 'wait' }
 >;
 
-export const isSingle = (asked: ClientRequest): asked is SingleRequest =>
+export const isSingleLegacyRequest = (asked: ClientRequest): asked is SingleRequest =>
   ['set', 'delete', 'nop', 'get', 'stat', 'rev', 'wait'].includes(asked.kind);
 
 export function toLegacyRequest(asked: SingleRequest): Partial<DoozerRequest> & { verb: number } {
@@ -267,14 +267,14 @@ function toClientEvent({ path, value, rev, flags }: DoozerResponse): ClientEvent
 
 /** Lists a directory or walks a glob with one request per entry, as legacy clients do. */
 async function browse(
-  connection: LegacyConnection,
+  connection: SimLegacyConnection,
   asked: ClientRequest & { kind: 'list' | 'walk' },
 ): Promise<ClientResponse> {
   const { at } = asked;
   const names: string[] = [];
   const files: { path: string; body: string; revision: number }[] = [];
   for (let offset = 0; ; offset++) {
-    const response = await connection.ask(
+    const response = await connection.send(
       asked.kind === 'list'
         ? { verb: doozerVerbs.GETDIR, path: asked.path, rev: at, offset }
         : { verb: doozerVerbs.WALK, path: asked.glob, rev: at, offset },

@@ -5,15 +5,15 @@ import type { Client, Operation as ClientOperation, Event, Lease } from '../../c
 import type { Operation } from '../../core/tree/index.ts';
 import type {
   ClientEvent,
+  ClientHistory,
   ClientRequest,
   ClientResponse,
   ClientResult,
-  History,
   LeaseHolder,
 } from '../history.ts';
 import { toTransaction } from './commands.ts';
 
-export const shown = ({ kind, path, body, by, revision }: Event): ClientEvent => ({
+export const toObservedEvent = ({ kind, path, body, by, revision }: Event): ClientEvent => ({
   kind,
   path,
   body: decodeUtf8(body),
@@ -24,20 +24,23 @@ export const shown = ({ kind, path, body, by, revision }: Event): ClientEvent =>
 
 /** Converts an event, including the previous body. */
 export const toEventWithPrevious = (event: Event): ClientEvent => ({
-  ...shown(event),
+  ...toObservedEvent(event),
   previous: event.previous === null ? null : decodeUtf8(event.previous),
 });
 
 export type RequestContext = {
   readonly workload: string;
   readonly client: Client;
-  readonly history: History;
+  readonly history: ClientHistory;
   /** The leases granted to this client, by id. */
   readonly leases: Map<number, Lease>;
   readonly signal: AbortSignal;
 };
 
-export async function ask(context: RequestContext, asked: ClientRequest): Promise<ClientResponse> {
+export async function performRequest(
+  context: RequestContext,
+  asked: ClientRequest,
+): Promise<ClientResponse> {
   const { client, signal } = context;
   switch (asked.kind) {
     case 'set': {
@@ -82,7 +85,10 @@ export async function ask(context: RequestContext, asked: ClientRequest): Promis
     case 'rev':
       return { kind: 'revision', revision: await client.rev({ signal }) };
     case 'wait':
-      return { kind: 'event', event: shown(await client.wait(asked.glob, asked.from, { signal })) };
+      return {
+        kind: 'event',
+        event: toObservedEvent(await client.wait(asked.glob, asked.from, { signal })),
+      };
     default:
       return read(client, asked, { signal, ...freshness(asked) });
   }
@@ -196,22 +202,27 @@ async function grant(
 }
 
 /** Registers a lease holder whose deadline is the one that the library reports. */
-export function registerHolder(history: History, workload: string, lease: Lease): LeaseHolder {
+export function registerHolder(
+  history: ClientHistory,
+  workload: string,
+  lease: Lease,
+): LeaseHolder {
   const { id, lengthMs } = lease;
-  let last: ReturnType<LeaseHolder['sign']> = null;
+  let last: ReturnType<LeaseHolder['getLastRenewal']> = null;
   const holder: LeaseHolder = {
     workload,
     lease: id,
     lengthMs,
-    grantedMs: history.nowMs,
+    grantedAtMs: history.nowMs,
     // Client clocks run at the rate of simulated time.
-    sign: () => {
+    getLastRenewal: () => {
       const leftMs = lease.leftMs();
-      if (leftMs > 0) last = { sentMs: history.nowMs - (lengthMs - leftMs), holdsMs: lengthMs };
+      if (leftMs > 0)
+        last = { sentAtMs: history.nowMs - (lengthMs - leftMs), validForMs: lengthMs };
       return last;
     },
   };
-  history.holders.set(id, holder);
-  holder.sign();
+  history.holdersByLease.set(id, holder);
+  holder.getLastRenewal();
   return holder;
 }

@@ -1,5 +1,5 @@
 import type { Client, Lease } from '../../client/index.ts';
-import { ask } from './library-requests.ts';
+import { performRequest } from './library-requests.ts';
 import { errorToClientResponse } from './requester.ts';
 import { getDisconnection, type Task } from './tasks.ts';
 import type { Workload } from './workload.ts';
@@ -13,14 +13,14 @@ export async function runTasks(
   const { name: workload, history } = requester;
   const leases = new Map<number, Lease>();
   const cutOff = (forMs: number): void => {
-    if (cluster.calm) return;
-    cluster.happened.clientsCutOff++;
-    cluster.net.cutOff(process, forMs);
+    if (cluster.haveFaultsStopped) return;
+    cluster.coverageCounts.clientsCutOff++;
+    cluster.net.isolateProcess(process, forMs);
   };
   for (const task of tasks) {
-    await process.sleep(task.pauseMs);
-    const request = requester.request(task);
-    const operation = requester.began(request);
+    await process.sleep(task.delayBeforeMs);
+    const request = requester.buildRequest(task);
+    const operation = requester.recordRequest(request);
     const timeout = new AbortController();
     // A wait may never be satisfied, so it always gets a timeout.
     const waitMaxMs = task.waitMaxMs ?? (request.kind === 'wait' ? 1500 : null);
@@ -28,11 +28,11 @@ export async function runTasks(
     const cut = getDisconnection(task);
     if (cut !== null) process.after(cut.afterMs, () => cutOff(cut.forMs));
     const requestContext = { workload, client, history, leases, signal: timeout.signal };
-    const response = await ask(requestContext, request).catch(errorToClientResponse);
+    const response = await performRequest(requestContext, request).catch(errorToClientResponse);
     timer?.cancel();
-    requester.ended(operation, response);
+    requester.recordResponse(operation, response);
     // Sample each lease's deadline, like an application that checks whether it still holds the
     // lease.
-    for (const id of leases.keys()) history.holders.get(id)?.sign();
+    for (const id of leases.keys()) history.holdersByLease.get(id)?.getLastRenewal();
   }
 }

@@ -17,7 +17,7 @@ import type { Workload } from './workload.ts';
 const waitMsMax = 2500;
 
 /** A held lock or leadership, which behave alike for the holder. */
-type HeldLock = { readonly held: Omit<Lock, 'release'>; readonly releaseHold: () => Promise<void> };
+type HeldLock = { readonly lock: Omit<Lock, 'release'>; readonly releaseHold: () => Promise<void> };
 
 /**
  * Competes for the library's locks and elections in a loop: acquires, makes guarded writes, and
@@ -27,7 +27,7 @@ type HeldLock = { readonly held: Omit<Lock, 'release'>; readonly releaseHold: ()
 export async function runLocker(workload: Workload, client: Client): Promise<void> {
   const locker = new Locker(workload, client);
   const { prng, cluster, process } = workload;
-  while (!cluster.calm) {
+  while (!cluster.haveFaultsStopped) {
     try {
       await locker.acquireAndUse();
     } catch (error) {
@@ -40,7 +40,7 @@ export async function runLocker(workload: Workload, client: Client): Promise<voi
 class Locker {
   readonly #workload: Workload;
   readonly #client: Client;
-  #n = 0;
+  #writeCount = 0;
 
   constructor(workload: Workload, client: Client) {
     this.#workload = workload;
@@ -58,58 +58,61 @@ class Locker {
     const taken =
       n === 0 ? client.lock(folder, options) : client.campaign(folder, requester.name, options);
     const held = await taken.finally(() => timer.cancel());
-    await this.#use(folder, toHeldLock(held));
+    await this.#useLock(folder, toHeldLock(held));
   }
 
-  async #use(folder: string, { held, releaseHold }: HeldLock): Promise<void> {
+  async #useLock(folder: string, { lock, releaseHold }: HeldLock): Promise<void> {
     const { prng, cluster, process, requester } = this.#workload;
     const { history, name } = requester;
-    const holder = registerHolder(history, name, held.lease);
+    const holder = registerHolder(history, name, lock.lease);
     const hold: LockHold = {
       workload: name,
       path: folder,
-      token: held.token,
+      fencingToken: lock.token,
       holder,
-      fromMs: history.nowMs,
-      releasedMs: null,
+      acquiredAtMs: history.nowMs,
+      releasedAtMs: null,
     };
-    history.holds.push(hold);
-    for (let left = 1 + prng.below(5); left > 0 && !cluster.calm; left--) {
-      holder.sign();
+    history.lockHolds.push(hold);
+    for (let left = 1 + prng.below(5); left > 0 && !cluster.haveFaultsStopped; left--) {
+      holder.getLastRenewal();
       if (prng.below(8) === 0) {
         // Pause the process without its knowledge.
-        cluster.happened.clientsStalled++;
+        cluster.coverageCounts.clientsStalled++;
         process.pause();
-        cluster.world.after(prng.below(2 * held.lease.lengthMs), () => process.resume(prng));
+        cluster.world.after(prng.below(2 * lock.lease.lengthMs), () => process.resume(prng));
         await process.sleep(1);
       }
-      holder.sign();
+      holder.getLastRenewal();
       // A guarded write must be safe even without this check.
-      if (held.isLost && prng.below(3) > 0) break;
-      await this.#write(folder, held);
+      if (lock.isLost && prng.below(3) > 0) break;
+      await this.#writeGuarded(folder, lock);
       await process.sleep(prng.below(60));
     }
-    holder.sign();
-    hold.releasedMs = history.nowMs;
+    holder.getLastRenewal();
+    hold.releasedAtMs = history.nowMs;
     await releaseHold();
   }
 
   /** Writes with the guard that the library gives the holder. */
-  async #write(folder: string, { guard, token }: HeldLock['held']): Promise<void> {
+  async #writeGuarded(
+    lockDirectory: string,
+    { guard, token: fencingToken }: HeldLock['lock'],
+  ): Promise<void> {
     const { history, name } = this.#workload.requester;
-    const mark = `/mark/${name}/${this.#n}`;
-    const body = `${name}.turn.${this.#n++}`;
-    const path = getGuardedPath(folder);
+    const mark = `/mark/${name}/${this.#writeCount}`;
+    const body = `${name}.turn.${this.#writeCount++}`;
+    const path = getGuardedPath(lockDirectory);
     const always: RequestedCompare = { kind: 'exists', path: mark, exists: false };
     const ifTrue: RequestedOperation[] = [{ kind: 'set', path, body, guard: -1 }];
     if (guard.kind !== 'created')
       throw new TypeError('a lock guard must compare the creation revision');
     const compares = [always, guard];
     const request = { kind: 'transact', mark, compares, ifTrue, ifFalse: [] } as const;
-    const operation = history.began(name, request);
-    history.guarded.push({ operation, folder, token });
+    const operation = history.recordRequest(name, request);
+    history.guardedWrites.push({ operation, lockDirectory, fencingToken });
     const transaction = { compares: [when.absent(mark), guard], ifTrue: [put(path, utf8(body))] };
-    history.ended(
+    history.recordResponse(
       operation,
       await this.#client.transact(transaction).then(decided, errorToClientResponse),
     );
@@ -126,7 +129,7 @@ const decided = ({
   results: succeeded ? [{ kind: 'written', revision }] : [],
 });
 
-const toHeldLock = (held: Lock | Leadership): HeldLock => ({
-  held,
-  releaseHold: () => ('release' in held ? held.release() : held.resign()),
+const toHeldLock = (lock: Lock | Leadership): HeldLock => ({
+  lock,
+  releaseHold: () => ('release' in lock ? lock.release() : lock.resign()),
 });

@@ -1,8 +1,8 @@
 import {
+  type ClientHistory,
   type ClientRequest,
   type ClientResponse,
   getHighestRevision,
-  type History,
   type HistoryOperation,
 } from '../history.ts';
 import type { Task } from './tasks.ts';
@@ -15,97 +15,115 @@ const hotPaths = ['/hot/a', '/hot/b', '/hot/deep/c', '/hot'] as const;
  */
 export class PlainRequester {
   readonly name: string;
-  readonly history: History;
-  #n = 0;
+  readonly history: ClientHistory;
+  #bodyCount = 0;
   /** The last revision seen for each path. */
-  readonly #known = new Map<string, number>();
+  readonly #revisionByPath = new Map<string, number>();
   readonly #ownPaths: string[] = [];
   /** The highest revision that this client has seen. */
-  #seen = 0;
+  #highestSeenRevision = 0;
 
-  constructor(name: string, history: History) {
+  constructor(name: string, history: ClientHistory) {
     this.name = name;
     this.history = history;
   }
 
   /** Builds the request for a task from what this client has seen so far. */
-  request({ verb, choice, bulk }: Task): ClientRequest {
-    const hot = hotPaths[choice % 3] as string;
-    const past = this.#seen < 2 ? null : Math.max(1, this.#seen - (choice % 40));
-    const at = choice % 4 === 0 ? past : null;
+  buildRequest({ verb, randomChoice, paddingBytes }: Task): ClientRequest {
+    const hot = hotPaths[randomChoice % 3] as string;
+    const past =
+      this.#highestSeenRevision < 2
+        ? null
+        : Math.max(1, this.#highestSeenRevision - (randomChoice % 40));
+    const at = randomChoice % 4 === 0 ? past : null;
     switch (verb) {
       case 'create': {
-        const path = `/new/${this.name}/${this.#n}`;
+        const path = `/new/${this.name}/${this.#bodyCount}`;
         this.#ownPaths.push(path);
-        return { kind: 'set', path, body: this.body(bulk), guard: choice % 2 === 0 ? 0 : -1 };
+        return {
+          kind: 'set',
+          path,
+          body: this.createUniqueBody(paddingBytes),
+          guard: randomChoice % 2 === 0 ? 0 : -1,
+        };
       }
       case 'overwrite': {
         // Sometimes write to a directory or below a file, which the tree rejects.
-        const path = choice % 23 === 0 ? '/hot' : choice % 29 === 0 ? '/hot/a/below' : hot;
-        return { kind: 'set', path, body: this.body(bulk), guard: -1 };
+        const path =
+          randomChoice % 23 === 0 ? '/hot' : randomChoice % 29 === 0 ? '/hot/a/below' : hot;
+        return { kind: 'set', path, body: this.createUniqueBody(paddingBytes), guard: -1 };
       }
       case 'exchange':
-        return { kind: 'set', path: hot, body: this.body(bulk), guard: this.known(hot) };
+        return {
+          kind: 'set',
+          path: hot,
+          body: this.createUniqueBody(paddingBytes),
+          guard: this.getKnownRevision(hot),
+        };
       case 'delete': {
-        const path = choice % 3 > 0 ? (this.#pickOwnPath(choice) ?? hot) : hot;
-        return { kind: 'delete', path, guard: choice % 5 === 0 ? this.known(hot) : -1 };
+        const path = randomChoice % 3 > 0 ? (this.#pickOwnPath(randomChoice) ?? hot) : hot;
+        return {
+          kind: 'delete',
+          path,
+          guard: randomChoice % 5 === 0 ? this.getKnownRevision(hot) : -1,
+        };
       }
       case 'nop':
       case 'rev':
         return { kind: verb };
       case 'get':
-        return { kind: 'get', path: this.#pickPath(choice), at: null };
+        return { kind: 'get', path: this.#pickPath(randomChoice), at: null };
       case 'getAt':
-        return { kind: 'get', path: this.#pickPath(choice), at: past };
+        return { kind: 'get', path: this.#pickPath(randomChoice), at: past };
       case 'stat':
-        return { kind: 'stat', path: this.#pickPath(choice), at };
+        return { kind: 'stat', path: this.#pickPath(randomChoice), at };
       case 'list':
         return { kind: 'list', path: '/hot', at };
       case 'walk':
-        return { kind: 'walk', glob: choice % 3 === 0 ? '/new/*/*' : '/hot/**', at: null };
+        return { kind: 'walk', glob: randomChoice % 3 === 0 ? '/new/*/*' : '/hot/**', at: null };
       case 'wait': {
-        const from = Math.max(1, this.#seen - (choice % 20));
-        return { kind: 'wait', glob: choice % 3 === 0 ? hot : '/hot/**', from };
+        const from = Math.max(1, this.#highestSeenRevision - (randomChoice % 20));
+        return { kind: 'wait', glob: randomChoice % 3 === 0 ? hot : '/hot/**', from };
       }
       case 'near':
-        return this.#localRead(choice);
+        return this.#buildLocalRead(randomChoice);
       default:
         throw new TypeError(`${verb} is not a legacy task`);
     }
   }
 
-  began(asked: ClientRequest): HistoryOperation {
-    return this.history.began(this.name, asked);
+  recordRequest(asked: ClientRequest): HistoryOperation {
+    return this.history.recordRequest(this.name, asked);
   }
 
   /** Records a response in the history, and remembers it for later requests. */
-  ended(operation: HistoryOperation, response: ClientResponse): void {
-    this.history.ended(operation, response);
+  recordResponse(operation: HistoryOperation, response: ClientResponse): void {
+    this.history.recordResponse(operation, response);
     const { asked } = operation;
-    this.#seen = Math.max(this.#seen, getHighestRevision(response));
+    this.#highestSeenRevision = Math.max(this.#highestSeenRevision, getHighestRevision(response));
     const isNewest = asked.kind === 'get' && asked.at === null && asked.least === undefined;
     if (response.kind === 'wrote' && asked.kind === 'set') {
-      this.#known.set(asked.path, response.revision ?? 0);
+      this.#revisionByPath.set(asked.path, response.revision ?? 0);
     } else if (response.kind === 'wrote' && asked.kind === 'delete') {
-      this.#known.delete(asked.path);
+      this.#revisionByPath.delete(asked.path);
     } else if (response.kind === 'value' && isNewest) {
-      this.#known.set(asked.path, response.file?.revision ?? 0);
+      this.#revisionByPath.set(asked.path, response.file?.revision ?? 0);
     }
   }
 
   /** Returns a body that is unique within the run. */
-  protected body(bulk: number): string {
-    return `${this.name}.${this.#n++}${bulk === 0 ? '' : ` ${'x'.repeat(bulk)}`}`;
+  protected createUniqueBody(bulk: number): string {
+    return `${this.name}.${this.#bodyCount++}${bulk === 0 ? '' : ` ${'x'.repeat(bulk)}`}`;
   }
 
   /** Returns the last revision seen for a path, or 0. */
-  protected known(path: string): number {
-    return this.#known.get(path) ?? 0;
+  protected getKnownRevision(path: string): number {
+    return this.#revisionByPath.get(path) ?? 0;
   }
 
   /** Builds a local read, which one node serves without a quorum. */
-  #localRead(choice: number): ClientRequest {
-    const fresh = { at: null, least: choice % 3 === 0 ? 0 : this.#seen };
+  #buildLocalRead(choice: number): ClientRequest {
+    const fresh = { at: null, least: choice % 3 === 0 ? 0 : this.#highestSeenRevision };
     const path = this.#pickPath(choice >>> 2);
     switch (choice % 5) {
       case 0:

@@ -22,15 +22,15 @@ export async function runWorkload(
   tasks: Iterable<Task>,
 ): Promise<void> {
   const { history, machines, world } = cluster;
-  const prng = world.prng(`client ${name}`);
+  const prng = world.createPrng(`client ${name}`);
   const workload = { cluster, process, requester: new Requester(name, history), prng };
   const client = (): Client =>
-    cluster.client(process, name, { sessionLengthMs, requestTimeoutMs: waitMaxMs });
+    cluster.createClient(process, name, { sessionLengthMs, requestTimeoutMs: waitMaxMs });
   switch (kind) {
     case 'library': {
       const libraryClient = client();
       await runTasks(workload, libraryClient, tasks);
-      history.leaves(name);
+      history.recordClientClose(name);
       if (prng.below(2) === 0) await libraryClient.close();
       return endWorkload(cluster, process);
     }
@@ -40,12 +40,12 @@ export async function runWorkload(
     case 'doozer':
       return runDoozerTasks(workload, machines, tasks);
     case 'watcher':
-      runWatcher(workload, cluster.client(process, name)).catch(cluster.failed);
-      copyLog(workload, cluster.client(process, name)).catch(cluster.failed);
+      runWatcher(workload, cluster.createClient(process, name)).catch(cluster.onViolation);
+      copyLog(workload, cluster.createClient(process, name)).catch(cluster.onViolation);
       return;
     case 'locker':
       await runLocker(workload, client());
-      history.leaves(name);
+      history.recordClientClose(name);
       return endWorkload(cluster, process);
     case 'follower':
       return followByWait(workload);
@@ -56,7 +56,7 @@ export async function runWorkload(
       await runLeaseTasks(new EtcdClient(cluster, name, process), BigInt(seed) << 32n, tasks);
       return endWorkload(cluster, process);
     case 'etcdWatcher':
-      runEtcdWatcher(new EtcdClient(cluster, name, process)).catch(cluster.failed);
+      runEtcdWatcher(new EtcdClient(cluster, name, process)).catch(cluster.onViolation);
       return;
   }
 }
@@ -64,5 +64,5 @@ export async function runWorkload(
 /** Kills a client without releasing its leases or locks. */
 export function endWorkload({ net }: SimCluster, process: SimProcess): void {
   process.end();
-  net.processEnded(process, 'reset');
+  net.onProcessEnded(process, 'reset');
 }

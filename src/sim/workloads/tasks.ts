@@ -1,7 +1,7 @@
 // The tasks of the clients. They are drawn individually before the run, so that the shrinker can
 // omit any of them.
 import type { Prng } from '../../base/index.ts';
-import { draw, type NamesOf, type Weights } from '../weights.ts';
+import { drawWeighted, type NamesOf, type Weights } from '../weights.ts';
 
 /** The request mixes that a client can get, as a weight for each verb. */
 const legacyMixes = [
@@ -39,14 +39,14 @@ const keyMix = { keys: 1 } as const;
 
 export type TaskVerb = NamesOf<(typeof legacyMixes | typeof nativeMixes)[number] | typeof keyMix>;
 
-/** One request. The meaning of `choice` depends on the verb. */
+/** One request. The meaning of `randomChoice` depends on the verb. */
 export type Task = {
   readonly verb: TaskVerb;
   /** The delay before the request, in simulated ms. */
-  readonly pauseMs: number;
-  readonly choice: number;
+  readonly delayBeforeMs: number;
+  readonly randomChoice: number;
   /** Bytes added to a body. */
-  readonly bulk: number;
+  readonly paddingBytes: number;
   /** The timeout, or `null` to wait for the response. */
   readonly waitMaxMs: number | null;
 };
@@ -59,13 +59,13 @@ export type Disconnection = { readonly afterMs: number; readonly forMs: number }
  * brief, so that the response is lost and the request retried, or longer than a short session or
  * lease.
  */
-export function getDisconnection({ choice }: Task): Disconnection | null {
-  const n = choice >>> 17;
+export function getDisconnection({ randomChoice }: Task): Disconnection | null {
+  const n = randomChoice >>> 17;
   if (n % 24 !== 0) return null;
   const m = Math.floor(n / 24);
   return {
     afterMs: m % 12,
-    forMs: m % 5 < 2 ? 1000 + 3 * (choice % 800) : choice % 900,
+    forMs: m % 5 < 2 ? 1000 + 3 * (randomChoice % 800) : randomChoice % 900,
   };
 }
 
@@ -86,7 +86,7 @@ export type WorkloadPlan = {
   readonly seed: number;
   readonly tasks: readonly Task[];
   /** The time after which the process is killed, or `null` to let it finish. */
-  readonly diesMs: number | null;
+  readonly killedAfterMs: number | null;
   /** The lease length of its session, or `null` for no session. */
   readonly sessionLengthMs: number | null;
   /** The library's request timeout, unless the task overrides it. */
@@ -113,10 +113,10 @@ function drawWith(mix: Weights<TaskVerb>, prng: Prng, count: number, meanPauseMs
   const tasks: Task[] = [];
   for (let i = 0; i < count; i++) {
     tasks.push({
-      verb: draw([mix], prng),
-      pauseMs: prng.below(2 * meanPauseMs + 1),
-      choice: prng.below(2 ** 30),
-      bulk: prng.below(4) === 0 ? prng.below(bulkMax) : 0,
+      verb: drawWeighted([mix], prng),
+      delayBeforeMs: prng.below(2 * meanPauseMs + 1),
+      randomChoice: prng.below(2 ** 30),
+      paddingBytes: prng.below(4) === 0 ? prng.below(bulkMax) : 0,
       waitMaxMs: prng.below(12) === 0 ? 1 + prng.below(400) : null,
     });
   }

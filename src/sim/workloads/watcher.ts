@@ -1,7 +1,7 @@
 import { ClusterError } from '../../base/index.ts';
 import { type Client, oldestRevision } from '../../client/index.ts';
 import type { WatchRecord } from '../history.ts';
-import { shown, toEventWithPrevious } from './library-requests.ts';
+import { toEventWithPrevious, toObservedEvent } from './library-requests.ts';
 import type { Workload } from './workload.ts';
 
 const globs = ['/**', '/**', '/hot/*', '/hot/**', '/hot/a', '/new/*/*', '/ctl/cal/*'] as const;
@@ -16,22 +16,22 @@ export async function runWatcher(workload: Workload, client: Client): Promise<vo
   const glob = globs[prng.below(globs.length)] as string;
   let from: number | null = prng.below(2) === 0 ? null : 1;
   for (;;) {
-    const record = history.watching(name, glob, from);
+    const record = history.recordWatch(name, glob, from);
     const stop = new AbortController();
     try {
       const previous = prng.below(2) === 0;
       const options = { signal: stop.signal, previous, ...(from !== null && { from }) };
-      const show = previous ? toEventWithPrevious : shown;
+      const show = previous ? toEventWithPrevious : toObservedEvent;
       from = await consume(workload, record, client.watch(glob, options), stop, show);
-      history.noted(record, { kind: 'ended' });
+      history.recordWatchItem(record, { kind: 'ended' });
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       if (error.code === 'ERR_COMPACTED') {
         const oldest = oldestRevision(error);
-        history.noted(record, { kind: 'compacted', oldest });
+        history.recordWatchItem(record, { kind: 'compacted', oldest });
         from = oldest;
       } else {
-        history.noted(record, { kind: 'ended' });
+        history.recordWatchItem(record, { kind: 'ended' });
       }
       await process.sleep(50);
     }
@@ -41,22 +41,26 @@ export async function runWatcher(workload: Workload, client: Client): Promise<vo
 async function consume(
   { prng, cluster, process }: Workload,
   record: WatchRecord,
-  stream: AsyncIterable<Parameters<typeof shown>[0]>,
+  stream: AsyncIterable<Parameters<typeof toObservedEvent>[0]>,
   stop: AbortController,
-  show: typeof shown,
+  show: typeof toObservedEvent,
 ): Promise<number> {
   const { history } = cluster;
   let next = record.from ?? 1;
   const eventsMax = prng.below(3) === 0 ? 1 + prng.below(30) : 1_000_000;
   let count = 0;
   for await (const event of stream) {
-    history.noted(record, { kind: 'event', event: show(event), ceiling: history.ceiling });
+    history.recordWatchItem(record, {
+      kind: 'event',
+      event: show(event),
+      ceiling: history.highestAppliedRevision,
+    });
     next = event.revision + 1;
     if (++count >= eventsMax) {
       stop.abort();
       break;
     }
-    if (prng.below(20) === 0 && !cluster.calm) await process.sleep(prng.below(800));
+    if (prng.below(20) === 0 && !cluster.haveFaultsStopped) await process.sleep(prng.below(800));
   }
   return next;
 }

@@ -36,7 +36,7 @@ test('serves UDP and TCP on one port and counts the responses', async () => {
   tcp.write(framed(encodeQuery('none.service.doozer', 'A')));
   const [answer] = (await once(tcp, 'data')) as [Buffer];
   expect(readMessage(answer.subarray(2)).rcode).toBe('NXDOMAIN');
-  expect([...dns.counts()]).toEqual([
+  expect([...dns.responseCounts()]).toEqual([
     ['udp', 'NOERROR', 1],
     ['tcp', 'NXDOMAIN', 1],
   ]);
@@ -62,8 +62,8 @@ test('answers pipelined, fragmented TCP queries, with backpressure for a slow re
   // 12 MB of responses exceed both the server's limit and the kernel's buffers.
   let bytes = 0;
   tcp.pause();
-  await expect.poll(() => [...dns.counts()][0]?.[2] ?? 0).toBeGreaterThan(100);
-  expect([...dns.counts()][0]?.[2]).toBeLessThan(count);
+  await expect.poll(() => [...dns.responseCounts()][0]?.[2] ?? 0).toBeGreaterThan(100);
+  expect([...dns.responseCounts()][0]?.[2]).toBeLessThan(count);
   tcp.on('data', (chunk: Buffer) => {
     bytes += chunk.length;
   });

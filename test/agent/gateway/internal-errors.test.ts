@@ -26,19 +26,19 @@ test('the proxy responds with 500 after an exception, and says whether the servi
   const errors = newErrors();
   const { directory, port, proxy } = await startProxy({ errors });
   directory.serve('web', [(await instance((_, response) => response.end('ok'))).port]);
-  vi.spyOn(directory, 'route').mockImplementationOnce(boom);
+  vi.spyOn(directory, 'findRoute').mockImplementationOnce(boom);
   expect(await sendRequest(port, 'web.localhost')).toMatchObject({
     status: 500,
     body: expect.stringContaining('not forwarded'),
   });
-  vi.spyOn(ProxiedInstance.prototype, 'worked').mockImplementationOnce(boom);
+  vi.spyOn(ProxiedInstance.prototype, 'recordSuccess').mockImplementationOnce(boom);
   expect(await sendRequest(port, 'web.localhost')).toMatchObject({
     status: 500,
     body: expect.stringContaining('may have processed'),
   });
   expect((await sendRequest(port, 'web.localhost')).body).toBe('ok');
   expect(errors.counts).toEqual([['proxy', 2]]);
-  await vi.waitFor(() => expect(proxy.figures().open).toBe(0), 10_000);
+  await vi.waitFor(() => expect(proxy.stats().open).toBe(0), 10_000);
 });
 
 test('the DNS server responds with SERVFAIL after an exception', async () => {

@@ -19,19 +19,19 @@ async function started(address: string, options = {}) {
   const lines: string[] = [];
   const gateway = await startGateway({
     cluster: { addresses: [address] },
-    http: ['127.0.0.1:0'],
+    httpAddresses: ['127.0.0.1:0'],
     tls: null,
-    trusted: [],
-    dns: ['127.0.0.1:0'],
-    admin: '127.0.0.1:0',
+    trustedProxies: [],
+    dnsAddresses: ['127.0.0.1:0'],
+    adminAddress: '127.0.0.1:0',
     tableFile: `${testNodes.folder}/table`,
     domain: 'doozer',
-    logForm: 'json',
+    logFormat: 'json',
     logger: lineLogger(lines),
     ...options,
   });
   gateways.add(gateway);
-  const [http = '', dns = '', admin = ''] = gateway.places;
+  const [http = '', dns = '', admin = ''] = gateway.boundAddresses;
   return { gateway, lines, http, dns, admin };
 }
 
@@ -107,7 +107,7 @@ test('the admin port rejects requests through the gateway, and -implicit none hi
   await client.set('/route/spy.local', '{"/":"spy"}');
   const rejected = /^403 .* through a gateway/;
   const poll = (gateway, host) =>
-    expect.poll(() => get(gateway.http, '/services', host), { timeout: 30_000 });
+    expect.poll(() => get(gateway.httpAddresses, '/services', host), { timeout: 30_000 });
   await poll(usual, 'spy.localhost').toMatch(rejected);
   await poll(strict, 'spy.local').toMatch(rejected);
   expect(await get(strict.http, '/services', 'spy.localhost')).toMatch(/^404 /);

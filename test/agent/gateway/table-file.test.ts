@@ -39,7 +39,12 @@ async function started(path: string, atMs = Date.now()) {
   if (saved !== null) of.table.load(saved, atMs);
   const end = new AbortController();
   const { clock, lines, table } = of;
-  const parts = { table, clock, logger: lineLogger(lines), reason: () => 'connection refused' };
+  const parts = {
+    table,
+    clock,
+    logger: lineLogger(lines),
+    getOutageReason: () => 'connection refused',
+  };
   const bridged = handleOutages(parts, end.signal);
   return {
     ...of,
@@ -55,13 +60,13 @@ test('falls back to the saved table when the cluster does not respond in time', 
   expect(statSync(path).mode & 0o777).toBe(0o600);
   const { clock, end, lines, table } = await started(path, Date.now() + 60_000);
   await clock.advance(limits.tableWaitMs - 1);
-  expect(table.isKnown).toBe(false);
+  expect(table.isLoaded).toBe(false);
   await clock.advance(1);
-  expect(table.isKnown).toBe(true);
+  expect(table.isLoaded).toBe(true);
   expect(table.endpoints('web')).toMatchObject([
     { address: '10.0.0.5:80', tags: ['größer'], weight: 50 },
   ]);
-  expect(table.route('shop.example', '/')).toEqual({ service: 'web', tag: null });
+  expect(table.findRoute('shop.example', '/')).toEqual({ service: 'web', tag: null });
   expect(Math.round((table.ageMs ?? 0) / 1000)).toBe(62);
   expect(lines).toEqual([
     'error the cluster is not responding; using the last known table {"ageSeconds":62,"reason":"connection refused"}',
@@ -98,9 +103,9 @@ test('uses addresses that are a day old only if they accept connections', async 
   );
   const { clock, end, table, tell } = await started(path, Date.now() + dayMs + 1000);
   await clock.advance(limits.tableWaitMs);
-  await expect.poll(() => table.isKnown).toBe(true);
+  await expect.poll(() => table.isLoaded).toBe(true);
   expect(table.endpoints('web')).toMatchObject([{ id: 'a' }]);
-  expect(table.address('web', 'b')).toBeNull();
+  expect(table.instanceAddress('web', 'b')).toBeNull();
   expect(table.endpoints('db')).toEqual([]);
   // The cached instances are removed as soon as a cluster sends a table without them.
   tell();
@@ -124,7 +129,7 @@ test.each([
   writeFileSync(path, change(readFileSync(path, 'utf8')));
   const { clock, end, lines, table } = await started(path);
   await clock.advance(limits.tableWaitMs);
-  expect(table.isKnown).toBe(false);
+  expect(table.isLoaded).toBe(false);
   expect(lines[0]).toContain(`ignoring the saved table`);
   expect(lines[0]).toContain(reason);
   expect(lines[1]).toContain('there is no table yet');

@@ -10,11 +10,14 @@ test("routes by the host's own routes, then by service name, then by the default
     '/route/shop.example': { '/': 'shop', '/api': { service: 'api', tag: 'blue' } },
     '/route/-': { '/': 'other' },
   });
-  expect(table.route('shop.example', '/x')).toEqual({ service: 'shop', tag: null });
-  expect(table.route('shop.example', '/api/1')).toEqual({ service: 'api', tag: 'blue' });
-  expect(table.route('web.localhost', '/', () => true)).toEqual({ service: 'web', tag: null });
-  expect(table.route('web.service.doozer', '/', () => true)).toEqual({ service: 'web', tag: null });
-  expect(table.route('a.web.service.doozer', '/', () => true)).toEqual({
+  expect(table.findRoute('shop.example', '/x')).toEqual({ service: 'shop', tag: null });
+  expect(table.findRoute('shop.example', '/api/1')).toEqual({ service: 'api', tag: 'blue' });
+  expect(table.findRoute('web.localhost', '/', () => true)).toEqual({ service: 'web', tag: null });
+  expect(table.findRoute('web.service.doozer', '/', () => true)).toEqual({
+    service: 'web',
+    tag: null,
+  });
+  expect(table.findRoute('a.web.service.doozer', '/', () => true)).toEqual({
     service: 'other',
     tag: null,
   });
@@ -25,19 +28,19 @@ test('logs invalid routes and does not route their host', () => {
     '/route/shop.example': '{"/":7}',
     '/route/-': { '/': 'other' },
   });
-  expect(table.route('shop.example', '/')).toBeNull();
+  expect(table.findRoute('shop.example', '/')).toBeNull();
   expect(lines).toEqual([expect.stringMatching(/^error ignoring routes .*shop\.example/)]);
 });
 
 test('logs and ignores routes for a host in upper case', () => {
   const { lines, table } = createTable({ '/route/Shop.Example': { '/': 'shop' } });
-  expect(table.route('shop.example', '/')).toBeNull();
+  expect(table.findRoute('shop.example', '/')).toBeNull();
   expect(lines).toEqual([expect.stringMatching(/^error ignoring routes .*lower case/)]);
 });
 
 test('the table counts as up to date only after the current cluster has sent both services and routes', () => {
   const { clock, table, tell } = createTable({ '/service/web/a': web });
-  expect(table.isKnown).toBe(true);
+  expect(table.isLoaded).toBe(true);
   expect(table.ageMs).toBe(0);
   table.setCluster({ ...cluster, epoch: '2' });
   table.confirm(clock.now() + 5);
@@ -66,9 +69,9 @@ test('notifies a listener of each change until it unsubscribes', () => {
 test('expires a vanished instance even if its service is never looked up', async () => {
   const { clock, remove, table } = createTable({ '/service/web/a': web, '/service/db/a': web });
   remove('/service/web/a');
-  expect(table.saved(0)?.lapsing).toHaveLength(1);
+  expect(table.toSavedTable(0)?.lapsing).toHaveLength(1);
   expect(table.list()).toHaveLength(2);
   await clock.advance(limits.serviceLengthMs);
-  expect(table.saved(0)?.lapsing).toEqual([]);
+  expect(table.toSavedTable(0)?.lapsing).toEqual([]);
   expect(table.list()).toMatchObject([['db', [{ id: 'a' }]]]);
 });

@@ -23,7 +23,7 @@ function createZone(
   const zone = new Zone({
     directory: of.table,
     domain: 'doozer',
-    servers: () => ['10.0.0.1'],
+    nameServerAddresses: () => ['10.0.0.1'],
     random,
     datagramBytesMax,
   });

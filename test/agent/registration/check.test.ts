@@ -3,7 +3,11 @@ import { createServer, type RequestListener } from 'node:http';
 import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { monitorHealth, parseCheck, runCheck } from '../../../src/agent/registration/index.ts';
-import { formatHostPort, listLocalAddresses, portOf } from '../../../src/io/system/index.ts';
+import {
+  formatHostPort,
+  getAddressPort,
+  listLocalAddresses,
+} from '../../../src/io/system/index.ts';
 import { silentPort } from '../../client/fake-server.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
@@ -12,7 +16,7 @@ describe('parsing a check', () => {
     ['none', null],
     [' tcp ', { kind: 'tcp' }],
     ['http:/health?full=1', { kind: 'http', path: '/health?full=1' }],
-    ['cmd: test -e "a b"', { kind: 'cmd', line: 'test -e "a b"' }],
+    ['cmd: test -e "a b"', { kind: 'cmd', shellCommand: 'test -e "a b"' }],
     ['https:/', { kind: 'https', path: '/' }],
   ])('%j is %j', (text, check) => {
     expect(parseCheck(text)).toEqual(check);
@@ -60,7 +64,7 @@ describe('runCheck()', () => {
       response.writeHead(status, { location: 'http://192.0.2.1/' }).end('x');
     });
     const check = { kind: 'http', path: '/health' } as const;
-    expect(await runCheck(check, address, { name: 'web.example:80' })).toBe(reason);
+    expect(await runCheck(check, address, { hostHeader: 'web.example:80' })).toBe(reason);
     expect(requests).toEqual(['/health', 'web.example:80']);
   });
 
@@ -95,7 +99,7 @@ describe('runCheck()', () => {
 
   const [own] = listLocalAddresses();
   it.runIf(own)('adds a hint when the service listens only on 127.0.0.1', async () => {
-    const port = portOf(await httpService((_, response) => response.end()));
+    const port = getAddressPort(await httpService((_, response) => response.end()));
     expect(await runCheck({ kind: 'http', path: '/' }, formatHostPort(own ?? '', port))).toBe(
       'GET /: connection refused; it listens only on 127.0.0.1, so make it listen on 0.0.0.0',
     );
@@ -116,7 +120,11 @@ describe('monitorHealth()', () => {
    * Returns the reports for a sequence of check results, one character each: `.` passes, and a
    * letter is a failure reason.
    */
-  async function reported(outcomes: string, failures = 3, successes = 1): Promise<string[]> {
+  async function reported(
+    outcomes: string,
+    failureThreshold = 3,
+    successThreshold = 1,
+  ): Promise<string[]> {
     const clock = new FakeClock();
     const end = new AbortController();
     const left = [...outcomes];
@@ -130,7 +138,7 @@ describe('monitorHealth()', () => {
       (state, reason = '') =>
         reports.push(`${outcomes.length - left.length} ${state} ${reason}`.trim()),
       end.signal,
-      { intervalMs: 2000, retryMs: 1000, failures, successes },
+      { intervalMs: 2000, retryMs: 1000, failureThreshold, successThreshold },
       clock,
     );
     while (!end.signal.aborted) await clock.advance(1000);

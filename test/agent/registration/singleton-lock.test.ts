@@ -16,12 +16,12 @@ async function machine(service: SingletonLockOptions['service'] = null) {
   const start = () => {
     const one = new SingletonLock({
       cluster: { addresses: [server.address] },
-      lock,
+      lockPath: lock,
       lengthMs: 15_000,
-      body: '',
+      lockFileBody: '',
       service,
-      notes: { read: () => null, write: () => undefined },
-      note: (line) => lines.push(line),
+      localRecord: { read: () => null, write: () => undefined },
+      log: (line) => lines.push(line),
     });
     onTestFinished(one.close);
     return one;
@@ -44,13 +44,13 @@ it('fails immediately with a wrong secret', async () => {
   const { cluster, start } = await machine();
   cluster.secret = 'another';
   const { signal } = new AbortController();
-  await expect(start().next(signal)).rejects.toMatchObject({ code: 'ERR_ACCESS_DENIED' });
+  await expect(start().waitForTenure(signal)).rejects.toMatchObject({ code: 'ERR_ACCESS_DENIED' });
 });
 
 it('stays on standby while the cluster temporarily rejects it', async () => {
   const { address, cluster, node, said: lines, start } = await machine();
   const held = await (await connected({ addresses: [address] })).lock(lock);
-  const turn = start().next(new AbortController().signal);
+  const turn = start().waitForTenure(new AbortController().signal);
   turn.catch((error: ClusterError) => lines.push(`gone: ${error.message}`));
   await vi.waitUntil(() => node.count('create') === 2, 20_000);
   aMinuteLater();
@@ -60,23 +60,23 @@ it('stays on standby while the cluster temporarily rejects it', async () => {
   cluster.secret = '';
   // All leases have expired meanwhile.
   for (const { path } of [...cluster.events]) cluster.delete(path);
-  expect((await turn)?.token).toBeGreaterThan(held.token);
+  expect((await turn)?.fencingToken).toBeGreaterThan(held.token);
 });
 
 it('logs why the service could not be registered, and still releases the lock to a waiting machine', async () => {
-  const service = { name: 'shop', advertised: '127.0.0.1:8080', instance: {} };
+  const service = { name: 'shop', advertisedAddress: '127.0.0.1:8080', instance: {} };
   const { address, node, said: lines, start } = await machine(service);
   node.refuse = (request) =>
     JSON.stringify(request).includes('/service/') ? 'ERR_ACCESS_DENIED' : null;
   const one = start();
-  const turn = await one.next(new AbortController().signal);
-  one.tell('failing');
+  const turn = await one.waitForTenure(new AbortController().signal);
+  one.reportHealth('failing');
   await vi.waitUntil(() => lines.length > 0, 20_000);
   const other = (await connected({ addresses: [address] })).lock(lock);
   await vi.waitUntil(() => node.count('create') === 2, 20_000);
-  one.offer();
-  await vi.waitUntil(() => turn?.ending.aborted, 20_000);
-  void one.next(new AbortController().signal);
+  one.offerHandover();
+  await vi.waitUntil(() => turn?.stopSignal.aborted, 20_000);
+  void one.waitForTenure(new AbortController().signal);
   await other;
   expect(lines).toEqual([expect.stringContaining('shop is not registered')]);
 });

@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { linesSinceStart } from '../../../src/agent/supervisor/output/last-lines.ts';
-import { PortOwner } from '../../../src/agent/supervisor/port-owner.ts';
+import { PortOwnerCheck } from '../../../src/agent/supervisor/port-owner.ts';
 import { createTestRun, until } from './runs.ts';
 
 async function listen(port = 0) {
@@ -57,7 +57,7 @@ describe('a port that another process holds', () => {
   it('is detected if the other process bound it after the program started', async () => {
     const { port, server } = await listen();
     await once(server.close(), 'close');
-    const owner = new PortOwner(port);
+    const owner = new PortOwnerCheck(port);
     await owner.beforeStart();
     await listen(port);
     expect(await owner.verify(null, () => [])).toContain(`held by process ${process.pid} `);
@@ -77,12 +77,12 @@ describe("the reported cause of a program's exit", () => {
     const script = 'const all = []; for (;;) all.push(new Array(1e5).fill(1));';
     const node = [process.execPath, '--max-old-space-size=16', '-e', script];
     const { lines } = await firstDeath(['sh', '-c', 'ulimit -c 0; exec "$@"', 'sh', ...node]);
-    expect(lines.join('\n')).toMatch(/^FATAL ERROR: .*heap out of memory$/m);
+    expect(lines.connectToCluster('\n')).toMatch(/^FATAL ERROR: .*heap out of memory$/m);
   });
 
   const linesOf = (text) => {
     const { folder } = createTestRun();
-    folder.make();
+    folder.create();
     appendFileSync(join(folder.path, 'output'), `old\ndoozer: web is started\n${text}`);
     return linesSinceStart(folder);
   };

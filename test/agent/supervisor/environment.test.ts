@@ -46,9 +46,9 @@ it.each([
   ['cd . && printenv status >out', 'mine\n'],
 ])('passes variables to a -save or -load command: %s', async (line, expected) => {
   const { folder, state } = createTestRun();
-  folder.make();
+  folder.create();
   const given = { 'spring.profiles.active': 'prod', status: 'mine' };
-  const command = { option: '-save', line, cwd: state, env: given, msMax: 30_000 };
+  const command = { optionName: '-save', line, cwd: state, env: given, timeoutMs: 30_000 };
   await runCommand(folder, command, new AbortController().signal);
   expect(readFileSync(join(state, 'out'), 'utf8')).toBe(expected);
 });

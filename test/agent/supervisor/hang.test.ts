@@ -44,7 +44,7 @@ describe('a program that hangs', () => {
 });
 
 describe('the hang detector', () => {
-  const startDetector = (pace: StallDetector, startMs = 0) => {
+  const startDetector = (stallDetector: StallDetector, startMs = 0) => {
     const directory = mkdtempSync(join(tmpdir(), 'doozer-run-'));
     const file = join(directory, 'alive');
     writeFileSync(file, '');
@@ -53,14 +53,14 @@ describe('the hang detector', () => {
       over.abort();
       rmSync(directory, { recursive: true });
     });
-    const detectorContext = { ageMs: 0, pace, signal: over.signal };
+    const detectorContext = { programAgeMs: 0, stallDetector, signal: over.signal };
     return { file, over, verdict: untilUntouched(file, 40, startMs, detectorContext) };
   };
 
   it('reports nothing while its own process is stalled', async () => {
     const late = new StallDetector();
     let checks = 0;
-    late.isOnTimeSince = () => {
+    late.hasNoStallSince = () => {
       checks += 1;
       return false;
     };

@@ -7,22 +7,22 @@ import { ClusterError } from '../../../src/base/index.ts';
 import { createTestRun, until } from './runs.ts';
 
 it('reports why a program cannot start, whether Node throws or emits the error', async () => {
-  const { folder, state } = createTestRun();
-  folder.make();
+  const { folder: runDirectory, state } = createTestRun();
+  runDirectory.create();
   const file = join(state, 'file');
   writeFileSync(file, '');
   const claim = { fd: null, release: () => undefined };
   const output = { stdout: 'ignore', stderr: 'ignore' } as const;
   for (const cwd of [join(state, 'gone'), file]) {
-    const plan = { folder, mark: 'none', words: ['true'], cwd, env: {} };
-    expect(await startProgram(plan, claim, output).ended).toEqual({
+    const plan = { runDirectory, processMarker: 'none', argv: ['true'], cwd, env: {} };
+    expect(await startProgram(plan, claim, output).exited).toEqual({
       status: null,
-      why: `cannot start: its directory ${cwd} does not exist`,
+      reason: `cannot start: its directory ${cwd} does not exist`,
     });
   }
-  const words = ['x'.repeat(1_000_000)];
-  const plan = { folder, mark: 'none', words, cwd: state, env: {} };
-  expect((await startProgram(plan, claim, output).ended).why).toBe('cannot start: spawn E2BIG');
+  const argv = ['x'.repeat(1_000_000)];
+  const plan = { runDirectory, processMarker: 'none', argv, cwd: state, env: {} };
+  expect((await startProgram(plan, claim, output).exited).reason).toBe('cannot start: spawn E2BIG');
 });
 
 it('ends the run after a ClusterError instead of crashing the supervisor', () => {

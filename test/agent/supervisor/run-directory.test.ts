@@ -6,7 +6,7 @@ import { createTestRun, until } from './runs.ts';
 
 it('preallocates all state files', () => {
   const { folder } = createTestRun();
-  folder.make();
+  folder.create();
   const sizes = readdirSync(folder.path).map((file) => [
     file,
     statSync(join(folder.path, file)).size,
@@ -23,7 +23,7 @@ it('preallocates all state files', () => {
 
 it('starts an existing run even if a state file cannot be preallocated', async () => {
   const run = createTestRun();
-  run.folder.make();
+  run.folder.create();
   run.folder.write('keeper', '1 0 end');
   // Make the file unwritable.
   rmSync(join(run.folder.path, 'lock'));
@@ -39,24 +39,24 @@ it('stops on a signal even if the stop request cannot be written to its state fi
     }
   }
   const run = createTestRun();
-  const folder = new Full(run.state, 'web');
-  folder.make();
+  const runDirectory = new Full(run.state, 'web');
+  runDirectory.create();
   let stop = (): void => undefined;
   const plan = {
-    folder,
+    runDirectory,
     program: ['sleep', '600'],
     launchedBy: { line: [], unit: null },
     cwd: run.state,
     env: {},
-    graceMs: 1000,
-    again: null,
+    stopGraceMs: 1000,
+    restartCommand: null,
     print: async (bytes: Uint8Array) => bytes.length,
     watchHealth: null,
     port: null,
-    hangSigns: { ask: null, watchdogMs: null, startMs: 0 },
-    join: null,
+    hangOptions: { livenessProbe: null, watchdogMs: null, startupTimeoutMs: 0 },
+    connectToCluster: null,
     unhealthyHandoverMs: 60_000,
-    kept: null,
+    dataSync: null,
     variables: null,
   };
   const ended = supervise(plan, (it) => {

@@ -3,26 +3,26 @@ import { Supervisor } from '../../../src/agent/supervisor/supervisor.ts';
 import { createTestRun } from './runs.ts';
 
 it('writes a heartbeat in every iteration of a slow event loop', async () => {
-  const { folder, state } = createTestRun();
-  folder.make();
+  const { folder: runDirectory, state } = createTestRun();
+  runDirectory.create();
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   onTestFinished(() => void vi.useRealTimers());
   const supervisor = new Supervisor({
-    folder,
+    runDirectory,
     program: ['sleep', '1000'],
     launchedBy: { line: [], unit: null },
     cwd: state,
     env: {},
     stopSignal: 'SIGTERM',
-    graceMs: 0,
-    again: null,
+    stopGraceMs: 0,
+    restartCommand: null,
     print: async (bytes) => bytes.length,
-    hangSigns: { ask: null, watchdogMs: null, startMs: 0 },
+    hangOptions: { livenessProbe: null, watchdogMs: null, startupTimeoutMs: 0 },
     watchHealth: null,
     port: null,
-    join: null,
+    connectToCluster: null,
     unhealthyHandoverMs: 60_000,
-    kept: null,
+    dataSync: null,
     variables: null,
   });
   const ended = supervisor.run();
@@ -32,7 +32,7 @@ it('writes a heartbeat in every iteration of a slow event loop', async () => {
     const clock = vi.spyOn(performance, 'now').mockReturnValue(start + turn * 1500);
     vi.advanceTimersToNextTimer();
     clock.mockRestore();
-    heartbeats.add(folder.read('keeper'));
+    heartbeats.add(runDirectory.read('keeper'));
   }
   vi.useRealTimers();
   supervisor.stop();

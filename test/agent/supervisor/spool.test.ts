@@ -12,8 +12,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { LineReader } from '../../../src/agent/supervisor/output/line-reader.ts';
-import { Log } from '../../../src/agent/supervisor/output/log.ts';
+import { OutputLineReader } from '../../../src/agent/supervisor/output/line-reader.ts';
+import { OutputLog } from '../../../src/agent/supervisor/output/log.ts';
 import { Printer } from '../../../src/agent/supervisor/output/printer.ts';
 import { relayBytesMax } from '../../../src/agent/supervisor/output/relay.ts';
 import { Spool } from '../../../src/agent/supervisor/output/spool.ts';
@@ -26,7 +26,7 @@ function setUp(backlogBytesMax = limits.runBacklogBytesMax) {
     for (const spool of Object.values(spools)) spool.close();
     rmSync(folder, { recursive: true });
   });
-  const reader = new LineReader(spools, { stdout: 0, stderr: 0 }, backlogBytesMax);
+  const reader = new OutputLineReader(spools, { stdout: 0, stderr: 0 }, backlogBytesMax);
   const write = (stream, text) => {
     appendFileSync(spools[stream].path, text);
     spools[stream].refresh();
@@ -46,16 +46,19 @@ it('does not lose a write to an already rotated file, and preserves offsets when
   const relay = openSync(spool.path, 'a');
   write('stdout', fullFile);
   expect(read().length).toBe(fullFile.length);
-  spool.trim(spool.end);
+  spool.trim(spool.endOffset);
   writeSync(relay, 'one line in ');
   closeSync(relay);
   write('stdout', 'two files\n');
   expect(read()).toBe('one line in two files\n');
-  spool.trim(spool.end);
+  spool.trim(spool.endOffset);
   const sizes = readdirSync(folder).map((name) => statSync(join(folder, name)).size);
   expect(sizes).toEqual([10, 0]);
   const next = new Spool(folder, 'stdout');
-  expect([next.end, String(next.read(next.end - 6, next.end))]).toEqual([spool.end, 'files\n']);
+  expect([next.endOffset, String(next.read(next.endOffset - 6, next.endOffset))]).toEqual([
+    spool.endOffset,
+    'files\n',
+  ]);
   next.close();
 });
 
@@ -63,14 +66,14 @@ it('truncates an output file that the program itself keeps open', () => {
   const { folder, spool, write } = setUp();
   const program = openSync(spool.path, 'a');
   write('stdout', fullFile);
-  spool.trim(spool.end);
+  spool.trim(spool.endOffset);
   ftruncateSync(program, 2 * relayBytesMax);
   spool.refresh();
-  spool.trim(spool.end);
+  spool.trim(spool.endOffset);
   writeSync(program, 'more\n');
   closeSync(program);
   spool.refresh();
-  expect(String(spool.read(2 * relayBytesMax, spool.end))).toBe('more\n');
+  expect(String(spool.read(2 * relayBytesMax, spool.endOffset))).toBe('more\n');
   expect(readdirSync(folder).map((name) => statSync(join(folder, name)).size)).toEqual([5]);
 });
 
@@ -79,7 +82,7 @@ it('never inserts the other stream or a supervisor message in the middle of a li
   const long = 'x'.repeat(500_000);
   write('stdout', `first\n${long}`);
   write('stderr', 'error\n');
-  reader.addNote('note');
+  reader.addSupervisorMessage('note');
   expect(read()).toBe('first\nerror\ndoozer: note\n');
   write('stdout', ' end\n');
   expect(read() === `${long} end\n`).toBe(true);
@@ -104,11 +107,11 @@ it('drops the oldest whole lines beyond the backlog limit, with a notice', () =>
 });
 
 it('limits the size of the log and keeps its latest lines', () => {
-  const log = new Log(setUp().folder);
+  const log = new OutputLog(setUp().folder);
   for (const text of [`${fullFile}old\n`, 'new\n']) {
     log.append({ stream: 'stdout', bytes: Buffer.from(text) });
   }
-  expect([statSync(log.path).size, log.read().slice(-8)]).toEqual([4, 'old\nnew\n']);
+  expect([statSync(log.path).size, log.readTail().slice(-8)]).toEqual([4, 'old\nnew\n']);
   expect(statSync(log.path).mode & 0o777).toBe(0o600);
 });
 
@@ -121,5 +124,5 @@ it('gives up on a stalled reader at exit', async () => {
   );
   write('stdout', 'never read\n');
   await printer.close();
-  expect(printer.printed).toEqual({ stdout: 0, stderr: 0 });
+  expect(printer.printedOffsets).toEqual({ stdout: 0, stderr: 0 });
 });

@@ -76,7 +76,8 @@ it('restarts the process that relays the output if it is killed', async () => {
   const script = 'until [ -e "$0" ]; do sleep 0.05; done; seq 3; exit 78';
   const { exit, said } = run.start(['sh', '-c', script, go]);
   await until(() => run.pid() > 0, 'the program');
-  const relay = () => findProcessByArgument(`relay-${run.folder.mark().slice(-32)}-stdout`)?.pid;
+  const relay = () =>
+    findProcessByArgument(`relay-${run.folder.processMarker().slice(-32)}-stdout`)?.pid;
   const first = relay();
   process.kill(-first, 'SIGKILL');
   await until(() => ![first, undefined].includes(relay()), 'the next relay');

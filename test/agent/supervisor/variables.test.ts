@@ -21,10 +21,10 @@ function startVariables() {
       }),
   };
   const { folder: runDirectory } = createTestRun();
-  const deps = { runDirectory, inherited: {}, note: () => {}, onProblem: () => {} };
+  const deps = { runDirectory, inheritedEnv: {}, log: () => {}, onProblem: () => {} };
   const variables = new ProgramVariables(source, deps);
   report({ A: '1' });
-  variables.take();
+  variables.takeForStart();
   return { variables, report, locks };
 }
 
@@ -39,7 +39,7 @@ it('restarts only under the lock, and holds it until the restart has ended', asy
   expect(isDue).toBe(false);
   locks[0].grant();
   await due;
-  expect([isDue, variables.take(), locks[0].isReleased]).toEqual([true, { A: '2' }, false]);
+  expect([isDue, variables.takeForStart(), locks[0].isReleased]).toEqual([true, { A: '2' }, false]);
   variables.endRestart();
   expect(locks[0].isReleased).toBe(true);
 });

@@ -25,7 +25,7 @@ export class TestConsole {
 
   runForTests(options: Partial<DaemonOptions> = {}): void {
     beforeAll(async () => {
-      const web = { web: '127.0.0.1:0', webExplicit: true, webEdit: true };
+      const web = { web: '127.0.0.1:0', isWebAddressExplicit: true, webEdit: true };
       this.node = await this.nodes.start('0', { ...web, secrets, ...options });
       const addresses = [this.node.address];
       this.client = await this.nodes.clientWith({ addresses, secret: secrets.rw });

@@ -117,17 +117,22 @@ describe('a command check', () => {
 });
 
 it('gives readiness and liveness checks separate schedules', async () => {
-  const { alive, check } = await parse({
+  const { isAlive, check } = await parse({
     ...{ 'check-interval': '10s', 'check-failures': '1', 'check-successes': '2' },
     ...{ alive: 'tcp', 'alive-failures': '9' },
   });
   expect(check?.schedule).toEqual({
     intervalMs: 10_000,
     retryMs: 10_000,
-    failures: 1,
-    successes: 2,
+    failureThreshold: 1,
+    successThreshold: 2,
   });
-  expect(alive?.schedule).toEqual({ intervalMs: 2000, retryMs: 1000, failures: 9, successes: 1 });
+  expect(isAlive?.schedule).toEqual({
+    intervalMs: 2000,
+    retryMs: 1000,
+    failureThreshold: 9,
+    successThreshold: 1,
+  });
 });
 
 it.each([

@@ -3,12 +3,12 @@ import { ClusterError } from '../../../src/base/index.ts';
 import { getUri, withDefaultAddressHint } from '../../../src/cli/arguments/cluster-address.ts';
 import { parseCommandLine } from '../../../src/cli/arguments/command-line.ts';
 import { subcommandHelp } from '../../../src/cli/doozer-help.ts';
-import { commandGroups, verbs } from '../../../src/cli/subcommands.ts';
+import { allSubcommands, commandGroups } from '../../../src/cli/subcommands.ts';
 
 function parse(line: string): string {
-  const { flags, name } = parseCommandLine(line.split(' '), verbs);
+  const { flags, name } = parseCommandLine(line.split(' '), allSubcommands);
   if (flags.kind === 'bad') return flags.reason;
-  return `${name} {${flags.given.map((pair) => pair.join('=')).join(' ')}} ${flags.rest.join(' ')}`;
+  return `${name} {${flags.given.map((pair) => pair.join('=')).join(' ')}} ${flags.positionals.join(' ')}`;
 }
 
 describe('parsing a command line', () => {
@@ -40,7 +40,7 @@ describe('parsing a command line', () => {
   });
 });
 
-it.each(verbs)(
+it.each(allSubcommands)(
   'spells long options with two dashes in the help of $name',
   ({ flags = [], name }) => {
     const help = subcommandHelp(commandGroups, name);
@@ -54,7 +54,8 @@ it.each(verbs)(
 );
 
 describe('the address of the cluster', () => {
-  const flags = (...given: [string, string][]) => ({ kind: 'parsed', given, rest: [] }) as const;
+  const flags = (...given: [string, string][]) =>
+    ({ kind: 'parsed', given, positionals: [] }) as const;
 
   it.each([
     ['http://a:1', 'doozer:?ca=a:1'],

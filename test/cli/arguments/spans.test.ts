@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { parseSpan } from '../../../src/cli/arguments/durations.ts';
+import { parseLongDuration } from '../../../src/cli/arguments/durations.ts';
 
 test('parses weeks and days in addition to the usual units', () => {
-  expect(parseSpan('1w1.5d12h')).toBe(9 * 86_400_000);
+  expect(parseLongDuration('1w1.5d12h')).toBe(9 * 86_400_000);
 });
 
 test.each([
@@ -10,5 +10,5 @@ test.each([
   ['a carriage return', '30d\r'],
   ['too many digits', `${'9'.repeat(400)}d`],
 ])('rejects a duration with %s instead of reading it as 0 or infinity', (_, text) => {
-  expect(parseSpan(text)).toBeNull();
+  expect(parseLongDuration(text)).toBeNull();
 });

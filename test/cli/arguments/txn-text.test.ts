@@ -106,7 +106,7 @@ describe('quoted byte strings', () => {
         const back = unquote(text, 0);
         if (back.kind === 'wrong') expect.fail(back.reason);
         expect([...back.bytes]).toEqual([...bytes]);
-        expect(back.end).toBe(text.length);
+        expect(back.endOffset).toBe(text.length);
       }),
     );
   });

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createConnection, createServer } from 'node:net';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { ClusterError, limits, lineForShell } from '../../../src/base/index.ts';
+import { ClusterError, formatShellCommand, limits } from '../../../src/base/index.ts';
 import { readPastFiles } from '../../../src/cli/commands/history-at.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { launcher, startProgram } from '../program.ts';
@@ -12,7 +12,7 @@ import { numbered, useRealNode } from '../real-node.ts';
 
 const { address, client, fill, read, run, terminal } = useRealNode();
 const failure = (text: string) => ({ status: 2, errors: expect.stringContaining(text) });
-const defineDoozer = `doozer() { ${lineForShell([process.execPath, launcher])} doozer "$@"; }`;
+const defineDoozer = `doozer() { ${formatShellCommand([process.execPath, launcher])} doozer "$@"; }`;
 
 /** Ignores the node's own writes, which also advance the revision. */
 async function hasChangedSince(revision: number): Promise<boolean> {

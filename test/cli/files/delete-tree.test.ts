@@ -15,7 +15,7 @@ beforeEach(async () => {
 async function run(words: string[], answer?: (question: string) => string) {
   const terminal = Object.assign(
     new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${server.address}` }),
-    answer && { ask: async (question: string) => answer(question) },
+    answer && { prompt: async (question: string) => answer(question) },
   );
   const status = await doozer(['del', '-recursive', ...words], terminal);
   return { status, output: terminal.output, errors: terminal.errors };

@@ -127,7 +127,7 @@ describe('doozer edit', () => {
   async function edit(path: string, text: string, meanwhile: () => Promise<number>) {
     const used = terminal();
     let draft = '';
-    used.edit = (_, file) => {
+    used.runEditor = (_, file) => {
       draft = file;
       onTestFinished(() => rmSync(dirname(file), { recursive: true, force: true }));
       writeFileSync(file, text);

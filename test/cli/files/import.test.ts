@@ -17,7 +17,7 @@ const formats = ['json', 'yaml', 'env'] as const;
 
 async function parse(input: string | Uint8Array, format: FormatName | null = null, options = {}) {
   const document = { source: 'f', bytes: Buffer.from(input), format };
-  const { files } = await readDocument(document, { prefix: '/', ...options });
+  const { files } = await readDocument(document, { pathPrefix: '/', ...options });
   return Object.fromEntries(
     [...files].map(([path, body]) => [path.slice(1), Buffer.from(body).toString()]),
   );
@@ -155,7 +155,7 @@ it.each(formats)('reads back any value that it printed as %s', async (format) =>
       printed += part;
     const { files } = await readDocument(
       { source: 'f', bytes: Buffer.from(printed), format: null },
-      { prefix: '/' },
+      { pathPrefix: '/' },
     );
     expect(
       [...files].map(([path, bytes]) => ({ name: path.slice(1), body: Buffer.from(bytes) })),

@@ -5,7 +5,7 @@ import { doozer } from '../../../src/cli/doozer.ts';
 import {
   type ClientConnection,
   groupConnections,
-  onAllNodes,
+  runOnAllNodes,
 } from '../../../src/cli/operators/connections.ts';
 import type { CommandContext } from '../../../src/cli/subcommand.ts';
 import type { Daemon } from '../../../src/server/daemon/index.ts';
@@ -121,11 +121,11 @@ test('reports unresponsive and outdated nodes, and counts the others', async () 
     },
     note: (what: string) => void notes.push(what),
   } as unknown as CommandContext;
-  const results = await onAllNodes(context, async (_, address) => {
+  const results = await runOnAllNodes(context, async (_, address) => {
     if (address === 'n0:1') return ['counted'];
     throw new ClusterError('ERR_UNKNOWN_VERB', 'Cannot do verb 35: it is not known here');
   });
-  expect(results).toEqual({ found: ['counted'], isWhole: false });
+  expect(results).toEqual({ results: ['counted'], isComplete: false });
   expect(notes.sort()).toEqual([
     'doozer: skipping n1:1: its release is too old for this command',
     'doozer: skipping n2:1: connection refused',

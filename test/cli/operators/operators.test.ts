@@ -195,7 +195,7 @@ describe('backup status', () => {
 });
 
 test('status reports clock skew and members that do not respond to the survey', () => {
-  const seen = (aheadMs) => ({ aheadMs, withinMs: 100 });
+  const seen = (aheadMs) => ({ aheadMs, uncertaintyMs: 100 });
   clocks.push(seen(0), seen(42_200), seen(-150));
   const found = summariseCluster(createSurvey(health(0), health(1), health(2)));
   clocks.length = 0;
@@ -254,7 +254,7 @@ test('status is degraded if two clusters have the same name', () => {
 
 test('status blames the leader if its clock differs from the others', () => {
   const blamed = (...offsets: number[]) => {
-    clocks.push(...offsets.map((aheadMs) => ({ aheadMs, withinMs: 100 })));
+    clocks.push(...offsets.map((aheadMs) => ({ aheadMs, uncertaintyMs: 100 })));
     const members = three.slice(0, offsets.length);
     const found = summariseCluster(createSurvey(...offsets.map((_, i) => health(i, { members }))));
     clocks.length = 0;
@@ -291,8 +291,8 @@ describe.each([
       [stranger, health(0), health(1)].map((it) => [it.address, { kind: 'health', health: it }]),
     );
     expect(toSurvey(stranger, responses, ['n0:1', 'n1:1', 'n2:1'])).toMatchObject({
-      best: { nodeId: idA },
-      isConnectedElsewhere: true,
+      freshestHealth: { nodeId: idA },
+      isConnectedToOtherCluster: true,
     });
   });
 });

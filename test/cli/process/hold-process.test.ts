@@ -33,7 +33,9 @@ const start = (...words: string[]) =>
 /** Runs `doozer lock` in this process, with a real child process. */
 async function run(...words: string[]) {
   const terminal = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${server.address}` });
-  const started = { start: (program: readonly string[]) => startChild(program, {}, 'ignore') };
+  const started = {
+    startProgram: (program: readonly string[]) => startChild(program, {}, 'ignore'),
+  };
   const status = await doozer(['lock', ...words], Object.assign(terminal, started));
   return { status, errors: terminal.errors };
 }

@@ -55,7 +55,7 @@ describe('doozer lock --try', () => {
   it('exits with 122 if the lock is taken, and is silent without a terminal', async () => {
     const held = await client.lock('/lock/a');
     const terminal = new FakeTerminal('', { DOOZER_URI: uri() });
-    terminal.showLine = undefined;
+    terminal.showProgressLine = undefined;
     expect(await doozer(['lock', '--try', 'a', '--', 'job'], terminal)).toBe(122);
     expect([terminal.children, terminal.errors]).toEqual([[], '']);
     expect(await listLockFiles('/lock/a')).toEqual([held.path]);

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { readLog } from '../../../src/agent/supervisor/index.ts';
-import { Log } from '../../../src/agent/supervisor/output/log.ts';
+import { OutputLog } from '../../../src/agent/supervisor/output/log.ts';
 import { readProcess } from '../../../src/agent/supervisor/processes.ts';
 import { limits } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
@@ -47,7 +47,7 @@ it('forgets a run with unsaved data only with --force', async () => {
 
 it('follows the log across a rotation, and reports what it missed', async () => {
   const { folder } = createTestRun();
-  const log = new Log(folder.path);
+  const log = new OutputLog(folder.path);
   const append = (text) => log.append({ bytes: Buffer.from(text), stream: 'stdout' });
   const full = `${'x'.repeat(1023)}\n`.repeat(limits.runOutputBytesMax / 1024);
   folder.write('keeper', `${process.pid} ${readProcess(process.pid).start} 1`);

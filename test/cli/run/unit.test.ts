@@ -3,14 +3,23 @@ import { containsSecret, formatUnit, removeUnitFlag } from '../../../src/cli/run
 
 const plan = {
   name: 'web',
-  line: ['/usr/bin/node', '/opt/doozer.js', 'run', '--local', 'web', '--', 'node', 'server.js'],
+  commandLine: [
+    '/usr/bin/node',
+    '/opt/doozer.js',
+    'run',
+    '--local',
+    'web',
+    '--',
+    'node',
+    'server.js',
+  ],
   cwd: '/srv/50% off',
   env: { PATH: '/usr/bin:/bin', HOME: '/root' },
-  stopMs: 90_000,
+  stopTimeoutMs: 90_000,
   user: 'shop',
 };
 const lineWith = (...words: readonly string[]) =>
-  /^ExecStart=(.*)$/m.exec(formatUnit({ ...plan, line: words }))?.[1];
+  /^ExecStart=(.*)$/m.exec(formatUnit({ ...plan, commandLine: words }))?.[1];
 
 describe('the generated systemd unit', () => {
   it('runs the same command in the same directory, and stops it gracefully', () => {

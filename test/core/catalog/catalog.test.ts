@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { Catalog, parseCatalogQuery, toIndex } from '../../../src/core/catalog/index.ts';
-import { Body } from '../../../src/core/catalog/render.ts';
+import { Catalog, parseCatalogQuery, toBlockingIndex } from '../../../src/core/catalog/index.ts';
+import { JsonBody } from '../../../src/core/catalog/render.ts';
 import { createTable } from '../../agent/gateway/support/tables.ts';
 
 type Check = { CheckID: string; Status: string; Output: string };
@@ -15,7 +15,7 @@ const parse = (url: string, method = 'GET') => {
 function open(files: Record<string, unknown>) {
   const fixture = createTable(files);
   const catalog = new Catalog(fixture.table);
-  const evaluate = (url: string, since = catalog.now()) => {
+  const evaluate = (url: string, since = catalog.nextLogicalTime()) => {
     const work = catalog.evaluate(parse(url).selection, null, since);
     for (let steps = 0; ; steps++) {
       const { done, value } = work.next();
@@ -135,12 +135,12 @@ test('gives the same hash whatever the order of the writes', () => {
 test('increases the index for every different result, and keeps it for the same', () => {
   let index = 0;
   for (const hash of [0, 0xffffffff, 5, 4]) {
-    const next = toIndex(hash, index);
+    const next = toBlockingIndex(hash, index);
     expect(next).toBeGreaterThan(index);
-    expect(toIndex(hash, next)).toBe(next);
+    expect(toBlockingIndex(hash, next)).toBe(next);
     index = next;
   }
-  expect(toIndex(1, Number.MAX_SAFE_INTEGER)).toBe(2 ** 32 + 1);
+  expect(toBlockingIndex(1, Number.MAX_SAFE_INTEGER)).toBe(2 ** 32 + 1);
 });
 
 test('renders 10,000 instances in steps, and only once for queued requests', () => {
@@ -148,7 +148,7 @@ test('renders 10,000 instances in steps, and only once for queued requests', () 
   for (let i = 1; i <= 10_000; i++) files[`/service/web/i${i}`] = { address: `10.0.0.1:${i}` };
   const { catalog, evaluate, set } = open(files);
   const url = 'health/service/web';
-  const queuedAt = catalog.now();
+  const queuedAt = catalog.nextLogicalTime();
   const first = evaluate(url);
   expect(first.steps).toBeGreaterThan(10_000);
   set('/service/db/a', at(1));
@@ -179,9 +179,9 @@ test.each([
 });
 
 test('rejects a response beyond the size limit', () => {
-  const body = new Body('[');
+  const body = new JsonBody('[');
   const element = 'x'.repeat(1024 * 1024);
-  body.bytes = limits.catalogResponseBytesMax - element.length - 1;
+  body.byteCount = limits.catalogResponseBytesMax - element.length - 1;
   body.add(element);
   const error = { status: 400, code: 'ERR_TOO_LARGE' };
   expect(() => body.end(']')).toThrow(expect.objectContaining(error));

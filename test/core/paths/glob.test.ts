@@ -115,8 +115,8 @@ describe('matches()', () => {
         const [compiled, checked] = [compileGlob(`/${pattern}`), parsePath(`/${text}`)];
         fc.pre(compiled !== null && checked !== null);
         fc.pre(compiled.matches(checked));
-        expect(checked.startsWith(compiled.head)).toBe(true);
-        expect(isBelow(checked, compiled.prefix)).toBe(true);
+        expect(checked.startsWith(compiled.literalPrefix)).toBe(true);
+        expect(isBelow(checked, compiled.baseDirectory)).toBe(true);
       }),
       { numRuns: 400 },
     );
@@ -170,7 +170,7 @@ describe('matches()', () => {
   test('matching a maximum-length glob and path costs far less than the product of their lengths', () => {
     const longest = path(`/${'a'.repeat(4095)}`);
     for (const text of ['*'.repeat(4095), '*a'.repeat(2047), `**${'a?'.repeat(1000)}b*`]) {
-      expect(glob(`/${text}`).cost(longest)).toBeLessThan(400_000);
+      expect(glob(`/${text}`).matchCost(longest)).toBeLessThan(400_000);
     }
   });
 
@@ -183,8 +183,8 @@ describe('matches()', () => {
 
 test('head, prefix and exact describe the literal start of the glob', () => {
   const seen = ['/', '/a/b', '/a/b*', '/a/b*/c', '/a/**', '/*', '/a?/b'].map((text) => {
-    const { head, prefix, exact } = glob(text);
-    return [head, prefix, exact];
+    const { literalPrefix, baseDirectory, exactPath } = glob(text);
+    return [literalPrefix, baseDirectory, exactPath];
   });
   expect(seen).toEqual([
     ['/', '/', '/'],

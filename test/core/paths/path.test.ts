@@ -181,7 +181,7 @@ test('the bytewise sibling check agrees with the string functions', () => {
   const rest = fc.string({ unit, maxLength: 5 });
   const toPathBytes = (text, before) => {
     const bytes = utf8(`${before}${text}x`);
-    return { bytes, at: before.length, length: bytes.length - before.length - 1 };
+    return { bytes, offset: before.length, length: bytes.length - before.length - 1 };
   };
   let found = 0;
   fc.assert(

@@ -2,8 +2,8 @@
 import { describe, expect, test } from 'vitest';
 import { clusterTime, logIndex, term } from '../../../src/base/index.ts';
 import { checkLog, checkRaft, checkStep } from '../../../src/core/raft/index.ts';
-import type { StepMark } from '../../../src/core/raft/invariants.ts';
-import { createStepMark } from '../../../src/core/raft/invariants.ts';
+import type { StateBeforeStep } from '../../../src/core/raft/invariants.ts';
+import { createStateBeforeStep } from '../../../src/core/raft/invariants.ts';
 import { createProgress } from '../../../src/core/raft/progress.ts';
 import type { RaftState } from '../../../src/core/raft/state.ts';
 import { createRaftState } from '../../../src/core/raft/state.ts';
@@ -27,22 +27,22 @@ function follower(): RaftState {
       hardState: { term: term(2), votedFor: id(2) },
     }),
   );
-  Object.assign(state, { commitIndex: 2, handedIndex: 2, appliedIndex: 2 });
+  Object.assign(state, { commitIndex: 2, lastEmittedCommitIndex: 2, appliedIndex: 2 });
   return state;
 }
 
 /** Creates the same node as an established leader that tracks one follower. */
 function leader(): RaftState {
   const state = follower();
-  const progress = new Map([[id(2), createProgress(logIndex(3))]]);
-  state.role = { kind: 'leader', progress, termStart: logIndex(3) };
-  Object.assign(state, { commitIndex: 3, handedIndex: 3, votedFor: id(1) });
+  const progressById = new Map([[id(2), createProgress(logIndex(3))]]);
+  state.role = { kind: 'leader', progressById, termStartIndex: logIndex(3) };
+  Object.assign(state, { commitIndex: 3, lastEmittedCommitIndex: 3, votedFor: id(1) });
   return state;
 }
 
 function getProgress(state: RaftState) {
   if (state.role.kind !== 'leader') throw new Error('the node is not the leader');
-  const progress = state.role.progress.get(id(2));
+  const progress = state.role.progressById.get(id(2));
   if (progress === undefined) throw new Error('the leader has no progress for node 2');
   return progress;
 }
@@ -62,7 +62,7 @@ describe('checkRaft()', () => {
 
   const broken: readonly (readonly [string, () => RaftState, (state: RaftState) => void])[] = [
     ['R1: applied <= handedIndex', follower, (s) => Object.assign(s, { appliedIndex: 3 })],
-    ['R1: handedIndex <= commit', follower, (s) => Object.assign(s, { handedIndex: 3 })],
+    ['R1: handedIndex <= commit', follower, (s) => Object.assign(s, { lastEmittedCommitIndex: 3 })],
     ['R1: commit <= last', follower, (s) => Object.assign(s, { commitIndex: 4 })],
     [
       'R1: snapshot <= applied',
@@ -79,7 +79,7 @@ describe('checkRaft()', () => {
     [
       'R8: only saved entries can be durable',
       follower,
-      (s) => Object.assign(s.outbox, { unsavedFrom: 2 }),
+      (s) => Object.assign(s.outbox, { firstUnsavedIndex: 2 }),
     ],
     ['R9: 0 <= matched', leader, (s) => Object.assign(getProgress(s), { matched: -1 })],
     ['R9: matched < next', leader, (s) => Object.assign(getProgress(s), { matched: 4 })],
@@ -148,8 +148,8 @@ describe('checkRaft()', () => {
 });
 
 describe('checkStep()', () => {
-  const mark = (state: RaftState, more: Partial<StepMark>): StepMark => ({
-    ...createStepMark(state),
+  const mark = (state: RaftState, more: Partial<StateBeforeStep>): StateBeforeStep => ({
+    ...createStateBeforeStep(state),
     ...more,
   });
 
@@ -162,7 +162,7 @@ describe('checkStep()', () => {
     ['R7: a leader must not overwrite its log', leader, { last: at(3, 1) }],
   ] as const)('%s', (claim, createState, before) => {
     const state = createState();
-    checkStep(createStepMark(state), state);
+    checkStep(createStateBeforeStep(state), state);
     expect(() => checkStep(mark(state, before), state)).toThrow(claim);
   });
 
@@ -188,7 +188,7 @@ describe('handlers reject inputs that would break an invariant', () => {
     core.iterate();
     core.receive(2, append(2, at(1, 1), [2]));
     const { notices, persist } = core.iterate();
-    expect(notices).toContainEqual({ kind: 'overruled', by: '2' });
+    expect(notices).toContainEqual({ kind: 'committedConflict', peer: '2' });
     expect(persist?.truncateFrom ?? null).toBe(null);
   });
 
@@ -202,7 +202,7 @@ describe('handlers reject inputs that would break an invariant', () => {
     core.iterate();
     core.receive(2, later(append(2, at(1, 1), [2]), 8));
     const { notices, persist } = core.iterate();
-    expect(notices).toContainEqual({ kind: 'overruled', by: '2' });
+    expect(notices).toContainEqual({ kind: 'committedConflict', peer: '2' });
     expect(persist?.entries ?? []).toEqual([]);
   });
 
@@ -212,12 +212,12 @@ describe('handlers reject inputs that would break an invariant', () => {
     core.iterate();
     core.receive(2, { kind: 'appendReply', term: term(1), matched: logIndex(9) });
     core.receive(2, { kind: 'heartbeatReply', term: term(1), round: 0 });
-    const { last, commitIndex } = core.view;
+    const { lastPosition, commitIndex } = core.view;
     const { sendNow } = core.iterate();
     expect(commitIndex).toBe(0);
     expect(sendNow).toContainEqual({
       to: '2',
-      message: expect.objectContaining({ kind: 'appendRequest', previous: last }),
+      message: expect.objectContaining({ kind: 'appendRequest', previous: lastPosition }),
     });
   });
 
@@ -230,16 +230,16 @@ describe('handlers reject inputs that would break an invariant', () => {
       more: { snapshot: createSnapshotMeta(createMembership([1, 2, 3]), 5, 3) },
     });
     core.receive(2, append(5, previous));
-    expect(core.iterate().notices).toContainEqual({ kind: 'overruled', by: '2' });
+    expect(core.iterate().notices).toContainEqual({ kind: 'committedConflict', peer: '2' });
   });
 
   test('R11: does not finalise a joint membership before a commit in the current term', () => {
     const joint = { ...createMembership([1, 2]), outgoing: [id(1)] };
     const core = new Core({ membership: joint });
     core.lead();
-    expect(core.view.last).toEqual(at(1, 1));
+    expect(core.view.lastPosition).toEqual(at(1, 1));
     core.receive(2, { kind: 'appendReply', term: term(1), matched: logIndex(1) });
-    expect(core.view.last).toEqual(at(2, 1));
+    expect(core.view.lastPosition).toEqual(at(2, 1));
   });
 
   test('N1: take() throws while a save is pending', () => {

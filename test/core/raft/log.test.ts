@@ -9,21 +9,21 @@ import {
   utf8,
 } from '../../../src/base/index.ts';
 import { entryBytes } from '../../../src/core/raft/index.ts';
-import { comparePositions, Log } from '../../../src/core/raft/log.ts';
+import { comparePositions, RaftLog } from '../../../src/core/raft/log.ts';
 import { at, command, createMembership } from './support/cluster.ts';
 
 const emptyBase = { index: noIndex, term: noTerm, time: noTime };
 
 /** Creates a log whose entries have these terms, starting at index 1. */
-const createLog = (...terms: number[]): Log =>
-  new Log(
+const createLog = (...terms: number[]): RaftLog =>
+  new RaftLog(
     emptyBase,
     terms.map((it, i) => command(i + 1, it)),
   );
 
 describe('Log', () => {
   test('an empty log ends at its base', () => {
-    const log = new Log({ index: logIndex(7), term: term(3), time: noTime }, []);
+    const log = new RaftLog({ index: logIndex(7), term: term(3), time: noTime }, []);
     expect(log.last).toEqual(at(7, 3));
     expect(log.firstIndex).toBe(8);
     expect(log.termAt(logIndex(7))).toBe(3);
@@ -93,13 +93,13 @@ describe('Log', () => {
     'lastIndexWithTermAtMost() works above index %d',
     (base) => {
       const entries = [1, 2, 3, 4, 5].map((n) => command(base + n, n < 4 ? 4 : 6));
-      const log = new Log({ index: logIndex(base), term: term(3), time: noTime }, entries);
+      const log = new RaftLog({ index: logIndex(base), term: term(3), time: noTime }, entries);
       expect(log.lastIndexWithTermAtMost(logIndex(base + 5), term(5))).toBe(base + 3);
     },
   );
 
   test('lastIndexWithTermAtMost() does not search before the base', () => {
-    const log = new Log({ index: logIndex(5), term: term(3), time: noTime }, [command(6, 4)]);
+    const log = new RaftLog({ index: logIndex(5), term: term(3), time: noTime }, [command(6, 4)]);
     expect(log.lastIndexWithTermAtMost(logIndex(6), term(3))).toBe(5);
     expect(log.lastIndexWithTermAtMost(logIndex(6), term(2))).toBe(4);
     expect(log.lastIndexWithTermAtMost(logIndex(3), term(1))).toBe(3);

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { createPrng, logIndex, noIndex, noTerm, noTime } from '../../../src/base/index.ts';
 import type { Entry } from '../../../src/core/raft/index.ts';
-import { Log } from '../../../src/core/raft/log.ts';
+import { RaftLog } from '../../../src/core/raft/log.ts';
 import { command, createMembership } from './support/cluster.ts';
 
 const packedCount = 16;
@@ -19,7 +19,7 @@ test.each([1, 2, 3, 4])(
   'matches a plain array under random appends, packing, truncation and compaction (seed %i)',
   (seed) => {
     const random = createPrng(seed);
-    const log = new Log(emptyBase, [], packedCount);
+    const log = new RaftLog(emptyBase, [], packedCount);
     /** Every entry, including compacted ones, at its index minus one. */
     const all: Entry[] = [];
     let [term, time, committed] = [1, 2 ** 31 - 5000, 0];
@@ -38,7 +38,7 @@ test.each([1, 2, 3, 4])(
     for (let step = 0; step < 600; step++) {
       for (let count = 1 + random.below(packedCount); count > 0; count--) append();
       committed = random.below(3) === 0 ? all.length : between(committed, all.length);
-      log.pack(committed);
+      log.packBefore(committed);
       if (committed < all.length && random.below(4) === 0) {
         all.length = between(committed, all.length - 1);
         log.truncateFrom(logIndex(all.length + 1));
@@ -67,10 +67,10 @@ test('a packed command does not retain the frame that it arrived in', () => {
     ...command(i + 1, 1),
     bytes: frame.subarray(i, i + 10),
   }));
-  const log = new Log(emptyBase, entries, packedCount);
-  log.pack(logIndex(packedCount));
+  const log = new RaftLog(emptyBase, entries, packedCount);
+  log.packBefore(logIndex(packedCount));
   expect(log.at(logIndex(1)).bytes.buffer).toBe(frame.buffer);
-  log.pack(logIndex(packedCount + 1));
+  log.packBefore(logIndex(packedCount + 1));
   expect(log.at(logIndex(1)).bytes.buffer.byteLength).toBe(packedCount * 10);
   expect(() => log.truncateFrom(logIndex(packedCount))).toThrow('packed entries are committed');
 });
@@ -81,8 +81,8 @@ test('an entry that was read from a large chunk stays intact after the chunk is 
     ...command(i + 1, 1),
     bytes: new Uint8Array(4096).fill(i + 1),
   }));
-  const log = new Log(emptyBase, entries, count);
-  log.pack(logIndex(2 * count + 1));
+  const log = new RaftLog(emptyBase, entries, count);
+  log.packBefore(logIndex(2 * count + 1));
   const first = log.at(logIndex(1));
   log.compact(logIndex(count + 1));
   expect(first).toEqual(entries[0]);
@@ -99,7 +99,7 @@ test('copies a large command only if it would retain much more than its own byte
     kind: 'command',
     bytes,
   }));
-  const log = new Log(emptyBase, entries);
+  const log = new RaftLog(emptyBase, entries);
   expect(log.at(1).bytes.buffer).toBe(frame.buffer);
   expect(log.at(2).bytes.buffer.byteLength).toBe(49_940);
   expect(toComparable(log.at(2))).toEqual(toComparable(entries[1]));

@@ -149,15 +149,15 @@ describe('5.3 log replication', () => {
       { previous: 3, hint: { index: 3, term: 2 } },
       { previous: 7, hint: { index: 3, term: 2 } },
     ]);
-    expect(core.view.last).toEqual(at(3, 2));
+    expect(core.view.lastPosition).toEqual(at(3, 2));
   });
 
   test('deletes a conflicting entry and all that follow it', () => {
     const core = new Core({ terms: [1, 2, 2, 2] });
     core.receive(2, append(3, at(1, 1), [3]));
     const output = core.take();
-    expect(output.persist).toMatchObject({ truncateFrom: 2, through: { index: 2, term: 3 } });
-    expect(core.view.last).toEqual(at(2, 3));
+    expect(output.persist).toMatchObject({ truncateFrom: 2, lastPosition: { index: 2, term: 3 } });
+    expect(core.view.lastPosition).toEqual(at(2, 3));
   });
 
   test('a stale append does not truncate the log', () => {
@@ -165,7 +165,7 @@ describe('5.3 log replication', () => {
     core.receive(2, append(1, at(1, 1), [1]));
     const output = core.take();
     expect(output.persist).toBeNull();
-    expect(core.view.last).toEqual(at(4, 1));
+    expect(core.view.lastPosition).toEqual(at(4, 1));
     expect(ofKind(output.sendAfterPersist, 'appendReply')).toMatchObject([{ matched: 2 }]);
   });
 
@@ -321,10 +321,14 @@ describe('7 log compaction', () => {
   test('discards a log that lacks the last entry of the snapshot', () => {
     const core = new Core({ terms: [1, 1, 1, 1, 1, 1] });
     core.receive(2, snapshot);
-    expect(core.view).toMatchObject({ commitIndex: 5, firstIndex: 6, last: at(5, 2) });
+    expect(core.view).toMatchObject({ commitIndex: 5, firstIndex: 6, lastPosition: at(5, 2) });
     expect(core.view).toMatchObject({ membership: meta.membership, membershipAt: at(4, 2) });
     const output = core.take();
-    expect(output.persist).toMatchObject({ snapshot: meta, truncateFrom: 6, through: at(5, 2) });
+    expect(output.persist).toMatchObject({
+      snapshot: meta,
+      truncateFrom: 6,
+      lastPosition: at(5, 2),
+    });
     expect(output.committed).toEqual([]);
     expect(ofKind(output.sendAfterPersist, 'appendReply')).toMatchObject([{ matched: 5 }]);
   });
@@ -332,7 +336,7 @@ describe('7 log compaction', () => {
   test('keeps the entries that follow the last entry of the snapshot', () => {
     const core = new Core({ terms: [1, 1, 2, 2, 2, 2] });
     core.receive(2, snapshot);
-    expect(core.view).toMatchObject({ commitIndex: 5, firstIndex: 1, last: at(6, 2) });
+    expect(core.view).toMatchObject({ commitIndex: 5, firstIndex: 1, lastPosition: at(6, 2) });
     const output = core.take();
     expect(output.persist?.snapshot).toBeNull();
     expect(output.committed).toHaveLength(5);
@@ -364,8 +368,8 @@ describe('7 log compaction', () => {
     expect(ofKind(core.iterate().sendNow, 'snapshot')).toMatchObject([
       { to: '3', meta: { index: 3 } },
     ]);
-    core.step({ kind: 'snapshotSent', to: id(3), index: logIndex(3), delivered: true });
-    const mode = () => core.view.progress.find((it) => it.id === id(3))?.mode;
+    core.step({ kind: 'snapshotSent', to: id(3), index: logIndex(3), isDelivered: true });
+    const mode = () => core.view.followerProgress.find((it) => it.id === id(3))?.mode;
     for (let i = 0; i < 49; i++) {
       core.receive(2, heartbeatReply(1));
       core.tick(1);
@@ -394,8 +398,20 @@ describe('8 a leader starts its term with a no-op', () => {
     core.iterate();
     core.iterate();
     const commands = [utf8('x')];
-    core.step({ kind: 'propose', ref: 1, commands, time: clusterTime(700), onlyInTerm: null });
-    core.step({ kind: 'propose', ref: 2, commands, time: clusterTime(300), onlyInTerm: null });
+    core.step({
+      kind: 'propose',
+      requestId: 1,
+      commands,
+      time: clusterTime(700),
+      onlyInTerm: null,
+    });
+    core.step({
+      kind: 'propose',
+      requestId: 2,
+      commands,
+      time: clusterTime(300),
+      onlyInTerm: null,
+    });
     expect(core.iterate().persist?.entries).toMatchObject([{ time: 700 }, { time: 700 }]);
   });
 });
@@ -407,11 +423,23 @@ describe('proposals', () => {
     core.propose('x');
     expect(core.take().receipts).toMatchObject([{ kind: 'refused', reason: 'notLeader' }]);
     core.establish(2);
-    core.step({ kind: 'propose', ref: 1, commands, time: clusterTime(0), onlyInTerm: term(7) });
-    core.step({ kind: 'propose', ref: 2, commands, time: clusterTime(0), onlyInTerm: term(1) });
+    core.step({
+      kind: 'propose',
+      requestId: 1,
+      commands,
+      time: clusterTime(0),
+      onlyInTerm: term(7),
+    });
+    core.step({
+      kind: 'propose',
+      requestId: 2,
+      commands,
+      time: clusterTime(0),
+      onlyInTerm: term(1),
+    });
     expect(core.iterate().receipts).toMatchObject([
-      { ref: 1, kind: 'refused', reason: 'notLeader' },
-      { ref: 2, kind: 'appended', first: 2, count: 1, term: 1 },
+      { requestId: 1, kind: 'refused', reason: 'notLeader' },
+      { requestId: 2, kind: 'appended', firstIndex: 2, entryCount: 1, term: 1 },
     ]);
   });
 
@@ -423,7 +451,7 @@ describe('proposals', () => {
     expect(core.iterate().receipts).toMatchObject([{ kind: 'appended' }, { reason: 'overloaded' }]);
     core.receive(2, appendReply(1, 2));
     core.propose('y');
-    expect(core.iterate().receipts).toMatchObject([{ kind: 'appended', first: 3 }]);
+    expect(core.iterate().receipts).toMatchObject([{ kind: 'appended', firstIndex: 3 }]);
   });
 
   test('returns all committed entries once, in a single batch', () => {
@@ -442,7 +470,7 @@ describe('thesis 3.10 leadership transfer', () => {
     core.establish(2, 3);
     core.propose('x');
     core.iterate();
-    core.step({ kind: 'transfer', ref: 5, to: id(3) });
+    core.step({ kind: 'transfer', requestId: 5, to: id(3) });
     core.propose('y');
     const output = core.iterate();
     expect(output.receipts).toMatchObject([{ kind: 'done' }, { reason: 'transferring' }]);
@@ -456,20 +484,20 @@ describe('thesis 3.10 leadership transfer', () => {
   test('aborts after an election timeout', () => {
     const core = new Core();
     core.establish(2, 3);
-    core.step({ kind: 'transfer', ref: 5, to: null });
+    core.step({ kind: 'transfer', requestId: 5, to: null });
     for (let i = 0; i < 50; i++) {
-      expect(core.view.transferring).toBe(true);
+      expect(core.view.isTransferringLeadership).toBe(true);
       core.receive(2, heartbeatReply(1));
       core.tick(1);
     }
-    expect(core.view).toMatchObject({ role: 'leader', transferring: false });
+    expect(core.view).toMatchObject({ role: 'leader', isTransferringLeadership: false });
   });
 
   test('rejects an unresponsive voter or a learner as the target', () => {
     const core = new Core({ learners: [4] });
     core.establish(2);
-    core.step({ kind: 'transfer', ref: 1, to: id(3) });
-    core.step({ kind: 'transfer', ref: 2, to: id(4) });
+    core.step({ kind: 'transfer', requestId: 1, to: id(3) });
+    core.step({ kind: 'transfer', requestId: 2, to: id(4) });
     expect(core.iterate().receipts).toMatchObject([
       { reason: 'notCaughtUp' },
       { reason: 'notAMember' },
@@ -600,7 +628,7 @@ describe('follower restarts', () => {
     core.receive(3, appendReply(1, 2), 3);
     expect(core.view.commitIndex).toBe(1);
     core.receive(2, heartbeatReply(1), 2);
-    expect(core.view.progress[0]).toMatchObject({ id: '2', matched: 0, mode: 'probe' });
+    expect(core.view.followerProgress[0]).toMatchObject({ id: '2', matched: 0, mode: 'probe' });
     core.receive(2, appendReply(1, 2), 1);
     expect(core.view.commitIndex).toBe(1);
     core.receive(2, appendReply(1, 2), 2);
@@ -644,8 +672,8 @@ describe('a suspect node, which may have lost entries', () => {
     const alone = new Core({ voters: [1], terms: [1, 2], more: { suspect } });
     alone.tick(500);
     expect(alone.view).toMatchObject({ role: 'follower', leader: null, term: 2 });
-    const isRemovedSent = alone.iterate().notices.filter(({ kind }) => kind === 'aloneInDoubt');
-    expect(isRemovedSent).toEqual([{ kind: 'aloneInDoubt', suspect }]);
+    const isRemovedSent = alone.iterate().notices.filter(({ kind }) => kind === 'soleVoterSuspect');
+    expect(isRemovedSent).toEqual([{ kind: 'soleVoterSuspect', suspect }]);
     const core = new Core({ terms: [1, 2], more: { suspect } });
     core.receive(2, heartbeat(2));
     core.receive(2, { kind: 'timeoutNow', term: term(2), last: at(2, 2) });
@@ -678,7 +706,12 @@ describe('a suspect node, which may have lost entries', () => {
     core.receive(3, { kind: 'voteReply', term: term(3), ...granted });
     expect(core.view).toMatchObject({ role: 'leader', suspect: null });
     const { notices } = core.iterate();
-    const notice = { kind: 'givenUp', after: at(2, 2), through: suspect, neverHeld: true };
+    const notice = {
+      kind: 'entriesAbandoned',
+      lastKept: at(2, 2),
+      lastAbandoned: suspect,
+      neverReachedQuorum: true,
+    };
     expect(notices).toContainEqual(notice);
   });
 
@@ -691,14 +724,19 @@ describe('a suspect node, which may have lost entries', () => {
     expect(core.view.role).toBe('candidate');
     core.receive(3, { kind: 'voteReply', term: term(3), granted: true, doubt: suspect });
     expect(core.view).toMatchObject({ role: 'leader', suspect: null });
-    const notice = { kind: 'givenUp', after: at(2, 2), through: doubt, neverHeld: false };
+    const notice = {
+      kind: 'entriesAbandoned',
+      lastKept: at(2, 2),
+      lastAbandoned: doubt,
+      neverReachedQuorum: false,
+    };
     expect(core.iterate().notices).toContainEqual(notice);
   });
 
   test('does not win unanimously while a peer reports a later membership', () => {
     const votes = (toldAt: Position | null, doubt: Position | null) => {
       const core = new Core({ voters: [1, 2], terms: [1, 2], more: { suspect } });
-      core.step({ kind: 'toldOfMembership', at: toldAt });
+      core.step({ kind: 'membershipReported', membershipAt: toldAt });
       for (let i = 0; i < 300 && core.view.role === 'follower'; i++) core.tick(1);
       core.iterate();
       core.receive(2, { kind: 'preVoteReply', term: term(3), granted: true, doubt });
@@ -750,11 +788,11 @@ describe('a suspect node, which may have lost entries', () => {
     core.lead();
     core.receive(2, appendReply(1, 1));
     core.iterate();
-    core.receive(2, appendReply(1, core.view.last.index));
+    core.receive(2, appendReply(1, core.view.lastPosition.index));
     core.iterate();
     core.propose('x');
-    expect(core.iterate().persist?.alone).toBe(true);
-    core.receive(2, appendReply(1, core.view.last.index));
+    expect(core.iterate().persist?.isSoleVoter).toBe(true);
+    core.receive(2, appendReply(1, core.view.lastPosition.index));
     core.iterate();
     core.change({ kind: 'promote', id: id(2) });
     expect(isJoint(core.view.membership)).toBe(true);
@@ -762,11 +800,13 @@ describe('a suspect node, which may have lost entries', () => {
       core.iterate().persist,
       'the node would be the sole voter if the joint entry were lost',
     ).toMatchObject({
-      alone: true,
+      isSoleVoter: true,
       entries: [{ kind: 'membership' }],
     });
     core.propose('y');
-    expect(core.iterate().persist?.alone, 'the second voter can clear a suspect mark').toBe(false);
+    expect(core.iterate().persist?.isSoleVoter, 'the second voter can clear a suspect mark').toBe(
+      false,
+    );
   });
 
   test('acknowledges only the verified prefix, and recovers once the lost entries are durable again', () => {
@@ -797,7 +837,7 @@ describe('a suspect node, which may have lost entries', () => {
     core.iterate();
     core.receive(3, append(3, at(2, 1), [1]));
     core.iterate();
-    expect(core.view).toMatchObject({ last: at(3, 1), suspect: at(2, 2) });
+    expect(core.view).toMatchObject({ lastPosition: at(3, 1), suspect: at(2, 2) });
     core.receive(3, append(3, at(3, 1), [3]));
     core.iterate();
     expect(core.view.suspect).toBeNull();
@@ -820,16 +860,16 @@ describe('thesis 6.4 reads', () => {
   test('a read waits for a quorum to acknowledge a round that started after it', () => {
     const core = new Core();
     core.establish(2, 3);
-    core.step({ kind: 'read', ref: 1 });
+    core.step({ kind: 'read', requestId: 1 });
     expect(ofKind(core.iterate().sendNow, 'heartbeat')).toMatchObject([{ round: 1 }, { round: 1 }]);
-    core.step({ kind: 'read', ref: 2 });
+    core.step({ kind: 'read', requestId: 2 });
     core.iterate();
     core.receive(3, heartbeatReply(1, 0));
     expect(core.take().reads).toEqual([]);
     core.receive(3, heartbeatReply(1, 1));
-    expect(core.iterate().reads).toEqual([{ ref: 1, index: 1 }]);
+    expect(core.iterate().reads).toEqual([{ requestId: 1, index: 1 }]);
     core.receive(2, heartbeatReply(1, 2));
-    expect(core.iterate().reads).toEqual([{ ref: 2, index: 1 }]);
+    expect(core.iterate().reads).toEqual([{ requestId: 2, index: 1 }]);
   });
 
   test('a read returns the commit index from the start of its round', () => {
@@ -837,17 +877,17 @@ describe('thesis 6.4 reads', () => {
     core.establish(2, 3);
     core.propose('x');
     core.iterate();
-    core.step({ kind: 'read', ref: 1 });
+    core.step({ kind: 'read', requestId: 1 });
     core.iterate();
     core.receive(2, appendReply(1, 2));
     core.receive(2, heartbeatReply(1, 1));
-    expect(core.iterate().reads).toEqual([{ ref: 1, index: 1 }]);
+    expect(core.iterate().reads).toEqual([{ requestId: 1, index: 1 }]);
   });
 
   test('a read waits until an entry of the current term is committed', () => {
     const core = new Core();
     core.lead();
-    core.step({ kind: 'read', ref: 1 });
+    core.step({ kind: 'read', requestId: 1 });
     expect(ofKind(core.iterate().sendNow, 'heartbeat')).toEqual([]);
     core.receive(2, appendReply(1, 1));
     expect(ofKind(core.iterate().sendNow, 'heartbeat')).toMatchObject([{ round: 1 }, { round: 1 }]);
@@ -857,16 +897,16 @@ describe('thesis 6.4 reads', () => {
     const core = new Core({ voters: [1] });
     core.tick(1);
     for (let i = 0; i < 3; i++) core.iterate();
-    core.step({ kind: 'read', ref: 1 });
-    expect(core.iterate().reads).toEqual([{ ref: 1, index: 1 }]);
+    core.step({ kind: 'read', requestId: 1 });
+    expect(core.iterate().reads).toEqual([{ requestId: 1, index: 1 }]);
   });
 
   test('pending reads complete when the voter that they wait for is removed', () => {
     const core = new Core({ voters: [1, 2] });
     core.establish(2);
     const asked = Array.from({ length: 12 }, (_, i) => i + 1);
-    for (const ref of asked) {
-      core.step({ kind: 'read', ref });
+    for (const requestId of asked) {
+      core.step({ kind: 'read', requestId });
       expect(core.iterate().reads).toEqual([]);
     }
     // Node 2 acknowledges the entry, but no further read round.
@@ -875,7 +915,7 @@ describe('thesis 6.4 reads', () => {
     core.receive(2, appendReply(1, 2));
     const answered = [core.iterate(), core.iterate(), core.iterate()].flatMap(({ reads }) => reads);
     expect(core.view.membership).toMatchObject({ voters: ['1'], outgoing: null });
-    expect(answered.map(({ ref }) => ref)).toEqual(asked);
+    expect(answered.map(({ requestId: ref }) => ref)).toEqual(asked);
   });
 
   test('a read request from one of three voters is answered without a round', () => {
@@ -950,37 +990,37 @@ describe('thesis 6.4 reads', () => {
     const core = new Core();
     core.receive(2, heartbeat(1));
     core.iterate();
-    core.step({ kind: 'read', ref: 1 });
-    core.step({ kind: 'read', ref: 2 });
+    core.step({ kind: 'read', requestId: 1 });
+    core.step({ kind: 'read', requestId: 2 });
     const [first] = ofKind(core.iterate().sendNow, 'readRequest');
-    core.step({ kind: 'read', ref: 3 });
+    core.step({ kind: 'read', requestId: 3 });
     const [second] = ofKind(core.iterate().sendNow, 'readRequest');
-    core.step({ kind: 'read', ref: 4 });
+    core.step({ kind: 'read', requestId: 4 });
     core.iterate();
     const n = second?.n ?? 0;
     expect(n).toBe((first?.n ?? 0) + 1);
     core.receive(2, { kind: 'readReply', term: term(1), n, index: logIndex(8) });
-    expect(core.iterate().reads).toEqual([1, 2, 3].map((ref) => ({ ref, index: 8 })));
+    expect(core.iterate().reads).toEqual([1, 2, 3].map((requestId) => ({ requestId, index: 8 })));
   });
 
   test('a follower ignores replies from another term or to an earlier boot', () => {
     const core = new Core({ term: 3 });
     core.receive(2, heartbeat(3));
     core.iterate();
-    core.step({ kind: 'read', ref: 1 });
+    core.step({ kind: 'read', requestId: 1 });
     const n = ofKind(core.iterate().sendNow, 'readRequest')[0]?.n ?? 0;
     core.receive(2, { kind: 'readReply', term: term(2), n, index: logIndex(1) });
     core.receive(2, { kind: 'readReply', term: term(3), n: 1, index: logIndex(1) });
     expect(core.iterate().reads).toEqual([]);
     core.receive(2, { kind: 'readReply', term: term(3), n, index: logIndex(1) });
-    expect(core.iterate().reads).toEqual([{ ref: 1, index: 1 }]);
+    expect(core.iterate().reads).toEqual([{ requestId: 1, index: 1 }]);
   });
 
   test('a follower retries a read and fails it after an election timeout', () => {
     const core = new Core();
     core.receive(2, heartbeat(1));
     core.iterate();
-    core.step({ kind: 'read', ref: 1 });
+    core.step({ kind: 'read', requestId: 1 });
     core.iterate();
     let asked = 0;
     for (let i = 1; i < 50; i++) {
@@ -990,7 +1030,7 @@ describe('thesis 6.4 reads', () => {
     }
     expect(asked).toBe(4);
     core.tick(1);
-    expect(core.iterate().reads).toEqual([{ ref: 1, index: null }]);
+    expect(core.iterate().reads).toEqual([{ requestId: 1, index: null }]);
   });
 
   test('N3: the leader queues only the latest read request of each follower', () => {
@@ -1013,25 +1053,25 @@ describe('thesis 6.4 reads', () => {
   test('leader and follower both fail pending reads when leadership changes', () => {
     const leader = new Core({ voters: [1, 2, 3, 4, 5] });
     leader.establish(2, 3);
-    leader.step({ kind: 'read', ref: 1 });
+    leader.step({ kind: 'read', requestId: 1 });
     leader.iterate();
-    leader.step({ kind: 'read', ref: 2 });
+    leader.step({ kind: 'read', requestId: 2 });
     leader.receive(3, { kind: 'readRequest', term: term(1), n: 7 });
     leader.receive(2, heartbeat(4));
     const output = leader.take();
     expect(output.reads).toEqual([
-      { ref: 1, index: null },
-      { ref: 2, index: null },
+      { requestId: 1, index: null },
+      { requestId: 2, index: null },
     ]);
     expect(ofKind(allSent(output), 'readReply')).toMatchObject([{ to: '3', n: 7, index: null }]);
 
     const follower = new Core();
     follower.receive(2, heartbeat(1));
     follower.iterate();
-    follower.step({ kind: 'read', ref: 1 });
+    follower.step({ kind: 'read', requestId: 1 });
     follower.iterate();
     follower.receive(3, heartbeat(2));
-    expect(follower.take().reads).toEqual([{ ref: 1, index: null }]);
+    expect(follower.take().reads).toEqual([{ requestId: 1, index: null }]);
   });
 });
 
@@ -1127,7 +1167,7 @@ describe('thesis 4.3 membership', () => {
     );
     core.receive(2, appendReply(1, 2));
     expect(core.view.membership).toMatchObject({ outgoing: null, learners: ['2'], parked: ['2'] });
-    expect(core.view.changePending).toBe(true);
+    expect(core.view.isMembershipChanging).toBe(true);
   });
 
   test('a node removed by an uncommitted entry can still win an election', () => {
@@ -1238,7 +1278,7 @@ describe('removed nodes', () => {
     listed.receive(2, { kind: 'removed', term: term(2), membershipAt: at(4, 1) });
     expect(listed.take().notices).toEqual([]);
     listed.receive(2, { kind: 'removed', term: term(2), membershipAt: at(4, 2) });
-    expect(listed.take().notices).toMatchObject([{ kind: 'onRemovalNotice' }]);
+    expect(listed.take().notices).toMatchObject([{ kind: 'removalReported' }]);
   });
 
   test('never replies removed to a member, or while the membership is empty or joint', () => {
@@ -1289,7 +1329,7 @@ describe('removed nodes', () => {
     expect(core.take().notices).toEqual([]);
     core.receive(2, { kind: 'removed', term: term(1), membershipAt: at(4, 1) });
     expect(core.take().notices).toEqual([
-      { kind: 'onRemovalNotice', by: '2', membershipAt: at(4, 1) },
+      { kind: 'removalReported', peer: '2', membershipAt: at(4, 1) },
     ]);
   });
 });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { bootNumber, logIndex } from '../../../src/base/index.ts';
-import type { Progress } from '../../../src/core/raft/index.ts';
+import type { FollowerProgress } from '../../../src/core/raft/index.ts';
 import {
   acknowledge,
   createProgress,
@@ -17,14 +17,14 @@ const boot = bootNumber(1);
 /**
  * Creates the progress of a follower that has acknowledged `matched` of the leader's 10 entries.
  */
-function streaming(matched: number): Progress {
+function streaming(matched: number): FollowerProgress {
   const p = createProgress(logIndex(10));
   recordReply(p, boot, logIndex(matched));
   acknowledge(p, logIndex(matched), one);
   return p;
 }
 
-function inFlight(p: Progress, ...lastIndexes: number[]): void {
+function inFlight(p: FollowerProgress, ...lastIndexes: number[]): void {
   if (p.flow.mode !== 'replicate') throw new Error('the follower is not in replicate mode');
   for (const last of lastIndexes) {
     p.flow.inFlight.push({ last: logIndex(last), bytes: 10 });
@@ -35,7 +35,7 @@ function inFlight(p: Progress, ...lastIndexes: number[]): void {
 
 describe('probe', () => {
   test('starts after the end of the log', () => {
-    expect(createProgress(logIndex(10))).toMatchObject({ matched: 0, next: 11, active: false });
+    expect(createProgress(logIndex(10))).toMatchObject({ matched: 0, next: 11, hasReplied: false });
   });
 
   test.each([
@@ -120,9 +120,9 @@ describe('boot', () => {
   test('ignores replies from an older boot', () => {
     const p = createProgress(logIndex(10));
     expect(recordReply(p, bootNumber(3), logIndex(0))).toBe(true);
-    p.ticksQuiet = 5;
+    p.ticksSinceReply = 5;
     expect(recordReply(p, bootNumber(2), logIndex(0))).toBe(false);
-    expect(p.ticksQuiet).toBe(5);
+    expect(p.ticksSinceReply).toBe(5);
   });
 });
 
@@ -136,13 +136,13 @@ describe('catching up', () => {
     acknowledge(p, logIndex(8), one);
     finishCatchUpRound(p, logIndex(9));
     expect(isCaughtUp(p, 50)).toBe(true);
-    expect(p.roundTarget).toBe(9);
+    expect(p.catchUpTargetIndex).toBe(9);
   });
 
   test('an unresponsive follower is not caught up', () => {
     const p = streaming(4);
     finishCatchUpRound(p, logIndex(4));
-    p.ticksQuiet = 50;
+    p.ticksSinceReply = 50;
     expect(isCaughtUp(p, 50)).toBe(false);
   });
 

@@ -4,7 +4,12 @@
 import { describe, expect, test } from 'vitest';
 import type { LogIndex, Membership, NodeId, Term } from '../../../src/base/index.ts';
 import { clusterTime, createPrng, isMember, utf8 } from '../../../src/base/index.ts';
-import type { Entry, MembershipChange, Output, Persist } from '../../../src/core/raft/index.ts';
+import type {
+  Entry,
+  MembershipChange,
+  Output,
+  PersistRequest,
+} from '../../../src/core/raft/index.ts';
 import {
   createMembership,
   createSnapshotMeta,
@@ -45,9 +50,12 @@ class SafetyChecker {
 
   output(node: TestNode, output: Output): void {
     for (const notice of output.notices) {
-      expect(notice.kind, 'R7: committed entries must not be overwritten').not.toBe('overruled');
-      if (notice.kind === 'onRemovalNotice') coverage.removed++;
-      if (notice.kind === 'givenUp') coverage[notice.neverHeld ? 'neverHeld' : 'heldByNobody']++;
+      expect(notice.kind, 'R7: committed entries must not be overwritten').not.toBe(
+        'committedConflict',
+      );
+      if (notice.kind === 'removalReported') coverage.removed++;
+      if (notice.kind === 'entriesAbandoned')
+        coverage[notice.neverReachedQuorum ? 'neverHeld' : 'heldByNobody']++;
       if (notice.kind !== 'role' || notice.role !== 'leader') continue;
       const known = this.#leaders.get(notice.term);
       expect(known ?? node.name, `R4: one leader in term ${notice.term}`).toBe(node.name);
@@ -57,9 +65,9 @@ class SafetyChecker {
     if ((output.persist?.snapshot ?? null) !== null) coverage.snapshots++;
     for (const entry of output.committed) this.#commit(entry);
     for (const read of output.reads) {
-      const minIndex = this.#reads.get(read.ref);
+      const minIndex = this.#reads.get(read.requestId);
       expect(minIndex, 'a read must complete only once').toBeDefined();
-      this.#reads.delete(read.ref);
+      this.#reads.delete(read.requestId);
       if (read.index === null) continue;
       expect(read.index, 'a read must see every entry committed before it').toBeGreaterThanOrEqual(
         minIndex ?? 0,
@@ -248,7 +256,7 @@ class RandomRun {
     );
     this.cluster.step(node, {
       kind: 'propose',
-      ref: 0,
+      requestId: 0,
       commands,
       time: clusterTime(this.#roll(1000)),
       onlyInTerm: null,
@@ -260,7 +268,7 @@ class RandomRun {
     if (node.raft === null) return;
     this.#ref++;
     this.checker.beginRead(this.#ref);
-    this.cluster.step(node, { kind: 'read', ref: this.#ref });
+    this.cluster.step(node, { kind: 'read', requestId: this.#ref });
   }
 
   #change(): void {
@@ -300,7 +308,7 @@ class RandomRun {
     this.cluster.crash(node);
   }
 
-  #tear({ disk }: TestNode, saving: Persist): void {
+  #tear({ disk }: TestNode, saving: PersistRequest): void {
     const before = disk.suspect;
     disk.tear(saving);
     if (disk.suspect !== before) coverage.torn++;
@@ -354,7 +362,7 @@ class RandomRun {
     if (leader !== null)
       this.cluster.step(leader, {
         kind: 'transfer',
-        ref: 0,
+        requestId: 0,
         to: this.#roll(2) === 0 ? null : this.#someNode().name,
       });
   }
@@ -396,7 +404,7 @@ class RandomRun {
         view === undefined ||
         view.role !== 'leader' ||
         view.commitIndex <= before ||
-        view.changePending
+        view.isMembershipChanging
       )
         continue;
       const members = [...cluster.nodes.values()].filter(({ name }) =>

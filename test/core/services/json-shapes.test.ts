@@ -44,17 +44,18 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
         ...{ '/service/web/good': good, '/route/shop': route },
       });
       expect(table.endpoints('web')?.map(({ id }) => id)).toContain('good');
-      for (const { state } of table.usable('web', null) ?? []) expect(state).toBeTypeOf('string');
-      table.route('shop', '/api');
+      for (const { state } of table.usableEndpoints('web', null) ?? [])
+        expect(state).toBeTypeOf('string');
+      table.findRoute('shop', '/api');
       const zone = new Zone({
         directory: table,
         domain: 'doozer',
-        servers: () => [],
+        nameServerAddresses: () => [],
         random: () => 0,
       });
       const answer = zone.answer(encodeQuery('web.service.doozer', 'SRV'), true);
       expect(readMessage(Buffer.from(answer ?? [])).rcode).toBe('NOERROR');
-      const saved = table.saved(0);
+      const saved = table.toSavedTable(0);
       expect(saved && parseTable(formatTable(saved))).toHaveProperty('services');
       expect(lines.join()).not.toContain('internal error');
     });

@@ -3,11 +3,11 @@ import { utf8 } from '../../../src/base/index.ts';
 import {
   formatRoutes,
   type HostRoutes,
+  inferServiceFromHost,
   matchRoute,
   normaliseRouteHost,
   normaliseRoutePath,
   parseRoutes,
-  serviceOfHost,
 } from '../../../src/core/services/index.ts';
 
 const parsed = (routes: unknown): HostRoutes => {
@@ -88,7 +88,7 @@ it.each([
   ['localhost', null],
   ['.localhost', null],
 ])('maps the host %s to the service %s', (host, service) => {
-  expect(serviceOfHost(host, 'doozer')).toBe(service);
+  expect(inferServiceFromHost(host, 'doozer')).toBe(service);
 });
 
 it.each([

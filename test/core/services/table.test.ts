@@ -63,8 +63,8 @@ describe('endpoint selection', () => {
       'web/b': at(2, { tags: ['green'] }),
     });
     const blue = (nowMs: number) =>
-      table.usable('web', nowMs, 'blue')?.map(({ address }) => address);
-    expect(table.usable('web', 0, null)).toHaveLength(2);
+      table.usableEndpoints('web', nowMs, 'blue')?.map(({ address }) => address);
+    expect(table.usableEndpoints('web', 0, null)).toHaveLength(2);
     expect([blue(0), table.endpoints('web', 0)]).toMatchObject([['10.0.0.1:80'], [{ id: 'b' }]]);
     set('web/c', at(3, { tags: ['blue'] }));
     expect(blue(0)).toEqual(['10.0.0.1:80', '10.0.0.3:80']);
@@ -119,10 +119,10 @@ describe('when all instances disappear', () => {
     expect(answering(1000)).toEqual(['10.0.0.2:80*100']);
     gone('web/b', 2000);
     expect(answering(2000)).toEqual(['10.0.0.1:80*100', '10.0.0.2:80*100']);
-    expect(table.changesAtMs('web')).toBe(1000 + lengthMs);
+    expect(table.nextChangeAtMs('web')).toBe(1000 + lengthMs);
     expect(answering(1000 + lengthMs)).toEqual(['10.0.0.2:80*100']);
     expect(answering(2000 + lengthMs)).toBe(null);
-    expect(table.size).toBe(0);
+    expect(table.fileCount).toBe(0);
   });
 
   it('also keeps them when a newly bootstrapped cluster has no files yet', () => {

@@ -63,7 +63,7 @@ test('arbitrary client writes to /ctl never trigger an assertion or corrupt the 
           }
           const voters: readonly string[] = driver.state.membershipInForce.voters;
           const hasVoterInSlot = (slots: typeof after) =>
-            slots.some(({ holder }) => voters.includes(holder));
+            slots.some(({ memberId }) => voters.includes(memberId));
           // The last voter can lose its slot only if another member is assigned to it.
           if (hasVoterInSlot(before) && !hasVoterInSlot(after))
             expect(kind === 'set' && body !== '').toBe(true);

@@ -9,7 +9,7 @@ import {
 } from '../../../src/core/paths/index.ts';
 import { checkTree, createSnapshotDecoder, encodeSnapshot } from '../../../src/core/tree/index.ts';
 import { shallowDepthMax } from '../../../src/core/tree/storage/directories.ts';
-import { fileAbove } from '../../../src/core/tree/storage/namespace.ts';
+import { findAncestorFile } from '../../../src/core/tree/storage/namespace.ts';
 import { Driver } from './driver.ts';
 
 function reloaded(state) {
@@ -71,7 +71,7 @@ test('directory counts match the files at any depth, in old states and after a s
         const names = namesByDirectory(files);
         const above = (at) => ancestorPaths(at).find((each) => files.includes(each)) ?? null;
         expect(
-          [...paths].map((at) => [at, state.directories.get(at), fileAbove(state, at)]),
+          [...paths].map((at) => [at, state.directories.get(at), findAncestorFile(state, at)]),
         ).toEqual([...paths].map((at) => [at, names.get(at)?.size, above(at)]));
       }
     }),

@@ -98,7 +98,7 @@ test('the tree matches a naive model, and old views do not change', () => {
         for (const at of [one.path, ...ancestorPaths(one.path)]) {
           const here = stat(state, at);
           const names = model.isDirectory(at) ? model.namesIn(at) : null;
-          expect(here.kind === 'directory' ? here.count : null).toBe(names?.length ?? null);
+          expect(here.kind === 'directory' ? here.childCount : null).toBe(names?.length ?? null);
           expect([...children(state, at)]).toEqual(names ?? []);
           expect(fileAt(state, at)?.changed).toBe(model.files.get(at)?.changed);
         }

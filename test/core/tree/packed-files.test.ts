@@ -26,17 +26,17 @@ function packed(paths) {
     const { created, changed, lease, by, wallSeconds, body } = fileOf(n);
     const record = new ByteWriter();
     record.raw(utf8(each));
-    for (const number of [created, changed, lease]) record.number(number);
+    for (const number of [created, changed, lease]) record.varint(number);
     // The first record of an author has its name (tag 2), and later ones refer back to it (tag 1).
     record.byte(by === null ? 0 : n < authors.length ? 2 : 1);
     if (by !== null && n < authors.length) {
       record.text(by.name);
       record.text(by.address);
     }
-    if (by !== null) record.number(wallSeconds);
+    if (by !== null) record.varint(wallSeconds);
     record.raw(body);
-    const bytes = record.bytes();
-    const path = { bytes, at: 0, length: each.length };
+    const bytes = record.toBytes();
+    const path = { bytes, offset: 0, length: each.length };
     builder.add(path, fileOf(n), bytes.length - body.length, bytes.length);
   }
   return builder.finish(true);

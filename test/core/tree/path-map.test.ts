@@ -60,7 +60,7 @@ describe('a persistent map', () => {
     const again = PathMap.empty<number>().with(a, 1);
     again.with(b, 1);
     // The discarded writes no longer lie between the two versions.
-    expect(again.with(c, 1).isLater(again, 1)).toBe(true);
+    expect(again.with(c, 1).isDerivableFrom(again, 1)).toBe(true);
   });
 
   test('grows to thousands of entries and shrinks to none, in any order', () => {

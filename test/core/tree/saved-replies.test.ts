@@ -22,7 +22,7 @@ test('every version contains exactly the replies that were added, in any inserti
     ackedBelow = Math.max(ackedBelow, seq - random.below(300));
     const bytes = random.below(10) === 0 ? 7 : 0;
     const kept = from.seqs.filter((one) => one >= ackedBelow);
-    const gone = from.replies.below(ackedBelow);
+    const gone = from.replies.repliesBelow(ackedBelow);
     expect(gone).toHaveLength(from.seqs.length - kept.length);
     now = {
       replies: from.replies.with(saved(seq, bytes), gone),

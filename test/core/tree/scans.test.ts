@@ -47,7 +47,7 @@ test('reading files with their paths finds the same matches as a lookup per path
       };
       const read = (view, onMatch = () => {}) => {
         const matches: string[] = [];
-        for (const step of listMatches(view, compileGlob(pattern)).steps(after)) {
+        for (const step of listMatches(view, compileGlob(pattern)).stepsAfter(after)) {
           if (step?.item && matches.push(describeMatch(step.item)) % 40 === 1) onMatch();
         }
         return matches;
@@ -69,7 +69,7 @@ test('a walk of an old view processes the later writes in steps', () => {
   const driver = loadSnapshot();
   const view = driver.state;
   for (let n = 0; n < count; n++) driver.delete(nameOf(n));
-  const steps = [...listMatches(view, compileGlob('/b/**')).steps(null)];
+  const steps = [...listMatches(view, compileGlob('/b/**')).stepsAfter(null)];
   expect(steps.findIndex((step) => step !== null)).toBeGreaterThan(count / 40);
   expect(steps.filter((step) => step?.item).length).toBe(count / 4);
 });

@@ -78,13 +78,13 @@ test('voter slots are exempt from the quota only up to the maximum number of slo
 
 test('the undo log starts a new chunk once its replaced values are large', () => {
   const chunk = new UndoChunk();
-  expect(chunk.note(path('/a'), 1, undoBytesMax - 1)).toBe(chunk);
-  expect(chunk.note(path('/a'), 2, 1)).not.toBe(chunk);
+  expect(chunk.recordWrite(path('/a'), 1, undoBytesMax - 1)).toBe(chunk);
+  expect(chunk.recordWrite(path('/a'), 2, 1)).not.toBe(chunk);
 });
 
 test('later() finds old versions across chunks of different lengths', () => {
   const first = PathMap.empty((was) => (was % 3 === 0 ? undoBytesMax : 0)).with(path('/a'), 0);
   let map = first;
   for (let i = 1; i <= 20; i++) map = map.with(path('/a'), i);
-  for (let i = 0; i <= 20; i++) expect(first.later(i).get(path('/a'))).toBe(i);
+  for (let i = 0; i <= 20; i++) expect(first.versionAfterWrites(i).get(path('/a'))).toBe(i);
 });

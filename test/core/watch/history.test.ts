@@ -15,13 +15,13 @@ import { Driver } from '../tree/driver.ts';
 const generousOptions: HistoryOptions = {
   revisionsMax: 1000,
   bytesMax: 1e9,
-  eventSweeps: 0,
+  eventRetentionSweeps: 0,
   eventBytesMax: 1e9,
 };
 
 function setUp(options = generousOptions) {
   const [driver, history] = [new Driver(), new History(options)];
-  history.start(driver.state);
+  history.resetTo(driver.state);
   const push = ({ state, events }: { state: Driver['state']; events: readonly Event[] }) =>
     history.push(state, events);
   const write = (count: number, body = 'x'): void => {
@@ -85,10 +85,10 @@ describe('history', () => {
   test('evicts revisions beyond revisionsMax, but only in a sweep', () => {
     const { history, write } = setUp({ ...generousOptions, revisionsMax: 20 });
     write(60);
-    expect(history.oldest).toBe(0);
+    expect(history.oldestRevision).toBe(0);
     history.sweep();
     // Everything up to current - revisionsMax is evicted.
-    expect(history.oldest).toBe(41);
+    expect(history.oldestRevision).toBe(41);
     expect(history.viewAt(40)).toBe('compacted');
     expect(history.eventsFrom(40)).toBe('compacted');
     expect(history.viewAt(41)).toMatchObject({ revision: 41 });
@@ -102,12 +102,12 @@ describe('history', () => {
     const { history, write } = setUp({ ...generousOptions, revisionsMax: 20 });
     write(10);
     history.evictPastViews();
-    expect(history.oldest).toBe(10);
+    expect(history.oldestRevision).toBe(10);
     expect(history.viewAt(9)).toBe('compacted');
     expect(history.eventAt(10)).toMatchObject({ revision: 10 });
     write(15);
     history.sweep();
-    expect(history.oldest).toBe(10);
+    expect(history.oldestRevision).toBe(10);
     expect(history.viewAt(10)).toMatchObject({ revision: 10 });
   });
 
@@ -117,7 +117,7 @@ describe('history', () => {
       write(40);
       history.sweep();
       const newest = history.current.revision;
-      expect(history.oldest).toBe(Math.max(0, newest - 49));
+      expect(history.oldestRevision).toBe(Math.max(0, newest - 49));
       expect(history.viewAt(newest)).toBe(history.current);
       expect(history.eventAt(newest - 39)).toMatchObject({ revision: newest - 39 });
       const older = history.eventAt(newest - 50);
@@ -127,12 +127,16 @@ describe('history', () => {
   });
 
   test('retains every view that was current within the last viewSweeps sweeps', () => {
-    const { history, write } = setUp({ ...generousOptions, viewSweeps: 3, eventSweeps: 5 });
+    const { history, write } = setUp({
+      ...generousOptions,
+      viewRetentionSweeps: 3,
+      eventRetentionSweeps: 5,
+    });
     const seen: number[][] = [];
     for (let i = 0; i < 8; i++) {
       write(10);
       history.sweep();
-      seen.push([history.oldest, history.oldestEvent]);
+      seen.push([history.oldestRevision, history.oldestEventRevision]);
     }
     // Revision 10 was the latest three sweeps ago.
     expect(seen.slice(0, 5)).toEqual([
@@ -149,11 +153,11 @@ describe('history', () => {
     const { driver, history, push, write } = setUp({ ...generousOptions, revisionsMax: 5 });
     write(1);
     push(driver.delete('/n/0'));
-    const goneAt = () => history.goneAt(must(parsePath('/n/0'), 'a path'));
+    const goneAt = () => history.lastDeleteRevision(must(parsePath('/n/0'), 'a path'));
     expect(goneAt()).toBe(2);
     write(10);
     history.sweep();
-    expect(history.oldestEvent).toBeGreaterThan(2);
+    expect(history.oldestEventRevision).toBeGreaterThan(2);
     expect(goneAt()).toBe(0);
   });
 
@@ -165,7 +169,8 @@ describe('history', () => {
     push(driver.command({ kind: 'deleteTree', path: '/d' as never, ...step }));
     const end = driver.state.revision;
     push(driver.delete('/d/7'));
-    const goneAt = () => ['/d/0', '/d/7', '/d/99', '/e'].map((at) => history.goneAt(at as never));
+    const goneAt = () =>
+      ['/d/0', '/d/7', '/d/99', '/e'].map((at) => history.lastDeleteRevision(at as never));
     expect(goneAt()).toEqual([end, end + 1, end, 0]);
     write(10);
     history.sweep();
@@ -173,35 +178,44 @@ describe('history', () => {
   });
 
   test('applies a long retention time to within 0.1 %', () => {
-    const { history, write } = setUp({ ...generousOptions, revisionsMax: 1e6, viewSweeps: 3000 });
+    const { history, write } = setUp({
+      ...generousOptions,
+      revisionsMax: 1e6,
+      viewRetentionSweeps: 3000,
+    });
     for (let i = 0; i < 6000; i++) {
       write(1);
       history.sweep();
     }
-    expect(history.oldest).toBeGreaterThan(6000 - 3004);
-    expect(history.oldest).toBeLessThanOrEqual(6000 - 3000);
+    expect(history.oldestRevision).toBeGreaterThan(6000 - 3004);
+    expect(history.oldestRevision).toBeLessThanOrEqual(6000 - 3000);
   });
 
   test('retains events after their views are evicted, up to eventBytesMax', () => {
-    const options = { ...generousOptions, revisionsMax: 20, eventSweeps: 3, eventBytesMax: 50_000 };
+    const options = {
+      ...generousOptions,
+      revisionsMax: 20,
+      eventRetentionSweeps: 3,
+      eventBytesMax: 50_000,
+    };
     const { history, write } = setUp(options);
     write(60);
     history.sweep();
-    expect([history.oldest, history.oldestEvent]).toEqual([41, 0]);
+    expect([history.oldestRevision, history.oldestEventRevision]).toEqual([41, 0]);
     expect(history.viewAt(7)).toBe('compacted');
     expect(history.eventAt(7)).toMatchObject({ revision: 7 });
     history.evictPastViews();
-    expect([history.oldest, history.oldestEvent]).toEqual([60, 0]);
+    expect([history.oldestRevision, history.oldestEventRevision]).toEqual([60, 0]);
     for (let i = 0; i < 4; i++) history.sweep();
-    expect([history.oldest, history.oldestEvent]).toEqual([60, 60]);
+    expect([history.oldestRevision, history.oldestEventRevision]).toEqual([60, 60]);
     write(200, 'x'.repeat(1000));
     history.evictPastViews();
     // Each event counts its own 1,000 bytes and those of the replaced file.
-    expect(260 - history.oldestEvent).toBeGreaterThan(20);
-    expect(260 - history.oldestEvent).toBeLessThan(25);
+    expect(260 - history.oldestEventRevision).toBeGreaterThan(20);
+    expect(260 - history.oldestEventRevision).toBeLessThan(25);
     write(1);
-    expect(toRevisions(history.eventsFrom(history.oldestEvent))).toHaveLength(
-      262 - history.oldestEvent,
+    expect(toRevisions(history.eventsFrom(history.oldestEventRevision))).toHaveLength(
+      262 - history.oldestEventRevision,
     );
   });
 
@@ -209,16 +223,16 @@ describe('history', () => {
     const { history, write } = setUp({ ...generousOptions, bytesMax: 100_000 });
     // The replaced body also counts, because only the history may still reference it.
     write(100, 'x'.repeat(4000));
-    expect(history.current.revision - history.oldest).toBeLessThan(13);
-    expect(history.current.revision - history.oldest).toBeGreaterThan(7);
+    expect(history.current.revision - history.oldestRevision).toBeLessThan(13);
+    expect(history.current.revision - history.oldestRevision).toBeGreaterThan(7);
     write(1, 'x'.repeat(200_000));
-    expect(history.oldest).toBe(101);
+    expect(history.oldestRevision).toBe(101);
     expect(history.eventAt(101)).toMatchObject({ revision: 101 });
     // The next write to that file retains the large body as its previous value.
     write(5);
-    expect(history.oldest).toBe(103);
+    expect(history.oldestRevision).toBe(103);
     write(200);
-    expect(history.current.revision - history.oldest).toBeGreaterThan(40);
+    expect(history.current.revision - history.oldestRevision).toBeGreaterThan(40);
   });
 });
 
@@ -240,8 +254,8 @@ test('history starts with the last event of a loaded snapshot', () => {
     const state = decoder.finish();
     checkTree(state);
     const history = new History(generousOptions);
-    history.start(state);
-    expect(history.oldest).toBe(3);
+    history.resetTo(state);
+    expect(history.oldestRevision).toBe(3);
     const [known, last] = [history.eventAt(3) as Event, must(driver.state.lastEvent, 'an event')];
     expect(plainEvent(known)).toEqual(plainEvent(last));
     expect(history.viewAt(3)).toBe(state);

@@ -10,7 +10,12 @@ import { History } from '../../../src/core/watch/index.ts';
 import { childAt } from '../../support/scan.ts';
 import { Driver } from '../tree/driver.ts';
 
-const generousOptions = { revisionsMax: 1000, bytesMax: 1e9, eventSweeps: 0, eventBytesMax: 1e9 };
+const generousOptions = {
+  revisionsMax: 1000,
+  bytesMax: 1e9,
+  eventRetentionSweeps: 0,
+  eventBytesMax: 1e9,
+};
 
 type ViewAction = {
   readonly kind: 'write' | 'delete' | 'refused' | 'nop' | 'grant' | 'both' | 'nothing' | 'look';
@@ -60,7 +65,7 @@ test('a past view matches the tree at its revision, regardless of later writes a
     fc.property(fc.array(action, { maxLength: 400, size: 'max' }), (actions) => {
       const [driver, history] = [new Driver(undefined, false), new History(generousOptions)];
       driver.found({ '/f/1': 'first' }, {}, 2);
-      history.start(driver.state);
+      history.resetTo(driver.state);
       const expected = new Map<number, ReturnType<typeof contents>>();
       // The first revision that the latest view serves. An entry that takes no revision modifies
       // that view.
@@ -91,7 +96,7 @@ test('a past view matches the tree at its revision, regardless of later writes a
 test('a past view has the current leases', () => {
   const [driver, history] = [new Driver(undefined, false), new History(generousOptions)];
   driver.found({ '/f/1': 'first' }, {}, 2);
-  history.start(driver.state);
+  history.resetTo(driver.state);
   const first = driver.state.revision;
   const written = driver.set('/f/1', 'second');
   history.push(written.state, written.events);
@@ -103,7 +108,7 @@ test('a past view has the current leases', () => {
 
 test('repeated reads of a revision return the same view, so cursors stay valid', () => {
   const [driver, history] = [new Driver(), new History({ ...generousOptions, revisionsMax: 200 })];
-  history.start(driver.state);
+  history.resetTo(driver.state);
   const write = (at: string) => {
     const { state, events } = driver.set(at);
     history.push(state, events);
@@ -132,7 +137,7 @@ test('the values that a large transaction deletes are released without a further
   // Use a separate function, so that the test's own stack frame does not reference an old state.
   const fillAndDelete = () => {
     driver.found({}, { valueBytesMax: 300_000 }, 2);
-    history.start(driver.state);
+    history.resetTo(driver.state);
     for (const at of paths) take(driver.set(at, new Uint8Array(300_000)));
     const file = new WeakRef(driver.state.files.get(paths[0]));
     const ifTrue = paths.map((at) => ({ kind: 'delete', path: at, guard: -1 }));

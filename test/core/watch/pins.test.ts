@@ -6,8 +6,13 @@ import { Driver } from '../tree/driver.ts';
 
 function setUp(bytesMax = 1e9) {
   const driver = new Driver(undefined, false);
-  const history = new History({ revisionsMax: 10, bytesMax, eventSweeps: 0, eventBytesMax: 1e9 });
-  history.start(driver.state);
+  const history = new History({
+    revisionsMax: 10,
+    bytesMax,
+    eventRetentionSweeps: 0,
+    eventBytesMax: 1e9,
+  });
+  history.resetTo(driver.state);
   const take = ({ state, events }) => history.push(state, events);
   const set = (path, body = 'new') => take(driver.set(path, body));
   const pin = () => {
@@ -88,7 +93,7 @@ test('pinned views count towards the byte limit of the history, and are dropped 
   for (let i = 0; i < 30; i++) set('/busy', 'x'.repeat(5000));
   expect(read(at)).toHaveLength(30);
   // The pin retains 90 KB, which leaves room for ten revisions of 10 KB.
-  expect(history.current.revision - history.oldest).toBeLessThan(11);
+  expect(history.current.revision - history.oldestRevision).toBeLessThan(11);
   remove('/d/9');
   expect(read(at)).toBe('compacted');
 });

@@ -10,10 +10,10 @@ describeScenarios(new URL('../../scenarios/watch/', import.meta.url), () => {
   let history = new History({
     revisionsMax: 1000,
     bytesMax: 1e9,
-    eventSweeps: 0,
+    eventRetentionSweeps: 0,
     eventBytesMax: 1e9,
   });
-  history.start(driver.state);
+  history.resetTo(driver.state);
   let hub = new WatchHub(history, setImmediate);
   const cancels = new Map<string, () => void>();
   const heard: string[] = [];
@@ -37,10 +37,10 @@ describeScenarios(new URL('../../scenarios/watch/', import.meta.url), () => {
       history = new History({
         revisionsMax: Number(argument(d, 0)),
         bytesMax: 1e9,
-        eventSweeps: Number(d.args.get('sweeps') ?? 0),
+        eventRetentionSweeps: Number(d.args.get('sweeps') ?? 0),
         eventBytesMax: 1e9,
       });
-      history.start(driver.state);
+      history.resetTo(driver.state);
       hub = new WatchHub(history, setImmediate);
       return '';
     },
@@ -55,18 +55,18 @@ describeScenarios(new URL('../../scenarios/watch/', import.meta.url), () => {
     // watch NAME GLOB from=N
     watch: (d) => {
       const { name, glob, from } = parseWatch(d);
-      const before = hub.size;
+      const before = hub.watcherCount;
       const cancel = hub.watch(glob, from, {
-        event: (event) => heard.push(`${name} gets ${describeEvent(event)}`),
-        compacted: (oldest) => heard.push(`${name} compacted oldest=${oldest}`),
+        onEvent: (event) => heard.push(`${name} gets ${describeEvent(event)}`),
+        onCompacted: (oldest) => heard.push(`${name} compacted oldest=${oldest}`),
       });
       cancels.set(name, cancel);
-      return [...heard.splice(0), ...(hub.size > before ? ['watching'] : [])].join('\n');
+      return [...heard.splice(0), ...(hub.watcherCount > before ? ['watching'] : [])].join('\n');
     },
     // cancel NAME
     cancel: (d) => {
       must(cancels.get(argument(d, 0)), 'there is no watch with that name')();
-      return `${hub.size} left`;
+      return `${hub.watcherCount} left`;
     },
     // read PATH at=N
     read: (d) => {
@@ -78,13 +78,13 @@ describeScenarios(new URL('../../scenarios/watch/', import.meta.url), () => {
     // sweep
     sweep: () => {
       history.sweep();
-      return `oldest=${history.oldest}`;
+      return `oldest=${history.oldestRevision}`;
     },
     // install revisions=N: installs a snapshot that is N revisions ahead
     install: (d) => {
       for (let n = Number(d.args.get('revisions')); n > 0; n--) driver.set('/elsewhere');
-      history.start(driver.state);
-      hub.restart();
+      history.resetTo(driver.state);
+      hub.onHistoryReset();
       return heard.splice(0).join('\n');
     },
   };

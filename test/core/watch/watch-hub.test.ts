@@ -10,16 +10,21 @@ const glob = (text: string) => must(compileGlob(text), `"${text}" is a glob`);
 
 function setUp(revisionsMax = 1000) {
   const driver = new Driver(undefined, false);
-  const history = new History({ revisionsMax, bytesMax: 1e9, eventSweeps: 0, eventBytesMax: 1e9 });
-  history.start(driver.state);
+  const history = new History({
+    revisionsMax,
+    bytesMax: 1e9,
+    eventRetentionSweeps: 0,
+    eventBytesMax: 1e9,
+  });
+  history.resetTo(driver.state);
   const tasks = [];
   const hub = new WatchHub(history, (task) => tasks.push(task));
   const heard: string[] = [];
   /** Returns a function that cancels the watch. */
   const watch = (text: string, from: number, name: string) =>
     hub.watch(glob(text), from, {
-      event: ({ revision }) => heard.push(`${name}@${revision}`),
-      compacted: () => heard.push(`${name} compacted`),
+      onEvent: ({ revision }) => heard.push(`${name}@${revision}`),
+      onCompacted: () => heard.push(`${name} compacted`),
     });
   const publish = ({ state, events }: ApplyResult) => {
     history.push(state, events);
@@ -43,9 +48,9 @@ describe('a watch', () => {
         tested.push(path);
         return matches.call(one, path);
       };
-      hub.watch(one, 1, { event: () => heard.push(`w${i}`), compacted: () => {} });
+      hub.watch(one, 1, { onEvent: () => heard.push(`w${i}`), onCompacted: () => {} });
     }
-    expect(hub.size).toBe(10_000);
+    expect(hub.watcherCount).toBe(10_000);
     expect(publish(driver.set('/other'))).toEqual([]);
     expect(publish(driver.set('/n/77'))).toEqual(['w77']);
     expect(tested.length).toBeLessThan(5);
@@ -56,25 +61,25 @@ describe('a watch', () => {
     const [one, other] = [watch('/a', 1, 'one'), watch('/**', 1, 'other')];
     one();
     one();
-    expect(hub.size).toBe(1);
+    expect(hub.watcherCount).toBe(1);
     expect(publish(driver.set('/a'))).toEqual(['other@1']);
     other();
-    expect(hub.size).toBe(0);
+    expect(hub.watcherCount).toBe(0);
   });
 
   test('can be cancelled by another watcher during delivery of the same event', () => {
     const { driver, hub, watch, publish, heard } = setUp();
     const cancels: (() => void)[] = [];
-    const event = () => {
+    const onEvent = () => {
       heard.push('first');
       for (const cancel of cancels) cancel();
     };
     cancels.push(
-      hub.watch(glob('/a'), 1, { event, compacted: () => {} }),
+      hub.watch(glob('/a'), 1, { onEvent, onCompacted: () => {} }),
       watch('/a', 1, 'second'),
     );
     expect(publish(driver.set('/a'))).toEqual(['first']);
-    expect(hub.size).toBe(0);
+    expect(hub.watcherCount).toBe(0);
   });
 });
 
@@ -86,36 +91,36 @@ describe('searching past events', () => {
       kind: 'found',
       event: { revision: 1 },
     });
-    expect(hub.findPastEvent(glob('/z*'), 0, 10)).toEqual({ kind: 'none', next: 6 });
+    expect(hub.findPastEvent(glob('/z*'), 0, 10)).toEqual({ kind: 'none', nextRevision: 6 });
     expect(hub.findPastEvent(glob('/c*'), -3, 4)).toMatchObject({
       kind: 'found',
       event: { revision: 4 },
     });
-    expect(hub.findPastEvent(glob('/c*'), 1, 3)).toEqual({ kind: 'none', next: 4 });
-    expect(hub.findPastEvent(glob('/c*'), 5, 3)).toEqual({ kind: 'none', next: 6 });
-    expect(hub.findPastEvent(glob('/c*'), 6, 3)).toEqual({ kind: 'none', next: 6 });
+    expect(hub.findPastEvent(glob('/c*'), 1, 3)).toEqual({ kind: 'none', nextRevision: 4 });
+    expect(hub.findPastEvent(glob('/c*'), 5, 3)).toEqual({ kind: 'none', nextRevision: 6 });
+    expect(hub.findPastEvent(glob('/c*'), 6, 3)).toEqual({ kind: 'none', nextRevision: 6 });
     // A search from a future revision examines nothing and does not move backwards.
-    expect(hub.findPastEvent(glob('/c*'), 99, 3)).toEqual({ kind: 'none', next: 99 });
-    expect(hub.size).toBe(0);
+    expect(hub.findPastEvent(glob('/c*'), 99, 3)).toEqual({ kind: 'none', nextRevision: 99 });
+    expect(hub.watcherCount).toBe(0);
   });
 
   test('returns immediately for an exact path that has not changed since the start revision', () => {
     const { driver, hub, publish } = setUp();
     publish(driver.set('/a'));
     for (let i = 0; i < 50; i++) publish(driver.set('/b'));
-    expect(hub.findPastEvent(glob('/a'), 2, 1)).toEqual({ kind: 'none', next: 52 });
-    expect(hub.findPastEvent(glob('/missing'), 2, 1)).toEqual({ kind: 'none', next: 52 });
+    expect(hub.findPastEvent(glob('/a'), 2, 1)).toEqual({ kind: 'none', nextRevision: 52 });
+    expect(hub.findPastEvent(glob('/missing'), 2, 1)).toEqual({ kind: 'none', nextRevision: 52 });
     publish(driver.delete('/a'));
     publish(driver.set('/b'));
     expect(hub.findPastEvent(glob('/a'), 52, 99)).toMatchObject({ event: { kind: 'delete' } });
-    expect(hub.findPastEvent(glob('/a'), 53, 1)).toEqual({ kind: 'none', next: 54 });
+    expect(hub.findPastEvent(glob('/a'), 53, 1)).toEqual({ kind: 'none', nextRevision: 54 });
   });
 
   test('reports a compacted start revision', () => {
     const { driver, history, hub, publish } = setUp(3);
     for (let i = 0; i < 9; i++) publish(driver.set('/a'));
     history.sweep();
-    expect(hub.findPastEvent(glob('/a'), 6, 9)).toEqual({ kind: 'compacted', oldest: 7 });
+    expect(hub.findPastEvent(glob('/a'), 6, 9)).toEqual({ kind: 'compacted', oldestRevision: 7 });
     expect(hub.findPastEvent(glob('/a'), 7, 9)).toMatchObject({ event: { revision: 7 } });
   });
 });
@@ -136,9 +141,9 @@ describe('after a snapshot', () => {
     watch('/**', from, 'w');
     heard.splice(0);
     while (driver.state.revision < snapshot) driver.set('/a');
-    history.start(driver.state);
-    hub.restart();
-    return { heard, size: hub.size };
+    history.resetTo(driver.state);
+    hub.onHistoryReset();
+    return { heard, size: hub.watcherCount };
   };
   const table: readonly [
     name: string,
@@ -201,8 +206,8 @@ test('every watch gets every matching event from its revision on, once, in order
             const from = driver.state.revision + step.ahead;
             const events: Event[] = [];
             got.push({ pattern, from, events });
-            const compacted = () => expect.unreachable();
-            hub.watch(glob(pattern), from, { event: (event) => events.push(event), compacted });
+            const onCompacted = () => expect.unreachable();
+            hub.watch(glob(pattern), from, { onEvent: (event) => events.push(event), onCompacted });
           } else if (step.kind === 'delete') run(driver.delete(step.at));
           else run(step.at === '' ? driver.command({ kind: 'nop' }) : driver.set(step.at));
         }
@@ -213,7 +218,7 @@ test('every watch gets every matching event from its revision on, once, in order
           expect(events).toEqual(matching);
           deliveries += events.length;
         }
-        expect(hub.size).toBe(got.length);
+        expect(hub.watcherCount).toBe(got.length);
       },
     ),
     { numRuns: 200 },
@@ -246,7 +251,7 @@ describe('many watches', () => {
     const counter = { matches: 0 };
     for (let i = 0; i < 10_000; i++) {
       const one = counted(shape.replace('N', i), counter);
-      hub.watch(one, 1, { event: () => heard.push(i), compacted: () => {} });
+      hub.watch(one, 1, { onEvent: () => heard.push(i), onCompacted: () => {} });
     }
     expect(publish(driver.set('/jobs/b/worker-x/state'))).toEqual([]);
     expect(publish(driver.set(related))).toEqual([77]);
@@ -282,8 +287,8 @@ describe('many watches', () => {
           const [one, from] = [glob(pattern), Math.max(1, driver.state.revision + 1 - back)];
           const lists = Array.from({ length: copies }, () => []);
           for (const got of lists) {
-            const event = ({ revision }) => got.push(revision);
-            hub.watch(one, from, { event, compacted: () => got.push('compacted') });
+            const onEvent = ({ revision }) => got.push(revision);
+            hub.watch(one, from, { onEvent, onCompacted: () => got.push('compacted') });
           }
           watchers.push({ one, from, lists });
           publish(driver.set(path));
@@ -304,11 +309,15 @@ describe('many watches', () => {
   test('on one glob receive an event in bounded batches, and can tell that they are delayed', () => {
     const { driver, hub, heard, publish, iterate } = setUp();
     let state = null;
-    const subscribed = (given) => {
+    const onSubscribed = (given) => {
       state = given;
     };
     for (let i = 0; i < 5000; i++) {
-      hub.watch(glob('/a/*'), 1, { event: () => heard.push(i), compacted: () => {}, subscribed });
+      hub.watch(glob('/a/*'), 1, {
+        onEvent: () => heard.push(i),
+        onCompacted: () => {},
+        onSubscribed,
+      });
     }
     const batches = [publish(driver.set('/a/b'))];
     expect(state.isDelayed).toBe(true);
@@ -322,7 +331,7 @@ describe('many watches', () => {
     const { driver, hub, heard, watch, publish, iterate } = setUp();
     const counter = { matches: 0 };
     for (let i = 0; i < 100; i++) {
-      hub.watch(counted(expensive(i), counter), 1, { event: () => {}, compacted: () => {} });
+      hub.watch(counted(expensive(i), counter), 1, { onEvent: () => {}, onCompacted: () => {} });
     }
     watch('/**a*', 1, 'ordinary');
     const first = publish(driver.set(longPath));
@@ -349,14 +358,14 @@ describe('many watches', () => {
     history.sweep();
     while (iterate());
     expect(heard).toEqual(['slow compacted']);
-    expect(hub.size).toBe(0);
+    expect(hub.watcherCount).toBe(0);
   });
 
   test('an expensive glob reads a long history in batches', () => {
     const { driver, hub, heard, watch, publish, iterate } = setUp();
     for (let i = 0; i < 50; i++) publish(driver.set(longPath));
     const past = hub.findPastEvent(glob(`${expensive(0)}b*`), 1, Number.POSITIVE_INFINITY);
-    expect(past.next).toBeLessThan(10);
+    expect(past.nextRevision).toBeLessThan(10);
     watch(expensive(0), 1, 'w');
     expect(heard.length).toBeLessThan(10);
     while (iterate());

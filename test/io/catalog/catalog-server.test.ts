@@ -14,14 +14,14 @@ async function open() {
   const fixture = createTable({ '/service/web/a': { address: '10.0.0.1:80' } });
   const { clock, table } = fixture;
   const catalog = new CatalogServer(table, clock, 2);
-  table.onChange(() => catalog.notify());
+  table.onChange(() => catalog.notifyChange());
   let active = 0;
   const server = createServer((request, response) => {
     const [path = '', text = ''] = (request.url ?? '').split('?');
     const query = parseCatalogQuery('GET', path, text);
     active++;
     void catalog
-      .respond({ query, response, authorize: () => null, ageMs: () => 0 })
+      .respond({ query, response, authorize: () => null, stalenessMs: () => 0 })
       .catch((error) => response.writeHead(error.status).end('{}'))
       .finally(() => active--);
   });
@@ -90,7 +90,7 @@ test('disconnects a client that does not read its response', async () => {
   const socket = new Writable({ highWaterMark: 1, write: () => {} });
   const response = Object.assign(socket, { req: { method: 'GET', socket }, writeHead: () => {} });
   const query = parseCatalogQuery('GET', '/v1/health/service/web', '');
-  const call = { query, response, authorize: () => null, ageMs: () => 0 };
+  const call = { query, response, authorize: () => null, stalenessMs: () => 0 };
   const responded = new CatalogServer(table, clock).respond(call);
   await until(() => socket.writableNeedDrain);
   await clock.advance(limits.catalogSendTimeoutMs - 1);

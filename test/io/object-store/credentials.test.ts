@@ -52,7 +52,7 @@ describe('credentials', () => {
       accessKeyId: 'AK',
       secretAccessKey: 'SK',
       sessionToken: undefined,
-      endsMs: null,
+      expiresAtMs: null,
     });
     await expect(find({ AWS_ACCESS_KEY_ID: 'AK' })).rejects.toThrow('incomplete S3 credentials');
   });
@@ -79,7 +79,7 @@ describe('credentials', () => {
     const answer = join(home, 'an answer');
     writeFileSync(answer, json({ Version: 1, Token: undefined, SessionToken: 'TO' }));
     write('.aws/config', `[default]\ncredential_process = cat "${answer}"\n`);
-    expect(await find()).toMatchObject({ sessionToken: 'TO', endsMs: Date.parse(ends) });
+    expect(await find()).toMatchObject({ sessionToken: 'TO', expiresAtMs: Date.parse(ends) });
     write(
       '.aws/config',
       '[default]\ncredential_process = echo SECRET; echo log in first >&2; exit 1',
@@ -105,7 +105,10 @@ describe('credentials', () => {
       AWS_WEB_IDENTITY_TOKEN_FILE: join(home, 'token'),
       AWS_ROLE_ARN: 'arn:aws:iam::1:role/backup',
     };
-    expect(await find(given)).toMatchObject({ secretAccessKey: 'S&K', endsMs: Date.parse(ends) });
+    expect(await find(given)).toMatchObject({
+      secretAccessKey: 'S&K',
+      expiresAtMs: Date.parse(ends),
+    });
     expect(Object.fromEntries(new URLSearchParams(server.asked[0]?.body))).toMatchObject({
       Action: 'AssumeRoleWithWebIdentity',
       RoleArn: given.AWS_ROLE_ARN,
@@ -148,9 +151,15 @@ describe('credentials', () => {
     let given = 0;
     const inMs = [60_000, 3_600_000];
     const source = new CredentialSource(async () => {
-      const endsMs = Date.now() + (inMs[given++] ?? 0);
+      const expiresAtMs = Date.now() + (inMs[given++] ?? 0);
       const secretAccessKey = `SK${given}`;
-      return { accessKeyId: 'AK', secretAccessKey, sessionToken: undefined, endsMs, source: 'x' };
+      return {
+        accessKeyId: 'AK',
+        secretAccessKey,
+        sessionToken: undefined,
+        expiresAtMs,
+        source: 'x',
+      };
     });
     const [first] = await Promise.all([source.get(), source.get()]);
     expect(given).toBe(1);
@@ -229,7 +238,7 @@ describe('a profile with a role', () => {
     expect(await find()).toMatchObject({
       accessKeyId: 'ROLE',
       sessionToken: 'TO',
-      endsMs: Date.parse(ends),
+      expiresAtMs: Date.parse(ends),
     });
     expect(calls()).toEqual(expected);
   });

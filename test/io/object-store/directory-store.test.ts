@@ -66,7 +66,7 @@ describe('the directory store', () => {
       message: expect.stringContaining('does not exist'),
     };
     await expect(store.create('a/b', utf8('x'))).rejects.toMatchObject(refusal);
-    await expect(store.claim('a', utf8('x'))).rejects.toMatchObject(refusal);
+    await expect(store.createIfAbsent('a', utf8('x'))).rejects.toMatchObject(refusal);
     await expect(store.read('a')).rejects.toMatchObject(refusal);
     await expect(store.remove(['a'])).rejects.toMatchObject(refusal);
     await expect(store.nowMs()).rejects.toMatchObject(refusal);
@@ -92,7 +92,7 @@ describe('the directory store', () => {
     const directory = createDirectory();
     const store = await openStore(directory, {});
     await store.create('a/b/c', utf8('x'));
-    await store.claim('a/b/c', utf8('y'));
+    await store.createIfAbsent('a/b/c', utf8('y'));
     expect(readdirSync(join(directory, 'a', 'b'))).toEqual(['c']);
     await store.remove(['a/b/c']);
     expect(readdirSync(directory)).toEqual([]);
@@ -111,9 +111,9 @@ describe('the directory store', () => {
       ['a', 'b'].map((name) => expect(store.read(name)).rejects.toMatchObject(timeoutError)),
     );
     await expect(store.create('c', utf8('x'))).rejects.toMatchObject(timeoutError);
-    await expect(store.claim('c', utf8('x'))).rejects.toMatchObject(timeoutError);
+    await expect(store.createIfAbsent('c', utf8('x'))).rejects.toMatchObject(timeoutError);
     for (const pipe of pipes) closeSync(openSync(pipe, 'r+'));
-    await expect.poll(() => store.claim('c', utf8('x')).catch(() => null)).toBe(true);
+    await expect.poll(() => store.createIfAbsent('c', utf8('x')).catch(() => null)).toBe(true);
   });
 
   test('does not time out a call that waits behind slow transfers', async () => {

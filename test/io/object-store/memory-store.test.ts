@@ -9,21 +9,21 @@ describe('the in-memory test store', () => {
 
   test('simulates outages, rejections, a full store and lost responses', async () => {
     const store = memoryStore();
-    store.fault = (call) => (call === 'read' ? 'unreachable' : 'refused');
+    store.chooseFault = (call) => (call === 'read' ? 'unreachable' : 'refused');
     await expect(store.read('a')).rejects.toMatchObject({ code: 'ERR_STORE_UNREACHABLE' });
     await expect(store.create('a', utf8('x'))).rejects.toMatchObject({ code: 'ERR_STORE_REFUSED' });
-    store.fault = () => 'lost';
-    await expect(store.claim('a', utf8('x'))).rejects.toMatchObject({
+    store.chooseFault = () => 'lost';
+    await expect(store.createIfAbsent('a', utf8('x'))).rejects.toMatchObject({
       code: 'ERR_OUTCOME_UNKNOWN',
     });
-    store.fault = () => null;
+    store.chooseFault = () => null;
     expect(await store.read('a')).toEqual(utf8('x'));
     store.capacityBytes = 3;
     await expect(store.create('b', utf8('xyz'))).rejects.toMatchObject({
       code: 'ERR_STORE_REFUSED',
     });
     store.capacityBytes = 100;
-    store.overwrites = true;
+    store.doesClaimOverwrite = true;
     expect(await supportsExclusiveClaims(store)).toBe(false);
   });
 });

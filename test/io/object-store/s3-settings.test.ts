@@ -194,7 +194,7 @@ describe('server-side encryption', () => {
   ])('%j adds signed headers to uploads only', async (env, algorithm, keyId) => {
     const store = await open(env);
     await exercise(store);
-    expect(await store.claim('c', utf8('x'))).toBe(true);
+    expect(await store.createIfAbsent('c', utf8('x'))).toBe(true);
     for (const { method, headers } of server.asked) {
       const sent = [headers[header], headers[`${header}-aws-kms-key-id`]];
       expect(sent).toEqual(method === 'PUT' ? [algorithm, keyId] : [undefined, undefined]);

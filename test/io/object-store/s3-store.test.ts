@@ -50,7 +50,7 @@ describe('S3', () => {
     expect(await store.read('x/9')).toEqual(utf8('x/9'));
     for (const name of names) await store.create(`of-${name}`, utf8(name));
     for (const name of 'abcd') await store.create(`${name}/1`, utf8(name));
-    expect(await store.folders()).toEqual(['a', 'b', 'c', 'd', 'of-x', 'x']);
+    expect(await store.listTopDirectories()).toEqual(['a', 'b', 'c', 'd', 'of-x', 'x']);
   });
 
   test.each([
@@ -68,9 +68,9 @@ describe('S3', () => {
     failFirst(2, 'GET', fault);
     expect(await listNames(store)).toEqual(['a']);
     failFirst(1, 'PUT', fault);
-    expect(await store.claim('b', utf8('mine'))).toBe(true);
+    expect(await store.createIfAbsent('b', utf8('mine'))).toBe(true);
     failFirst(1, 'PUT', fault);
-    expect(await store.claim('b', utf8('yours'))).toBe(false);
+    expect(await store.createIfAbsent('b', utf8('yours'))).toBe(false);
     failFirst(2, 'DELETE', fault);
     await store.remove(['a', 'b']);
     expect(server.objects.size).toBe(0);
@@ -79,16 +79,18 @@ describe('S3', () => {
   test('determines the outcome of a claim whose responses were all lost', async () => {
     const store = await open();
     failFirst(100, 'PUT', 'lost');
-    expect(await store.claim('a', utf8('mine'))).toBe(true);
-    expect(await store.claim('a', utf8('yours'))).toBe(false);
+    expect(await store.createIfAbsent('a', utf8('mine'))).toBe(true);
+    expect(await store.createIfAbsent('a', utf8('yours'))).toBe(false);
     server.fault = () => 'lost';
-    expect((await expectFailure(store.claim('b', utf8('mine')))).code).toBe('ERR_OUTCOME_UNKNOWN');
+    expect((await expectFailure(store.createIfAbsent('b', utf8('mine')))).code).toBe(
+      'ERR_OUTCOME_UNKNOWN',
+    );
   }, 30_000);
 
   test('reports that a claim had no effect if it could not connect', async () => {
     const store = await open();
     await server.close();
-    const error = await expectFailure(store.claim('a', utf8('mine')));
+    const error = await expectFailure(store.createIfAbsent('a', utf8('mine')));
     expect(error).toMatchObject({ code: 'ERR_STORE_UNREACHABLE', effect: 'none' });
     expect(error.message).toContain('ECONNREFUSED');
   });

@@ -23,16 +23,16 @@ test.each([
 test('raises the allowance only while the heap hardly grows between full collections', () => {
   const percents: number[] = [];
   const allowance = new HeapAllowance(16 * mib, (percent) => percents.push(percent));
-  allowance.collected(false, 20 * mib);
+  allowance.onGarbageCollected(false, 20 * mib);
   expect(percents).toEqual([]);
-  allowance.collected(true, 16 * mib);
-  allowance.collected(true, 16 * mib);
+  allowance.onGarbageCollected(true, 16 * mib);
+  allowance.onGarbageCollected(true, 16 * mib);
   expect(percents).toEqual([600]);
-  allowance.collected(false, 80 * mib);
+  allowance.onGarbageCollected(false, 80 * mib);
   expect(percents).toEqual([600, 0]);
-  allowance.collected(true, 16 * mib);
-  allowance.collected(true, 2 * gib);
-  allowance.collected(true, 2 * gib);
+  allowance.onGarbageCollected(true, 16 * mib);
+  allowance.onGarbageCollected(true, 2 * gib);
+  allowance.onGarbageCollected(true, 2 * gib);
   expect(percents).toEqual([600, 0, 10]);
 });
 

@@ -4,17 +4,17 @@ import { InlineSyncPolicy } from '../../../src/io/system/inline-sync-policy.ts';
 /** Returns the number of pooled syncs before the next inline one. */
 function countPooled(policy: InlineSyncPolicy): number {
   let count = 0;
-  for (; !policy.isInline; count++) policy.recordPooled();
+  for (; !policy.shouldSyncInline; count++) policy.recordPooled();
   return count;
 }
 
 /** Records syncs of the given durations. Returns true if the policy stays inline throughout. */
 function staysInline(policy: InlineSyncPolicy, ...allMs: number[]): boolean {
   for (const ms of allMs) {
-    if (!policy.isInline) return false;
+    if (!policy.shouldSyncInline) return false;
     policy.recordInline(ms);
   }
-  return policy.isInline;
+  return policy.shouldSyncInline;
 }
 
 test('syncs inline from the start on a fast disk', () => {
@@ -25,7 +25,7 @@ test('backs off exponentially between inline attempts on a slow disk', () => {
   const policy = new InlineSyncPolicy();
   const backoffs: number[] = [];
   for (let i = 0; i < 12; i++) {
-    while (policy.isInline) policy.recordInline(8);
+    while (policy.shouldSyncInline) policy.recordInline(8);
     backoffs.push(countPooled(policy));
   }
   expect(backoffs).toEqual([32, 64, 128, 256, 512, 1024, 2048, 4096, 8192, 8192, 8192, 8192]);

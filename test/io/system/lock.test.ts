@@ -29,9 +29,14 @@ afterEach(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-const fastTimes = { renewMs: 10, validMs: 20, silentMs: 60, settleMs: 40 };
+const fastTimes = { renewIntervalMs: 10, validForMs: 20, staleAfterMs: 60, takeoverWaitMs: 40 };
 /** With these timeouts, waiting for an unresponsive lock holder would outlast the test. */
-const slowTimes = { renewMs: 10, validMs: 20, silentMs: 60_000, settleMs: 60_000 };
+const slowTimes = {
+  renewIntervalMs: 10,
+  validForMs: 20,
+  staleAfterMs: 60_000,
+  takeoverWaitMs: 60_000,
+};
 
 const bootId = () => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
 const startOfSelf = () => {
@@ -70,7 +75,7 @@ describe('a locked directory', () => {
     writeFileSync(path, remoteHolder());
     const before = statSync(directory, { bigint: true }).mtimeNs;
     const touching = setInterval(() => utimesSync(path, new Date(), new Date()), 10);
-    await expect(lockFile(path, { ...fastTimes, silentMs: 5000 })).rejects.toThrow(
+    await expect(lockFile(path, { ...fastTimes, staleAfterMs: 5000 })).rejects.toThrow(
       `Cannot use directory "${directory}": process ${process.pid} holds it, on host "db-2" since 2026-01-02T03:04:05.000Z;`,
     );
     clearInterval(touching);
@@ -142,7 +147,7 @@ describe('a paused lock holder', () => {
       () => disk.makeDirectory('other'),
       () => disk.rename('file', 'other'),
       () => disk.remove('file'),
-      () => disk.free?.(),
+      () => disk.getFreeBytes?.(),
     ];
     for (const change of changes)
       await expect(change()).rejects.toThrow('holds it, on host "db-2"');
@@ -154,7 +159,7 @@ describe('a paused lock holder', () => {
   });
 
   test('continues if the lock is still its own, and fails if the lock file is gone', async () => {
-    const lock = await lockFile(path, { ...slowTimes, validMs: 0 });
+    const lock = await lockFile(path, { ...slowTimes, validForMs: 0 });
     lock.assertHeld();
     rmSync(path);
     expect(() => lock.assertHeld()).toThrow('its lock file was removed');

@@ -22,12 +22,16 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-function open(clientsCertified = false) {
+function open(requiresClientCertificates = false) {
   const clock = new FakeClock();
   const log: string[] = [];
   const alarms = new Alarms(({ name, cause }, state) => log.push(`${state} ${name}: ${cause}`));
   const parts = { files: files(), address: '127.0.0.1:1', clock, logger: lineLogger(log), alarms };
-  const certificates = new Certificates({ ...parts, clientsCertified, today: () => today });
+  const certificates = new Certificates({
+    ...parts,
+    requiresClientCertificates,
+    wallMs: () => today,
+  });
   const changes = { count: 0 };
   certificates.onChange(() => {
     changes.count += 1;

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { TlsFileContents } from '../../../src/io/tls/files.ts';
 import { readTlsFiles } from '../../../src/io/tls/files.ts';
-import { checkMaterial } from '../../../src/io/tls/material.ts';
+import { validateTlsMaterial } from '../../../src/io/tls/material.ts';
 import { pemFile, pemFiles } from '../../support/certificates.ts';
 
 const today = Date.parse('2026-11-20');
-const node = { address: '127.0.0.1:8046', mutual: true };
+const node = { address: '127.0.0.1:8046', isMutualTls: true };
 const texts = (name: string, ca?: string): TlsFileContents => readTlsFiles(pemFiles(name, ca));
 const catchMessage = (run: () => unknown): string => {
   try {
@@ -19,7 +19,7 @@ const catchMessage = (run: () => unknown): string => {
   return 'fine';
 };
 const validate = (given: TlsFileContents, demands = node, at = today) =>
-  catchMessage(() => checkMaterial(given, demands, at));
+  catchMessage(() => validateTlsMaterial(given, demands, at));
 const text = (path: string, content: string) => ({ path, text: content });
 
 describe('TLS files', () => {

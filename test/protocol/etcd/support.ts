@@ -1,7 +1,7 @@
 import { create, createFileRegistry, fromBinary, toBinary, toJson } from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
 import fc from 'fast-check';
-import { methods, planSnapshot, SnapshotReader } from '../../../src/protocol/etcd/index.ts';
+import { EtcdSnapshotReader, methods, planSnapshot } from '../../../src/protocol/etcd/index.ts';
 
 /** Every message type that a method uses, directly or nested. */
 export const types = new Set(Object.values(methods).flatMap((m) => [m.request, m.response]));
@@ -40,7 +40,7 @@ function toDescriptor({ name, fields }) {
       .filter((field) => field.kind === 'enum')
       .map((field) => ({
         name: `Enum${field.number}`,
-        value: field.words.map((word, number) => ({ name: word, number })),
+        value: field.enumNames.map((word, number) => ({ name: word, number })),
       })),
   };
 }
@@ -84,7 +84,7 @@ const scalars = {
 };
 
 function anyValue(field, depth) {
-  if (field.kind === 'enum') return fc.constantFrom(...field.words);
+  if (field.kind === 'enum') return fc.constantFrom(...field.enumNames);
   return field.kind === 'message' ? anyMessage(field.type(), depth + 1) : scalars[field.kind];
 }
 
@@ -94,10 +94,10 @@ export function anyMessage(type, depth = 0) {
   return fc.constantFrom(null, ...oneofs).chain((chosen) => {
     const entries = type.fields.map((field) => {
       const isUnset = field.isOneof ? field !== chosen : field.kind === 'message' && depth > 4;
-      if (isUnset) return [field.name, fc.constant(field.zero)];
+      if (isUnset) return [field.name, fc.constant(field.defaultValue)];
       const value = anyValue(field, depth);
       if (field.isRepeated) return [field.name, fc.array(value, { maxLength: 3 })];
-      return [field.name, fc.option(value, { nil: field.zero })];
+      return [field.name, fc.option(value, { nil: field.defaultValue })];
     });
     return fc.record(Object.fromEntries(entries), { noNullPrototype: true });
   });
@@ -113,7 +113,7 @@ export function writeDatabase(contents): Buffer {
 
 export function readDatabase(bytes: Uint8Array) {
   const read = (at, length) => bytes.subarray(at, at + length);
-  const summary = new SnapshotReader({ size: bytes.length, read }).scan();
+  const summary = new EtcdSnapshotReader({ size: bytes.length, read }).scan();
   return { ...summary, keys: [...summary.keys()] };
 }
 

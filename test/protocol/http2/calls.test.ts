@@ -203,9 +203,9 @@ describe('input', () => {
     const client = connect();
     const bytes = message(Buffer.alloc(limits.grpcMessageBytesMax, 'abc'));
     client.send(headers(1), data(1, bytes.subarray(0, 100)));
-    expect(client.connection).toMatchObject({ partialBytes: 400, completedCount: 1 });
+    expect(client.connection).toMatchObject({ partialBytes: 400, completedInputCount: 1 });
     client.send(data(1, bytes.subarray(100)));
-    expect(client.connection).toMatchObject({ partialBytes: 0, completedCount: 2 });
+    expect(client.connection).toMatchObject({ partialBytes: 0, completedInputCount: 2 });
     expect(client.calls[0].events[0] === bytes.toString('latin1', 5)).toBe(true);
   });
 

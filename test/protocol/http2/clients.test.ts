@@ -24,17 +24,17 @@ async function serve() {
       else if (connection.hasOutput) setImmediate(flush);
     }
     const connection = new GrpcConnection({
-      wake: () => setImmediate(flush),
-      open(stream, head) {
+      scheduleFlush: () => setImmediate(flush),
+      onCall(stream, head) {
         if (head.path === '/header') stream.send(Buffer.from(head.header('token'), 'latin1'));
         return {
-          message(bytes) {
+          onMessage(bytes) {
             stream.send(bytes);
             if (!stream.hasCapacity) stream.pause();
           },
-          halfClose: () => stream.end(0),
-          cancel: () => stream.end(1),
-          drain: () => stream.resume(),
+          onHalfClose: () => stream.end(0),
+          onCancel: () => stream.end(1),
+          onDrain: () => stream.resume(),
         };
       },
     });

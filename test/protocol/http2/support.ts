@@ -108,19 +108,19 @@ export function connect({ handshake = true, streamsMax, onMessage, onOpen } = {}
     },
     connection: new GrpcConnection({
       streamsMax,
-      wake: () => client.wakes++,
-      open(stream, head) {
+      scheduleFlush: () => client.wakes++,
+      onCall(stream, head) {
         const call = { stream, head, events: [] };
         client.calls.push(call);
         onOpen?.(call);
         return {
-          message(bytes) {
+          onMessage(bytes) {
             call.events.push(Buffer.from(bytes).toString('latin1'));
             onMessage?.(call, bytes);
           },
-          halfClose: () => call.events.push('<end>'),
-          cancel: () => call.events.push('<cancel>'),
-          drain: () => call.events.push('<drain>'),
+          onHalfClose: () => call.events.push('<end>'),
+          onCancel: () => call.events.push('<cancel>'),
+          onDrain: () => call.events.push('<drain>'),
         };
       },
     }),

@@ -29,25 +29,29 @@ export class ProbedNode {
     this.#about = { address: () => address, version: 'test', host: this.host };
     const logger = silentLogger;
     const server = new Server({
-      ...{ node, clock, logger, about: this.#about },
+      ...{ node, clock, logger, nodeInfo: this.#about },
       random: systemRandom(),
       secrets: { rw: '', ro: '' },
-      rethrows: true,
+      shouldRethrow: true,
     });
     this.#server = server;
     const shared = { address: '127.0.0.1:0', server, clock: realClock, logger };
     this.#main = new ClientListener({
       ...shared,
-      peers: () => '404 Not Found',
-      meters: { links: () => null, saveSeconds: new Histogram(secondsBounds), ofProcess: false },
+      handlePeerUpgrade: () => '404 Not Found',
+      metricSources: {
+        getPeerLinkStats: () => null,
+        saveSeconds: new Histogram(secondsBounds),
+        includesProcessMetrics: false,
+      },
     });
     this.#etcd = new EtcdListener({
       ...shared,
       limiter: new ConnectionLimiter(),
-      unsent: new UnsentBudget(),
-      unfinished: new PartialFrameBudget({ clock: realClock }),
+      unsentBudget: new UnsentBudget(),
+      partialFrameBudget: new PartialFrameBudget({ clock: realClock }),
       tls: null,
-      browsers: { origins: [], hosts: [], webPort: () => null },
+      browserRules: { origins: [], hosts: [], webPort: () => null },
       metrics: null,
     });
   }

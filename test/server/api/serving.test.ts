@@ -53,15 +53,15 @@ const hangDisk =
     await cluster.run(limits.memberUnresponsiveMs + 100);
   };
 
-const supersede = ({ node }: Fixture) => node.superseded('restored elsewhere');
+const supersede = ({ node }: Fixture) => node.setSuperseded('restored elsewhere');
 
 // biome-ignore format: the table is easier to read with one state per row.
 const states: readonly State[] = [
   { name: null, blocks: 'nothing', verdict: 'healthy', enter: () => {} },
   { name: 'stopped', blocks: 'all', enter: ({ cluster }) => cluster.kill('C') },
   { name: 'draining', blocks: 'new-clients', enter: ({ node }) => node.drain() },
-  { name: 'joining', blocks: 'cluster', enter: ({ node }) => overrideStatus(node, { life: 'joining' }) },
-  { name: 'condemned', blocks: 'all', enter: ({ node }) => vi.spyOn(node, 'serves').mockReturnValue(false) },
+  { name: 'joining', blocks: 'cluster', enter: ({ node }) => overrideStatus(node, { phase: 'joining' }) },
+  { name: 'condemned', blocks: 'all', enter: ({ node }) => vi.spyOn(node, 'isServing').mockReturnValue(false) },
   { name: 'superseded', blocks: 'cluster', enter: supersede },
   { name: 'superseded', blocks: 'cluster', voters: 'A', verdict: 'unhealthy', enter: supersede },
   { name: 'certificate-expired', blocks: 'new-clients',
@@ -69,13 +69,13 @@ const states: readonly State[] = [
   { name: 'disk-stalled', blocks: 'cluster', enter: hangDisk('C') },
   { name: 'disk-stalled', blocks: 'cluster', voters: 'A', verdict: 'unhealthy', enter: hangDisk('A') },
   { name: 'no-leader', blocks: 'cluster', enter: ({ cluster }) => { cluster.isolate('C'); return cluster.run(3000); } },
-  { name: 'awaiting-seeds', blocks: 'cluster', voters: 'A', verdict: 'unhealthy', enter: ({ node }) => overrideStatus(node, { missingVoters: 1 }) },
-  { name: 'catching-up', blocks: 'freshness', enter: ({ node }) => vi.spyOn(node, 'ageMs').mockReturnValue(null) },
-  { name: 'behind', blocks: 'cluster', enter: ({ node }) => vi.spyOn(node, 'ageMs').mockReturnValue(limits.memberUnresponsiveMs) },
+  { name: 'awaiting-seeds', blocks: 'cluster', voters: 'A', verdict: 'unhealthy', enter: ({ node }) => overrideStatus(node, { missingVoterCount: 1 }) },
+  { name: 'catching-up', blocks: 'freshness', enter: ({ node }) => vi.spyOn(node, 'stateAgeMs').mockReturnValue(null) },
+  { name: 'behind', blocks: 'cluster', enter: ({ node }) => vi.spyOn(node, 'stateAgeMs').mockReturnValue(limits.memberUnresponsiveMs) },
   { name: 'etcd-importing', blocks: 'etcd', enter: ({ cluster }) => commit(cluster, { kind: 'etcd', action: { kind: 'importBegin' } }) },
   { name: 'etcd-starting', blocks: 'etcd', verdict: 'healthy', isEtcdOnly: true,
     enter: ({ cluster, node }) => { cluster.fail.add('C'); vi.spyOn(node, 'view').mockReturnValue({ ...node.view(), etcd: null }); } },
-  { name: 'disk-full', blocks: 'new-data', enter: ({ node }) => overrideStatus(node, { diskFull: true }) },
+  { name: 'disk-full', blocks: 'new-data', enter: ({ node }) => overrideStatus(node, { isDiskFull: true }) },
   { name: 'memory-full', blocks: 'new-data', voters: 'A', verdict: 'unhealthy',
     enter: ({ node }) => overrideStatus(node, { memory: { usedBytes: 9, quotaBytes: 9, limitedBy: node.id } }) },
 ];
@@ -115,10 +115,13 @@ test.each(states.map((state) => ({ voters: 'ABC', verdict: 'degraded', ...state 
     const toProbe = (result: string) => (result === 'fails' ? `503 ${words}` : result);
     const unlessFull = (result: string) => (blocks === 'new-data' ? '503 ALARM NOSPACE' : result);
     const healths = nodes.map((each) => each.health());
-    const answers = new Map(
-      healths.map((health) => [health.address, { kind: 'health', health, clock: null } as const]),
+    const responsesByAddress = new Map(
+      healths.map((health) => [
+        health.address,
+        { kind: 'health', health, clockOffset: null } as const,
+      ]),
     );
-    const status = summariseCluster({ best: healths[0], answers });
+    const status = summariseCluster({ freshestHealth: healths[0], responsesByAddress });
     // The response also shows that the client has received the end of the stream.
     const unary = await client.call('status').then(
       () => 'ok',

@@ -60,9 +60,9 @@ test('does not keep trying to mark a voter as down if a client has blocked the p
   await cluster.run(3000);
   cluster.isolate(silent);
   await cluster.run(3000);
-  const { last } = cluster.status(leader).raft;
+  const { lastPosition } = cluster.status(leader).raft;
   await cluster.run(3000);
-  expect(cluster.status(leader).raft.last).toEqual(last);
+  expect(cluster.status(leader).raft.lastPosition).toEqual(lastPosition);
   const alarms = cluster.life(leader).logged.filter((line) => line.includes('voter is down'));
   expect(alarms.length).toBe(1);
 });

@@ -51,7 +51,7 @@ function tree(slots: Record<string, string> = { '/ctl/cal/0': a, '/ctl/cal/1': '
 const steady: NodeStatus = {
   id: a,
   boot: 1 as never,
-  life: 'ready',
+  phase: 'ready',
   clusterName: 'test',
   lineage: null,
   raft: {
@@ -59,25 +59,27 @@ const steady: NodeStatus = {
     term: term(3),
     leader: a,
     commitIndex: logIndex(9),
-    last: at,
+    lastPosition: at,
     firstIndex: logIndex(1),
     membership,
     membershipAt: at,
-    changePending: false,
-    established: true,
-    transferring: false,
+    isMembershipChanging: false,
+    isEstablishedLeader: true,
+    isTransferringLeadership: false,
     suspect: null,
-    progress: [{ id: b, mode: 'replicate', matched: at.index, ticksQuiet: 0, caughtUp: true }],
+    followerProgress: [
+      { id: b, mode: 'replicate', matched: at.index, ticksQuiet: 0, caughtUp: true },
+    ],
   },
   appliedIndex: at.index,
-  members: membership,
-  membersAt: at,
+  membership,
+  membershipAt: at,
   revision: revision(2),
   peers: [{ id: b, address: 'b:1', silentMs: 0 }],
   leadingForMs: 60_000,
-  sinceChangeMs: 60_000,
-  diskFull: false,
-  digests: { diverged: null, outvoted: [], dispute: null },
+  sinceVoterChangeMs: 60_000,
+  isDiskFull: false,
+  digestComparison: { ownDivergence: null, divergedPeers: [], dispute: null },
 };
 
 /**
@@ -119,21 +121,26 @@ test('retries a rejected change', async () => {
 const { raft } = steady;
 test.each<[string, NodeStatus]>([
   ['follows', { ...steady, raft: { ...raft, role: 'follower' } }],
-  ['has committed nothing in its term', { ...steady, raft: { ...raft, established: false } }],
-  ['has a change pending', { ...steady, raft: { ...raft, changePending: true } }],
-  ['is transferring leadership', { ...steady, raft: { ...raft, transferring: true } }],
+  [
+    'has committed nothing in its term',
+    { ...steady, raft: { ...raft, isEstablishedLeader: false } },
+  ],
+  ['has a change pending', { ...steady, raft: { ...raft, isMembershipChanging: true } }],
+  ['is transferring leadership', { ...steady, raft: { ...raft, isTransferringLeadership: true } }],
   ['has not applied its own no-op', { ...steady, raft: { ...raft, term: term(4) } }],
   ['has slots older than the membership', { ...steady, appliedIndex: logIndex(8) }],
-  ['goes', { ...steady, life: 'draining' }],
+  ['goes', { ...steady, phase: 'draining' }],
 ])('does nothing on a node that %s', async (_what, status) => {
   expect(await collectChanges(status, never)).toEqual([]);
 });
 
 test('does not promote a lagging spare', async () => {
-  const lagging = [{ ...raft.progress[0], caughtUp: false }] as typeof raft.progress;
-  expect(await collectChanges({ ...steady, raft: { ...raft, progress: lagging } }, never)).toEqual(
-    [],
-  );
+  const lagging = [
+    { ...raft.followerProgress[0], caughtUp: false },
+  ] as typeof raft.followerProgress;
+  expect(
+    await collectChanges({ ...steady, raft: { ...raft, followerProgress: lagging } }, never),
+  ).toEqual([]);
 });
 
 /**
@@ -143,13 +150,16 @@ test('does not promote a lagging spare', async () => {
 async function recordTransfers(answer: () => Promise<void>) {
   const c = idOf('C');
   const all = { ...membership, voters: [a, b, c], learners: [] };
-  const progress = [b, c].map((id) => ({ ...must(raft.progress[0], 'the progress of B'), id }));
+  const followerProgress = [b, c].map((id) => ({
+    ...must(raft.followerProgress[0], 'the progress of B'),
+    id,
+  }));
   const peers = [b, c].map((id) => ({ id, address: `${id}:1`, silentMs: 0 }));
   const status: NodeStatus = {
     ...steady,
-    members: all,
+    membership: all,
     peers,
-    raft: { ...raft, membership: all, progress },
+    raft: { ...raft, membership: all, followerProgress },
   };
   const clock = new FakeClock();
   const collectChanges: { to: unknown; atMs: number }[] = [];

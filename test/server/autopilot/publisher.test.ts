@@ -7,12 +7,18 @@ const file = (letter: string, name: string) => `/ctl/node/${idOf(letter)}/${name
 function startPublisher(
   cluster: Cluster,
   letter: string,
-  pulseMs = 1000,
+  heartbeatIntervalMs = 1000,
   etcdUrl?: string,
 ): NodeFilePublisher {
   const node = cluster.node(letter);
   const named = { address: `${letter}:8046`, hostname: `host-${letter}`, version: '0.1.0' };
-  const it = new NodeFilePublisher({ node, clock: cluster.clock, pulseMs, etcdUrl, ...named });
+  const it = new NodeFilePublisher({
+    node,
+    clock: cluster.clock,
+    heartbeatIntervalMs,
+    etcdUrl,
+    ...named,
+  });
   it.start();
   return it;
 }
@@ -59,7 +65,10 @@ test('three idle voters stay at the same revision and log index', async () => {
     await cluster.run(10_000);
     for (const letter of 'ABC') {
       const now = cluster.status(letter);
-      expect([now.revision, now.raft.last.index]).toEqual([revision, raft.last.index]);
+      expect([now.revision, now.raft.lastPosition.index]).toEqual([
+        revision,
+        raft.lastPosition.index,
+      ]);
       // A client that waits for all nodes to reach the last write can see that they have.
       const published = Number(cluster.body('A', file(letter, 'applied')));
       expect(published).toBeGreaterThanOrEqual(now.workRevision);
@@ -100,9 +109,9 @@ test('restores a file that a client overwrote, and does not keep retrying a bloc
   expect(cluster.body('A', file('A', 'hostname'))).toBe('host-A');
   await cluster.remove('A', file('A', 'hostname'));
   await cluster.write('A', `${file('A', 'hostname')}/x`, 'a directory now');
-  const before = cluster.status('A').raft.last.index;
+  const before = cluster.status('A').raft.lastPosition.index;
   await cluster.run(5000);
-  expect(cluster.status('A').raft.last.index).toBeLessThanOrEqual(before + 8);
+  expect(cluster.status('A').raft.lastPosition.index).toBeLessThanOrEqual(before + 8);
 });
 
 test('nothing is written after stop', async () => {

@@ -1,6 +1,6 @@
 import { assert, type NodeId } from '../../../src/base/index.ts';
 import {
-  decide,
+  decideMembershipStep,
   type MembershipDecision,
   type OtherMember,
   type Slot,
@@ -35,24 +35,24 @@ class ClusterScenario {
 
   other(id: NodeId): OtherMember {
     const silentMs = this.silentMs.get(id);
-    const acknowledges = silentMs === undefined && !this.quiet.has(id);
-    const caughtUpForMs = acknowledges && !this.lagging.has(id) ? 60_000 : 0;
-    return { id, silentMs: silentMs === undefined ? 20 : silentMs, acknowledges, caughtUpForMs };
+    const isResponsive = silentMs === undefined && !this.quiet.has(id);
+    const caughtUpForMs = isResponsive && !this.lagging.has(id) ? 60_000 : 0;
+    return { id, silentMs: silentMs === undefined ? 20 : silentMs, isResponsive, caughtUpForMs };
   }
 
   decide(): MembershipDecision | null {
     const { leader, voters, learners, parked, slots, markedDown } = this;
-    const { leadingForMs, sinceChangeMs } = this;
-    const others = this.others();
-    const members = { self: leader, voters, learners, parked, others };
-    const times = { leadingForMs, sinceChangeMs, transferAttempts: 0 };
-    return decide({ ...members, slots, ...times, markedDown }, this.options);
+    const { leadingForMs, sinceChangeMs: sinceVoterChangeMs } = this;
+    const otherMembers = this.others();
+    const members = { self: leader, voters, learners, parked, otherMembers };
+    const times = { leadingForMs, sinceVoterChangeMs, transferAttempts: 0 };
+    return decideMembershipStep({ ...members, slots, ...times, markedDown }, this.options);
   }
 }
 
 function formatDecision(decision: MembershipDecision | null): string {
   if (decision === null) return 'nothing';
-  const reason = `\nwhy: ${decision.why.replace(/[A-Z]{16}/g, (id) => letterOf(id))}`;
+  const reason = `\nwhy: ${decision.reason.replace(/[A-Z]{16}/g, (id) => letterOf(id))}`;
   switch (decision.kind) {
     case 'transfer':
       return `transfer to ${decision.to === null ? 'anyone' : letterOf(decision.to)}${reason}`;

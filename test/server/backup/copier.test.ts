@@ -18,7 +18,7 @@ test('stores committed entries within a second and restores any revision', async
     await clock.advance(prng.below(20));
   }
   await clock.advance(1000);
-  expect((await restored()).place.index).toBe(cluster.index);
+  expect((await restored()).lastEntry.index).toBe(cluster.index);
   for (let i = 0; i < 40; i++) {
     const revision = 2 + prng.below(cluster.state.revision - 2);
     const { state } = await restored({ kind: 'revision', revision });
@@ -65,7 +65,7 @@ test('detects a corrupt, truncated, missing or swapped object, and restores only
     }
     store.objects.set(name, intact.get(name));
   }
-  expect((await restored()).place.index).toBe(cluster.index);
+  expect((await restored()).lastEntry.index).toBe(cluster.index);
 });
 
 test("rejects a restored state that differs from the majority's digest", async () => {
@@ -95,17 +95,17 @@ test('reports an unreachable store and catches up afterwards', async () => {
   } = await createBackupFixture();
   const { reports } = copier();
   await busy(5);
-  store.fault = (call) => (call === 'create' ? 'lost' : 'unreachable');
+  store.chooseFault = (call) => (call === 'create' ? 'lost' : 'unreachable');
   await busy(30);
   expect(reports.at(-1)).toMatchObject({
     state: 'failing',
     trouble: expect.stringContaining('reach'),
   });
   expect(reports.at(-1).behindMs).toBeGreaterThan(10_000);
-  store.fault = () => null;
+  store.chooseFault = () => null;
   await clock.advance(31_000);
   expect(reports.at(-1)).toMatchObject({ state: 'copying', trouble: null, behindMs: 0 });
-  expect((await restored()).place.index).toBe(cluster.index);
+  expect((await restored()).lastEntry.index).toBe(cluster.index);
 });
 
 test('stores a full copy if the log was compacted, and reports the gap as missing', async () => {
@@ -119,11 +119,11 @@ test('stores a full copy if the log was compacted, and reports the gap as missin
   } = await createBackupFixture();
   copier();
   await busy(5);
-  store.fault = () => 'unreachable';
+  store.chooseFault = () => 'unreachable';
   await busy(5);
   cluster.compacted = cluster.index;
   const { revision } = cluster.state;
-  store.fault = () => null;
+  store.chooseFault = () => null;
   await busy(60);
   await clock.advance(31_000);
   expect(formatStateDigest((await restored()).state)).toBe(formatStateDigest(cluster.state));
@@ -143,7 +143,7 @@ test("a follower's copier takes over while no other is active, and then returns 
   await busy(40);
   expect(follower.reports.at(-1).state).toBe('standby');
   await clock.advance(1000);
-  expect((await restored()).place.index).toBe(cluster.index);
+  expect((await restored()).lastEntry.index).toBe(cluster.index);
 });
 
 test('a flush stores all committed entries, even on a standby copier', async () => {
@@ -153,7 +153,7 @@ test('a flush stores all committed entries, even on a standby copier', async () 
   const flushed = one.flush();
   await clock.advance(0);
   await flushed;
-  expect((await restored()).place.index).toBe(cluster.index);
+  expect((await restored()).lastEntry.index).toBe(cluster.index);
 });
 
 test('copies the entries of damaged trailing objects again', async () => {
@@ -166,7 +166,7 @@ test('copies the entries of damaged trailing objects again', async () => {
   const { reports } = copier();
   await busy(2);
   expect(reports.at(-1)).toMatchObject({ state: 'copying', trouble: null });
-  expect((await restored()).place.index).toBe(cluster.index);
+  expect((await restored()).lastEntry.index).toBe(cluster.index);
 });
 
 test('stops at a forked history and explains how to recover', async () => {
@@ -220,7 +220,7 @@ test('uploads the data and registers the cluster again after the store is replac
   await clock.advance(2000);
   expect(reports.at(-1)).toMatchObject({ state: 'copying', trouble: null });
   expect(await listClusters(backupStore)).toMatchObject([{ epochs: [{ state: 'begun' }] }]);
-  expect((await restored()).place.index).toBe(cluster.index);
+  expect((await restored()).lastEntry.index).toBe(cluster.index);
 });
 
 test('uploads the missing entries again after the store is rolled back', async () => {
@@ -240,7 +240,7 @@ test('uploads the missing entries again after the store is rolled back', async (
   for (const [name, object] of earlier) store.objects.set(name, object);
   await busy(1);
   await clock.advance(2000);
-  expect((await restored()).place.index).toBe(cluster.index);
+  expect((await restored()).lastEntry.index).toBe(cluster.index);
 });
 
 test('encrypts objects and reports a missing or wrong key', async () => {
@@ -278,7 +278,7 @@ test('copies writes made right after startup within the usual interval', async (
   });
   cluster.set('/a');
   await clock.advance(1100);
-  expect((await restored()).place.index).toBe(cluster.index);
+  expect((await restored()).lastEntry.index).toBe(cluster.index);
 });
 
 test('stores only a full copy if the whole log was compacted', async () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { claimEpoch, settleEpoch } from '../../../src/server/backup/epochs.ts';
+import { claimEpoch, recordEpochOutcome } from '../../../src/server/backup/epochs.ts';
 import { findCluster, listClusters, restoreCluster } from '../../../src/server/backup/index.ts';
 import { FakeLogCluster } from './fake-log-cluster.ts';
 import {
@@ -42,7 +42,7 @@ async function giveUpEpochs(backupStore, { clusterId }, count) {
   for (let epoch = 2; epoch < 2 + count; epoch++) {
     const lineage = { clusterId, epoch, epochId: 'E' };
     await claimEpoch(backupStore, { clusterName: 'prod', lineage, ...position });
-    await settleEpoch(backupStore, lineage, false);
+    await recordEpochOutcome(backupStore, lineage, false);
   }
 }
 
@@ -53,7 +53,7 @@ test('a running cluster rejects a claim to the next epoch in time, however many 
   await busy(1);
   await giveUpEpochs(backupStore, fakeCluster.lineage, 300);
   const cluster = await findCluster(backupStore, 'prod');
-  store.fault = async (call) => {
+  store.chooseFault = async (call) => {
     if (call === 'read') await new Promise((resolve) => clock.after(20, resolve));
     return null;
   };
@@ -77,11 +77,11 @@ test('a copier rejects a claim to the next epoch in time right after it starts w
   copier(undefined, { everyMs: 600_000 });
   for (const epochId of ['F', 'G']) {
     const cluster = await findCluster(backupStore, 'prod');
-    store.fault = slow;
+    store.chooseFault = slow;
     const done = beginEpoch(cluster, { epochId });
     await clock.advance(10_000);
     await expect(done).rejects.toThrow('it is still running');
-    store.fault = async () => null;
+    store.chooseFault = async () => null;
     await clock.advance(100_000);
   }
 });

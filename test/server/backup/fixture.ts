@@ -32,7 +32,7 @@ export async function createBackupFixture({ key = null } = {}) {
       clock,
       logger: silentLogger,
       wallMs: () => fakeCluster.wallFrom + clock.now(),
-      everyMs: 1000,
+      uploadIntervalMs: 1000,
       address: 'a:1',
       onReport: (report) => reports.push(report),
       ...more,
@@ -50,7 +50,7 @@ export async function createBackupFixture({ key = null } = {}) {
       clock,
       logger: silentLogger,
       wallMs: () => fakeCluster.wallFrom + clock.now(),
-      keep: { everyMs: 7 * dayMs, dailyMs: 30 * dayMs },
+      retentionPolicy: { everyMs: 7 * dayMs, dailyMs: 30 * dayMs },
     };
     const turn = async (request) => (isKilled(request) ? null : runMaintenance(parts, request));
     const one = new MaintenanceScheduler({
@@ -113,16 +113,16 @@ export async function createBackupFixture({ key = null } = {}) {
 /** Returns a function that turns `state` into the first state of a new epoch. */
 export const firstFrom =
   (state) =>
-  ({ claim, keys }) =>
+  ({ claim, keySpaces }) =>
     nextEpoch(state, {
       term: state.appliedTerm,
       membership: soleMembership(idOf('B'), 'b:1'),
       lineage: claim.lineage,
       highestKnown: claim,
-      keys,
+      keySpaces,
     });
 
 export const incrementNames = ({ objects }) =>
-  [...objects.keys()].filter((name) => name.includes('/log/')).sort();
+  [...objects.keySpaces()].filter((name) => name.includes('/log/')).sort();
 export const fullCopyNames = ({ objects }) =>
-  [...objects.keys()].filter((name) => name.endsWith('/end')).sort();
+  [...objects.keySpaces()].filter((name) => name.endsWith('/end')).sort();

@@ -12,10 +12,10 @@ test('B1: retention does not select the full copy that the retained log starts f
   // a bug.
   const full = { full: 'a', names: ['a'], index: NaN, isWhole: true, wallMs: 0, storedMs: 0 };
   const keep = { everyMs: dayMs, dailyMs: 0 };
-  const when = { nowMs: 9 * dayMs, endMs: null };
-  expect(() => findPrunable({ logs: [], fulls: [full] } as never, keep, when, null)).toThrow(
-    'B1: ',
-  );
+  const when = { nowMs: 9 * dayMs, epochEndedAtMs: null };
+  expect(() =>
+    findPrunable({ increments: [], fullCopies: [full] } as never, keep, when, null),
+  ).toThrow('B1: ');
 });
 
 test.each([5, 7])(

@@ -1,7 +1,7 @@
 // The unique keys that an epoch issues after it starts from a restored state.
 import { expect, test } from 'vitest';
 import { decodeUtf8 } from '../../../src/base/index.ts';
-import { heldSpaces, newestVersion } from '../../../src/core/tree/index.ts';
+import { listKeySpacesOnHold, newestVersion } from '../../../src/core/tree/index.ts';
 import { listIncrements } from '../../../src/server/backup/catalogue.ts';
 import { findCluster } from '../../../src/server/backup/index.ts';
 import { mergeIncrements } from '../../../src/server/backup/merge.ts';
@@ -59,7 +59,7 @@ test('each key space continues after all keys in the store, even when an older s
   const { begin, early, fakeCluster } = await createKeyFixture();
   const second = await begin(early);
   expect(spaces(second)).toEqual([2, 121, 18]);
-  expect(heldSpaces(second)).toEqual([]);
+  expect(listKeySpacesOnHold(second)).toEqual([]);
   // Only the first state of the second epoch was stored.
   expect(spaces(await begin(fakeCluster.state))).toEqual([3, 221, 25]);
   expect(spaces(await begin(early))).toEqual([4, 321, 32]);
@@ -77,7 +77,7 @@ test('a new epoch suspends issuing keys if the backup is too damaged to tell whi
   const { begin, early, store } = await createKeyFixture();
   const { bytes } = store.objects.get(incrementNames(store).at(-1));
   bytes[40] ^= 1;
-  expect(heldSpaces(await begin(early))).toEqual(['invoices', 'tickets']);
+  expect(listKeySpacesOnHold(await begin(early))).toEqual(['invoices', 'tickets']);
 });
 
 test('a new epoch uses the latest `skip` setting of a key space, even if it was raised after the restored state', async () => {

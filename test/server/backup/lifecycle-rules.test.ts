@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { ClusterError, limits, utf8 } from '../../../src/base/index.ts';
 import { formatStateDigest } from '../../../src/core/tree/index.ts';
-import { claimEpoch, settleEpoch } from '../../../src/server/backup/epochs.ts';
+import { claimEpoch, recordEpochOutcome } from '../../../src/server/backup/epochs.ts';
 import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
 import {
   checkNoData,
@@ -35,7 +35,7 @@ async function backedUp(options = {}) {
     for (const name of store.objects.keys()) if (pattern.test(name)) store.objects.delete(name);
   };
   const archive = (pattern) => {
-    store.fault = (call, name) => {
+    store.chooseFault = (call, name) => {
       if (call !== 'read' || !pattern.test(name) || !store.objects.has(name)) return null;
       throw new ClusterError('ERR_STORE_REFUSED', 'cold storage', { cause: { isArchived: true } });
     };
@@ -125,7 +125,7 @@ describe('after objects expired', () => {
     const claim = { clusterName: 'prod', lineage, index: 0, revision: 0, address: 'b:1' };
     await claimEpoch(backupStore, { ...claim, isForced: false });
     await storeFullCopy(backupStore, lineage, fakeCluster.state, { ...origin, isRestored: false });
-    await settleEpoch(backupStore, lineage, false);
+    await recordEpochOutcome(backupStore, lineage, false);
     await copied(2);
     expire(/\/epochs\//);
     expect(formatStateDigest((await newest()).state)).toBe(formatStateDigest(fakeCluster.state));

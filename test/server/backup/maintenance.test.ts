@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { noBytes, createPrng as prngOf } from '../../../src/base/index.ts';
 import { formatStateDigest } from '../../../src/core/tree/index.ts';
-import { claimEpoch, enterEpoch, settleEpoch } from '../../../src/server/backup/epochs.ts';
+import { claimEpoch, enterEpoch, recordEpochOutcome } from '../../../src/server/backup/epochs.ts';
 import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
 import { createBackupFixture, dayMs, fullCopyNames, hourMs, incrementNames } from './fixture.ts';
 
@@ -30,9 +30,9 @@ test('merges an hour of increments into one that restores the same states', asyn
   for (const [i, wallMs] of times.entries()) {
     const { state, ...found } = await restored({ kind: 'time', wallMs });
     expect(formatStateDigest(state)).toBe(formatStateDigest(before[i].state));
-    expect(found).toMatchObject({ wallMs: before[i].wallMs, damage: [] });
+    expect(found).toMatchObject({ wallMs: before[i].wallMs, damageWarnings: [] });
   }
-  expect((await restored()).place.index).toBe(fakeCluster.index);
+  expect((await restored()).lastEntry.index).toBe(fakeCluster.index);
 });
 
 test('merges the increments around a damaged one, but not that one', async () => {
@@ -50,12 +50,17 @@ test('runs a test restore every day, and stores the result as a full copy if the
   await copied(3);
   const scheduler = upkeep();
   await clock.advance(23 * hourMs);
-  expect(scheduler.proof).toEqual({ atMs: null, tookMs: null, failedMs: null, trouble: null });
+  expect(scheduler.verificationReport).toEqual({
+    atMs: null,
+    tookMs: null,
+    failedMs: null,
+    trouble: null,
+  });
   await clock.advance(3 * hourMs);
   expect(fullCopyNames(store)).toHaveLength(1);
-  const { atMs } = scheduler.proof;
+  const { atMs } = scheduler.verificationReport;
   expect(atMs).toBeGreaterThan(fakeCluster.wallFrom + dayMs);
-  expect(scheduler.proof).toEqual({ atMs, tookMs: 0, failedMs: null, trouble: null });
+  expect(scheduler.verificationReport).toEqual({ atMs, tookMs: 0, failedMs: null, trouble: null });
   await clock.advance(3 * dayMs);
   expect(fullCopyNames(store)).toHaveLength(1);
 });
@@ -65,13 +70,13 @@ test('the backup of an idle cluster is verified every day, and a restarted node 
   await copied(3);
   const scheduler = upkeep();
   await clock.advance(6 * dayMs);
-  const { atMs, trouble } = scheduler.proof;
+  const { atMs, trouble } = scheduler.verificationReport;
   expect(fakeCluster.wallFrom + clock.now() - atMs).toBeLessThan(25 * hourMs);
   expect(trouble).toBe(null);
   scheduler.stop();
   const restarted = upkeep();
   await clock.advance(2 * 60_000);
-  expect(restarted.proof).toMatchObject({ atMs, trouble: null });
+  expect(restarted.verificationReport).toMatchObject({ atMs, trouble: null });
   const records = [...store.objects.keys()].filter((name) => name.includes('/verified/'));
   expect(records.length).toBeLessThanOrEqual(2);
 });
@@ -84,10 +89,10 @@ test('damage to the backup of an idle cluster is reported and repaired', async (
   for (const name of store.objects.keys()) if (/\/(log|full)\//.test(name)) flip(store, name);
   await expect(restored()).rejects.toThrow('checksum');
   await clock.advance(25 * hourMs);
-  expect(scheduler.proof.trouble).toContain('checksum');
+  expect(scheduler.verificationReport.trouble).toContain('checksum');
   expect(formatStateDigest((await restored()).state)).toBe(formatStateDigest(fakeCluster.state));
   await clock.advance(25 * hourMs);
-  expect(scheduler.proof.trouble).toBe(null);
+  expect(scheduler.verificationReport.trouble).toBe(null);
 });
 
 test('reports an unrestorable backup and stores a new full copy from the node', async () => {
@@ -97,7 +102,7 @@ test('reports an unrestorable backup and stores a new full copy from the node', 
   flip(store, incrementNames(store)[7]);
   const scheduler = upkeep();
   await clock.advance(27 * hourMs);
-  expect(scheduler.proof).toMatchObject({
+  expect(scheduler.verificationReport).toMatchObject({
     atMs: null,
     trouble: expect.stringContaining('checksum'),
   });
@@ -106,19 +111,20 @@ test('reports an unrestorable backup and stores a new full copy from the node', 
   await busy(2);
   await next.one.stop();
   await clock.advance(27 * hourMs);
-  expect(scheduler.proof).toMatchObject({ atMs: expect.any(Number), trouble: null });
+  expect(scheduler.verificationReport).toMatchObject({ atMs: expect.any(Number), trouble: null });
   expect(fullCopyNames(store)).toHaveLength(2);
 });
 
 test('reports an overdue verification', async () => {
   const { clock, store, copied, upkeep } = await createBackupFixture();
   await copied(3);
-  store.fault = (call, name) => (call === 'create' && name.includes('/full/') ? 'refused' : null);
+  store.chooseFault = (call, name) =>
+    call === 'create' && name.includes('/full/') ? 'refused' : null;
   const scheduler = upkeep();
   await clock.advance(35 * hourMs);
-  expect(scheduler.proof.trouble).toBe(null);
+  expect(scheduler.verificationReport.trouble).toBe(null);
   await clock.advance(3 * hourMs);
-  expect(scheduler.proof.trouble).toContain('since 2026-12-01');
+  expect(scheduler.verificationReport.trouble).toContain('since 2026-12-01');
 });
 
 test('reports an overdue verification if every test restore is killed, as when out of memory', async () => {
@@ -126,7 +132,7 @@ test('reports an overdue verification if every test restore is killed, as when o
   await copied(3);
   const scheduler = upkeep({ isKilled: ({ mayWork }) => mayWork });
   await clock.advance(38 * hourMs);
-  expect(scheduler.proof.trouble).toContain('since 2026-12-01');
+  expect(scheduler.verificationReport.trouble).toContain('since 2026-12-01');
 });
 
 test('reports unreadable store metadata', async () => {
@@ -138,7 +144,7 @@ test('reports unreadable store metadata', async () => {
   );
   const scheduler = upkeep();
   await clock.advance(hourMs);
-  expect(scheduler.proof.trouble).toContain('/claim');
+  expect(scheduler.verificationReport.trouble).toContain('/claim');
 });
 
 test('the node that uploads the backup leaves maintenance to other nodes, and runs it only if none of them does', async () => {
@@ -162,19 +168,22 @@ test('deletes a damaged merged increment instead of its parts, and merges them a
   await clock.advance(dayMs);
   expect(store.objects.get(final).storedMs).toBeGreaterThan(storedMs);
   expect(incrementNames(store)).toEqual([final]);
-  const { state, damage } = await restored({ kind: 'revision', revision: 5 });
-  expect([formatStateDigest(state), damage]).toEqual([formatStateDigest(fakeCluster.at(5)), []]);
+  const { state, damageWarnings } = await restored({ kind: 'revision', revision: 5 });
+  expect([formatStateDigest(state), damageWarnings]).toEqual([
+    formatStateDigest(fakeCluster.at(5)),
+    [],
+  ]);
 });
 
 test('keeps a working backup without permission to delete', async () => {
   const { clock, fakeCluster, store, copied, upkeep, restored } = await createBackupFixture();
   await copied(5);
-  store.fault = (call) => (call === 'remove' ? 'refused' : null);
+  store.chooseFault = (call) => (call === 'remove' ? 'refused' : null);
   const scheduler = upkeep();
   await clock.advance(9 * dayMs);
-  expect(scheduler.proof.trouble).toBe(null);
+  expect(scheduler.verificationReport.trouble).toBe(null);
   expect(incrementNames(store).length).toBeGreaterThan(3);
-  expect((await restored()).place.index).toBe(fakeCluster.index);
+  expect((await restored()).lastEntry.index).toBe(fakeCluster.index);
 });
 
 test('stopping cancels the current maintenance run and schedules no other', async () => {
@@ -217,7 +226,7 @@ test('prunes the full copy of an abandoned epoch after a day', async () => {
   await claimEpoch(backupStore, { clusterName: 'prod', lineage, ...position });
   const origin = { wallMs: fakeCluster.wallFrom, entryHash: noBytes, isRestored: false };
   await storeFullCopy(backupStore, lineage, fakeCluster.state, origin);
-  await settleEpoch(backupStore, lineage, false);
+  await recordEpochOutcome(backupStore, lineage, false);
   upkeep();
   await clock.advance(27 * hourMs);
   const all = fullCopyNames(store);
@@ -234,15 +243,18 @@ test('a restore continues while its increments are merged and deleted', async ()
   const [final] = finalsIn(store);
   const merged = store.objects.get(final);
   store.objects.delete(final);
-  store.fault = (call, name) => {
+  store.chooseFault = (call, name) => {
     if (call === 'read' && name === parts[9]) {
       store.objects.set(final, merged);
       for (const part of parts) store.objects.delete(part);
     }
     return null;
   };
-  const { state, damage } = await restored();
-  expect([formatStateDigest(state), damage]).toEqual([formatStateDigest(fakeCluster.state), []]);
+  const { state, damageWarnings } = await restored();
+  expect([formatStateDigest(state), damageWarnings]).toEqual([
+    formatStateDigest(fakeCluster.state),
+    [],
+  ]);
 });
 
 test('does not rely on a full copy that the store corrupted', async () => {

@@ -32,7 +32,7 @@ test.each([
   const { copied, fakeCluster, restored, store } = await createBackupFixture();
   await copied(6);
   const logs = await listIncrements(store, fakeCluster.lineage);
-  const { name } = logs.findLast(({ first, last }) => last > first);
+  const { name } = logs.findLast(({ firstIndex, lastIndex }) => lastIndex > firstIndex);
   rewrite(store, name, (body) => {
     const increment = decodeIncrement(body);
     return encodeIncrement({ ...increment, entries: change(increment.entries) });
@@ -52,8 +52,8 @@ test('skips a full copy whose state does not match its recorded index', async ()
     const copy = decodeFullCopy(body);
     return encodeFullCopy({ ...copy, meta: { ...copy.meta, index: copy.meta.index - 1 } });
   });
-  const { damage, state } = await restored();
-  expect(damage).toEqual([expect.stringContaining('its chunks do not match')]);
+  const { damageWarnings, state } = await restored();
+  expect(damageWarnings).toEqual([expect.stringContaining('its chunks do not match')]);
   expect(state.revision).toBe(fakeCluster.state.revision);
 });
 

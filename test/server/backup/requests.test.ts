@@ -28,7 +28,7 @@ async function threeCopiers({ everyMs = 1000, storeOf = (_i, shared) => shared }
     const entries = async (...args) => ({ ...(await node.entries(...args)), leads: member.leads });
     const onReport = ({ progress }) => {
       for (const other of members) {
-        if (other !== member && progress !== null) other.one.peerReported(progress);
+        if (other !== member && progress !== null) other.one.onPeerProgress(progress);
       }
     };
     const parts = { store: metered, everyMs, address: `n${i}:1`, onReport };
@@ -65,12 +65,12 @@ test('the periodic checkpoints of a long lease add little to the S3 cost, and do
   expect(await dollarsPerMonth(() => checkpoint(fakeCluster))).toBeLessThan(2);
   expect(states()).toEqual(['copying', 'standby', 'standby']);
   for (const { one } of members) expect(one.report()).toMatchObject({ behindMs: 0, trouble: null });
-  expect(fakeCluster.index - (await restored()).place.index).toBeLessThanOrEqual(13);
+  expect(fakeCluster.index - (await restored()).lastEntry.index).toBeLessThanOrEqual(13);
   checkpoint(fakeCluster);
   await clock.advance(100);
   fakeCluster.set('/a');
   await clock.advance(600);
-  expect((await restored()).place.index).toBe(fakeCluster.index);
+  expect((await restored()).lastEntry.index).toBe(fakeCluster.index);
 });
 
 test('with a long interval, followers stay on standby and an expedited upload happens at once', async () => {
@@ -81,9 +81,9 @@ test('with a long interval, followers stay on standby and an expedited upload ha
   expect(states()).toEqual(['copying', 'standby', 'standby']);
   expect(members[0].one.report().trouble).toBe(null);
   fakeCluster.set('/a');
-  for (const { one } of members) one.expedite();
+  for (const { one } of members) one.requestUpload();
   await clock.advance(100);
-  expect((await restored()).place.index).toBe(fakeCluster.index);
+  expect((await restored()).lastEntry.index).toBe(fakeCluster.index);
   expect(members[0].one.report().progress.storedIndex).toBe(fakeCluster.index);
   expect(states()).toEqual(['copying', 'standby', 'standby']);
 });
@@ -137,7 +137,7 @@ test('a copier keeps reporting its status while an upload hangs', async () => {
   const { clock, fakeCluster, store, copier, busy } = await createBackupFixture();
   const { reports } = copier();
   await busy(2);
-  store.fault = () => new Promise(() => {});
+  store.chooseFault = () => new Promise(() => {});
   fakeCluster.set('/a');
   await clock.advance(20_000);
   expect(reports.at(-1).behindMs).toBeGreaterThanOrEqual(19_000);
@@ -147,5 +147,5 @@ test('an idle cluster uploads its last entries again if they were deleted from t
   const { clock, fakeCluster, store, restored } = await threeCopiers();
   for (const name of incrementNames(store)) store.objects.delete(name);
   await clock.advance(32_000);
-  expect((await restored()).place.index).toBe(fakeCluster.index);
+  expect((await restored()).lastEntry.index).toBe(fakeCluster.index);
 });

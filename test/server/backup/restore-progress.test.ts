@@ -9,7 +9,7 @@ test('an automatic restore from a slow store logs each step, and stops logging w
   await copied(1);
   const origin = { wallMs: 1, entryHash: new Uint8Array(32), isRestored: true };
   await storeFullCopy(backupStore, fakeCluster.lineage, fakeCluster.state, origin);
-  store.fault = async (call, name) => {
+  store.chooseFault = async (call, name) => {
     if (call === 'list' || !name.endsWith('/000000')) return null;
     await new Promise((resolve) => clock.after(12_000, resolve));
     return call === 'create' ? 'refused' : null;

@@ -25,7 +25,8 @@ test('after pruning, any time in the last week and one state for each of 30 days
   copier();
   let injectsFaults = true;
   const faults = ['unreachable', 'lost'];
-  store.fault = () => (injectsFaults && prng.below(2000) === 0 ? faults[prng.below(2)] : null);
+  store.chooseFault = () =>
+    injectsFaults && prng.below(2000) === 0 ? faults[prng.below(2)] : null;
   const scheduler = upkeep();
   let checked = 0;
   for (let step = 0; step < 160; step++) {
@@ -56,39 +57,39 @@ test('after pruning, any time in the last week and one state for each of 30 days
     checked++;
   }
   expect(checked).toBeGreaterThan(30);
-  expect(scheduler.proof).toMatchObject({ trouble: null });
+  expect(scheduler.verificationReport).toMatchObject({ trouble: null });
   expect(clock.now()).toBeGreaterThan(45 * dayMs);
   expect(fullCopyNames(store).length).toBeLessThan(45);
   expect(incrementNames(store).length).toBeLessThan(300);
 });
 
-const log = (first, last, dayOf, isFinal = false) => ({
-  name: `log ${first}-${last}`,
-  first,
-  last,
+const log = (firstIndex, lastIndex, dayOf, isFinal = false) => ({
+  name: `log ${firstIndex}-${lastIndex}`,
+  firstIndex,
+  lastIndex,
   isFinal,
-  bytes: 1,
+  sizeBytes: 1,
   wallMs: dayOf * dayMs,
-  storedMs: dayOf * dayMs,
+  storedAtMs: dayOf * dayMs,
 });
-const full = (index, dayOf, isWhole = true) => ({
-  full: `full ${index}`,
-  names: [`full ${index}`],
+const full = (index, dayOf, isComplete = true) => ({
+  prefix: `full ${index}`,
+  objectNames: [`full ${index}`],
   index,
-  isWhole,
-  bytes: 1,
+  isComplete,
+  sizeBytes: 1,
   wallMs: dayOf * dayMs,
-  storedMs: dayOf * dayMs,
+  storedAtMs: dayOf * dayMs,
 });
 const keep = { everyMs: 2 * dayMs, dailyMs: 5 * dayMs };
 
 test('eventually prunes everything of a superseded epoch except its last verified full copy', () => {
   const held = {
-    logs: [log(1, 10, 9.5), log(11, 20, 10.5), log(21, 30, 10.9)],
-    fulls: [full(10, 9.6), full(20, 10.6)],
+    increments: [log(1, 10, 9.5), log(11, 20, 10.5), log(21, 30, 10.9)],
+    fullCopies: [full(10, 9.6), full(20, 10.6)],
   };
   const at = (day, proved = null) =>
-    findPrunable(held, keep, { nowMs: day * dayMs, endMs: 11 * dayMs }, proved);
+    findPrunable(held, keep, { nowMs: day * dayMs, epochEndedAtMs: 11 * dayMs }, proved);
   expect(at(11.5)).toEqual([]);
   expect(at(13.5)).toEqual(['log 1-10']);
   expect(at(14.1)).toEqual(['log 1-10', 'log 11-20', 'log 21-30']);
@@ -98,7 +99,7 @@ test('eventually prunes everything of a superseded epoch except its last verifie
 });
 
 test('prunes an incomplete full copy after a day', () => {
-  const held = { logs: [log(1, 10, 1)], fulls: [full(10, 1.5, false)] };
-  const at = (day) => findPrunable(held, keep, { nowMs: day * dayMs, endMs: null }, null);
+  const held = { increments: [log(1, 10, 1)], fullCopies: [full(10, 1.5, false)] };
+  const at = (day) => findPrunable(held, keep, { nowMs: day * dayMs, epochEndedAtMs: null }, null);
   expect([at(2), at(3), at(30)]).toEqual([[], ['full 10'], ['full 10']]);
 });

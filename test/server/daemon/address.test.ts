@@ -2,18 +2,18 @@ import { connect, createServer, Server } from 'node:net';
 import { describe, expect, it, vi } from 'vitest';
 import { getBoundAddress, listenOn } from '../../../src/io/system/index.ts';
 import {
-  advertisedAddress,
   advertisedSecondAddress,
-  claimAddresses,
+  chooseAdvertisedAddress,
   explainUnreachable,
-  onNextFreePort,
-  publishedAddress,
+  resolveAdvertisedAddress,
+  resolveFreeAddresses,
+  startOnNextFreePort,
 } from '../../../src/server/daemon/address.ts';
 
 describe('publishedAddress()', () => {
   it("returns the listening address regardless of the machine's other addresses", () => {
-    expect(publishedAddress('10.0.0.7:8046', [], ['10.0.0.1'])).toBe('10.0.0.7:8046');
-    expect(publishedAddress('[fd00::2]:8046', [], ['10.0.0.1'])).toBe('[fd00::2]:8046');
+    expect(chooseAdvertisedAddress('10.0.0.7:8046', [], ['10.0.0.1'])).toBe('10.0.0.7:8046');
+    expect(chooseAdvertisedAddress('[fd00::2]:8046', [], ['10.0.0.1'])).toBe('[fd00::2]:8046');
   });
 
   it.each([
@@ -24,11 +24,11 @@ describe('publishedAddress()', () => {
     ['0.0.0.0:1', ['fd00::2'], '127.0.0.1:1'],
     ['0.0.0.0:1', [], '127.0.0.1:1'],
   ])('resolves the wildcard %s, given %j, to %s', (listen, own, published) => {
-    expect(publishedAddress(listen, [], own)).toBe(published);
+    expect(chooseAdvertisedAddress(listen, [], own)).toBe(published);
   });
 
   it('rejects a wildcard if the machine has several addresses', () => {
-    expect(() => publishedAddress('0.0.0.0:1', [], ['10.0.0.1', '172.17.0.1'])).toThrow(
+    expect(() => chooseAdvertisedAddress('0.0.0.0:1', [], ['10.0.0.1', '172.17.0.1'])).toThrow(
       /has 2: 10\.0\.0\.1, 172\.17\.0\.1; listen on one of them, or choose one with --advertise$/,
     );
   });
@@ -37,7 +37,9 @@ describe('publishedAddress()', () => {
 describe('publishedAddress() on a machine with several addresses', () => {
   it('chooses the address that the member list names', () => {
     const members = ['10.0.0.1:1', '10.0.0.2:1'];
-    expect(publishedAddress('0.0.0.0:1', members, ['172.17.0.1', '10.0.0.1'])).toBe('10.0.0.1:1');
+    expect(chooseAdvertisedAddress('0.0.0.0:1', members, ['172.17.0.1', '10.0.0.1'])).toBe(
+      '10.0.0.1:1',
+    );
   });
 });
 
@@ -92,11 +94,11 @@ describe('advertisedAddress()', () => {
     ['10.0.0.7', '127.0.0.1:9000', '10.0.0.7:9000'],
     ['fd00::2', '[::]:9000', '[fd00::2]:9000'],
   ])('resolves %s, listening on %s, to %s', (configured, listen, address) => {
-    expect(advertisedAddress(configured, listen)).toBe(address);
+    expect(resolveAdvertisedAddress(configured, listen)).toBe(address);
   });
 
   it.each(['0.0.0.0', '[::]:8046', 'a b', ':8046', 'a:0', ''])('rejects %j', (configured) => {
-    expect(() => advertisedAddress(configured, '127.0.0.1:1')).toThrow(
+    expect(() => resolveAdvertisedAddress(configured, '127.0.0.1:1')).toThrow(
       `Cannot advertise "${configured}"`,
     );
   });
@@ -119,19 +121,19 @@ describe('claimAddresses()', () => {
         return this;
       });
     });
-    expect(await claimAddresses(['127.0.0.1:0'])).toHaveLength(1);
+    expect(await resolveFreeAddresses(['127.0.0.1:0'])).toHaveLength(1);
     await gone;
   });
 
   it('allocates distinct ports and releases them before resolving', async () => {
-    const claimed = await claimAddresses(['127.0.0.1:0', '127.0.0.1:0']);
+    const claimed = await resolveFreeAddresses(['127.0.0.1:0', '127.0.0.1:0']);
     expect(new Set(claimed).size).toBe(2);
-    expect(await claimAddresses(claimed)).toEqual(claimed);
+    expect(await resolveFreeAddresses(claimed)).toEqual(claimed);
   });
 
   it('rejects an address that is given twice', async () => {
-    const [address = ''] = await claimAddresses(['127.0.0.1:0']);
-    await expect(claimAddresses([address, address])).rejects.toMatchObject({
+    const [address = ''] = await resolveFreeAddresses(['127.0.0.1:0']);
+    await expect(resolveFreeAddresses([address, address])).rejects.toMatchObject({
       code: 'ERR_ADDRESS_IN_USE',
     });
   });
@@ -142,7 +144,7 @@ describe('onNextFreePort()', () => {
     const server = createServer();
     await listenOn(server, '127.0.0.1:0');
     const tried: string[] = [];
-    const found = await onNextFreePort('127.0.0.1', async (address) => {
+    const found = await startOnNextFreePort('127.0.0.1', async (address) => {
       tried.push(address);
       if (tried.length < 3) await listenOn(createServer(), getBoundAddress(server));
       return address;
@@ -150,7 +152,7 @@ describe('onNextFreePort()', () => {
     expect(tried).toEqual(['127.0.0.1:8000', '127.0.0.1:8001', '127.0.0.1:8002']);
     expect(found).toBe('127.0.0.1:8002');
     server.close();
-    const failing = onNextFreePort('127.0.0.1', () => Promise.reject(new Error('no')));
+    const failing = startOnNextFreePort('127.0.0.1', () => Promise.reject(new Error('no')));
     await expect(failing).rejects.toThrow('no');
   });
 });

@@ -45,9 +45,9 @@ test('K2: keys issued through a follower and a replica while the store is unreac
 
   // The store has been renamed, so the old nodes still cannot reach it.
   await restoreInto(nodes.data('restored'), {
-    ...{ url: `${url}.away`, keyFile: null, cluster: 'test', wanted: { kind: 'newest' } },
-    ...{ address: '127.0.0.1:1', replaces: true, isForced: true, secret: '', tls: null },
-    progress: () => {},
+    ...{ url: `${url}.away`, keyFile: null, cluster: 'test', restoreTarget: { kind: 'newest' } },
+    ...{ address: '127.0.0.1:1', replacesCluster: true, isForced: true, secret: '', tls: null },
+    onProgress: () => {},
   });
   const restored = await nodes.client(await nodes.start('restored', { minVoters: 1 }));
   expect(await restored.keys('invoices').next()).toBe(12);
@@ -65,7 +65,7 @@ test('the backup is reported as failing if the copier process stops sending repo
   );
   const [alarms, clock, reports] = [new Alarms(), new FakeClock(), []];
   const copier = new CopierProcess({
-    orders: () => ({ backup: { program } }),
+    getConfig: () => ({ backup: { program } }),
     alarms,
     clock,
     logger: silentLogger,

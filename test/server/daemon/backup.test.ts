@@ -161,7 +161,7 @@ function startFakeCopier(reports) {
   const alarms = new Alarms();
   const messages = [];
   const copier = new CopierProcess({
-    orders: () => ({ backup: { program } }),
+    getConfig: () => ({ backup: { program } }),
     alarms,
     clock: systemClock(),
     logger: silentLogger,

@@ -102,7 +102,7 @@ describe('a node that attaches', () => {
     const { address } = await nodes.start('a');
     await (await nodes.start('b')).stop();
     const again = await nodes.start('b', { attach: [address] });
-    await expect(again.done).rejects.toMatchObject({
+    await expect(again.stopped).rejects.toMatchObject({
       code: 'ERR_WRONG_CLUSTER',
       message: expect.stringMatching(
         /b" belongs to cluster "test" with the id (?<own>[A-Z2-7]{16}), but (?!.*\k<own>).* with the id [A-Z2-7]{16}[.] .*: mv '.*b' '.*b[.]old'/,
@@ -157,12 +157,12 @@ describe('startup errors', () => {
     'creates no files if the %s port is in use',
     async (which) => {
       const { address, free } = await takenAddress();
-      await expect(nodes.start('a', { [which]: address, webExplicit: true })).rejects.toMatchObject(
-        {
-          code: 'ERR_ADDRESS_IN_USE',
-          message: `Cannot listen on "${address}": the address is in use`,
-        },
-      );
+      await expect(
+        nodes.start('a', { [which]: address, isWebAddressExplicit: true }),
+      ).rejects.toMatchObject({
+        code: 'ERR_ADDRESS_IN_USE',
+        message: `Cannot listen on "${address}": the address is in use`,
+      });
       expect(existsSync(nodes.data('a'))).toBe(false);
       free();
     },
@@ -172,7 +172,7 @@ describe('startup errors', () => {
     const { address, free } = await takenAddress();
     free();
     await expect(
-      nodes.start('a', { listen: address, web: address, webExplicit: true }),
+      nodes.start('a', { listen: address, web: address, isWebAddressExplicit: true }),
     ).rejects.toMatchObject({ code: 'ERR_ADDRESS_IN_USE' });
   });
 
@@ -226,7 +226,7 @@ describe('stopping a node', () => {
       await until(async () => (await read(writers[0], '/w/2')) !== null, 'writes are under way');
       const stopped = daemons[which];
       await stopped.stop();
-      await stopped.done;
+      await stopped.stopped;
       isOver = true;
       const counts = await Promise.all(written);
       const rest = await nodes.client(...daemons.filter((daemon) => daemon !== stopped));
@@ -257,7 +257,7 @@ describe('stopping a node', () => {
   test('is idempotent', async () => {
     const daemon = await nodes.start('a');
     await Promise.all([daemon.stop(), daemon.stop()]);
-    await daemon.done;
+    await daemon.stopped;
   });
 });
 
@@ -290,5 +290,5 @@ test('a removed node that cannot reach its cluster can still be stopped', async 
   await until(async () => existsSync(note), 'the rejoin note exists');
   await first.stop();
   await second.stop();
-  await second.done;
+  await second.stopped;
 });

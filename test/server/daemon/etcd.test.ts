@@ -87,9 +87,9 @@ test('a restore jumps beyond the last etcd revision in the backup, even to a poi
 
   const restoreAt = async (name, revision) => {
     await restoreInto(nodes.data(name), {
-      ...{ url, keyFile: null, cluster: 'test', wanted: { kind: 'revision', revision } },
-      ...{ address: '127.0.0.1:1', replaces: true, isForced: true, secret: '', tls: null },
-      progress: () => {},
+      ...{ url, keyFile: null, cluster: 'test', restoreTarget: { kind: 'revision', revision } },
+      ...{ address: '127.0.0.1:1', replacesCluster: true, isForced: true, secret: '', tls: null },
+      onProgress: () => {},
     });
     const { header, kvs } = await (await startWithEtcd(name)).etcd.call('range', { key: '/a' });
     return [header.revision, ...kvs.map(({ value }) => text(value))];

@@ -43,8 +43,8 @@ test('waits for a slow log reader, but only briefly', () => {
     text += bytes;
     return bytes.length;
   });
-  output.line('one\n');
+  output.writeLine('one\n');
   busy = Number.POSITIVE_INFINITY;
-  output.line('two\n');
-  expect([text, output.lost]).toEqual(['one\n', 1]);
+  output.writeLine('two\n');
+  expect([text, output.lostLineCount]).toEqual(['one\n', 1]);
 });

@@ -4,7 +4,7 @@ import { mkdirSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import { openStore } from '../../../src/io/object-store/index.ts';
 import { noHash } from '../../../src/server/backup/entries.ts';
-import { settleEpoch } from '../../../src/server/backup/epochs.ts';
+import { recordEpochOutcome } from '../../../src/server/backup/epochs.ts';
 import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
 import { claimEpoch, initStore } from '../../../src/server/backup/index.ts';
 import type { Daemon } from '../../../src/server/daemon/index.ts';
@@ -145,7 +145,7 @@ test('if the backup is ahead of the directory, suggests restoring the end of the
   const about = { clusterName: 'test', address: 'b:1', isForced: true };
   for (const next of [lineage!, { ...lineage!, epoch: 2, epochId: 'E' }]) {
     await claimEpoch(backupStore, { ...about, lineage: next, index, revision });
-    await settleEpoch(backupStore, next, true);
+    await recordEpochOutcome(backupStore, next, true);
   }
   const { errors } = await newEpoch('--yes', '--backup', directory, nodes.data('0'));
   expect(errors).toContain(`--cluster test --replace --at ${revision}`);

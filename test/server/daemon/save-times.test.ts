@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { SaveTimes } from '../../../src/server/daemon/timed-log.ts';
+import { LogWriteTimes } from '../../../src/server/daemon/timed-log.ts';
 
 function disk() {
   const clock = { nowMs: 0, now: () => clock.nowMs };
-  const times = new SaveTimes(clock);
+  const times = new LogWriteTimes(clock);
   const save = async (ms, count = 1) => {
     for (let i = 0; i < count; i++) {
-      await times.time(async () => {
+      await times.measure(async () => {
         clock.nowMs += ms;
       });
     }
@@ -39,7 +39,7 @@ test("slow syncs no longer count towards the disk's speed after a minute", async
 
 test('a hung sync counts as slow before it completes', () => {
   const { clock, times, isSlow } = disk();
-  void times.time(() => new Promise(() => {}));
+  void times.measure(() => new Promise(() => {}));
   clock.nowMs += 1000;
   expect(isSlow()).toBe(true);
 });

@@ -2,7 +2,7 @@
 
 import { rmSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { claimAddresses } from '../../../src/server/daemon/address.ts';
+import { resolveFreeAddresses } from '../../../src/server/daemon/address.ts';
 import type { Daemon, DaemonOptions } from '../../../src/server/daemon/index.ts';
 import { until } from '../../support/until.ts';
 import { slots, TestNodes } from './support/test-nodes.ts';
@@ -10,7 +10,7 @@ import { slots, TestNodes } from './support/test-nodes.ts';
 const nodes = new TestNodes();
 let seeds: string[];
 beforeEach(async () => {
-  seeds = (await claimAddresses(['127.0.0.1:0', '127.0.0.1:0', '127.0.0.1:0'])).sort();
+  seeds = (await resolveFreeAddresses(['127.0.0.1:0', '127.0.0.1:0', '127.0.0.1:0'])).sort();
 });
 afterEach(() => nodes.end());
 

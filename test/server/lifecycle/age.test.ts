@@ -11,7 +11,7 @@ test.each([
     await scripted.write('w');
     expect(scripted.leader).toBe('A');
     const machine = scripted.cluster.machines.find(({ name }) => name === own);
-    const ageMs = () => machine?.node?.ageMs() ?? Number.POSITIVE_INFINITY;
+    const ageMs = () => machine?.node?.stateAgeMs() ?? Number.POSITIVE_INFINITY;
     await scripted.until(() => ageMs() < 1000);
     machine?.pause(false);
     // Heartbeats from the other nodes arrive but are not read.

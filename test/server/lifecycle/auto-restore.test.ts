@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { ClusterError } from '../../../src/base/index.ts';
-import { settleEpoch } from '../../../src/server/backup/epochs.ts';
+import { recordEpochOutcome } from '../../../src/server/backup/epochs.ts';
 import { findCluster } from '../../../src/server/backup/index.ts';
 import { idOf } from '../../support/cluster.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
@@ -127,7 +127,11 @@ describe('while a node waits for an objection', () => {
 
   test('an objection from an earlier release, which leaves no record, is final too', async () => {
     const fixture = await startWaiting();
-    await settleEpoch(fixture.backupStore, { ...fixture.fakeCluster.lineage, epoch: 2 }, false);
+    await recordEpochOutcome(
+      fixture.backupStore,
+      { ...fixture.fakeCluster.lineage, epoch: 2 },
+      false,
+    );
     await fixture.clock.advance(1000);
     expect(await fixture.result).toMatchObject(objected);
     expect(await attempt(fixture)).toMatchObject(objected);
@@ -137,7 +141,7 @@ describe('while a node waits for an objection', () => {
     const fixture = await startWaiting();
     const { clock, store } = fixture;
     const isBack = new Promise((resolve) => clock.after(2 * waitMs, resolve));
-    store.fault = () => isBack.then(() => null);
+    store.chooseFault = () => isBack.then(() => null);
     await clock.advance(2 * waitMs + 1000);
     expect(await epochStates(fixture)).toEqual(['begun', 'claimed']);
     await clock.advance(5000);
@@ -165,7 +169,7 @@ describe('while a node waits for an objection', () => {
   test('a seed that cannot reach the node says so, and downloads nothing', async () => {
     const fixture = await startWaiting();
     const reads = [];
-    fixture.store.fault = async (call, name) => {
+    fixture.store.chooseFault = async (call, name) => {
       if (call === 'read' && /\/(log|full)\//.test(name)) reads.push(name);
       return null;
     };

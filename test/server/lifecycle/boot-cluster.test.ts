@@ -10,12 +10,12 @@ import { FakeClock } from '../../support/fake-clock.ts';
 const self = nodeId('SELFAAAAAAAAAAAA');
 const [a, b] = [nodeId('AAAAAAAAAAAAAAAA'), nodeId('BAAAAAAAAAAAAAAA')];
 
-const entry = (id: string, address: string | null, kind = 'kept'): BootRecord => ({
-  path: `/ctl/${kind}/x/${id}`,
-  id,
+const entry = (nodeId: string, address: string | null, kind = 'kept'): BootRecord => ({
+  path: `/ctl/${kind}/x/${nodeId}`,
+  nodeId,
   address,
   clusterId: null,
-  created: 7,
+  createdRevision: 7,
   isLeased: kind === 'ns',
 });
 const home = (id: typeof a, belongsToCluster: boolean): DiscoveryResponse => ({
@@ -35,7 +35,7 @@ const evaluate = (
 ) =>
   evaluateBootEntries(
     { nodeId: self, address: 's:1', clusterName: 'x', attachOnly },
-    { announced: [], kept: [], founder: null, ...names },
+    { runningVoters: [], nodesWithData: [], bootstrapNode: null, ...names },
     new Map(Object.entries(answers)),
   );
 
@@ -45,51 +45,53 @@ describe('an empty node that consults the boot cluster', () => {
   });
 
   test('attaches through any node that belongs to the cluster', () => {
-    const names = { kept: [entry(a, 'a:1'), entry(b, 'b:1')] };
+    const names = { nodesWithData: [entry(a, 'a:1'), entry(b, 'b:1')] };
     const answers = { 'a:1': silent, 'b:1': home(b, true) };
     expect(evaluate(names, answers)).toEqual({ kind: 'attach', addresses: ['b:1'] });
   });
 
   test('waits for an unresponsive node and explains how to remove its entry', () => {
-    expect(evaluate({ kept: [entry(a, 'a:1')] }, { 'a:1': silent })).toEqual({
+    expect(evaluate({ nodesWithData: [entry(a, 'a:1')] }, { 'a:1': silent })).toEqual({
       kind: 'wait',
       reason: `for ${a} at a:1 (Cannot reach it; if it is permanently gone, delete /ctl/kept/x/${a} in the boot cluster)`,
       needsOperator: false,
     });
-    const announced = { announced: [entry(a, 'a:1', 'ns')] };
+    const announced = { runningVoters: [entry(a, 'a:1', 'ns')] };
     expect(evaluate(announced, { 'a:1': silent })).toMatchObject({
       reason: `for ${a} at a:1 (Cannot reach it)`,
     });
-    expect(evaluate({ kept: [entry(a, null)] })).toMatchObject({
+    expect(evaluate({ nodesWithData: [entry(a, null)] })).toMatchObject({
       reason: expect.stringContaining('its entry has no address'),
     });
   });
 
   test('treats an entry as stale if a different, empty node responds at its address', () => {
-    const kept = [entry(a, 'a:1'), entry(b, 's:1')];
-    expect(evaluate({ kept }, { 'a:1': home(b, false) })).toEqual({
+    const nodesWithData = [entry(a, 'a:1'), entry(b, 's:1')];
+    expect(evaluate({ nodesWithData }, { 'a:1': home(b, false) })).toEqual({
       kind: 'claim',
-      staleEntries: kept,
+      staleEntries: nodesWithData,
     });
   });
 
   test('waits for a node that holds the right to bootstrap but has not used it yet', () => {
-    expect(evaluate({ kept: [entry(a, 'a:1')] }, { 'a:1': home(a, false) })).toMatchObject({
-      kind: 'wait',
-      reason: expect.stringContaining('it is bootstrapping the cluster'),
-    });
+    expect(evaluate({ nodesWithData: [entry(a, 'a:1')] }, { 'a:1': home(a, false) })).toMatchObject(
+      {
+        kind: 'wait',
+        reason: expect.stringContaining('it is bootstrapping the cluster'),
+      },
+    );
   });
 
   test('bootstraps if it already holds the right to bootstrap, as it does after a crash', () => {
-    expect(evaluate({ kept: [entry(self, 's:1')] })).toEqual({ kind: 'bootstrap' });
+    expect(evaluate({ nodesWithData: [entry(self, 's:1')] })).toEqual({ kind: 'bootstrap' });
   });
 
   test("waits for another node's claim, and reports a claim without a lease as an error", () => {
-    expect(evaluate({ founder: { id: a, isLeased: true } })).toMatchObject({
+    expect(evaluate({ bootstrapNode: { id: a, isLeased: true } })).toMatchObject({
       reason: `for ${a}, which is bootstrapping cluster "x"`,
       needsOperator: false,
     });
-    expect(evaluate({ founder: { id: 'old', isLeased: false } })).toMatchObject({
+    expect(evaluate({ bootstrapNode: { id: 'old', isLeased: false } })).toMatchObject({
       reason: expect.stringContaining('/ctl/boot/x in the boot cluster names old'),
       needsOperator: true,
     });

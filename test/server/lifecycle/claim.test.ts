@@ -66,11 +66,16 @@ describe('claimBootstrap()', () => {
   test('deletes the entries of vanished nodes, unless they were recreated', async () => {
     write('/ctl/kept/x/OTHER', 'o:1');
     write('/ctl/kept/y/OTHER', 'o:1');
-    const { kept } = await readBootRecords(client, 'x');
-    expect(kept).toMatchObject([{ id: 'OTHER', address: 'o:1', clusterId: null, isLeased: false }]);
-    const recreated = kept.map((entry) => ({ ...entry, created: entry.created + 1 }));
+    const { nodesWithData } = await readBootRecords(client, 'x');
+    expect(nodesWithData).toMatchObject([
+      { nodeId: 'OTHER', address: 'o:1', clusterId: null, isLeased: false },
+    ]);
+    const recreated = nodesWithData.map((entry) => ({
+      ...entry,
+      createdRevision: entry.createdRevision + 1,
+    }));
     expect(await claimBootstrap(client, self, recreated)).toBe(null);
-    expect(await claimBootstrap(client, self, kept)).not.toBe(null);
+    expect(await claimBootstrap(client, self, nodesWithData)).not.toBe(null);
     expect(boot.isThere('/ctl/kept/x/OTHER')).toBe(false);
     expect(boot.isThere('/ctl/kept/y/OTHER')).toBe(true);
   });

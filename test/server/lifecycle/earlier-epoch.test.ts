@@ -18,7 +18,7 @@ test('a new epoch keeps files and leases, ends sessions, and does not renew old 
   const after = nextEpoch(before, {
     term: 3,
     membership: soleMembership(idOf('B'), 'b:1'),
-    keys: [],
+    keySpaces: [],
     lineage,
   });
   checkTree(after);
@@ -42,7 +42,7 @@ test('etcd revisions do not repeat after a restore to a state from before the up
   driver.members({ voters: ['A'] });
   const restore = (etcdRevision) =>
     nextEpoch(driver.state, {
-      ...{ term: 3, membership: soleMembership(idOf('B'), 'b:1'), keys: [] },
+      ...{ term: 3, membership: soleMembership(idOf('B'), 'b:1'), keySpaces: [] },
       ...{ etcdRevision, etcdHistoryBytesMax: 2 ** 28 },
       lineage: { clusterId: clusterId(idOf('C')), epoch: 2, epochId: 'X' },
     });

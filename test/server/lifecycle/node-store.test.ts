@@ -12,7 +12,7 @@ async function start(disk, rejoinNote = null) {
   const store = await openStore({ env, options, logger } as never);
   if (rejoinNote !== null) await store.setAsideForRejoin(rejoinNote);
   await store.stop();
-  return { id: store.nodeId, boot: store.recovered.boot };
+  return { id: store.nodeId, boot: store.recovered.bootNumber };
 }
 
 test('a removed node that then loses its identity file generates a fresh id instead of reusing the id in its rejoin note', async () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { clusterId } from '../../../src/base/index.ts';
-import { claimEpoch, settleEpoch } from '../../../src/server/backup/epochs.ts';
+import { claimEpoch, recordEpochOutcome } from '../../../src/server/backup/epochs.ts';
 import { initStore } from '../../../src/server/backup/index.ts';
 import { checkForSuccessor } from '../../../src/server/lifecycle/cluster-checks.ts';
 import { memoryStore } from '../../io/object-store/support/memory-store.ts';
@@ -19,14 +19,14 @@ test('a starting node learns from the backup that its cluster was replaced', asy
     env: { backup: { openStore: async () => backupStore } },
   };
   const reasons = [];
-  const node = { superseded: (reason) => reasons.push(reason) };
+  const node = { setSuperseded: (reason) => reasons.push(reason) };
   const lineage = { clusterId: clusterId(idOf('C')), epoch: 1, epochId: '' };
   await checkForSuccessor(deps, node, lineage);
   expect(reasons).toEqual([]);
   const next = { clusterId: lineage.clusterId, epoch: 2, epochId: 'E' };
   const position = { index: 5, revision: 5, address: 'b:1', isForced: true };
   await claimEpoch(backupStore, { clusterName: 'prod', lineage: next, ...position });
-  await settleEpoch(backupStore, next, true);
+  await recordEpochOutcome(backupStore, next, true);
   await checkForSuccessor(deps, node, lineage);
   expect(reasons).toEqual([expect.stringContaining('started at b:1')]);
   expect(reasons[0]).toContain("`doozerd new-epoch --backup '/mnt/our backup' DIR`");
@@ -37,17 +37,17 @@ test('a starting node learns from the backup that its cluster was replaced', asy
     lineage: { ...next, epoch: 3 },
     ...position,
   });
-  await settleEpoch(backupStore, { ...next, epoch: 3 }, false);
+  await recordEpochOutcome(backupStore, { ...next, epoch: 3 }, false);
   await claimEpoch(backupStore, {
     clusterName: 'prod',
     lineage: last,
     ...position,
     address: 'c:1',
   });
-  await settleEpoch(backupStore, last, true);
+  await recordEpochOutcome(backupStore, last, true);
   await checkForSuccessor(deps, node, lineage);
   expect(reasons.at(-1)).toContain('started at c:1');
-  backupStore.store.fault = () => 'unreachable';
+  backupStore.store.chooseFault = () => 'unreachable';
   await checkForSuccessor(deps, node, lineage);
   expect(reasons).toHaveLength(2);
 });

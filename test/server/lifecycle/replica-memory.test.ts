@@ -8,7 +8,7 @@ const replicaBytes = 1_000_000;
 function replicaAfter(keys: string) {
   const tree = new EtcdDriver();
   for (const key of keys) tree.act(txn(put(key, 'x'.repeat(100_000))));
-  return { memory: { replicaBytes }, view: () => tree.state };
+  return { memory: { replicaTreeBytesMax: replicaBytes }, view: () => tree.state };
 }
 
 const health = (usedBytes: number) => ({ memory: { usedBytes } });

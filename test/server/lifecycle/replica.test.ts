@@ -13,7 +13,7 @@ import { leaseKey } from '../../../src/core/tree/index.ts';
 import { listObstacles } from '../../../src/server/api/rpc/common/obstacles.ts';
 import { Feed, type FeedChunk } from '../../../src/server/node/reads/feed.ts';
 import type { Machine } from '../../../src/sim/machine.ts';
-import { dialFrom } from '../../../src/sim/net/dial.ts';
+import { createSimDial } from '../../../src/sim/net/dial.ts';
 import { SimProcess } from '../../../src/sim/process.ts';
 import { createReplica } from '../../../src/sim/replicas.ts';
 import { ScriptedCluster } from '../../sim/by-hand.ts';
@@ -25,7 +25,7 @@ function clientAt(
 ): Client {
   const process = new SimProcess(scripted.world);
   return new Client(
-    { dial: dialFrom(scripted.cluster.net, process), clock: process, prng: createPrng(7) },
+    { dial: createSimDial(scripted.cluster.net, process), clock: process, prng: createPrng(7) },
     { addresses: [address], onlyThese: true, clusterName: 'sim', ...options },
   );
 }
@@ -40,7 +40,7 @@ async function withReplica(voters = 3, attach = ['b:1']) {
 
 const isCaughtUp = (scripted: ScriptedCluster, replica: Machine) => () =>
   replica.isUp &&
-  replica.node?.view().appliedIndex === scripted.cluster.leader()?.node?.view().appliedIndex;
+  replica.node?.view().appliedIndex === scripted.cluster.findLeader()?.node?.view().appliedIndex;
 
 const corrupt = (chunk: FeedChunk): FeedChunk => ({
   ...chunk,
@@ -52,7 +52,7 @@ const corrupt = (chunk: FeedChunk): FeedChunk => ({
   }),
 });
 
-const sourceOf = ({ node }: Machine) => node?.status().replica?.source ?? null;
+const sourceOf = ({ node }: Machine) => node?.status().replica?.sourceAddress ?? null;
 
 describe('a replica', () => {
   test('serves reads and forwards writes without being a member', async () => {
@@ -68,9 +68,9 @@ describe('a replica', () => {
     expect(decodeUtf8(file?.body ?? new Uint8Array())).toBe('by way of x');
     expect(ageMs).toBeLessThan(1000);
     const { membership } = await scripted.done(scripted.client.members());
-    expect(membership.addresses.has(scripted.cluster.machines[0]?.id as never)).toBe(true);
+    expect(membership.addresses.has(scripted.cluster.machines[0]?.nodeId as never)).toBe(true);
     expect([...membership.addresses.values()]).not.toContain('x:1');
-    expect(scripted.cluster.leader()?.node?.status().peers).toHaveLength(2);
+    expect(scripted.cluster.findLeader()?.node?.status().peers).toHaveLength(2);
   });
 
   test('fails linearizable reads while its source has no quorum', async () => {
@@ -92,14 +92,14 @@ describe('a replica', () => {
         ({ node }) => node && `${listObstacles(node, null).map(({ name }) => name)}` === `${names}`,
       );
     const supersede = (reason: string | null) => {
-      for (const name of 'ABC') scripted.machine(name).node?.superseded(reason);
+      for (const name of 'ABC') scripted.machine(name).node?.setSuperseded(reason);
     };
     await scripted.until(report([]));
     supersede('restored elsewhere');
     await scripted.until(report(['behind']));
     supersede(null);
     await scripted.until(report([]));
-    expect(chained.node?.status().replica?.via).toHaveLength(1);
+    expect(chained.node?.status().replica?.relayChain).toHaveLength(1);
   });
 
   test('quickly finds the one live address among many, even after all have failed', async () => {
@@ -158,12 +158,12 @@ describe('a replica', () => {
 
   test('keeps reading while it probes its configured source, and returns to it', async () => {
     const { scripted, replica } = await withReplica();
-    const heal = scripted.cluster.net.cut([['b:1', 'x:1']]);
+    const heal = scripted.cluster.net.partition([['b:1', 'x:1']]);
     await scripted.until(() => !['b:1', null].includes(sourceOf(replica)));
     let oldestMs = 0;
     for (let ms = 0; ms < 2 * limits.replicaSourceCheckMs; ms += 100) {
       await scripted.pass(100);
-      oldestMs = Math.max(oldestMs, replica.node?.ageMs() ?? Number.POSITIVE_INFINITY);
+      oldestMs = Math.max(oldestMs, replica.node?.stateAgeMs() ?? Number.POSITIVE_INFINITY);
     }
     expect(oldestMs).toBeLessThan(2 * limits.replicaPollMs);
     heal();
@@ -173,7 +173,7 @@ describe('a replica', () => {
 
   test('does not treat a response queued during a pause as fresh', async () => {
     const { scripted, replica } = await withReplica();
-    const ageMs = () => replica.node?.ageMs() ?? Number.POSITIVE_INFINITY;
+    const ageMs = () => replica.node?.stateAgeMs() ?? Number.POSITIVE_INFINITY;
     await scripted.until(() => ageMs() < 1000);
     // The replica has now requested new entries.
     await scripted.pass(100);
@@ -191,7 +191,7 @@ describe('a replica', () => {
     const next = createReplica(scripted.cluster, 'Y');
     next.start(['x:1']);
     await scripted.until(() => next.isUp && sourceOf(next) === 'x:1');
-    expect(next.node?.status().replica?.via).toEqual([replica.id]);
+    expect(next.node?.status().replica?.relayChain).toEqual([replica.nodeId]);
     const { replicas } = await scripted.done(clientAt(scripted, 'x:1').health());
     expect(replicas).toMatchObject([{ address: 'y:1' }]);
     scripted.cluster.net.block('b:1', 'x:1');
@@ -200,7 +200,7 @@ describe('a replica', () => {
     await scripted.pass(5000);
     // The second replica still receives responses from its source, but the source has lost contact
     // with the cluster.
-    expect(next.node?.ageMs()).toBeGreaterThan(4000);
+    expect(next.node?.stateAgeMs()).toBeGreaterThan(4000);
   });
 
   test('forwards requests to the cluster without looping when all replicas have the same addresses', async () => {
@@ -221,19 +221,19 @@ describe('a replica', () => {
   test('is used by a client that prefers it, also after a restart', async () => {
     const { scripted, replica } = await withReplica();
     const client = clientAt(scripted, 'a:1', { prefer: ['x:1'], onlyThese: false });
-    expect(await scripted.done(client.self())).toBe(replica.id);
+    expect(await scripted.done(client.self())).toBe(replica.nodeId);
     const seen: number[] = [];
     const follow = async () => {
       for await (const { revision } of client.watch('/w/*')) seen.push(revision);
     };
     follow().catch(() => {});
     replica.kill();
-    expect(await scripted.done(client.self())).not.toBe(replica.id);
+    expect(await scripted.done(client.self())).not.toBe(replica.nodeId);
     await scripted.write('w', 3);
     replica.start(['b:1']);
     await scripted.until(() => replica.isUp);
     await scripted.pass(11_000);
-    expect(await scripted.done(client.self())).toBe(replica.id);
+    expect(await scripted.done(client.self())).toBe(replica.nodeId);
     await scripted.write('w', 3);
     await scripted.until(() => seen.length >= 6);
     expect(seen).toEqual([...new Set(seen)].sort((a, b) => a - b));
@@ -250,7 +250,7 @@ describe('a replica', () => {
     replica.cutPower();
     replica.start(['b:1']);
     await scripted.until(() => replica.isUp);
-    expect(replica.node?.status().raft.last.index).toBeGreaterThanOrEqual(index);
+    expect(replica.node?.status().raft.lastPosition.index).toBeGreaterThanOrEqual(index);
     replica.kill();
     replica.loseDataDirectory();
     replica.start(['b:1']);
@@ -279,16 +279,16 @@ describe('a replica', () => {
     const { scripted, replica, client } = await withReplica();
     await scripted.write('w', 10);
     await scripted.until(isCaughtUp(scripted, replica));
-    const { id } = replica;
+    const { nodeId } = replica;
     const feeds = scripted.cluster.machines.flatMap(({ node }) => node?.feed ?? []);
     const { get } = Object.getOwnPropertyDescriptor(Feed.prototype, 'digests') ?? {};
     const spies = feeds.map((feed) =>
-      vi.spyOn(feed, 'digests', 'get').mockImplementation(() => {
-        const points = get?.call(feed) as Feed['digests'];
+      vi.spyOn(feed, 'agreedDigests', 'get').mockImplementation(() => {
+        const points = get?.call(feed) as Feed['agreedDigests'];
         return points.map((point) => ({ ...point, digest: '0'.repeat(32) }));
       }),
     );
-    await scripted.until(() => replica.id !== id);
+    await scripted.until(() => replica.nodeId !== nodeId);
     for (const spy of spies) spy.mockRestore();
     await scripted.until(isCaughtUp(scripted, replica));
     expect(decodeUtf8((await scripted.done(client.get('/w/9')))?.body ?? new Uint8Array())).toBe(
@@ -304,23 +304,23 @@ describe('a replica', () => {
       () => next.isUp && sourceOf(next) === 'x:1' && sourceOf(replica) === 'b:1',
     );
     const { feed } = must(scripted.machine('B').node, 'B runs');
-    const spy = vi.spyOn(feed, 'after').mockImplementation((...asked) => {
-      const chunk = Feed.prototype.after.apply(feed, asked);
+    const spy = vi.spyOn(feed, 'readAfter').mockImplementation((...asked) => {
+      const chunk = Feed.prototype.readAfter.apply(feed, asked);
       return chunk === null || chunk instanceof Promise ? chunk : corrupt(chunk);
     });
     // Disable the checkers, which would correctly report the corruption.
-    const { replicas } = scripted.cluster.checkers;
+    const { replicaChecker } = scripted.cluster.checkers;
     const silenced = (['applied', 'event'] as const).map((name) =>
-      vi.spyOn(replicas, name).mockImplementation(() => {}),
+      vi.spyOn(replicaChecker, name).mockImplementation(() => {}),
     );
     await scripted.done(scripted.client.set('/x', 'right', 0));
     const bodyAt = ({ node }: Machine) =>
       decodeUtf8(must(node, 'it runs').view().files.get(path('/x'))?.body ?? new Uint8Array());
     await scripted.until(() => bodyAt(next) === 'wrong');
     spy.mockRestore();
-    const before = [replica.id, next.id];
+    const before = [replica.nodeId, next.nodeId];
     await scripted.write('w', 10);
-    await scripted.until(() => replica.id !== before[0] && next.id !== before[1]);
+    await scripted.until(() => replica.nodeId !== before[0] && next.nodeId !== before[1]);
     for (const one of silenced) one.mockRestore();
     await scripted.until(isCaughtUp(scripted, next));
     expect([replica, next].map(bodyAt)).toEqual(['right', 'right']);
@@ -339,7 +339,7 @@ describe('a replica', () => {
     const { scripted, replica } = await withReplica();
     const ends: string[] = [];
     const other = createReplica(scripted.cluster, 'Y', (error) => ends.push(String(error)));
-    other.disk.names.putBack(scripted.copy('C').disk);
+    other.disk.directoryTree.restoreCopy(scripted.copy('C').disk);
     other.start(['b:1']);
     await scripted.until(() => ends.length > 0);
     expect(ends[0]).toMatch('it belongs to a member: give the replica its own directory');
@@ -347,7 +347,9 @@ describe('a replica', () => {
     scripted.stop('C');
     scripted
       .machine('C')
-      .disk.names.putBack(replica.disk.names.copy(replica.disk.prng, 'all kept'));
+      .disk.directoryTree.restoreCopy(
+        replica.disk.directoryTree.copyAfterPowerCut(replica.disk.prng, 'all kept'),
+      );
     const startLaterSpy = vi.spyOn(scripted.cluster, 'startLater').mockImplementation(() => {});
     scripted.start('C');
     await scripted.until(() => startLaterSpy.mock.calls.length > 0);

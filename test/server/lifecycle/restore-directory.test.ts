@@ -14,7 +14,7 @@ const { state, lineage } = new FakeLogCluster(new FakeClock());
 const restoreOn = (disk) =>
   restoreDataDirectory({ disk, random: systemRandom(), logger, options: small }, async (nodeId) => {
     const membership = soleMembership(nodeId, 'a:1');
-    return { state: nextEpoch(state, { term: term(1), membership, lineage, keys: null }) };
+    return { state: nextEpoch(state, { term: term(1), membership, lineage, keySpaces: null }) };
   });
 
 /** Returns the snapshot index that a node would start with. */

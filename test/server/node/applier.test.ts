@@ -51,26 +51,28 @@ function createApplier(commitIndex: LogIndex): Applier {
 
 test('evicts history while applying a backlog longer than the history, then retains the configured amount', () => {
   const applier = createApplier(logIndex(3000));
-  applier.push(entries(1, 2000));
-  applier.run(() => false);
+  applier.enqueue(entries(1, 2000));
+  applier.applyQueued(() => false);
   // More entries are committed, so only the last group of applied entries is retained.
   expect(applier.state.revision).toBe(2000);
-  expect(applier.oldest).toBeGreaterThan(2000 - 64);
-  applier.push(entries(2001, 3000));
-  applier.run(() => false);
-  applier.sweep();
-  expect(applier.oldest).toBe(3000 - kept + 1);
-  expect(applier.viewAt(applier.oldest)).toMatchObject({ revision: applier.oldest });
+  expect(applier.oldestRevision).toBeGreaterThan(2000 - 64);
+  applier.enqueue(entries(2001, 3000));
+  applier.applyQueued(() => false);
+  applier.evictExpiredHistory();
+  expect(applier.oldestRevision).toBe(3000 - kept + 1);
+  expect(applier.viewAt(applier.oldestRevision)).toMatchObject({
+    revision: applier.oldestRevision,
+  });
 });
 
 test('evicts nothing early for a backlog shorter than the history', () => {
   const applier = createApplier(logIndex(2000 + kept));
-  applier.push(entries(1, 2000 + kept));
+  applier.enqueue(entries(1, 2000 + kept));
   let slices = 0;
   const through: Revision = revision(2000);
-  while (!applier.run(() => applier.state.revision >= through)) slices++;
+  while (!applier.applyQueued(() => applier.state.revision >= through)) slices++;
   expect(slices).toBeGreaterThan(0);
-  const from = applier.oldest;
+  const from = applier.oldestRevision;
   expect(from).toBeLessThanOrEqual(through);
   expect(applier.viewAt(revision(from + kept))).toMatchObject({ revision: from + kept });
 });
@@ -78,12 +80,12 @@ test('evicts nothing early for a backlog shorter than the history', () => {
 test('delivers the events of a backlog to a watch even though they are not retained', () => {
   const applier = createApplier(logIndex(3000));
   const received: number[] = [];
-  applier.hub.watch(must(compileGlob('/**'), 'a glob'), revision(500), {
-    event: (event) => received.push(event.revision),
-    compacted: () => received.push(-1),
+  applier.watchHub.watch(must(compileGlob('/**'), 'a glob'), revision(500), {
+    onEvent: (event) => received.push(event.revision),
+    onCompacted: () => received.push(-1),
   });
-  applier.push(entries(1, 3000));
-  applier.run(() => false);
+  applier.enqueue(entries(1, 3000));
+  applier.applyQueued(() => false);
   expect(received.length).toBe(2501);
   expect(received[0]).toBe(500);
   expect(received.at(-1)).toBe(3000);

@@ -67,7 +67,10 @@ test('stop fails every pending request exactly once', async () => {
   const unsent = cluster.status('A').raft.role === 'leader';
   const read = cluster.read('A');
   const future: string[] = [];
-  a.whenRevision(revision(1000), { ready: () => {}, failed: ({ code }) => future.push(code) });
+  a.waitForRevision(revision(1000), {
+    onReady: () => {},
+    onFailed: ({ code }) => future.push(code),
+  });
   const change = a.changeMembership({ kind: 'add', id: idOf('Z'), address: 'z:1' }, null);
   const changed = change.then(
     () => 'made',
@@ -83,7 +86,7 @@ test('stop fails every pending request exactly once', async () => {
   expect(await changed).toBe('ERR_OUTCOME_UNKNOWN');
   // Later requests fail immediately.
   let late = '';
-  a.propose({ kind: 'nop' }, { applied: () => {}, failed: ({ code }) => (late = code) });
+  a.propose({ kind: 'nop' }, { onApplied: () => {}, onFailed: ({ code }) => (late = code) });
   expect(late).toBe('ERR_STOPPED');
   await expect(a.transferLeadership(null)).rejects.toMatchObject({ code: 'ERR_STOPPED' });
   await a.stop();

@@ -15,13 +15,13 @@ import {
 import { emptyTree, type View } from '../../../src/core/tree/index.ts';
 import type { PeerLinks } from '../../../src/io/interfaces/index.ts';
 import { LeaderClock } from '../../../src/server/node/leases/leader-clock.ts';
-import { Liveness } from '../../../src/server/node/peers/liveness.ts';
+import { PeerLiveness } from '../../../src/server/node/peers/liveness.ts';
 import { Peers } from '../../../src/server/node/peers/peers.ts';
 import { RevisionWaiters } from '../../../src/server/node/reads/revision-waiters.ts';
 import {
   CommitTracker,
+  majoritySilenceMs,
   StateAge,
-  unheardMajorityMs,
 } from '../../../src/server/node/reads/state-age.ts';
 import { ForwardTracker } from '../../../src/server/node/writes/forward-tracker.ts';
 import { MembershipChanges } from '../../../src/server/node/writes/membership-changes.ts';
@@ -31,23 +31,23 @@ const a = idOf('A');
 const b = idOf('B');
 
 test('a local stall is subtracted only from the intervals that contain it', () => {
-  const liveness = new Liveness(0, 10);
+  const liveness = new PeerLiveness(0, 10);
   liveness.track([a, b], 0);
-  liveness.leading(true, 0);
-  for (let ms = 10; ms <= 1000; ms += 10) liveness.ticked(ms);
-  liveness.heard(a, 900);
+  liveness.setLeading(true, 0);
+  for (let ms = 10; ms <= 1000; ms += 10) liveness.onTick(ms);
+  liveness.onMessage(a, 900);
   expect(liveness.silentMs(a, 1000)).toBe(100);
   expect(liveness.silentMs(b, 1000)).toBe(1000);
   // The process stalls for five seconds. The stall counts immediately, before the ticker fires.
   expect(liveness.silentMs(b, 6010)).toBe(1010);
-  liveness.heard(a, 6010);
-  liveness.ticked(6010);
+  liveness.onMessage(a, 6010);
+  liveness.onTick(6010);
   expect(liveness.silentMs(a, 6110)).toBe(100);
   expect(liveness.awakeMs(6010)).toBe(1010);
   expect(liveness.silentMs(b, 6010)).toBe(1010);
   expect(liveness.leadingForMs(6010)).toBe(1010);
-  expect(liveness.sinceChangeMs(6010)).toBe(1010);
-  for (let ms = 6020; ms <= 6500; ms += 10) liveness.ticked(ms);
+  expect(liveness.sinceVoterChangeMs(6010)).toBe(1010);
+  for (let ms = 6020; ms <= 6500; ms += 10) liveness.onTick(ms);
   expect(liveness.silentMs(b, 6510)).toBe(1510);
 });
 
@@ -56,10 +56,10 @@ test('the age of the state grows during a stall, and messages queued meanwhile d
   const applied = { index: logIndex(5), term: term(2) };
   const message = { kind: 'appendRequest', term: term(2), commit: applied.index } as never;
   expect(age.followerAgeMs(applied.term, applied, 900)).toBe(null);
-  age.heard(a, message, 900, 890);
+  age.onMessage(a, message, 900, 890);
   expect(age.followerAgeMs(applied.term, applied, 1000)).toBe(110);
   expect(age.followerAgeMs(applied.term, applied, 6010)).toBe(5120);
-  age.heard(a, message, 6010, 1000);
+  age.onMessage(a, message, 6010, 1000);
   expect(age.followerAgeMs(applied.term, applied, 6110)).toBe(5110);
 });
 
@@ -68,14 +68,14 @@ test('a heartbeat from a new leader does not refresh the state until the node ha
   const at = (index: number, of: number) => ({ index: logIndex(index), term: term(of) });
   const append = (of: number, commit: number) =>
     ({ kind: 'appendRequest', term: term(of), commit }) as never;
-  age.heard(a, append(2, 5), 100, 100);
+  age.onMessage(a, append(2, 5), 100, 100);
   expect(age.followerAgeMs(term(2), at(5, 2), 200)).toBe(100);
   // A heartbeat for term 3 arrives while the node is still in term 2. The old leader may have
   // committed further entries, so the age of the state is unknown.
-  age.heard(b, { kind: 'heartbeat', term: term(3), newest: 5 } as never, 300, 300);
+  age.onMessage(b, { kind: 'heartbeat', term: term(3), highestKnownCommit: 5 } as never, 300, 300);
   expect(age.followerAgeMs(term(2), at(5, 2), 310)).toBe(null);
   expect(age.followerAgeMs(term(3), at(7, 3), 310)).toBe(null);
-  age.heard(b, append(3, 7), 400, 400);
+  age.onMessage(b, append(3, 7), 400, 400);
   expect(age.followerAgeMs(term(3), at(7, 3), 410)).toBe(10);
 });
 
@@ -88,7 +88,7 @@ test('the age of a leader’s state is the time since its last majority contact,
   ]);
   const unheardMs = (peer: typeof a): number | null => silenceMsByPeer.get(peer) ?? null;
   const age = (voters: (typeof a)[], outgoing: (typeof a)[] | null = null) =>
-    unheardMajorityMs({ voters, outgoing }, a, unheardMs);
+    majoritySilenceMs({ voters, outgoing }, a, unheardMs);
   expect(age([a])).toBe(0);
   expect(age([a, b])).toBe(100);
   expect(age([c, a, b])).toBe(100);
@@ -103,7 +103,7 @@ test('a follower’s state counts as fresh as of the leader’s last message tha
   const caughtUp = new CommitTracker();
   const applied = (index: number) => ({ index: logIndex(index), term: term(1) });
   const reportCommit = (newest: number, nowMs: number, of = 1) =>
-    caughtUp.heard(
+    caughtUp.onLeaderMessage(
       {
         kind: 'heartbeat',
         term: term(of),
@@ -140,57 +140,57 @@ test('a follower’s state counts as fresh as of the leader’s last message tha
 });
 
 test('event loop jitter does not count as a stall', () => {
-  const liveness = new Liveness(0, 10);
+  const liveness = new PeerLiveness(0, 10);
   liveness.track([a], 0);
-  for (let ms = 90; ms <= 900; ms += 90) liveness.ticked(ms);
+  for (let ms = 90; ms <= 900; ms += 90) liveness.onTick(ms);
   expect(liveness.silentMs(a, 900)).toBe(900);
 });
 
 test('the silence of a peer that never sent a message counts from when it was added', () => {
-  const liveness = new Liveness(0, 10);
+  const liveness = new PeerLiveness(0, 10);
   expect(liveness.silentMs(a, 0)).toBe(null);
   liveness.track([a], 0);
-  for (let ms = 10; ms <= 1000; ms += 10) liveness.ticked(ms);
+  for (let ms = 10; ms <= 1000; ms += 10) liveness.onTick(ms);
   liveness.track([a], 500);
   expect(liveness.silentMs(a, 1000)).toBe(1000);
-  liveness.heard(b, 1000);
+  liveness.onMessage(b, 1000);
   expect(liveness.silentMs(b, 1000)).toBe(null);
-  liveness.retain((id) => id !== a);
+  liveness.evictNonPeers((id) => id !== a);
   expect(liveness.silentMs(a, 1000)).toBe(null);
 });
 
 test('time as leader counts from the start of the current leadership', () => {
-  const liveness = new Liveness(0, 10);
+  const liveness = new PeerLiveness(0, 10);
   expect(liveness.leadingForMs(100)).toBe(null);
   const at = (ms: number) => {
-    liveness.ticked(ms);
+    liveness.onTick(ms);
     return ms;
   };
-  liveness.leading(true, at(100));
-  liveness.leading(true, at(150));
+  liveness.setLeading(true, at(100));
+  liveness.setLeading(true, at(150));
   expect(liveness.leadingForMs(at(200))).toBe(100);
-  liveness.leading(false, at(250));
-  liveness.leading(true, at(300));
+  liveness.setLeading(false, at(250));
+  liveness.setLeading(true, at(300));
   expect(liveness.leadingForMs(at(350))).toBe(50);
 });
 
 test('cluster time continues from the last timestamp in the log, advances only on the leader, and never decreases', () => {
   const clock = new LeaderClock();
   expect(clock.now(5000)).toBe(0);
-  clock.lead(clusterTime(70), 5000);
+  clock.startLeading(clusterTime(70), 5000);
   expect(clock.now(5000)).toBe(70);
   expect(clock.now(5100.7)).toBe(170);
   // A stall that is detected late moves `awakeMs` back behind stamps that were already issued.
   expect(clock.now(5050)).toBe(170);
   expect(clock.now(5200)).toBe(270);
   // The leader has applied its no-op, so it now knows the last stamp in the log.
-  clock.lead(clusterTime(100), 5200);
+  clock.startLeading(clusterTime(100), 5200);
   expect(clock.now(5200)).toBe(270);
-  clock.lead(clusterTime(1000), 5200);
+  clock.startLeading(clusterTime(1000), 5200);
   expect(clock.now(5300)).toBe(1100);
-  clock.follow();
+  clock.stopLeading();
   expect(clock.now(9000)).toBe(1100);
-  clock.lead(clusterTime(1500), 20_000);
+  clock.startLeading(clusterTime(1500), 20_000);
   expect(clock.now(20_010)).toBe(1510);
 });
 
@@ -249,61 +249,64 @@ const outcome = (done: Promise<void>) =>
     () => 'made',
     (error: ClusterError) => error.code,
   );
-const transferInput = (ref: number) => ({ kind: 'transfer', ref, to: null }) as const;
-const appended = (ref: number) =>
-  ({ ref, kind: 'appended', first: logIndex(5), count: 1, term: term(2) }) as const;
+const transferInput = (requestId: number) => ({ kind: 'transfer', requestId, to: null }) as const;
+const appended = (requestId: number) =>
+  ({ requestId, kind: 'appended', firstIndex: logIndex(5), entryCount: 1, term: term(2) }) as const;
 
 test('a membership change succeeds when the final membership is applied in the term that started it', async () => {
   const changes = new MembershipChanges(8);
-  const first = changes.open('change', 1000, transferInput);
-  changes.take();
-  changes.receipt(appended(first.ref), noLeader);
-  changes.applied(toFinalMembership(joint), at(4, 2));
-  changes.applied(joint, at(5, 2));
+  const first = changes.addRequest('change', 1000, transferInput);
+  changes.takeInputs();
+  changes.onReceipt(appended(first.ref), noLeader);
+  changes.onMembershipApplied(toFinalMembership(joint), at(4, 2));
+  changes.onMembershipApplied(joint, at(5, 2));
   changes.expire(999);
-  changes.applied(toFinalMembership(joint), at(6, 2));
+  changes.onMembershipApplied(toFinalMembership(joint), at(6, 2));
   expect(await outcome(first.done)).toBe('made');
 
-  const second = changes.open('change', 1000, transferInput);
-  changes.take();
-  changes.receipt(appended(second.ref), noLeader);
-  changes.applied(toFinalMembership(joint), at(6, 3));
+  const second = changes.addRequest('change', 1000, transferInput);
+  changes.takeInputs();
+  changes.onReceipt(appended(second.ref), noLeader);
+  changes.onMembershipApplied(toFinalMembership(joint), at(6, 3));
   expect(await outcome(second.done)).toBe('ERR_OUTCOME_UNKNOWN');
 });
 
 test('a membership change can be rejected, be complete already, or time out', async () => {
   const changes = new MembershipChanges(8);
-  const refused = changes.open('change', 1000, transferInput);
-  const done = changes.open('change', 1000, transferInput);
-  const begun = changes.open('change', 1000, transferInput);
-  expect(changes.take().length).toBe(3);
-  const notStarted = changes.open('change', 1000, transferInput);
-  changes.receipt({ ref: refused.ref, kind: 'refused', reason: 'stale', detail: '' }, noLeader);
-  changes.receipt({ ref: done.ref, kind: 'done' }, noLeader);
-  changes.receipt(appended(begun.ref), noLeader);
+  const refused = changes.addRequest('change', 1000, transferInput);
+  const done = changes.addRequest('change', 1000, transferInput);
+  const begun = changes.addRequest('change', 1000, transferInput);
+  expect(changes.takeInputs().length).toBe(3);
+  const notStarted = changes.addRequest('change', 1000, transferInput);
+  changes.onReceipt(
+    { requestId: refused.ref, kind: 'refused', reason: 'stale', detail: '' },
+    noLeader,
+  );
+  changes.onReceipt({ requestId: done.ref, kind: 'done' }, noLeader);
+  changes.onReceipt(appended(begun.ref), noLeader);
   changes.expire(1000);
   expect(await outcome(refused.done)).toBe('ERR_MEMBERSHIP_REFUSED');
   expect(await outcome(done.done)).toBe('made');
   expect(await outcome(begun.done)).toBe('ERR_OUTCOME_UNKNOWN');
   expect(await outcome(notStarted.done)).toBe('ERR_TIMEOUT');
-  expect(changes.take()).toEqual([]);
+  expect(changes.takeInputs()).toEqual([]);
 });
 
 test('a membership change that times out after reaching the Raft core has an unknown outcome', async () => {
   const changes = new MembershipChanges(8);
-  const one = changes.open('change', 1000, transferInput);
-  expect(changes.take()).toEqual([transferInput(one.ref)]);
+  const one = changes.addRequest('change', 1000, transferInput);
+  expect(changes.takeInputs()).toEqual([transferInput(one.ref)]);
   changes.expire(1000);
   expect(await outcome(one.done)).toBe('ERR_OUTCOME_UNKNOWN');
 });
 
 test('N3: the number of pending membership changes is bounded', () => {
   const changes = new MembershipChanges(1);
-  expect(changes.full).toBe(false);
-  changes.open('change', 1000, transferInput).done.catch(() => {});
-  expect(changes.full).toBe(true);
+  expect(changes.isFull).toBe(false);
+  changes.addRequest('change', 1000, transferInput).done.catch(() => {});
+  expect(changes.isFull).toBe(true);
   changes.failAll(new ClusterError('ERR_STOPPED', 'stopping'));
-  expect(changes.full).toBe(false);
+  expect(changes.isFull).toBe(false);
 });
 
 test('notifies a revision waiter when the revision is reached or skipped', () => {
@@ -316,8 +319,8 @@ test('notifies a revision waiter when the revision is reached or skipped', () =>
   const reportCommit: string[] = [];
   const add = (r: number) =>
     waiters.add(revision(r), {
-      ready: () => reportCommit.push(`${r}`),
-      failed: ({ code }) => reportCommit.push(`${r} ${code}`),
+      onReady: () => reportCommit.push(`${r}`),
+      onFailed: ({ code }) => reportCommit.push(`${r} ${code}`),
     });
   add(5);
   expect(reportCommit.splice(0)).toEqual(['5']);
@@ -326,14 +329,14 @@ test('notifies a revision waiter when the revision is reached or skipped', () =>
   add(9);
   add(20);
   now = 6;
-  waiters.reached(revision(6));
+  waiters.onRevisionReached(revision(6));
   expect(reportCommit.splice(0)).toEqual([]);
   now = 7;
-  waiters.reached(revision(7));
+  waiters.onRevisionReached(revision(7));
   expect(reportCommit.splice(0)).toEqual(['7']);
   now = 15;
   oldest = 15;
-  waiters.reached(revision(15));
+  waiters.onRevisionReached(revision(15));
   expect(reportCommit.splice(0)).toEqual(['9 ERR_COMPACTED']);
   waiters.failAll(new ClusterError('ERR_STOPPED', 'stopping'));
   expect(reportCommit).toEqual(['20 ERR_STOPPED']);
@@ -348,9 +351,9 @@ test('keeps dialling a removed member briefly, so that it learns of its removal'
     },
   } as unknown as PeerLinks;
   const peers = new Peers(a, links, 1000);
-  peers.set(joint.addresses, 0);
+  peers.setMembers(joint.addresses, 0);
   expect(dialled).toEqual(['b:1']);
-  peers.set(new Map([[a, 'a:1']]), 100);
+  peers.setMembers(new Map([[a, 'a:1']]), 100);
   expect(dialled).toEqual(['b:1']);
   expect(peers.isPeer(b)).toBe(false);
   peers.expire(1000);

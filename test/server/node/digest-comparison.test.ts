@@ -58,30 +58,32 @@ const abc = membershipOf('ABC');
 
 test('a node has diverged if the other two of three voters agree on another digest', () => {
   const claims = ['A 64:x', 'B 64:y', 'C 64:x'];
-  expect(compare('B', abc, ...claims).diverged).toEqual({
+  expect(compare('B', abc, ...claims).ownDivergence).toEqual({
     index: 64,
-    digest: 'y',
-    majority: 'x',
-    agree: ids('AC'),
+    ownDigest: 'y',
+    majorityDigest: 'x',
+    majorityVoters: ids('AC'),
   });
   expect(compare('A', abc, ...claims)).toEqual({
-    diverged: null,
-    outvoted: ids('B'),
+    ownDivergence: null,
+    divergedPeers: ids('B'),
     dispute: null,
   });
 });
 
 test('voters that have reported no digest do not count towards a majority', () => {
-  expect(compare('B', abc, 'A 64:x', 'B 64:y').diverged).toBeNull();
-  expect(compare('B', membershipOf('ABCDE'), 'A 64:x', 'B 64:y', 'C 64:x').diverged).toBeNull();
-  expect(compare('B', membershipOf('AB'), 'A 64:x', 'B 64:y').diverged).toBeNull();
+  expect(compare('B', abc, 'A 64:x', 'B 64:y').ownDivergence).toBeNull();
+  expect(
+    compare('B', membershipOf('ABCDE'), 'A 64:x', 'B 64:y', 'C 64:x').ownDivergence,
+  ).toBeNull();
+  expect(compare('B', membershipOf('AB'), 'A 64:x', 'B 64:y').ownDivergence).toBeNull();
 });
 
 test('half of the voters is not a majority', () => {
   const four = membershipOf('ABCD');
-  const { diverged, dispute } = compare('B', four, 'A 1:x', 'B 1:y', 'C 1:x', 'D 1:y');
-  expect(diverged).toBeNull();
-  expect([...(dispute?.groups.entries() ?? [])]).toEqual([
+  const { ownDivergence, dispute } = compare('B', four, 'A 1:x', 'B 1:y', 'C 1:x', 'D 1:y');
+  expect(ownDivergence).toBeNull();
+  expect([...(dispute?.votersByDigest.entries() ?? [])]).toEqual([
     ['x', ids('AC')],
     ['y', ids('BD')],
   ]);
@@ -95,33 +97,33 @@ test('digests at different indexes or behaviour versions are not compared', () =
 test('a joint membership needs both majorities to agree', () => {
   const joint = membershipOf('ADE', 'ABC');
   const onlyNew = ['A 64:x', 'B 64:y', 'C 64:z', 'D 64:x', 'E 64:x'];
-  expect(compare('B', joint, ...onlyNew).diverged).toBeNull();
+  expect(compare('B', joint, ...onlyNew).ownDivergence).toBeNull();
   expect(compare('B', joint, ...onlyNew).dispute).not.toBeNull();
   const onlyOld = ['A 64:x', 'B 64:x', 'C 64:x', 'D 64:y', 'E 64:z'];
-  expect(compare('D', joint, ...onlyOld).diverged).toBeNull();
+  expect(compare('D', joint, ...onlyOld).ownDivergence).toBeNull();
   const both = ['A 64:x', 'B 64:x', 'C 64:z', 'D 64:x', 'E 64:y'];
-  expect(compare('C', joint, ...both).diverged?.agree).toEqual(ids('ABD'));
-  expect(compare('E', joint, ...both).diverged?.majority).toBe('x');
+  expect(compare('C', joint, ...both).ownDivergence?.majorityVoters).toEqual(ids('ABD'));
+  expect(compare('E', joint, ...both).ownDivergence?.majorityDigest).toBe('x');
 });
 
 test('learners can be found diverged, but do not count towards a majority', () => {
   const withLearners = membershipOf('AB', null, 'CD');
-  expect(compare('C', withLearners, 'A 64:x', 'B 64:x', 'C 64:y').diverged).not.toBeNull();
+  expect(compare('C', withLearners, 'A 64:x', 'B 64:x', 'C 64:y').ownDivergence).not.toBeNull();
   const split = compare('B', withLearners, 'A 64:x', 'B 64:y', 'C 64:x', 'D 64:x');
-  expect(split.diverged).toBeNull();
-  expect(split.dispute?.groups.get('x')).toEqual(ids('A'));
+  expect(split.ownDivergence).toBeNull();
+  expect(split.dispute?.votersByDigest.get('x')).toEqual(ids('A'));
   expect(compare('A', withLearners, 'A 64:x', 'C 64:y').dispute).toBeNull();
 });
 
 test('a majority digest at one index resolves a disagreement without a majority at another', () => {
-  const { diverged, dispute } = compare('B', abc, 'A 70:u 64:x', 'B 70:v 64:y', 'C 64:x');
-  expect(diverged?.index).toBe(64);
+  const { ownDivergence, dispute } = compare('B', abc, 'A 70:u 64:x', 'B 70:v 64:y', 'C 64:x');
+  expect(ownDivergence?.index).toBe(64);
   expect(dispute).toBeNull();
 });
 
 test('reports the latest index that shows the divergence', () => {
   const claims = ['A 64:x 128:u', 'B 64:y 128:v', 'C 64:x 128:u'];
-  expect(compare('B', abc, ...claims).diverged?.index).toBe(128);
+  expect(compare('B', abc, ...claims).ownDivergence?.index).toBe(128);
 });
 
 /**
@@ -136,7 +138,7 @@ function pointsThrough(index: number): DigestPoints {
     for (const n of [last - 2, last - 1, last]) if (n > 0) passed.add(n * 2 ** exponent);
   }
   for (const at of [...passed].sort((a, b) => a - b)) {
-    points.passed({ ...emptyTree(), appliedIndex: logIndex(at) });
+    points.recordCheckpoint({ ...emptyTree(), appliedIndex: logIndex(at) });
   }
   points.sample({ ...emptyTree(), appliedIndex: logIndex(index) });
   return points;
@@ -176,7 +178,7 @@ function digestsOfB() {
   const digests = new DigestExchange(
     componentsWith({ id: idOf('B'), core: { ...view, membership } }),
   );
-  const beat = (nowMs: number): boolean => digests.beat(nowMs, state);
+  const beat = (nowMs: number): boolean => digests.runRoundIfDue(nowMs, state);
   beat(0);
   return { digests, beat };
 }
@@ -189,29 +191,29 @@ const sent = (boot: number, n: number, ...claims: string[]) => ({
 
 test('the later of two digest reports from a node counts, whatever their arrival order', () => {
   const { digests, beat } = digestsOfB();
-  digests.arrived(sent(1, 7, 'A 64/0:wrong', 'C 64/0:wrong'));
+  digests.onMessage(sent(1, 7, 'A 64/0:wrong', 'C 64/0:wrong'));
   beat(2000);
-  expect(digests.judgement.diverged?.majority).toBe('wrong');
-  digests.arrived(sent(2, 1, 'A 128/0:x'));
-  digests.arrived(sent(1, 8, 'A 64/0:wrong'));
+  expect(digests.comparison.ownDivergence?.majorityDigest).toBe('wrong');
+  digests.onMessage(sent(2, 1, 'A 128/0:x'));
+  digests.onMessage(sent(1, 8, 'A 64/0:wrong'));
   beat(4000);
-  expect(digests.judgement.diverged).toBeNull();
-  digests.arrived(sent(2, 3, 'A 64/0:wrong'));
-  digests.arrived(sent(2, 2, 'A 128/0:x'));
+  expect(digests.comparison.ownDivergence).toBeNull();
+  digests.onMessage(sent(2, 3, 'A 64/0:wrong'));
+  digests.onMessage(sent(2, 2, 'A 128/0:x'));
   beat(6000);
-  expect(digests.judgement.diverged?.majority).toBe('wrong');
+  expect(digests.comparison.ownDivergence?.majorityDigest).toBe('wrong');
 });
 
 test('ignores digests of non-members, and relayed digests of this node', () => {
   const { digests, beat } = digestsOfB();
-  digests.arrived(sent(1, 7, 'D 64/0:wrong', 'E 64/0:wrong', 'B 64/0:wrong'));
+  digests.onMessage(sent(1, 7, 'D 64/0:wrong', 'E 64/0:wrong', 'B 64/0:wrong'));
   beat(2000);
-  expect(digests.judgement).toEqual({ diverged: null, outvoted: [], dispute: null });
+  expect(digests.comparison).toEqual({ ownDivergence: null, divergedPeers: [], dispute: null });
 });
 
 test('a follower sends only its own digests, once per comparison round to each peer', () => {
   const { digests, beat } = digestsOfB();
-  digests.arrived(sent(1, 7, 'A 64/0:x', 'C 64/0:x'));
+  digests.onMessage(sent(1, 7, 'A 64/0:x', 'C 64/0:x'));
   const message = digests.messageFor(idOf('A'));
   expect(message?.kind === 'digest' && message.claims.map(({ node }) => letterOf(node))).toEqual([
     'B',

@@ -54,8 +54,8 @@ async function corrupt(letter: string, body = 'rot'): Promise<void> {
   cluster.start(letter);
 }
 
-const serves = (letter: string): boolean => cluster.node(letter).serves();
-const digestsOf = (letter: string) => cluster.status(letter).digests;
+const serves = (letter: string): boolean => cluster.node(letter).isServing();
+const digestsOf = (letter: string) => cluster.status(letter).digestComparison;
 const digest = (letter: string): string => formatStateDigest(cluster.node(letter).view());
 const diverged = (letter: string): Promise<void> =>
   cluster.until(() => !serves(letter), `${letter} has diverged`);
@@ -75,7 +75,7 @@ async function leadsA(): Promise<void> {
 
 async function recovered(letter: string): Promise<void> {
   await cluster.until(() => serves(letter), `${letter} serves again`);
-  const isOutvoted = (by: string) => digestsOf(by).outvoted.includes(idOf(letter));
+  const isOutvoted = (by: string) => digestsOf(by).divergedPeers.includes(idOf(letter));
   await cluster.until(
     () => !cluster.running().some(isOutvoted),
     'the other nodes no longer report it',
@@ -100,7 +100,7 @@ async function onlyDiverged(letters: string, ms: number): Promise<void> {
   for (let left = ms; left > 0; left -= 50) {
     await cluster.run(50);
     for (const letter of cluster.running()) {
-      if (!letters.includes(letter)) expect(digestsOf(letter).diverged).toBeNull();
+      if (!letters.includes(letter)) expect(digestsOf(letter).ownDivergence).toBeNull();
     }
   }
 }
@@ -109,9 +109,9 @@ test('a follower with a corrupt tree is detected in an idle cluster and recovers
   await make('ABC');
   await corrupt('B');
   await diverged('B');
-  const { diverged: divergence } = digestsOf('B');
+  const { ownDivergence: divergence } = digestsOf('B');
   expect(divergence).not.toBeNull();
-  expect(divergence?.digest).not.toBe(divergence?.majority);
+  expect(divergence?.ownDigest).not.toBe(divergence?.majorityDigest);
   const write = cluster.set('B', '/x', 'y');
   const read = cluster.read('B');
   expect(write.error?.code).toBe('ERR_CONDEMNED');
@@ -146,7 +146,7 @@ test('a diverged node acknowledges and votes, never campaigns, and does not serv
   withholdStates('B');
   await corrupt('B');
   await diverged('B');
-  const { term, last } = cluster.status('B').raft;
+  const { term, lastPosition } = cluster.status('B').raft;
   await cluster.kill('A');
   let roles = '';
   await cluster.until(() => {
@@ -159,7 +159,7 @@ test('a diverged node acknowledges and votes, never campaigns, and does not serv
   expect(serves('B')).toBe(false);
   expect(cluster.body('B', '/x')).toBeNull();
   expect(cluster.status('B').raft.term).toBeGreaterThan(term);
-  expect(cluster.status('B').raft.last.index).toBeGreaterThan(last.index);
+  expect(cluster.status('B').raft.lastPosition.index).toBeGreaterThan(lastPosition.index);
   cluster.board.rules.length = 0;
   await recovered('B');
   expect(cluster.body('B', '/x')).toBe('y');
@@ -171,7 +171,7 @@ test('a leader with a corrupt tree transfers leadership, and no other node is ma
   await leadsA();
   expect(serves('A')).toBe(true);
   await diverged('A');
-  expect(cluster.node('A').leads()).toBe(false);
+  expect(cluster.node('A').isLeader()).toBe(false);
   await cluster.until(
     () => cluster.leader() !== 'A' && cluster.leader() !== null,
     'another node is leader',
@@ -193,7 +193,7 @@ test('a diverged leader that cannot transfer leadership stays leader but does no
   await diverged('A');
   await cluster.run(3000);
   expect(cluster.status('A').raft.role).toBe('leader');
-  expect(cluster.node('A').leads()).toBe(false);
+  expect(cluster.node('A').isLeader()).toBe(false);
   expect(cluster.read('A').error?.code).toBe('ERR_CONDEMNED');
   cluster.board.rules.length = 0;
   await cluster.until(() => cluster.leader() !== 'A', 'another node is leader');
@@ -208,7 +208,7 @@ test('three voters that all differ each log one error and copy no state', async 
   await onlyDiverged('', 12_000);
   for (const letter of 'ABC') {
     expect(
-      [...(digestsOf(letter).dispute?.groups.values() ?? [])].flat().map(letterOf).sort(),
+      [...(digestsOf(letter).dispute?.votersByDigest.values() ?? [])].flat().map(letterOf).sort(),
     ).toEqual(['A', 'B', 'C']);
     expect(errors(letter)).toHaveLength(1);
     expect(errors(letter)[0]).toContain('no majority agrees');
@@ -314,9 +314,9 @@ test('a diverged node that is the only electable one is eventually elected and t
   const leader = cluster.leader() ?? '';
   const other = leader === 'A' ? 'C' : 'A';
   cluster.board.cut(idOf(leader), idOf(other));
-  const { index } = cluster.status('B').raft.last;
+  const { index } = cluster.status('B').raft.lastPosition;
   const write = cluster.set(leader, '/only/here', 'x');
-  await cluster.until(() => cluster.status('B').raft.last.index > index, 'B has the entry');
+  await cluster.until(() => cluster.status('B').raft.lastPosition.index > index, 'B has the entry');
   await cluster.kill(leader);
   await cluster.until(() => cluster.leader() === other, 'the other node is leader', 60_000);
   expect(write.calls).toBe(1);
@@ -328,13 +328,13 @@ test('a diverged node that is the only electable one is eventually elected and t
 test('divergence fails pending waits, and no watch receives events from the corrupt tree', async () => {
   await make('ABC');
   await corrupt('B');
-  await cluster.until(() => cluster.status('B').life === 'ready', 'B is ready');
+  await cluster.until(() => cluster.status('B').phase === 'ready', 'B is ready');
   let errorCode = '';
   let eventCount = 0;
   const far = cluster.node('B').view().revision + 1000;
-  cluster.node('B').whenRevision(far as never, {
-    ready: () => {},
-    failed: ({ code }) => {
+  cluster.node('B').waitForRevision(far as never, {
+    onReady: () => {},
+    onFailed: ({ code }) => {
       errorCode = code;
     },
   });
@@ -344,10 +344,10 @@ test('divergence fails pending waits, and no watch receives events from the corr
     cancelWatch();
   });
   const cancelWatch = cluster.node('B').watch(globOf('/**'), far as never, {
-    event: () => {
+    onEvent: () => {
       eventCount++;
     },
-    compacted: () => {},
+    onCompacted: () => {},
   });
   await diverged('B');
   expect(errorCode).toBe('ERR_CONDEMNED');

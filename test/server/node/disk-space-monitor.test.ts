@@ -18,8 +18,8 @@ class FakeDisk implements DiskMaintenance {
     if (this.failure !== null) throw this.failure;
     return this.room;
   };
-  readonly spendReserve = async (): Promise<boolean> => this.reserve-- > 0;
-  readonly watch = (rotten: (through: LogIndex) => void): void => {
+  readonly releaseReservedSpace = async (): Promise<boolean> => this.reserve-- > 0;
+  readonly startScrubbing = (rotten: (through: LogIndex) => void): void => {
     this.rotten = rotten;
   };
 
@@ -37,7 +37,8 @@ async function clusterWithFakeDisks(
 ): Promise<{ cluster: Cluster; gauges: Map<string, FakeDisk> }> {
   const cluster = await Cluster.of(letters, noController);
   const disks = new Map([...letters].map((letter) => [letter, new FakeDisk()]));
-  for (const [letter, upkeep] of disks) Object.assign(cluster.store(letter).log, { upkeep });
+  for (const [letter, diskMaintenance] of disks)
+    Object.assign(cluster.store(letter).log, { diskMaintenance });
   await cluster.run(2 * limits.diskCheckMs);
   return { cluster, gauges: disks };
 }

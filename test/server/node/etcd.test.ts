@@ -2,14 +2,14 @@ import { expect, test } from 'vitest';
 import { limits, unlimitedBudget, utf8 } from '../../../src/base/index.ts';
 import { etcdVersion, findEtcdLease, leaseKey } from '../../../src/core/tree/index.ts';
 import { EtcdEnabler } from '../../../src/server/autopilot/index.ts';
-import { grows } from '../../../src/server/node/refusals.ts';
+import { canGrowTree } from '../../../src/server/node/refusals.ts';
 import { del, put, range, txn } from '../../core/tree/etcd/support.ts';
 import { Cluster, idOf } from '../../support/cluster.ts';
 import { lineLogger } from '../../support/line-logger.ts';
 
 async function run(cluster, letter, command) {
   const outcome = cluster.propose(letter, command);
-  await cluster.until(() => outcome.calls > 0, 'an outcome');
+  await cluster.until(() => outcome.callbacks > 0, 'an outcome');
   return outcome.error?.code ?? outcome.value.outcome?.kind;
 }
 
@@ -120,7 +120,7 @@ test('at the quota, clients can still overwrite, delete, revoke and compact', as
 });
 
 test('with a full disk, only commands that contain a put, a grant or imported data count as growth', () => {
-  const isGrowth = (action) => grows({ kind: 'etcd', action });
+  const isGrowth = (action) => canGrowTree({ kind: 'etcd', action });
   const adding = [
     { ...txn(), failure: [txn(put('/a'))] },
     ...['grant', 'importLease', 'importKeys'].map((kind) => ({ kind })),

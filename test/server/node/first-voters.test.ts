@@ -22,7 +22,7 @@ test.each([
       term: lost.state.appliedTerm,
       membership: soleMembership(idOf('B'), 'b:1'),
       lineage: { ...lost.lineage, epoch: 2 },
-      keys: [],
+      keySpaces: [],
       awaitsSeeds,
     });
     expect(countMissingVoters(state, seeds)).toBe(missing);

@@ -5,13 +5,15 @@ import { StartupConfirmation } from '../../../src/server/node/integrity/startup-
 
 test('N5: a node on an outdated copy of its data directory cannot become active', () => {
   const confirmation = new StartupConfirmation(nodeId('A'.repeat(16)), true);
-  confirmation.markOlderCopy(false);
+  confirmation.markDataOutdated(false);
   expect(() => confirmation.tryActivate(0, true, [])).toThrow('N5: ');
 });
 
 test('detecting an outdated data directory a second time does not reset the isUnconfirmed and isOverruled flags', () => {
   const confirmation = new StartupConfirmation(nodeId('A'.repeat(16)), true);
-  const isNew = [false, true, false].map((isOverruled) => confirmation.markOlderCopy(isOverruled));
+  const isNew = [false, true, false].map((isOverruled) =>
+    confirmation.markDataOutdated(isOverruled),
+  );
   expect(isNew).toEqual([true, false, false]);
   expect([confirmation.isUnconfirmed, confirmation.isOverruled]).toEqual([true, true]);
 });

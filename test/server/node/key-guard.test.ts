@@ -9,7 +9,10 @@ import { Cluster } from '../../support/cluster.ts';
  */
 async function guardedCluster() {
   const expedited = [];
-  const copierOf = (letter) => ({ peerReported: () => {}, expedite: () => expedited.push(letter) });
+  const copierOf = (letter) => ({
+    onPeerProgress: () => {},
+    requestUpload: () => expedited.push(letter),
+  });
   const cluster = await Cluster.of('ABC', { copiers: { A: copierOf('A'), B: copierOf('B') } });
   cluster.propose('A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
   await cluster.run(100);
@@ -17,7 +20,7 @@ async function guardedCluster() {
   const store = async (fields = {}) => {
     const { lineage, appliedIndex: storedIndex } = cluster.status('A');
     const progress = { lineage, address: 'A:8046', storedIndex, active: null, ...fields };
-    cluster.node('A').copierReported(progress);
+    cluster.node('A').onCopierReport(progress);
     await cluster.run(50);
   };
   const take = async (letter, count, fields = {}) => {

@@ -4,8 +4,8 @@ import { LagTracker } from '../../../src/server/node/peers/lag.ts';
 const view = (commitIndex, last, matched, role = 'leader') => ({
   role,
   commitIndex,
-  last: { index: last, term: 1 },
-  progress: matched.map((index, i) => ({ id: `N${i}`, matched: index })),
+  lastPosition: { index: last, term: 1 },
+  followerProgress: matched.map((index, i) => ({ id: `N${i}`, matched: index })),
 });
 
 test('a member with a small constant delay has little lag, while a stopped member accumulates lag', () => {
@@ -17,8 +17,8 @@ test('a member with a small constant delay has little lag, while a stopped membe
   }
   expect(lag.behindMs('N0', 5000)).toBeLessThanOrEqual(200);
   expect(lag.behindMs('N1', 5000)).toBeGreaterThanOrEqual(4400);
-  expect(lag.commits(5000).waitingMs).toBeLessThanOrEqual(200);
-  expect(lag.commits(5000).sinceMs).toBe(0);
+  expect(lag.commitLag(5000).waitingMs).toBeLessThanOrEqual(200);
+  expect(lag.commitLag(5000).sinceCommitMs).toBe(0);
 });
 
 test('reports stalled commits, and resets when the node is no longer leader', () => {
@@ -26,7 +26,7 @@ test('reports stalled commits, and resets when the node is no longer leader', ()
   lag.sample(view(10, 10, [10]), 0);
   lag.sample(view(10, 11, [10]), 1000);
   lag.sample(view(10, 12, [10]), 9000);
-  expect(lag.commits(9000)).toEqual({ waitingMs: 9000, sinceMs: 9000 });
+  expect(lag.commitLag(9000)).toEqual({ waitingMs: 9000, sinceCommitMs: 9000 });
   lag.sample(view(10, 12, [], 'follower'), 9050);
-  expect([lag.commits(9050), lag.behindMs('N0', 9050)]).toEqual([null, null]);
+  expect([lag.commitLag(9050), lag.behindMs('N0', 9050)]).toEqual([null, null]);
 });

@@ -12,7 +12,7 @@ const slackMs = 500;
 const timing = { ...defaultTiming, longLeaseMsMin: lengthMs };
 
 async function outcomeOf(cluster: Cluster, asked) {
-  await cluster.until(() => asked.calls > 0, 'the request is answered');
+  await cluster.until(() => asked.callbacks > 0, 'the request is answered');
   return asked.value;
 }
 
@@ -39,7 +39,7 @@ const stored = (cluster: Cluster, letter: string, lease: number) =>
     .node(letter)
     .view()
     .leases.get(leaseKey(leaseId(lease)));
-const lastIndex = (cluster: Cluster): number => cluster.status('A').raft.last.index;
+const lastIndex = (cluster: Cluster): number => cluster.status('A').raft.lastPosition.index;
 
 describe('a long lease', () => {
   test('expires on time although the leader changes every 1.5 s', async () => {

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { fileLeaseWindow, leaseId, term, utf8 } from '../../../src/base/index.ts';
 import { fileAt } from '../../../src/core/tree/index.ts';
-import { LeaseQueue, Leases } from '../../../src/server/node/leases/leases.ts';
+import { LeaderLeases, LeaseQueue } from '../../../src/server/node/leases/leases.ts';
 import { Cluster, pathOf } from '../../support/cluster.ts';
 import { componentsWith } from './support.ts';
 
@@ -133,13 +133,13 @@ describe('a lease', () => {
       return cluster.propose('A', { kind: 'set', path, body: utf8(''), guard: -1, lease });
     });
     await cluster.until(() => puts.every(({ calls }) => calls > 0), 'all have a file');
-    const before = cluster.status('A').raft.last.index;
+    const before = cluster.status('A').raft.lastPosition.index;
     await cluster.until(
       () => cluster.node('A').view().leases.size === 0,
       'all expire',
       lengthMs + 1000,
     );
-    const entries = cluster.status('A').raft.last.index - before;
+    const entries = cluster.status('A').raft.lastPosition.index - before;
     expect(entries).toBeGreaterThanOrEqual(4);
     expect(entries).toBeLessThan(100);
   });
@@ -191,7 +191,7 @@ test('thousands of leases that expire together are not checked repeatedly', () =
   const later = [];
   const get = (key) => {
     lookups++;
-    return all[Number(key.slice(1)) - 1];
+    return all[Number(key.runSlice(1)) - 1];
   };
   const parts = {
     clock: { soon: (then) => later.push(then) },
@@ -205,8 +205,8 @@ test('thousands of leases that expire together are not checked repeatedly', () =
     // The log is stalled, so no proposal completes.
     owner: { propose: ({ leases }) => (ended += leases.length) },
   };
-  const leases = new Leases(componentsWith(parts as never));
-  leases.established(term(2));
+  const leases = new LeaderLeases(componentsWith(parts as never));
+  leases.onLeadershipEstablished(term(2));
   // A new leader yields instead of queueing all leases at once.
   expect(later).toHaveLength(1);
   for (const then of later) then();
@@ -221,19 +221,19 @@ describe('LeaseQueue', () => {
     queue.add(leaseId(1), 1500);
     queue.add(leaseId(2), 900);
     queue.add(leaseId(3), 90_000);
-    expect(queue.due(1049)).toEqual([2]);
-    expect(queue.due(1499)).toEqual([]);
-    expect(queue.due(1560)).toEqual([1]);
+    expect(queue.takeDue(1049)).toEqual([2]);
+    expect(queue.takeDue(1499)).toEqual([]);
+    expect(queue.takeDue(1560)).toEqual([1]);
     // A large clock jump.
-    expect(queue.due(10_000_000)).toEqual([3]);
+    expect(queue.takeDue(10_000_000)).toEqual([3]);
     queue.add(leaseId(4), 5);
-    expect(queue.due(10_000_100)).toEqual([4]);
+    expect(queue.takeDue(10_000_100)).toEqual([4]);
   });
 
   test('returns a day-long lease after a minute, since it may have been revoked', () => {
     const queue = new LeaseQueue(0);
     queue.add(leaseId(1), 86_400_000);
-    expect(queue.due(59_000)).toEqual([]);
-    expect(queue.due(61_000)).toEqual([1]);
+    expect(queue.takeDue(59_000)).toEqual([]);
+    expect(queue.takeDue(61_000)).toEqual([1]);
   });
 });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { logIndex, term } from '../../../src/base/index.ts';
-import type { Entry, Input, Output, Persist } from '../../../src/core/raft/index.ts';
+import type { Entry, Input, Output, PersistRequest } from '../../../src/core/raft/index.ts';
 import { emptyTree } from '../../../src/core/tree/index.ts';
 import { Loop } from '../../../src/server/node/loop.ts';
 import { Reads } from '../../../src/server/node/reads/reads.ts';
@@ -12,12 +12,12 @@ import { entry, metaAt } from '../wal/support.ts';
 const entriesOf = (count: number): Entry[] =>
   Array.from({ length: count }, (_, i) => entry(i + 1, 1));
 
-const persist = (index: number, overrides: Partial<Persist> = {}): Persist => ({
+const persist = (index: number, overrides: Partial<PersistRequest> = {}): PersistRequest => ({
   snapshot: null,
   hardState: null,
   truncateFrom: null,
   entries: [],
-  through: { index: logIndex(index), term: term(1) },
+  lastPosition: { index: logIndex(index), term: term(1) },
   ...overrides,
 });
 
@@ -55,8 +55,8 @@ class LoopHarness {
         take: () => this.outputs.shift() ?? null,
       },
       log: {
-        save: (batch: Persist) => {
-          note(`save ${batch.through.index}`);
+        save: (batch: PersistRequest) => {
+          note(`save ${batch.lastPosition.index}`);
           return new Promise<void>((resolve, reject) => this.saves.push({ resolve, reject }));
         },
       },
@@ -98,11 +98,11 @@ class LoopHarness {
       changes: { take: () => [] },
       age: { caughtUp: { committed: () => {} } },
     };
-    this.loop = new Loop(parts as never, { stateChanged: () => {} } as never);
+    this.loop = new Loop(parts as never, { onStateChanged: () => {} } as never);
   }
 
   read(n: number): void {
-    this.loop.offer({ kind: 'read', ref: n });
+    this.loop.queueRaftInput({ kind: 'read', requestId: n });
   }
 
   /** Returns the journal entries since the previous call. */
@@ -113,7 +113,7 @@ class LoopHarness {
 }
 
 const nameOf = (input: Input): string => {
-  if (input.kind === 'read') return `read ${input.ref}`;
+  if (input.kind === 'read') return `read ${input.requestId}`;
   return input.kind === 'persisted' ? `persisted ${input.through.index}` : input.kind;
 };
 
@@ -267,8 +267,8 @@ test('stop waits for the running iteration and starts no other', async () => {
 
 test('applies entries that follow a snapshot only after the snapshot is installed', async () => {
   const harness = new LoopHarness();
-  harness.reads.add({ ready: () => harness.journal.push('read'), failed: () => {} }, 1000);
-  const reads = [{ ref: harness.reads.startBarrier(), index: logIndex(10) }];
+  harness.reads.add({ onReady: () => harness.journal.push('read'), onFailed: () => {} }, 1000);
+  const reads = [{ requestId: harness.reads.startBarrier(), index: logIndex(10) }];
   const batch = persist(11, { snapshot: metaAt(10, 1) });
   harness.outputs.push(outputWith({ persist: batch, committed: entriesOf(1), reads }));
   harness.loop.wake();

@@ -17,12 +17,12 @@ class ProposalsHarness {
   }
 
   add(deadlineMs = 5000, bytes = 10): number {
-    const n = this.proposals.nextN;
+    const n = this.proposals.nextSequenceNumber;
     const reported: string[] = [];
     this.outcomes.set(n, reported);
     this.proposals.add(
       utf8(String(n).padEnd(bytes)),
-      { applied: ({ kind }) => reported.push(kind), failed: ({ code }) => reported.push(code) },
+      { onApplied: ({ kind }) => reported.push(kind), onFailed: ({ code }) => reported.push(code) },
       deadlineMs,
     );
     return n;
@@ -30,7 +30,7 @@ class ProposalsHarness {
 
   /** Takes a batch and returns the sequence numbers of its commands. */
   take(inTerm: number, bytesMax = 1_000_000): { batch: number; numbers: number[] } {
-    const { batch, commands } = this.proposals.take(term(inTerm), bytesMax);
+    const { batch, commands } = this.proposals.takeBatch(term(inTerm), bytesMax);
     return { batch, numbers: commands.map((bytes) => Number(new TextDecoder().decode(bytes))) };
   }
 
@@ -60,12 +60,12 @@ test('N2: a completed waiter is never called again', () => {
   const harness = new ProposalsHarness();
   harness.add();
   const { batch } = harness.take(1);
-  harness.proposals.applied(1, applied);
-  harness.proposals.applied(1, applied);
-  harness.proposals.termApplied(term(2));
-  harness.proposals.refused(batch);
+  harness.proposals.onApplied(1, applied);
+  harness.proposals.onApplied(1, applied);
+  harness.proposals.onTermApplied(term(2));
+  harness.proposals.requeueBatch(batch);
   harness.proposals.failBatch(batch, none);
-  harness.proposals.jumped(unknown);
+  harness.proposals.failSent(unknown);
   harness.proposals.expire(9999, errorFor);
   harness.proposals.failAll(errorFor);
   expect(harness.all()).toBe('1:applied');
@@ -78,12 +78,12 @@ test('an entry of a later term requeues commands of earlier terms under the same
   harness.add();
   harness.take(3);
   harness.add();
-  harness.proposals.termApplied(term(3));
+  harness.proposals.onTermApplied(term(3));
   expect(harness.take(3).numbers).toEqual([3]);
-  harness.proposals.termApplied(term(4));
+  harness.proposals.onTermApplied(term(4));
   expect(harness.take(4).numbers).toEqual([1, 2, 3]);
-  harness.proposals.applied(2, applied);
-  harness.proposals.termApplied(term(4));
+  harness.proposals.onApplied(2, applied);
+  harness.proposals.onTermApplied(term(4));
   expect(harness.proposals.hasUnsent).toBe(false);
   expect(harness.all()).toBe('1: 2:applied 3:');
 });
@@ -93,13 +93,13 @@ test('requeues a rejected batch ahead of later commands, and ignores a duplicate
   harness.add();
   const { batch } = harness.take(1);
   harness.add();
-  harness.proposals.refused(batch);
-  harness.proposals.refused(batch);
+  harness.proposals.requeueBatch(batch);
+  harness.proposals.requeueBatch(batch);
   // No batch has the number 0, which marks unsent commands.
-  harness.proposals.refused(0);
+  harness.proposals.requeueBatch(0);
   harness.proposals.failBatch(0, none);
   expect(harness.take(1).numbers).toEqual([1, 2]);
-  harness.proposals.refused(batch);
+  harness.proposals.requeueBatch(batch);
   expect(harness.proposals.hasUnsent).toBe(false);
 });
 
@@ -117,7 +117,7 @@ test('a timeout has an unknown outcome for a sent command, and no effect for an 
   const harness = new ProposalsHarness();
   harness.add(100);
   harness.add(100);
-  harness.proposals.refused(harness.take(1).batch);
+  harness.proposals.requeueBatch(harness.take(1).batch);
   harness.take(1, 10);
   harness.add(200);
   harness.proposals.expire(99, errorFor);
@@ -142,7 +142,7 @@ test('a snapshot fails sent commands with an unknown outcome and keeps unsent on
   harness.add();
   harness.take(1);
   harness.add();
-  harness.proposals.jumped(unknown);
+  harness.proposals.failSent(unknown);
   expect(harness.all()).toBe('1:ERR_OUTCOME_UNKNOWN 2:');
   expect(harness.take(1).numbers).toEqual([2]);
 });
@@ -154,7 +154,7 @@ test('rejecting a batch does not scan other pending batches', () => {
     return harness.take(1).batch;
   });
   const lookups = vi.spyOn(Ring.prototype, 'at');
-  for (const batch of batches) harness.proposals.refused(batch);
+  for (const batch of batches) harness.proposals.requeueBatch(batch);
   const count = lookups.mock.calls.length;
   lookups.mockRestore();
   expect(count).toBeLessThan(10 * batches.length);
@@ -164,27 +164,27 @@ test('rejecting a batch does not scan other pending batches', () => {
 test('N3: the queue is full at its command limit or byte limit, until a command completes', () => {
   const byCount = new ProposalsHarness(2);
   byCount.add();
-  expect(byCount.proposals.full).toBe(false);
+  expect(byCount.proposals.isFull).toBe(false);
   byCount.add();
-  expect(byCount.proposals.full).toBe(true);
+  expect(byCount.proposals.isFull).toBe(true);
   expect(() => byCount.add()).toThrow('N3');
   byCount.take(1);
-  byCount.proposals.applied(1, applied);
-  expect(byCount.proposals.full).toBe(false);
+  byCount.proposals.onApplied(1, applied);
+  expect(byCount.proposals.isFull).toBe(false);
 
   const byBytes = new ProposalsHarness(100, 50);
   byBytes.add(100, 60);
-  expect(byBytes.proposals.full).toBe(true);
+  expect(byBytes.proposals.isFull).toBe(true);
   byBytes.proposals.expire(100, errorFor);
-  expect(byBytes.proposals.full).toBe(false);
+  expect(byBytes.proposals.isFull).toBe(false);
 });
 
 test('a command that is added from a failure callback stays pending', () => {
   const proposals = new Proposals({ countMax: 10, bytesMax: 1000 }, bootNumber(1));
   let calls = 0;
   const waiter = {
-    applied: () => {},
-    failed: () => {
+    onApplied: () => {},
+    onFailed: () => {
       calls++;
       if (calls === 1) proposals.add(utf8('again'), waiter, 1000);
     },

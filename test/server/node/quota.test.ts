@@ -19,7 +19,7 @@ const set = (at, length) => ({
 
 async function outcomeOf(cluster, letter, command) {
   const outcome = cluster.propose(letter, command);
-  await cluster.until(() => outcome.calls > 0, 'an outcome');
+  await cluster.until(() => outcome.callbacks > 0, 'an outcome');
   return outcome.error?.code ?? outcome.value.kind;
 }
 
@@ -35,7 +35,7 @@ test('at the quota, every node rejects writes that add data without proposing th
   const cluster = await Cluster.of('ABC', withQuota(100 * kib));
   expect(await fill(cluster, 'B')).toBe('ERR_QUOTA_EXCEEDED');
   await cluster.converge();
-  const { index } = cluster.status('A').raft.last;
+  const { index } = cluster.status('A').raft.lastPosition;
   const growing = [
     set('/new', 0),
     set('/f/0', 10 * kib + 1),
@@ -49,7 +49,7 @@ test('at the quota, every node rejects writes that add data without proposing th
       expect(await outcomeOf(cluster, letter, command)).toBe('ERR_QUOTA_EXCEEDED');
     }
   }
-  expect(cluster.status('A').raft.last.index).toBe(index);
+  expect(cluster.status('A').raft.lastPosition.index).toBe(index);
   const { error } = await cluster.write('C', '/new', '');
   expect(error.effect).toBe('none');
   expect(error.message).toMatch(/C:8046 allows 100 KiB; delete files, or .* --quota/);
@@ -222,13 +222,13 @@ test('a registered service instance can enlarge its file at the quota, up to a l
 
 /** Blocks the node's snapshots until the returned function is called. */
 function holdSnapshots(cluster, letter) {
-  const { snapshots } = cluster.store(letter);
-  const begin = snapshots.begin.bind(snapshots);
+  const { snapshotStore } = cluster.store(letter);
+  const begin = snapshotStore.begin.bind(snapshotStore);
   let release;
   const released = new Promise((resolve) => {
     release = resolve;
   });
-  snapshots.begin = (meta) => released.then(() => begin(meta));
+  snapshotStore.begin = (meta) => released.then(() => begin(meta));
   return release;
 }
 

@@ -15,15 +15,15 @@ class ReadsHarness {
   }
 
   add(name: string, deadlineMs = 5000): void {
-    const ready = () => this.outcomes.push(name);
+    const onReady = () => this.outcomes.push(name);
     this.reads.add(
-      { ready, failed: ({ code }) => this.outcomes.push(`${name} ${code}`) },
+      { onReady, onFailed: ({ code }) => this.outcomes.push(`${name} ${code}`) },
       deadlineMs,
     );
   }
 
   applied(index: number): string[] {
-    this.reads.applied(logIndex(index), view);
+    this.reads.onApplied(logIndex(index), view);
     return this.outcomes.splice(0);
   }
 }
@@ -34,21 +34,21 @@ test('queued reads share one barrier, and a later read never joins an earlier ba
   harness.add('b');
   const first = harness.reads.startBarrier();
   harness.add('c');
-  harness.reads.result(first, logIndex(5));
+  harness.reads.onBarrierResult(first, logIndex(5));
   expect(harness.applied(5)).toEqual(['a', 'b']);
   expect(harness.reads.hasWaiting).toBe(true);
   const second = harness.reads.startBarrier();
   expect(second).not.toBe(first);
-  harness.reads.result(first, logIndex(1));
+  harness.reads.onBarrierResult(first, logIndex(1));
   expect(harness.applied(9)).toEqual([]);
-  harness.reads.result(second, logIndex(9));
+  harness.reads.onBarrierResult(second, logIndex(9));
   expect(harness.applied(9)).toEqual(['c']);
 });
 
 test('a read completes once the index of its barrier is applied, and not before', () => {
   const harness = new ReadsHarness();
   harness.add('a');
-  harness.reads.result(harness.reads.startBarrier(), logIndex(5));
+  harness.reads.onBarrierResult(harness.reads.startBarrier(), logIndex(5));
   expect(harness.applied(4)).toEqual([]);
   expect(harness.applied(5)).toEqual(['a']);
   expect(harness.applied(6)).toEqual([]);
@@ -61,9 +61,9 @@ test('barriers that are confirmed out of order complete in index order', () => {
     return harness.reads.startBarrier();
   });
   const [a = 0, b = 0, c = 0] = rounds;
-  harness.reads.result(c, logIndex(7));
-  harness.reads.result(a, logIndex(3));
-  harness.reads.result(b, logIndex(5));
+  harness.reads.onBarrierResult(c, logIndex(7));
+  harness.reads.onBarrierResult(a, logIndex(3));
+  harness.reads.onBarrierResult(b, logIndex(5));
   expect(harness.applied(4)).toEqual(['a']);
   expect(harness.applied(7)).toEqual(['b', 'c']);
 });
@@ -72,34 +72,34 @@ test('a failed barrier is retried under a new reference', () => {
   const harness = new ReadsHarness();
   harness.add('a');
   const first = harness.reads.startBarrier();
-  harness.reads.result(first, null);
+  harness.reads.onBarrierResult(first, null);
   expect(harness.reads.hasWaiting).toBe(true);
   const second = harness.reads.startBarrier();
-  harness.reads.result(first, noIndex);
+  harness.reads.onBarrierResult(first, noIndex);
   expect(harness.applied(9)).toEqual([]);
-  harness.reads.result(second, logIndex(9));
+  harness.reads.onBarrierResult(second, logIndex(9));
   expect(harness.applied(9)).toEqual(['a']);
 });
 
 test('reads time out once in every stage and free their capacity', () => {
   const harness = new ReadsHarness(4);
   harness.add('granted', 100);
-  harness.reads.result(harness.reads.startBarrier(), logIndex(50));
+  harness.reads.onBarrierResult(harness.reads.startBarrier(), logIndex(50));
   harness.add('asked', 100);
   const ref = harness.reads.startBarrier();
   harness.add('waiting', 100);
   harness.add('in time', 200);
-  expect(harness.reads.full).toBe(true);
+  expect(harness.reads.isFull).toBe(true);
   harness.reads.expire(100, () => late);
   expect(harness.outcomes.splice(0).sort()).toEqual([
     'asked ERR_NO_LEADER',
     'granted ERR_NO_LEADER',
     'waiting ERR_NO_LEADER',
   ]);
-  harness.reads.result(ref, logIndex(1));
+  harness.reads.onBarrierResult(ref, logIndex(1));
   expect(harness.applied(99)).toEqual([]);
   for (const name of ['x', 'y', 'z']) harness.add(name);
-  expect(harness.reads.full).toBe(true);
+  expect(harness.reads.isFull).toBe(true);
   expect(() => harness.add('one too many')).toThrow('N3');
 });
 
@@ -109,9 +109,9 @@ test('requeued reads time out even if their deadlines are out of order', () => {
   const first = harness.reads.startBarrier();
   harness.add('second', 200);
   const second = harness.reads.startBarrier();
-  harness.reads.result(first, null);
+  harness.reads.onBarrierResult(first, null);
   // The later deadline is now ahead of the earlier one in the queue.
-  harness.reads.result(second, null);
+  harness.reads.onBarrierResult(second, null);
   harness.reads.expire(100, () => late);
   expect(harness.outcomes).toEqual(['first ERR_NO_LEADER']);
 });
@@ -120,15 +120,15 @@ test('a read that is added from a callback waits for a new barrier', () => {
   const reads = new Reads(10);
   let answers = 0;
   const waiter = {
-    ready: () => {
+    onReady: () => {
       answers++;
       if (answers === 1) reads.add(waiter, 5000);
     },
-    failed: () => {},
+    onFailed: () => {},
   };
   reads.add(waiter, 5000);
-  reads.result(reads.startBarrier(), logIndex(1));
-  reads.applied(logIndex(1), view);
+  reads.onBarrierResult(reads.startBarrier(), logIndex(1));
+  reads.onApplied(logIndex(1), view);
   expect(answers).toBe(1);
   expect(reads.hasWaiting).toBe(true);
 });

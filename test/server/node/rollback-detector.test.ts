@@ -23,7 +23,7 @@ function started(
   offer = () => {},
 ) {
   const disk = { isFull: false, saves: 0 };
-  const own = [{ boot: bootNumber(1), nonce: 'N'.repeat(16), beats: 0 }];
+  const ownStarts = [{ boot: bootNumber(1), nonce: 'N'.repeat(16), beats: 0 }];
   const save = async () => {
     disk.saves++;
     const cause = Object.assign(new Error('no room'), { code: 'ENOSPC' });
@@ -34,7 +34,7 @@ function started(
   const outbox = { add: () => {} };
   const core = { ...view, last: at, view: () => view };
   const parts = componentsWith({ core, outbox, owner: { olderCopy, offer }, awakeMs: now });
-  const store = { found: { own, peers: new Map() }, save };
+  const store = { loadedHistory: { ownStarts, latestStartByPeer: new Map() }, save };
   const starts = new RollbackDetector(parts, store, membership !== emptyMembership);
   return { disk, starts };
 }
@@ -44,13 +44,18 @@ const start = (letter) => ({ boot: bootNumber(1), nonce: letter.repeat(16), beat
 /** Delivers a report from a peer whose data directory records only one start. */
 function deliverReport(starts, from, letter, more = {}) {
   const own = [start(letter)];
-  const report = { ...decodeStartsReport(starts.report(peer, false)), own, yours: null, ...more };
+  const report = {
+    ...decodeStartsReport(starts.encodeReport(peer, false)),
+    own,
+    yours: null,
+    ...more,
+  };
   return starts.onReport(from, 'a:1', false, encodeStartsReport(report));
 }
 
 test('tells a node on an outdated data directory whether the original node is still running, even at the same address', () => {
   const { starts } = started();
-  const isElsewhere = () => decodeStartsReport(starts.report(peer, false)).isElsewhere;
+  const isElsewhere = () => decodeStartsReport(starts.encodeReport(peer, false)).isElsewhere;
   expect(deliverReport(starts, peer, 'M')).toBe(null);
   starts.acceptsFrames(peer);
   expect(deliverReport(starts, peer, 'N')).toContain('outdated copy');
@@ -61,7 +66,7 @@ test('tells a node on an outdated data directory whether the original node is st
 
 test('a node suspects that the original node is still running as soon as its data directory is found to be outdated', () => {
   const plans = [];
-  const { starts } = started(() => plans.push(starts.plan()));
+  const { starts } = started(() => plans.push(starts.planRecovery()));
   const yours = { boot: bootNumber(1), nonce: 'L'.repeat(16), beats: 0 };
   deliverReport(starts, peer, 'M', { yours, isElsewhere: true });
   expect(plans).toEqual([{ kind: 'wait', for: [] }]);
@@ -75,10 +80,10 @@ test('a sole voter stays inactive while a spare is connected to another node wit
   deliverReport(starts, peer, 'M', { isElsewhere: true });
   starts.tick(1);
   starts.tick(3000);
-  expect(starts.participates).toBe(false);
+  expect(starts.mayParticipate).toBe(false);
   deliverReport(starts, peer, 'M');
   starts.tick(3001);
-  expect(starts.participates).toBe(true);
+  expect(starts.mayParticipate).toBe(true);
 });
 
 test('a startup confirmation from a peer counts only while that peer stays connected', () => {
@@ -88,14 +93,14 @@ test('a startup confirmation from a peer counts only while that peer stays conne
   const { starts } = started(undefined, { ...emptyMembership, voters, addresses });
   deliverReport(starts, peer, 'M');
   starts.tick(1);
-  starts.unlinked(peer);
+  starts.onPeerDisconnected(peer);
   starts.tick(60_000);
-  expect(starts.participates).toBe(false);
-  expect(starts.waitsFor).toContain(peer);
+  expect(starts.mayParticipate).toBe(false);
+  expect(starts.awaitedConfirmers).toContain(peer);
   deliverReport(starts, peer, 'M');
   starts.tick(60_001);
   starts.tick(120_000);
-  expect(starts.participates).toBe(true);
+  expect(starts.mayParticipate).toBe(true);
 });
 
 test('asks connected peers for their boot histories again, since new voters may complete a quorum', () => {
@@ -115,13 +120,13 @@ test('asks connected peers for their boot histories again, since new voters may 
     true,
     false,
   ]);
-  expect(starts.participates).toBe(false);
+  expect(starts.mayParticipate).toBe(false);
   const membershipAt = { index: 9, term: 1 };
   deliverReport(starts, peer, 'M', { membership: among([self, peer, d, e]), membershipAt });
   starts.tick(60_002);
   expect(starts.shouldQueryAgain(120_000)).toBe(false);
   starts.tick(120_000);
-  expect(starts.participates).toBe(true);
+  expect(starts.mayParticipate).toBe(true);
 });
 
 test('when two nodes with the same id both wait for startup confirmation, exactly one gives up the id', () => {
@@ -130,7 +135,7 @@ test('when two nodes with the same id both wait for startup confirmation, exactl
     let hasYielded = false;
     const { starts } = started(
       () => {
-        hasYielded = starts.plan().kind === 'yield';
+        hasYielded = starts.planRecovery().kind === 'yield';
       },
       soleMembership(peer, 'b:1'),
       () => clock.ms,
@@ -152,7 +157,7 @@ test('a new node gives up its id to the node whose data directory it copied, but
     const clock = { ms: 0 };
     let plan = null;
     const olderCopy = () => {
-      plan = starts.plan().kind;
+      plan = starts.planRecovery().kind;
     };
     const { starts } = started(olderCopy, emptyMembership, () => clock.ms, term);
     for (; clock.ms < 20_000; clock.ms += 1000) {
@@ -182,11 +187,13 @@ test('reports to the core a later membership from a peer that could be leader', 
     deliverReport(starts, peer, 'M', { membership: theirs, membershipAt, ...report });
     return inputs;
   };
-  expect(toldOf({})).toEqual([{ kind: 'toldOfMembership', at: membershipAt }]);
+  expect(toldOf({})).toEqual([{ kind: 'membershipReported', at: membershipAt }]);
   const without = { ...theirs, voters: [peer], addresses: new Map([[peer, 'b:1']]) };
-  expect(toldOf({ membership: without })).toEqual([{ kind: 'toldOfMembership', at: membershipAt }]);
-  expect(toldOf({ membership: own })).toEqual([{ kind: 'toldOfMembership', at: null }]);
-  expect(toldOf({ isOlderCopy: true })).toEqual([{ kind: 'toldOfMembership', at: null }]);
+  expect(toldOf({ membership: without })).toEqual([
+    { kind: 'membershipReported', at: membershipAt },
+  ]);
+  expect(toldOf({ membership: own })).toEqual([{ kind: 'membershipReported', at: null }]);
+  expect(toldOf({ isOlderCopy: true })).toEqual([{ kind: 'membershipReported', at: null }]);
 });
 
 test('a sole voter detects that its data directory is outdated if other voters were added after the end of its log', () => {
@@ -196,7 +203,7 @@ test('a sole voter detects that its data directory is outdated if other voters w
   const isOlder = (membership, index) => {
     const { starts } = started(() => {}, own);
     deliverReport(starts, peer, 'M', { membership, membershipAt: { index, term: 0 } });
-    return starts.isOlderCopy;
+    return starts.isDataDirectoryOutdated;
   };
   expect(isOlder(two, 5)).toBe(true);
   expect(isOlder(two, 0)).toBe(false);
@@ -223,7 +230,8 @@ test('treats the confirmation of a peer that may have lost data as unreliable, s
 
 test('reports only the heartbeat count that is saved on disk, since a higher count would be lost in a restart', async () => {
   const { disk, starts } = started();
-  const reportedBeats = () => decodeStartsReport(starts.report(peer, false)).own.at(-1)?.beats;
+  const reportedBeats = () =>
+    decodeStartsReport(starts.encodeReport(peer, false)).own.at(-1)?.beats;
   starts.tick(1);
   starts.tick(20_000);
   expect(reportedBeats()).toBe(0);
@@ -237,7 +245,7 @@ test('reports only the heartbeat count that is saved on disk, since a higher cou
 
 test('does not record the start of a node on a copied data directory that connected but never participated', () => {
   const { starts } = started();
-  const known = () => decodeStartsReport(starts.report(peer, false)).yours?.nonce[0];
+  const known = () => decodeStartsReport(starts.encodeReport(peer, false)).yours?.nonce[0];
   deliverReport(starts, peer, 'M');
   deliverReport(starts, peer, 'L', { own: [start('M'), start('L')], isWaiting: true });
   expect(known()).toBe('M');
@@ -258,5 +266,5 @@ test('saves nothing after stop, since the data directory may have been replaced'
 test('the known addresses include those from which peers sent their boot histories', () => {
   const { starts } = started();
   deliverReport(starts, peer, 'M');
-  expect(starts.addresses()).toContain('a:1');
+  expect(starts.otherMemberAddresses()).toContain('a:1');
 });

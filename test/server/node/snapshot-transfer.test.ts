@@ -43,8 +43,8 @@ class TransferHarness {
       applier: { isFrozen: false },
       snapshotStore: this.source.snapshots,
       owner: {
-        offer: ({ to, delivered }) =>
-          this.ended.push(`${letterOf(to)} ${delivered ? 'delivered' : 'given up'}`),
+        offer: ({ to, isDelivered }) =>
+          this.ended.push(`${letterOf(to)} ${isDelivered ? 'delivered' : 'given up'}`),
       },
     }),
   );
@@ -66,7 +66,7 @@ class TransferHarness {
     const harness = this;
     const acked = (_: unknown, ack: Ack) =>
       this.clock.soon(() => {
-        for (let i = this.copies(ack); i > 0; i--) this.sender.acked(idOf(letter), ack);
+        for (let i = this.copies(ack); i > 0; i--) this.sender.onAck(idOf(letter), ack);
       });
     const receiver = new SnapshotReceiver(
       componentsWith({
@@ -115,7 +115,7 @@ class TransferHarness {
       for (let i = this.copies(chunk); i > 0; i--) receiver?.onChunk(leader, chunk);
     }
     for (const message of messages) {
-      void receiver?.arrived(leader, bootNumber(1), message as never);
+      void receiver?.onSnapshotMessage(leader, bootNumber(1), message as never);
     }
   }
 }
@@ -124,12 +124,12 @@ class TransferHarness {
  * Simulates the loop iteration that installs the pending snapshot. Returns `null` if there is none.
  */
 function installed(receiver: SnapshotReceiver): TreeState | null {
-  const input = receiver.take();
+  const input = receiver.takeRaftInput();
   const { state } =
     input?.kind === 'message' && input.message.kind === 'snapshot'
       ? receiver.install(input.message.meta.index)
       : { state: null };
-  receiver.settle();
+  receiver.discardPassedSnapshot();
   return state;
 }
 
@@ -154,9 +154,9 @@ test('a snapshot arrives complete and durable despite lost and duplicated chunks
   expect(harness.arrived).toEqual(['B']);
   expect(harness.stores.get('B')?.snapshotsWritten).toBe(1);
   // No other snapshot may replace it until the core has installed or declined it.
-  expect(receiver.active).toBe(true);
+  expect(receiver.isActive).toBe(true);
   expect(installed(receiver)?.filesDigest).toEqual(state.filesDigest);
-  expect(receiver.active).toBe(false);
+  expect(receiver.isActive).toBe(false);
 });
 
 test('sends at most one window of unacknowledged bytes', async () => {
@@ -196,7 +196,7 @@ test('a re-elected leader continues its running stream', async () => {
   expect(harness.ended).toEqual(['B delivered']);
   expect(harness.pieces.filter(({ position }) => position === 0).length).toBe(1);
   // The message must carry the new term, or B would reject it.
-  expect(receiver.take()).toMatchObject({ message: { kind: 'snapshot', term: inTerm } });
+  expect(receiver.takeRaftInput()).toMatchObject({ message: { kind: 'snapshot', term: inTerm } });
 });
 
 test('aborts the stream to an unresponsive receiver, and can start a new one', async () => {
@@ -224,7 +224,7 @@ test('does not acknowledge a corrupt snapshot or one with the wrong index', asyn
   const meta = { ...metaOf(treeOf(3)), index: logIndex(4) };
   receiver.onChunk(leader, { ...chunk, index: logIndex(4), meta });
   await harness.clock.quiet();
-  expect([harness.arrived, receiver.active]).toEqual([[], false]);
+  expect([harness.arrived, receiver.isActive]).toEqual([[], false]);
   expect(harness.stores.get('B')?.snapshotsWritten).toBe(0);
 });
 
@@ -259,7 +259,7 @@ async function stalledTransfer(state: TreeState) {
   harness.copies = ({ kind }) => (kind === 'snapshotAck' ? 0 : 1);
   harness.send('B', state);
   await harness.clock.advance(100);
-  expect(receiver.active).toBe(true);
+  expect(receiver.isActive).toBe(true);
   return { stage: harness, receiver };
 }
 
@@ -268,11 +268,11 @@ test('aborts a transfer whose sender is gone', async () => {
   void harness.sender.stop();
   await harness.clock.advance(9000);
   receiver.expire(harness.clock.now());
-  expect(receiver.active).toBe(true);
+  expect(receiver.isActive).toBe(true);
   await harness.clock.advance(2000);
   receiver.expire(harness.clock.now());
   await harness.clock.quiet();
-  expect(receiver.active).toBe(false);
+  expect(receiver.isActive).toBe(false);
 });
 
 test('a new snapshot replaces a partial one, but not one that is waiting to be installed', async () => {
@@ -280,7 +280,7 @@ test('a new snapshot replaces a partial one, but not one that is waiting to be i
   const feed = async (state: TreeState): Promise<void> => {
     receiver.onChunk(idOf('C'), singleChunk(state));
     const message = { kind: 'snapshot', term: term(2), meta: metaOf(state) } as const;
-    void receiver.arrived(idOf('C'), bootNumber(1), message);
+    void receiver.onSnapshotMessage(idOf('C'), bootNumber(1), message);
     await harness.clock.quiet();
   };
   await feed(treeOf(3));
@@ -296,7 +296,7 @@ test('stop ends transfers on both sides', async () => {
   const stopped = Promise.all([harness.sender.stop(), receiver.stop()]);
   await harness.clock.quiet();
   await stopped;
-  expect(receiver.active).toBe(false);
+  expect(receiver.isActive).toBe(false);
   const sent = harness.pieces.length;
   await harness.clock.advance(10_000);
   expect(harness.pieces.length).toBe(sent);

@@ -61,7 +61,7 @@ function createWriter({
       owner: { offer: ({ compactThrough }) => compacted.push(compactThrough) },
     }),
   );
-  writer.committed(Array.from({ length: 200 }, (_, i) => entry(i + 1, 1)));
+  writer.onCommitted(Array.from({ length: 200 }, (_, i) => entry(i + 1, 1)));
   const written = async () => {
     writer.write();
     await clock.quiet();
@@ -72,21 +72,21 @@ function createWriter({
 
 test('entries committed after a snapshot count towards the next one', async () => {
   const { writer, written } = createWriter();
-  expect(writer.due).toBe(true);
+  expect(writer.isDue).toBe(true);
   await written();
-  expect(Math.round(writer.tailBytes / bytesEach)).toBe(100);
+  expect(Math.round(writer.logTailBytes / bytesEach)).toBe(100);
 });
 
 test('unapplied entries do not make a snapshot due', async () => {
   const { writer, written } = createWriter();
   await written();
-  expect(writer.due).toBe(false);
+  expect(writer.isDue).toBe(false);
 });
 
 test('no snapshot is due while one from the leader is arriving or waiting to be installed', () => {
   const { writer, snapshotReceiver } = createWriter();
   snapshotReceiver.active = true;
-  expect(writer.due).toBe(false);
+  expect(writer.isDue).toBe(false);
 });
 
 test('compacts the log that a snapshot covers, except for the part retained for lagging followers', async () => {
@@ -111,9 +111,9 @@ test('postpones a snapshot if the disk stays full, without stopping the node', a
   const { clock, writer, written, lines } = createWriter({ failures: 2, reserve: 1 });
   expect(await written()).toBe(undefined);
   expect(lines).toEqual([expect.stringContaining('disk is full: cannot write a snapshot')]);
-  expect(writer.due).toBe(false);
+  expect(writer.isDue).toBe(false);
   await clock.advance(limits.diskRetryMs);
-  expect(writer.due).toBe(true);
+  expect(writer.isDue).toBe(true);
   expect(await written()).toBe(100);
 });
 
@@ -123,10 +123,10 @@ test('a new member waits for a snapshot only if the log after the latest one is 
   expect(createWriter({ state }).writer.prepareForNewMember()).toBeNull();
   const { clock, writer } = createWriter({ entriesKept: 10 });
   const prepared = writer.prepareForNewMember();
-  expect(writer.busy).toBe(true);
+  expect(writer.isBusy).toBe(true);
   await clock.quiet();
   await prepared;
-  expect(writer.busy).toBe(false);
+  expect(writer.isBusy).toBe(false);
   expect(writer.prepareForNewMember()).toBeNull();
 });
 

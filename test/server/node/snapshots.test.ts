@@ -80,7 +80,9 @@ test('a joining node catches up while more than four snapshot intervals are writ
   cluster.start('C');
   await cluster.change({ kind: 'add', id: idOf('C'), address: 'C:8046' });
   const hasCaughtUp = () =>
-    cluster.status(leader).raft.progress.some(({ id, caughtUp }) => id === idOf('C') && caughtUp);
+    cluster
+      .status(leader)
+      .raft.followerProgress.some(({ id, caughtUp }) => id === idOf('C') && caughtUp);
   for (let written = 0; !hasCaughtUp() && written < 2000; written++) {
     cluster.set(leader, `/k/${written % 500}`, body);
     await cluster.run(limits.tickMs);
@@ -98,17 +100,17 @@ test('a snapshot that skips entries notifies the watches and requests that waite
   const at = cluster.status(away).revision;
   const outcomes: string[] = [];
   const watcher = (name: string) => ({
-    event: () => outcomes.push(`${name} event`),
-    compacted: () => outcomes.push(`${name} compacted`),
+    onEvent: () => outcomes.push(`${name} event`),
+    onCompacted: () => outcomes.push(`${name} compacted`),
   });
   node.watch(globOf('/k/1'), revision(at + 1), watcher('one path'));
   node.watch(globOf('/**'), revision(at + 1), watcher('watch'));
   const cancel = node.watch(globOf('/**'), revision(at + 1), watcher('cancelled'));
   cancel();
   node.watch(globOf('/later'), revision(at + 1000), watcher('future'));
-  node.whenRevision(revision(at + 5), {
-    ready: () => outcomes.push('revision ready'),
-    failed: ({ code }) => outcomes.push(`revision ${code}`),
+  node.waitForRevision(revision(at + 5), {
+    onReady: () => outcomes.push('revision ready'),
+    onFailed: ({ code }) => outcomes.push(`revision ${code}`),
   });
   // The write is forwarded, and its outcome never arrives.
   cluster.isolate(away);

@@ -13,7 +13,7 @@ export const componentsWith = ({ owner = {}, options = {}, ...more }: Record<str
     boot: bootNumber(1),
     options: { snapshotEveryBytes: 256, logKeptBytes: 0, requestTimeoutMs: 5000, ...options },
     owner: {
-      offer: () => {},
+      queueRaftInput: () => {},
       wake: () => {},
       failed: (error) => {
         throw error;

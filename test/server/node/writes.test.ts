@@ -69,8 +69,8 @@ class WritesHarness {
     this.writes.propose(
       { kind: 'set', path: pathOf('/x'), body: utf8(text), guard: -1 },
       {
-        applied: () => this.outcomes.push('applied'),
-        failed: ({ code }) => this.outcomes.push(code),
+        onApplied: () => this.outcomes.push('applied'),
+        onFailed: ({ code }) => this.outcomes.push(code),
       },
       0,
     );
@@ -89,27 +89,34 @@ test('the rejection of a batch from an earlier boot does not fail a batch of the
   // iteration.
   const lost = before.forward('too much');
   const forward = after.forward('a little');
-  lead.writes.arrived(follower, before.boot, lost);
-  lead.writes.arrived(follower, after.boot, forward);
+  lead.writes.onForward(follower, before.boot, lost);
+  lead.writes.onForward(follower, after.boot, forward);
   lead.submit('leader');
   const [first, second] = lead.proposed;
   if (first === undefined || second === undefined)
     throw new Error('expected both batches to be proposed');
   const refused = { kind: 'refused', reason: 'overloaded', detail: '' } as const;
-  lead.writes.receipt({ ref: first.ref, ...refused }, 0);
-  lead.writes.receipt(
-    { ref: second.ref, kind: 'appended', first: 7 as never, count: 1, term: inTerm },
+  lead.writes.onReceipt({ requestId: first.requestId, ...refused }, 0);
+  lead.writes.onReceipt(
+    {
+      requestId: second.requestId,
+      kind: 'appended',
+      firstIndex: 7 as never,
+      entryCount: 1,
+      term: inTerm,
+    },
     0,
   );
   const deliver = (messages: readonly NodeMessage[]): void => {
     for (const message of messages) {
-      if (message.kind === 'forwardRefused') after.writes.refused(message.batch, message.reason, 0);
+      if (message.kind === 'forwardRefused')
+        after.writes.onBatchRefused(message.batch, message.reason, 0);
     }
   };
   deliver(lead.sent.splice(0));
   expect(after.outcomes).toEqual([]);
   // Resending the batch does not fail it either.
-  lead.writes.arrived(follower, after.boot, forward);
+  lead.writes.onForward(follower, after.boot, forward);
   lead.submit('leader');
   deliver(lead.sent.splice(0));
   expect(after.outcomes).toEqual([]);
@@ -128,7 +135,12 @@ test('batches forwarded to a stalled leader are resent with backoff, and its que
   const max = limits.forwardedWriteBytesMax / limits.appendBytesMax;
   const forwards = Array.from({ length: max + 10 }, (_, i) => i + 1);
   const deliver = (batch: number): void => {
-    lead.writes.arrived(follower, before.boot, { kind: 'forward', term: inTerm, batch, commands });
+    lead.writes.onForward(follower, before.boot, {
+      kind: 'forward',
+      term: inTerm,
+      batch,
+      commands,
+    });
   };
   for (const batch of forwards) deliver(batch);
   lead.submit('leader');
@@ -145,7 +157,7 @@ test('batches forwarded to a stalled leader are resent with backoff, and its que
 test('a leader delays a batch for up to a tick while more commands are in flight than queued', () => {
   const asking = new WritesHarness(follower, 1);
   const lead = new WritesHarness(leader, 1);
-  const deliver = (): void => lead.writes.arrived(follower, asking.boot, asking.forward('x'));
+  const deliver = (): void => lead.writes.onForward(follower, asking.boot, asking.forward('x'));
   deliver();
   lead.submit('leader', 0, 100);
   expect(lead.proposed.length).toBe(1);

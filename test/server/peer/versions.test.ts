@@ -41,29 +41,29 @@ test('closes an existing link to an older release when the behaviour version is 
   let behaviourVersion = 2;
   const link = new PeerLink({
     clock: new FakeClock(),
-    hello: () => helloAt(behaviourVersion),
-    proofs: [],
-    wrongProof: () => 0,
-    dialled: false,
-    expect: () => null,
+    createHello: () => helloAt(behaviourVersion),
+    provers: [],
+    onWrongProof: () => 0,
+    isOutbound: false,
+    checkHello: () => null,
     wire: {
       isOpen: true,
       unsentBytes: 0,
       send: () => {},
       ping: () => {},
       close: (_, reason) => closed.push(reason),
-      cut: () => {},
+      destroy: () => {},
     },
     events: {
-      report: () => noBytes,
-      reported: () => null,
-      up: () => {},
-      frame: () => {},
-      down: () => {},
+      createStartReport: () => noBytes,
+      onStartReport: () => null,
+      onUp: () => {},
+      onFrame: () => {},
+      onDown: () => {},
     },
   });
-  link.received(encodePeerHello(released));
-  link.received(noBytes);
+  link.onMessage(encodePeerHello(released));
+  link.onMessage(noBytes);
   expect(link.isUp).toBe(true);
   link.checkLiveness();
   expect(closed).toEqual([]);

@@ -2,7 +2,7 @@
 import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { clusterId, must, utf8 } from '../../../src/base/index.ts';
-import { isLost, openWal } from '../../../src/server/wal/index.ts';
+import { isUnrecoverableError, openWal } from '../../../src/server/wal/index.ts';
 import type { MemoryDisk } from '../../support/memory-disk.ts';
 import {
   createMemoryWal,
@@ -190,7 +190,7 @@ test.each(cases)(
     const { message } = error as Error;
     expect(message).toMatch(/^Cannot read "[^"]+" at byte \d+: expected .+, found .+; .+/);
     expect(message).toMatch(says);
-    expect(isLost(error)).toBe(lost);
+    expect(isUnrecoverableError(error)).toBe(lost);
     if (lost) expect(message).toMatch(asNew);
     if (message.includes('format version')) expect(message).toMatch(runLater);
     // Nothing was modified, so the next start reports the same error.

@@ -22,7 +22,7 @@ async function saveDivergedState(
   index: number,
   text: string,
 ): Promise<boolean> {
-  const sink = (await store.setAside?.(metaAt(index, 1))) ?? null;
+  const sink = (await store.beginDivergedDump?.(metaAt(index, 1))) ?? null;
   if (sink === null) return false;
   await sink.write(utf8(text));
   await sink.finish();
@@ -36,7 +36,7 @@ test('never uses a diverged state as a snapshot, even after a restart', async ()
   );
   await writeSnapshot(wal.snapshots, metaAt(1, 1), utf8('right'));
   expect(await saveDivergedState(wal.snapshots, 2, 'wrong')).toBe(true);
-  const before = must(await wal.snapshots.newest(), 'a snapshot exists');
+  const before = must(await wal.snapshots.openLatest(), 'a snapshot exists');
   expect(before.meta.index).toBe(1);
   await before.close();
   await wal.stop();
@@ -85,7 +85,7 @@ test('copies the readable parts of a damaged segment and starts', async () => {
 test('leaves no file behind if saving a diverged state is aborted', async () => {
   const { disk, wal } = await createMemoryWal();
   const sink = must(
-    (await wal.snapshots.setAside?.(metaAt(3, 1))) ?? null,
+    (await wal.snapshots.beginDivergedDump?.(metaAt(3, 1))) ?? null,
     'the limit is not reached',
   );
   await sink.write(utf8('half'));

@@ -18,7 +18,7 @@ describe('LogExtent', () => {
     expect(listTerms(extent, 3)).toEqual([0, 1, 1, 4, null]);
     expect(extent.contains(at(2, 1))).toBe(true);
     expect(extent.contains(at(2, 4))).toBe(false);
-    expect(extent.last).toEqual(at(3, 4));
+    expect(extent.lastPosition).toEqual(at(3, 4));
   });
 
   test('rejects a gap, a decreasing term and a truncation before its first known position', () => {

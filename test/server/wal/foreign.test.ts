@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
-import { names } from '../../../src/server/wal/format/layout.ts';
+import { dataDirNames } from '../../../src/server/wal/format/layout.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
 import { identity, open } from './support.ts';
 
@@ -24,7 +24,7 @@ it('recognises its own state file without an identity when the first slot is cor
   const first = await open(disk);
   await first.createIdentity(identity);
   await first.stop();
-  await disk.remove(names.identity);
+  await disk.remove(dataDirNames.identity);
   await overwrite(disk, 'state', utf8('d{'));
   expect((await open(disk)).identity).toBeNull();
 });

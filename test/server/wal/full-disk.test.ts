@@ -27,7 +27,7 @@ const noSpaceError = (path: string) =>
 class FillableDisk {
   readonly memory: MemoryDisk = memoryDisk();
   freeBytes = 1024 * 1024 * 1024;
-  readonly disk: Disk = { ...this.memory, free: async () => this.freeBytes };
+  readonly disk: Disk = { ...this.memory, getFreeBytes: async () => this.freeBytes };
 
   fill(): void {
     this.freeBytes = 0;
@@ -66,7 +66,8 @@ async function append(wal: Wal, from: number, to: number): Promise<void> {
 
 async function checkIsFull(wal: Wal, times = 1): Promise<boolean> {
   let isFull = false;
-  for (let i = 0; i < times; i++) isFull = (await wal.log.upkeep?.checkSpace())?.isFull ?? false;
+  for (let i = 0; i < times; i++)
+    isFull = (await wal.log.diskMaintenance?.checkSpace())?.isFull ?? false;
   return isFull;
 }
 
@@ -128,7 +129,7 @@ describe('a full disk', () => {
     // The failure is permanent and nothing is retried.
     const before = fillable.memory.paths();
     await expect(append(wal, index, index)).rejects.toBe(failure);
-    await expect(wal.log.upkeep?.checkSpace()).rejects.toBe(failure);
+    await expect(wal.log.diskMaintenance?.checkSpace()).rejects.toBe(failure);
     expect(fillable.memory.paths()).toEqual(before);
     await wal.stop();
     fillable.clear();
@@ -175,8 +176,8 @@ describe('a full disk', () => {
     const fillable = new FillableDisk();
     const wal = await openOn(fillable.disk);
     await checkIsFull(wal, 6);
-    expect(await wal.log.upkeep?.spendReserve()).toBe(true);
-    expect(await wal.log.upkeep?.spendReserve()).toBe(false);
+    expect(await wal.log.diskMaintenance?.releaseReservedSpace()).toBe(true);
+    expect(await wal.log.diskMaintenance?.releaseReservedSpace()).toBe(false);
     fillable.freeBytes = limits.diskLowBytes - 1;
     expect(await checkIsFull(wal)).toBe(true);
     fillable.freeBytes = limits.diskClearBytes - 1;
@@ -220,9 +221,9 @@ describe('a full disk', () => {
     };
     await append(wal, 1, 6);
     for (let i = 0; i < 4; i++) await nextLoopIteration();
-    await expect(wal.log.upkeep?.checkSpace()).rejects.toThrow('EIO');
+    await expect(wal.log.diskMaintenance?.checkSpace()).rejects.toThrow('EIO');
     const seen = tried;
-    await expect(wal.log.upkeep?.checkSpace()).rejects.toThrow('EIO');
+    await expect(wal.log.diskMaintenance?.checkSpace()).rejects.toThrow('EIO');
     expect(tried).toBe(seen);
     await wal.stop();
   });
@@ -238,7 +239,7 @@ describe('a full disk', () => {
     await expect(write()).rejects.toThrow('ENOSPC');
     fillable.clear();
     await write();
-    expect((await wal.snapshots.newest())?.meta).toEqual(metaAt(3, 1));
+    expect((await wal.snapshots.openLatest())?.meta).toEqual(metaAt(3, 1));
     await wal.stop();
   });
 

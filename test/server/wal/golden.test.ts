@@ -105,7 +105,7 @@ describe('version 1 on disk', () => {
     // Once the `buffer` of an empty array has been accessed, Node's crc32 handles the array
     // differently.
     expect(noBytes.buffer.byteLength).toBe(0);
-    await wal.updateIdentity({ isUnfinished: true });
+    await wal.updateIdentity({ isRestoreUnfinished: true });
     expect(toHexLines(disk.peek('node'))).toMatchInlineSnapshot(
       `"647a722d6e6f6465030000000000000066cbf3dd00000000"`,
     );
@@ -170,17 +170,19 @@ describe('version 1 on disk', () => {
 
   test('the next-segment marker, including the lowest index to which the log was truncated', () => {
     const index = logIndex(258);
-    expect(toHexLines(encodeNextMarker({ number: 7, lowest: index }))).toMatchInlineSnapshot(`
+    expect(
+      toHexLines(encodeNextMarker({ segmentNumber: 7, lowestEndIndex: index })),
+    ).toMatchInlineSnapshot(`
       "647a722d6e65787401000000100000008eaded30000000000700000000000000
       0201000000000000"
     `);
-    const early = encodeNextMarker({ number: 7, lowest: null });
+    const early = encodeNextMarker({ segmentNumber: 7, lowestEndIndex: null });
     expect(toHexLines(early)).toMatchInlineSnapshot(
       `"647a722d6e6578740100000008000000a75b0e0b000000000700000000000000"`,
     );
     const block = new Uint8Array(4096);
     block.set(early, 3584);
-    expect(decodeNextMarker(block)).toEqual({ number: 7, lowest: null });
+    expect(decodeNextMarker(block)).toEqual({ segmentNumber: 7, lowestEndIndex: null });
   });
 
   test('a snapshot', async () => {

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { truncateKind } from '../../../src/server/wal/format/record.ts';
 import { checkDataDir } from '../../../src/server/wal/index.ts';
-import { Replay } from '../../../src/server/wal/recovery/replay.ts';
+import { RecordReplay } from '../../../src/server/wal/recovery/replay.ts';
 import { regionsOf, reseal } from '../../../tools/fuzz/data-directory.mjs';
 import { lineage } from '../../../tools/fuzz/history.mjs';
 import { memoryDisk } from '../../../tools/fuzz/memory-disk.mjs';
@@ -24,7 +24,7 @@ const snapshot = 'snapshots/0000000000000001-0000000000000001.snap';
 async function damaged(path: string, kind: string, index: number, offset: number) {
   const disk = memoryDisk();
   const wal = await createWal(disk);
-  await wal.begin(1, 'A'.repeat(16));
+  await wal.recordBoot(1, 'A'.repeat(16));
   await wal.log.save(
     persist({ hardState: makeHardState(1), entries: [entry(1, 1, 'a'), entry(2, 1, 'b')] }),
   );
@@ -43,7 +43,7 @@ async function start(disk) {
   try {
     await wal.readRejoinNote();
     const recovered = await wal.recover();
-    await wal.begin(recovered.boot, 'B'.repeat(16));
+    await wal.recordBoot(recovered.bootNumber, 'B'.repeat(16));
     return recovered;
   } finally {
     await wal.stop();
@@ -78,8 +78,8 @@ describe('startup names the file and moves nothing aside', () => {
 
 test('a truncation from index 0 is reported as corruption', () => {
   const start = { index: 0, term: 0 };
-  const record = { kind: truncateKind, index: 0, term: 0, at: 64 };
-  expect(() => new Replay(start, start, 0).apply(record, segment)).toThrow(
+  const record = { kind: truncateKind, index: 0, term: 0, offset: 64 };
+  expect(() => new RecordReplay(start, start, 0).apply(record, segment)).toThrow(
     expect.objectContaining({ code: 'ERR_DISK_CORRUPT' }),
   );
 });

@@ -46,7 +46,7 @@ class LogFixture {
 
   constructor(readableBytes = 10 * 1024 * 1024) {
     this.readableBytes = readableBytes;
-    this.disk = { ...this.memory, free: async () => this.freeBytes };
+    this.disk = { ...this.memory, getFreeBytes: async () => this.freeBytes };
   }
 
   async open(): Promise<void> {
@@ -195,12 +195,12 @@ describe('reading the log', () => {
     await fixture.compact(60);
     const before = fixture.segments().length;
     fixture.freeBytes = 10 * small.segmentBytes;
-    await fixture.wal.log.upkeep?.checkSpace();
+    await fixture.wal.log.diskMaintenance?.checkSpace();
     expect(fixture.segments().length).toBeLessThan(before);
     fixture.freeBytes = null;
-    await fixture.wal.log.upkeep?.checkSpace();
+    await fixture.wal.log.diskMaintenance?.checkSpace();
     expect(fixture.segments().length).toBeGreaterThan(1);
-    expect(await fixture.wal.log.upkeep?.spendReserve()).toBe(true);
+    expect(await fixture.wal.log.diskMaintenance?.releaseReservedSpace()).toBe(true);
     expect(fixture.segments()).toHaveLength(1);
   });
 
@@ -227,8 +227,8 @@ describe('reading the log', () => {
     );
     // The marker as 0.1.0 wrote it, with only the segment number.
     const block = await file.read(0, 4096);
-    const { number } = must(decodeNextMarker(block), 'the segment has a marker');
-    await file.write(3584, [encodeNextMarker({ number, lowest: null })]);
+    const { segmentNumber } = must(decodeNextMarker(block), 'the segment has a marker');
+    await file.write(3584, [encodeNextMarker({ segmentNumber, lowestEndIndex: null })]);
     await file.close();
     await fixture.open();
     expect(await fixture.readAll(origin)).toBe('compacted');
@@ -251,7 +251,7 @@ describe('reading the log', () => {
   test('reports a segment that is removed during a read as compacted', async () => {
     await fixture.compact(60);
     const reads = Array.from({ length: 30 }, (_, i) => fixture.read(at(i + 1, 1)));
-    await fixture.wal.log.upkeep?.spendReserve();
+    await fixture.wal.log.diskMaintenance?.releaseReservedSpace();
     for (const { kind } of await Promise.all(reads)) {
       expect(['entries', 'compacted']).toContain(kind);
     }

@@ -1,8 +1,8 @@
 // Runs scenario files against an in-memory disk. They show the disk operations of each step and
 // what a restart recovers.
 import { createPrng, logIndex, must, utf8 } from '../../../src/base/index.ts';
-import type { Entry, Persist, Position } from '../../../src/core/raft/index.ts';
-import type { Recovered } from '../../../src/io/interfaces/index.ts';
+import type { Entry, PersistRequest, Position } from '../../../src/core/raft/index.ts';
+import type { RecoveredState } from '../../../src/io/interfaces/index.ts';
 import { checkDataDir, type Wal } from '../../../src/server/wal/index.ts';
 import { type Directive, describeScenarios, type Handlers } from '../../support/datadriven.ts';
 import {
@@ -92,7 +92,7 @@ class WalScenario {
     /** `check`: prints the report and any disk writes, of which there should be none. */
     check: (d) => this.#check(d),
     files: () => this.#disk.paths().join('\n'),
-    'set-aside': (d) => this.#recorded(d, () => this.#openWal.setAside()),
+    'set-aside': (d) => this.#recorded(d, () => this.#openWal.moveDataAside()),
   };
 
   get #openWal(): Wal {
@@ -122,7 +122,7 @@ class WalScenario {
     return [...shown, ...lines, ...result].filter(Boolean).join('\n');
   }
 
-  #batch(d: Directive): Persist {
+  #batch(d: Directive): PersistRequest {
     const term = d.args.get('term');
     const vote = d.args.get('vote');
     const truncate = d.args.get('truncate');
@@ -142,7 +142,7 @@ class WalScenario {
       entries,
       ...(restart === undefined ? {} : { snapshot: metaAt(...parsePosition(restart)) }),
     });
-    this.#last = batch.through;
+    this.#last = batch.lastPosition;
     return batch;
   }
 
@@ -172,7 +172,7 @@ class WalScenario {
   }
 
   async #newest(): Promise<string> {
-    const source = await this.#openWal.snapshots.newest();
+    const source = await this.#openWal.snapshots.openLatest();
     if (source === null) return 'no snapshot';
     try {
       const bytes = await readAll(source);
@@ -247,15 +247,15 @@ function parsePosition(text = ''): [number, number] {
   return [index ?? 0, term ?? 0];
 }
 
-function formatRecovered(result: Recovered): string[] {
-  const { hardState, boot, snapshot, entries, suspect } = result;
+function formatRecovered(result: RecoveredState): string[] {
+  const { hardState, bootNumber, snapshot, entries, suspect } = result;
   const vote = hardState.votedFor === null ? 'none' : hardState.votedFor === me ? 'me' : 'other';
   const short = (one: Entry) => {
     const text = textIn(one);
     return `${one.index}/${one.term}=${text.length > 8 ? `${text[0]}*${text.length}` : text}`;
   };
   return [
-    `boot ${boot} term ${hardState.term} vote ${vote}`,
+    `boot ${bootNumber} term ${hardState.term} vote ${vote}`,
     ...(snapshot.index > 0 ? [`snapshot ${snapshot.index}:${snapshot.term}`] : []),
     `entries ${entries.map(short).join(' ') || 'none'}`,
     ...(suspect === null ? [] : [`suspect ${suspect.index}:${suspect.term}`]),

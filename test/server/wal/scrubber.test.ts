@@ -44,7 +44,7 @@ class ScrubFixture {
     const entries = [1, 2, 3, 4].map((i) => entry(i, 1, 'x'.repeat(3000)));
     await this.wal.log.save(persist({ hardState: makeHardState(1), entries }));
     await writeSnapshot(this.wal.snapshots, metaAt(2, 1), utf8('s'.repeat(600_000)));
-    must(this.wal.log.upkeep, 'the log has disk maintenance').watch((through) =>
+    must(this.wal.log.diskMaintenance, 'the log has disk maintenance').startScrubbing((through) =>
       this.rotten.push(through),
     );
   }
@@ -131,15 +131,15 @@ test('stops serving a corrupt snapshot until a new one replaces it', async () =>
   await fixture.open();
   const { wal, disk } = fixture;
   disk.rot(snapshot, 400_000);
-  expect(await wal.snapshots.newest().then((source) => source?.close())).toBeUndefined();
+  expect(await wal.snapshots.openLatest().then((source) => source?.close())).toBeUndefined();
   await fixture.pass();
   expect(fixture.errors[0]).toMatchObject({ file: snapshot, through: 2 });
   expect(fixture.rotten).toEqual([2]);
-  expect(await wal.snapshots.newest()).toBeNull();
+  expect(await wal.snapshots.openLatest()).toBeNull();
   // The new snapshot has the same index, because nothing was applied in between.
   await writeSnapshot(wal.snapshots, metaAt(2, 1), utf8('good'));
-  const source = must(await wal.snapshots.newest(), 'a snapshot exists again');
-  expect(source.bytes).toBe(4);
+  const source = must(await wal.snapshots.openLatest(), 'a snapshot exists again');
+  expect(source.sizeBytes).toBe(4);
   await source.close();
   await wal.log.compact(logIndex(2));
   expect(disk.paths().filter((path) => path.startsWith('snapshots/'))).toEqual([snapshot]);

@@ -20,7 +20,7 @@ test('does not start another retry while one is in progress', async () => {
   preparer.start(size);
   for (let i = 0; i < 5; i++) await nextLoopIteration();
   const before = made;
-  expect([before, preparer.lackingBytes]).toEqual([1, size]);
+  expect([before, preparer.failedAllocationBytes]).toEqual([1, size]);
   for (let i = 0; i < 3; i++) preparer.retry(size);
   for (let i = 0; i < 20; i++) await nextLoopIteration();
   expect(made).toBe(before + 1);

@@ -15,18 +15,20 @@ async function killedBefore(change) {
   disk.watch = () => {
     if (left-- === 0) throw new Error('killed');
   };
-  await wal.resumeAfter(term(4), { own: [later], peers: new Map() }).catch(() => {});
+  await wal
+    .resumeFromOutdatedCopy(term(4), { ownStarts: [later], latestStartByPeer: new Map() })
+    .catch(() => {});
   const isOver = left >= 0;
   disk.watch = () => {};
   disk.crash(allKept);
   const reopened = await open(disk);
-  const { boot, suspect } = await reopened.recover();
-  const { found } = await reopened.begin(boot, 'N'.repeat(16));
+  const { bootNumber, suspect } = await reopened.recover();
+  const { loadedHistory } = await reopened.recordBoot(bootNumber, 'N'.repeat(16));
   await reopened.stop();
   return {
     isOver,
     isInDoubt: suspect !== null,
-    knows: found.own.some(({ nonce }) => nonce === later.nonce),
+    knows: loadedHistory.ownStarts.some(({ nonce }) => nonce === later.nonce),
   };
 }
 

@@ -12,7 +12,7 @@ import {
 import type {
   Entry,
   HardState,
-  Persist,
+  PersistRequest,
   Position,
   SnapshotMeta,
 } from '../../../src/core/raft/index.ts';
@@ -76,7 +76,9 @@ export const makeHardState = (of: number, votedFor: NodeId | null = null): HardS
  * Builds a save from the given fields. `before` is the last log position, for a save that does not
  * change it.
  */
-export function persist(given: Partial<Persist> & { readonly before?: Position }): Persist {
+export function persist(
+  given: Partial<PersistRequest> & { readonly before?: Position },
+): PersistRequest {
   const { before, ...parts } = given;
   const entries = given.entries ?? [];
   const end = entries.at(-1) ?? given.snapshot ?? before ?? at(0, 0);
@@ -85,7 +87,7 @@ export function persist(given: Partial<Persist> & { readonly before?: Position }
     hardState: null,
     truncateFrom: null,
     entries,
-    through: { index: end.index, term: end.term },
+    lastPosition: { index: end.index, term: end.term },
     ...parts,
   };
 }
@@ -137,7 +139,7 @@ export async function writeSnapshot(
 }
 
 export async function readAll(source: SnapshotSource, step = 70_000): Promise<Uint8Array> {
-  const bytes = new Uint8Array(source.bytes);
+  const bytes = new Uint8Array(source.sizeBytes);
   for (let i = 0; i < bytes.length; i += step) bytes.set(await source.read(i, step), i);
   return bytes;
 }

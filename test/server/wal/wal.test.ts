@@ -145,13 +145,13 @@ describe('a removed node', () => {
       disk.watch = () => {
         if (left-- <= 0) throw new Error('power cut');
       };
-      await wal.setAside().catch(() => undefined);
+      await wal.moveDataAside().catch(() => undefined);
       disk.watch = () => {};
       disk.crash(operations % 2 === 0 ? allKept : allLost);
       const reopened = await open(disk);
       const recovered = must(await reopened.readRejoinNote(), 'the note survives');
       expect([null, me]).toContain(reopened.identity?.nodeId ?? null);
-      await reopened.setAside();
+      await reopened.moveDataAside();
       await reopened.createIdentity({
         ...identity,
         nodeId: recovered.nodeId,
@@ -168,21 +168,21 @@ describe('a removed node', () => {
 
   test('moves its data aside even if a start was interrupted after the previous removal', async () => {
     const { disk, wal } = await createMemoryWal();
-    await wal.setAside();
+    await wal.moveDataAside();
     await disk.makeDirectory('aside/2/log');
     await wal.createIdentity(identity);
-    await wal.setAside();
+    await wal.moveDataAside();
     expect(disk.paths()).toContain('aside/3/log/00000001.seg');
   });
 
   test('continues in the same process and uses a new directory for each removal', async () => {
     const { disk, wal } = await createMemoryWal();
     for (const n of [1, 2]) {
-      await wal.setAside();
+      await wal.moveDataAside();
       expect(wal.identity).toBeNull();
       expect(disk.paths()).toContain(`aside/${n}/node`);
       await wal.createIdentity(identity);
-      expect((await wal.recover()).boot).toBe(1);
+      expect((await wal.recover()).bootNumber).toBe(1);
     }
   });
 });
@@ -335,7 +335,7 @@ describe('snapshots', () => {
     const recovered = await reopened.recover();
     expect(recovered.snapshot).toEqual(metaAt(1, 1));
     expect(recovered.entries.map(textIn)).toEqual(['b']);
-    const source = must(await reopened.snapshots.newest(), 'the snapshot is durable');
+    const source = must(await reopened.snapshots.openLatest(), 'the snapshot is durable');
     expect(sameBytes(await readAll(source), body)).toBe(true);
     expect(disk.paths().some((path) => path.endsWith('.part'))).toBe(false);
   });

@@ -6,8 +6,8 @@ export const client = [
     file: 'src/client/data/watch.js',
     edits: [
       [
-        'from: this.#next, credits',
-        'from: this.#next + (this.#retries > 0 || this.#next > 1 ? 1 : 0), credits',
+        'from: this.#nextRevision,\n            credits',
+        'from: this.#nextRevision + (this.#retryCount > 0 || this.#nextRevision > 1 ? 1 : 0), credits',
       ],
     ],
   },
@@ -16,8 +16,11 @@ export const client = [
     bug: 'the client delivers duplicate events from a node',
     file: 'src/client/data/watch.js',
     edits: [
-      ['if (sent.revision < this.#next)\n            return;', ''],
-      ['from: this.#next, credits', 'from: Math.max(1, this.#next - 2), credits'],
+      ['if (sent.revision < this.#nextRevision)\n            return;', ''],
+      [
+        'from: this.#nextRevision,\n            credits',
+        'from: Math.max(1, this.#nextRevision - 2), credits',
+      ],
     ],
   },
   {
@@ -39,7 +42,7 @@ export const client = [
     file: 'src/client/transport/call.js',
     edits: [
       [
-        'if (this.#number === null) {\n                this.#fail(this.#outcomeUnknown(`\x24{failure.message}; it may have taken effect`, failure));\n                return;\n            }',
+        `if (this.#requestNumber === null) {\n                this.#fail(this.#createUnknownOutcomeError(\`\${failure.message}; it may have taken effect\`, failure));\n                return;\n            }`,
         '',
       ],
     ],
@@ -50,8 +53,8 @@ export const client = [
     file: 'src/client/transport/requests.js',
     edits: [
       [
-        'this.#floor = revision;\n        return this.#floor;',
-        'this.#floor = revision;\n        return revision;',
+        'this.#highestSeenRevision = revision;\n        return this.#highestSeenRevision;',
+        'this.#highestSeenRevision = revision;\n        return revision;',
       ],
     ],
   },
@@ -62,8 +65,8 @@ export const client = [
     file: 'src/client/transport/call.js',
     edits: [
       [
-        'this.#fail(this.#outcomeUnknown(`\x24{failure.message}; it may have taken effect`, failure));',
-        "this.#mayHaveRun = false;\n                this.#fail(this.#error('ERR_UNREACHABLE', failure.message));",
+        `this.#fail(this.#createUnknownOutcomeError(\`\${failure.message}; it may have taken effect\`, failure));`,
+        "this.#mayHaveRun = false;\n                this.#fail(this.#createError('ERR_UNREACHABLE', failure.message));",
       ],
     ],
   },

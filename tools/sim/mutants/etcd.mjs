@@ -13,7 +13,7 @@ const bugs = [
     bug: 'a watch that starts at the compacted revision misses the events of that revision',
     source: 'etcd#18089',
     file: 'src/core/tree/etcd/state.js',
-    edits: [['etcd.history.positionOf(revision))', 'etcd.history.positionOf(revision + 1))']],
+    edits: [['etcd.history.findPosition(revision))', 'etcd.history.findPosition(revision + 1))']],
   },
   {
     id: 'etcd-compacted-is-silent',
@@ -49,7 +49,7 @@ const bugs = [
     also: [
       {
         file: 'src/core/tree/etcd/snapshot.js',
-        edits: [['writer.number(etcd.compactRevision);', 'writer.number(0);']],
+        edits: [['writer.varint(etcd.compactRevision);', 'writer.varint(0);']],
       },
     ],
   },

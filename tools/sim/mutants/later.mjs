@@ -7,7 +7,7 @@ export const laterMutants = [
     edits: [
       [
         'this.#comparison = compareDigests(this.#deps.id, membership, claims);',
-        'const { leader } = this.#deps.core;\n        const sole = leader === null ? membership : { ...membership, voters: [leader], outgoing: null };\n        this.#comparison = compareDigests(this.#deps.id, sole, claims);',
+        'const { leader } = this.#deps.raft;\n        const sole = leader === null ? membership : { ...membership, voters: [leader], outgoing: null };\n        this.#comparison = compareDigests(this.#deps.id, sole, claims);',
       ],
     ],
     needs: "a fault that corrupts one node's tree",
@@ -28,7 +28,9 @@ export const laterMutants = [
     id: 'digest-any-index',
     bug: 'digests taken at different indexes are compared',
     file: 'src/server/node/integrity/digest-comparison.js',
-    edits: [['const key = `\x24{index} \x24{version}`', 'const key = `\x24{version}`']],
+    edits: [
+      [`const key = \`\${index} \${behaviourVersion}\``, `const key = \`\${behaviourVersion}\``],
+    ],
     needs: 'a liveness check or a new checker that notices healthy nodes being marked as diverged',
   },
   {
@@ -42,7 +44,7 @@ export const laterMutants = [
     id: 'condemned-serves',
     bug: 'a diverged node serves clients',
     file: 'src/server/node/node.js',
-    edits: [['this.#components.quarantine.divergence === null && ', '']],
+    edits: [['this.#components.quarantine.divergence === null &&', '']],
     needs: "a fault that corrupts one node's tree",
   },
   {
@@ -51,10 +53,10 @@ export const laterMutants = [
     source: 'hashicorp/raft#606, #609',
     file: 'src/core/raft/election.js',
     edits: [
-      ['if (leader === null || leader === from || !raft.isSticky)', 'if (leader === null)'],
+      ['if (leader === null || leader === from || !raft.isLeaderSticky)', 'if (leader === null)'],
       [
         'const isOpen = m.term > raft.term && !hasLiveLeader(raft, from);',
-        'const isOpen = m.term > raft.term && !hasLiveLeader(raft, from);\n    raft.ticksQuiet = 0;',
+        'const isOpen = m.term > raft.term && !hasLiveLeader(raft, from);\n    raft.electionElapsedTicks = 0;',
       ],
     ],
     needs:
@@ -116,7 +118,7 @@ export const laterMutants = [
     file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [
-        'if (this.#live === null || latest - this.#reportedRevision',
+        'if (this.#liveSubscription === null || latest - this.#reportedRevision',
         'if (latest - this.#reportedRevision',
       ],
     ],

@@ -48,8 +48,8 @@ export const life = [
     file: 'src/server/lifecycle/node-store.js',
     edits: [
       [
-        'await wal.writeRejoinNote(rejoin);\n            await wal.setAside();',
-        'await wal.setAside();\n            await wal.writeRejoinNote(rejoin);',
+        'await wal.writeRejoinNote(rejoin);\n            await wal.moveDataAside();',
+        'await wal.moveDataAside();\n            await wal.writeRejoinNote(rejoin);',
       ],
     ],
   },

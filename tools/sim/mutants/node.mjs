@@ -5,7 +5,9 @@ export const node = [
     bug: 'the log feed returns uncommitted entries',
     source: 'Raft 5.3',
     file: 'src/server/node/reads/feed.js',
-    edits: [['const committed = applier.applied.index;', 'const committed = core.last.index;']],
+    edits: [
+      ['const committed = applier.applied.index;', 'const committed = raft.lastPosition.index;'],
+    ],
   },
   {
     id: 'forward-twice',
@@ -25,8 +27,8 @@ export const node = [
     file: 'src/server/node/writes/writes.js',
     edits: [
       [
-        'return (targetTerm < core.term || targetTerm <= this.#bootTerm || !isMember(core.membership, from));',
-        'return !isMember(core.membership, from);',
+        'return (targetTerm < raft.term || targetTerm <= this.#bootTerm || !isMember(raft.membership, from));',
+        'return !isMember(raft.membership, from);',
       ],
       ['onlyInTerm: term });', 'onlyInTerm: null });'],
     ],
@@ -38,8 +40,8 @@ export const node = [
     file: 'src/server/node/writes/proposals.js',
     edits: [
       [
-        'filter(({ sentIn }) => sentIn !== null);\n        this.#fail(failed, () => error);',
-        'filter(({ sentIn }) => sentIn !== null);\n        for (const pending of failed) this.#requeue(pending);',
+        'filter(({ sentInTerm }) => sentInTerm !== null);\n        this.#fail(failed, () => error);',
+        'filter(({ sentInTerm }) => sentInTerm !== null);\n        for (const pending of failed) this.#requeue(pending);',
       ],
     ],
   },
@@ -49,8 +51,8 @@ export const node = [
     file: 'src/server/node/writes/proposals.js',
     edits: [
       [
-        'pending.waiter.failed(errorFor(pending.sentIn !== null));',
-        'pending.waiter.failed(errorFor(false));',
+        'pending.waiter.onFailed(errorFor(pending.sentInTerm !== null));',
+        'pending.waiter.onFailed(errorFor(false));',
       ],
     ],
   },
@@ -61,8 +63,8 @@ export const node = [
     file: 'src/server/node/reads/reads.js',
     edits: [
       [
-        'while ((this.#confirmed[done]?.index ?? Infinity) <= index)',
-        'while (this.#confirmed[done] !== undefined)',
+        'while ((this.#confirmedBarriers[done]?.index ?? Infinity) <= index)',
+        'while (this.#confirmedBarriers[done] !== undefined)',
       ],
     ],
   },
@@ -71,7 +73,7 @@ export const node = [
     bug: 'a read without a revision is served from local state',
     source: 'Jepsen etcd 2014',
     file: 'src/server/api/rpc/common/pending-requests.js',
-    edits: [['client.node.read(pending);', 'pending.ready(client.node.view());']],
+    edits: [['client.node.read(pending);', 'pending.onReady(client.node.view());']],
   },
   {
     id: 'apply-by-chance',
@@ -90,7 +92,7 @@ export const node = [
     bug: 'a write whose entry is covered by an installed snapshot is treated as lost and forwarded again',
     source: 'etcd#14890',
     file: 'src/server/node/loop.js',
-    edits: [['writes.jumped();', '']],
+    edits: [['writes.onSnapshotInstalled();', '']],
   },
   {
     id: 'snapshot-of-older-state',
@@ -99,8 +101,8 @@ export const node = [
     file: 'src/server/node/loop.js',
     edits: [
       [
-        'if (snapshotWriter.due)\n            snapshotWriter.write();',
-        'if (snapshotWriter.due)\n            snapshotWriter.write();\n        snapshotWriter.before = state;',
+        'if (snapshotWriter.isDue)\n            snapshotWriter.write();',
+        'if (snapshotWriter.isDue)\n            snapshotWriter.write();\n        snapshotWriter.before = state;',
       ],
     ],
     also: [
@@ -116,8 +118,8 @@ export const node = [
     source: 'etcd#18055',
     file: 'src/server/node/snapshots/writer.js',
     edits: [
-      ['return !this.busy && !this.#isStopped', 'return !this.#isStopped'],
-      ['if (this.busy || (meta.index', 'if ((meta.index'],
+      ['return !this.isBusy && !this.#isStopped', 'return !this.#isStopped'],
+      ['if (this.isBusy || (meta.index', 'if ((meta.index'],
     ],
   },
   {
@@ -131,7 +133,9 @@ export const node = [
     bug: 'a read response meant for a previous boot is accepted',
     source: 'etcd#20418',
     file: 'src/core/raft/state.js',
-    edits: [['const n = options.boot * readsPerBoot;', 'const n = 0;']],
+    edits: [
+      ['const requestNumber = options.bootNumber * readsPerBoot;', 'const requestNumber = 0;'],
+    ],
     also: [
       {
         file: 'src/core/raft/reads.js',

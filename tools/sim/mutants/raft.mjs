@@ -268,7 +268,7 @@ export const raft = [
     file: 'src/core/raft/output.js',
     edits: [
       [
-        'const durable = minIndex(through.index, previousIndex(outbox.unsavedFrom));',
+        'const durable = minIndex(through.index, previousIndex(outbox.firstUnsavedIndex));',
         'const durable = raft.log.lastIndex;',
       ],
     ],
@@ -382,8 +382,8 @@ export const raft = [
     file: 'src/core/raft/reads.js',
     edits: [
       [
-        "raft.reads.joining.push({ kind: 'local', ref });",
-        "(raft.reads.rounds.at(-1)?.readers ?? raft.reads.joining).push({ kind: 'local', ref });",
+        "raft.reads.nextRoundReaders.push({ kind: 'local', requestId });",
+        "(raft.reads.pendingRounds.at(-1)?.readers ?? raft.reads.nextRoundReaders).push({ kind: 'local', requestId });",
       ],
     ],
   },
@@ -418,8 +418,8 @@ export const raft = [
     file: 'src/core/raft/reads.js',
     edits: [
       [
-        '(leader.progress.get(id)?.roundAcked ?? 0) >= round',
-        '(leader.progress.get(id)?.roundAcked ?? 0) >= 1',
+        '(leader.progressById.get(id)?.ackedReadRound ?? 0) >= round',
+        '(leader.progressById.get(id)?.ackedReadRound ?? 0) >= 1',
       ],
     ],
   },
@@ -485,7 +485,7 @@ export const raft = [
     edits: [
       ['if (meta.index > raft.commitIndex) {', 'if (meta.index >= raft.snapshot.index) {'],
       [
-        'if (raft.log.holds(meta))\n            commitThrough(raft, meta.index);\n        else\n            installSnapshot(raft, meta);',
+        'if (raft.log.contains(meta))\n            commitThrough(raft, meta.index);\n        else\n            installSnapshot(raft, meta);',
         'installSnapshot(raft, meta);',
       ],
     ],
@@ -497,7 +497,7 @@ export const raft = [
     file: 'src/core/raft/state.js',
     edits: [
       ['options.isLogCommitted === true ? log.lastIndex : snapshot.index', 'log.lastIndex'],
-      ['handedIndex: snapshot.index,', 'handedIndex: log.lastIndex,'],
+      ['lastEmittedCommitIndex: snapshot.index,', 'handedIndex: log.lastIndex,'],
     ],
   },
   {
@@ -574,7 +574,7 @@ export const raft = [
         'skipTerms(raft);\n        requestPreVotes(raft);',
         'skipTerms(raft);\n        requestVotes(raft, false);',
       ],
-      ['return raft.ticksQuiet < raft.options.electionTimeoutTicks;', 'return false;'],
+      ['return raft.electionElapsedTicks < raft.options.electionTimeoutTicks;', 'return false;'],
     ],
   },
   {
@@ -605,7 +605,7 @@ export const raft = [
     file: 'src/core/raft/progress.js',
     edits: [
       [
-        'if (p.matched >= p.flow.pending || p.matched + 1 >= firstIndex)\n                toReplicate(p);',
+        'if (p.matched >= p.flow.snapshotIndex || p.matched + 1 >= firstIndex)\n                toReplicate(p);',
         '',
       ],
     ],
@@ -614,7 +614,7 @@ export const raft = [
         file: 'src/core/raft/snapshots.js',
         edits: [
           [
-            'if (flow.ticksDelivered >= raft.options.electionTimeoutTicks)\n            probeAgain(progress);',
+            'if (flow.ticksSinceDelivery >= raft.options.electionTimeoutTicks)\n            probeAgain(progress);',
             '',
           ],
         ],
@@ -644,7 +644,9 @@ export const raft = [
     id: 'transfer-without-log',
     bug: 'leadership is transferred to a node that lacks entries, and the others vote for it',
     file: 'src/core/raft/transfer.js',
-    edits: [['if (role.progress.get(transfer.to)?.matched !== last.index)\n        return;', '']],
+    edits: [
+      ['if (role.progressById.get(transfer.to)?.matched !== last.index)\n        return;', ''],
+    ],
     also: [
       {
         file: 'src/core/raft/election.js',

@@ -7,8 +7,8 @@ export const recipes = [
     file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [
-        'this.#deps.to.events(events, last.revision);',
-        'this.#deps.to.events(events, this.#deps.node.view().revision);',
+        'this.#deps.sink.onEvents(events, last.revision);',
+        'this.#deps.sink.onEvents(events, this.#deps.node.view().revision);',
       ],
     ],
   },
@@ -19,12 +19,12 @@ export const recipes = [
     file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [
-        'this.#send([event]);\n        this.#next = revisionAfter(event);',
-        'this.#send([event]);\n        this.#next = event.revision;',
+        'this.#send([event]);\n        this.#nextRevision = revisionAfter(event);',
+        'this.#send([event]);\n        this.#nextRevision = event.revision;',
       ],
       [
-        "assert(event.revision >= this.#next, 'W2: a watch must not receive a duplicate or older event');\n        this.#next = event.revision;\n        if (this.#credits === 0 || !this.#deps.to.hasCapacity()) {",
-        'if (this.#credits === 0 || !this.#deps.to.hasCapacity()) {',
+        "assert(event.revision >= this.#nextRevision, 'W2: a watch must not receive a duplicate or older event');\n        this.#nextRevision = event.revision;\n        if (this.#eventCredits === 0 || !this.#deps.sink.hasCapacity()) {",
+        'if (this.#eventCredits === 0 || !this.#deps.sink.hasCapacity()) {',
       ],
     ],
   },
@@ -69,7 +69,7 @@ export const recipes = [
     id: 'age-of-a-leader-is-none',
     bug: 'a partitioned leader reports its state as fresh until it steps down',
     file: 'src/server/node/node.js',
-    edits: [['age.leaderAgeMs(this.id, core, applied, nowMs)', '0']],
+    edits: [['stateAge.leaderAgeMs(this.id, raft, applied, nowMs)', '0']],
   },
   {
     id: 'age-before-caught-up',
@@ -77,7 +77,7 @@ export const recipes = [
     file: 'src/server/node/node.js',
     edits: [
       [
-        'age.followerAgeMs(term, applied, nowMs)',
+        'stateAge.followerAgeMs(term, applied, nowMs)',
         'this.#components.liveness.silentMs(leader, nowMs)',
       ],
     ],
@@ -86,7 +86,7 @@ export const recipes = [
     id: 'rounds-wait-for-answers',
     bug: 'read rounds are checked only on a later acknowledgement, even after the voters change',
     file: 'src/core/raft/reads.js',
-    edits: [['if (reads.rounds.length > 0)\n        finishReadRounds(raft, leader);', '']],
+    edits: [['if (reads.pendingRounds.length > 0)\n        finishReadRounds(raft, leader);', '']],
   },
   {
     id: 'age-of-silence-alone',

@@ -7,8 +7,8 @@ export const sessions = [
     file: 'src/server/node/leases/leases.js',
     edits: [
       [
-        'this.#deps.owner.read({\n            ready: () => {',
-        'void ({ read: (waiter) => waiter.ready() }).read({\n            ready: () => {',
+        'this.#deps.owner.read({\n            onReady: () => {',
+        'void ({ read: (waiter) => waiter.onReady() }).read({\n            onReady: () => {',
       ],
     ],
   },
@@ -23,7 +23,7 @@ export const sessions = [
         file: 'src/server/node/leases/leases.js',
         edits: [
           [
-            '        const leadership = this.#current();\n        if (leadership === null)\n            return;\n        const nowMs',
+            '        const leadership = this.#currentLeadership();\n        if (leadership === null)\n            return;\n        const nowMs',
             '        const leadership = this.#leadership;\n        if (leadership === null)\n            return;\n        const nowMs',
           ],
         ],
@@ -35,14 +35,19 @@ export const sessions = [
     bug: "a keep-alive is acknowledged after the lease's expiry was proposed",
     source: 'etcd#9395',
     file: 'src/server/node/leases/leases.js',
-    edits: [[' || leadership.ending.has(id))', ')']],
+    edits: [[' || leadership.expiringLeases.has(id))', ')']],
   },
   {
     id: 'new-leader-keeps-old-ends',
     bug: 'a new leader does not extend leases by their full length',
     source: 'etcd#9395',
     file: 'src/server/node/leases/leases.js',
-    edits: [['ends.get(id) ?? sinceMs + inheritedMs', 'ends.get(id) ?? sinceMs']],
+    edits: [
+      [
+        'expiryMsByLease.get(id) ?? startedAtMs + inheritedMs',
+        'expiryMsByLease.get(id) ?? startedAtMs',
+      ],
+    ],
   },
   {
     id: 'renewal-beyond-deadline',
@@ -57,14 +62,14 @@ export const sessions = [
     id: 'new-leader-ignores-deadlines',
     bug: 'a new leader grants long leases their full length again',
     file: 'src/server/node/leases/leases.js',
-    edits: [['Math.min(lengthMs, deadline - sinceTime)', 'lengthMs']],
+    edits: [['Math.min(lengthMs, deadline - startClusterTime)', 'lengthMs']],
   },
   {
     id: 'renewal-is-not-kept',
     bug: 'a keep-alive is acknowledged but does not extend the lease',
     source: 'etcd#9395',
     file: 'src/server/node/leases/leases.js',
-    edits: [['leadership.ends.set(id, renewedMs);', '']],
+    edits: [['leadership.expiryMsByLease.set(id, renewedMs);', '']],
   },
   {
     id: 'session-forgets-on-snapshot',
@@ -133,8 +138,8 @@ export const sessions = [
     file: 'src/client/transport/call.js',
     edits: [
       [
-        '                return;\n            }\n        }\n        this.#submit();\n    }\n    refused(failure) {',
-        '                return;\n            }\n            this.#releaseNumber();\n            return this.#acquireNumber();\n        }\n        this.#submit();\n    }\n    refused(failure) {',
+        '                return;\n            }\n        }\n        this.#submit();\n    }\n    onRefused(failure) {',
+        '                return;\n            }\n            this.#releaseNumber();\n            return this.#acquireNumber();\n        }\n        this.#submit();\n    }\n    onRefused(failure) {',
       ],
     ],
   },
@@ -209,8 +214,8 @@ export const sessions = [
     file: 'src/client/transport/call.js',
     edits: [
       [
-        '        this.#submit();\n    }\n    refused(failure) {',
-        "        if (this.#plan.action.startsWith('Cannot count'))\n            this.#number = null;\n        this.#submit();\n    }\n    refused(failure) {",
+        '        this.#submit();\n    }\n    onRefused(failure) {',
+        "        if (this.#plan.errorPrefix.startsWith('Cannot count'))\n            this.#requestNumber = null;\n        this.#submit();\n    }\n    onRefused(failure) {",
       ],
     ],
   },
@@ -282,6 +287,6 @@ export const sessions = [
     id: 'local-read-goes-back',
     bug: 'a local read returns an older state than its client has already seen',
     file: 'src/client/transport/requests.js',
-    edits: [['least: Math.max(least, this.#floor) }', 'least: Math.max(least, 0) }']],
+    edits: [['least: Math.max(least, this.#highestSeenRevision) }', 'least: Math.max(least, 0) }']],
   },
 ];

@@ -6,7 +6,7 @@ export const slowLinks = [
     bug: 'only complete messages keep a link open',
     file: 'src/server/peer/peer-link.js',
     edits: [
-      ['progressed(direction) {\n        this.#hasReceived = true;', 'progressed(direction) {'],
+      ['onProgress(direction) {\n        this.#hasReceived = true;', 'onProgress(direction) {'],
     ],
   },
   {

@@ -5,7 +5,7 @@ export const wal = [
     bug: 'entries are acknowledged without a sync',
     source: 'Jepsen NATS 2.12.1',
     file: 'src/server/wal/log.js',
-    edits: [['[this.#ringEntry]);\n        await this.#file.sync();', '[this.#ringEntry]);']],
+    edits: [['[this.#ringEntry]);\n        await this.#activeFile.sync();', '[this.#ringEntry]);']],
   },
   {
     id: 'no-ring',
@@ -13,7 +13,10 @@ export const wal = [
     source: 'etcd#11488; Alagappan et al., FAST 2018',
     file: 'src/server/wal/log.js',
     edits: [
-      ['if (!this.#isSoleVoter)\n            await this.#file.write(slot, [this.#ringEntry]);', ''],
+      [
+        'if (!this.#isSoleVoter)\n            await this.#activeFile.write(slot, [this.#ringEntry]);',
+        '',
+      ],
     ],
   },
   {
@@ -23,7 +26,7 @@ export const wal = [
     file: 'src/server/wal/recovery/examine.js',
     edits: [
       [
-        'const evidence = furthest([state.suspect, image.suspect, findSnapshotConflict(snapshot, image)]);',
+        'const evidence = findMostUpToDate([\n        state.suspect,\n        scannedLog.suspect,\n        findSnapshotConflict(snapshot, scannedLog),\n    ]);',
         'const evidence = state.suspect;',
       ],
     ],
@@ -33,7 +36,9 @@ export const wal = [
     bug: 'recovery ranks a log end that a later leader overwrote above its replacement, and reports it as lost',
     source: 'Raft 5.3',
     file: 'src/server/wal/recovery/recovery.js',
-    edits: [['suspect: { index: nextIndex(last.index), term: last.term }', 'suspect']],
+    edits: [
+      ['suspect: { index: nextIndex(lastPosition.index), term: lastPosition.term }', 'suspect'],
+    ],
   },
   {
     id: 'one-slot-of-hard-state',
@@ -41,8 +46,8 @@ export const wal = [
     file: 'src/server/wal/hard-state.js',
     edits: [
       [
-        'for (const slot of [1 - this.#newestAt, this.#newestAt]) {',
-        'for (const slot of [1 - this.#newestAt]) {',
+        'for (const slot of [1 - this.#latestSlotIndex, this.#latestSlotIndex]) {',
+        'for (const slot of [1 - this.#latestSlotIndex]) {',
       ],
     ],
   },
@@ -64,8 +69,8 @@ export const wal = [
     file: 'src/server/wal/segments.js',
     edits: [
       [
-        'await disk.rename(preparedPath, path);\n    await disk.syncDirectory(names.log);',
-        'await disk.rename(preparedPath, path);',
+        'await disk.rename(preparedSegmentPath, path);\n    await disk.syncDirectory(dataDirNames.log);',
+        'await disk.rename(preparedSegmentPath, path);',
       ],
     ],
   },
@@ -75,7 +80,10 @@ export const wal = [
     source: 'ZOOKEEPER-2325',
     file: 'src/server/wal/snapshots.js',
     edits: [
-      ['await this.#put(trailer);\n        await this.#file.sync();', 'await this.#put(trailer);'],
+      [
+        'await this.#appendToFile(trailer);\n        await this.#file.sync();',
+        'await this.#appendToFile(trailer);',
+      ],
     ],
   },
   {
@@ -108,8 +116,8 @@ export const wal = [
     file: 'src/server/wal/log.js',
     edits: [
       [
-        '[this.#ringEntry]);\n        await this.#file.sync();',
-        '[this.#ringEntry]);\n        await this.#file.sync().catch(() => this.#file.sync());',
+        '[this.#ringEntry]);\n        await this.#activeFile.sync();',
+        '[this.#ringEntry]);\n        await this.#activeFile.sync().catch(() => this.#activeFile.sync());',
       ],
     ],
   },
@@ -131,7 +139,7 @@ export const wal = [
     file: 'src/server/wal/recovery/segment-scanner.js',
     edits: [
       [
-        'if (crc32(this.#bytes.subarray(i + 4, bodyEnd), this.#seed) !== checksum)\n            return null;',
+        'if (crc32(this.#window.subarray(i + 4, bodyEnd), this.#checksumSeed) !== checksum)\n            return null;',
         '',
       ],
     ],
@@ -141,7 +149,9 @@ export const wal = [
     bug: 'the identity file is written before the data directory is complete',
     source: 'etcd#12578, #16596',
     file: 'src/server/wal/wal.js',
-    edits: [['await this.#clearUnused();', 'await writeIdentity(this.#disk, identity);']],
+    edits: [
+      ['await this.#clearInterruptedFirstStart();', 'await writeIdentity(this.#disk, identity);'],
+    ],
   },
   {
     id: 'snapshot-ahead-of-term',
@@ -155,7 +165,12 @@ export const wal = [
     bug: 'a snapshot is read without verifying its checksums and digest',
     source: 'etcd 3.5 postmortem',
     file: 'src/server/wal/format/snapshot-format.js',
-    edits: [['if (found === crc32(bytes, chunkSeed(layout.seed, number)))', 'if (found !== null)']],
+    edits: [
+      [
+        'if (found === crc32(bytes, chunkSeed(layout.checksumSeed, number)))',
+        'if (found !== null)',
+      ],
+    ],
     also: [
       {
         file: 'src/core/tree/snapshot/decoder.js',
@@ -179,8 +194,8 @@ export const wal = [
     file: 'src/server/wal/snapshots.js',
     edits: [
       [
-        'await this.#file.write(this.#at, parts);',
-        "await this.#file.write(this.#at, parts).catch((error) => {\n            if (error.cause?.code !== 'ENOSPC')\n                throw error;\n        });",
+        'await this.#file.write(this.#writeOffset, parts);',
+        "await this.#file.write(this.#writeOffset, parts).catch((error) => {\n            if (error.cause?.code !== 'ENOSPC')\n                throw error;\n        });",
       ],
     ],
   },
@@ -189,14 +204,14 @@ export const wal = [
     bug: 'stale bytes after the end of the log are not cleared',
     source: 'etcd#6515',
     file: 'src/server/wal/recovery/repair.js',
-    edits: [['await fillZero(file, mark.offset, dirtyTo);', '']],
+    edits: [['await fillZero(file, lastSyncMark.offset, nonZeroEndOffset);', '']],
   },
   {
     id: 'page-cache-believed',
     bug: 'a restarted node treats data from the page cache as durable',
     source: 'Rebello et al., ATC 2020',
     file: 'src/server/wal/wal.js',
-    edits: [['await rewriteTail(disk, image);', '']],
+    edits: [['await rewriteTail(disk, scannedLog);', '']],
   },
   {
     id: 'written-again-in-place',

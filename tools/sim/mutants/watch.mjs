@@ -7,7 +7,7 @@ export const watch = [
     file: 'src/core/watch/watch-hub.js',
     edits: [
       [
-        'const lost = [...this.#all()].filter(({ from }) => Math.max(from, next) < oldest);',
+        'const lost = [...this.#allSubscriptions()].filter(({ startRevision }) => Math.max(startRevision, next) < oldestRevision);',
         'const lost = [];',
       ],
     ],
@@ -29,7 +29,7 @@ export const watch = [
     bug: 'a watch from a future revision receives earlier events',
     source: 'etcd#20221',
     file: 'src/core/watch/watch-group.js',
-    edits: [['if (event.revision >= from)', 'if (true)']],
+    edits: [['if (event.revision >= startRevision)', 'if (true)']],
   },
   {
     id: 'compacted-is-silent',
@@ -38,8 +38,8 @@ export const watch = [
     file: 'src/core/watch/watch-hub.js',
     edits: [
       [
-        "const events = this.#history.eventsFrom(from);\n        if (events === 'compacted' || glob.exact === null)",
-        "const known = this.#history.eventsFrom(from);\n        const events = known === 'compacted' ? [] : known;\n        if (glob.exact === null)",
+        "const events = this.#history.eventsFrom(from);\n        if (events === 'compacted' || glob.exactPath === null)",
+        "const known = this.#history.eventsFrom(from);\n        const events = known === 'compacted' ? [] : known;\n        if (glob.exactPath === null)",
       ],
     ],
   },
@@ -49,8 +49,8 @@ export const watch = [
     file: 'src/core/watch/watch-hub.js',
     edits: [
       [
-        'for (const event of events) {\n            budget.matching',
-        'for (const event of events.slice(-1)) {\n            budget.matching',
+        'for (const event of events) {\n            budget.matchCostLeft',
+        'for (const event of events.slice(-1)) {\n            budget.matchCostLeft',
       ],
     ],
   },
@@ -59,7 +59,9 @@ export const watch = [
     bug: 'a watch misses a file that was created and deleted while the client was disconnected',
     source: 'ZooKeeper documentation, watches',
     file: 'src/core/watch/watch-hub.js',
-    edits: [['file?.changed ?? this.#history.goneAt(glob.exact);', 'file?.changed ?? 0;']],
+    edits: [
+      ['file?.changed ?? this.#history.lastDeleteRevision(glob.exactPath);', 'file?.changed ?? 0;'],
+    ],
   },
   {
     id: 'slow-watch-loses',
@@ -68,8 +70,8 @@ export const watch = [
     file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [
-        'this.#next = event.revision;\n        if (this.#credits',
-        'this.#next = revisionAfter(event);\n        if (this.#credits',
+        'this.#nextRevision = event.revision;\n        if (this.#eventCredits',
+        'this.#nextRevision = revisionAfter(event);\n        if (this.#eventCredits',
       ],
     ],
   },
@@ -79,18 +81,18 @@ export const watch = [
     file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [
-        'this.#live.start(this.#deps.node, this.#deps.glob, this.#next);',
-        'this.#live.start(this.#deps.node, this.#deps.glob, Math.max(1, this.#next - 1));',
+        'this.#liveSubscription.start(this.#deps.node, this.#deps.glob, this.#nextRevision);',
+        'this.#liveSubscription.start(this.#deps.node, this.#deps.glob, Math.max(1, this.#nextRevision - 1));',
       ],
       [
-        "assert(event.revision >= this.#next, 'W2: a watch must not receive a duplicate or older event');",
+        "assert(event.revision >= this.#nextRevision, 'W2: a watch must not receive a duplicate or older event');",
         '',
       ],
     ],
     also: [
       {
         file: 'src/client/data/watch.js',
-        edits: [['if (sent.revision < this.#next)\n            return;', '']],
+        edits: [['if (sent.revision < this.#nextRevision)\n            return;', '']],
       },
     ],
   },

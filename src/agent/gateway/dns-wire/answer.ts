@@ -6,12 +6,12 @@ import type { DnsQuery } from './query.ts';
 export type DnsRecords = {
   readonly bytes: Uint8Array;
   /** The end offset of each record. */
-  readonly ends: readonly number[];
+  readonly endOffsets: readonly number[];
 };
 
 export function joinRecords(records: readonly Uint8Array[]): DnsRecords {
   let end = 0;
-  return { bytes: concatBytes(records), ends: records.map(({ length }) => (end += length)) };
+  return { bytes: concatBytes(records), endOffsets: records.map(({ length }) => (end += length)) };
 }
 
 const noRecords = joinRecords([]);
@@ -19,9 +19,9 @@ const noRecords = joinRecords([]);
 /** The contents of a DNS response, independent of the client. */
 export type DnsAnswer = {
   /** One of `dnsCodes`. */
-  readonly code: number;
+  readonly responseCode: number;
   /** True if the name is in this server's zone. Sets the AA flag. */
-  readonly isOurs: boolean;
+  readonly isAuthoritative: boolean;
   readonly records: DnsRecords;
   /** True if records were left out. Sets the TC flag of a datagram, so that the client uses TCP. */
   readonly isTruncated: boolean;
@@ -44,14 +44,14 @@ export type DnsTransport = {
 
 /** Returns the number of bytes that a response has for its answer and additional sections. */
 export function recordCapacity(
-  { edns, end }: DnsQuery,
+  { edns, questionEndOffset }: DnsQuery,
   { authority }: DnsAnswer,
   { datagramBytesMax, isDatagram }: DnsTransport,
 ): number {
   const sizeMax = isDatagram
     ? Math.max(plainBytes, Math.min(edns?.sizeMax ?? 0, datagramBytesMax))
     : 0xffff;
-  return sizeMax - overheadBytes(end, edns, authority);
+  return sizeMax - overheadBytes(questionEndOffset, edns, authority);
 }
 
 const overheadBytes = (end: number, edns: DnsQuery['edns'], authority: DnsRecords): number =>
@@ -72,25 +72,25 @@ export function writeAnswer(
   transport: DnsTransport,
   allocate: (size: number) => Uint8Array,
 ): Uint8Array {
-  const { authority, code, isOurs, isTruncated, records } = answer;
-  const { edns, end } = query;
+  const { authority, responseCode, isAuthoritative, isTruncated, records } = answer;
+  const { edns, questionEndOffset } = query;
   const { datagramBytesMax, isDatagram } = transport;
-  const from = first === 0 ? 0 : (records.ends[first - 1] ?? 0);
+  const from = first === 0 ? 0 : (records.endOffsets[first - 1] ?? 0);
   const to = records.bytes.length;
-  const size = overheadBytes(end, edns, authority) + to;
+  const size = overheadBytes(questionEndOffset, edns, authority) + to;
   const hasCapacity =
     !isTruncated && to + answer.additional.bytes.length <= recordCapacity(query, answer, transport);
   const additional = hasCapacity ? answer.additional : noRecords;
   const bytes = allocate(size + additional.bytes.length);
-  let at = copy(message, 0, end, bytes, 0);
+  let at = copy(message, 0, questionEndOffset, bytes, 0);
   // Set QR and echo RD. RA stays clear because this server does not recurse.
   const cut = isTruncated && isDatagram ? 0x02 : 0;
-  bytes[2] = 0x80 | ((message[2] ?? 0) & 0x79) | (isOurs ? 0x04 : 0) | cut;
-  bytes[3] = code & 0x0f;
-  putUint16(bytes, 4, end > headerBytes ? 1 : 0);
-  putUint16(bytes, 6, records.ends.length);
-  putUint16(bytes, 8, authority.ends.length);
-  putUint16(bytes, 10, additional.ends.length + (edns === null ? 0 : 1));
+  bytes[2] = 0x80 | ((message[2] ?? 0) & 0x79) | (isAuthoritative ? 0x04 : 0) | cut;
+  bytes[3] = responseCode & 0x0f;
+  putUint16(bytes, 4, questionEndOffset > headerBytes ? 1 : 0);
+  putUint16(bytes, 6, records.endOffsets.length);
+  putUint16(bytes, 8, authority.endOffsets.length);
+  putUint16(bytes, 10, additional.endOffsets.length + (edns === null ? 0 : 1));
   at = copy(records.bytes, from, to, bytes, at);
   at = copy(records.bytes, 0, from, bytes, at);
   at = copy(authority.bytes, 0, authority.bytes.length, bytes, at);
@@ -99,7 +99,7 @@ export function writeAnswer(
     putUint16(bytes, at, 0);
     bytes[at + 2] = dnsTypes.OPT;
     putUint16(bytes, at + 3, datagramBytesMax);
-    putUint16(bytes, at + 5, (code >> 4) << 8);
+    putUint16(bytes, at + 5, (responseCode >> 4) << 8);
     // Echo only the DO flag (RFC 3225, 3).
     putUint16(bytes, at + 7, edns.flags & 0x8000);
     putUint16(bytes, at + 9, 0);
@@ -123,9 +123,9 @@ function putUint16(bytes: Uint8Array, at: number, number: number): void {
 }
 
 /** Returns a response without records. */
-export const bareAnswer = (code: number): DnsAnswer => ({
-  code,
-  isOurs: false,
+export const emptyAnswer = (responseCode: number): DnsAnswer => ({
+  responseCode,
+  isAuthoritative: false,
   records: noRecords,
   isTruncated: false,
   authority: noRecords,

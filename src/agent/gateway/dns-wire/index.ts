@@ -4,7 +4,7 @@
 // `readQuery` parses an untrusted query without throwing, the `*Record` functions encode resource
 // records, and `writeAnswer` assembles the response within the client's size limit.
 export type { DnsAnswer, DnsTransport } from './answer.ts';
-export { bareAnswer, joinRecords, recordCapacity, writeAnswer } from './answer.ts';
+export { emptyAnswer, joinRecords, recordCapacity, writeAnswer } from './answer.ts';
 export { dnsClasses, dnsCodes, dnsTypes } from './numbers.ts';
 export type { DnsQuery } from './query.ts';
 export { readQuery } from './query.ts';

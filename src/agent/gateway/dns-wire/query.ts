@@ -3,7 +3,7 @@ import { dnsCodes, dnsTypes } from './numbers.ts';
 /** A parsed DNS query. */
 export type DnsQuery = {
   /** The response code for a malformed query, or 0 if it is valid. */
-  readonly fault: number;
+  readonly errorCode: number;
   /**
    * Lower case, without the trailing dot, and empty for the root. Characters other than letters,
    * digits, `-` and `_` are escaped as `\DDD`.
@@ -12,7 +12,7 @@ export type DnsQuery = {
   readonly type: number;
   readonly class: number;
   /** The offset where the question ends, or 12 (the header size) if it could not be parsed. */
-  readonly end: number;
+  readonly questionEndOffset: number;
   /** `null` if the client does not use EDNS. */
   readonly edns: { readonly sizeMax: number; readonly flags: number } | null;
 };
@@ -31,28 +31,28 @@ export function readQuery(message: Uint8Array): DnsQuery | null {
     return malformedQuery(dnsCodes.FORMERR);
   const { end, name } = question;
   const options = readOptions(message, end + 4);
-  const fault =
+  const errorCode =
     options === null
       ? dnsCodes.FORMERR
       : options.version === 0
         ? dnsCodes.NOERROR
         : dnsCodes.BADVERS;
   return {
-    fault,
+    errorCode,
     name,
     type: uint16(message, end),
     class: uint16(message, end + 2),
-    end: end + 4,
+    questionEndOffset: end + 4,
     edns: options?.edns ?? null,
   };
 }
 
-const malformedQuery = (fault: number): DnsQuery => ({
-  fault,
+const malformedQuery = (errorCode: number): DnsQuery => ({
+  errorCode,
   name: '',
   type: 0,
   class: 0,
-  end: headerBytes,
+  questionEndOffset: headerBytes,
   edns: null,
 });
 

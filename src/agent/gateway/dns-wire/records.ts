@@ -70,7 +70,7 @@ function encodeName(query: DnsQuery | null, name: string): number[] {
     if (query !== null && `.${query.name}`.endsWith(`.${rest}`)) {
       // The name ends with a 0 byte, 4 bytes before the end of the question. Each label takes one
       // byte more than its text.
-      const at = query.end - 4 - (rest.length + 2);
+      const at = query.questionEndOffset - 4 - (rest.length + 2);
       return [...bytes, 0xc0 | (at >> 8), at & 0xff];
     }
     const [label = ''] = rest.split('.', 1);

@@ -1,7 +1,7 @@
 import { closeSync, constants, openSync, write } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { ClusterError, errorCodeOf, limits } from '../../../base/index.ts';
+import { ClusterError, getErrorCode, limits } from '../../../base/index.ts';
 import type { Logger } from '../../../io/interfaces/index.ts';
 
 /** One finished request. docs/guides/gateway.md describes the fields. */
@@ -15,7 +15,7 @@ const standardOutput = '-';
 /** Writes one JSON line per request. A slow or failing output loses lines, and never delays a request. */
 export class AccessLog {
   /** The number of lines that were dropped. */
-  lost = 0;
+  droppedLineCount = 0;
   readonly #path: string;
   readonly #logger: Logger;
   #fd: number;
@@ -24,7 +24,7 @@ export class AccessLog {
   #pendingBytes = 0;
   #flushing: Promise<void> | null = null;
   #shouldReopen = false;
-  #isLosing = false;
+  #isDroppingLines = false;
   #isLinePartial = false;
   #isClosed = false;
 
@@ -40,7 +40,7 @@ export class AccessLog {
     // JSON escapes only the first 32 control characters, and terminals interpret others too.
     const json = JSON.stringify(entry).replace(/[^ -~]/g, escapeCharacter);
     if (this.#pendingBytes + json.length >= limits.proxyAccessLogBytesMax) {
-      return this.#lose(1, 'the output is too slow');
+      return this.#recordDroppedLines(1, 'the output is too slow');
     }
     this.#pending.push(`${json}\n`);
     this.#pendingBytes += json.length + 1;
@@ -68,13 +68,13 @@ export class AccessLog {
     do {
       await sleep(flushMs);
       if (this.#shouldReopen) this.#reopenNow();
-      const lostBefore = this.lost;
+      const lostBefore = this.droppedLineCount;
       const batch = Buffer.from(this.#pending.splice(0).join(''), 'latin1');
       await this.#write(batch);
       this.#pendingBytes -= batch.length;
-      if (this.#isLosing && batch.length > 0 && this.lost === lostBefore) {
-        this.#isLosing = false;
-        this.#logger.info({ lost: this.lost }, 'the access log is being written again');
+      if (this.#isDroppingLines && batch.length > 0 && this.droppedLineCount === lostBefore) {
+        this.#isDroppingLines = false;
+        this.#logger.info({ lost: this.droppedLineCount }, 'the access log is being written again');
       }
     } while (this.#pending.length > 0 || this.#shouldReopen);
     this.#flushing = null;
@@ -89,8 +89,11 @@ export class AccessLog {
         at += (await writeAsync(this.#fd, batch.subarray(at))).bytesWritten;
         this.#isLinePartial = batch[at - 1] !== 0x0a;
       } catch (error) {
-        if (errorCodeOf(error) !== 'EAGAIN') {
-          return this.#lose(batch.toString('latin1', at).split('\n').length - 1, String(error));
+        if (getErrorCode(error) !== 'EAGAIN') {
+          return this.#recordDroppedLines(
+            batch.toString('latin1', at).split('\n').length - 1,
+            String(error),
+          );
         }
         await sleep(flushMs);
       }
@@ -108,10 +111,10 @@ export class AccessLog {
     }
   }
 
-  #lose(lines: number, reason: string): void {
-    this.lost += lines;
-    if (!this.#isLosing) this.#logger.error({ reason }, 'dropping lines of the access log');
-    this.#isLosing = true;
+  #recordDroppedLines(lines: number, reason: string): void {
+    this.droppedLineCount += lines;
+    if (!this.#isDroppingLines) this.#logger.error({ reason }, 'dropping lines of the access log');
+    this.#isDroppingLines = true;
   }
 }
 
@@ -123,7 +126,7 @@ function openLog(path: string): number {
   try {
     return openSync(path, O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK, 0o640);
   } catch (error) {
-    const message = `Cannot open the access log ${JSON.stringify(path)} (${errorCodeOf(error)}); give a writable file, or - for standard output`;
+    const message = `Cannot open the access log ${JSON.stringify(path)} (${getErrorCode(error)}); give a writable file, or - for standard output`;
     throw new ClusterError('ERR_BAD_ARGUMENT', message, { cause: error });
   }
 }

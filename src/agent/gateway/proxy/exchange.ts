@@ -8,12 +8,12 @@ import { formatRequestHead, type RequestOrigin } from './headers.ts';
 import type { ProxiedInstance } from './instance.ts';
 import type { ConnectionUser, InstanceConnection } from './instance-connection.ts';
 import type { ConnectionNeed } from './instance-pool.ts';
-import { discardRest, rejectRequest } from './reject.ts';
+import { discardRemainingBody, rejectRequest } from './reject.ts';
 import { fieldValue, type InstanceResponse, InvalidResponse } from './response-parser.ts';
 import { ResponseRelay } from './response-relay.ts';
 import type { ProxiedService } from './services.ts';
 import type { StickySession } from './sticky.ts';
-import type { ProxyTimes } from './times.ts';
+import type { ProxyTimeouts } from './times.ts';
 import type { Upgrade } from './upgrade.ts';
 
 export type ExchangeDeps = {
@@ -24,11 +24,11 @@ export type ExchangeDeps = {
   readonly service: ProxiedService;
   readonly clock: Clock;
   readonly errors: InternalErrors;
-  readonly times: ProxyTimes;
+  readonly timeouts: ProxyTimeouts;
   /** `null` unless the client requested a protocol upgrade. */
   readonly upgrade: Upgrade | null;
   /** `null` unless the route is sticky. */
-  readonly session: StickySession | null;
+  readonly stickySession: StickySession | null;
   readonly reusesConnections: boolean;
 };
 
@@ -42,7 +42,7 @@ const invalidResponseText = `sent a response that is not valid HTTP/1.1 or has m
 /** Proxies one request and its response, trying instances in turn until one accepts the request. */
 export class Exchange implements ConnectionUser {
   /** The address of the instance that was tried last. */
-  address: string | null = null;
+  lastInstanceAddress: string | null = null;
   /** The body bytes forwarded to the client. */
   responseBytes = 0;
   /** When the whole request had been passed to an instance for the first time. */
@@ -52,14 +52,14 @@ export class Exchange implements ConnectionUser {
   readonly #relay: ResponseRelay;
   /** Whether the request may be sent again after an instance has received it. */
   readonly #isRetryable: boolean;
-  readonly #tried = new Set<ProxiedInstance>();
+  readonly #triedInstances = new Set<ProxiedInstance>();
   #instance: ProxiedInstance | null = null;
   #connection: InstanceConnection | null = null;
   #wasReused = false;
   /** How much of the request the current attempt has written. */
-  #sent: 'nothing' | 'head' | 'all' = 'nothing';
-  #received: 'nothing' | 'head' | 'all' = 'nothing';
-  #waitsSinceMs: number | null = null;
+  #requestProgress: 'nothing' | 'head' | 'all' = 'nothing';
+  #responseProgress: 'nothing' | 'head' | 'all' = 'nothing';
+  #waitingSinceMs: number | null = null;
   #cancelWait: (() => void) | null = null;
   #timer: NodeJS.Timeout | undefined;
   /** An instance has already received the request, so the current attempt is the last retry. */
@@ -67,42 +67,43 @@ export class Exchange implements ConnectionUser {
   /** The previous attempt failed, perhaps because a pooled connection was closing. */
   #needsNewConnection = false;
   /** Completes an upgrade that the instance accepted before the end of the request body. */
-  #join: (() => void) | null = null;
+  #completeUpgrade: (() => void) | null = null;
 
   constructor(deps: ExchangeDeps) {
     const { head, request, response, upgrade } = deps;
     this.#deps = deps;
     this.#relay = new ResponseRelay(request, response);
     this.#body =
-      head.body === 'none'
+      head.bodyFraming === 'none'
         ? null
         : new RequestBody({
             request,
             source: upgrade?.body ?? request,
-            isChunked: head.body === 'chunked',
-            onSent: () => this.#guard(this.#onSent),
+            isChunked: head.bodyFraming === 'chunked',
+            onSent: () => this.#runCatching(this.#onSent),
           });
-    const isShort = typeof head.body !== 'number' || head.body <= limits.proxyRetryBodyBytesMax;
+    const isShort =
+      typeof head.bodyFraming !== 'number' || head.bodyFraming <= limits.proxyRetryBodyBytesMax;
     this.#isRetryable = idempotentMethods.has(request.method ?? '') && isShort;
   }
 
   /** True while the request is partly written to an instance. */
   get isSending(): boolean {
-    return this.#sent === 'head';
+    return this.#requestProgress === 'head';
   }
 
   start(): void {
-    this.#guard(this.#tryNext);
+    this.#runCatching(this.#tryNextInstance);
   }
 
   /** Called when the response has been sent or the client has disconnected. */
   close(): void {
     this.#cancelWait?.();
-    if (this.#received !== 'all') this.#guard(this.#abort);
+    if (this.#responseProgress !== 'all') this.#runCatching(this.#abort);
   }
 
   /** Runs a method so that its exception fails only this request. */
-  #guard(method: (this: Exchange) => void): void {
+  #runCatching(method: (this: Exchange) => void): void {
     try {
       method.call(this);
     } catch (error) {
@@ -120,30 +121,30 @@ export class Exchange implements ConnectionUser {
     this.#reject(500, 'Internal error in the gateway. The service may have processed the request.');
   }
 
-  #tryNext(): void {
-    const { service, session } = this.#deps;
-    const instance = service.pick(this.#tried, session?.isPinnedTo);
-    if (instance === null) this.#wait();
+  #tryNextInstance(): void {
+    const { service, stickySession } = this.#deps;
+    const instance = service.pickInstance(this.#triedInstances, stickySession?.isPinnedTo);
+    if (instance === null) this.#waitForInstance();
     else this.#connect(instance);
   }
 
   /** No instance is available. Tries all of them again after a delay or a table change. */
-  #wait(): void {
-    const { clock, service, times } = this.#deps;
+  #waitForInstance(): void {
+    const { clock, service, timeouts } = this.#deps;
     const nowMs = clock.now();
-    this.#waitsSinceMs ??= nowMs;
-    const passedMs = nowMs - this.#waitsSinceMs;
-    this.#tried.clear();
+    this.#waitingSinceMs ??= nowMs;
+    const passedMs = nowMs - this.#waitingSinceMs;
+    this.#triedInstances.clear();
     // Back off, so that waiting requests do not keep the gateway busy.
-    const ms = Math.min(Math.max(20, passedMs / 2), times.waitMs - passedMs);
-    this.#cancelWait = ms <= 0 ? null : service.waits.wait(ms, () => this.start());
+    const ms = Math.min(Math.max(20, passedMs / 2), timeouts.waitMs - passedMs);
+    this.#cancelWait = ms <= 0 ? null : service.waitingRequests.wait(ms, () => this.start());
     if (this.#cancelWait === null) this.#reject(503, 'No instance of the service is available.');
   }
 
   #connectionNeed(): ConnectionNeed {
     if (this.#deps.upgrade !== null) return 'upgrade';
     if (this.#isRetry || this.#needsNewConnection || !this.#deps.reusesConnections) return 'new';
-    return this.#isRetryable && this.#deps.head.body !== 'chunked' ? 'any' : 'recent';
+    return this.#isRetryable && this.#deps.head.bodyFraming !== 'chunked' ? 'any' : 'recent';
   }
 
   #connect(instance: ProxiedInstance): void {
@@ -151,20 +152,20 @@ export class Exchange implements ConnectionUser {
     connection.assign(this);
     this.#connection = connection;
     this.#wasReused = connection.idleSinceMs !== null;
-    this.#sent = 'nothing';
+    this.#requestProgress = 'nothing';
     this.#instance = instance;
-    this.address = instance.endpoint.address;
-    this.#tried.add(instance);
+    this.lastInstanceAddress = instance.endpoint.address;
+    this.#triedInstances.add(instance);
     instance.startRequest();
     if (!this.#wasReused) {
       const fail = () => connection.socket.destroy(new Error('the connection attempt timed out'));
-      this.#timer = setTimeout(fail, this.#deps.times.connectMs);
+      this.#timer = setTimeout(fail, this.#deps.timeouts.connectMs);
     } else if (this.#isRetryable && this.#body === null) this.onConnect();
     else {
       // Process pending input first: it may show that the instance has closed the connection, or
       // contain the request body.
       setImmediate(() => {
-        if (this.#connection === connection) this.#guard(this.onConnect);
+        if (this.#connection === connection) this.#runCatching(this.onConnect);
       });
     }
   }
@@ -190,7 +191,7 @@ export class Exchange implements ConnectionUser {
       upgrade === null &&
       method !== 'HEAD' &&
       (body === null || !bodyIgnoringMethods.has(method));
-    this.#sent = 'head';
+    this.#requestProgress = 'head';
     if (body !== null) connection.socket.cork();
     connection.startRequest(text, method === 'HEAD', mayReuse);
     if (body === null) return this.#onSent();
@@ -199,33 +200,33 @@ export class Exchange implements ConnectionUser {
   }
 
   #onSent(): void {
-    const { clock, times } = this.#deps;
-    this.#sent = 'all';
+    const { clock, timeouts } = this.#deps;
+    this.#requestProgress = 'all';
     this.sentAtMs ??= clock.now();
     this.#connection?.endRequest();
-    this.#join?.();
-    if (this.#received !== 'nothing') return;
+    this.#completeUpgrade?.();
+    if (this.#responseProgress !== 'nothing') return;
     // The response timeout starts only after the upload, which may take longer.
-    this.#timer = setTimeout(() => this.#guard(this.#onTimeout), times.answerMs);
+    this.#timer = setTimeout(() => this.#runCatching(this.#onTimeout), timeouts.answerMs);
   }
 
   onFailure(error: Error): void {
-    const { request, service, times } = this.#deps;
+    const { request, service, timeouts } = this.#deps;
     const [instance, wasReused] = [this.#instance, this.#wasReused];
-    const wasSent = this.#sent !== 'nothing';
+    const wasSent = this.#requestProgress !== 'nothing';
     this.#abort();
-    if (this.#received === 'all') return discardRest(request, times.restMs);
+    if (this.#responseProgress === 'all') return discardRemainingBody(request, timeouts.restMs);
     if (instance === null) return;
-    if (this.#received === 'head') {
+    if (this.#responseProgress === 'head') {
       service.recordFailure(instance, false, 'the response was truncated');
       return this.#relay.abort();
     }
     // An interim response may precede the failure in the same read.
     this.#relay.flush();
     // The instance may just have closed an idle pooled connection, which is not a fault.
-    if (wasReused) this.#tried.delete(instance);
+    if (wasReused) this.#triedInstances.delete(instance);
     else if (!instance.isGone) service.recordFailure(instance, !wasSent, error.message);
-    if (!wasSent) return this.#tryNext();
+    if (!wasSent) return this.#tryNextInstance();
     if (!this.#canRetry() || !service.tryChargeRetry()) {
       const problem = error instanceof InvalidResponse ? invalidResponseText : 'did not respond';
       return this.#reject(502, `The service ${problem}. It may have processed the request.`);
@@ -234,7 +235,7 @@ export class Exchange implements ConnectionUser {
     // again.
     this.#isRetry = !wasReused;
     this.#needsNewConnection = true;
-    this.#tryNext();
+    this.#tryNextInstance();
   }
 
   #canRetry(): boolean {
@@ -242,33 +243,33 @@ export class Exchange implements ConnectionUser {
   }
 
   #onTimeout(): void {
-    const { service, times } = this.#deps;
+    const { service, timeouts } = this.#deps;
     const instance = this.#instance;
     this.#abort();
     if (instance !== null) {
-      service.recordFailure(instance, false, `no response within ${times.answerMs} ms`);
+      service.recordFailure(instance, false, `no response within ${timeouts.answerMs} ms`);
     }
     this.#reject(504, 'The service did not respond in time. It may have processed the request.');
   }
 
   onInterim(answer: InstanceResponse): void {
-    this.#relay.interim(answer);
+    this.#relay.writeInterim(answer);
   }
 
   onHead(answer: InstanceResponse): void {
-    const { service, session, upgrade } = this.#deps;
-    const { fields, status } = answer;
+    const { service, stickySession, upgrade } = this.#deps;
+    const { rawHeaders, status } = answer;
     const instance = this.#instance;
     if (instance === null) return;
-    if (status === 101 && (upgrade === null || fieldValue(fields, 'upgrade') === null)) {
+    if (status === 101 && (upgrade === null || fieldValue(rawHeaders, 'upgrade') === null)) {
       return this.onFailure(
         new InvalidResponse('it switched to a protocol that was not requested'),
       );
     }
     clearTimeout(this.#timer);
     service.recordResponse(instance, status);
-    if (status === 503 && fieldValue(fields, 'retry-after') === null && this.#canRetry()) {
-      const other = service.pick(this.#tried);
+    if (status === 503 && fieldValue(rawHeaders, 'retry-after') === null && this.#canRetry()) {
+      const other = service.pickInstance(this.#triedInstances);
       if (other !== null && service.tryChargeRetry()) {
         this.#abort();
         this.#relay.flush();
@@ -276,21 +277,21 @@ export class Exchange implements ConnectionUser {
         return this.#connect(other);
       }
     }
-    this.#received = 'head';
+    this.#responseProgress = 'head';
     this.#body?.dropBuffer();
     // A server that rejects or redirects a request may leave its body unread, and take it for the
     // start of the next request.
     if (this.#body !== null && status >= 300) this.#connection?.preventReuse();
     if (status === 101) return;
-    const cookie = status < 500 ? (session?.cookieFor(instance) ?? null) : null;
-    if (this.#relay.head(answer, cookie)) return;
+    const cookie = status < 500 ? (stickySession?.cookieFor(instance) ?? null) : null;
+    if (this.#relay.writeHead(answer, cookie)) return;
     this.#abort();
     this.#reject(502, 'The response has a transfer coding, which HTTP/1.0 does not support.');
   }
 
   onBody(bytes: Buffer, start: number, end: number): void {
     this.responseBytes += end - start;
-    this.#relay.body(bytes, start, end);
+    this.#relay.writeBody(bytes, start, end);
   }
 
   onReadEnd(): void {
@@ -303,12 +304,12 @@ export class Exchange implements ConnectionUser {
 
   /** The response is complete, but the instance may still be reading the request body. */
   onEnd(trailers: readonly string[]): void {
-    const { request, service, times } = this.#deps;
+    const { request, service, timeouts } = this.#deps;
     const connection = this.#connection;
-    const isUploading = this.#sent !== 'all' || connection?.socket.writableLength !== 0;
+    const isUploading = this.#requestProgress !== 'all' || connection?.socket.writableLength !== 0;
     // Otherwise the connection is closed, or belongs to the pool again.
     if (!isUploading) this.#connection = null;
-    this.#received = 'all';
+    this.#responseProgress = 'all';
     service.recordCompletion();
     this.#releaseInstance();
     this.#relay.end(trailers);
@@ -316,26 +317,26 @@ export class Exchange implements ConnectionUser {
     const stop = (): void => {
       this.#abort();
       // The client's next request may be queued behind this body.
-      discardRest(request, times.restMs);
+      discardRemainingBody(request, timeouts.restMs);
     };
-    setTimeout(stop, times.restMs).unref();
+    setTimeout(stop, timeouts.restMs).unref();
   }
 
   onUpgrade(answer: InstanceResponse, socket: Socket, first: Buffer): void {
-    const { session, upgrade } = this.#deps;
-    const cookie = this.#instance && (session?.cookieFor(this.#instance) ?? null);
+    const { stickySession, upgrade } = this.#deps;
+    const cookie = this.#instance && (stickySession?.cookieFor(this.#instance) ?? null);
     this.#relay.flush();
     socket.once('close', () => this.#releaseInstance());
-    this.#join = () => {
-      this.#received = 'all';
-      upgrade?.join(answer, cookie, socket, first);
+    this.#completeUpgrade = () => {
+      this.#responseProgress = 'all';
+      upgrade?.connectSockets(answer, cookie, socket, first);
     };
-    if (this.#sent === 'all') this.#join();
+    if (this.#requestProgress === 'all') this.#completeUpgrade();
   }
 
   #reject(status: number, text: string): void {
-    const { request, response, times } = this.#deps;
-    rejectRequest(request, response, { status, text }, times.restMs);
+    const { request, response, timeouts } = this.#deps;
+    rejectRequest(request, response, { status, text }, timeouts.restMs);
   }
 
   #releaseInstance(): void {

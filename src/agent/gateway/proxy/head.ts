@@ -13,7 +13,7 @@ export type RequestHead = {
   /** The request target that is sent to the instance. */
   readonly target: string;
   readonly authority: string;
-  readonly body: 'none' | 'chunked' | number;
+  readonly bodyFraming: 'none' | 'chunked' | number;
   /** The value of Max-Forwards, which applies only to OPTIONS (RFC 9110, 7.6.2). */
   readonly maxForwards: number | null;
   /** The route prefix that was removed from `target`, or `''`. */
@@ -82,7 +82,7 @@ function parseRequestTarget(
   url: string,
   hostHeader: string,
   isOptions: boolean,
-  body: RequestHead['body'],
+  bodyFraming: RequestHead['bodyFraming'],
   maxForwards: number | null,
 ): RequestHead | ProxyRejection {
   // The host of an absolute-form target overrides the Host header (RFC 9112, 3.2.2).
@@ -101,5 +101,5 @@ function parseRequestTarget(
     );
   }
   const host = normaliseRouteHost(authority) ?? '';
-  return { host, path, target, authority, body, maxForwards, strippedPrefix: '' };
+  return { host, path, target, authority, bodyFraming, maxForwards, strippedPrefix: '' };
 }

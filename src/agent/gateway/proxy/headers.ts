@@ -59,7 +59,7 @@ export function formatRequestHead(
   { keepAlive, upgrade }: { readonly keepAlive: boolean; readonly upgrade: string | null },
 ): string {
   const { headers, method = '', rawHeaders } = request;
-  const { body, maxForwards } = head;
+  const { bodyFraming, maxForwards } = head;
   const named = parseConnectionHeader(headers.connection);
   let out = `${method} ${head.target} HTTP/1.1\r\nHost: ${authority}\r\n`;
   for (let i = 0; i < rawHeaders.length; i += 2) {
@@ -76,10 +76,10 @@ export function formatRequestHead(
   }
   if (upgrade === null) out += `Connection: ${keepAlive ? 'keep-alive' : 'close'}\r\n`;
   else out += `Connection: Upgrade\r\nUpgrade: ${upgrade}\r\n`;
-  if (body === 'chunked') {
+  if (bodyFraming === 'chunked') {
     if (headers.trailer !== undefined) out += `Trailer: ${headers.trailer}\r\n`;
     out += 'Transfer-Encoding: chunked\r\n';
-  } else if (body !== 'none') out += `Content-Length: ${body}\r\n`;
+  } else if (bodyFraming !== 'none') out += `Content-Length: ${bodyFraming}\r\n`;
   else if (!bodilessMethods.has(method)) out += 'Content-Length: 0\r\n';
   return `${out}\r\n`;
 }
@@ -120,14 +120,17 @@ const regeneratedHeaders = new Set([
 ]);
 
 /** Returns the end-to-end headers of a response, without those that frame its body. */
-export function clientResponseHeaders({ fields, options }: InstanceResponse): RawHeaders {
-  const named = options.length > 1 ? new Set(options) : null;
+export function clientResponseHeaders({
+  rawHeaders,
+  connectionOptions,
+}: InstanceResponse): RawHeaders {
+  const named = connectionOptions.length > 1 ? new Set(connectionOptions) : null;
   const out: RawHeaders = [];
-  for (let i = 0; i < fields.length; i += 2) {
-    const name = fields[i] ?? '';
+  for (let i = 0; i < rawHeaders.length; i += 2) {
+    const name = rawHeaders[i] ?? '';
     const lower = name.toLowerCase();
-    if (hopByHopHeaders.has(lower) || lower === options[0] || named?.has(lower)) continue;
-    out.push(name, fields[i + 1] ?? '');
+    if (hopByHopHeaders.has(lower) || lower === connectionOptions[0] || named?.has(lower)) continue;
+    out.push(name, rawHeaders[i + 1] ?? '');
   }
   return out;
 }
@@ -135,7 +138,7 @@ export function clientResponseHeaders({ fields, options }: InstanceResponse): Ra
 /** Formats a 1xx response for the client, as Latin-1. */
 export function formatResponseHead(answer: InstanceResponse, more: RawHeaders): string {
   const headers = [...clientResponseHeaders(answer), ...more];
-  let text = `HTTP/1.1 ${answer.status} ${answer.reason}\r\n`;
+  let text = `HTTP/1.1 ${answer.status} ${answer.reasonPhrase}\r\n`;
   for (let i = 0; i < headers.length; i += 2) text += `${headers[i]}: ${headers[i + 1]}\r\n`;
   return `${text}\r\n`;
 }

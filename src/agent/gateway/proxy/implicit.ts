@@ -1,9 +1,9 @@
 // Decides which clients may reach a service without a route, as NAME.localhost or NAME.service.DOMAIN.
 import type { IncomingHttpHeaders } from 'node:http';
 import { ClusterError } from '../../../base/index.ts';
-import { inNetworks } from './trust.ts';
+import { createNetworkTest } from './trust.ts';
 
-export type ImplicitPolicy = (address: string, headers: IncomingHttpHeaders) => boolean;
+export type ImplicitRoutePolicy = (address: string, headers: IncomingHttpHeaders) => boolean;
 
 const loopback = ['127.0.0.0/8', '::1'];
 const namedNetworks = new Map([
@@ -38,7 +38,7 @@ const proxyHeader = /^(?:x-forwarded-.*|forwarded|via|cdn-loop)$/;
  * restrict access, so they are honoured even from untrusted peers.
  * @throws ERR_BAD_ARGUMENT
  */
-export function implicitPolicy(values: readonly string[] = []): ImplicitPolicy {
+export function createImplicitRoutePolicy(values: readonly string[] = []): ImplicitRoutePolicy {
   const exclusive = values.find((value) => value === 'all' || value === 'none');
   if (exclusive !== undefined) {
     if (values.every((value) => value === exclusive)) return () => exclusive === 'all';
@@ -47,7 +47,7 @@ export function implicitPolicy(values: readonly string[] = []): ImplicitPolicy {
       `Cannot combine --implicit ${exclusive} with other values`,
     );
   }
-  const isAllowed = inNetworks(
+  const isAllowed = createNetworkTest(
     (values.length > 0 ? values : ['private']).flatMap(
       (value) => namedNetworks.get(value) ?? value,
     ),

@@ -24,7 +24,7 @@ export type ConnectionOwner = {
   /** The exchange is over. The connection can take another request if `isReusable`. */
   readonly release: (connection: InstanceConnection, isReusable: boolean) => void;
   /** The instance closed or broke a kept connection before the next response began. */
-  readonly onLost: (connection: InstanceConnection) => void;
+  readonly onKeptConnectionLost: (connection: InstanceConnection) => void;
   readonly onClose: (connection: InstanceConnection) => void;
 };
 
@@ -72,9 +72,9 @@ export class InstanceConnection {
     const socket = connect({ ...options, ...keepAlive, ...reading });
     this.socket = socket;
     if (isStream) socket.on('data', this.#onData);
-    socket.on('connect', () => this.#guard(() => this.#user?.onConnect()));
-    socket.on('end', () => this.#guard(() => this.#onEndOfInput()));
-    socket.on('error', (error) => this.#guard(() => this.#fail(error)));
+    socket.on('connect', () => this.#runCatching(() => this.#user?.onConnect()));
+    socket.on('end', () => this.#runCatching(() => this.#onEndOfInput()));
+    socket.on('error', (error) => this.#runCatching(() => this.#fail(error)));
     socket.on('close', () => owner.onClose(this));
   }
 
@@ -119,7 +119,7 @@ export class InstanceConnection {
     this.socket.destroySoon();
   }
 
-  #guard(task: () => void): void {
+  #runCatching(task: () => void): void {
     const user = this.#user;
     try {
       task();
@@ -136,9 +136,9 @@ export class InstanceConnection {
       if (this.#parser !== parser) return;
       if (!parser.isDone) user?.onReadEnd();
       else if (this.#response?.status !== 101) this.#onResponseEnd(parser, used === length);
-      else this.#handOver(this.#response, Buffer.from(bytes.subarray(used, length)));
+      else this.#handOverUpgradedSocket(this.#response, Buffer.from(bytes.subarray(used, length)));
     } catch (error) {
-      if (error instanceof InvalidResponse) this.#guard(() => this.#fail(error));
+      if (error instanceof InvalidResponse) this.#runCatching(() => this.#fail(error));
       else user?.onException(error);
     }
   }
@@ -156,7 +156,7 @@ export class InstanceConnection {
     user?.onEnd(trailers);
   }
 
-  #handOver(response: InstanceResponse, first: Buffer): void {
+  #handOverUpgradedSocket(response: InstanceResponse, first: Buffer): void {
     const user = this.#user;
     this.#detach();
     this.socket.pause().off('data', this.#onData);
@@ -171,7 +171,8 @@ export class InstanceConnection {
   #fail(error: Error): void {
     if (this.#isClosed) return;
     const user = this.#user;
-    if (this.idleSinceMs !== null && this.#response === null) this.#owner.onLost(this);
+    if (this.idleSinceMs !== null && this.#response === null)
+      this.#owner.onKeptConnectionLost(this);
     this.destroy();
     user?.onFailure(error);
   }

@@ -3,7 +3,7 @@ import { backoffMs, limits } from '../../../base/index.ts';
 import type { Endpoint } from '../../../core/services/index.ts';
 import { probePort } from '../probe-port.ts';
 import { InstancePool } from './instance-pool.ts';
-import type { ProxyTimes } from './times.ts';
+import type { ProxyTimeouts } from './times.ts';
 
 /** The number of consecutive unanswered probes after which a host is considered dead. */
 const missedProbesMax = 3;
@@ -27,25 +27,25 @@ export class ProxiedInstance {
   failures = 0;
   /** Moving average, from 0 to 1, of the share of its responses with status 429 or 5xx. */
   errorRate = 0;
-  readonly #times: ProxyTimes;
+  readonly #timeouts: ProxyTimeouts;
   #consecutiveFailures = 0;
   /**
    * How often the instance was ejected since its last good response, and when the current ejection
    * ends.
    */
-  #ejections = 0;
+  #ejectionCount = 0;
   #ejectedUntilMs = 0;
   /** A trial request is in flight after an ejection. */
   #hasTrialRequest = false;
 
-  constructor(endpoint: Endpoint, isSpare: boolean, times: ProxyTimes) {
+  constructor(endpoint: Endpoint, isSpare: boolean, timeouts: ProxyTimeouts) {
     this.endpoint = endpoint;
     this.isSpare = isSpare;
-    this.#times = times;
+    this.#timeouts = timeouts;
     const { address } = endpoint;
     const colon = address.lastIndexOf(':');
     const host = address.slice(0, colon).replace(/^\[(.*)\]$/, '$1');
-    this.connections = new InstancePool(host, Number(address.slice(colon + 1)), times);
+    this.connections = new InstancePool(host, Number(address.slice(colon + 1)), timeouts);
   }
 
   /**
@@ -53,17 +53,17 @@ export class ProxiedInstance {
    * in flight.
    */
   isReady(nowMs: number): boolean {
-    return this.#ejections === 0 || (nowMs >= this.#ejectedUntilMs && !this.#hasTrialRequest);
+    return this.#ejectionCount === 0 || (nowMs >= this.#ejectedUntilMs && !this.#hasTrialRequest);
   }
 
   /** True if the instance failed again after an ejection. */
-  get isLost(): boolean {
-    return this.#ejections > 1;
+  get hasFailedAfterEjection(): boolean {
+    return this.#ejectionCount > 1;
   }
 
   startRequest(): void {
     this.open++;
-    if (this.#ejections > 0) this.#hasTrialRequest = true;
+    if (this.#ejectionCount > 0) this.#hasTrialRequest = true;
   }
 
   endRequest(): void {
@@ -76,9 +76,9 @@ export class ProxiedInstance {
     this.errorRate += (sample - this.errorRate) * errorRateGain;
   }
 
-  worked(): void {
+  recordSuccess(): void {
     this.#consecutiveFailures = 0;
-    this.#ejections = 0;
+    this.#ejectionCount = 0;
     this.#ejectedUntilMs = 0;
   }
 
@@ -91,14 +91,14 @@ export class ProxiedInstance {
     const shouldEject = isUnreachable || this.#consecutiveFailures >= limits.proxyFailuresMax;
     // Failures of requests that were already in flight do not extend an ejection.
     if (!shouldEject || nowMs < this.#ejectedUntilMs) return 0;
-    const { leftOutMsMax, leftOutMsMin } = this.#times;
-    const ms = backoffMs(this.#ejections, leftOutMsMin, leftOutMsMax);
-    this.#ejections++;
+    const { leftOutMsMax, leftOutMsMin } = this.#timeouts;
+    const ms = backoffMs(this.#ejectionCount, leftOutMsMin, leftOutMsMax);
+    this.#ejectionCount++;
     this.#ejectedUntilMs = nowMs + ms;
     return ms;
   }
 
-  leave(): void {
+  onDeregistered(): void {
     this.isGone = true;
     this.connections.close();
     void this.#disconnectIfDead();
@@ -110,9 +110,9 @@ export class ProxiedInstance {
    * network may miss one.
    */
   async #disconnectIfDead(): Promise<void> {
-    const { connectMs } = this.#times;
+    const { connectMs } = this.#timeouts;
     let missedProbes = 0;
-    while (this.connections.count > 0) {
+    while (this.connections.connectionCount > 0) {
       const isSilent = (await probePort(this.endpoint.address, connectMs)) === 'silent';
       missedProbes = isSilent ? missedProbes + 1 : 0;
       if (missedProbes >= missedProbesMax) return this.connections.destroyAll();

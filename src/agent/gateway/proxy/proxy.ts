@@ -1,13 +1,13 @@
 import { type IncomingMessage, type Server, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { InternalErrors, limits, plainAddress } from '../../../base/index.ts';
+import { InternalErrors, limits, unmapIpv4Address } from '../../../base/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { getBoundAddress, listenOn } from '../../../io/system/index.ts';
 import type { CertificateSet } from '../certificates.ts';
 import type { ServiceDirectory } from '../service-directory.ts';
 import type { AccessEntry, AccessLog } from './access-log.ts';
-import { RequestCounts, unnamedService } from './counts.ts';
+import { ProxyRequestCounts, unnamedService } from './counts.ts';
 import { Exchange } from './exchange.ts';
 import {
   isProxyRejection,
@@ -16,14 +16,14 @@ import {
   type RequestHead,
 } from './head.ts';
 import { type RequestOrigin, usesHttps } from './headers.ts';
-import { type ImplicitPolicy, implicitPolicy } from './implicit.ts';
-import { endWith, rejectRequest, rejectSocket } from './reject.ts';
+import { createImplicitRoutePolicy, type ImplicitRoutePolicy } from './implicit.ts';
+import { rejectRequest, rejectSocket, writeAndClose } from './reject.ts';
 import { httpsRedirect, stripPrefix } from './route-options.ts';
 import { createProxyServer, type ParserError, rejectMalformed } from './server.ts';
 import type { ProxiedService } from './services.ts';
 import { ProxiedServices } from './services.ts';
 import { StickyCookies } from './sticky.ts';
-import { type ProxyTimes, proxyTimes } from './times.ts';
+import { type ProxyTimeouts, proxyTimeouts } from './times.ts';
 import {
   completeUpgrade,
   declineUpgrade,
@@ -40,17 +40,17 @@ export type ProxyDeps = {
   /** Shared so that exceptions are counted in the metric. If absent, they are only logged. */
   readonly errors?: InternalErrors;
   /** Returns true for the address of a proxy whose forwarding headers are trusted. */
-  readonly isTrusted?: (address: string) => boolean;
+  readonly isTrustedProxy?: (address: string) => boolean;
   /**
    * Which requests may reach a service by name (NAME.localhost or NAME.service.DOMAIN) without a
    * route. Default: those from private addresses.
    */
-  readonly allowsImplicit?: ImplicitPolicy;
-  readonly accessLog?: Pick<AccessLog, 'add' | 'lost'> | null;
+  readonly allowsImplicitRoute?: ImplicitRoutePolicy;
+  readonly accessLog?: Pick<AccessLog, 'add' | 'droppedLineCount'> | null;
   /** Returns the key for sticky cookies, which all gateways share and clients do not know. */
   readonly cookieKey?: () => string;
   /** Overrides for tests. */
-  readonly times?: Partial<ProxyTimes>;
+  readonly timeouts?: Partial<ProxyTimeouts>;
   readonly random?: () => number;
 };
 
@@ -58,7 +58,7 @@ export type ProxyStats = {
   readonly requests: readonly (readonly [service: string, status: string, count: number])[];
   readonly failures: readonly (readonly [service: string, instance: string, count: number])[];
   /** Requests waiting for an instance or for the first table. */
-  readonly waiting: number;
+  readonly waitingRequestCount: number;
   readonly open: number;
   readonly lostLogLines: number;
 };
@@ -66,17 +66,17 @@ export type ProxyStats = {
 /** Forwards HTTP requests to the services in a service directory. */
 export class HttpProxy {
   readonly #deps: ProxyDeps;
-  readonly #times: ProxyTimes;
+  readonly #timeouts: ProxyTimeouts;
   readonly #errors: InternalErrors;
-  readonly #allowsImplicit: ImplicitPolicy;
+  readonly #allowsImplicitRoute: ImplicitRoutePolicy;
   readonly #services: ProxiedServices;
   readonly #servers = new Set<Server>();
   /** Client sockets that were upgraded to another protocol. */
-  readonly #upgraded = new Set<Duplex>();
+  readonly #upgradedSockets = new Set<Duplex>();
   /** Requests waiting for the service table to be loaded. */
   readonly #awaitingTable = new WaitSet();
   readonly #pipeline = new PipelineQueue();
-  readonly #counts = new RequestCounts();
+  readonly #counts = new ProxyRequestCounts();
   readonly #unsubscribe: () => void;
   readonly #inFlight = new Map<ServerResponse, OpenRequest>();
   readonly #cookies: StickyCookies;
@@ -88,14 +88,20 @@ export class HttpProxy {
   constructor(deps: ProxyDeps) {
     this.#deps = deps;
     this.#errors = deps.errors ?? new InternalErrors(deps);
-    this.#allowsImplicit = deps.allowsImplicit ?? implicitPolicy();
-    this.#times = proxyTimes(deps.times);
+    this.#allowsImplicitRoute = deps.allowsImplicitRoute ?? createImplicitRoutePolicy();
+    this.#timeouts = proxyTimeouts(deps.timeouts);
     this.#cookies = new StickyCookies(deps.cookieKey ?? (() => ''));
     const { clock, directory, logger, random = Math.random } = deps;
-    this.#services = new ProxiedServices({ clock, directory, logger, random, times: this.#times });
+    this.#services = new ProxiedServices({
+      clock,
+      directory,
+      logger,
+      random,
+      timeouts: this.#timeouts,
+    });
     this.#unsubscribe = directory.onChange(() => {
       this.#services.refresh();
-      if (directory.isKnown) this.#awaitingTable.wake();
+      if (directory.isLoaded) this.#awaitingTable.wake();
     });
   }
 
@@ -115,9 +121,12 @@ export class HttpProxy {
   }
 
   /** Returns the values for the metrics. */
-  figures(): ProxyStats {
+  stats(): ProxyStats {
     const services = [...this.#services.all];
-    const waiting = services.reduce((sum, { waits }) => sum + waits.size, this.#awaitingTable.size);
+    const waitingRequestCount = services.reduce(
+      (sum, { waitingRequests }) => sum + waitingRequests.size,
+      this.#awaitingTable.size,
+    );
     // Routes with tags may lead to the same instance.
     const failures = new Map<string, readonly [string, string, number]>();
     for (const { instances, name } of services) {
@@ -130,9 +139,9 @@ export class HttpProxy {
     return {
       requests: [...this.#counts.all()],
       failures: [...failures.values()].slice(0, limits.proxyNamesMax),
-      waiting,
-      open: this.#inFlight.size + this.#upgraded.size,
-      lostLogLines: this.#deps.accessLog?.lost ?? 0,
+      waitingRequestCount,
+      open: this.#inFlight.size + this.#upgradedSockets.size,
+      lostLogLines: this.#deps.accessLog?.droppedLineCount ?? 0,
     };
   }
 
@@ -144,14 +153,14 @@ export class HttpProxy {
     );
     if (this.#inFlight.size > 0) {
       await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, this.#times.stopMs);
+        const timer = setTimeout(resolve, this.#timeouts.stopMs);
         this.#onIdle = () => {
           clearTimeout(timer);
           resolve();
         };
       });
     }
-    for (const socket of this.#upgraded) socket.destroy();
+    for (const socket of this.#upgradedSockets) socket.destroy();
     for (const server of this.#servers) server.closeAllConnections();
     this.#unsubscribe();
     await Promise.all(closed);
@@ -159,16 +168,16 @@ export class HttpProxy {
   }
 
   #createServer(certificates: CertificateSet | null): Server {
-    const server = createProxyServer(certificates, this.#times);
+    const server = createProxyServer(certificates, this.#timeouts);
     server.on(certificates === null ? 'connection' : 'secureConnection', (socket: Socket) => {
       socket.allowHalfOpen = true;
       socket.on('end', () => this.#onClientEnd(socket));
     });
-    server.setTimeout(this.#times.stalledMs, (socket) => {
-      const response = this.#pipeline.current(socket);
+    server.setTimeout(this.#timeouts.stalledMs, (socket) => {
+      const response = this.#pipeline.currentResponse(socket);
       // Do not disconnect a client that is only waiting for a slow service.
       const isWaitingForService = response?.req.complete === true && socket.writableLength === 0;
-      if (isWaitingForService && !socket.readableEnded) socket.setTimeout(this.#times.stalledMs);
+      if (isWaitingForService && !socket.readableEnded) socket.setTimeout(this.#timeouts.stalledMs);
       else socket.destroy();
     });
     const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
@@ -180,29 +189,29 @@ export class HttpProxy {
       rejectSocket(socket, { status: 405, text: 'CONNECT is not supported.' });
     });
     server.on('upgrade', (request, socket, head) => {
-      const upgrade = () => this.#upgrade(server, request, socket, head);
-      this.#errors.guard('proxy', 'upgrade', upgrade, () => void socket.destroy());
+      const upgrade = () => this.#onUpgrade(server, request, socket, head);
+      this.#errors.runCatching('proxy', 'upgrade', upgrade, () => void socket.destroy());
     });
     server.on('clientError', (error, socket) => {
-      const reject = () => this.#clientError(error, socket);
-      this.#errors.guard('proxy', 'malformed request', reject, () => void socket.destroy());
+      const reject = () => this.#onClientError(error, socket);
+      this.#errors.runCatching('proxy', 'malformed request', reject, () => void socket.destroy());
     });
     return server;
   }
 
   #handle(request: IncomingMessage, response: ServerResponse, upgrade: Upgrade | null): void {
-    this.#guard(response, () => this.#route(request, response, upgrade));
+    this.#runCatching(response, () => this.#route(request, response, upgrade));
   }
 
   /**
    * Runs `task` and fails only this request if it throws. Used until an instance is chosen; after
    * that, `Exchange` catches its own exceptions.
    */
-  #guard(response: ServerResponse, task: () => void): void {
-    this.#errors.guard('proxy', 'routing', task, () => {
+  #runCatching(response: ServerResponse, task: () => void): void {
+    this.#errors.runCatching('proxy', 'routing', task, () => {
       response.shouldKeepAlive = false;
       if (response.headersSent) response.destroy();
-      else rejectRequest(response.req, response, internalError, this.#times.restMs);
+      else rejectRequest(response.req, response, internalError, this.#timeouts.restMs);
     });
   }
 
@@ -214,7 +223,7 @@ export class HttpProxy {
       response,
       origin,
       upgrade,
-      startMs: clock.now(),
+      startedAtMs: clock.now(),
       service: null,
       exchange: null,
     };
@@ -230,9 +239,9 @@ export class HttpProxy {
       return this.#respond(open, head);
     }
     if (head.maxForwards === 0) return this.#respond(open, lastHop);
-    if (directory.isKnown) return this.#dispatch(open, head);
-    const end = this.#awaitingTable.wait(this.#times.waitMs, () =>
-      this.#guard(response, () => this.#dispatch(open, head)),
+    if (directory.isLoaded) return this.#dispatch(open, head);
+    const end = this.#awaitingTable.wait(this.#timeouts.waitMs, () =>
+      this.#runCatching(response, () => this.#dispatch(open, head)),
     );
     if (end === null) this.#respond(open, noTable);
     else response.once('close', end);
@@ -241,9 +250,9 @@ export class HttpProxy {
   #dispatch(open: OpenRequest, head: RequestHead): void {
     const { origin, request, response, upgrade } = open;
     const { clock, directory } = this.#deps;
-    if (!directory.isKnown) return this.#respond(open, noTable);
-    const route = directory.route(head.host, head.path, () =>
-      this.#allowsImplicit(origin.address, request.headers),
+    if (!directory.isLoaded) return this.#respond(open, noTable);
+    const route = directory.findRoute(head.host, head.path, () =>
+      this.#allowsImplicitRoute(origin.address, request.headers),
     );
     if (route === null) return this.#respond(open, noRoute);
     const isHttps = usesHttps(request, origin);
@@ -261,17 +270,17 @@ export class HttpProxy {
       response,
       reusesConnections: route.close !== true,
       service,
-      session: route.sticky
+      stickySession: route.sticky
         ? this.#cookies.session(service, request.headers.cookie, isHttps)
         : null,
-      times: this.#times,
+      timeouts: this.#timeouts,
       upgrade,
     });
     open.exchange.start();
   }
 
   #respond({ request, response }: OpenRequest, rejection: ProxyRejection): void {
-    rejectRequest(request, response, rejection, this.#times.restMs);
+    rejectRequest(request, response, rejection, this.#timeouts.restMs);
   }
 
   #onClose(open: OpenRequest): void {
@@ -280,7 +289,7 @@ export class HttpProxy {
     const { headersSent, statusCode } = response;
     const status = headersSent || statusCode === 101 ? statusCode : null;
     exchange?.close();
-    this.#counts.add(service?.name ?? unnamedService, service?.isKnown ?? true, status);
+    this.#counts.add(service?.name ?? unnamedService, service?.isRegistered ?? true, status);
     if (service !== null) this.#services.release(service);
     accessLog?.add(toAccessEntry(open, status, clock.now()));
     this.#onResponseEnd(response);
@@ -291,15 +300,15 @@ export class HttpProxy {
    * closed its sending side, but the latter does so directly after its request.
    */
   #onClientEnd(socket: Socket): void {
-    const response = this.#pipeline.current(socket);
+    const response = this.#pipeline.currentResponse(socket);
     const open = response && this.#inFlight.get(response);
     if (open === undefined) return;
-    const { exchange, startMs } = open;
+    const { exchange, startedAtMs } = open;
     const nowMs = this.#deps.clock.now();
-    const requestEndMs = exchange?.sentAtMs ?? (exchange?.isSending ? nowMs : startMs);
-    const hasLeft = nowMs - requestEndMs > this.#times.halfCloseMs;
+    const requestEndMs = exchange?.sentAtMs ?? (exchange?.isSending ? nowMs : startedAtMs);
+    const hasLeft = nowMs - requestEndMs > this.#timeouts.halfCloseMs;
     if (hasLeft && !open.response.writableEnded) socket.destroy();
-    else socket.setTimeout(this.#times.halfClosedIdleMs);
+    else socket.setTimeout(this.#timeouts.halfClosedIdleMs);
   }
 
   #onResponseEnd(response: ServerResponse): void {
@@ -309,8 +318,8 @@ export class HttpProxy {
 
   #getOrigin(socket: Duplex): RequestOrigin {
     const { remoteAddress = '' } = socket as Socket;
-    const address = plainAddress(remoteAddress);
-    const isTrusted = this.#deps.isTrusted?.(address) ?? false;
+    const address = unmapIpv4Address(remoteAddress);
+    const isTrusted = this.#deps.isTrustedProxy?.(address) ?? false;
     return { address, isSecure: 'encrypted' in socket, isTrusted };
   }
 
@@ -318,31 +327,35 @@ export class HttpProxy {
    * Handles an upgrade request. Node has detached the socket from its HTTP parser, so the gateway
    * creates a response object itself and uses it until an instance accepts the upgrade.
    */
-  #upgrade(server: Server, request: IncomingMessage, socket: Duplex, head: Buffer): void {
+  #onUpgrade(server: Server, request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const protocol = requestedUpgrade(request);
     if (protocol === null) return declineUpgrade(server, request, socket, head);
     socket.on('error', () => socket.destroy());
     // An earlier pipelined request is unfinished, and the upgrade response would be sent ahead of
     // its response.
-    if (this.#pipeline.current(socket) !== undefined) return void socket.destroy();
+    if (this.#pipeline.currentResponse(socket) !== undefined) return void socket.destroy();
     const response = new ServerResponse(request);
     response.shouldKeepAlive = false;
     response.assignSocket(socket as Socket);
     socket.on('drain', () => response.emit('drain'));
-    response.once('finish', () => endWith(socket, ''));
+    response.once('finish', () => writeAndClose(socket, ''));
     if (head.length > 0) socket.unshift(head);
-    const join: Upgrade['join'] = (...accepted) => {
-      this.#upgraded.add(socket);
-      socket.once('close', () => this.#upgraded.delete(socket));
+    const connectSockets: Upgrade['connectSockets'] = (...accepted) => {
+      this.#upgradedSockets.add(socket);
+      socket.once('close', () => this.#upgradedSockets.delete(socket));
       response.statusCode = 101;
       completeUpgrade(socket, ...accepted);
       this.#onResponseEnd(response);
     };
-    this.#handle(request, response, { protocol, body: upgradeBody(request, socket), join });
+    this.#handle(request, response, {
+      protocol,
+      body: upgradeBody(request, socket),
+      connectSockets,
+    });
   }
 
-  #clientError(error: ParserError, socket: Duplex): void {
-    const response = this.#pipeline.current(socket);
+  #onClientError(error: ParserError, socket: Duplex): void {
+    const response = this.#pipeline.currentResponse(socket);
     // The client would mistake an error for the response to an earlier request.
     const isLater = response !== undefined && (response.headersSent || response.req.complete);
     if (isLater) socket.destroy();
@@ -364,14 +377,14 @@ export type OpenRequest = {
   readonly response: ServerResponse;
   readonly origin: RequestOrigin;
   readonly upgrade: Upgrade | null;
-  readonly startMs: number;
+  readonly startedAtMs: number;
   /** These are `null` until the request has been routed. */
   service: ProxiedService | null;
   exchange: Exchange | null;
 };
 
 function toAccessEntry(
-  { exchange, origin, request, response, service, startMs }: OpenRequest,
+  { exchange, origin, request, response, service, startedAtMs }: OpenRequest,
   status: number | null,
   nowMs: number,
 ): AccessEntry {
@@ -387,15 +400,18 @@ function toAccessEntry(
     status,
     complete: response.writableEnded || status === 101,
     bytes: exchange?.responseBytes ?? 0,
-    ms: Math.round((nowMs - startMs) * 10) / 10,
+    ms: Math.round((nowMs - startedAtMs) * 10) / 10,
     service: service?.name ?? null,
-    instance: exchange?.address ?? null,
+    instance: exchange?.lastInstanceAddress ?? null,
     referer: headers.referer ?? null,
     userAgent: headers['user-agent'] ?? null,
   };
 }
 
-type ConnectionQueue = { readonly response: ServerResponse; readonly next: (() => void)[] };
+type ConnectionQueue = {
+  readonly currentResponse: ServerResponse;
+  readonly queuedHandlers: (() => void)[];
+};
 
 /**
  * Serves pipelined requests one at a time per connection, so that pipelining gives a client no
@@ -405,28 +421,29 @@ class PipelineQueue {
   readonly #queues = new Map<Duplex, ConnectionQueue>();
 
   /** Returns the response in progress on the connection. */
-  current(socket: Duplex): ServerResponse | undefined {
-    return this.#queues.get(socket)?.response;
+  currentResponse(socket: Duplex): ServerResponse | undefined {
+    return this.#queues.get(socket)?.currentResponse;
   }
 
   /** Calls `handle` when all earlier requests on the connection have finished. */
   enqueue(socket: Duplex, response: ServerResponse, handle: () => void): void {
     const queue = this.#queues.get(socket);
     if (queue === undefined) this.#start(socket, response, [], handle);
-    else if (queue.next.length >= limits.proxyPipelinedMax) socket.destroy();
-    else queue.next.push(() => this.#start(socket, response, queue.next, handle));
+    else if (queue.queuedHandlers.length >= limits.proxyPipelinedMax) socket.destroy();
+    else
+      queue.queuedHandlers.push(() => this.#start(socket, response, queue.queuedHandlers, handle));
   }
 
   #start(
     socket: Duplex,
-    response: ServerResponse,
-    next: ConnectionQueue['next'],
+    currentResponse: ServerResponse,
+    queuedHandlers: ConnectionQueue['queuedHandlers'],
     handle: () => void,
   ): void {
-    this.#queues.set(socket, { response, next });
-    response.once('close', () => {
+    this.#queues.set(socket, { currentResponse, queuedHandlers });
+    currentResponse.once('close', () => {
       this.#queues.delete(socket);
-      if (!socket.destroyed) next.shift()?.();
+      if (!socket.destroyed) queuedHandlers.shift()?.();
     });
     handle();
   }

@@ -21,13 +21,13 @@ export function rejectRequest(
   if (response.headersSent || response.destroyed) return;
   response.writeHead(rejection.status, rejectionHeaders(rejection));
   response.end(`${rejection.text}\n`);
-  discardRest(request, restMs);
+  discardRemainingBody(request, restMs);
 }
 
 /**
  * Discards the rest of a request body, and destroys the request if that takes longer than `restMs`.
  */
-export function discardRest(request: IncomingMessage, restMs: number): void {
+export function discardRemainingBody(request: IncomingMessage, restMs: number): void {
   request.resume();
   if (request.complete) return;
   const timer = setTimeout(() => {
@@ -42,14 +42,14 @@ export function rejectSocket(socket: Duplex, rejection: ProxyRejection): void {
   const lines = [`HTTP/1.1 ${status} ${STATUS_CODES[status]}`, 'Connection: close'];
   const headers = rejectionHeaders(rejection);
   for (let i = 0; i < headers.length; i += 2) lines.push(`${headers[i]}: ${headers[i + 1]}`);
-  endWith(socket, `${lines.join('\r\n')}\r\n\r\n${text}\n`);
+  writeAndClose(socket, `${lines.join('\r\n')}\r\n\r\n${text}\n`);
 }
 
 /**
  * Writes the final bytes and closes the socket, waiting only briefly for the peer to close its
  * side.
  */
-export function endWith(socket: Duplex, finalBytes: string | Uint8Array): void {
+export function writeAndClose(socket: Duplex, finalBytes: string | Uint8Array): void {
   const timer = setTimeout(() => socket.destroy(), limits.closeGraceMs);
   socket.once('close', () => clearTimeout(timer));
   socket.on('error', () => socket.destroy());

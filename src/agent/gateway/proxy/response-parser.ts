@@ -4,15 +4,15 @@ import { limits } from '../../../base/index.ts';
 
 export type InstanceResponse = {
   readonly status: number;
-  readonly reason: string;
+  readonly reasonPhrase: string;
   /** Alternating names and values, in wire order. */
-  readonly fields: readonly string[];
+  readonly rawHeaders: readonly string[];
   /** The value of Content-Length. */
   readonly length: number | null;
   /** The transfer codings in the order of their application, in lower case. */
-  readonly codings: readonly string[];
+  readonly transferCodings: readonly string[];
   /** The options of the Connection header, in lower case. */
-  readonly options: readonly string[];
+  readonly connectionOptions: readonly string[];
   /** Whether another request may follow on this connection. */
   readonly isPersistent: boolean;
 };
@@ -54,10 +54,10 @@ export class ResponseParser {
   #state: State = 'status';
   #partialLine = '';
   /** The bytes that the current head, chunk size line or trailer section may still take. */
-  #budget: number = limits.proxyHeadBytesMax;
+  #sectionBytesLeft: number = limits.proxyHeadBytesMax;
   #statusLine = '';
   #fields: string[] = [];
-  #remaining = 0;
+  #remainingBodyBytes = 0;
 
   constructor(listener: ResponseListener, isHeadRequest: boolean) {
     this.#listener = listener;
@@ -98,9 +98,9 @@ export class ResponseParser {
   }
 
   #readBody(bytes: Buffer, start: number, length: number): number {
-    const end = Math.min(length, start + this.#remaining);
-    this.#remaining -= end - start;
-    if (this.#remaining === 0) this.#enter(this.#state === 'chunk' ? 'chunk end' : 'done');
+    const end = Math.min(length, start + this.#remainingBodyBytes);
+    this.#remainingBodyBytes -= end - start;
+    if (this.#remainingBodyBytes === 0) this.#enter(this.#state === 'chunk' ? 'chunk end' : 'done');
     this.#listener.onBody(bytes, start, end);
     return end;
   }
@@ -110,8 +110,9 @@ export class ResponseParser {
     while (end < length && bytes[end] !== 0x0a) end++;
     const isComplete = end < length;
     const next = isComplete ? end + 1 : end;
-    this.#budget -= next - start;
-    if (this.#budget < 0) throw new InvalidResponse('the headers or a chunk size are too long');
+    this.#sectionBytesLeft -= next - start;
+    if (this.#sectionBytesLeft < 0)
+      throw new InvalidResponse('the headers or a chunk size are too long');
     const line = this.#partialLine + bytes.toString('latin1', start, end);
     this.#partialLine = isComplete ? '' : line;
     if (isComplete) {
@@ -123,7 +124,7 @@ export class ResponseParser {
 
   #enter(state: State): void {
     this.#state = state;
-    this.#budget = limits.proxyHeadBytesMax;
+    this.#sectionBytesLeft = limits.proxyHeadBytesMax;
   }
 
   #onLine(line: string): void {
@@ -136,8 +137,8 @@ export class ResponseParser {
       this.#state = 'headers';
     } else if (state === 'chunk size') {
       if (!chunkSizeLine.test(line)) throw new InvalidResponse('a chunk size is invalid');
-      this.#remaining = Number.parseInt(line, 16);
-      this.#enter(this.#remaining === 0 ? 'trailers' : 'chunk');
+      this.#remainingBodyBytes = Number.parseInt(line, 16);
+      this.#enter(this.#remainingBodyBytes === 0 ? 'trailers' : 'chunk');
     } else if (state === 'chunk end') {
       if (line !== '') throw new InvalidResponse('a chunk is longer than its size');
       this.#enter('chunk size');
@@ -151,16 +152,16 @@ export class ResponseParser {
 
   #onHeadEnd(): void {
     const response = interpretHead(this.#statusLine, this.#fields, this.#isHeadRequest);
-    const { codings, length, status } = response;
+    const { transferCodings, length, status } = response;
     this.#fields = [];
     if (status < 200 && status !== 101) {
       this.#enter('status');
       return this.#listener.onInterim(response);
     }
-    this.#remaining = length ?? Number.POSITIVE_INFINITY;
+    this.#remainingBodyBytes = length ?? Number.POSITIVE_INFINITY;
     if (!hasResponseBody(status, this.#isHeadRequest) || length === 0) this.#enter('done');
     else if (length !== null) this.#enter('sized body');
-    else this.#enter(codings.at(-1) === 'chunked' ? 'chunk size' : 'body until close');
+    else this.#enter(transferCodings.at(-1) === 'chunked' ? 'chunk size' : 'body until close');
     this.#listener.onHead(response);
   }
 }
@@ -168,42 +169,54 @@ export class ResponseParser {
 export const hasResponseBody = (status: number, isHeadRequest: boolean): boolean =>
   !isHeadRequest && status >= 200 && status !== 204 && status !== 304;
 
-function interpretHead(line: string, fields: string[], isHeadRequest: boolean): InstanceResponse {
+function interpretHead(
+  line: string,
+  rawHeaders: string[],
+  isHeadRequest: boolean,
+): InstanceResponse {
   const status = Number(line.slice(9, 12));
   const isOld = line[7] === '0';
   let length: number | null = null;
-  let codings = none;
-  let options = none;
-  for (let i = 0; i < fields.length; i += 2) {
-    const name = fields[i]?.toLowerCase();
-    const value = fields[i + 1] ?? '';
+  let transferCodings = none;
+  let connectionOptions = none;
+  for (let i = 0; i < rawHeaders.length; i += 2) {
+    const name = rawHeaders[i]?.toLowerCase();
+    const value = rawHeaders[i + 1] ?? '';
     if (name === 'content-length') {
       if (length !== null || !/^[0-9]{1,15}$/.test(value)) {
         throw new InvalidResponse('Content-Length is invalid or repeated');
       }
       length = Number(value);
-    } else if (name === 'transfer-encoding') codings = appendList(codings, value);
-    else if (name === 'connection') options = appendList(options, value);
+    } else if (name === 'transfer-encoding') transferCodings = appendList(transferCodings, value);
+    else if (name === 'connection') connectionOptions = appendList(connectionOptions, value);
   }
-  const chunkedAt = codings.indexOf('chunked');
-  if (codings.length > 0) {
-    const isInOrder = chunkedAt === -1 || codings.slice(chunkedAt).every(isChunked);
-    if (length !== null || !isInOrder || !codings.every((name) => token.test(name))) {
+  const chunkedAt = transferCodings.indexOf('chunked');
+  if (transferCodings.length > 0) {
+    const isInOrder = chunkedAt === -1 || transferCodings.slice(chunkedAt).every(isChunked);
+    if (length !== null || !isInOrder || !transferCodings.every((name) => token.test(name))) {
       throw new InvalidResponse('Transfer-Encoding is invalid or contradicts other framing');
     }
   }
   // An instance that announces a body where none is allowed may also send it.
   const isFramed = hasResponseBody(status, isHeadRequest)
     ? length !== null || chunkedAt !== -1
-    : isHeadRequest || (status !== 101 && !length && codings.length === 0);
+    : isHeadRequest || (status !== 101 && !length && transferCodings.length === 0);
   // Faulty servers send chunks in HTTP/1.0, or name the coding twice although they apply it once.
-  const isFaulty = chunkedAt !== -1 && (isOld || chunkedAt < codings.length - 1);
+  const isFaulty = chunkedAt !== -1 && (isOld || chunkedAt < transferCodings.length - 1);
   const isPersistent =
     isFramed &&
     !isFaulty &&
-    !options.includes('close') &&
-    (!isOld || options.includes('keep-alive'));
-  return { status, reason: line.slice(13), fields, length, codings, options, isPersistent };
+    !connectionOptions.includes('close') &&
+    (!isOld || connectionOptions.includes('keep-alive'));
+  return {
+    status,
+    reasonPhrase: line.slice(13),
+    rawHeaders,
+    length,
+    transferCodings,
+    connectionOptions,
+    isPersistent,
+  };
 }
 
 const isChunked = (coding: string): boolean => coding === 'chunked';

@@ -16,7 +16,7 @@ export class ResponseRelay {
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
   /** The socket, while it is corked. */
-  #corked: Socket | null = null;
+  #corkedSocket: Socket | null = null;
   #isHeadPending = false;
   #hasLength = false;
 
@@ -25,43 +25,45 @@ export class ResponseRelay {
     this.#response = response;
   }
 
-  interim(answer: InstanceResponse): void {
+  writeInterim(answer: InstanceResponse): void {
     if (this.#request.httpVersion === '1.0') return;
     // Node closes the connection after the response unless it has sent the expected 100 itself.
     if (answer.status === 100) return this.#response.writeContinue();
     this.#cork();
-    this.#corked?.write(formatResponseHead(answer, []), 'latin1');
+    this.#corkedSocket?.write(formatResponseHead(answer, []), 'latin1');
   }
 
   /** Starts the response. Returns false if the client cannot receive it. */
-  head(answer: InstanceResponse, cookie: string | null): boolean {
+  writeHead(answer: InstanceResponse, cookie: string | null): boolean {
     const { httpVersion, method } = this.#request;
-    const { codings, fields, length, reason, status } = answer;
+    const { transferCodings, rawHeaders, length, reasonPhrase, status } = answer;
     const headers = clientResponseHeaders(answer);
     if (cookie !== null) headers.push('Set-Cookie', cookie);
-    const upgrade = status === 426 ? fieldValue(fields, 'upgrade') : null;
+    const upgrade = status === 426 ? fieldValue(rawHeaders, 'upgrade') : null;
     if (upgrade !== null) {
       const isKept = this.#response.shouldKeepAlive && httpVersion === '1.1';
       headers.push('Upgrade', upgrade, 'Connection', isKept ? 'Upgrade' : 'Upgrade, close');
     }
-    if (codings.length > 0 && hasResponseBody(status, method === 'HEAD')) {
-      const others = codings.filter((coding) => coding !== 'chunked' && coding !== 'identity');
+    if (transferCodings.length > 0 && hasResponseBody(status, method === 'HEAD')) {
+      const others = transferCodings.filter(
+        (coding) => coding !== 'chunked' && coding !== 'identity',
+      );
       if (httpVersion === '1.1') {
-        const trailer = fieldValue(fields, 'trailer');
+        const trailer = fieldValue(rawHeaders, 'trailer');
         if (trailer !== null) headers.push('Trailer', trailer);
         headers.push('Transfer-Encoding', [...others, 'chunked'].join(', '));
       } else if (others.length > 0) return false;
     }
     // This comes last, because Node changes the encoding of a Content-Disposition that follows it.
     if (length !== null) headers.push('Content-Length', String(length));
-    this.#response.writeHead(status, reason, headers);
+    this.#response.writeHead(status, reasonPhrase, headers);
     this.#hasLength = length !== null;
     this.#isHeadPending = true;
     return true;
   }
 
   /** Copies the bytes, so the caller may overwrite them afterwards. */
-  body(bytes: Buffer, start: number, end: number): void {
+  writeBody(bytes: Buffer, start: number, end: number): void {
     const response = this.#response;
     const size = end - start;
     this.#cork();
@@ -113,13 +115,13 @@ export class ResponseRelay {
   }
 
   #cork(): void {
-    if (this.#corked !== null) return;
-    this.#corked = this.#response.socket;
-    this.#corked?.cork();
+    if (this.#corkedSocket !== null) return;
+    this.#corkedSocket = this.#response.socket;
+    this.#corkedSocket?.cork();
   }
 
   #uncork(): void {
-    this.#corked?.uncork();
-    this.#corked = null;
+    this.#corkedSocket?.uncork();
+    this.#corkedSocket = null;
   }
 }

@@ -4,12 +4,15 @@ import type { Duplex } from 'node:stream';
 import { limits } from '../../../base/index.ts';
 import type { CertificateSet } from '../certificates.ts';
 import type { ProxyRejection } from './head.ts';
-import { endWith, rejectSocket } from './reject.ts';
-import type { ProxyTimes } from './times.ts';
+import { rejectSocket, writeAndClose } from './reject.ts';
+import type { ProxyTimeouts } from './times.ts';
 import { requestedUpgrade } from './upgrade.ts';
 
 /** Creates the server for one listen address, with the gateway's limits and no request handlers. */
-export function createProxyServer(certificates: CertificateSet | null, times: ProxyTimes): Server {
+export function createProxyServer(
+  certificates: CertificateSet | null,
+  times: ProxyTimeouts,
+): Server {
   const options: ServerOptions & { shouldUpgradeCallback: unknown } = {
     maxHeaderSize: limits.proxyHeadBytesMax,
     headersTimeout: times.headMs,
@@ -54,7 +57,7 @@ export function rejectMalformed(error: ParserError, socket: Duplex): void {
   if (!socket.writable || error.code === 'ECONNRESET') socket.destroy();
   else if (error.rawPacket?.toString('latin1', 0, 14) !== 'PRI * HTTP/2.0') {
     rejectSocket(socket, toRejection(error));
-  } else endWith(socket, http1RequiredFrames);
+  } else writeAndClose(socket, http1RequiredFrames);
 }
 
 function toRejection({ code = '', rawPacket }: ParserError): ProxyRejection {

@@ -3,7 +3,7 @@ import type { Endpoint, Route } from '../../../core/services/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import type { ServiceDirectory } from '../service-directory.ts';
 import { ProxiedInstance } from './instance.ts';
-import type { ProxyTimes } from './times.ts';
+import type { ProxyTimeouts } from './times.ts';
 import { WaitSet } from './wait-set.ts';
 
 export type ServicesDeps = {
@@ -12,7 +12,7 @@ export type ServicesDeps = {
   readonly logger: Logger;
   /** Returns a number in [0, 1). Tests replace `Math.random`. */
   readonly random: () => number;
-  readonly times: ProxyTimes;
+  readonly timeouts: ProxyTimeouts;
 };
 
 const retryBudgetMax = limits.proxyRetryBurstMax * limits.proxyRequestsPerRetry;
@@ -26,9 +26,9 @@ export class ProxiedService {
   readonly key: string;
   readonly #tag: string | null;
   /** The number of requests in flight. */
-  requests = 0;
+  inFlightCount = 0;
   /** Requests waiting for an available instance. */
-  readonly waits = new WaitSet();
+  readonly waitingRequests = new WaitSet();
   readonly #deps: ServicesDeps;
   #instances = new Map<string, ProxiedInstance>();
   #endpoints = noEndpoints;
@@ -50,18 +50,18 @@ export class ProxiedService {
   }
 
   /** Whether the service is registered. */
-  get isKnown(): boolean {
-    return this.#deps.directory.usable(this.name, null) !== null;
+  get isRegistered(): boolean {
+    return this.#deps.directory.usableEndpoints(this.name, null) !== null;
   }
 
   /** Whether this state can be evicted. */
   get isIdle(): boolean {
-    return this.#instances.size === 0 && this.requests === 0;
+    return this.#instances.size === 0 && this.inFlightCount === 0;
   }
 
   /** Reloads the endpoints from the service directory. Returns true if they changed. */
   refresh(): boolean {
-    const endpoints = this.#deps.directory.usable(this.name, this.#tag) ?? noEndpoints;
+    const endpoints = this.#deps.directory.usableEndpoints(this.name, this.#tag) ?? noEndpoints;
     if (endpoints === this.#endpoints) return false;
     this.#endpoints = endpoints;
     const before = this.#instances;
@@ -74,12 +74,12 @@ export class ProxiedService {
       // An instance that starts failing its checks may have died with requests in flight, so treat
       // it as if it had been removed.
       const isSame = known?.isSpare === isSpare;
-      const instance = isSame ? known : new ProxiedInstance(endpoint, isSpare, this.#deps.times);
+      const instance = isSame ? known : new ProxiedInstance(endpoint, isSpare, this.#deps.timeouts);
       instance.endpoint = endpoint;
       if (isSame) before.delete(address);
       this.#instances.set(address, instance);
     }
-    for (const instance of before.values()) instance.leave();
+    for (const instance of before.values()) instance.onDeregistered();
     return true;
   }
 
@@ -88,7 +88,7 @@ export class ProxiedService {
    * remains. Instances that fail their health checks are used only if all others have failed again
    * after an ejection. Among the remaining ones, a pinned instance wins.
    */
-  pick(
+  pickInstance(
     tried: ReadonlySet<ProxiedInstance>,
     isPinned?: (instance: ProxiedInstance) => boolean,
   ): ProxiedInstance | null {
@@ -97,7 +97,9 @@ export class ProxiedService {
     const ejected: ProxiedInstance[] = [];
     const ready: ProxiedInstance[] = [];
     const all = [...this.#instances.values()];
-    const isServed = all.some(({ isLost, isSpare }) => !isSpare && !isLost);
+    const isServed = all.some(
+      ({ hasFailedAfterEjection, isSpare }) => !isSpare && !hasFailedAfterEjection,
+    );
     for (const instance of all) {
       if (tried.has(instance) || (isServed && instance.isSpare)) continue;
       (instance.isReady(nowMs) ? ready : ejected).push(instance);
@@ -125,13 +127,13 @@ export class ProxiedService {
     // If every instance returns 500, the cause is the request or a shared dependency, and ejecting
     // one does not help.
     else if (status === 500 && this.#hasHealthyPeer(instance))
-      this.#penalize(instance, false, 'status 500');
-    else instance.worked();
+      this.#penalise(instance, false, 'status 500');
+    else instance.recordSuccess();
   }
 
   recordFailure(instance: ProxiedInstance, isUnreachable: boolean, reason: string): void {
     instance.failures++;
-    this.#penalize(instance, isUnreachable, reason);
+    this.#penalise(instance, isUnreachable, reason);
   }
 
   #hasHealthyPeer(instance: ProxiedInstance): boolean {
@@ -145,7 +147,7 @@ export class ProxiedService {
     );
   }
 
-  #penalize(instance: ProxiedInstance, isUnreachable: boolean, reason: string): void {
+  #penalise(instance: ProxiedInstance, isUnreachable: boolean, reason: string): void {
     const ms = instance.recordFailure(isUnreachable, this.#deps.clock.now());
     if (ms === 0) return;
     const { address } = instance.endpoint;
@@ -176,7 +178,7 @@ export class ProxiedServices {
   acquire(route: Route): ProxiedService {
     const service = this.#services.get(serviceKey(route)) ?? new ProxiedService(route, this.#deps);
     this.#services.set(service.key, service);
-    service.requests++;
+    service.inFlightCount++;
     return service;
   }
 
@@ -186,18 +188,19 @@ export class ProxiedServices {
    */
   refresh(): void {
     for (const [key, service] of this.#services) {
-      if (service.refresh()) service.waits.wake();
+      if (service.refresh()) service.waitingRequests.wake();
       if (service.isIdle) this.#services.delete(key);
     }
   }
 
   release(service: ProxiedService): void {
-    service.requests--;
+    service.inFlightCount--;
     if (service.isIdle) this.#services.delete(service.key);
   }
 
   stop(): void {
-    for (const { instances } of this.all) for (const instance of instances) instance.leave();
+    for (const { instances } of this.all)
+      for (const instance of instances) instance.onDeregistered();
   }
 }
 

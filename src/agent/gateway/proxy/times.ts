@@ -1,7 +1,7 @@
 import { limits } from '../../../base/index.ts';
 
 /** The proxy's timeouts in ms. Each defaults to the limit of the same name; tests override them. */
-export type ProxyTimes = { readonly [Name in keyof typeof defaults]: number };
+export type ProxyTimeouts = { readonly [Name in keyof typeof defaults]: number };
 
 const defaults = {
   headMs: limits.proxyHeadMs,
@@ -19,7 +19,7 @@ const defaults = {
   stopMs: limits.proxyStopMs,
 };
 
-export const proxyTimes = (overrides: Partial<ProxyTimes> = {}): ProxyTimes => ({
+export const proxyTimeouts = (overrides: Partial<ProxyTimeouts> = {}): ProxyTimeouts => ({
   ...defaults,
   ...overrides,
 });

@@ -8,7 +8,7 @@ export type AddressTest = (address: string) => boolean;
 
 /** Tests whether an address is one of `proxies`. @throws ERR_BAD_ARGUMENT. */
 export const trustedProxyTest = (proxies: readonly string[]): AddressTest =>
-  inNetworks(
+  createNetworkTest(
     proxies,
     (text) => `Cannot trust "${text}": expected an IP address or a network such as 10.0.0.0/8`,
   );
@@ -19,7 +19,7 @@ export const trustedProxyTest = (proxies: readonly string[]): AddressTest =>
  *
  * @throws ERR_BAD_ARGUMENT with the message that `invalid` returns.
  */
-export function inNetworks(
+export function createNetworkTest(
   networks: readonly string[],
   invalid: (text: string) => string,
 ): AddressTest {

@@ -8,7 +8,7 @@ export type Upgrade = {
   readonly protocol: string;
   readonly body: Readable;
   /** Connects client and instance. `first` contains the instance's bytes after its 101 response. */
-  readonly join: (
+  readonly connectSockets: (
     answer: InstanceResponse,
     cookie: string | null,
     instance: Duplex,
@@ -78,9 +78,9 @@ export function upgradeBody(request: IncomingMessage, socket: Duplex): Readable 
 /** Forwards the instance's 101 response, then pipes bytes in both directions. */
 export function completeUpgrade(
   client: Duplex,
-  ...[answer, cookie, instance, first]: Parameters<Upgrade['join']>
+  ...[answer, cookie, instance, first]: Parameters<Upgrade['connectSockets']>
 ): void {
-  const more = ['Connection', 'Upgrade', 'Upgrade', fieldValue(answer.fields, 'upgrade') ?? ''];
+  const more = ['Connection', 'Upgrade', 'Upgrade', fieldValue(answer.rawHeaders, 'upgrade') ?? ''];
   if (cookie !== null) more.push('Set-Cookie', cookie);
   client.write(Buffer.concat([Buffer.from(formatResponseHead(answer, more), 'latin1'), first]));
   // Together with Node's own listeners, two pipelines exceed the threshold of its leak warning.

@@ -2,10 +2,10 @@ import { limits } from '../../../base/index.ts';
 
 /** A bounded set of callbacks that wait for a change, each with a timeout. */
 export class WaitSet {
-  readonly #calls = new Set<() => void>();
+  readonly #callbacks = new Set<() => void>();
 
   get size(): number {
-    return this.#calls.size;
+    return this.#callbacks.size;
   }
 
   /**
@@ -13,21 +13,21 @@ export class WaitSet {
    * `null` if the set is full.
    */
   wait(ms: number, callback: () => void): (() => void) | null {
-    if (this.#calls.size >= limits.proxyWaitingMax) return null;
+    if (this.#callbacks.size >= limits.proxyWaitingMax) return null;
     const cancel = (): void => {
       clearTimeout(timer);
-      this.#calls.delete(call);
+      this.#callbacks.delete(call);
     };
     const call = (): void => {
       cancel();
       callback();
     };
     const timer = setTimeout(call, ms);
-    this.#calls.add(call);
+    this.#callbacks.add(call);
     return cancel;
   }
 
   wake(): void {
-    for (const call of [...this.#calls]) call();
+    for (const call of [...this.#callbacks]) call();
   }
 }

@@ -13,7 +13,7 @@ export type Question = {
 };
 
 /** The operator's choices, by question id. */
-export type Answers = Readonly<Record<string, unknown>>;
+export type OperatorAnswers = Readonly<Record<string, unknown>>;
 
 export class ChoiceNeeded extends Error {
   readonly question: Question;
@@ -24,7 +24,7 @@ export class ChoiceNeeded extends Error {
   }
 
   /** Returns the operator's choice, or throws this error if there is none yet. */
-  resolve(answers: Answers): Choice {
+  resolve(answers: OperatorAnswers): Choice {
     const { id, options } = this.question;
     const option = options.find(({ choice }) => choice === answers[id]);
     if (option === undefined) throw this;
@@ -35,7 +35,7 @@ export class ChoiceNeeded extends Error {
 const file = 'choices';
 
 /** Answers expire, because a standby machine might otherwise act on one weeks later. */
-export function readAnswers(run: RunDirectory): Answers {
+export function readAnswers(run: RunDirectory): OperatorAnswers {
   if (Date.now() - run.writtenAtMs(file) > limits.keptChoiceMs) return {};
   return parseRecord(run.read(file) ?? '') ?? {};
 }

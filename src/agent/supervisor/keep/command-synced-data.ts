@@ -14,18 +14,18 @@ type Transfer = (signal: AbortSignal) => Promise<void>;
  * machine they run.
  */
 export class CommandSyncedData implements KeptData {
-  readonly #run: RunDirectory;
+  readonly #runDirectory: RunDirectory;
   readonly #load: Transfer | null;
   readonly #save: Transfer;
 
-  constructor(run: RunDirectory, load: Transfer | null, save: Transfer) {
-    this.#run = run;
+  constructor(runDirectory: RunDirectory, load: Transfer | null, save: Transfer) {
+    this.#runDirectory = runDirectory;
     this.#load = load;
     this.#save = save;
   }
 
-  bears(note: string): boolean {
-    return this.#run.read(lastStartFile) === note;
+  isFromStart(note: string): boolean {
+    return this.#runDirectory.read(lastStartFile) === note;
   }
 
   async prepare(signal: AbortSignal): Promise<string | null> {
@@ -36,11 +36,11 @@ export class CommandSyncedData implements KeptData {
     return 'its data was loaded by --load';
   }
 
-  async start(note: string | null): Promise<void> {
+  async recordStart(note: string | null): Promise<void> {
     if (note !== null) this.#writeLastStart(note);
   }
 
-  resume(): boolean {
+  tryResume(): boolean {
     return true;
   }
 
@@ -49,8 +49,10 @@ export class CommandSyncedData implements KeptData {
   }
 
   #writeLastStart(text: string): void {
-    if (!this.#run.write(lastStartFile, text)) {
-      throw new Error(`cannot write ${this.#run.path}/${lastStartFile}: is the disk full?`);
+    if (!this.#runDirectory.write(lastStartFile, text)) {
+      throw new Error(
+        `cannot write ${this.#runDirectory.path}/${lastStartFile}: is the disk full?`,
+      );
     }
   }
 }

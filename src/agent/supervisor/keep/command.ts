@@ -1,19 +1,19 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { lineThroughShell, originalEnvironment } from '../environment.ts';
+import { originalEnvironment, prepareShellLine } from '../environment.ts';
 import { readProcess, terminateRun } from '../processes.ts';
 import type { RunDirectory } from '../run-directory.ts';
 import { supervisorVariables } from '../watchdog.ts';
 
 /** A shell command that the user passed in an option. */
 export type ShellCommand = {
-  readonly option: string;
+  readonly optionName: string;
   readonly line: string;
   readonly cwd: string;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** The command is killed after this long. */
-  readonly msMax: number;
+  readonly timeoutMs: number;
 };
 
 /** The number of trailing characters of standard error to retain. */
@@ -29,25 +29,29 @@ const stderrDrainMs = 200;
  */
 export async function runCommand(
   run: RunDirectory,
-  { cwd, env, line, msMax, option }: ShellCommand,
+  { cwd, env, line, timeoutMs, optionName }: ShellCommand,
   over: AbortSignal,
 ): Promise<void> {
   over.throwIfAborted();
   // Give the command a different environment marker from the program's, so that killing the
   // command's processes does not kill the program.
-  const mark = run.mark().replace('run', 'command');
+  const processMarker = run.processMarker().replace('run', 'command');
   const kill = (leader: number | undefined) =>
     terminateRun(
-      { leader: leader === undefined ? null : readProcess(leader), mark, name: mark },
+      {
+        sessionLeader: leader === undefined ? null : readProcess(leader),
+        processMarker,
+        lockSocketName: processMarker,
+      },
       0,
     );
   await kill(undefined);
   const given: Record<string, string | undefined> = { ...originalEnvironment(), ...env };
   for (const name of supervisorVariables) delete given[name];
-  const shell = lineThroughShell(given, line);
+  const shell = prepareShellLine(given, line);
   const child = spawn('/bin/sh', ['-c', shell.script], {
     cwd,
-    env: { ...shell.env, DOOZER_COMMAND_ID: mark },
+    env: { ...shell.env, DOOZER_COMMAND_ID: processMarker },
     detached: true,
     stdio: ['ignore', 'ignore', 'pipe'],
   });
@@ -63,7 +67,7 @@ export async function runCommand(
   };
   const stopNow = stop('it was killed because the program must stop or move to another machine');
   over.addEventListener('abort', stopNow, { once: true });
-  const timer = setTimeout(stop(`it took longer than ${msMax / 60_000} minutes`), msMax);
+  const timer = setTimeout(stop(`it took longer than ${timeoutMs / 60_000} minutes`), timeoutMs);
   try {
     const [status, signal] = (await once(child, 'exit')) as [number | null, string | null];
     if (status === 0 && killReason === '') return;
@@ -71,7 +75,7 @@ export async function runCommand(
     const last = stderr.trim().split('\n').at(-1);
     const exitText = signal === null ? `status ${status}` : signal;
     throw new Error(
-      `${option} failed: ${killReason || `${last || 'no error output'} (${exitText})`}`,
+      `${optionName} failed: ${killReason || `${last || 'no error output'} (${exitText})`}`,
     );
   } finally {
     clearTimeout(timer);

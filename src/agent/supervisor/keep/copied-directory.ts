@@ -1,6 +1,6 @@
 import { ClusterError } from '../../../base/index.ts';
 import { createDirectories } from '../../../io/directories/index.ts';
-import type { Answers } from './choices.ts';
+import type { OperatorAnswers } from './choices.ts';
 import { readLatestState } from './holders.ts';
 import { readIdentity } from './identity.ts';
 import type { KeptData } from './kept-data.ts';
@@ -42,7 +42,7 @@ export class CopiedDirectory implements KeptData {
   async prepare(
     signal: AbortSignal,
     _lastRanElsewhere: boolean,
-    answers: Answers,
+    answers: OperatorAnswers,
   ): Promise<string> {
     const { root, store } = this.#location;
     createDirectories(root);
@@ -51,32 +51,32 @@ export class CopiedDirectory implements KeptData {
     }
     const identity = await readIdentity(this.#location, null);
     if (identity === null) throw badArgument(`${store.name} is not the store of a kept directory`);
-    const { save, started } = await readLatestState(store);
+    const { save, latestHolder } = await readLatestState(store);
     if (save === null) throw badArgument(`${store.name} has no saves yet`);
-    const { list, warning } = await selectSave(this.#location, save, answers);
+    const { manifest, warning } = await selectSave(this.#location, save, answers);
     createMetadataDirectory(root);
-    await loadSave(this.#location, list, recreateEmpty(stagingDirectory(root)), signal);
-    const mark = { store: identity.id, holder: started };
+    await loadSave(this.#location, manifest, recreateEmpty(stagingDirectory(root)), signal);
+    const mark = { store: identity.id, holder: latestHolder };
     writeMark(root, { ...mark, state: 'copying' });
-    const permissions = finalPermissions(root, list);
+    const permissions = finalPermissions(root, manifest);
     removeContents(root);
     applyPermissions(root, permissions);
     moveAll(stagingDirectory(root), root);
     applyPermissions(root, permissions);
     writeMark(root, { ...mark, state: 'copy' });
-    return `"${root}" is a copy of the save in ${store.name} from ${list.savedAt}${warning}${permissionsWarning(root, list)}`;
+    return `"${root}" is a copy of the save in ${store.name} from ${manifest.savedAt}${warning}${permissionsWarning(root, manifest)}`;
   }
 
-  bears(): boolean {
+  isFromStart(): boolean {
     return false;
   }
 
-  async start(): Promise<void> {
+  async recordStart(): Promise<void> {
     // Nothing to do: the backup store does not track copies.
   }
 
   /** Reuses the local copy. Returns false if there is no complete one. */
-  resume(): boolean {
+  tryResume(): boolean {
     return readMark(this.#location.root)?.state === 'copy';
   }
 }

@@ -14,14 +14,14 @@ import { join } from 'node:path';
 import { limits } from '../../../base/index.ts';
 import { createDirectories } from '../../../io/directories/index.ts';
 import type { ProcessInfo } from '../processes.ts';
-import { hasProc, signalIfAlive } from '../processes.ts';
+import { hasProcFileSystem, signalIfAlive } from '../processes.ts';
 import { joinRawPath, metadataDirectory, type ScannedFile, walkFiles } from './scan.ts';
 
 /** A point-in-time snapshot of a directory. */
 export type DirectorySnapshot = {
-  readonly found: readonly ScannedFile[];
+  readonly scannedFiles: readonly ScannedFile[];
   /** Maps the path of each selected file to its copy. */
-  readonly copies: ReadonlyMap<string, string>;
+  readonly copyByPath: ReadonlyMap<string, string>;
 };
 
 export const copiesDirectory = (root: string): string => join(root, metadataDirectory, 'copy');
@@ -40,18 +40,18 @@ export function copyWhilePaused(
   rmSync(directory, { recursive: true, force: true });
   createDirectories(directory, 0o700);
   return whilePaused(processes, (endMs) => {
-    const found: ScannedFile[] = [];
+    const scannedFiles: ScannedFile[] = [];
     for (const file of walkFiles(root, excluded)) {
-      if (found.push(file) % 256 === 0 && performance.now() >= endMs) return null;
+      if (scannedFiles.push(file) % 256 === 0 && performance.now() >= endMs) return null;
     }
-    const copies = new Map<string, string>();
-    for (const file of found) {
+    const copyByPath = new Map<string, string>();
+    for (const file of scannedFiles) {
       if (file.kind !== 'file' || !isWanted(file)) continue;
-      const copy = join(directory, String(copies.size));
+      const copy = join(directory, String(copyByPath.size));
       if (!copyFile(joinRawPath(root, file.path), copy, endMs)) return null;
-      copies.set(file.path, copy);
+      copyByPath.set(file.path, copy);
     }
-    return { found, copies };
+    return { scannedFiles, copyByPath };
   });
 }
 
@@ -138,7 +138,7 @@ export function whilePaused<T>(
 
 /** Returns true once all threads have stopped. A thread first finishes its current system call. */
 function isPaused(pid: number): boolean {
-  if (!hasProc) return true;
+  if (!hasProcFileSystem) return true;
   try {
     return readdirSync(`/proc/${pid}/task`).every((task) => {
       const stat = readFileSync(`/proc/${pid}/task/${task}/stat`, 'utf8');

@@ -1,6 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { backoffMs, ClusterError, errorCodeOf, errorMessage, limits } from '../../../base/index.ts';
-import { aborted } from '../../../io/async/index.ts';
+import {
+  backoffMs,
+  ClusterError,
+  errorMessage,
+  getErrorCode,
+  limits,
+} from '../../../base/index.ts';
+import { waitForAbort } from '../../../io/async/index.ts';
 import type { Tenure } from '../cluster.ts';
 import { findProgramProcesses } from '../processes.ts';
 import { findWrapperShell } from '../program.ts';
@@ -9,7 +15,7 @@ import { ChoiceNeeded, clearAnswers, readAnswers } from './choices.ts';
 import { runCommand } from './command.ts';
 import { CommandSyncedData } from './command-synced-data.ts';
 import { CopiedDirectory } from './copied-directory.ts';
-import type { KeptData, LastStart } from './kept-data.ts';
+import type { KeptData, LastStartRecord } from './kept-data.ts';
 import { KeptDirectory } from './kept-directory.ts';
 import type { KeptLocation } from './saver.ts';
 import { StoreEmpty } from './store-check.ts';
@@ -25,11 +31,11 @@ import {
 export type KeptDirectorySpec = KeptLocation & { readonly isCopy: boolean };
 
 export type DataSyncOptions = {
-  readonly places: readonly KeptDirectorySpec[];
-  /** Shell commands that save and load the data instead of `places`, or `null`. */
+  readonly directories: readonly KeptDirectorySpec[];
+  /** Shell commands that save and load the data instead of `directories`, or `null`. */
   readonly commands: { readonly save: string; readonly load: string | null } | null;
   /** A shell command that prepares the directories for copying while the program runs. */
-  readonly beforeSave: string | null;
+  readonly beforeSaveCommand: string | null;
   /** The working directory of `commands`, and the environment of all commands. */
   readonly cwd: string;
   readonly env: Readonly<Record<string, string>>;
@@ -37,12 +43,12 @@ export type DataSyncOptions = {
    * Gives access to the cluster's record of which machine last started the program. `null` if the
    * program runs without a cluster lock.
    */
-  readonly lastStart: ((tenure: Tenure) => LastStart) | null;
+  readonly lastStart: ((tenure: Tenure) => LastStartRecord) | null;
 };
 
 type SyncItem = {
-  readonly place: KeptDirectorySpec | null;
-  kept: KeptDirectory | CopiedDirectory | CommandSyncedData;
+  readonly directorySpec: KeptDirectorySpec | null;
+  keptData: KeptDirectory | CopiedDirectory | CommandSyncedData;
   view: KeptView;
 };
 
@@ -51,7 +57,7 @@ const answerPollMs = 200;
 /** The initial delay before retrying an unavailable store. */
 const retryDelayMs = 1000;
 const describeError = (error: unknown): string => {
-  if (errorCodeOf(error) === 'ENOSPC') {
+  if (getErrorCode(error) === 'ENOSPC') {
     return 'the disk is full: a save needs space for the changed files, and a load for all files';
   }
   return errorMessage(error);
@@ -62,39 +68,45 @@ const describeError = (error: unknown): string => {
  * periodically and after it exits.
  */
 export class DataSync {
-  readonly #run: RunDirectory;
-  readonly #plan: DataSyncOptions;
+  readonly #runDirectory: RunDirectory;
+  readonly #options: DataSyncOptions;
   readonly #items: readonly SyncItem[];
   /** Aborting this stops the saves. `null` while the data is not ready. */
-  #saving: AbortController | null = null;
+  #saveController: AbortController | null = null;
   /**
    * The period of holding the cluster lock for which the data was prepared, or `null` if the
    * program runs without a lock.
    */
   #tenure: Tenure | null = null;
   /** The current operation. Operations run one at a time. */
-  #work: Promise<unknown> = Promise.resolve();
-  #retries = 0;
+  #currentOperation: Promise<unknown> = Promise.resolve();
+  #retryCount = 0;
   #isStuck = false;
   #log: (line: string) => void = () => undefined;
 
-  constructor(run: RunDirectory, plan: DataSyncOptions) {
-    this.#run = run;
-    this.#plan = plan;
-    const views = readKeptViews(run);
+  constructor(runDirectory: RunDirectory, options: DataSyncOptions) {
+    this.#runDirectory = runDirectory;
+    this.#options = options;
+    const views = readKeptViews(runDirectory);
     const initialView = (folder: string, store: string): KeptView => {
       const before = views.find((item) => item.folder === folder && item.store === store);
       const none = { savedAt: null, isConsistent: true, problem: null };
       return { ...(before ?? none), folder, store, isCopy: false, question: null };
     };
-    const { commands, cwd, places } = plan;
-    this.#items = places.map((place) => {
-      const view = { ...initialView(place.root, place.store.name), isCopy: place.isCopy };
-      return { place, kept: this.#createKeptData(place), view };
+    const { commands, cwd, directories } = options;
+    this.#items = directories.map((directorySpec) => {
+      const view = {
+        ...initialView(directorySpec.root, directorySpec.store.name),
+        isCopy: directorySpec.isCopy,
+      };
+      return { directorySpec, keptData: this.#createKeptData(directorySpec), view };
     });
     if (commands !== null) {
       const view = { ...initialView(cwd, commands.save), isCommand: true };
-      this.#items = [...this.#items, { place: null, kept: this.#createKeptData(null), view }];
+      this.#items = [
+        ...this.#items,
+        { directorySpec: null, keptData: this.#createKeptData(null), view },
+      ];
     }
   }
 
@@ -106,20 +118,20 @@ export class DataSync {
   #createKeptData(
     place: KeptDirectorySpec | null,
     before: KeptData | null = null,
-  ): SyncItem['kept'] {
+  ): SyncItem['keptData'] {
     if (place !== null) {
       if (place.isCopy) return new CopiedDirectory(place);
       return new KeptDirectory(
         place,
-        this.#run.name,
+        this.#runDirectory.name,
         before instanceof KeptDirectory ? before : null,
       );
     }
-    const { load = null, save = '' } = this.#plan.commands ?? {};
+    const { load = null, save = '' } = this.#options.commands ?? {};
     const work = (option: string, line: string) => (signal: AbortSignal) =>
-      this.#command(option, line, this.#plan.cwd, limits.keptTransferMs, signal);
+      this.#runCommand(option, line, this.#options.cwd, limits.keptTransferMs, signal);
     return new CommandSyncedData(
-      this.#run,
+      this.#runDirectory,
       load === null ? null : work('--load', load),
       work('--save', save),
     );
@@ -130,9 +142,9 @@ export class DataSync {
     this.#log = note;
     this.#setTenure(tenure);
     for (const item of this.#items) {
-      if (!item.kept.resume()) {
+      if (!item.keptData.tryResume()) {
         this.#updateView(item, {
-          problem: `the program is running without this directory; use: doozer run --restart ${this.#run.name}`,
+          problem: `the program is running without this directory; use: doozer run --restart ${this.#runDirectory.name}`,
         });
       }
     }
@@ -152,22 +164,23 @@ export class DataSync {
     signal: AbortSignal,
   ): Promise<boolean> {
     this.#log = note;
-    const isReady = this.#saving !== null && tenure?.token === this.#tenure?.token;
+    const isReady =
+      this.#saveController !== null && tenure?.fencingToken === this.#tenure?.fencingToken;
     this.#setTenure(tenure);
     if (isReady) return true;
-    this.#saving?.abort();
-    this.#saving = null;
-    const work = this.#work.then(() => this.#makeReady(signal));
-    this.#work = work.catch(() => undefined);
+    this.#saveController?.abort();
+    this.#saveController = null;
+    const work = this.#currentOperation.then(() => this.#makeReady(signal));
+    this.#currentOperation = work.catch(() => undefined);
     try {
       // A stop must not wait for an unavailable store.
-      await Promise.race([work, aborted(signal)]);
+      await Promise.race([work, waitForAbort(signal)]);
     } catch (error) {
       if (!signal.aborted) throw error;
     }
     this.#isStuck = false;
     if (signal.aborted) return false;
-    this.#retries = 0;
+    this.#retryCount = 0;
     this.#startSaving();
     return true;
   }
@@ -178,8 +191,8 @@ export class DataSync {
    */
   #setTenure(tenure: Tenure | null): void {
     this.#tenure = tenure;
-    const end = () => this.#tenure === tenure && this.#saving?.abort();
-    tenure?.over.addEventListener('abort', end, { once: true });
+    const end = () => this.#tenure === tenure && this.#saveController?.abort();
+    tenure?.killSignal.addEventListener('abort', end, { once: true });
   }
 
   /**
@@ -188,32 +201,33 @@ export class DataSync {
    * therefore has the latest data, whatever state the stores are in.
    */
   async #makeReady(signal: AbortSignal): Promise<void> {
-    const cluster = this.#tenure && (this.#plan.lastStart?.(this.#tenure) ?? null);
+    const cluster = this.#tenure && (this.#options.lastStart?.(this.#tenure) ?? null);
     const all = this.#items;
-    for (const item of all) item.kept = this.#createKeptData(item.place, item.kept);
+    for (const item of all) item.keptData = this.#createKeptData(item.directorySpec, item.keptData);
     const retry = <T>(
       items: readonly SyncItem[],
       work: () => Promise<T>,
       orElse?: (error: unknown) => boolean,
     ) => this.#retry(items, work, signal, orElse);
     const last = (cluster && (await retry(all, cluster.read))) ?? null;
-    const hasLatestData = ({ kept }: SyncItem): boolean => last !== null && kept.bears(last);
+    const hasLatestData = ({ keptData }: SyncItem): boolean =>
+      last !== null && keptData.isFromStart(last);
     const lastRanElsewhere = last !== null && !all.some(hasLatestData);
     for (const item of all) {
-      if (hasLatestData(item) && item.kept.resume()) continue;
-      const kept: KeptData = item.kept;
+      if (hasLatestData(item) && item.keptData.tryResume()) continue;
+      const kept: KeptData = item.keptData;
       const beforeSave = () => this.#beforeFirstSave(item, signal);
       const done = await retry(
         [item],
-        () => kept.prepare(signal, lastRanElsewhere, readAnswers(this.#run), beforeSave),
-        (error) => cluster === null && mayBeUnavailable(error) && item.kept.resume(),
+        () => kept.prepare(signal, lastRanElsewhere, readAnswers(this.#runDirectory), beforeSave),
+        (error) => cluster === null && mayBeUnavailable(error) && item.keptData.tryResume(),
       );
       if (typeof done === 'string') this.#log(done);
     }
     const isRecorded = cluster === null || all.every(hasLatestData);
     const now = isRecorded ? last : ((await retry(all, cluster.write)) ?? null);
-    for (const item of all) await retry([item], () => item.kept.start(now));
-    clearAnswers(this.#run);
+    for (const item of all) await retry([item], () => item.keptData.recordStart(now));
+    clearAnswers(this.#runDirectory);
   }
 
   /** Retries `work` until it succeeds or `orElse` returns true. */
@@ -240,13 +254,13 @@ export class DataSync {
           ? `starting with the local contents of ${paths}`
           : `waiting for ${paths}`;
         for (const item of items) this.#updateView(item, toFailureView(error));
-        if (problem !== logged || isDone) this.#report(`${problem}; ${next}`, items[0]);
+        if (problem !== logged || isDone) this.#logProblem(`${problem}; ${next}`, items[0]);
         logged = problem;
         if (isDone) return undefined;
       }
-      const pauseMs = backoffMs(this.#retries, retryDelayMs, limits.keptRetryMsMax);
+      const pauseMs = backoffMs(this.#retryCount, retryDelayMs, limits.keptRetryMsMax);
       this.#isStuck = !(await this.#wait(pauseMs, signal));
-      this.#retries++;
+      this.#retryCount++;
     }
   }
 
@@ -256,15 +270,17 @@ export class DataSync {
     const stepMs = ids.length > 0 ? answerPollMs : ms;
     for (let leftMs = ms; leftMs > 0 && !signal.aborted; leftMs -= stepMs) {
       await sleep(stepMs, null, { signal }).catch(() => null);
-      if (ids.some((id) => id in readAnswers(this.#run))) return true;
+      if (ids.some((id) => id in readAnswers(this.#runDirectory))) return true;
     }
     return false;
   }
 
   /** Logs a problem, followed by the commands that resolve it. */
-  #report(line: string, item: SyncItem | undefined): void {
+  #logProblem(line: string, item: SyncItem | undefined): void {
     this.#log(line);
-    for (const { command, effect } of item ? choiceCommands(this.#run.path, item.view) : []) {
+    for (const { command, effect } of item
+      ? choiceCommands(this.#runDirectory.path, item.view)
+      : []) {
       this.#log(`to ${effect}: ${command}`);
     }
   }
@@ -274,12 +290,12 @@ export class DataSync {
    * next `prepare`.
    */
   async saveFinal(note: (line: string) => void, expediteSignal: AbortSignal): Promise<void> {
-    if (this.#saving === null) return;
-    this.#saving.abort();
+    if (this.#saveController === null) return;
+    this.#saveController.abort();
     const last = new AbortController();
-    this.#saving = last;
+    this.#saveController = last;
     const timer = setTimeout(() => last.abort(), limits.keptFinalSaveMs);
-    void aborted(expediteSignal).then(() => last.abort());
+    void waitForAbort(expediteSignal).then(() => last.abort());
     // Record the problem before saving, so that `--stop` reports the unsaved changes if this process
     // is killed during the save.
     const markUnfinished = () => {
@@ -290,16 +306,16 @@ export class DataSync {
       }
     };
     markUnfinished();
-    this.#work = this.#work.then(() => {
+    this.#currentOperation = this.#currentOperation.then(() => {
       // Record it again, because a periodic save that was still running may have cleared the
       // problem.
       markUnfinished();
       return this.#saveAll(false, last.signal);
     });
-    await Promise.race([this.#work, aborted(last.signal)]);
+    await Promise.race([this.#currentOperation, waitForAbort(last.signal)]);
     if (last.signal.aborted) markUnfinished();
     clearTimeout(timer);
-    this.#saving = null;
+    this.#saveController = null;
     for (const item of this.#items) {
       const { folder, problem } = item.view;
       if (problem !== null) note(`the latest changes in "${folder}" were NOT SAVED: ${problem}`);
@@ -307,12 +323,12 @@ export class DataSync {
   }
 
   #startSaving(): void {
-    this.#saving = new AbortController();
-    const { signal } = this.#saving;
+    this.#saveController = new AbortController();
+    const { signal } = this.#saveController;
     const savePeriodically = async () => {
       while (!signal.aborted) {
-        this.#work = this.#saveAll(true, signal);
-        await this.#work;
+        this.#currentOperation = this.#saveAll(true, signal);
+        await this.#currentOperation;
         await this.#wait(limits.keptEveryMs, signal);
       }
     };
@@ -320,20 +336,20 @@ export class DataSync {
   }
 
   async #saveAll(isRunning: boolean, signal: AbortSignal): Promise<void> {
-    const answers = readAnswers(this.#run);
+    const answers = readAnswers(this.#runDirectory);
     for (const item of this.#items) {
-      const { kept, view: before } = item;
+      const { keptData, view: before } = item;
       if (signal.aborted) return;
-      if (kept instanceof CopiedDirectory) continue;
+      if (keptData instanceof CopiedDirectory) continue;
       const savedAt = new Date().toISOString();
       try {
         const { fallback, isConsistent } =
-          kept instanceof KeptDirectory
-            ? await kept.save(await this.#beforeSave(item, isRunning, signal), {
+          keptData instanceof KeptDirectory
+            ? await keptData.save(await this.#beforeSave(item, isRunning, signal), {
                 answers,
                 log: this.#log,
               })
-            : await this.#saveByCommand(kept, signal);
+            : await this.#saveByCommand(keptData, signal);
         const consistentAt = isConsistent ? savedAt : (fallback?.asOf ?? null);
         this.#updateView(item, {
           savedAt,
@@ -348,13 +364,13 @@ export class DataSync {
       }
       if (!isRunning || signal.aborted) continue;
       const change = describeChange(before, item.view);
-      if (change !== null) this.#report(change, item);
-      if (kept instanceof KeptDirectory && item.view.problem === null)
-        await this.#verify(item, kept, signal);
+      if (change !== null) this.#logProblem(change, item);
+      if (keptData instanceof KeptDirectory && item.view.problem === null)
+        await this.#verify(item, keptData, signal);
     }
     // Clear the operator's `--choose` answers only if every save succeeded, because a retry needs
     // them.
-    if (this.#items.every(({ view }) => view.problem === null)) clearAnswers(this.#run);
+    if (this.#items.every(({ view }) => view.problem === null)) clearAnswers(this.#runDirectory);
   }
 
   async #verify(item: SyncItem, kept: KeptDirectory, signal: AbortSignal): Promise<void> {
@@ -373,26 +389,32 @@ export class DataSync {
    * command cannot reject saves from a machine that has lost the lock.
    */
   async #saveByCommand(kept: CommandSyncedData, signal: AbortSignal) {
-    if (this.#tenure?.over.aborted === true) throw new Error('not saved: the lock was lost');
+    if (this.#tenure?.killSignal.aborted === true) throw new Error('not saved: the lock was lost');
     await kept.save(signal);
     return { isConsistent: true, fallback: undefined };
   }
 
   /** Runs `--before-save`. Returns a function that finds the processes to pause, or `null` if none must pause. */
-  async #beforeSave({ place, view }: SyncItem, isRunning: boolean, signal: AbortSignal) {
-    const { beforeSave } = this.#plan;
-    if (beforeSave !== null) {
+  async #beforeSave({ directorySpec, view }: SyncItem, isRunning: boolean, signal: AbortSignal) {
+    const { beforeSaveCommand } = this.#options;
+    if (beforeSaveCommand !== null) {
       try {
-        await this.#command('--before-save', beforeSave, view.folder, limits.keptCommandMs, signal);
+        await this.#runCommand(
+          '--before-save',
+          beforeSaveCommand,
+          view.folder,
+          limits.keptCommandMs,
+          signal,
+        );
       } catch (error) {
         // Once the program has stopped, the command may fail because it has no server to connect
         // to. The program's own files can be saved instead, unless `--exclude` omits some.
-        if (isRunning || (place?.excluded?.length ?? 0) > 0) throw error;
+        if (isRunning || (directorySpec?.excludedPaths?.length ?? 0) > 0) throw error;
         this.#log(`${describeError(error)}; "${view.folder}" is saved as the program left it`);
       }
     }
-    if (!isRunning || beforeSave !== null) return null;
-    const mark = this.#run.mark();
+    if (!isRunning || beforeSaveCommand !== null) return null;
+    const mark = this.#runDirectory.processMarker();
     const shell = findWrapperShell(mark);
     return () => findProgramProcesses(mark, shell);
   }
@@ -402,7 +424,7 @@ export class DataSync {
    * the excluded files.
    */
   async #beforeFirstSave(item: SyncItem, signal: AbortSignal): Promise<void> {
-    if (!item.place?.excluded?.length) return;
+    if (!item.directorySpec?.excludedPaths?.length) return;
     // The command may need the program, so its failure must not prevent the start.
     await this.#beforeSave(item, false, signal).catch((error: unknown) => {
       signal.throwIfAborted();
@@ -412,15 +434,21 @@ export class DataSync {
     });
   }
 
-  #command(option: string, line: string, cwd: string, msMax: number, signal: AbortSignal) {
-    const env = { ...this.#plan.env, ...this.#tenure?.env };
-    return runCommand(this.#run, { option, line, cwd, env, msMax }, signal);
+  #runCommand(
+    optionName: string,
+    line: string,
+    cwd: string,
+    timeoutMs: number,
+    signal: AbortSignal,
+  ) {
+    const env = { ...this.#options.env, ...this.#tenure?.env };
+    return runCommand(this.#runDirectory, { optionName, line, cwd, env, timeoutMs }, signal);
   }
 
   #updateView(item: SyncItem, changes: Partial<KeptView>): void {
     item.view = { ...item.view, ...changes };
     writeKeptViews(
-      this.#run,
+      this.#runDirectory,
       this.#items.map(({ view }) => view),
     );
   }

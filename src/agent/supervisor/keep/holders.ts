@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { decodeUtf8, parseRecord, utf8 } from '../../../base/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
-import { isTextOrNull, malformed } from './identity.ts';
+import { isTextOrNull, malformedObjectError } from './identity.ts';
 import {
   holderName,
   holderSavesPrefix,
@@ -15,7 +15,7 @@ import {
   startedName,
   startedPrefix,
 } from './names.ts';
-import { exists } from './verify.ts';
+import { objectExists } from './verify.ts';
 
 /**
  * Returns the number of the directory's latest holder (owning machine) and the save to continue
@@ -23,11 +23,11 @@ import { exists } from './verify.ts';
  */
 export async function readLatestState(
   store: ObjectStore,
-): Promise<{ readonly started: number; readonly save: string | null }> {
-  const started = await lastStarted(store);
-  if (started === 0) return { started, save: null };
-  const save = await lastName(store, holderSavesPrefix(started));
-  return { started, save: save ?? (await readBaseSave(store, holderName(started))) };
+): Promise<{ readonly latestHolder: number; readonly save: string | null }> {
+  const latestHolder = await lastStarted(store);
+  if (latestHolder === 0) return { latestHolder, save: null };
+  const save = await lastName(store, holderSavesPrefix(latestHolder));
+  return { latestHolder, save: save ?? (await readBaseSave(store, holderName(latestHolder))) };
 }
 
 /**
@@ -39,7 +39,7 @@ export async function readBaseSave(store: ObjectStore, claim: string): Promise<s
   if (bytes === null) return null;
   const from = parseRecord(decodeUtf8(bytes))?.['from'];
   if (isTextOrNull(from)) return from;
-  throw malformed(store, claim);
+  throw malformedObjectError(store, claim);
 }
 
 const encodeClaim = (from: string | null): Uint8Array =>
@@ -54,11 +54,11 @@ export async function claimHolder(store: ObjectStore, from: string | null): Prom
   const started = await lastStarted(store);
   // If the bucket's expiry rule deleted the previous holder's `started` object, restore it now.
   // Once a new claim exists, `lastStarted` can no longer infer that holder from its saves.
-  if (started > 0 && !(await exists(store, startedName(started))))
+  if (started > 0 && !(await objectExists(store, startedName(started))))
     await recordStarted(store, started);
   const claimed = parseHolder((await lastName(store, holdersPrefix)) ?? holderName(0));
   for (let holder = Math.max(claimed, started) + 1; ; holder++) {
-    if (await store.claim(holderName(holder), claim)) return holder;
+    if (await store.createIfAbsent(holderName(holder), claim)) return holder;
   }
 }
 
@@ -71,9 +71,9 @@ export async function restoreHolder(
   holder: number,
   from: string | null,
 ): Promise<void> {
-  if (!(await exists(store, startedName(holder)))) await recordStarted(store, holder);
-  if (!(await exists(store, holderName(holder)))) {
-    await store.claim(holderName(holder), encodeClaim(from));
+  if (!(await objectExists(store, startedName(holder)))) await recordStarted(store, holder);
+  if (!(await objectExists(store, holderName(holder)))) {
+    await store.createIfAbsent(holderName(holder), encodeClaim(from));
   }
 }
 

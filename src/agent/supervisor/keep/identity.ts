@@ -50,7 +50,7 @@ export async function createIdentity(
   const { sealing, store } = source;
   const { keyFingerprint } = sealing;
   const storedIdentity = { format: 1, id: randomUUID(), ...identity, run, keyFingerprint };
-  await store.claim(identityName, utf8(`${JSON.stringify(storedIdentity)}\n`));
+  await store.createIfAbsent(identityName, utf8(`${JSON.stringify(storedIdentity)}\n`));
   const created = await readIdentity(source, run);
   if (created !== null) return created;
   throw new Error(`"${identityName}" disappeared from ${store.name} right after it was written`);
@@ -87,18 +87,18 @@ export async function keptDataPrefixes(
 
 function parseIdentity(store: ObjectStore, bytes: Uint8Array): IdentityObject {
   const { format, id, keyFingerprint, replaces, run } = parseRecord(decodeUtf8(bytes)) ?? {};
-  if (typeof format !== 'number') throw malformed(store, identityName);
+  if (typeof format !== 'number') throw malformedObjectError(store, identityName);
   if (format !== 1) throw badArgument(`${store.name} was written by a later release`);
   if (typeof id === 'string' && typeof run === 'string' && isTextOrNull(keyFingerprint)) {
     return { id, run, keyFingerprint, ...(typeof replaces === 'string' && { replaces }) };
   }
-  throw malformed(store, identityName);
+  throw malformedObjectError(store, identityName);
 }
 
 export const isTextOrNull = (value: unknown): value is string | null =>
   value === null || typeof value === 'string';
 
-export const malformed = (store: ObjectStore, name: string): ClusterError =>
+export const malformedObjectError = (store: ObjectStore, name: string): ClusterError =>
   new ClusterError(
     'ERR_BACKUP_CORRUPT',
     `"${name}" in ${store.name} is malformed: restore it from a copy, or use another store`,

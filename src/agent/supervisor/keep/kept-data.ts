@@ -1,4 +1,4 @@
-import type { Answers } from './choices.ts';
+import type { OperatorAnswers } from './choices.ts';
 
 /** Data that follows a program from machine to machine. */
 export type KeptData = {
@@ -6,7 +6,7 @@ export type KeptData = {
    * Returns true if the local data is from the program start that `note` identifies. `note` is the
    * cluster's record of the most recent start.
    */
-  readonly bears: (note: string) => boolean;
+  readonly isFromStart: (note: string) => boolean;
   /**
    * Fetches the latest data, and resolves with a line for the log or `null`. Safe to retry.
    * `lastRanElsewhere` means that the cluster records another machine as the last to start. `beforeSave`
@@ -17,26 +17,26 @@ export type KeptData = {
   readonly prepare: (
     signal: AbortSignal,
     lastRanElsewhere: boolean,
-    answers: Answers,
+    answers: OperatorAnswers,
     beforeSave: () => Promise<void>,
   ) => Promise<string | null>;
   /**
    * Records that this machine has the latest data from now on. `note` is the cluster's record of
    * the program's most recent start, if any. Safe to retry.
    */
-  readonly start: (note: string | null) => Promise<void>;
+  readonly recordStart: (note: string | null) => Promise<void>;
   /**
    * Continues with the local data without contacting the store. Returns false if it is not the
    * latest, as far as is known locally.
    */
-  readonly resume: () => boolean;
+  readonly tryResume: () => boolean;
 };
 
 /**
  * Reads and writes the cluster's record of which machine last started the program, and therefore
  * has the latest data. Valid while this machine holds the lock.
  */
-export type LastStart = {
+export type LastStartRecord = {
   /** Returns a string that identifies the current record, or `null` if there is none. */
   readonly read: () => Promise<string | null>;
   /** Records this machine as the last to start. @throws if it no longer holds the lock. */

@@ -1,6 +1,6 @@
 import { assert, ClusterError, limits } from '../../../base/index.ts';
 import type { ProcessInfo } from '../processes.ts';
-import type { Answers } from './choices.ts';
+import type { OperatorAnswers } from './choices.ts';
 import {
   claimHolder,
   hasLaterClaim,
@@ -9,7 +9,7 @@ import {
   recordStarted,
 } from './holders.ts';
 import type { KeptData } from './kept-data.ts';
-import { loadSave, readSaveList, type SaveSource } from './load.ts';
+import { loadSave, readSaveManifest, type SaveSource } from './load.ts';
 import {
   createMetadataDirectory,
   type DirectoryMark,
@@ -42,52 +42,52 @@ import {
   type SaveRecord,
   writeSaveRecord,
 } from './save-record.ts';
-import { type KeptLocation, type SaveRequest, save } from './saver.ts';
+import { type KeptLocation, type SaveRequest, saveDirectory } from './saver.ts';
 import { type SelectedSave, selectSave } from './select-save.ts';
 import { assertIdentity, confirmStore, inspectStore } from './store-check.ts';
-import { unlessCorrupt, Verifier } from './verify.ts';
+import { SaveVerifier, unlessCorrupt } from './verify.ts';
 
 type Holder = Omit<DirectoryMark, 'state'>;
-type SaveOptions = { readonly answers?: Answers; readonly log?: (line: string) => void };
+type SaveOptions = { readonly answers?: OperatorAnswers; readonly log?: (line: string) => void };
 
 /** A directory that follows its program from machine to machine through a store. */
 export class KeptDirectory implements KeptData {
   readonly #location: KeptLocation;
-  readonly #run: string;
-  readonly #verifier: Verifier;
+  readonly #runName: string;
+  readonly #verifier: SaveVerifier;
   /**
    * Identifies this machine as the directory's holder (current owner) in the backup store. `null`
    * until the directory is ready.
    */
   #holder: Holder | null = null;
-  #saved: SaveRecord | null = null;
+  #latestSave: SaveRecord | null = null;
   /**
    * The number of saves since this machine took over the directory, or `null` if it must be read
    * from the store.
    */
-  #count: number | null = null;
+  #saveCount: number | null = null;
   /**
    * A holder number that this machine has claimed in the backup store, but not yet marked as
    * started.
    */
-  #claim: { readonly holder: number; readonly from: string | null } | null = null;
+  #pendingClaim: { readonly holder: number; readonly baseSave: string | null } | null = null;
   /** A holder number that this machine claimed and then abandoned. Its claim is deleted later. */
-  #unused: number | null;
-  /** The holder number and store that `start` will record as owning the directory. */
-  #next: { readonly mark: Holder; readonly isStarted: boolean } | null = null;
-  #isConfirmed = false;
-  #unreferenced: ReadonlySet<string> = new Set();
+  #abandonedHolder: number | null;
+  /** The holder number and store that `recordStart` will record as owning the directory. */
+  #nextHolder: { readonly mark: Holder; readonly isStarted: boolean } | null = null;
+  #isStoreConfirmed = false;
+  #unreferencedObjects: ReadonlySet<string> = new Set();
   #prunedAtMs = performance.now();
 
   /** `before` is the instance that this one replaces in this process. */
-  constructor(location: KeptLocation, run: string, before: KeptDirectory | null = null) {
+  constructor(location: KeptLocation, runName: string, before: KeptDirectory | null = null) {
     this.#location = location;
-    this.#run = run;
-    this.#verifier = new Verifier(location, location.root);
-    this.#unused = before && (before.#claim?.holder ?? before.#unused);
+    this.#runName = runName;
+    this.#verifier = new SaveVerifier(location, location.root);
+    this.#abandonedHolder = before && (before.#pendingClaim?.holder ?? before.#abandonedHolder);
   }
 
-  bears(note: string): boolean {
+  isFromStart(note: string): boolean {
     const mark = readMark(this.#location.root);
     return mark?.state === 'held' && mark.note === note;
   }
@@ -95,59 +95,69 @@ export class KeptDirectory implements KeptData {
   /** Brings the directory up to date. Safe to retry after a failure or a crash at any point. */
   async prepare(
     signal: AbortSignal,
-    isElsewhere: boolean,
-    answers: Answers = {},
+    lastRanElsewhere: boolean,
+    answers: OperatorAnswers = {},
     beforeSave?: () => Promise<void>,
   ): Promise<string | null> {
     const { root, store } = this.#location;
     createMetadataDirectory(root);
     const mark = this.#recoverMark();
-    const state = await inspectStore(this.#location, this.#run, { mark, isElsewhere, answers });
-    const { from, id, isOwn, started } = state;
-    const isNewest = mark !== null && isOwn && started > 0 && mark.holder === started;
-    this.#isConfirmed = true;
-    if (isNewest && !(await hasLaterClaim(store, started))) {
-      this.#next = { mark, isStarted: true };
+    const state = await inspectStore(this.#location, this.#runName, {
+      mark,
+      lastRanElsewhere,
+      answers,
+    });
+    const { baseSave, id, matchesLocalMetadata, latestHolder } = state;
+    const isNewest =
+      mark !== null && matchesLocalMetadata && latestHolder > 0 && mark.holder === latestHolder;
+    this.#isStoreConfirmed = true;
+    if (isNewest && !(await hasLaterClaim(store, latestHolder))) {
+      this.#nextHolder = { mark, isStarted: true };
       return null;
     }
-    if (isNewest || from === null) {
+    if (isNewest || baseSave === null) {
       if (!isNewest && mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
       // Claim a new holder number. Another machine may have claimed one since the old number and
       // may still start, which would invalidate saves made under the old number.
-      const next = { store: id, holder: await this.#claimHolder(from, started) };
-      if (isNewest) this.#saved ??= readSaveRecord(root);
+      const next = { store: id, holder: await this.#claimHolder(baseSave, latestHolder) };
+      if (isNewest) this.#latestSave ??= readSaveRecord(root);
       await beforeSave?.();
       // Save now, or the next machine would start with no data or with older data.
-      await this.#save(next, { processes: null, isForced: true });
+      await this.#save(next, { findProcesses: null, isForced: true });
       if (isNewest) writeMark(root, { ...mark, state: 'renewing' });
-      this.#next = { mark: next, isStarted: false };
+      this.#nextHolder = { mark: next, isStarted: false };
       if (isNewest) return null;
-      return started === 0
+      return latestHolder === 0
         ? `${store.name} was empty, so "${root}" starts with its current contents`
         : `"${root}" is now the newest save in ${store.name}`;
     }
-    const selected = await selectSave(this.#location, from, answers);
+    const selected = await selectSave(this.#location, baseSave, answers);
     if (mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
-    const holder = await this.#claimHolder(selected.name, started);
+    const holder = await this.#claimHolder(selected.name, latestHolder);
     const next = { store: id, holder, address: store.name };
-    const line = await this.#load(selected, next, isOwn && mark?.state === 'loaded', signal);
-    this.#next = { mark: next, isStarted: false };
+    const line = await this.#load(
+      selected,
+      next,
+      matchesLocalMetadata && mark?.state === 'loaded',
+      signal,
+    );
+    this.#nextHolder = { mark: next, isStarted: false };
     return line;
   }
 
-  async start(note: string | null): Promise<void> {
-    assert(this.#next !== null, 'a directory must be prepared before its program starts');
-    const { isStarted, mark } = this.#next;
+  async recordStart(note: string | null): Promise<void> {
+    assert(this.#nextHolder !== null, 'a directory must be prepared before its program starts');
+    const { isStarted, mark } = this.#nextHolder;
     // Clear the claim first: the write may take effect even if no response arrives.
-    this.#claim = null;
+    this.#pendingClaim = null;
     if (!isStarted) await recordStarted(this.#location.store, mark.holder);
-    this.#hold({ ...mark, address: this.#location.store.name, note });
+    this.#becomeHolder({ ...mark, address: this.#location.store.name, note });
   }
 
-  resume(): boolean {
+  tryResume(): boolean {
     const mark = this.#recoverMark();
     if (mark?.state !== 'held') return false;
-    this.#hold(mark);
+    this.#becomeHolder(mark);
     return true;
   }
 
@@ -156,76 +166,85 @@ export class KeptDirectory implements KeptData {
    * prepared the directory.
    */
   async save(
-    processes: (() => readonly ProcessInfo[]) | null,
+    findProcesses: (() => readonly ProcessInfo[]) | null,
     { answers = {}, log }: SaveOptions = {},
   ): Promise<SaveRecord> {
     const { root, store } = this.#location;
     const held = this.#holder;
     if (held === null) throw new ClusterError('ERR_STOPPED', `"${root}" is not ready yet`);
-    const fresh = await confirmStore(this.#location, this.#run, {
+    const fresh = await confirmStore(this.#location, this.#runName, {
       mark: { ...held, state: 'held' },
-      saved: this.#saved,
-      wasConfirmed: this.#isConfirmed,
+      latestSave: this.#latestSave,
+      wasConfirmed: this.#isStoreConfirmed,
       answers,
     });
     if (fresh !== null) {
       const next = { store: fresh.id, holder: await this.#claimHolder(null, 0) };
-      const saved = await this.#save(next, { processes, isForced: true });
-      this.#next = { mark: next, isStarted: false };
-      await this.start(held.note ?? null);
+      const saved = await this.#save(next, { findProcesses, isForced: true });
+      this.#nextHolder = { mark: next, isStarted: false };
+      await this.recordStart(held.note ?? null);
       log?.(`"${root}" is now the newest save in ${store.name}`);
       return saved;
     }
-    this.#isConfirmed = true;
-    if (held.address !== store.name) this.#hold({ ...held, address: store.name });
-    const saved = await this.#save(held, { processes, log });
+    this.#isStoreConfirmed = true;
+    if (held.address !== store.name) this.#becomeHolder({ ...held, address: store.name });
+    const saved = await this.#save(held, { findProcesses, log });
     if (performance.now() - this.#prunedAtMs > limits.keptPruneMs) {
       this.#prunedAtMs = performance.now();
-      this.#unreferenced = await pruneSaves(this.#location, held.holder, saved, this.#unreferenced);
+      this.#unreferencedObjects = await pruneSaves(
+        this.#location,
+        held.holder,
+        saved,
+        this.#unreferencedObjects,
+      );
     }
     return saved;
   }
 
   /** Reads back a part of the latest save, if that is due. Returns the damaged objects it found. */
   async verify(signal: AbortSignal): Promise<readonly string[]> {
-    return this.#saved === null ? [] : this.#verifier.step(this.#saved, signal);
+    return this.#latestSave === null ? [] : this.#verifier.step(this.#latestSave, signal);
   }
 
-  async #claimHolder(from: string | null, started: number): Promise<number> {
+  async #claimHolder(baseSave: string | null, started: number): Promise<number> {
     const { store } = this.#location;
-    this.#count = null;
-    if (this.#claim === null || this.#claim.from !== from || this.#claim.holder <= started) {
-      const unused = this.#claim?.holder ?? this.#unused;
-      this.#claim = { holder: await claimHolder(store, from), from };
+    this.#saveCount = null;
+    if (
+      this.#pendingClaim === null ||
+      this.#pendingClaim.baseSave !== baseSave ||
+      this.#pendingClaim.holder <= started
+    ) {
+      const unused = this.#pendingClaim?.holder ?? this.#abandonedHolder;
+      this.#pendingClaim = { holder: await claimHolder(store, baseSave), baseSave };
       // Delete the abandoned claim from the store, or pruning would keep the save that it refers
       // to.
-      if (unused !== null && unused !== this.#claim.holder) {
+      if (unused !== null && unused !== this.#pendingClaim.holder) {
         await store.remove([holderName(unused)]).catch(() => undefined);
       }
     }
-    return this.#claim.holder;
+    return this.#pendingClaim.holder;
   }
 
   async #save(
     { holder, store: id }: Holder,
-    request: Pick<SaveRequest, 'processes' | 'isForced' | 'log'>,
+    request: Pick<SaveRequest, 'findProcesses' | 'isForced' | 'log'>,
   ): Promise<SaveRecord> {
-    const last = this.#saved;
-    const saved = await save(this.#location, {
+    const previousSave = this.#latestSave;
+    const saved = await saveDirectory(this.#location, {
       ...request,
-      last,
-      damaged: this.#verifier.damaged,
-      checkStore: () => assertIdentity(this.#location, this.#run, id),
-      nextName: async () => {
+      previousSave,
+      damagedObjects: this.#verifier.damagedObjects,
+      checkStore: () => assertIdentity(this.#location, this.#runName, id),
+      nextSaveName: async () => {
         // Read the count from the store, because a killed process may have made more saves than it
         // recorded locally.
-        this.#count ??= await readSaveCount(this.#location.store, holder);
-        this.#count += 1;
-        return saveName(holder, this.#count);
+        this.#saveCount ??= await readSaveCount(this.#location.store, holder);
+        this.#saveCount += 1;
+        return saveName(holder, this.#saveCount);
       },
     });
-    this.#saved = saved;
-    if (saved.known !== last?.known) await writeSaveRecord(this.#location.root, saved);
+    this.#latestSave = saved;
+    if (saved.known !== previousSave?.known) await writeSaveRecord(this.#location.root, saved);
     return saved;
   }
 
@@ -234,12 +253,12 @@ export class KeptDirectory implements KeptData {
     return mark && swapContents(this.#location.root, mark);
   }
 
-  #hold(mark: Holder): void {
+  #becomeHolder(mark: Holder): void {
     const { root } = this.#location;
     writeMark(root, { ...mark, state: 'held' });
-    this.#next = { mark, isStarted: true };
+    this.#nextHolder = { mark, isStarted: true };
     this.#holder = mark;
-    this.#saved ??= readSaveRecord(root);
+    this.#latestSave ??= readSaveRecord(root);
   }
 
   /**
@@ -247,7 +266,7 @@ export class KeptDirectory implements KeptData {
    * program has changed them.
    */
   async #load(
-    { fallback, list, name, warning }: SelectedSave,
+    { fallback, manifest, name, warning }: SelectedSave,
     mark: Holder,
     isUnused: boolean,
     signal: AbortSignal,
@@ -260,7 +279,7 @@ export class KeptDirectory implements KeptData {
       throw new ClusterError('ERR_BAD_ARGUMENT', message);
     }
     const directory = recreateEmpty(stagingDirectory(root));
-    const known = await loadSave(this.#location, list, directory, signal).catch(
+    const known = await loadSave(this.#location, manifest, directory, signal).catch(
       (error: unknown) => {
         // Free the space again, in case the disk is too small.
         removeTree(directory);
@@ -269,11 +288,18 @@ export class KeptDirectory implements KeptData {
     );
     await syncDisk(root);
     const asOf = new Date().toISOString();
-    this.#saved = { name, isConsistent: list.isConsistent, asOf, root: list.root, known, fallback };
-    await writeSaveRecord(root, this.#saved);
+    this.#latestSave = {
+      name,
+      isConsistent: manifest.isConsistent,
+      asOf,
+      root: manifest.root,
+      known,
+      fallback,
+    };
+    await writeSaveRecord(root, this.#latestSave);
     this.#verifier.markVerified();
     signal.throwIfAborted();
-    const permissions = finalPermissions(root, list);
+    const permissions = finalPermissions(root, manifest);
     if (isUnused) removeContents(root);
     const isReplacing = listContents(root).length > 0;
     if (isReplacing) recreateEmpty(replacedDirectory(root));
@@ -281,7 +307,7 @@ export class KeptDirectory implements KeptData {
     const replacedNote = isReplacing
       ? `; its previous contents are in "${replacedDirectory(root)}"`
       : '';
-    return `"${root}" was loaded from ${store.name}${replacedNote}${warning}${permissionsWarning(root, list)}`;
+    return `"${root}" was loaded from ${store.name}${replacedNote}${warning}${permissionsWarning(root, manifest)}`;
   }
 }
 
@@ -306,7 +332,7 @@ async function pruneSaves(
     if (from === null) return new Set();
     if (needed.has(from)) continue;
     needed.add(from);
-    const list = await unlessCorrupt(readSaveList(source, from));
+    const list = await unlessCorrupt(readSaveManifest(source, from));
     for (const pack of referencedPacks(list?.entries ?? [])) needed.add(packsPrefix + pack);
   }
   const unreferenced = new Set<string>();

@@ -11,13 +11,18 @@ import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import { ClusterError, limits } from '../../../base/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
 import { packsPrefix } from './names.ts';
-import { type FilePart, hashPart, type Sealing } from './packs.ts';
+import { type FilePart, hashPart, type ObjectSealer } from './packs.ts';
 import { setPermissions } from './permissions.ts';
-import { decodeList, type LocalSaveEntry, type SaveEntry, type SaveList } from './save-list.ts';
-import { joinRawPath, scan, stampStepMs } from './scan.ts';
+import {
+  decodeManifest,
+  type LocalSaveEntry,
+  type SaveEntry,
+  type SaveManifest,
+} from './save-list.ts';
+import { joinRawPath, scanDirectory, stampStepMs } from './scan.ts';
 import { filesPerSlice } from './slices.ts';
 
-export type SaveSource = { readonly store: ObjectStore; readonly sealing: Sealing };
+export type SaveSource = { readonly store: ObjectStore; readonly sealing: ObjectSealer };
 
 /** @throws ERR_BACKUP_CORRUPT if the object is corrupt or missing. */
 export async function readObject(
@@ -29,35 +34,35 @@ export async function readObject(
   throw new ClusterError('ERR_BACKUP_CORRUPT', `"${name}" is missing from ${store.name}`);
 }
 
-export async function readSaveList(source: SaveSource, name: string): Promise<SaveList> {
+export async function readSaveManifest(source: SaveSource, name: string): Promise<SaveManifest> {
   const bytes = await readObject(source, name);
   await turn();
-  return decodeList(name, bytes);
+  return decodeManifest(name, bytes);
 }
 
 /** Loads a save into the empty directory `root`, and resolves with the local state of its files. */
 export async function loadSave(
   source: SaveSource,
-  { entries }: SaveList,
+  { entries }: SaveManifest,
   root: string,
   signal: AbortSignal,
 ): Promise<readonly LocalSaveEntry[]> {
   const partsByPack = new Map<
     string,
-    { file: number; part: FilePart; place: number; index: number }[]
+    { fileIndex: number; part: FilePart; fileOffset: number; partIndex: number }[]
   >();
   const sums = entries.map(({ parts }) => parts.map(() => ''));
-  for (const [file, { kind, parts, path }] of entries.entries()) {
+  for (const [fileIndex, { kind, parts, path }] of entries.entries()) {
     if (kind === 'folder') mkdirSync(joinRawPath(root, path), { mode: 0o700 });
     if (kind === 'file') closeSync(openSync(joinRawPath(root, path), 'wx', 0o600));
-    if (file % filesPerSlice === 0) await turn();
-    let place = 0;
-    for (const [index, part] of parts.entries()) {
+    if (fileIndex % filesPerSlice === 0) await turn();
+    let fileOffset = 0;
+    for (const [partIndex, part] of parts.entries()) {
       const [pack, , bytes] = part;
       const parts = partsByPack.get(pack) ?? [];
       partsByPack.set(pack, parts);
-      parts.push({ file, part, place, index });
-      place += bytes;
+      parts.push({ fileIndex, part, fileOffset, partIndex });
+      fileOffset += bytes;
     }
   }
   const packs = [...partsByPack];
@@ -66,7 +71,10 @@ export async function loadSave(
       signal.throwIfAborted();
       const [pack, parts] = next;
       const contents = await readObject(source, packsPrefix + pack);
-      for (const [i, { file, index, part, place }] of parts.entries()) {
+      for (const [
+        i,
+        { fileIndex: file, partIndex: index, part, fileOffset: place },
+      ] of parts.entries()) {
         if (i % filesPerSlice === 0) await turn();
         const [, from, length] = part;
         const bytes = contents.subarray(from, from + length);
@@ -92,7 +100,7 @@ export async function loadSave(
     if (i % filesPerSlice === 0) await turn();
   }
   await sleep(stampStepMs + 10);
-  const stamps = new Map((await scan(root)).map(({ path, stamp }) => [path, stamp]));
+  const stamps = new Map((await scanDirectory(root)).map(({ path, stamp }) => [path, stamp]));
   return entries.map((entry, i) => ({
     ...entry,
     stamp: stamps.get(entry.path) ?? '',

@@ -14,9 +14,9 @@ import {
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { errorCodeOf } from '../../../base/index.ts';
+import { getErrorCode } from '../../../base/index.ts';
 import { createDirectories } from '../../../io/directories/index.ts';
-import { hasProc } from '../processes.ts';
+import { hasProcFileSystem } from '../processes.ts';
 import { applyPermissions, makeWritable, type PathPermissions } from './permissions.ts';
 import {
   isReserved,
@@ -75,7 +75,7 @@ export function readMetadata<T>(root: string, file: string): T | null {
   try {
     return JSON.parse(readFileSync(metadataPath(root, file), 'utf8')) as T;
   } catch (error) {
-    if (error instanceof SyntaxError || errorCodeOf(error) === 'ENOENT') return null;
+    if (error instanceof SyntaxError || getErrorCode(error) === 'ENOENT') return null;
     throw error;
   }
 }
@@ -165,7 +165,7 @@ export function swapContents(root: string, mark: DirectoryMark): DirectoryMark {
 
 /** Returns a mount point inside the directory, which could not be moved aside, or `null`. */
 export function findMountPoint(root: string): string | null {
-  const lines = hasProc ? readFileSync('/proc/self/mounts', 'utf8').split('\n') : [];
+  const lines = hasProcFileSystem ? readFileSync('/proc/self/mounts', 'utf8').split('\n') : [];
   const paths = lines.map((line) =>
     (line.split(' ')[1] ?? '').replace(/\\([0-7]{3})/g, (_, code: string) =>
       String.fromCharCode(Number.parseInt(code, 8)),

@@ -5,7 +5,7 @@ import type { ObjectStore } from '../../../io/interfaces/index.ts';
 import { packsPrefix } from './names.ts';
 
 /** Compresses, checksums and optionally encrypts objects. */
-export type Sealing = {
+export type ObjectSealer = {
   /** `null` if objects are not encrypted. */
   readonly keyFingerprint: string | null;
   readonly seal: (name: string, body: Uint8Array) => Uint8Array;
@@ -22,47 +22,47 @@ export const hashPart = (bytes: Uint8Array): string =>
 /** Combines file parts into objects of about `keptPackBytes`. */
 export class PackWriter {
   readonly #store: ObjectStore;
-  readonly #sealing: Sealing;
-  #name = randomPackId();
+  readonly #sealing: ObjectSealer;
+  #packId = randomPackId();
   #parts: Uint8Array[] = [];
   #bytes = 0;
-  readonly #sending = new Set<Promise<void>>();
+  readonly #uploads = new Set<Promise<void>>();
   #failure: { readonly error: unknown } | null = null;
 
-  constructor(store: ObjectStore, sealing: Sealing) {
+  constructor(store: ObjectStore, sealing: ObjectSealer) {
     this.#store = store;
     this.#sealing = sealing;
   }
 
   async add(part: Uint8Array): Promise<FilePart> {
-    const location: FilePart = [this.#name, this.#bytes, part.length];
+    const location: FilePart = [this.#packId, this.#bytes, part.length];
     this.#parts.push(part);
     this.#bytes += part.length;
-    if (this.#bytes >= limits.keptPackBytes) await this.#send();
+    if (this.#bytes >= limits.keptPackBytes) await this.#uploadPack();
     return location;
   }
 
   /** Resolves when all packs are in the store. */
   async end(): Promise<void> {
-    if (this.#bytes > 0) await this.#send();
-    await Promise.all(this.#sending);
+    if (this.#bytes > 0) await this.#uploadPack();
+    await Promise.all(this.#uploads);
     this.#throwIfFailed();
   }
 
-  async #send(): Promise<void> {
-    const name = packsPrefix + this.#name;
+  async #uploadPack(): Promise<void> {
+    const name = packsPrefix + this.#packId;
     const sealed = this.#sealing.seal(name, concatBytes(this.#parts));
-    [this.#name, this.#parts, this.#bytes] = [randomPackId(), [], 0];
+    [this.#packId, this.#parts, this.#bytes] = [randomPackId(), [], 0];
     const sending = this.#store
       .create(name, sealed)
       .catch((error: unknown) => {
         this.#failure ??= { error };
       })
-      .finally(() => this.#sending.delete(sending));
-    this.#sending.add(sending);
+      .finally(() => this.#uploads.delete(sending));
+    this.#uploads.add(sending);
     // Yield, because the watchdog kills this process if its event loop is blocked for too long.
     await turn();
-    if (this.#sending.size >= limits.keptCallsMax) await Promise.race(this.#sending);
+    if (this.#uploads.size >= limits.keptCallsMax) await Promise.race(this.#uploads);
     this.#throwIfFailed();
   }
 

@@ -2,8 +2,8 @@
 // writable, so read-only directories get their mode after they have been moved into place.
 
 import { chmodSync, lchownSync, lstatSync } from 'node:fs';
-import { errorCodeOf } from '../../../base/index.ts';
-import type { SaveList } from './save-list.ts';
+import { getErrorCode } from '../../../base/index.ts';
+import type { SaveManifest } from './save-list.ts';
 import { type FilePermissions, joinRawPath, readPermissions } from './scan.ts';
 
 /** Paths are relative to the kept directory; the empty path is the directory itself. */
@@ -27,7 +27,7 @@ export function makeWritable(path: string | Buffer): boolean {
 }
 
 /** Returns the permissions that have to be set after a loaded save has been moved into `root`. */
-export function finalPermissions(root: string, list: SaveList): readonly PathPermissions[] {
+export function finalPermissions(root: string, list: SaveManifest): readonly PathPermissions[] {
   const readOnly = list.entries.filter(
     ({ kind, mode, path }) =>
       kind === 'folder' && !path.includes('/') && (mode & ownerAccess) !== ownerAccess,
@@ -42,7 +42,7 @@ export function applyPermissions(root: string, all: readonly PathPermissions[]):
     try {
       setPermissions(joinRawPath(root, one.path), one);
     } catch (error) {
-      if (!['EPERM', 'EINVAL', 'ENOTSUP', 'ENOENT'].includes(errorCodeOf(error))) throw error;
+      if (!['EPERM', 'EINVAL', 'ENOTSUP', 'ENOENT'].includes(getErrorCode(error))) throw error;
     }
   }
 }
@@ -50,7 +50,7 @@ export function applyPermissions(root: string, all: readonly PathPermissions[]):
 /**
  * Returns text to append to the log line about a load, if the directory did not get its saved mode.
  */
-export function permissionsWarning(root: string, list: SaveList): string {
+export function permissionsWarning(root: string, list: SaveManifest): string {
   const { mode } = readPermissions(root);
   if (list.root === undefined || list.root.mode === mode) return '';
   return `; its mode is ${mode.toString(8)}, and this user may not change it to the saved ${list.root.mode.toString(8)}`;

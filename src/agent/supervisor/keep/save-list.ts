@@ -25,7 +25,7 @@ export type ConsistentSave = {
 };
 
 /** The manifest of a save. 0.2.0 neither writes nor reads the optional fields. */
-export type SaveList = {
+export type SaveManifest = {
   readonly format: 1;
   readonly savedAt: string;
   /** True if all files are from one point in time, or were prepared by a command. */
@@ -41,7 +41,7 @@ export type SaveList = {
 
 export const toSaveEntry = ({ stamp: _, sums: __, ...entry }: LocalSaveEntry): SaveEntry => entry;
 
-export const encodeList = ({ entries, ...head }: SaveList): Promise<Uint8Array> =>
+export const encodeManifest = ({ entries, ...head }: SaveManifest): Promise<Uint8Array> =>
   encodeInSlices(head, 'entries', entries);
 
 /** The largest object that is read. 0.2.0 wrote lists of any size that fits into a string. */
@@ -55,7 +55,7 @@ const partBytesMax = 40;
  * Rejects a directory before anything is uploaded if its file list would be too large. @throws
  * ERR_TOO_LARGE
  */
-export function checkListSize(root: string, found: readonly ScannedFile[]): void {
+export function checkManifestSize(root: string, found: readonly ScannedFile[]): void {
   let total = 0;
   for (const { bytes, path, target = '' } of found) {
     total += entryBytesMax + Buffer.byteLength(JSON.stringify(path + target));
@@ -70,10 +70,10 @@ export function checkListSize(root: string, found: readonly ScannedFile[]): void
 }
 
 /** @throws ERR_STORE_REFUSED, ERR_BACKUP_CORRUPT */
-export function decodeList(name: string, bytes: Uint8Array): SaveList {
+export function decodeManifest(name: string, bytes: Uint8Array): SaveManifest {
   const corrupt = (reason: string): ClusterError =>
     new ClusterError('ERR_BACKUP_CORRUPT', `"${name}" ${reason}`);
-  let list: Partial<Record<keyof SaveList, unknown>> | null;
+  let list: Partial<Record<keyof SaveManifest, unknown>> | null;
   try {
     list = JSON.parse(decodeText(bytes) ?? '') as typeof list;
   } catch {

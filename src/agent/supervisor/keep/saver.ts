@@ -1,13 +1,18 @@
 import { closeSync, lstatSync, openSync, readSync, rmSync } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { ClusterError, errorCodeOf, limits } from '../../../base/index.ts';
+import { ClusterError, getErrorCode, limits } from '../../../base/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
 import type { ProcessInfo } from '../processes.ts';
 import { copiesDirectory, copyWhilePaused } from './copy.ts';
 import { packsPrefix } from './names.ts';
-import { type FilePart, hashPart, PackWriter, type Sealing } from './packs.ts';
-import { checkListSize, encodeList, type LocalSaveEntry, toSaveEntry } from './save-list.ts';
+import { type FilePart, hashPart, type ObjectSealer, PackWriter } from './packs.ts';
+import {
+  checkManifestSize,
+  encodeManifest,
+  type LocalSaveEntry,
+  toSaveEntry,
+} from './save-list.ts';
 import { type FallbackSave, referencedPacks, type SaveRecord } from './save-record.ts';
 import {
   changeStamp,
@@ -15,37 +20,37 @@ import {
   joinRawPath,
   readPermissions,
   type ScannedFile,
-  scan,
+  scanDirectory,
 } from './scan.ts';
-import { exists, listPacks } from './verify.ts';
+import { listPacks, objectExists } from './verify.ts';
 
 export type KeptLocation = {
   /** The kept directory. */
   readonly root: string;
   /** Paths below `root` that are not saved, in the encoding of `ScannedFile.path`. */
-  readonly excluded?: readonly string[];
+  readonly excludedPaths?: readonly string[];
   readonly store: ObjectStore;
   /**
    * True if the store is an object storage bucket. An empty bucket has lost its data, whereas an
    * empty store directory may only be unmounted.
    */
   readonly isBucket?: boolean;
-  readonly sealing: Sealing;
+  readonly sealing: ObjectSealer;
 };
 
 export type SaveRequest = {
-  readonly last: SaveRecord | null;
+  readonly previousSave: SaveRecord | null;
   /**
    * Finds the program's processes; `null` if none runs, or a command has prepared the directory.
    */
-  readonly processes: (() => readonly ProcessInfo[]) | null;
+  readonly findProcesses: (() => readonly ProcessInfo[]) | null;
   /** Writes a new save even if no file has changed. */
   readonly isForced?: boolean;
   /** Objects in the store that failed verification, and that the new save must not reference. */
-  readonly damaged: ReadonlySet<string>;
+  readonly damagedObjects: ReadonlySet<string>;
   /** Throws if the store is no longer the expected one. */
   readonly checkStore: () => Promise<void>;
-  readonly nextName: () => Promise<string>;
+  readonly nextSaveName: () => Promise<string>;
   readonly log?: ((line: string) => void) | undefined;
 };
 
@@ -64,28 +69,45 @@ const fileCost = 65_536;
 const preUploadCostMin = 16 * 1_048_576;
 
 /**
- * Uploads the changes since `last`, and anything that the store has lost. The result has the same
- * `known` array as `last` if there was nothing to do.
+ * Uploads the changes since `previousSave`, and anything that the store has lost. The result has the same
+ * `known` array as `previousSave` if there was nothing to do.
  */
-export async function save(location: KeptLocation, request: SaveRequest): Promise<SaveRecord> {
-  const { excluded, root, store } = location;
-  const { isForced = false, last, processes } = request;
+export async function saveDirectory(
+  location: KeptLocation,
+  request: SaveRequest,
+): Promise<SaveRecord> {
+  const { excludedPaths, root, store } = location;
+  const { isForced = false, previousSave, findProcesses } = request;
   const asOf = new Date().toISOString();
-  const { fallback, lost, lostObjects } = await findLosses(store, request);
-  const known: KnownFiles = new Map(last?.known.map((scanned) => [scanned.path, scanned]));
-  const found = await scan(root, excluded);
+  const { fallback, lost: lostPacks, lostObjects } = await findLosses(store, request);
+  const knownFiles: KnownFiles = new Map(
+    previousSave?.known.map((scanned) => [scanned.path, scanned]),
+  );
+  const scannedFiles = await scanDirectory(root, excludedPaths);
   const permissions = readPermissions(root);
   const isReusable =
-    last !== null && !isForced && lostObjects === 0 && isDeepStrictEqual(last.root, permissions);
-  if (isReusable && last.isConsistent && matches(found, known)) return { ...last, asOf };
+    previousSave !== null &&
+    !isForced &&
+    lostObjects === 0 &&
+    isDeepStrictEqual(previousSave.root, permissions);
+  if (isReusable && previousSave.isConsistent && matches(scannedFiles, knownFiles))
+    return { ...previousSave, asOf };
   await turn();
-  checkListSize(root, found);
+  checkManifestSize(root, scannedFiles);
   await turn();
-  const { files, isConsistent } = await upload(location, processes, { found, known, lost });
+  const { files, isConsistent } = await upload(location, findProcesses, {
+    scannedFiles,
+    knownFiles,
+    lostPacks,
+  });
   await turn();
   const state = { isConsistent, asOf, root: permissions, known: files };
-  if (isReusable && last.isConsistent === isConsistent && sameFiles(last.known, files)) {
-    return { ...last, ...state };
+  if (
+    isReusable &&
+    previousSave.isConsistent === isConsistent &&
+    sameFiles(previousSave.known, files)
+  ) {
+    return { ...previousSave, ...state };
   }
   const saved = await publish(location, request, { ...state, ...(!isConsistent && { fallback }) });
   if (lostObjects > 0) {
@@ -97,20 +119,22 @@ export async function save(location: KeptLocation, request: SaveRequest): Promis
 }
 
 /** Compares the last save with the store. `fallback` is the latest consistent save, if it is intact. */
-async function findLosses(store: ObjectStore, { damaged, last }: SaveRequest) {
-  if (last === null) return { lost: new Set<string>(), lostObjects: 0, fallback: undefined };
+async function findLosses(store: ObjectStore, { damagedObjects, previousSave }: SaveRequest) {
+  if (previousSave === null)
+    return { lost: new Set<string>(), lostObjects: 0, fallback: undefined };
   const stored = await listPacks(store);
-  const isPackLost = (pack: string) => !stored.has(pack) || damaged.has(packsPrefix + pack);
-  const isListLost = async (name: string) => damaged.has(name) || !(await exists(store, name));
-  const packs = [...referencedPacks(last.known)];
+  const isPackLost = (pack: string) => !stored.has(pack) || damagedObjects.has(packsPrefix + pack);
+  const isListLost = async (name: string) =>
+    damagedObjects.has(name) || !(await objectExists(store, name));
+  const packs = [...referencedPacks(previousSave.known)];
   const lost = new Set(packs.filter(isPackLost));
-  const lostObjects = lost.size + ((await isListLost(last.name)) ? 1 : 0);
-  const { asOf, name } = last;
-  const latest: FallbackSave | undefined = last.isConsistent
+  const lostObjects = lost.size + ((await isListLost(previousSave.name)) ? 1 : 0);
+  const { asOf, name } = previousSave;
+  const latest: FallbackSave | undefined = previousSave.isConsistent
     ? { name, asOf, packs }
-    : last.fallback;
+    : previousSave.fallback;
   if (latest === undefined) return { lost, lostObjects, fallback: undefined };
-  const isLost = last.isConsistent
+  const isLost = previousSave.isConsistent
     ? lostObjects > 0
     : latest.packs.some(isPackLost) || (await isListLost(latest.name));
   return { lost, lostObjects, fallback: isLost ? undefined : latest };
@@ -122,7 +146,7 @@ async function findLosses(store: ObjectStore, { damaged, last }: SaveRequest) {
  */
 async function publish(
   { root, sealing, store }: KeptLocation,
-  { checkStore, nextName }: SaveRequest,
+  { checkStore, nextSaveName }: SaveRequest,
   state: Omit<SaveRecord, 'name'>,
 ): Promise<SaveRecord> {
   const { fallback, isConsistent, known } = state;
@@ -130,8 +154,8 @@ async function publish(
   await checkStore();
   const stored = await listPacks(store);
   if (![...referencedPacks(known)].every((pack) => stored.has(pack))) throw vanished();
-  const name = await nextName();
-  const body = await encodeList({
+  const name = await nextSaveName();
+  const body = await encodeManifest({
     format: 1,
     savedAt: new Date().toISOString(),
     isConsistent,
@@ -140,38 +164,38 @@ async function publish(
     entries: known.map(toSaveEntry),
   });
   await turn();
-  if (!(await store.claim(name, sealing.seal(name, body)))) {
+  if (!(await store.createIfAbsent(name, sealing.seal(name, body)))) {
     const message = `another machine is also saving "${root}" in ${store.name}`;
     throw new ClusterError('ERR_SUPERSEDED', message);
   }
   await checkStore();
-  if (!(await exists(store, name))) throw vanished();
+  if (!(await objectExists(store, name))) throw vanished();
   return { name, ...state };
 }
 
 type UploadInput = {
-  readonly found: readonly ScannedFile[];
-  readonly known: KnownFiles;
+  readonly scannedFiles: readonly ScannedFile[];
+  readonly knownFiles: KnownFiles;
   /** The packs (objects with file contents) that are missing from the store. */
-  readonly lost: ReadonlySet<string>;
+  readonly lostPacks: ReadonlySet<string>;
 };
 
 /** Uploads the contents of the files that changed, and returns the entries of the new save. */
 async function upload(
-  { excluded = [], root, sealing, store }: KeptLocation,
-  processes: SaveRequest['processes'],
+  { excludedPaths = [], root, sealing, store }: KeptLocation,
+  processes: SaveRequest['findProcesses'],
   changes: UploadInput,
 ): Promise<{ readonly files: readonly LocalSaveEntry[]; readonly isConsistent: boolean }> {
-  let { found, known } = changes;
-  const retired = new Set([...findSparsePacks(known), ...changes.lost]);
+  let { scannedFiles, knownFiles } = changes;
+  const retired = new Set([...findSparsePacks(knownFiles), ...changes.lostPacks]);
   const packs = new PackWriter(store, sealing);
   const isWanted = (scanned: ScannedFile) =>
-    isChanged(scanned, known) || usesAnyPack(retired, known.get(scanned.path));
+    isChanged(scanned, knownFiles) || usesAnyPack(retired, knownFiles.get(scanned.path));
   const uploadFiles = async (from: readonly ScannedFile[], copies: ReadonlyMap<string, string>) => {
     const next = new Map<string, LocalSaveEntry>();
     let reads = 0;
     for (const scanned of from) {
-      const before = known.get(scanned.path);
+      const before = knownFiles.get(scanned.path);
       const { bytes: _, ...entry } = scanned;
       if (scanned.kind !== 'file') next.set(scanned.path, { ...entry, parts: [], sums: [] });
       else if (before !== undefined && !isWanted(scanned)) {
@@ -189,24 +213,24 @@ async function upload(
     return next;
   };
   let isConsistent = processes === null;
-  let copies: ReadonlyMap<string, string> = new Map();
+  let copyByPath: ReadonlyMap<string, string> = new Map();
   try {
     for (let tries = 0; processes !== null && tries < pauseAttemptsMax && !isConsistent; tries++) {
-      if (estimateCost(found.filter(isWanted)) > preUploadCostMin)
-        known = await uploadFiles(found, copies);
-      const copied = copyWhilePaused(root, excluded, processes, isWanted);
+      if (estimateCost(scannedFiles.filter(isWanted)) > preUploadCostMin)
+        knownFiles = await uploadFiles(scannedFiles, copyByPath);
+      const copied = copyWhilePaused(root, excludedPaths, processes, isWanted);
       isConsistent = copied !== null;
-      if (copied !== null) ({ copies, found } = copied);
-      else found = await scan(root, excluded);
+      if (copied !== null) ({ copyByPath, scannedFiles } = copied);
+      else scannedFiles = await scanDirectory(root, excludedPaths);
     }
-    known = await uploadFiles(found, copies);
+    knownFiles = await uploadFiles(scannedFiles, copyByPath);
     await packs.end();
   } finally {
     rmSync(copiesDirectory(root), { recursive: true, force: true });
   }
   // If no file has changed since it was read, the save is consistent without pausing the program.
-  isConsistent ||= matches(await scan(root, excluded), known);
-  return { files: [...known.values()], isConsistent };
+  isConsistent ||= matches(await scanDirectory(root, excludedPaths), knownFiles);
+  return { files: [...knownFiles.values()], isConsistent };
 }
 
 const matches = (found: readonly ScannedFile[], known: KnownFiles): boolean =>
@@ -282,10 +306,10 @@ function openFile(path: string | Buffer, name: string): number | null {
   try {
     return openSync(path, 'r');
   } catch (error) {
-    if (errorCodeOf(error) === 'ENOENT') return null;
+    if (getErrorCode(error) === 'ENOENT') return null;
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `cannot read "${displayPath(name)}": ${errorCodeOf(error)}`,
+      `cannot read "${displayPath(name)}": ${getErrorCode(error)}`,
     );
   }
 }

@@ -8,7 +8,7 @@ import {
   statSync,
 } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
-import { ClusterError, errorCodeOf, limits } from '../../../base/index.ts';
+import { ClusterError, getErrorCode, limits } from '../../../base/index.ts';
 import { filesPerSlice } from './slices.ts';
 
 export type FilePermissions = { readonly mode: number; readonly uid: number; readonly gid: number };
@@ -63,7 +63,7 @@ export function isReserved(root: string, name: string): boolean {
     accessSync(joinRawPath(root, name), constants.R_OK);
     return statSync(root).dev !== statSync(`${root}/..`).dev;
   } catch (error) {
-    return errorCodeOf(error) === 'EACCES';
+    return getErrorCode(error) === 'EACCES';
   }
 }
 
@@ -112,13 +112,13 @@ function unlessGone<T>(read: () => T, isNeeded = false): T | null {
   try {
     return read();
   } catch (error) {
-    if (!isNeeded && ['ENOENT', 'ENOTDIR'].includes(errorCodeOf(error))) return null;
+    if (!isNeeded && ['ENOENT', 'ENOTDIR'].includes(getErrorCode(error))) return null;
     throw error;
   }
 }
 
 /** Collects `walkFiles`, yielding to the event loop regularly. @throws ERR_TOO_LARGE */
-export async function scan(
+export async function scanDirectory(
   root: string,
   excluded: readonly string[] = [],
 ): Promise<readonly ScannedFile[]> {

@@ -1,16 +1,16 @@
 // Decides which save to load when the newest one may be inconsistent.
 import { limits } from '../../../base/index.ts';
-import { type Answers, ChoiceNeeded } from './choices.ts';
+import { ChoiceNeeded, type OperatorAnswers } from './choices.ts';
 import { readBaseSave } from './holders.ts';
-import { readSaveList, type SaveSource } from './load.ts';
+import { readSaveManifest, type SaveSource } from './load.ts';
 import { holderName, holderSavesPrefix, parseHolder } from './names.ts';
-import type { SaveList } from './save-list.ts';
+import type { SaveManifest } from './save-list.ts';
 import { type FallbackSave, referencedPacks } from './save-record.ts';
 import { listPacks, unlessCorrupt } from './verify.ts';
 
 export type SelectedSave = {
   readonly name: string;
-  readonly list: SaveList;
+  readonly manifest: SaveManifest;
   /** Set if the selected save is inconsistent and a consistent one exists. */
   readonly fallback?: FallbackSave | undefined;
   /** Text to append to the log line about the load; empty if the newest save is consistent. */
@@ -21,26 +21,26 @@ export type SelectedSave = {
 export async function selectSave(
   source: SaveSource,
   newest: string,
-  answers: Answers,
+  answers: OperatorAnswers,
 ): Promise<SelectedSave> {
-  const list = await readSaveList(source, newest);
-  if (list.isConsistent) return { name: newest, list, warning: '' };
+  const manifest = await readSaveManifest(source, newest);
+  if (manifest.isConsistent) return { name: newest, manifest, warning: '' };
   const { store } = source;
-  const problem = `the newest save in ${store.name} (${list.savedAt}) is NOT CONSISTENT`;
+  const problem = `the newest save in ${store.name} (${manifest.savedAt}) is NOT CONSISTENT`;
   const id = `inconsistent ${store.name} ${newest}`;
   const takeNewest = {
     choice: 'newest',
     effect: 'load the newest save, in which a database may be corrupt',
   } as const;
-  const useNewest = { name: newest, list, warning: `; ${problem} and was loaded as chosen` };
-  const consistent = await findConsistent(source, newest, list);
+  const useNewest = { name: newest, manifest, warning: `; ${problem} and was loaded as chosen` };
+  const consistent = await findConsistent(source, newest, manifest);
   if (consistent === null) {
     const message = `${problem}, and there is no consistent one`;
     new ChoiceNeeded(message, { id, options: [takeNewest] }).resolve(answers);
     return useNewest;
   }
   const { asOf, name } = consistent.fallback;
-  const lostMs = Math.abs(Date.parse(list.savedAt) - Date.parse(asOf));
+  const lostMs = Math.abs(Date.parse(manifest.savedAt) - Date.parse(asOf));
   const lost = `at least ${spanText(lostMs)} of changes`;
   if (!(lostMs <= limits.keptRollbackMsMax)) {
     const effect = `load the consistent save of ${asOf} and lose ${lost}`;
@@ -51,15 +51,19 @@ export async function selectSave(
     }
   }
   const warning = `; ${problem}, so the consistent save of ${asOf} was loaded: ${lost} are LOST`;
-  return { name, list: consistent.list, warning };
+  return { name, manifest: consistent.list, warning };
 }
 
 /** Returns the latest consistent save before `newest` whose packs all exist. */
-async function findConsistent(source: SaveSource, newest: string, { lastConsistent }: SaveList) {
+async function findConsistent(
+  source: SaveSource,
+  newest: string,
+  { lastConsistent }: SaveManifest,
+) {
   const names = lastConsistent ? [lastConsistent.name] : await earlierSaves(source, newest);
   const stored = await listPacks(source.store);
   for (const name of names) {
-    const list = await unlessCorrupt(readSaveList(source, name));
+    const list = await unlessCorrupt(readSaveManifest(source, name));
     if (list?.isConsistent !== true) continue;
     const packs = [...referencedPacks(list.entries)];
     if (!packs.every((pack) => stored.has(pack))) continue;

@@ -2,10 +2,10 @@
 // emptied bucket both accept writes, so a successful upload alone does not mean that the data is
 // saved.
 import { ClusterError } from '../../../base/index.ts';
-import { type Answers, ChoiceNeeded } from './choices.ts';
+import { ChoiceNeeded, type OperatorAnswers } from './choices.ts';
 import { hasLaterClaim, isReplaced, readLatestState, restoreHolder } from './holders.ts';
 import { createIdentity, type KeptStoreIdentity, readIdentity } from './identity.ts';
-import { readSaveList } from './load.ts';
+import { readSaveManifest } from './load.ts';
 import { type DirectoryMark, listContents, writeMark } from './metadata.ts';
 import { readSaveRecord, referencedPacks, type SaveRecord } from './save-record.ts';
 import type { KeptLocation } from './saver.ts';
@@ -17,21 +17,21 @@ export class StoreEmpty extends ChoiceNeeded {}
 export type StoreState = {
   readonly id: string;
   /** The sequence number of the machine that last took over the directory, or 0 if none has. */
-  readonly started: number;
+  readonly latestHolder: number;
   /** The save to continue from, or `null` if the local contents become the first save. */
-  readonly from: string | null;
+  readonly baseSave: string | null;
   /**
    * True if the directory's local metadata refers to this store, and the operator has not chosen to
    * override the store's contents.
    */
-  readonly isOwn: boolean;
+  readonly matchesLocalMetadata: boolean;
 };
 
 type InspectOptions = {
   readonly mark: DirectoryMark | null;
   /** The cluster says that another machine ran the program last. */
-  readonly isElsewhere: boolean;
-  readonly answers: Answers;
+  readonly lastRanElsewhere: boolean;
+  readonly answers: OperatorAnswers;
 };
 
 /**
@@ -45,56 +45,70 @@ export async function inspectStore(
   start: InspectOptions,
 ): Promise<StoreState> {
   const { root, store } = location;
-  const { answers, isElsewhere } = start;
+  const { answers, lastRanElsewhere } = start;
   const mark = start.mark?.state === 'copy' || start.mark?.state === 'copying' ? null : start.mark;
   // A different address means that the operator switched stores on purpose.
   const expected = mark !== null && (mark.address ?? store.name) === store.name ? mark : null;
   let identity = await readIdentity(location, run);
-  const { save: from, started } = await readLatestState(store);
-  if (from === null && isElsewhere && !(await hasLaterClaim(store, started))) {
+  const { save: baseSave, latestHolder } = await readLatestState(store);
+  if (baseSave === null && lastRanElsewhere && !(await hasLaterClaim(store, latestHolder))) {
     const advice = `to start with the local data, run: doozer del /run/${run}/data -1`;
     throw new Error(`${store.name} is empty, though another machine ran ${run} last; ${advice}`);
   }
-  if (identity === null && from === null && expected !== null) {
+  if (identity === null && baseSave === null && expected !== null) {
     emptyStore(location, expected).resolve(answers);
     const { id } = await createIdentity(location, run, { replaces: expected.store });
-    return { id, started, from, isOwn: false };
+    return { id, latestHolder, baseSave, matchesLocalMetadata: false };
   }
   if (identity === null) {
     // A bucket's expiry rule deletes the store's identity object first, so verify the encryption
     // key by reading a save instead.
-    if (from !== null) await readSaveList(location, from);
+    if (baseSave !== null) await readSaveManifest(location, baseSave);
     const isSame = mark !== null && (await hasPackOf(location, readSaveRecord(root)));
     identity = await createIdentity(location, run, isSame ? { id: mark.store } : {});
   }
   const { id, replaces } = identity;
-  const isOwn = mark?.store === id;
+  const matchesLocalMetadata = mark?.store === id;
   let problem: string | null = null;
-  if (isOwn && mark.state === 'held' && mark.holder > started) {
+  if (matchesLocalMetadata && mark.state === 'held' && mark.holder > latestHolder) {
     problem = `${store.name} has lost the latest saves of "${root}"`;
-  } else if (from === null && started > 0 && !(isOwn && mark.holder === started)) {
+  } else if (
+    baseSave === null &&
+    latestHolder > 0 &&
+    !(matchesLocalMetadata && mark.holder === latestHolder)
+  ) {
     problem = `${store.name} was in use, but all its saves are gone`;
-  } else if (expected && !isOwn && replaces !== expected.store && listContents(root).length > 0) {
+  } else if (
+    expected &&
+    !matchesLocalMetadata &&
+    replaces !== expected.store &&
+    listContents(root).length > 0
+  ) {
     problem = replacedText(location);
   }
-  if (problem === null) return { id, started, from, isOwn };
+  if (problem === null) return { id, latestHolder, baseSave, matchesLocalMetadata };
   const effect = `load the store's data and move the contents of "${root}" aside`;
-  const options = [useLocal(location), ...(from ? [{ choice: 'store', effect } as const] : [])];
+  const options = [useLocal(location), ...(baseSave ? [{ choice: 'store', effect } as const] : [])];
   const choice = new ChoiceNeeded(problem, { id: `differs ${root} ${id}`, options }).resolve(
     answers,
   );
-  return { id, started, from: choice === 'local' ? null : from, isOwn: false };
+  return {
+    id,
+    latestHolder,
+    baseSave: choice === 'local' ? null : baseSave,
+    matchesLocalMetadata: false,
+  };
 }
 
 type ConfirmOptions = {
   readonly mark: DirectoryMark;
-  readonly saved: SaveRecord | null;
+  readonly latestSave: SaveRecord | null;
   /**
    * True if this process has already verified that the store records this machine as the
    * directory's current owner.
    */
   readonly wasConfirmed: boolean;
-  readonly answers: Answers;
+  readonly answers: OperatorAnswers;
 };
 
 /**
@@ -106,13 +120,13 @@ type ConfirmOptions = {
 export async function confirmStore(
   location: KeptLocation,
   run: string,
-  { answers, mark, saved, wasConfirmed }: ConfirmOptions,
+  { answers, mark, latestSave, wasConfirmed }: ConfirmOptions,
 ): Promise<KeptStoreIdentity | null> {
   const { root, store } = location;
   const identity = await readIdentity(location, run);
   if (identity === null) {
     const canRefill = location.isBucket === true && wasConfirmed;
-    if (!canRefill && !(await hasPackOf(location, saved))) {
+    if (!canRefill && !(await hasPackOf(location, latestSave))) {
       emptyStore(location, mark).resolve(answers);
       return createIdentity(location, run, { replaces: mark.store });
     }
@@ -128,7 +142,7 @@ export async function confirmStore(
   }
   // Restore the ownership objects before the identity, because a store with an identity and no
   // owner looks new to other machines.
-  await restoreHolder(store, mark.holder, saved?.name ?? null);
+  await restoreHolder(store, mark.holder, latestSave?.name ?? null);
   if (identity === null) await createIdentity(location, run, { id: mark.store });
   return null;
 }

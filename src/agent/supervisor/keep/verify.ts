@@ -6,7 +6,7 @@ import { readMetadata, writeMetadata } from './metadata.ts';
 import { packsPrefix } from './names.ts';
 import { referencedObjects, type SaveRecord } from './save-record.ts';
 
-export const exists = async (store: ObjectStore, name: string): Promise<boolean> =>
+export const objectExists = async (store: ObjectStore, name: string): Promise<boolean> =>
   (await store.read(name, { from: 0, bytes: 1 })) !== null;
 
 /** Returns the ids of all packs in the store. */
@@ -24,12 +24,12 @@ export const unlessCorrupt = <T>(reading: Promise<T>): Promise<T | null> =>
   });
 
 /** Reads a save back and verifies its checksums, in short steps so that saves are not delayed. */
-export class Verifier {
+export class SaveVerifier {
   /** Objects that failed verification. A save treats them as missing. */
-  readonly damaged = new Set<string>();
+  readonly damagedObjects = new Set<string>();
   readonly #source: SaveSource;
   readonly #root: string;
-  #pending: string[] = [];
+  #pendingObjects: string[] = [];
 
   constructor(source: SaveSource, root: string) {
     this.#source = source;
@@ -39,25 +39,29 @@ export class Verifier {
   /** Continues the current pass, or starts one if it is due. Returns the damaged objects found. */
   async step(saved: SaveRecord, signal: AbortSignal): Promise<readonly string[]> {
     const needed = referencedObjects(saved);
-    if (this.#pending.length === 0) {
+    if (this.#pendingObjects.length === 0) {
       // The absolute value keeps a clock that was set back from postponing verification.
       const sinceMs = Math.abs(Date.now() - (readMetadata<number>(this.#root, 'verified') ?? 0));
       if (sinceMs < limits.keptVerifyMs) return [];
-      this.#pending = [...needed];
+      this.#pendingObjects = [...needed];
     }
     const endMs = performance.now() + limits.keptVerifyStepMs;
     const found: string[] = [];
-    for (let name = this.#pending.at(-1); name !== undefined; name = this.#pending.at(-1)) {
+    for (
+      let name = this.#pendingObjects.at(-1);
+      name !== undefined;
+      name = this.#pendingObjects.at(-1)
+    ) {
       if (signal.aborted || performance.now() >= endMs) return found;
       if (needed.has(name) && (await unlessCorrupt(readObject(this.#source, name))) === null) {
-        this.damaged.add(name);
+        this.damagedObjects.add(name);
         found.push(name);
       }
-      this.#pending.pop();
+      this.#pendingObjects.pop();
     }
     // Record the verification as complete only once the damage is repaired, so that it is repeated
     // if this process exits before then.
-    if (![...this.damaged].some((name) => needed.has(name))) this.markVerified();
+    if (![...this.damagedObjects].some((name) => needed.has(name))) this.markVerified();
     return found;
   }
 

@@ -1,6 +1,6 @@
 // The state of a run's kept directories, as the supervisor publishes it for `doozer run NAME`.
 import { basename, dirname } from 'node:path';
-import { lineForShell } from '../../../base/index.ts';
+import { formatShellCommand } from '../../../base/index.ts';
 import { type RunDirectory, stateDirectory } from '../run-directory.ts';
 import type { Question } from './choices.ts';
 
@@ -50,7 +50,7 @@ export function choiceCommands(
   const flags = state === stateDirectory(process.env) ? [] : ['--state', state];
   return (question?.options ?? []).map(({ choice, effect }) => ({
     effect,
-    command: lineForShell(['doozer', 'run', ...flags, '--choose', choice, basename(runPath)]),
+    command: formatShellCommand(['doozer', 'run', ...flags, '--choose', choice, basename(runPath)]),
   }));
 }
 

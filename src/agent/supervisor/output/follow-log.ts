@@ -5,7 +5,7 @@ import { isSupervised, readRunView } from '../control.ts';
 import type { RunDirectory } from '../run-directory.ts';
 import { readUnlogged } from './last-lines.ts';
 import { notePrefix } from './line-reader.ts';
-import { Log } from './log.ts';
+import { OutputLog } from './log.ts';
 
 const pollMs = 100;
 
@@ -17,7 +17,7 @@ export async function* readLog(
   runDirectory: RunDirectory,
   follow: AbortSignal | null,
 ): AsyncGenerator<Uint8Array> {
-  const cursor = new LogCursor(new Log(runDirectory.path));
+  const cursor = new LogCursor(new OutputLog(runDirectory.path));
   for (;;) {
     // Check before reading, so that the last lines of a run are not missed.
     const hasSupervisor = isSupervised(runDirectory);
@@ -36,12 +36,12 @@ export async function* readLog(
 
 /** A position in the log that stays valid when the file is emptied. */
 class LogCursor {
-  readonly #log: Log;
+  readonly #log: OutputLog;
   /** The offset of the next byte, counted from the first one ever logged. */
   #next: number | null = null;
   #wasShorter = false;
 
-  constructor(log: Log) {
+  constructor(log: OutputLog) {
     this.#log = log;
   }
 
@@ -67,7 +67,7 @@ class LogCursor {
   #readBefore(start: number): Buffer {
     const unread = this.#next === null ? Number.POSITIVE_INFINITY : start - this.#next;
     if (unread <= 0) return Buffer.alloc(0);
-    const old = this.#log.readOld();
+    const old = this.#log.readPreviousTail();
     if (unread <= old.length) return old.subarray(-unread);
     const isCut = old.length === limits.runOutputKeptBytes;
     const lines = isCut ? old.subarray(old.indexOf('\n') + 1) : old;

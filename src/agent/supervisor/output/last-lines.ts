@@ -2,14 +2,14 @@ import { limits } from '../../../base/index.ts';
 import type { RunDirectory } from '../run-directory.ts';
 import { readCheckpoint } from './checkpoint.ts';
 import { notePrefix } from './line-reader.ts';
-import { Log } from './log.ts';
+import { OutputLog } from './log.ts';
 import { Spool, streams } from './spool.ts';
 
 /**
  * The supervisor message that precedes the output of each start. It is also searched for in logs
  * that 0.2.0 wrote, so it must not change.
  */
-export const startNote = (name: string): string => `${name} is started`;
+export const startMessage = (name: string): string => `${name} is started`;
 
 /** A stack frame of Node, Java, .NET or Ruby, or a native one as V8 and Rust print it. */
 const stackFrame = /^\s+(?:at|from) \S|^\s*\d+: +(?:0x)?[0-9a-f]{6,}\b/;
@@ -24,7 +24,7 @@ export const lastLines = (runDirectory: RunDirectory): readonly string[] =>
 /** The last lines of the program's latest start, shortened so that the cause of a crash stays visible. */
 export function linesSinceStart(runDirectory: RunDirectory): readonly string[] {
   const all = readLines(runDirectory);
-  const start = all.lastIndexOf(notePrefix + startNote(runDirectory.name));
+  const start = all.lastIndexOf(notePrefix + startMessage(runDirectory.name));
   const own = all.slice(start + 1).filter((line) => !line.startsWith(notePrefix));
   const lines = shortenStacks(own.map(sanitize).filter(Boolean));
   const last = lines.slice(-limits.runLinesKept);
@@ -44,7 +44,7 @@ function shortenStacks(lines: readonly string[]): readonly string[] {
 }
 
 function readLines(runDirectory: RunDirectory): readonly string[] {
-  const texts = [new Log(runDirectory.path).read(), ...readUnlogged(runDirectory)];
+  const texts = [new OutputLog(runDirectory.path).readTail(), ...readUnlogged(runDirectory)];
   return texts.flatMap((text) => text.split('\n')).filter((line) => line.trim() !== '');
 }
 
@@ -54,8 +54,8 @@ export function readUnlogged(runDirectory: RunDirectory): readonly string[] {
   if (checkpoint === null || typeof checkpoint === 'number') return [];
   return streams.map((stream) => {
     const spool = new Spool(runDirectory.path, stream);
-    const from = Math.max(checkpoint.logged[stream], spool.end - limits.runOutputKeptBytes);
-    const text = spool.read(from, spool.end).toString();
+    const from = Math.max(checkpoint.logged[stream], spool.endOffset - limits.runOutputKeptBytes);
+    const text = spool.read(from, spool.endOffset).toString();
     spool.close();
     return text;
   });

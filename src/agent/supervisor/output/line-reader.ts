@@ -18,7 +18,7 @@ const notesMax = 1000;
 /**
  * Merges stdout, stderr and the supervisor's own messages (notes) into one sequence of whole lines.
  */
-export class LineReader {
+export class OutputLineReader {
   /** The next unread byte of each stream. */
   readonly offsets: Offsets;
   readonly #spools: Spools;
@@ -26,61 +26,64 @@ export class LineReader {
   /**
    * Queued supervisor messages. Each is emitted after the output that existed when it was added.
    */
-  readonly #notes: { readonly text: string; readonly after: Offsets }[] = [];
+  readonly #supervisorMessages: { readonly text: string; readonly afterOffsets: Offsets }[] = [];
   /** When an unfinished line was first seen at the current offset. */
   readonly #unfinishedSinceMs = new Map<Stream, number>();
-  #order: readonly Stream[] = streams;
+  #streamOrder: readonly Stream[] = streams;
   #isStdoutMidLine = false;
 
   constructor(spools: Spools, offsets: Offsets, backlogBytesMax: number) {
     this.#spools = spools;
     this.#backlogBytesMax = backlogBytesMax;
     this.offsets = {
-      stdout: Math.min(offsets.stdout, spools.stdout.end),
-      stderr: Math.min(offsets.stderr, spools.stderr.end),
+      stdout: Math.min(offsets.stdout, spools.stdout.endOffset),
+      stderr: Math.min(offsets.stderr, spools.stderr.endOffset),
     };
   }
 
-  addNote(text: string): void {
+  addSupervisorMessage(text: string): void {
     const { stderr, stdout } = this.#spools;
-    this.#notes.push({ text, after: { stdout: stdout.end, stderr: stderr.end } });
-    if (this.#notes.length > notesMax) this.#notes.shift();
+    this.#supervisorMessages.push({
+      text,
+      afterOffsets: { stdout: stdout.endOffset, stderr: stderr.endOffset },
+    });
+    if (this.#supervisorMessages.length > notesMax) this.#supervisorMessages.shift();
   }
 
   /** Returns the earliest offset in the stream that this reader still needs. */
-  neededFrom(stream: Stream): number {
-    return Math.max(this.offsets[stream], this.#spools[stream].end - this.#backlogBytesMax);
+  firstNeededOffset(stream: Stream): number {
+    return Math.max(this.offsets[stream], this.#spools[stream].endOffset - this.#backlogBytesMax);
   }
 
   /**
    * Returns the next lines of one stream, or a supervisor message, or null if there is nothing yet.
    */
   next(): Chunk | null {
-    const [note] = this.#notes;
-    for (const stream of this.#order) {
+    const [note] = this.#supervisorMessages;
+    for (const stream of this.#streamOrder) {
       const skipped = this.#skipBacklog(stream);
       if (skipped > 0) {
-        return this.#noteChunk(
+        return this.#createMessageChunk(
           `${skipped} bytes of ${stream} were dropped here because they were not read in time`,
         );
       }
-      const end = note?.after[stream] ?? this.#spools[stream].end;
-      const bytes = this.#lines(stream, end, note === undefined);
+      const end = note?.afterOffsets[stream] ?? this.#spools[stream].endOffset;
+      const bytes = this.#readLines(stream, end, note === undefined);
       if (bytes.length === 0) continue;
       this.offsets[stream] += bytes.length;
       this.#unfinishedSinceMs.delete(stream);
       if (stream === 'stdout') this.#isStdoutMidLine = bytes.at(-1) !== newline;
       // Alternates, so that a flood on one stream does not starve the other.
-      this.#order = stream === 'stdout' ? streams.toReversed() : streams;
+      this.#streamOrder = stream === 'stdout' ? streams.toReversed() : streams;
       return { stream, bytes };
     }
-    this.#order = streams;
-    this.#notes.shift();
-    return note === undefined ? null : this.#noteChunk(note.text);
+    this.#streamOrder = streams;
+    this.#supervisorMessages.shift();
+    return note === undefined ? null : this.#createMessageChunk(note.text);
   }
 
   /** An unfinished line is held back, unless it is too long or too old, like a progress bar. */
-  #lines(stream: Stream, end: number, mayExpire: boolean): Buffer {
+  #readLines(stream: Stream, end: number, mayExpire: boolean): Buffer {
     const from = this.offsets[stream];
     let bytes: Buffer = Buffer.alloc(0);
     for (const length of [chunkBytes, limits.runLineBytesMax]) {
@@ -99,7 +102,7 @@ export class LineReader {
   /** Skips to the first line within the backlog limit. Returns the number of bytes skipped. */
   #skipBacklog(stream: Stream): number {
     const spool = this.#spools[stream];
-    const from = spool.firstStored(this.neededFrom(stream));
+    const from = spool.firstStoredOffset(this.firstNeededOffset(stream));
     const skipped = from - this.offsets[stream];
     if (skipped <= 0) return 0;
     const rest = spool.read(from, from + chunkBytes).indexOf(newline) + 1;
@@ -107,7 +110,7 @@ export class LineReader {
     return skipped + rest;
   }
 
-  #noteChunk(text: string): Chunk {
+  #createMessageChunk(text: string): Chunk {
     const bytes = Buffer.from(`${this.#isStdoutMidLine ? '\n' : ''}${notePrefix}${text}\n`);
     this.#isStdoutMidLine = false;
     return { stream: 'stdout', bytes };

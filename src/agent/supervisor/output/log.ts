@@ -19,10 +19,10 @@ import type { Stream } from './spool.ts';
  * The log file `output`, which the status command reads. It holds the latest lines of stdout and
  * stderr, and the supervisor's own messages.
  */
-export class Log {
+export class OutputLog {
   readonly path: string;
   /** The stream whose line is unfinished at the end of the file. */
-  #midLine: Stream | null = null;
+  #unfinishedLineStream: Stream | null = null;
 
   constructor(directory: string) {
     this.path = join(directory, 'output');
@@ -30,8 +30,9 @@ export class Log {
 
   /** Returns true if the file reached its limit and was emptied. */
   append({ bytes, stream }: Chunk): boolean {
-    const isInterrupted = this.#midLine !== null && this.#midLine !== stream;
-    this.#midLine = bytes.at(-1) === 0x0a ? null : stream;
+    const isInterrupted =
+      this.#unfinishedLineStream !== null && this.#unfinishedLineStream !== stream;
+    this.#unfinishedLineStream = bytes.at(-1) === 0x0a ? null : stream;
     try {
       if (isInterrupted) appendFileSync(this.path, '\n', { mode: 0o600 });
       appendFileSync(this.path, bytes, { mode: 0o600 });
@@ -68,13 +69,13 @@ export class Log {
   }
 
   /** Returns the end of what the file contained when it was last emptied. */
-  readOld(): Buffer {
+  readPreviousTail(): Buffer {
     return readTail(`${this.path}.old`);
   }
 
   /** Returns the end of the log. */
-  read(): string {
-    const tail = Buffer.concat([this.readOld(), readTail(this.path)]);
+  readTail(): string {
+    const tail = Buffer.concat([this.readPreviousTail(), readTail(this.path)]);
     return tail.subarray(-limits.runOutputKeptBytes).toString();
   }
 }

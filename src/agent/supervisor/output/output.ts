@@ -17,8 +17,8 @@ import { findProcessByArgument, isAlive } from '../processes.ts';
 import type { RunDirectory } from '../run-directory.ts';
 import { trySpawn } from '../try-spawn.ts';
 import { type Checkpoint, formatCheckpoint, readCheckpoint } from './checkpoint.ts';
-import { LineReader, type Spools } from './line-reader.ts';
-import { Log } from './log.ts';
+import { OutputLineReader, type Spools } from './line-reader.ts';
+import { OutputLog } from './log.ts';
 import { type Print, Printer } from './printer.ts';
 import { startRelay } from './relay.ts';
 import { Spool, type Stream, streams } from './spool.ts';
@@ -35,29 +35,29 @@ const settleMs = 300;
 /** The minimum interval between two warnings about a full disk. */
 const diskNoteMs = 60_000;
 
-export class Output {
+export class ProgramOutput {
   readonly #runDirectory: RunDirectory;
   readonly #titlePrefix: string;
   readonly #spools: Spools;
-  readonly #log: Log;
-  readonly #logReader: LineReader;
-  readonly #printReader: LineReader;
+  readonly #log: OutputLog;
+  readonly #logReader: OutputLineReader;
+  readonly #printReader: OutputLineReader;
   readonly #printer: Printer;
   readonly #saveCheckpoint: () => void;
-  readonly #reservedAtMs = new Map<string, number>();
+  readonly #preallocatedAtMs = new Map<string, number>();
   /**
    * Resolves when the output relay processes that this supervisor started have exited. Null before
    * the first start.
    */
   #relaysExited: Promise<unknown> | null = null;
-  #diskNotedAtMs = Number.NEGATIVE_INFINITY;
+  #diskWarnedAtMs = Number.NEGATIVE_INFINITY;
 
   /** Resumes where the previous supervisor stopped. `saveCheckpoint` must store `checkpoint`. */
   constructor(runDirectory: RunDirectory, print: Print, saveCheckpoint: () => void) {
     this.#runDirectory = runDirectory;
-    this.#titlePrefix = `relay-${runDirectory.mark().slice(-32)}`;
+    this.#titlePrefix = `relay-${runDirectory.processMarker().slice(-32)}`;
     this.#saveCheckpoint = saveCheckpoint;
-    this.#log = new Log(runDirectory.path);
+    this.#log = new OutputLog(runDirectory.path);
     const stored = readCheckpoint(runDirectory);
     const checkpoint = typeof stored === 'number' ? this.#adoptLog(stored) : stored;
     const [stdout, stderr] = [
@@ -65,30 +65,35 @@ export class Output {
       new Spool(runDirectory.path, 'stderr'),
     ];
     this.#spools = { stdout, stderr };
-    const ends = { stdout: stdout.end, stderr: stderr.end };
+    const ends = { stdout: stdout.endOffset, stderr: stderr.endOffset };
     const { logged, printed } = checkpoint ?? { logged: ends, printed: ends };
-    this.#logReader = new LineReader(this.#spools, logged, 4 * limits.runOutputBytesMax);
-    this.#printReader = new LineReader(this.#spools, printed, limits.runBacklogBytesMax);
+    this.#logReader = new OutputLineReader(this.#spools, logged, 4 * limits.runOutputBytesMax);
+    this.#printReader = new OutputLineReader(this.#spools, printed, limits.runBacklogBytesMax);
     this.#printer = new Printer(this.#printReader, print, saveCheckpoint);
-    this.#reserve(this.#log.path);
+    this.#preallocate(this.#log.path);
   }
 
   get checkpoint(): string {
-    return formatCheckpoint({ printed: this.#printer.printed, logged: this.#logReader.offsets });
+    return formatCheckpoint({
+      printed: this.#printer.printedOffsets,
+      logged: this.#logReader.offsets,
+    });
   }
 
   /**
    * Starts the processes that relay the program's output, then calls `start` with their pipes to
    * launch the program.
    */
-  async connect<T>(start: (fds: OutputFds) => Promise<T>): Promise<T> {
+  async startWithRelays<T>(start: (fds: OutputFds) => Promise<T>): Promise<T> {
     const exits: Promise<void>[] = [];
     const open = (stream: Stream): number | 'ignore' => {
       const { path } = this.#spools[stream];
       const file = openForAppend(path);
       const relay = startRelay(path, `${this.#titlePrefix}-${stream}`);
       if (relay === null) {
-        this.note(`cannot create a pipe for ${stream} with mkfifo; lines may be lost`);
+        this.addSupervisorMessage(
+          `cannot create a pipe for ${stream} with mkfifo; lines may be lost`,
+        );
         return file;
       }
       if (file !== 'ignore') closeSync(file);
@@ -106,10 +111,10 @@ export class Output {
   }
 
   /** Appends a supervisor message after the output so far. */
-  note(line: string): void {
+  addSupervisorMessage(line: string): void {
     this.#refresh();
-    this.#logReader.addNote(line);
-    this.#printReader.addNote(line);
+    this.#logReader.addSupervisorMessage(line);
+    this.#printReader.addSupervisorMessage(line);
     this.#deliver();
   }
 
@@ -119,7 +124,9 @@ export class Output {
     this.#checkDisk();
     this.#deliver();
     for (const stream of streams) {
-      const needed = [this.#logReader, this.#printReader].map((one) => one.neededFrom(stream));
+      const needed = [this.#logReader, this.#printReader].map((one) =>
+        one.firstNeededOffset(stream),
+      );
       this.#spools[stream].trim(Math.min(...needed));
     }
   }
@@ -128,7 +135,7 @@ export class Output {
    * Call after the program has exited. Waits until its last output has left the pipes, which stay
    * open for as long as any of its descendants runs.
    */
-  async settle(): Promise<void> {
+  async waitForLastOutput(): Promise<void> {
     const done = new AbortController();
     const timeout = sleep(settleMs, false, { signal: done.signal }).catch(() => false);
     const exited = this.#relaysExited ?? this.#inheritedRelaysExited(done.signal);
@@ -157,7 +164,7 @@ export class Output {
   /** Terminates an unfinished last line, so that the next start does not continue it. */
   #finishLines(): void {
     for (const spool of Object.values(this.#spools)) {
-      const [last = 0x0a] = spool.read(spool.end - 1, spool.end);
+      const [last = 0x0a] = spool.read(spool.endOffset - 1, spool.endOffset);
       try {
         // Even an empty append creates the next file, which allows deleting a rotated one.
         appendFileSync(spool.path, last === 0x0a ? '' : '\n', { mode: 0o600 });
@@ -168,37 +175,38 @@ export class Output {
   }
 
   #refresh(): void {
-    for (const spool of Object.values(this.#spools)) if (spool.refresh()) this.#reserve(spool.path);
+    for (const spool of Object.values(this.#spools))
+      if (spool.refresh()) this.#preallocate(spool.path);
   }
 
   #deliver(): void {
     let chunk = this.#logReader.next();
     const isNew = chunk !== null;
     for (; chunk !== null; chunk = this.#logReader.next()) {
-      if (this.#log.append(chunk)) this.#reserve(this.#log.path);
+      if (this.#log.append(chunk)) this.#preallocate(this.#log.path);
     }
     if (isNew) this.#saveCheckpoint();
     void this.#printer.flush();
   }
 
   #checkDisk(): void {
-    if (performance.now() - this.#diskNotedAtMs < diskNoteMs) return;
+    if (performance.now() - this.#diskWarnedAtMs < diskNoteMs) return;
     try {
       if (statfsSync(this.#runDirectory.path).bavail > 0) return;
     } catch {
       return;
     }
-    this.#diskNotedAtMs = performance.now();
-    this.note(
+    this.#diskWarnedAtMs = performance.now();
+    this.addSupervisorMessage(
       `the disk of ${this.#runDirectory.path} is full; output may be lost until it has space`,
     );
   }
 
   /** Preallocates a file, so that output continues for a while on a full disk. Best effort. */
-  #reserve(path: string): void {
+  #preallocate(path: string): void {
     const now = performance.now();
-    if (now - (this.#reservedAtMs.get(path) ?? -reserveMs) < reserveMs) return;
-    this.#reservedAtMs.set(path, now);
+    if (now - (this.#preallocatedAtMs.get(path) ?? -reserveMs) < reserveMs) return;
+    this.#preallocatedAtMs.set(path, now);
     const bytes = limits.runOutputBytesMax + limits.runOutputKeptBytes;
     trySpawn(['fallocate', '--keep-size', '--length', String(bytes), path], { stdio: 'ignore' });
   }

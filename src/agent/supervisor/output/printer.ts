@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { backoffMs, errorCodeOf } from '../../../base/index.ts';
-import type { Chunk, LineReader, Offsets } from './line-reader.ts';
+import { backoffMs, getErrorCode } from '../../../base/index.ts';
+import type { Chunk, Offsets, OutputLineReader } from './line-reader.ts';
 import type { Stream } from './spool.ts';
 
 /** Writes a prefix of `bytes` to the supervisor's own stream. Resolves with its length. */
@@ -17,25 +17,25 @@ const drainMsMax = 10_000;
 
 /** Prints one chunk at a time, so lines stay whole when both streams go to the same place. */
 export class Printer {
-  readonly #reader: LineReader;
+  readonly #reader: OutputLineReader;
   readonly #print: Print;
   readonly #onProgress: () => void;
-  readonly #broken = new Set<Stream>();
+  readonly #brokenStreams = new Set<Stream>();
   #isClosed = false;
-  #printed: Offsets;
+  #printedOffsets: Offsets;
   #running: Promise<void> | null = null;
-  #writes = 0;
+  #writeCount = 0;
 
-  constructor(reader: LineReader, print: Print, onProgress: () => void) {
+  constructor(reader: OutputLineReader, print: Print, onProgress: () => void) {
     this.#reader = reader;
     this.#print = print;
     this.#onProgress = onProgress;
-    this.#printed = { ...reader.offsets };
+    this.#printedOffsets = { ...reader.offsets };
   }
 
   /** Everything before these offsets has been written. */
-  get printed(): Offsets {
-    return this.#printed;
+  get printedOffsets(): Offsets {
+    return this.#printedOffsets;
   }
 
   /** Resolves when all available output has been printed. */
@@ -51,8 +51,8 @@ export class Printer {
     const done = this.flush()
       .then(() => this.flush())
       .then(() => true);
-    for (let ms = 0, writes = -1; ms < drainMsMax && writes !== this.#writes; ms += stallMs) {
-      writes = this.#writes;
+    for (let ms = 0, writes = -1; ms < drainMsMax && writes !== this.#writeCount; ms += stallMs) {
+      writes = this.#writeCount;
       if (await Promise.race([done, sleep(stallMs, false, { ref: false })])) break;
     }
     this.#isClosed = true;
@@ -62,23 +62,23 @@ export class Printer {
     for (let chunk = this.#reader.next(); chunk !== null; chunk = this.#reader.next()) {
       await this.#write(chunk);
       if (this.#isClosed) return;
-      this.#printed = { ...this.#reader.offsets };
+      this.#printedOffsets = { ...this.#reader.offsets };
       this.#onProgress();
     }
   }
 
   async #write({ bytes, stream }: Chunk): Promise<void> {
     let retries = 0;
-    for (let at = 0; at < bytes.length && !this.#isClosed && !this.#broken.has(stream); ) {
+    for (let at = 0; at < bytes.length && !this.#isClosed && !this.#brokenStreams.has(stream); ) {
       try {
         at += await this.#print(bytes.subarray(at), stream);
-        this.#writes += 1;
+        this.#writeCount += 1;
         retries = 0;
       } catch (error) {
-        const code = errorCodeOf(error);
+        const code = getErrorCode(error);
         // A full disk may have space for the next chunk. After other errors the reader is gone.
         if (code === 'ENOSPC') return;
-        if (code !== 'EAGAIN') this.#broken.add(stream);
+        if (code !== 'EAGAIN') this.#brokenStreams.add(stream);
         await sleep(backoffMs(retries++, 1, retryMsMax));
       }
     }

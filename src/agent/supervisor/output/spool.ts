@@ -22,10 +22,10 @@ type Segment = {
   readonly inode: bigint;
   path: string;
   /** The stream offset of its first byte. */
-  start: number;
+  startOffset: number;
   size: number;
   /** Its size when it was rotated; null for the file that new writers open. */
-  rotatedAt: number | null;
+  sizeAtRotation: number | null;
 };
 
 /**
@@ -46,13 +46,13 @@ export class Spool {
     this.refresh();
   }
 
-  get start(): number {
-    return this.#segments[0]?.start ?? 0;
+  get startOffset(): number {
+    return this.#segments[0]?.startOffset ?? 0;
   }
 
-  get end(): number {
+  get endOffset(): number {
     const last = this.#segments.at(-1);
-    return last === undefined ? 0 : last.start + last.size;
+    return last === undefined ? 0 : last.startOffset + last.size;
   }
 
   /** Picks up what was appended since the last call. Returns true if there is a new file. */
@@ -63,28 +63,32 @@ export class Spool {
     if (last !== undefined) {
       const { size } = fstatSync(last.fd);
       // A program that writes to the file directly truncates it when it opens /dev/stderr.
-      if (size < last.size) last.start += last.size;
+      if (size < last.size) last.startOffset += last.size;
       last.size = size;
     }
-    return current !== undefined && current.ino !== last?.inode && this.#open(this.end, false);
+    return (
+      current !== undefined && current.ino !== last?.inode && this.#open(this.endOffset, false)
+    );
   }
 
   /** Reads the bytes from offset `from` up to `to`. */
   read(from: number, to: number): Buffer {
-    const chunks = this.#segments.flatMap(({ fd, size, start }) => {
-      const at = Math.max(from, start);
-      const length = Math.min(to, start + size) - at;
+    const chunks = this.#segments.flatMap(({ fd, size, startOffset }) => {
+      const at = Math.max(from, startOffset);
+      const length = Math.min(to, startOffset + size) - at;
       if (length <= 0) return [];
       const bytes = Buffer.allocUnsafe(length);
-      return [bytes.subarray(0, readSync(fd, bytes, 0, length, at - start))];
+      return [bytes.subarray(0, readSync(fd, bytes, 0, length, at - startOffset))];
     });
     return Buffer.concat(chunks);
   }
 
   /** Returns the first offset at or after `offset` that is still stored, or the end. */
-  firstStored(offset: number): number {
-    const segment = this.#segments.find(({ size, start }) => size > 0 && offset < start + size);
-    return segment === undefined ? this.end : Math.max(offset, segment.start);
+  firstStoredOffset(offset: number): number {
+    const segment = this.#segments.find(
+      ({ size, startOffset }) => size > 0 && offset < startOffset + size,
+    );
+    return segment === undefined ? this.endOffset : Math.max(offset, segment.startOffset);
   }
 
   /** Rotates the current file if it is large, and deletes the files that end before `offset`. */
@@ -93,11 +97,12 @@ export class Spool {
       this.#rotate(offset);
       for (;;) {
         const [first, next] = this.#segments;
-        if (first === undefined || next === undefined || next.start > offset) return;
-        if (first.size === 0 && next.rotatedAt === null) return;
+        if (first === undefined || next === undefined || next.startOffset > offset) return;
+        if (first.size === 0 && next.sizeAtRotation === null) return;
         // An empty file records the offset of the current one for the next supervisor.
-        if (next.rotatedAt === null) writeFileSync(this.#pathAt(next.start), '', { mode: 0o600 });
-        if (first.rotatedAt !== null && first.start !== next.start)
+        if (next.sizeAtRotation === null)
+          writeFileSync(this.#pathAt(next.startOffset), '', { mode: 0o600 });
+        if (first.sizeAtRotation !== null && first.startOffset !== next.startOffset)
           rmSync(first.path, { force: true });
         closeSync(first.fd);
         this.#segments.shift();
@@ -114,33 +119,34 @@ export class Spool {
   #rotate(offset: number): void {
     const last = this.#segments.at(-1);
     if (last === undefined) return;
-    if (last.rotatedAt === null) {
+    if (last.sizeAtRotation === null) {
       if (last.size <= limits.runOutputBytesMax) return;
       this.#rename(last);
-      last.rotatedAt = last.size;
+      last.sizeAtRotation = last.size;
       // The rename has overwritten the empty placeholder file that recorded this offset.
       const marker = this.#segments.at(-2);
-      if (marker?.start === last.start) closeSync(this.#segments.splice(-2, 1)[0]?.fd ?? -1);
-    } else if (last.size - last.rotatedAt > relayBytesMax + limits.runOutputBytesMax) {
+      if (marker?.startOffset === last.startOffset)
+        closeSync(this.#segments.splice(-2, 1)[0]?.fd ?? -1);
+    } else if (last.size - last.sizeAtRotation > relayBytesMax + limits.runOutputBytesMax) {
       // The output relay process would have reopened the path by now, so the program itself must be
       // holding this file open.
-      if (offset < this.end && last.size < limits.runBacklogBytesMax) return;
-      const end = last.start + fstatSync(last.fd).size;
+      if (offset < this.endOffset && last.size < limits.runBacklogBytesMax) return;
+      const end = last.startOffset + fstatSync(last.fd).size;
       truncateSync(last.path);
-      Object.assign(last, { start: end, size: 0, rotatedAt: 0 });
+      Object.assign(last, { startOffset: end, size: 0, sizeAtRotation: 0 });
       this.#rename(last);
     }
   }
 
   #rename(segment: Segment): void {
-    const path = this.#pathAt(segment.start);
+    const path = this.#pathAt(segment.startOffset);
     renameSync(segment.path, path);
     segment.path = path;
   }
 
-  #open(start: number, isRotated: boolean): boolean {
+  #open(startOffset: number, isRotated: boolean): boolean {
     try {
-      const path = isRotated ? this.#pathAt(start) : this.path;
+      const path = isRotated ? this.#pathAt(startOffset) : this.path;
       const fd = openSync(path, 'r');
       const stat = fstatSync(fd, { bigint: true });
       const size = Number(stat.size);
@@ -148,9 +154,9 @@ export class Spool {
         fd,
         inode: stat.ino,
         path,
-        start,
+        startOffset,
         size,
-        rotatedAt: isRotated ? size : null,
+        sizeAtRotation: isRotated ? size : null,
       });
       return true;
     } catch {

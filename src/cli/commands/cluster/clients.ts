@@ -1,11 +1,11 @@
 import { isIP, SocketAddress } from 'node:net';
-import { formatByteSize, plainAddress, truncateForMessage } from '../../../base/index.ts';
+import { formatByteSize, truncateForMessage, unmapIpv4Address } from '../../../base/index.ts';
 import { isFlagOn } from '../../arguments/flags.ts';
 import {
   type ClientConnection,
   type ClientGroup,
   groupConnections,
-  onAllNodes,
+  runOnAllNodes,
   sampleConnections,
 } from '../../operators/connections.ts';
 import { formatElapsed, formatTable } from '../../operators/table.ts';
@@ -18,7 +18,13 @@ type ClientSelector = { readonly address: string; readonly port: number | null }
 export const clients: Subcommand = {
   name: 'clients',
   args: ['[address]'],
-  flags: [{ name: 'close', value: null, text: 'close the connections instead of listing them' }],
+  flags: [
+    {
+      name: 'close',
+      valuePlaceholder: null,
+      description: 'close the connections instead of listing them',
+    },
+  ],
   summary: 'list or close client connections',
   help: `Lists the clients of all members and replicas, one line per address and program, starting with the address that has the
 most connections. With <address>, lists each connection from that address, busiest first. Requests are counted for one
@@ -46,14 +52,14 @@ With --json, each line is {"address", "port", "node", "protocol", "program", "na
   run: async (context, [text = null]) => {
     const from = text === null ? null : parseSelector(text);
     if (isFlagOn(context.flags, 'close')) return close(context, from);
-    const { found, isWhole } = await onAllNodes(context, sampleConnections);
-    const exitStatus = isWhole ? status.done : status.failed;
+    const { results, isComplete } = await runOnAllNodes(context, sampleConnections);
+    const exitStatus = isComplete ? status.done : status.failed;
     if (from === null) {
-      const groups = groupConnections(found);
+      const groups = groupConnections(results);
       await printAll(context, groups, groupTitles, groupRow);
       return exitStatus;
     }
-    const chosen = found
+    const chosen = results
       .filter(({ address, port }) => address === from.address && (from.port ?? port) === port)
       .sort((a, b) => b.requestsPerSecond - a.requestsPerSecond || b.openMs - a.openMs);
     if (chosen.length === 0) return reportNoConnections(context, from, exitStatus);
@@ -68,14 +74,14 @@ async function close(context: CommandContext, from: ClientSelector | null): Prom
   }
   const { address, port } = from;
   const options = port === null ? {} : { port };
-  const { found, isWhole } = await onAllNodes(context, (client) =>
+  const { results, isComplete } = await runOnAllNodes(context, (client) =>
     client.admin.disconnect(address, options),
   );
-  const exitStatus = isWhole ? status.done : status.failed;
-  if (found.length === 0) return reportNoConnections(context, from, exitStatus);
-  const plural = found.length === 1 ? '' : 's';
-  const line = `closed ${found.length} connection${plural} from ${formatSelector(from)}\n`;
-  await context.print(line, { ...from, closed: found.length });
+  const exitStatus = isComplete ? status.done : status.failed;
+  if (results.length === 0) return reportNoConnections(context, from, exitStatus);
+  const plural = results.length === 1 ? '' : 's';
+  const line = `closed ${results.length} connection${plural} from ${formatSelector(from)}\n`;
+  await context.print(line, { ...from, closed: results.length });
   return exitStatus;
 }
 
@@ -84,7 +90,7 @@ function reportNoConnections(
   from: ClientSelector,
   exitStatus: number,
 ): number {
-  context.note(`doozer: no connections from ${formatSelector(from)}`);
+  context.printNotice(`doozer: no connections from ${formatSelector(from)}`);
   return exitStatus === status.done ? status.not : exitStatus;
 }
 
@@ -100,7 +106,7 @@ function parseSelector(text: string): ClientSelector {
   }
   // An IPv6 address has many spellings, so convert it to the one that the nodes use.
   const { address } = new SocketAddress({ address: host, family: family === 6 ? 'ipv6' : 'ipv4' });
-  return { address: plainAddress(address), port: port === undefined ? null : Number(port) };
+  return { address: unmapIpv4Address(address), port: port === undefined ? null : Number(port) };
 }
 
 const formatSelector = ({ address, port }: ClientSelector): string => {

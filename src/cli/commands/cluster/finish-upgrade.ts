@@ -3,7 +3,7 @@ import type { Client } from '../../../client/index.ts';
 import { nodeFile } from '../../../core/paths/index.ts';
 import { forceFlag } from '../../arguments/shared-flags.ts';
 import { getLeaderView } from '../../operators/members.ts';
-import { type Survey, survey } from '../../operators/survey.ts';
+import { type ClusterSurvey, surveyCluster } from '../../operators/survey.ts';
 import { listBlockingReplicas, listOlderMembers } from '../../operators/upgrade-blockers.ts';
 import type { CommandContext, Subcommand } from '../../subcommand.ts';
 
@@ -37,17 +37,17 @@ async function checkRelease(client: Client): Promise<void> {
 }
 
 /** Queries all nodes, and warns of members whose replicas cannot be listed. */
-async function surveyNodes(context: CommandContext): Promise<Survey> {
-  const found = await survey(context);
-  if (found.isConnectedElsewhere === true) {
+async function surveyNodes(context: CommandContext): Promise<ClusterSurvey> {
+  const found = await surveyCluster(context);
+  if (found.isConnectedToOtherCluster === true) {
     const message =
       'Cannot finish the upgrade: the addresses lead to more than one cluster; "doozer status" lists them';
     throw new ClusterError('ERR_WRONG_CLUSTER', message);
   }
-  for (const { address } of found.best.members) {
-    const answer = found.answers.get(address);
+  for (const { address } of found.freshestHealth.members) {
+    const answer = found.responsesByAddress.get(address);
     if (answer?.kind !== 'none') continue;
-    context.note(`doozer: cannot check the replicas of ${address}: ${answer.reason}`);
+    context.printNotice(`doozer: cannot check the replicas of ${address}: ${answer.reason}`);
   }
   return found;
 }
@@ -65,7 +65,7 @@ const replicaAdvice =
 export const finishUpgrade: Subcommand = {
   name: 'finish-upgrade',
   args: [],
-  flags: [{ ...forceFlag, text: 'proceed even if replicas may stop serving' }],
+  flags: [{ ...forceFlag, description: 'proceed even if replicas may stop serving' }],
   summary: "enable a new release's behaviour once all nodes run it",
   help: `After an upgrade, the cluster keeps the previous release's behaviour until you run this command, so that nodes can be
 downgraded. Afterwards they cannot, and nodes of the previous release are rejected. A new cluster does not need this

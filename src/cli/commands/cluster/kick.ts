@@ -53,7 +53,7 @@ With --json: {"kicked": ID, "address": ADDRESS, "emptySlot": SLOT or null, "vote
     const change = { kicked: id, address, emptySlot: slot };
     await printChange(context, after, line, change, target.part === 'voter');
     if (isRecentlyActive(target)) {
-      context.note(
+      context.printNotice(
         'If its process is still running, it will rejoin as a spare under a new id. Stop it, then kick that id.',
       );
     }

@@ -1,7 +1,7 @@
 import { ClusterError, type LogLevel, logLevels, parseLogLevel } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { findMember, type Member } from '../../operators/members.ts';
-import { survey, withNodeClient } from '../../operators/survey.ts';
+import { surveyCluster, withNodeClient } from '../../operators/survey.ts';
 import { CliError, status } from '../../output/cli-error.ts';
 import { errorText } from '../../output/errors.ts';
 import type { CommandContext, Subcommand } from '../../subcommand.ts';
@@ -9,7 +9,7 @@ import type { CommandContext, Subcommand } from '../../subcommand.ts';
 export const logLevel: Subcommand = {
   name: 'log-level',
   args: ['[level]', '[node]'],
-  words: { level: logLevels },
+  choicesByArgument: { level: logLevels },
   summary: "print or change a node's log level",
   examples: ['doozer log-level debug'],
   help: `Sets a node's log level to error, info (the default) or debug, until it is changed again or the node restarts. Without
@@ -25,7 +25,7 @@ Prints the id, address and level of each node. With --json: {"node": ID, "addres
       await show(context, { id: nodeId, address }, await client.logLevel(level));
       return status.done;
     }
-    const { members } = (await survey(context)).best;
+    const { members } = (await surveyCluster(context)).freshestHealth;
     const targets = nodeArgument === 'all' ? members : [findMember(nodeArgument, members)];
     let worst: number = status.done;
     for (const target of targets) {
@@ -52,8 +52,8 @@ async function setLevelAt(
     return true;
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    context.note(
-      `${target.id} ${target.address} ${errorText(error, context.terminal.showLine !== undefined)}`,
+    context.printNotice(
+      `${target.id} ${target.address} ${errorText(error, context.terminal.showProgressLine !== undefined)}`,
     );
     return false;
   }

@@ -1,5 +1,5 @@
 import { isUnresponsive } from '../../operators/members.ts';
-import { survey } from '../../operators/survey.ts';
+import { surveyCluster } from '../../operators/survey.ts';
 import { formatElapsed, formatTable } from '../../operators/table.ts';
 import type { Subcommand } from '../../subcommand.ts';
 
@@ -12,12 +12,12 @@ votes again only if it is promoted explicitly. Unresponsive members are reported
 
 With --json, each line is {"node": ID, "address": ADDRESS, "part": PART, "slot": SLOT or null}.`,
   run: async (context) => {
-    const { isJson, note, print } = context;
-    const { best } = await survey(context);
-    const rows = best.members.map(({ id, address, part, slot }) => ({
+    const { isJson, printNotice, print } = context;
+    const { freshestHealth } = await surveyCluster(context);
+    const rows = freshestHealth.members.map(({ id, address, part, slot }) => ({
       node: id,
       address,
-      part: id === best.leader ? 'leader' : part,
+      part: id === freshestHealth.leader ? 'leader' : part,
       slot,
     }));
     if (isJson) for (const row of rows) await print('', row);
@@ -26,10 +26,11 @@ With --json, each line is {"node": ID, "address": ADDRESS, "part": PART, "slot":
       await print(formatTable(lines), null);
     }
     // Only the leader receives heartbeats from all members.
-    const silent = best.role === 'leader' ? best.members.filter(isUnresponsive) : [];
+    const silent =
+      freshestHealth.role === 'leader' ? freshestHealth.members.filter(isUnresponsive) : [];
     for (const { address, id, silentMs } of silent) {
       const since = silentMs === null ? '' : ` for ${formatElapsed(silentMs)}`;
-      note(
+      printNotice(
         `doozer: ${id} at ${address} has not responded${since}; to remove it permanently, run: doozer kick ${id}`,
       );
     }

@@ -10,7 +10,7 @@ import {
 import { checkFiles, type FileCheck } from '../../operators/invalid-files.ts';
 import { formatOldSecret, oldSecretsOfClients } from '../../operators/old-secrets.ts';
 import type { ReplicaStatus } from '../../operators/replicas.ts';
-import { survey } from '../../operators/survey.ts';
+import { surveyCluster } from '../../operators/survey.ts';
 import { formatElapsed, formatTable } from '../../operators/table.ts';
 import { formatTitledRows, wrapText } from '../../operators/wrap-text.ts';
 import type { Subcommand } from '../../subcommand.ts';
@@ -47,10 +47,10 @@ With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommit
 "term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "upgradeBlockers", "members", "replicas",
 "oldSecrets" and "memory".`,
   run: async (context) => {
-    const surveyed = await survey(context);
+    const surveyed = await surveyCluster(context);
     const nodes = summariseCluster(surveyed);
     // Files cannot be read without a leader.
-    const canRead = nodes.writes && surveyed.isConnectedElsewhere !== true;
+    const canRead = nodes.writes && surveyed.isConnectedToOtherCluster !== true;
     const found = canRead ? addFileProblems(nodes, await checkFiles(context)) : nodes;
     await context.print(formatStatus(found), found);
     return exitStatuses[found.verdict];

@@ -7,14 +7,14 @@ import type { File, GuardRevision, TreeLimits } from '../types.ts';
 /**
  * The reason why a command was rejected.
  *
- * Never reword a `note` or `detail` anywhere in this module. Notes are written to /ctl/err and
+ * Never reword a `errorFileText` or `detail` anywhere in this module. Notes are written to /ctl/err and
  * details are saved in sessions, so both are part of the state digest, and nodes of different
  * releases would diverge.
  */
 export type Refusal = {
   readonly code: ErrorCode;
   /** The text written to /ctl/err. It matches the legacy doozerd where an equivalent exists. */
-  readonly note: string;
+  readonly errorFileText: string;
   readonly detail: string;
 };
 
@@ -62,30 +62,30 @@ export function checkSizes(
 
 const belowFile = (path: Path): Refusal => ({
   code: 'ERR_NOT_DIRECTORY',
-  note: 'not a directory',
+  errorFileText: 'not a directory',
   detail: `A part of "${path}" is a file`,
 });
 
 const isDirectoryRefusal = (path: Path): Refusal => ({
   code: 'ERR_IS_DIRECTORY',
-  note: 'is a directory',
+  errorFileText: 'is a directory',
   detail: `"${path}" is a directory`,
 });
 
-const mismatch = (path: Path, current: number, guard: number): Refusal => ({
+const mismatch = (path: Path, currentRevision: number, guardRevision: number): Refusal => ({
   code: 'ERR_REV_MISMATCH',
-  note: 'rev mismatch',
-  detail: formatRevisionMismatch({ path, current, guard }),
+  errorFileText: 'rev mismatch',
+  detail: formatRevisionMismatch({ path, currentRevision, guardRevision }),
 });
 
 const tooLarge = (what: string, bytes: number, bytesMax: number): Refusal => ({
   code: 'ERR_TOO_LARGE',
-  note: 'too large',
+  errorFileText: 'too large',
   detail: `The ${what} has ${bytes} bytes, the limit is ${bytesMax}`,
 });
 
 export const badMutation = (detail: string): Refusal => ({
   code: 'ERR_BAD_ARGUMENT',
-  note: 'bad mutation',
+  errorFileText: 'bad mutation',
   detail,
 });

@@ -18,7 +18,7 @@ import type { File, GuardRevision, TreeLimits, Write } from '../types.ts';
 import { badMutation, checkSizes, checkWrite, type Refusal } from './guards.ts';
 
 /** `value` is the new value of a counter, and `null` for other writes. */
-export type WriteOutcome = { readonly revision: Revision; readonly value: number | null };
+export type WriteOutcome = { readonly revision: Revision; readonly counterValue: number | null };
 
 /**
  * Applies the write, or returns a refusal and leaves the draft unchanged. `state` supplies the
@@ -43,7 +43,7 @@ export function applyWrite(draft: Draft, state: TreeState, command: Write): Writ
 
 export const isRefusal = (outcome: WriteOutcome | Refusal): outcome is Refusal => 'code' in outcome;
 
-const written = ({ revision }: Draft): WriteOutcome => ({ revision, value: null });
+const written = ({ revision }: Draft): WriteOutcome => ({ revision, counterValue: null });
 
 function put(
   draft: Draft,
@@ -94,7 +94,7 @@ function checkLease(
   if (old?.lease === id || lease.files.size < leaseFilesMax) return null;
   return {
     code: 'ERR_TOO_LARGE',
-    note: 'too large',
+    errorFileText: 'too large',
     detail: `Lease ${id} has ${lease.files.size} files, the limit is ${leaseFilesMax}`,
   };
 }
@@ -131,11 +131,11 @@ function count(
   // Normalise -0, so that each number has one representation.
   const body = utf8(value === 0 ? '0' : String(value));
   const refusal = put(draft, state, path, body, guard, 'kept');
-  return refusal ?? { revision: draft.revision, value: value === 0 ? 0 : value };
+  return refusal ?? { revision: draft.revision, counterValue: value === 0 ? 0 : value };
 }
 
 export const noSuchLease = (id: LeaseId): Refusal => ({
   code: 'ERR_NO_LEASE',
-  note: 'no such lease',
+  errorFileText: 'no such lease',
   detail: `Lease ${id} is not there: it ended, or never was`,
 });

@@ -46,11 +46,11 @@ export function saveReply(
   const session = lease?.session ?? null;
   if (lease === undefined || session === null) return true;
   const ackedBelow = Math.max(session.ackedBelow, acked);
-  const evicted = session.replies.below(ackedBelow);
+  const evicted = session.replies.repliesBelow(ackedBelow);
   const added = createSavedReply(lease.id, seq, reply);
-  let replyBytes = session.replyBytes + added.bytes;
-  for (const { bytes } of evicted) replyBytes -= bytes;
-  if (added.bytes > 0 && replyBytes > sessionReplyBytesMax) return false;
+  let replyBytes = session.replyBytes + added.valueBytes;
+  for (const { valueBytes } of evicted) replyBytes -= valueBytes;
+  if (added.valueBytes > 0 && replyBytes > sessionReplyBytesMax) return false;
   const replies = session.replies.with(added, evicted);
   const { window } = session;
   assert(

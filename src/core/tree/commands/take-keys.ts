@@ -4,7 +4,7 @@ import { keySpaceFile, keysDirectory } from '../../paths/index.ts';
 import type { Draft } from '../draft.ts';
 import {
   encodeKeySpace,
-  isHeld,
+  isKeySpaceOnHold,
   type KeySpace,
   parseKeySpace,
   peekNextKey,
@@ -39,7 +39,7 @@ export function checkKeysRequest({
   const { keysPerSetMax: max } = limits;
   if (count > max) {
     const reason = `Cannot take ${count} keys at once, only ${max}: take several sets`;
-    return { ...badMutation(reason), code: 'ERR_TOO_LARGE', note: 'too large' };
+    return { ...badMutation(reason), code: 'ERR_TOO_LARGE', errorFileText: 'too large' };
   }
   if (count > 0 || begin !== null) return null;
   return badMutation(`Cannot take 0 keys: ask for 1 to ${max}`);
@@ -75,7 +75,7 @@ export function takeKeys(draft: Draft, state: TreeState, command: TakeKeys): Rep
   if ('code' in current) return current;
   const space = begin === null ? current : restartAt(current, begin, old === undefined, command);
   if ('code' in space) return space;
-  if (begin === null && space.form !== 'uuid' && isHeld(draft, file))
+  if (begin === null && space.form !== 'uuid' && isKeySpaceOnHold(draft, file))
     return heldRefusal(space, command);
   if (count > remainingKeys(space)) return exhaustedRefusal(space, command);
   const { form } = space;
@@ -109,7 +109,7 @@ function newSpace(
   const { keySpacesMax: max } = limits;
   if ((directories.get(keysDirectory) ?? 0) >= max) {
     const reason = `The cluster has ${max} key spaces, the most it keeps: take one that is there`;
-    return { ...badMutation(reason), code: 'ERR_TOO_LARGE', note: 'too large' };
+    return { ...badMutation(reason), code: 'ERR_TOO_LARGE', errorFileText: 'too large' };
   }
   if (form !== 'short' && (start !== null || skip !== null)) return onlyShort(form);
   const sets = 0;

@@ -34,9 +34,11 @@ export function applyTransaction(
     if (isRefusal(outcome)) {
       return { ...outcome, detail: `Operation ${i + 1} of the transaction: ${outcome.detail}` };
     }
-    const { revision, value } = outcome;
+    const { revision, counterValue } = outcome;
     results.push(
-      value === null ? { kind: 'written', revision } : { kind: 'counted', revision, value },
+      counterValue === null
+        ? { kind: 'written', revision }
+        : { kind: 'counted', revision, value: counterValue },
     );
   }
   return { kind: 'decided', revision: draft.revision, succeeded, results };
@@ -48,7 +50,7 @@ function checkTransaction({ limits }: TreeState, command: Transaction): Refusal 
   if (count > limits.transactionOperationsMax) {
     return {
       code: 'ERR_TOO_LARGE',
-      note: 'too large',
+      errorFileText: 'too large',
       detail: `The transaction has ${count} compares and operations, the limit is ${limits.transactionOperationsMax}`,
     };
   }
@@ -73,7 +75,7 @@ function operationBytes(operation: Operation): number {
 
 const tooManyBytes = (what: string, { limits }: Pick<TreeState, 'limits'>): Refusal => ({
   code: 'ERR_TOO_LARGE',
-  note: 'too large',
+  errorFileText: 'too large',
   detail: `${what} has more than ${limits.transactionBytesMax} bytes`,
 });
 

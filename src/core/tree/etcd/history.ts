@@ -18,20 +18,20 @@ export type EtcdKeys = KeyTree<EtcdKeyValue>;
 export type EtcdChange = { readonly kv: EtcdKeyValue; readonly previous: EtcdKeyValue | null };
 
 /** Consecutive changes. Successive histories share the last chunk and append to its arrays. */
-type Chunk = {
+type ChangeChunk = {
   /** The position of the first change. */
-  readonly first: number;
+  readonly firstPosition: number;
   /** The live keys, and the size of all changes ever recorded, before that change. */
   readonly keysBefore: EtcdKeys;
   readonly bytesBefore: number;
   readonly versions: EtcdKeyValue[];
-  readonly previous: (EtcdKeyValue | null)[];
+  readonly previousVersions: (EtcdKeyValue | null)[];
 };
 
 type ChunkList = {
-  readonly chunks: readonly Chunk[];
+  readonly chunks: readonly ChangeChunk[];
   /** The last result of `keysAt`, because a client reads every page of a list at one revision. */
-  cached: { readonly position: number; readonly keys: EtcdKeys } | null;
+  lastKeysLookup: { readonly position: number; readonly keys: EtcdKeys } | null;
 };
 
 const changeBytes = (kv: EtcdKeyValue, previous: EtcdKeyValue | null): number =>
@@ -49,80 +49,96 @@ export class EtcdHistory {
   readonly end: number;
   readonly #list: ChunkList;
   /** The size of all changes ever recorded before `start`, and before `end`. */
-  readonly #startBytes: number;
-  readonly #endBytes: number;
+  readonly #cumulativeBytesAtStart: number;
+  readonly #cumulativeBytesAtEnd: number;
 
   private constructor(
     list: ChunkList,
     start: number,
     end: number,
-    startBytes: number,
-    endBytes: number,
+    cumulativeBytesAtStart: number,
+    cumulativeBytesAtEnd: number,
   ) {
     this.start = start;
     this.end = end;
     this.#list = list;
-    this.#startBytes = startBytes;
-    this.#endBytes = endBytes;
+    this.#cumulativeBytesAtStart = cumulativeBytesAtStart;
+    this.#cumulativeBytesAtEnd = cumulativeBytesAtEnd;
   }
 
   static empty(): EtcdHistory {
-    return new EtcdHistory({ chunks: [], cached: null }, 0, 0, 0, 0);
+    return new EtcdHistory({ chunks: [], lastKeysLookup: null }, 0, 0, 0, 0);
   }
 
   /** The estimated memory of the changes. It is the same on every node. */
   get bytes(): number {
-    return this.#endBytes - this.#startBytes;
+    return this.#cumulativeBytesAtEnd - this.#cumulativeBytesAtStart;
   }
 
   /** Appends a change. `keysBefore` are the live keys before it. */
   with(kv: EtcdKeyValue, previous: EtcdKeyValue | null, keysBefore: EtcdKeys): EtcdHistory {
     const list = this.#listForAppend(keysBefore);
-    const chunk = list.chunks[list.chunks.length - 1] as Chunk;
+    const chunk = list.chunks[list.chunks.length - 1] as ChangeChunk;
     chunk.versions.push(kv);
-    chunk.previous.push(previous);
-    const endBytes = this.#endBytes + changeBytes(kv, previous);
-    return new EtcdHistory(list, this.start, this.end + 1, this.#startBytes, endBytes);
+    chunk.previousVersions.push(previous);
+    const endBytes = this.#cumulativeBytesAtEnd + changeBytes(kv, previous);
+    return new EtcdHistory(list, this.start, this.end + 1, this.#cumulativeBytesAtStart, endBytes);
   }
 
   /** Drops the changes before `position`. */
-  from(position: number): EtcdHistory {
+  dropBefore(position: number): EtcdHistory {
     if (position === this.end) return EtcdHistory.empty();
-    const nth = this.#findChunk(({ first }) => first <= position);
+    const nth = this.#findChunk(({ firstPosition }) => firstPosition <= position);
     const chunks = this.#list.chunks.slice(nth);
-    const { first, bytesBefore, versions, previous } = chunks[0] as Chunk;
+    const {
+      firstPosition: first,
+      bytesBefore,
+      versions,
+      previousVersions,
+    } = chunks[0] as ChangeChunk;
     let bytes = bytesBefore;
     for (let i = 0; i < position - first; i++) {
-      bytes += changeBytes(versions[i] as EtcdKeyValue, previous[i] ?? null);
+      bytes += changeBytes(versions[i] as EtcdKeyValue, previousVersions[i] ?? null);
     }
-    return new EtcdHistory({ chunks, cached: null }, position, this.end, bytes, this.#endBytes);
+    return new EtcdHistory(
+      { chunks, lastKeysLookup: null },
+      position,
+      this.end,
+      bytes,
+      this.#cumulativeBytesAtEnd,
+    );
   }
 
   /** Returns the changes with a position in [from, to), which must not start before `start`. */
   slice(from: number, to: number): EtcdChange[] {
     const changes: EtcdChange[] = [];
     const end = Math.min(to, this.end);
-    let nth = this.#findChunk(({ first }) => first <= from);
+    let nth = this.#findChunk(({ firstPosition }) => firstPosition <= from);
     for (let at = from; at < end; nth++) {
-      const { first, versions, previous } = this.#list.chunks[nth] as Chunk;
+      const {
+        firstPosition: first,
+        versions,
+        previousVersions,
+      } = this.#list.chunks[nth] as ChangeChunk;
       for (const stop = Math.min(end, this.#chunkEnd(nth)); at < stop; at++) {
         const kv = versions[at - first] as EtcdKeyValue;
-        changes.push({ kv, previous: previous[at - first] ?? null });
+        changes.push({ kv, previous: previousVersions[at - first] ?? null });
       }
     }
     return changes;
   }
 
   /** Returns the position of the first change at or after `revision`, or `end` if there is none. */
-  positionOf(revision: number): number {
+  findPosition(revision: number): number {
     if (this.start === this.end) return this.end;
     const nth = this.#findChunk(({ versions }) => (versions[0]?.modRevision ?? 0) < revision);
-    const { first, versions } = this.#list.chunks[nth] as Chunk;
-    let low = Math.max(first, this.start);
+    const { firstPosition, versions } = this.#list.chunks[nth] as ChangeChunk;
+    let low = Math.max(firstPosition, this.start);
     let high = this.#chunkEnd(nth);
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((versions[middle - first] as EtcdKeyValue).modRevision < revision) low = middle + 1;
+      if ((versions[middle - firstPosition] as EtcdKeyValue).modRevision < revision)
+        low = middle + 1;
       else high = middle;
     }
     return low;
@@ -132,13 +148,13 @@ export class EtcdHistory {
    * Returns the revision of the last change that must be dropped for the rest to fit in `bytesMax`,
    * which must be below `bytes`.
    */
-  lastRevisionBeyond(bytesMax: number): number {
-    const target = this.#endBytes - bytesMax;
+  lastRevisionToDrop(bytesMax: number): number {
+    const target = this.#cumulativeBytesAtEnd - bytesMax;
     const nth = this.#findChunk(({ bytesBefore }) => bytesBefore < target);
-    const { bytesBefore, versions, previous } = this.#list.chunks[nth] as Chunk;
+    const { bytesBefore, versions, previousVersions } = this.#list.chunks[nth] as ChangeChunk;
     for (let i = 0, bytes = bytesBefore; ; i++) {
       const kv = versions[i] as EtcdKeyValue;
-      bytes += changeBytes(kv, previous[i] ?? null);
+      bytes += changeBytes(kv, previousVersions[i] ?? null);
       if (bytes >= target) return kv.modRevision;
     }
   }
@@ -150,9 +166,14 @@ export class EtcdHistory {
   keysAt(position: number, latest: EtcdKeys): EtcdKeys {
     if (position === this.end) return latest;
     const list = this.#list;
-    if (list.cached?.position === position) return list.cached.keys;
-    const nth = this.#findChunk(({ first }) => first <= position);
-    const { first, keysBefore, versions, previous } = list.chunks[nth] as Chunk;
+    if (list.lastKeysLookup?.position === position) return list.lastKeysLookup.keys;
+    const nth = this.#findChunk(({ firstPosition }) => firstPosition <= position);
+    const {
+      firstPosition: first,
+      keysBefore,
+      versions,
+      previousVersions,
+    } = list.chunks[nth] as ChangeChunk;
     const [at, length] = [position - first, this.#chunkEnd(nth) - first];
     let keys = keysBefore;
     if (at <= length - at) {
@@ -162,45 +183,57 @@ export class EtcdHistory {
     } else {
       keys = list.chunks[nth + 1]?.keysBefore ?? latest;
       for (let i = length - 1; i >= at; i--) {
-        const old = previous[i] ?? null;
+        const old = previousVersions[i] ?? null;
         keys = old === null ? keys.without((versions[i] as EtcdKeyValue).key) : keys.with(old);
       }
     }
-    list.cached = { position, keys };
+    list.lastKeysLookup = { position, keys };
     return keys;
   }
 
   #listForAppend(keysBefore: EtcdKeys): ChunkList {
     const { chunks } = this.#list;
     const last = chunks[chunks.length - 1];
-    const length = this.end - (last?.first ?? 0);
+    const length = this.end - (last?.firstPosition ?? 0);
     const isOpen =
       last !== undefined &&
       length < chunkChangesMax &&
-      this.#endBytes - last.bytesBefore < chunkBytesMax;
+      this.#cumulativeBytesAtEnd - last.bytesBefore < chunkBytesMax;
     if (isOpen && last.versions.length === length) return this.#list;
     if (isOpen) {
       // A rejected entry has appended to the chunk. Keeping its values would evade the size limit.
-      const [versions, previous] = [last.versions.slice(0, length), last.previous.slice(0, length)];
-      return { chunks: chunks.with(-1, { ...last, versions, previous }), cached: null };
+      const [versions, previousVersions] = [
+        last.versions.slice(0, length),
+        last.previousVersions.slice(0, length),
+      ];
+      return {
+        chunks: chunks.with(-1, { ...last, versions, previousVersions }),
+        lastKeysLookup: null,
+      };
     }
-    const bytesBefore = this.#endBytes;
-    const chunk = { first: this.end, keysBefore, bytesBefore, versions: [], previous: [] };
-    return { chunks: [...chunks, chunk], cached: null };
+    const bytesBefore = this.#cumulativeBytesAtEnd;
+    const chunk = {
+      firstPosition: this.end,
+      keysBefore,
+      bytesBefore,
+      versions: [],
+      previousVersions: [],
+    };
+    return { chunks: [...chunks, chunk], lastKeysLookup: null };
   }
 
   #chunkEnd(nth: number): number {
-    return this.#list.chunks[nth + 1]?.first ?? this.end;
+    return this.#list.chunks[nth + 1]?.firstPosition ?? this.end;
   }
 
   /** Returns the index of the last chunk that satisfies `isEarly`, or 0 if none does. */
-  #findChunk(isEarly: (chunk: Chunk) => boolean): number {
+  #findChunk(isEarly: (chunk: ChangeChunk) => boolean): number {
     const { chunks } = this.#list;
     let low = 0;
     let high = chunks.length;
     while (high - low > 1) {
       const middle = (low + high) >>> 1;
-      if (isEarly(chunks[middle] as Chunk)) low = middle;
+      if (isEarly(chunks[middle] as ChangeChunk)) low = middle;
       else high = middle;
     }
     return low;

@@ -9,13 +9,13 @@ type Node<T> = readonly T[] | Branch<T>;
 class Branch<T> {
   readonly children: readonly Node<T>[];
   /** `bounds[i]` is above the keys of child `i`, and at most the first key of child `i + 1`. */
-  readonly bounds: readonly string[];
+  readonly separatorKeys: readonly string[];
   /** The number of items in the subtree. */
   readonly length: number;
 
-  constructor(children: readonly Node<T>[], bounds: readonly string[], length: number) {
+  constructor(children: readonly Node<T>[], separatorKeys: readonly string[], length: number) {
     this.children = children;
-    this.bounds = bounds;
+    this.separatorKeys = separatorKeys;
     this.length = length;
   }
 }
@@ -85,12 +85,12 @@ export class KeyTree<T extends Keyed> {
 const width = <T>(node: Node<T>): number =>
   node instanceof Branch ? node.children.length : node.length;
 
-function findChild<T>({ bounds }: Branch<T>, key: string): number {
+function findChild<T>({ separatorKeys }: Branch<T>, key: string): number {
   let low = 0;
-  let high = bounds.length;
+  let high = separatorKeys.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (key < (bounds[middle] as string)) high = middle;
+    if (key < (separatorKeys[middle] as string)) high = middle;
     else low = middle + 1;
   }
   return low;
@@ -135,14 +135,19 @@ function insert<T extends Keyed>(node: Node<T>, item: T): Node<T> {
     const at = findItem(node, item.key);
     return node[at]?.key === item.key ? replaced(node, at, item) : node.toSpliced(at, 0, item);
   }
-  const { children, bounds } = node;
+  const { children, separatorKeys } = node;
   const at = findChild(node, item.key);
   const old = children[at] as Node<T>;
   const child = insert(old, item);
   const length = node.length + child.length - old.length;
-  if (width(child) <= nodeSizeMax) return new Branch(replaced(children, at, child), bounds, length);
+  if (width(child) <= nodeSizeMax)
+    return new Branch(replaced(children, at, child), separatorKeys, length);
   const [left, bound, right] = split(child);
-  return new Branch(children.toSpliced(at, 1, left, right), bounds.toSpliced(at, 0, bound), length);
+  return new Branch(
+    children.toSpliced(at, 1, left, right),
+    separatorKeys.toSpliced(at, 0, bound),
+    length,
+  );
 }
 
 function split<T extends Keyed>(node: Node<T>): [Node<T>, string, Node<T>] {
@@ -150,13 +155,13 @@ function split<T extends Keyed>(node: Node<T>): [Node<T>, string, Node<T>] {
   if (!(node instanceof Branch)) {
     return [node.slice(0, half), (node[half] as T).key, node.slice(half)];
   }
-  const { children, bounds } = node;
+  const { children, separatorKeys } = node;
   const left = children.slice(0, half);
   const length = left.reduce((sum, child) => sum + child.length, 0);
   return [
-    new Branch(left, bounds.slice(0, half - 1), length),
-    bounds[half - 1] as string,
-    new Branch(children.slice(half), bounds.slice(half), node.length - length),
+    new Branch(left, separatorKeys.slice(0, half - 1), length),
+    separatorKeys[half - 1] as string,
+    new Branch(children.slice(half), separatorKeys.slice(half), node.length - length),
   ];
 }
 
@@ -165,12 +170,16 @@ function remove<T extends Keyed>(node: Node<T>, key: string): Node<T> {
     const at = findItem(node, key);
     return node[at]?.key === key ? node.toSpliced(at, 1) : node;
   }
-  const { children, bounds } = node;
+  const { children, separatorKeys } = node;
   const at = findChild(node, key);
   const old = children[at] as Node<T>;
   const child = remove(old, key);
   if (child === old) return node;
   const length = node.length - 1;
-  if (child.length > 0) return new Branch(replaced(children, at, child), bounds, length);
-  return new Branch(children.toSpliced(at, 1), bounds.toSpliced(Math.max(0, at - 1), 1), length);
+  if (child.length > 0) return new Branch(replaced(children, at, child), separatorKeys, length);
+  return new Branch(
+    children.toSpliced(at, 1),
+    separatorKeys.toSpliced(Math.max(0, at - 1), 1),
+    length,
+  );
 }

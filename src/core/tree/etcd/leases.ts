@@ -1,7 +1,7 @@
 // Grants and revokes etcd leases, which are leases of the tree with a second id.
 import { type LogIndex, leaseId, limits } from '../../../base/index.ts';
 import type { Draft } from '../draft.ts';
-import { weighLeasedFile } from '../lease.ts';
+import { estimateLeasedFileBytes } from '../lease.ts';
 import { hasLeaseCapacity, type LeaseHolder } from '../lease-counts.ts';
 import type { TreeState } from '../state.ts';
 import { PathMap } from '../storage/path-map.ts';
@@ -38,10 +38,10 @@ export function grantLease(
   if (!hasLeaseCapacity(state, holder, 'leases')) return 'tooManyLeases';
   const ttlSeconds = Math.max(request.ttlSeconds, limits.etcdLeaseSecondsMin);
   const lease = leaseId(index);
-  const files = PathMap.empty(weighLeasedFile);
+  const files = PathMap.empty(estimateLeasedFileBytes);
   const lengthMs = ttlSeconds * 1000;
   const { owner, address } = holder;
-  draft.grant({ id: lease, lengthMs, deadline: null, owner, address, files, session: null });
+  draft.grantLease({ id: lease, lengthMs, deadline: null, owner, address, files, session: null });
   draft.etcd = withLease(etcd, id, lease);
   return { kind: 'granted', id, lease, ttlSeconds };
 }

@@ -25,12 +25,12 @@ const kinds = [
 
 /** Writes a 64-bit lease id as two numbers: its low and high 32 bits. */
 export function writeEtcdLeaseId(writer: ByteWriter, id: bigint): void {
-  writer.number(Number(BigInt.asUintN(32, id)));
-  writer.number(Number(BigInt.asUintN(32, id >> 32n)));
+  writer.varint(Number(BigInt.asUintN(32, id)));
+  writer.varint(Number(BigInt.asUintN(32, id >> 32n)));
 }
 
 export function readEtcdLeaseId(reader: ByteReader): bigint {
-  const [low, high] = [reader.number(), reader.number()];
+  const [low, high] = [reader.varint(), reader.varint()];
   if (low >= 2 ** 32 || high >= 2 ** 32) reader.fail('an etcd lease id exceeds 64 bits');
   return low === 0 && high === 0 ? 0n : BigInt.asIntN(64, (BigInt(high) << 32n) | BigInt(low));
 }
@@ -41,24 +41,24 @@ export function writeOutcome(writer: ByteWriter, outcome: EtcdOutcome): void {
     case 'done':
       return;
     case 'decided':
-      writer.number(outcome.branches.length);
+      writer.varint(outcome.branches.length);
       for (const succeeded of outcome.branches) writer.byte(succeeded ? 1 : 0);
-      writer.number(outcome.deleted.length);
-      for (const count of outcome.deleted) writer.number(count);
+      writer.varint(outcome.deleted.length);
+      for (const count of outcome.deleted) writer.varint(count);
       return;
     case 'rejected':
       return writer.byte(etcdReasons.indexOf(outcome.reason));
     case 'granted':
       writeEtcdLeaseId(writer, outcome.id);
-      writer.number(outcome.lease);
-      return writer.number(outcome.ttlSeconds);
+      writer.varint(outcome.lease);
+      return writer.varint(outcome.ttlSeconds);
     case 'revoked':
-      return writer.number(outcome.lease);
+      return writer.varint(outcome.lease);
     case 'importBegun':
-      writer.number(outcome.importId);
-      return writer.number(outcome.left);
+      writer.varint(outcome.importId);
+      return writer.varint(outcome.left);
     case 'imported':
-      return writer.number(outcome.skipped);
+      return writer.varint(outcome.skipped);
     default:
       return unreachable(outcome);
   }
@@ -71,23 +71,23 @@ export function readOutcome(reader: ByteReader): EtcdOutcome {
       return { kind };
     case 'decided': {
       const branches: boolean[] = [];
-      for (let left = reader.number(); left > 0; left--) branches.push(reader.byte() === 1);
+      for (let left = reader.varint(); left > 0; left--) branches.push(reader.byte() === 1);
       const deleted: number[] = [];
-      for (let left = reader.number(); left > 0; left--) deleted.push(reader.number());
+      for (let left = reader.varint(); left > 0; left--) deleted.push(reader.varint());
       return { kind, branches, deleted };
     }
     case 'rejected':
       return { kind, reason: etcdReasons[reader.byte()] ?? reader.fail('unknown etcd reason') };
     case 'granted': {
       const id = readEtcdLeaseId(reader);
-      return { kind, id, lease: leaseId(reader.number()), ttlSeconds: reader.number() };
+      return { kind, id, lease: leaseId(reader.varint()), ttlSeconds: reader.varint() };
     }
     case 'revoked':
-      return { kind, lease: leaseId(reader.number()) };
+      return { kind, lease: leaseId(reader.varint()) };
     case 'importBegun':
-      return { kind, importId: reader.number(), left: reader.number() };
+      return { kind, importId: reader.varint(), left: reader.varint() };
     case 'imported':
-      return { kind, skipped: reader.number() };
+      return { kind, skipped: reader.varint() };
     default:
       return reader.fail('unknown etcd outcome');
   }

@@ -7,12 +7,12 @@ import { checkEtcdRevision, findRanks } from './ranges.ts';
 import type { EtcdState } from './state.ts';
 import type { EtcdCompare, EtcdOperation, EtcdRange, EtcdReason, EtcdTxn } from './types.ts';
 
-export type Plan = {
+export type TxnPlan = {
   readonly branches: boolean[];
   /** The selected operations, with nested transactions flattened. */
   readonly operations: Exclude<EtcdOperation, EtcdTxn>[];
   /** One unit per key in the range of a compare, and one per 64 bytes of a value compared there. */
-  work: number;
+  compareCost: number;
 };
 
 const missingKey = createTombstone('', 0);
@@ -21,14 +21,14 @@ const missingKey = createTombstone('', 0);
  * Evaluates all compares, including nested ones, against the state before the transaction. Returns
  * `null` if that takes too much work.
  */
-export function planTxn({ keys }: EtcdState, txn: EtcdTxn): Plan | null {
-  const plan: Plan = { branches: [], operations: [], work: 0 };
+export function planTxn({ keys }: EtcdState, txn: EtcdTxn): TxnPlan | null {
+  const plan: TxnPlan = { branches: [], operations: [], compareCost: 0 };
   select(keys, txn, plan);
-  return plan.work > limits.etcdCompareWorkMax ? null : plan;
+  return plan.compareCost > limits.etcdCompareWorkMax ? null : plan;
 }
 
 /** Checks the revisions that the selected operations read, and the size of their results. */
-export function checkReads(etcd: EtcdState, { operations }: Plan): EtcdReason | null {
+export function checkReads(etcd: EtcdState, { operations }: TxnPlan): EtcdReason | null {
   let [keys, keysLargest] = [0, 0];
   for (const operation of operations) {
     if (operation.kind !== 'range') continue;
@@ -50,11 +50,11 @@ function estimateReadKeys({ keys, history }: EtcdState, range: EtcdRange): numbe
   if (range.countOnly || range.rangeEnd === '') return 1;
   const [from, to] = findRanks(keys, range);
   // Every change since the revision could have deleted a key in the range.
-  const changes = range.revision > 0 ? history.end - history.positionOf(range.revision + 1) : 0;
+  const changes = range.revision > 0 ? history.end - history.findPosition(range.revision + 1) : 0;
   return Math.min(to - from + changes, range.limit > 0 ? range.limit : Number.POSITIVE_INFINITY);
 }
 
-function select(keys: EtcdKeys, txn: EtcdTxn, plan: Plan): void {
+function select(keys: EtcdKeys, txn: EtcdTxn, plan: TxnPlan): void {
   const succeeded = txn.compares.every((compare) => evaluate(keys, compare, plan));
   plan.branches.push(succeeded);
   for (const operation of succeeded ? txn.success : txn.failure) {
@@ -63,15 +63,15 @@ function select(keys: EtcdKeys, txn: EtcdTxn, plan: Plan): void {
   }
 }
 
-function evaluate(keys: EtcdKeys, compare: EtcdCompare, plan: Plan): boolean {
+function evaluate(keys: EtcdKeys, compare: EtcdCompare, plan: TxnPlan): boolean {
   if (compare.rangeEnd === '') return matches(keys.get(compare.key) ?? missingKey, compare);
   const [from, to] = findRanks(keys, compare);
   if (from === to) return matches(missingKey, compare);
   const workPerKey = 1 + (compare.kind === 'value' ? compare.operand.length >>> 6 : 0);
   for (let at = from; at < to; at += 64) {
     for (const kv of keys.slice(at, Math.min(to, at + 64))) {
-      plan.work += workPerKey;
-      if (plan.work > limits.etcdCompareWorkMax || !matches(kv, compare)) return false;
+      plan.compareCost += workPerKey;
+      if (plan.compareCost > limits.etcdCompareWorkMax || !matches(kv, compare)) return false;
     }
   }
   return true;

@@ -33,12 +33,12 @@ export function checkEtcdRevision(
 
 /** Returns the live keys at a revision that `checkEtcdRevision` accepts. */
 export function etcdKeysAt({ history, keys }: EtcdState, revision: number): EtcdKeys {
-  return revision <= 0 ? keys : history.keysAt(history.positionOf(revision + 1), keys);
+  return revision <= 0 ? keys : history.keysAt(history.findPosition(revision + 1), keys);
 }
 
 /** Returns the changes of one revision, which must not be below `compactRevision`. */
 export const etcdChangesAt = ({ history }: EtcdState, revision: number): EtcdChange[] =>
-  history.slice(history.positionOf(revision), history.positionOf(revision + 1));
+  history.slice(history.findPosition(revision), history.findPosition(revision + 1));
 
 /**
  * Reads the latest version of a single key, which needs no scan. Returns `null` for any other

@@ -24,7 +24,7 @@ export type EtcdResult =
   | {
       readonly kind: 'deleteRange';
       readonly revision: number;
-      readonly deleted: number;
+      readonly deletedCount: number;
       readonly previous: readonly EtcdKeyValue[];
     }
   | EtcdTxnResult;

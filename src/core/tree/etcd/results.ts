@@ -26,7 +26,7 @@ export function scanEtcdResults(
   decision: EtcdDecision,
   revision: number,
 ): Scan<EtcdTxnResult | null> {
-  return new Replay(etcd, txn, decision, revision).txn(txn);
+  return new TxnReplay(etcd, txn, decision, revision).replayTxn(txn);
 }
 
 /** Returns true if a selected branch contains a put. Consumes the branches that it visits. */
@@ -37,32 +37,33 @@ function hasPut(txn: EtcdTxn, branches: Iterator<boolean>): boolean {
 }
 
 /** Steps through the operations that ran, and tracks how many changes preceded each. */
-class Replay {
+class TxnReplay {
   readonly #etcd: EtcdState;
   readonly #branches: Iterator<boolean>;
-  readonly #deleted: Iterator<number>;
+  readonly #deletedCounts: Iterator<number>;
   readonly #revisionBefore: number;
-  readonly #isRetained: boolean;
-  #changes = 0;
+  readonly #isHistoryRetained: boolean;
+  #changeCount = 0;
 
   constructor(etcd: EtcdState, txn: EtcdTxn, decision: EtcdDecision, revision: number) {
     const { branches, deleted } = decision;
     const hasChanges = deleted.some((count) => count > 0) || hasPut(txn, branches.values());
     this.#etcd = etcd;
     this.#branches = branches.values();
-    this.#deleted = deleted.values();
+    this.#deletedCounts = deleted.values();
     this.#revisionBefore = hasChanges ? revision - 1 : revision;
     // An import drops the changes of the compacted revision too.
-    this.#isRetained =
+    this.#isHistoryRetained =
       checkEtcdRevision(etcd, revision) === null &&
-      (!hasChanges || etcd.history.positionOf(revision) < etcd.history.positionOf(revision + 1));
+      (!hasChanges ||
+        etcd.history.findPosition(revision) < etcd.history.findPosition(revision + 1));
   }
 
-  *txn({ success, failure }: EtcdTxn): Scan<EtcdTxnResult | null> {
+  *replayTxn({ success, failure }: EtcdTxn): Scan<EtcdTxnResult | null> {
     const succeeded = this.#branches.next().value === true;
     const results: EtcdResult[] = [];
     for (const operation of succeeded ? success : failure) {
-      const result = yield* this.#operation(operation);
+      const result = yield* this.#replayOperation(operation);
       if (result === null) return null;
       results.push(result);
     }
@@ -70,15 +71,15 @@ class Replay {
   }
 
   get #revision(): number {
-    return this.#revisionBefore + (this.#changes > 0 ? 1 : 0);
+    return this.#revisionBefore + (this.#changeCount > 0 ? 1 : 0);
   }
 
-  get #position(): number {
-    return this.#etcd.history.positionOf(this.#revisionBefore + 1) + this.#changes;
+  get #historyPosition(): number {
+    return this.#etcd.history.findPosition(this.#revisionBefore + 1) + this.#changeCount;
   }
 
-  *#operation(it: EtcdOperation): Scan<EtcdResult | null> {
-    if (it.kind === 'txn') return yield* this.txn(it);
+  *#replayOperation(it: EtcdOperation): Scan<EtcdResult | null> {
+    if (it.kind === 'txn') return yield* this.replayTxn(it);
     if (it.kind === 'range') {
       const keys = this.#keysAt(it.revision);
       if (keys === null) return null;
@@ -87,20 +88,20 @@ class Replay {
       if (kvs.length > 1) yield kvs.length >>> 4;
       return { kind: 'range', revision: this.#revision, kvs, count, more };
     }
-    const deleted = it.kind === 'put' ? 0 : Number(this.#deleted.next().value);
-    const count = it.kind === 'put' ? 1 : deleted;
+    const deletedCount = it.kind === 'put' ? 0 : Number(this.#deletedCounts.next().value);
+    const count = it.kind === 'put' ? 1 : deletedCount;
     const previous: EtcdKeyValue[] = [];
     if (it.prevKv && count > 0) {
-      if (!this.#isRetained) return null;
-      const from = this.#position;
+      if (!this.#isHistoryRetained) return null;
+      const from = this.#historyPosition;
       for (const change of this.#etcd.history.slice(from, from + count)) {
         if (change.previous !== null) previous.push(change.previous);
       }
     }
-    this.#changes += count;
+    this.#changeCount += count;
     const revision = this.#revision;
     if (it.kind === 'put') return { kind: 'put', revision, previous: previous[0] ?? null };
-    return { kind: 'deleteRange', revision, deleted, previous };
+    return { kind: 'deleteRange', revision, deletedCount, previous };
   }
 
   #keysAt(revision: number): EtcdKeys | null {
@@ -108,6 +109,6 @@ class Replay {
     if (revision > 0) {
       return checkEtcdRevision(etcd, revision) === null ? etcdKeysAt(etcd, revision) : null;
     }
-    return this.#isRetained ? etcd.history.keysAt(this.#position, etcd.keys) : null;
+    return this.#isHistoryRetained ? etcd.history.keysAt(this.#historyPosition, etcd.keys) : null;
   }
 }

@@ -2,7 +2,7 @@
 import { limits, unreachable } from '../../../base/index.ts';
 import type { EtcdDeleteRange, EtcdOperation, EtcdReason, EtcdTxn } from './types.ts';
 
-type Totals = { items: number; bytes: number };
+type TxnTotals = { itemCount: number; bytes: number };
 
 /** Stands for an operation in which no request is set. `checkEtcdTxn` rejects it. */
 export const emptyEtcdOperation: EtcdOperation = {
@@ -14,10 +14,10 @@ export const emptyEtcdOperation: EtcdOperation = {
 
 /** Returns the reason why the transaction is invalid in every state, or `null`. */
 export function checkEtcdTxn(txn: EtcdTxn): EtcdReason | null {
-  const totals = { items: 0, bytes: 0 };
+  const totals = { itemCount: 0, bytes: 0 };
   const reason = checkLists(txn, limits.etcdTxnOperationsMax, totals);
   if (reason !== null) return reason;
-  if (totals.items > limits.etcdTxnItemsMax) return 'tooManyNestedOperations';
+  if (totals.itemCount > limits.etcdTxnItemsMax) return 'tooManyNestedOperations';
   if (totals.bytes > limits.etcdRequestBytesMax) return 'requestTooLarge';
   return hasDuplicate(txn.success) || hasDuplicate(txn.failure) ? 'duplicateKey' : null;
 }
@@ -29,11 +29,11 @@ export const isReadOnlyEtcdTxn = ({ success, failure }: EtcdTxn): boolean =>
 const isReadOnly = (operation: EtcdOperation): boolean =>
   operation.kind === 'range' || (operation.kind === 'txn' && isReadOnlyEtcdTxn(operation));
 
-function checkLists(txn: EtcdTxn, lengthMax: number, totals: Totals): EtcdReason | null {
+function checkLists(txn: EtcdTxn, lengthMax: number, totals: TxnTotals): EtcdReason | null {
   const { compares, success, failure } = txn;
   const longest = Math.max(compares.length, success.length, failure.length);
   if (longest > lengthMax) return 'tooManyOperations';
-  totals.items += compares.length + success.length + failure.length;
+  totals.itemCount += compares.length + success.length + failure.length;
   for (const compare of compares) {
     if (compare.key === '') return 'emptyKey';
     totals.bytes += compare.key.length + compare.rangeEnd.length;
@@ -46,7 +46,7 @@ function checkLists(txn: EtcdTxn, lengthMax: number, totals: Totals): EtcdReason
 function checkOperations(
   operations: readonly EtcdOperation[],
   lengthMax: number,
-  totals: Totals,
+  totals: TxnTotals,
 ): EtcdReason | null {
   for (const operation of operations) {
     const reason = checkOperation(operation, lengthMax, totals);
@@ -55,7 +55,11 @@ function checkOperations(
   return null;
 }
 
-function checkOperation(it: EtcdOperation, lengthMax: number, totals: Totals): EtcdReason | null {
+function checkOperation(
+  it: EtcdOperation,
+  lengthMax: number,
+  totals: TxnTotals,
+): EtcdReason | null {
   if (it === emptyEtcdOperation) return 'keyNotFound';
   switch (it.kind) {
     case 'txn':
@@ -77,14 +81,14 @@ function checkOperation(it: EtcdOperation, lengthMax: number, totals: Totals): E
 const hasDuplicate = (operations: readonly EtcdOperation[]): boolean =>
   (operations.length > 1 || operations[0]?.kind === 'txn') && collectWrites(operations) === null;
 
-type Writes = { readonly puts: Set<string>; readonly deletes: EtcdDeleteRange[] };
+type TxnWrites = { readonly puts: Set<string>; readonly deletes: EtcdDeleteRange[] };
 
 /**
  * Returns the keys that a branch may put and the ranges that it may delete, or `null` if it may put
  * a key twice, or both put and delete it. Like etcd, it overlooks a delete that extends to the last
  * key, and a delete in a nested transaction that follows the nested transaction with the put.
  */
-function collectWrites(operations: readonly EtcdOperation[]): Writes | null {
+function collectWrites(operations: readonly EtcdOperation[]): TxnWrites | null {
   const puts = new Set<string>();
   const deletes = operations.filter((operation) => operation.kind === 'deleteRange');
   const add = (key: string): boolean => {

@@ -6,7 +6,7 @@ import { leaseKey } from '../lease.ts';
 import type { ByteReader, ByteWriter } from '../snapshot/bytes.ts';
 import { DigestSum, mixBytes, zeroDigest } from '../snapshot/digest.ts';
 import type { TreeState } from '../state.ts';
-import { Slabs } from '../storage/slabs.ts';
+import { SlabAllocator } from '../storage/slabs.ts';
 import { StoredFile } from '../storage/stored.ts';
 import { createTombstone, EtcdKeyValue } from './key-value.ts';
 import { readEtcdLeaseId, writeEtcdLeaseId } from './outcomes.ts';
@@ -21,12 +21,12 @@ const changesPerBatch = 256;
 /** Appends the etcd fields of the snapshot header, which the state's digest covers. */
 export function writeEtcdHeader(writer: ByteWriter, etcd: EtcdState): void {
   const { history } = etcd;
-  writer.number(etcd.revision);
-  writer.number(etcd.compactRevision);
-  writer.number(etcd.historyBytesMax);
-  writer.number(etcd.importId);
-  writer.number(etcd.leases.size);
-  writer.number(history.end - history.start);
+  writer.varint(etcd.revision);
+  writer.varint(etcd.compactRevision);
+  writer.varint(etcd.historyBytesMax);
+  writer.varint(etcd.importId);
+  writer.varint(etcd.leases.size);
+  writer.varint(history.end - history.start);
 }
 
 /**
@@ -42,21 +42,21 @@ export function* writeEtcdRecords(
 ): Generator<void, void> {
   const { history, keys } = etcd;
   for (const { id, lease } of etcd.leases) {
-    const from = writer.begin();
+    const from = writer.beginRecord();
     writeEtcdLeaseId(writer, id);
-    writer.number(lease);
-    yield writer.end(from);
+    writer.varint(lease);
+    yield writer.endRecord(from);
   }
   const write = (kv: EtcdKeyValue): void => {
-    const from = writer.begin();
+    const from = writer.beginRecord();
     writeVersion(writer, kv, keys.get(kv.key) === kv);
-    writer.end(from);
+    writer.endRecord(from);
     checksum.addDigest(writer.withBuffer((bytes, to) => mixBytes(bytes, to - from, from)));
   };
   const base = history.keysAt(history.start, keys);
-  const from = writer.begin();
-  writer.number(base.size);
-  yield writer.end(from);
+  const from = writer.beginRecord();
+  writer.varint(base.size);
+  yield writer.endRecord(from);
   for (const kv of base) yield write(kv);
   for (let at = history.start; at < history.end; at += changesPerBatch) {
     for (const { kv } of history.slice(at, at + changesPerBatch)) yield write(kv);
@@ -65,13 +65,13 @@ export function* writeEtcdRecords(
 
 function writeVersion(writer: ByteWriter, kv: EtcdKeyValue, isLive: boolean): void {
   const { key } = kv;
-  writer.number(key.length);
+  writer.varint(key.length);
   for (let i = 0; i < key.length; i++) writer.byte(key.charCodeAt(i));
-  writer.number(kv.modRevision);
+  writer.varint(kv.modRevision);
   if (kv.version === 0) return writer.byte(versionKinds.tombstone);
   writer.byte(isLive ? versionKinds.live : versionKinds.replaced);
-  writer.number(kv.createRevision);
-  writer.number(kv.version);
+  writer.varint(kv.createRevision);
+  writer.varint(kv.version);
   if (isLive) return;
   writeEtcdLeaseId(writer, kv.lease);
   writer.raw(kv.value);
@@ -82,26 +82,26 @@ function writeVersion(writer: ByteWriter, kv: EtcdKeyValue, isLive: boolean): vo
 export type EtcdHeader = Pick<
   EtcdState,
   'revision' | 'compactRevision' | 'historyBytesMax' | 'importId'
-> & { readonly leases: number; readonly changes: number };
+> & { readonly leaseCount: number; readonly changeCount: number };
 
 export function readEtcdHeader(reader: ByteReader): EtcdHeader {
-  const [revision, compactRevision] = [reader.number(), reader.number()];
+  const [revision, compactRevision] = [reader.varint(), reader.varint()];
   if (revision < 1 || compactRevision > revision) reader.fail('etcd revisions out of order');
-  const [historyBytesMax, importId] = [reader.number(), reader.number()];
-  const [leases, changes] = [reader.number(), reader.number()];
-  return { revision, compactRevision, historyBytesMax, importId, leases, changes };
+  const [historyBytesMax, importId] = [reader.varint(), reader.varint()];
+  const [leaseCount, changeCount] = [reader.varint(), reader.varint()];
+  return { revision, compactRevision, historyBytesMax, importId, leaseCount, changeCount };
 }
 
-export class EtcdReader {
+export class EtcdIndexReader {
   /** The sum of the digests of the versions' records. */
   readonly checksum = new DigestSum(zeroDigest);
   readonly #header: EtcdHeader;
   readonly #tree: Pick<TreeState, 'files' | 'leases'>;
-  readonly #slabs = new Slabs();
+  readonly #slabs = new SlabAllocator();
   #etcd: EtcdState;
   /** The keys from before the first change that are still to come, or `null` before their count. */
-  #baseLeft: number | null = null;
-  #liveCount = 0;
+  #baseKeysLeft: number | null = null;
+  #liveKeyCount = 0;
 
   /** @param tree  the files and leases of the snapshot, which precede the index. */
   constructor(header: EtcdHeader, tree: Pick<TreeState, 'files' | 'leases'>) {
@@ -111,28 +111,28 @@ export class EtcdReader {
   }
 
   /** The part of the index that has been read. */
-  get partial(): EtcdState {
+  get partialState(): EtcdState {
     return this.#etcd;
   }
 
   get isComplete(): boolean {
-    return this.#baseLeft === 0 && this.#etcd.history.end === this.#header.changes;
+    return this.#baseKeysLeft === 0 && this.#etcd.history.end === this.#header.changeCount;
   }
 
   /** Reads the next record. `bytes` is the buffer that `reader` reads. */
   read(reader: ByteReader, bytes: Uint8Array): void {
-    if (this.#etcd.leases.size < this.#header.leases) return this.#readLease(reader);
-    if (this.#baseLeft === null) {
-      this.#baseLeft = reader.number();
+    if (this.#etcd.leases.size < this.#header.leaseCount) return this.#readLease(reader);
+    if (this.#baseKeysLeft === null) {
+      this.#baseKeysLeft = reader.varint();
       return;
     }
-    this.checksum.addDigest(mixBytes(bytes, reader.left, reader.at));
+    this.checksum.addDigest(mixBytes(bytes, reader.remainingBytes, reader.offset));
     const key = readKey(reader, bytes);
     const previous = this.#etcd.keys.get(key) ?? null;
     // All versions of a key share one string.
     const kv = this.#readVersion(reader, previous?.key ?? key);
-    if (this.#baseLeft > 0) {
-      this.#baseLeft--;
+    if (this.#baseKeysLeft > 0) {
+      this.#baseKeysLeft--;
       this.#addBaseKey(reader, kv);
     } else this.#addChange(reader, kv, previous);
   }
@@ -141,7 +141,7 @@ export class EtcdReader {
   finish(etcdFileCount: number): EtcdState | string {
     const { revision, compactRevision, importId } = this.#header;
     const { size } = this.#etcd.keys;
-    if (size !== this.#liveCount || size !== etcdFileCount) {
+    if (size !== this.#liveKeyCount || size !== etcdFileCount) {
       return 'the etcd keys do not match the files under /etcd';
     }
     return { ...this.#etcd, revision, compactRevision, importId };
@@ -149,7 +149,7 @@ export class EtcdReader {
 
   #readLease(reader: ByteReader): void {
     const etcd = this.#etcd;
-    const [id, lease] = [readEtcdLeaseId(reader), leaseId(reader.number())];
+    const [id, lease] = [readEtcdLeaseId(reader), leaseId(reader.varint())];
     if (id === 0n || etcd.leases.rank(String(id)) < etcd.leases.size) {
       reader.fail('etcd leases out of order');
     }
@@ -160,17 +160,17 @@ export class EtcdReader {
   }
 
   #readVersion(reader: ByteReader, key: string): EtcdKeyValue {
-    const modRevision = reader.number();
+    const modRevision = reader.varint();
     if (modRevision > this.#header.revision) reader.fail('an etcd key has a future revision');
     const kind = reader.byte();
     if (kind === versionKinds.tombstone) return createTombstone(key, modRevision);
-    const [created, version] = [reader.number(), reader.number()];
+    const [created, version] = [reader.varint(), reader.varint()];
     if (created < 1 || created > modRevision || version < 1) {
       reader.fail('etcd key revisions out of order');
     }
     if (kind === versionKinds.replaced) {
       const lease = readEtcdLeaseId(reader);
-      const value = reader.restIn(this.#slabs);
+      const value = reader.copyRestToSlab(this.#slabs);
       const file = new StoredFile(value, noRevision, noRevision, noLease, null, 0);
       return new EtcdKeyValue(key, created, modRevision, version, lease, file);
     }
@@ -178,7 +178,7 @@ export class EtcdReader {
     const file = this.#tree.files.get(etcdKeyToPath(key)) ?? reader.fail('an etcd key has no file');
     const lease = etcdLeaseId(this.#etcd, file.lease);
     if (lease === 0n && file.lease !== noLease) reader.fail('the lease of an etcd key has no id');
-    this.#liveCount++;
+    this.#liveKeyCount++;
     return new EtcdKeyValue(key, created, modRevision, version, lease, file);
   }
 
@@ -205,7 +205,7 @@ export class EtcdReader {
 }
 
 function readKey(reader: ByteReader, bytes: Uint8Array): string {
-  const length = reader.number();
+  const length = reader.varint();
   if (length === 0 || length > limits.pathBytesMax) reader.fail('malformed etcd key');
   const at = reader.skip(length);
   return String.fromCharCode.apply(null, bytes.subarray(at, at + length) as unknown as number[]);

@@ -49,9 +49,9 @@ const scratch = new ByteWriter();
 function mixKey({ key, createRevision, modRevision, version, lease }: EtcdKeyValue): Digest {
   scratch.clear();
   scratch.text(key);
-  scratch.number(createRevision);
-  scratch.number(modRevision);
-  scratch.number(version);
+  scratch.varint(createRevision);
+  scratch.varint(modRevision);
+  scratch.varint(version);
   if (lease !== 0n) scratch.text(String(lease));
   return scratch.withBuffer(mixBytes);
 }
@@ -59,7 +59,7 @@ function mixKey({ key, createRevision, modRevision, version, lease }: EtcdKeyVal
 function mixLease(id: bigint, lease: LeaseId): Digest {
   scratch.clear();
   scratch.text(String(id));
-  scratch.number(lease);
+  scratch.varint(lease);
   return scratch.withBuffer(mixBytes);
 }
 
@@ -149,7 +149,7 @@ export function withoutLease(etcd: EtcdState, lease: LeaseId): EtcdState {
 
 /** Drops the changes before `revision`. */
 export function compactAt(etcd: EtcdState, revision: number): EtcdState {
-  const history = etcd.history.from(etcd.history.positionOf(revision));
+  const history = etcd.history.dropBefore(etcd.history.findPosition(revision));
   return { ...etcd, compactRevision: revision, history };
 }
 
@@ -160,7 +160,7 @@ export function compactAt(etcd: EtcdState, revision: number): EtcdState {
 export function compactToLimit(etcd: EtcdState, revisionMax = etcd.revision): EtcdState {
   const { history, historyBytesMax } = etcd;
   if (history.bytes <= historyBytesMax) return etcd;
-  const lastDropped = history.lastRevisionBeyond(Math.floor(historyBytesMax / 8) * 7);
+  const lastDropped = history.lastRevisionToDrop(Math.floor(historyBytesMax / 8) * 7);
   const revision = Math.min(lastDropped + 1, revisionMax, etcd.revision);
   return revision > etcd.compactRevision ? compactAt(etcd, revision) : etcd;
 }

@@ -3,7 +3,7 @@ import { type LeaseId, limits, must, noLease } from '../../../base/index.ts';
 import { etcdKeyToPath, etcdLeaseKeysMax, type Path } from '../../paths/index.ts';
 import type { Draft } from '../draft.ts';
 import type { TreeState } from '../state.ts';
-import { checkReads, type Plan, planTxn } from './plan.ts';
+import { checkReads, planTxn, type TxnPlan } from './plan.ts';
 import { findRanks } from './ranges.ts';
 import { checkEtcdTxn } from './shape.ts';
 import { compactToLimit, type EtcdState, findEtcdLease } from './state.ts';
@@ -59,7 +59,7 @@ export function findUsableLease(draft: Draft, etcd: EtcdState, id: bigint): Leas
 export const isLeaseFull = (draft: Draft, lease: LeaseId, path: Path): boolean =>
   lease !== noLease && (draft.lease(lease)?.files.size ?? 0) >= etcdLeaseKeysMax(path);
 
-function checkPuts(draft: Draft, etcd: EtcdState, { operations }: Plan): EtcdReason | null {
+function checkPuts(draft: Draft, etcd: EtcdState, { operations }: TxnPlan): EtcdReason | null {
   let reusedBytes = 0;
   for (const operation of operations) {
     if (operation.kind !== 'put') continue;
@@ -72,7 +72,7 @@ function checkPuts(draft: Draft, etcd: EtcdState, { operations }: Plan): EtcdRea
 }
 
 /** Limits the number and total length of the keys in the union of the deleted ranges. */
-function checkDeletes({ keys }: EtcdState, { operations }: Plan): EtcdReason | null {
+function checkDeletes({ keys }: EtcdState, { operations }: TxnPlan): EtcdReason | null {
   const ranks: [number, number][] = [];
   for (const it of operations) if (it.kind === 'deleteRange') ranks.push(findRanks(keys, it));
   let [count, bytes, end] = [0, 0, 0];
@@ -102,7 +102,7 @@ function put(draft: Draft, state: TreeState, etcd: EtcdState, it: EtcdPut): Etcd
     if (it.ignoreLease) lease = old.lease;
   }
   if (lease !== old?.lease && isLeaseFull(draft, lease, path)) return 'tooManyLeaseKeys';
-  draft.followEtcdKey(it.key, draft.setFile(path, value, lease, old));
+  draft.updateEtcdKey(it.key, draft.setFile(path, value, lease, old));
   return null;
 }
 
@@ -115,5 +115,5 @@ function deleteRange(draft: Draft, range: EtcdDeleteRange): number {
 
 export function deleteKey(draft: Draft, key: string): void {
   draft.deleteFile(etcdKeyToPath(key));
-  draft.followEtcdKey(key, null);
+  draft.updateEtcdKey(key, null);
 }

@@ -1,5 +1,5 @@
 import { assert, copyBytes, decodeUtf8Range, noBytes, utf8 } from '../../../base/index.ts';
-import type { Slabs } from '../storage/slabs.ts';
+import type { SlabAllocator } from '../storage/slabs.ts';
 
 /** A growable byte buffer. `bytes()` returns a copy of its contents. */
 export class ByteWriter {
@@ -10,7 +10,7 @@ export class ByteWriter {
     return this.#length;
   }
 
-  bytes(): Uint8Array {
+  toBytes(): Uint8Array {
     return this.#buffer.slice(0, this.#length);
   }
 
@@ -32,7 +32,7 @@ export class ByteWriter {
   }
 
   /** Writes a non-negative safe integer as an unsigned LEB128 varint. */
-  number(value: number): void {
+  varint(value: number): void {
     assert(
       Number.isSafeInteger(value) && value >= 0,
       'a varint must be a non-negative safe integer',
@@ -55,7 +55,7 @@ export class ByteWriter {
   text(text: string): void {
     const { length } = text;
     const before = this.#length;
-    this.number(length);
+    this.varint(length);
     this.#reserve(length);
     // Fast path: almost all strings are ASCII and need no temporary buffer.
     const buffer = this.#buffer;
@@ -74,7 +74,7 @@ export class ByteWriter {
 
   #writeNonAscii(text: string): void {
     const bytes = utf8(text);
-    this.number(bytes.length);
+    this.varint(bytes.length);
     this.raw(bytes);
   }
 
@@ -82,14 +82,14 @@ export class ByteWriter {
    * Starts a record by reserving its 4-byte little-endian length prefix. @returns the offset to
    * pass to `end`.
    */
-  begin(): number {
+  beginRecord(): number {
     this.#reserve(4);
     this.#length += 4;
     return this.#length;
   }
 
-  /** Fills in the length prefix that `begin` reserved. */
-  end(from: number): void {
+  /** Fills in the length prefix that `beginRecord` reserved. */
+  endRecord(from: number): void {
     const length = this.#length - from;
     for (let i = 0; i < 4; i++) this.#buffer[from - 4 + i] = (length >>> (8 * i)) & 255;
   }
@@ -118,7 +118,7 @@ export class ByteWriter {
 export class ByteReader {
   readonly #fail: (reason: string, at: number) => never;
   #bytes: Uint8Array = noBytes;
-  #at = 0;
+  #offset = 0;
   #end = 0;
 
   constructor(fail: (reason: string, at: number) => never) {
@@ -126,32 +126,32 @@ export class ByteReader {
   }
 
   /** Starts reading the record in `bytes` from `at` to `end`. */
-  begin(bytes: Uint8Array, at: number, end: number): void {
+  beginRecord(bytes: Uint8Array, at: number, end: number): void {
     assert(at <= end && end <= bytes.length, 'a record must lie within its buffer');
     this.#bytes = bytes;
-    this.#at = at;
+    this.#offset = at;
     this.#end = end;
   }
 
-  get at(): number {
-    return this.#at;
+  get offset(): number {
+    return this.#offset;
   }
 
   /** The number of unread bytes in the record. */
-  get left(): number {
-    return this.#end - this.#at;
+  get remainingBytes(): number {
+    return this.#end - this.#offset;
   }
 
   fail(reason: string): never {
-    return this.#fail(reason, this.#at);
+    return this.#fail(reason, this.#offset);
   }
 
   byte(): number {
-    if (this.#at === this.#end) return this.fail('truncated record');
-    return this.#bytes[this.#at++] ?? 0;
+    if (this.#offset === this.#end) return this.fail('truncated record');
+    return this.#bytes[this.#offset++] ?? 0;
   }
 
-  number(): number {
+  varint(): number {
     let value = 0;
     let scale = 1;
     for (;;) {
@@ -168,15 +168,15 @@ export class ByteReader {
   }
 
   text(): string {
-    const length = this.number();
+    const length = this.varint();
     return decodeUtf8Range(this.#bytes, this.skip(length), length);
   }
 
   /** Skips `length` bytes and returns the offset where they start. */
   skip(length: number): number {
-    if (length > this.left) return this.fail('truncated record');
-    const from = this.#at;
-    this.#at += length;
+    if (length > this.remainingBytes) return this.fail('truncated record');
+    const from = this.#offset;
+    this.#offset += length;
     return from;
   }
 
@@ -190,22 +190,22 @@ export class ByteReader {
 
   /** Returns a copy of the rest of the record. */
   rest(): Uint8Array {
-    return this.left === 0 ? noBytes : this.raw(this.left);
+    return this.remainingBytes === 0 ? noBytes : this.raw(this.remainingBytes);
   }
 
   /** Returns a view of the rest of the record. The view keeps the whole underlying buffer alive. */
-  restShared(): Uint8Array {
+  restAsView(): Uint8Array {
     const { buffer, byteOffset } = this.#bytes;
-    const { left } = this;
-    return new Uint8Array(buffer, byteOffset + this.skip(left), left);
+    const { remainingBytes } = this;
+    return new Uint8Array(buffer, byteOffset + this.skip(remainingBytes), remainingBytes);
   }
 
   /** Like `rest`, but allocates the copy from `slabs`. */
-  restIn(slabs: Slabs): Uint8Array {
-    return slabs.copy(this.#bytes, this.skip(this.left), this.#end);
+  copyRestToSlab(slabs: SlabAllocator): Uint8Array {
+    return slabs.copy(this.#bytes, this.skip(this.remainingBytes), this.#end);
   }
 
-  end(): void {
-    if (this.#at !== this.#end) this.fail('record too long');
+  expectRecordEnd(): void {
+    if (this.#offset !== this.#end) this.fail('record too long');
   }
 }

@@ -16,7 +16,7 @@ import {
 } from '../../../base/index.ts';
 import { decodePathBytes, isInEtcd, parsePath } from '../../paths/index.ts';
 import { AuthorReader } from '../authors.ts';
-import { type EtcdHeader, EtcdReader, readEtcdHeader } from '../etcd/snapshot.ts';
+import { type EtcdHeader, EtcdIndexReader, readEtcdHeader } from '../etcd/snapshot.ts';
 import { defaultTreeLimits, type TreeState } from '../state.ts';
 import { readFileRecord } from '../storage/file-record.ts';
 import type { Namespace } from '../storage/namespace.ts';
@@ -32,7 +32,7 @@ import {
 } from '../types.ts';
 import { etcdIndexUsage, overheadBytes } from '../usage.ts';
 import { ByteReader } from './bytes.ts';
-import { DigestSum, mixInPlace, zeroDigest } from './digest.ts';
+import { DigestSum, mixEncodedFile, zeroDigest } from './digest.ts';
 import {
   encodeDigest,
   eventKinds,
@@ -62,8 +62,8 @@ type SnapshotHeader = {
     | 'etcd'
   >;
   readonly lastEvent: (Authorship & Pick<Event, 'kind' | 'path'>) | null;
-  readonly leases: number;
-  readonly files: number;
+  readonly leaseCount: number;
+  readonly fileCount: number;
   readonly etcd: EtcdHeader | null;
 };
 
@@ -86,44 +86,46 @@ export type SnapshotDecoder = {
    */
   readonly finish: () => TreeState;
   /** Estimated memory of the files, leases and etcd history decoded so far. */
-  readonly usage: () => number;
+  readonly usageBytes: () => number;
   /** The cluster's name; `null` until the header has been pushed. */
   readonly clusterName: () => string | null;
 };
 
 export const createSnapshotDecoder = (): SnapshotDecoder => {
-  const decoder = new Decoder();
+  const decoder = new TreeSnapshotDecoder();
   return {
     push: (bytes) => decoder.push(bytes),
     finish: () => decoder.finish(),
-    usage: () => decoder.usage(),
+    usageBytes: () => decoder.usage(),
     clusterName: () => decoder.clusterName(),
   };
 };
 
-class Decoder {
+class TreeSnapshotDecoder {
   readonly #window = new ChunkWindow();
   /**
    * Reused for all records, because allocating a reader would cost as much as decoding the record.
    */
-  readonly #reader = new ByteReader((reason, at) => this.#fail(reason, at - this.#window.at));
-  #version: number | null = null;
+  readonly #reader = new ByteReader((reason, at) =>
+    this.#fail(reason, at - this.#window.readOffset),
+  );
+  #formatVersion: number | null = null;
   /** The length of the next record, or `null` until its prefix has been read. */
-  #length: number | null = null;
+  #nextRecordLength: number | null = null;
   /** The offset of the current record in the snapshot, for error messages. */
-  #offset = 0;
+  #recordOffset = 0;
   #header: SnapshotHeader | null = null;
   /** The previous value of the last event's file, or `undefined` until that record is read. */
-  #previous: Uint8Array | null | undefined;
+  #lastEventPreviousValue: Uint8Array | null | undefined;
   readonly #authors = new AuthorReader();
   readonly #leases = new LeasesReader();
   readonly #namespace = new NamespaceBuilder();
-  readonly #sum = new DigestSum(zeroDigest);
+  readonly #filesDigestSum = new DigestSum(zeroDigest);
   #digest: Uint8Array | null = null;
   #fileBytes = 0;
   #tree: DecodedTree | null = null;
   /** `null` until the first record of the etcd index. */
-  #etcd: EtcdReader | null = null;
+  #etcdReader: EtcdIndexReader | null = null;
   #etcdFileCount = 0;
 
   clusterName(): string | null {
@@ -131,7 +133,7 @@ class Decoder {
   }
 
   usage(): number {
-    const etcd = this.#etcd?.partial;
+    const etcd = this.#etcdReader?.partialState;
     const etcdBytes = etcd === undefined ? 0 : etcdIndexUsage(etcd) + etcd.history.bytes;
     return this.#fileBytes + this.#leases.bytes + etcdBytes;
   }
@@ -140,73 +142,74 @@ class Decoder {
     const window = this.#window;
     window.add(bytes);
     for (;;) {
-      const needed = this.#version === null ? 1 : (this.#length ?? 4);
-      if (!window.ensure(needed)) return;
-      this.#read(needed);
+      const needed = this.#formatVersion === null ? 1 : (this.#nextRecordLength ?? 4);
+      if (!window.ensureContiguous(needed)) return;
+      this.#readNextPart(needed);
       window.advance(needed);
-      this.#offset += needed;
+      this.#recordOffset += needed;
     }
   }
 
   finish(): TreeState {
-    if (this.#digest === null || this.#window.length > 0) this.#fail('unexpected end of data');
-    const state = this.#state();
-    const digest = snapshotDigest(state, this.#etcd?.checksum ?? zeroDigest);
+    if (this.#digest === null || this.#window.unreadBytes > 0) this.#fail('unexpected end of data');
+    const state = this.#buildState();
+    const digest = snapshotDigest(state, this.#etcdReader?.checksum ?? zeroDigest);
     if (!sameBytes(encodeDigest(digest), this.#digest)) {
       this.#fail('digest mismatch');
     }
     return state;
   }
 
-  #read(length: number): void {
-    const { bytes, at } = this.#window;
+  #readNextPart(length: number): void {
+    const { bytes, readOffset } = this.#window;
     if (this.#digest !== null) this.#fail('unexpected data after the digest');
-    if (this.#version === null) {
-      this.#version = bytes[at] ?? 0;
-      if (this.#version < 1 || this.#version > newestSnapshotFormat) {
-        this.#fail(`unknown format ${this.#version}`);
+    if (this.#formatVersion === null) {
+      this.#formatVersion = bytes[readOffset] ?? 0;
+      if (this.#formatVersion < 1 || this.#formatVersion > newestSnapshotFormat) {
+        this.#fail(`unknown format ${this.#formatVersion}`);
       }
-    } else if (this.#length === null) {
-      this.#length = readUint32LE(bytes, at);
-      if (this.#length > recordBytesMax) this.#fail('record too long');
+    } else if (this.#nextRecordLength === null) {
+      this.#nextRecordLength = readUint32LE(bytes, readOffset);
+      if (this.#nextRecordLength > recordBytesMax) this.#fail('record too long');
     } else {
-      this.#length = null;
-      this.#reader.begin(bytes, at, at + length);
-      this.#record(this.#reader);
+      this.#nextRecordLength = null;
+      this.#reader.beginRecord(bytes, readOffset, readOffset + length);
+      this.#readRecord(this.#reader);
     }
   }
 
-  #record(reader: ByteReader): void {
+  #readRecord(reader: ByteReader): void {
     const header = this.#header;
-    if (header === null) this.#header = this.#begin(readHeader(reader));
-    else if (this.#previous === undefined) {
-      this.#previous = readFlag(reader) ? reader.rest() : null;
-    } else if (this.#leases.size < header.leases) {
+    if (header === null) this.#header = this.#acceptHeader(readHeader(reader));
+    else if (this.#lastEventPreviousValue === undefined) {
+      this.#lastEventPreviousValue = readFlag(reader) ? reader.rest() : null;
+    } else if (this.#leases.size < header.leaseCount) {
       this.#leases.read(reader, header.state.behaviourVersion);
-    } else if (this.#namespace.size < header.files) this.#file(reader, header);
-    else if (header.etcd !== null && this.#etcd?.isComplete !== true) {
-      this.#etcd ??= new EtcdReader(header.etcd, this.#finishTree(header));
-      this.#etcd.read(reader, this.#window.bytes);
+    } else if (this.#namespace.size < header.fileCount) this.#readFile(reader, header);
+    else if (header.etcd !== null && this.#etcdReader?.isComplete !== true) {
+      this.#etcdReader ??= new EtcdIndexReader(header.etcd, this.#finishTree(header));
+      this.#etcdReader.read(reader, this.#window.bytes);
     } else {
       this.#digest = reader.rest();
       if (this.#digest.length !== digestBytes) reader.fail('the digest is not 16 bytes long');
     }
-    reader.end();
+    reader.expectRecordEnd();
   }
 
-  #begin(header: SnapshotHeader): SnapshotHeader {
+  #acceptHeader(header: SnapshotHeader): SnapshotHeader {
     const { behaviourVersion } = header.state;
-    if (this.#version !== snapshotFormatFor(behaviourVersion)) {
-      this.#fail(`format ${this.#version} cannot hold behaviour version ${behaviourVersion}`);
+    if (this.#formatVersion !== snapshotFormatFor(behaviourVersion)) {
+      this.#fail(`format ${this.#formatVersion} cannot hold behaviour version ${behaviourVersion}`);
     }
-    if (!hasPreviousValue({ behaviourVersion, lastEvent: header.lastEvent })) this.#previous = null;
+    if (!hasPreviousValue({ behaviourVersion, lastEvent: header.lastEvent }))
+      this.#lastEventPreviousValue = null;
     return header;
   }
 
-  #file(reader: ByteReader, header: SnapshotHeader): void {
-    const length = reader.number();
-    const path = { bytes: this.#window.bytes, at: reader.skip(length), length };
-    const fault = this.#namespace.next(path);
+  #readFile(reader: ByteReader, header: SnapshotHeader): void {
+    const length = reader.varint();
+    const path = { bytes: this.#window.bytes, offset: reader.skip(length), length };
+    const fault = this.#namespace.acceptNextPath(path);
     if (fault !== null) reader.fail(fault);
     const authors = hasAuthors(header) ? this.#authors : null;
     const record = readFileRecord(reader, authors);
@@ -214,16 +217,16 @@ class Decoder {
     if (created < 1 || created > changed || changed > header.state.revision) {
       reader.fail('file revisions out of order');
     }
-    if (lease !== noLease && !this.#leases.attach(decodePathBytes(path), lease)) {
+    if (lease !== noLease && !this.#leases.attachFile(decodePathBytes(path), lease)) {
       reader.fail('file refers to a missing lease');
     }
-    const { left } = reader;
-    const bodyAt = reader.skip(left);
+    const { remainingBytes } = reader;
+    const bodyAt = reader.skip(remainingBytes);
     const isEtcdFile = header.etcd !== null && isInEtcd(decodePathBytes(path));
     if (isEtcdFile) this.#etcdFileCount++;
-    this.#namespace.add(path, record, bodyAt, bodyAt + left, isEtcdFile);
-    this.#fileBytes += overheadBytes.file + length + left;
-    this.#sum.addDigest(mixInPlace(path, bodyAt, bodyAt + left, record));
+    this.#namespace.add(path, record, bodyAt, bodyAt + remainingBytes, isEtcdFile);
+    this.#fileBytes += overheadBytes.file + length + remainingBytes;
+    this.#filesDigestSum.addDigest(mixEncodedFile(path, bodyAt, bodyAt + remainingBytes, record));
   }
 
   #finishTree(header: SnapshotHeader): DecodedTree {
@@ -231,18 +234,18 @@ class Decoder {
     return this.#tree;
   }
 
-  #state(): TreeState {
+  #buildState(): TreeState {
     const header = this.#header ?? this.#fail('unexpected end of data');
     const tree = this.#finishTree(header);
-    const etcd = this.#etcd?.finish(this.#etcdFileCount) ?? null;
+    const etcd = this.#etcdReader?.finish(this.#etcdFileCount) ?? null;
     if (typeof etcd === 'string') return this.#fail(etcd);
     return {
       ...header.state,
       ...tree,
       etcd,
-      filesDigest: this.#sum.sum,
+      filesDigest: this.#filesDigestSum.sum,
       fileBytes: this.#fileBytes,
-      lastEvent: this.#lastEvent(header, tree.files),
+      lastEvent: this.#rebuildLastEvent(header, tree.files),
     };
   }
 
@@ -250,10 +253,14 @@ class Decoder {
    * Rebuilds the last event. The body of a `set` is still in the file, and other kinds have no
    * body.
    */
-  #lastEvent({ lastEvent, state }: SnapshotHeader, files: TreeState['files']): Event | null {
+  #rebuildLastEvent({ lastEvent, state }: SnapshotHeader, files: TreeState['files']): Event | null {
     if (lastEvent === null) return null;
     const { kind, path } = lastEvent;
-    const common = { ...lastEvent, revision: state.revision, previous: this.#previous ?? null };
+    const common = {
+      ...lastEvent,
+      revision: state.revision,
+      previous: this.#lastEventPreviousValue ?? null,
+    };
     if (kind !== 'set') return { ...common, body: noBytes, lease: noLease };
     const file = files.get(path);
     if (file?.changed !== state.revision)
@@ -264,17 +271,17 @@ class Decoder {
   #fail(reason: string, at = 0): never {
     throw new ClusterError(
       'ERR_DISK_CORRUPT',
-      `Cannot read the snapshot: ${reason} at byte ${this.#offset + at}`,
+      `Cannot read the snapshot: ${reason} at byte ${this.#recordOffset + at}`,
     );
   }
 }
 
 function readHeader(reader: ByteReader): SnapshotHeader {
-  const behaviourVersion = reader.number();
-  const appliedIndex = logIndex(reader.number());
-  const appliedTerm = term(reader.number());
-  const time = clusterTime(reader.number());
-  const currentRevision = revision(reader.number());
+  const behaviourVersion = reader.varint();
+  const appliedIndex = logIndex(reader.varint());
+  const appliedTerm = term(reader.varint());
+  const time = clusterTime(reader.varint());
+  const currentRevision = revision(reader.varint());
   const lineage = readFlag(reader) ? readLineage(reader) : null;
   const name = reader.text();
   const limits = readLimits(reader, behaviourVersion);
@@ -286,7 +293,7 @@ function readHeader(reader: ByteReader): SnapshotHeader {
     reader.fail('the last event does not match the revision');
   const path = kind === null ? null : (parsePath(reader.text()) ?? reader.fail('malformed path'));
   const by = behaviourVersion >= authorsVersion ? new AuthorReader().read(reader) : null;
-  const wallSeconds = by === null ? 0 : reader.number();
+  const wallSeconds = by === null ? 0 : reader.varint();
   const lastEvent = kind === null || path === null ? null : { kind, path, by, wallSeconds };
   return {
     state: {
@@ -303,27 +310,28 @@ function readHeader(reader: ByteReader): SnapshotHeader {
       lastEvent: null,
     },
     lastEvent,
-    leases: readLeasesCount(reader),
-    files: reader.number(),
-    etcd: behaviourVersion >= etcdVersion && reader.left > 0 ? readEtcdHeader(reader) : null,
+    leaseCount: readLeasesCount(reader),
+    fileCount: reader.varint(),
+    etcd:
+      behaviourVersion >= etcdVersion && reader.remainingBytes > 0 ? readEtcdHeader(reader) : null,
   };
 }
 
 const hasAuthors = ({ state }: SnapshotHeader): boolean => state.behaviourVersion >= authorsVersion;
 
 function readLimits(reader: ByteReader, behaviourVersion: number): TreeLimits {
-  const valueBytesMax = reader.number();
-  const pathBytesMax = reader.number();
+  const valueBytesMax = reader.varint();
+  const pathBytesMax = reader.varint();
   const later: { -readonly [Name in keyof TreeLimits]?: number } = {};
   if (behaviourVersion >= sessionsVersion) {
-    for (const name of laterLimits) later[name] = reader.number();
+    for (const name of laterLimits) later[name] = reader.varint();
   }
   return { ...defaultTreeLimits, ...later, valueBytesMax, pathBytesMax };
 }
 
 function readLeasesCount(reader: ByteReader): number {
-  if (reader.number() !== 0) return reader.fail('nonzero count in the unused sessions field');
-  return reader.number();
+  if (reader.varint() !== 0) return reader.fail('nonzero count in the unused sessions field');
+  return reader.varint();
 }
 
 function readFlag(reader: ByteReader): boolean {
@@ -333,7 +341,7 @@ function readFlag(reader: ByteReader): boolean {
 
 function readLineage(reader: ByteReader): Lineage {
   const clusterId = parseClusterId(reader.text()) ?? reader.fail('malformed cluster id');
-  return { clusterId, epoch: reader.number(), epochId: reader.text() };
+  return { clusterId, epoch: reader.varint(), epochId: reader.text() };
 }
 
 const readId = (reader: ByteReader): NodeId =>
@@ -341,7 +349,7 @@ const readId = (reader: ByteReader): NodeId =>
 
 function readIds(reader: ByteReader): NodeId[] {
   const ids: NodeId[] = [];
-  for (let left = reader.number(); left > 0; left--) ids.push(readId(reader));
+  for (let left = reader.varint(); left > 0; left--) ids.push(readId(reader));
   return ids;
 }
 
@@ -352,7 +360,7 @@ function readMembership(reader: ByteReader): Membership {
   const learnersNext = readIds(reader);
   const parked = readIds(reader);
   const addresses = new Map<NodeId, string>();
-  for (let left = reader.number(); left > 0; left--) addresses.set(readId(reader), reader.text());
+  for (let left = reader.varint(); left > 0; left--) addresses.set(readId(reader), reader.text());
   return { voters, outgoing, learners, learnersNext, parked, addresses };
 }
 
@@ -360,45 +368,45 @@ function readMembership(reader: ByteReader): Membership {
 class ChunkWindow {
   /** The current chunk, and the read offset in it. */
   bytes: Uint8Array = noBytes;
-  at = 0;
+  readOffset = 0;
   /** Unread bytes in this chunk and all later ones. */
-  length = 0;
-  #next: Uint8Array[] = [];
+  unreadBytes = 0;
+  #queuedChunks: Uint8Array[] = [];
 
   add(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
-    this.#next.push(bytes);
-    this.length += bytes.length;
+    this.#queuedChunks.push(bytes);
+    this.unreadBytes += bytes.length;
   }
 
   /**
    * Returns true if the next `length` bytes have arrived. They are then contiguous in `bytes`,
    * starting at `at`.
    */
-  ensure(length: number): boolean {
-    if (this.bytes.length - this.at >= length) return true;
-    if (this.length < length) return false;
-    this.#join(length);
+  ensureContiguous(length: number): boolean {
+    if (this.bytes.length - this.readOffset >= length) return true;
+    if (this.unreadBytes < length) return false;
+    this.#joinChunks(length);
     return true;
   }
 
   advance(length: number): void {
-    this.at += length;
-    this.length -= length;
+    this.readOffset += length;
+    this.unreadBytes -= length;
   }
 
   /**
    * Makes `bytes` start with the next `length` bytes. Called when they have arrived but are not all
    * in the current chunk.
    */
-  #join(length: number): void {
-    const chunks = [this.bytes.subarray(this.at), ...this.#next];
-    this.at = 0;
+  #joinChunks(length: number): void {
+    const chunks = [this.bytes.subarray(this.readOffset), ...this.#queuedChunks];
+    this.readOffset = 0;
     const first = chunks.findIndex((chunk) => chunk.length > 0);
     const whole = chunks[first] ?? noBytes;
     if (whole.length >= length) {
       this.bytes = whole;
-      this.#next = chunks.slice(first + 1);
+      this.#queuedChunks = chunks.slice(first + 1);
       return;
     }
     const joined = new Uint8Array(length);
@@ -415,6 +423,6 @@ class ChunkWindow {
       used++;
     }
     this.bytes = joined;
-    this.#next = chunks.slice(used);
+    this.#queuedChunks = chunks.slice(used);
   }
 }

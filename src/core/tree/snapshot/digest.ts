@@ -81,9 +81,9 @@ export function mixFileFields(
   lease: number,
   authorship: Authorship,
 ): Digest {
-  mixer.begin();
-  mixer.ascii(path);
-  mixer.bytes(body);
+  mixer.reset();
+  mixer.mixAscii(path);
+  mixer.mixByteRange(body);
   return finishFileDigest(body.length, created, changed, lease, authorship);
 }
 
@@ -91,15 +91,15 @@ export function mixFileFields(
  * Like `mixFile`, for an encoded file whose body runs from `bodyAt` to `end` in the same buffer as
  * its path.
  */
-export function mixInPlace(
-  { bytes, at, length }: PathBytes,
+export function mixEncodedFile(
+  { bytes, offset, length }: PathBytes,
   bodyAt: number,
   end: number,
   file: FileRecord,
 ): Digest {
-  mixer.begin();
-  mixer.bytes(bytes, at, at + length);
-  mixer.bytes(bytes, bodyAt, end);
+  mixer.reset();
+  mixer.mixByteRange(bytes, offset, offset + length);
+  mixer.mixByteRange(bytes, bodyAt, end);
   return finishFileDigest(end - bodyAt, file.created, file.changed, file.lease, file);
 }
 
@@ -110,9 +110,9 @@ function finishFileDigest(
   lease: number,
   { by, wallSeconds }: Authorship,
 ): Digest {
-  mixer.block(length, created | 0, changed | 0, lease | 0);
-  mixer.block(0, highBits(created), highBits(changed), highBits(lease));
-  if (by !== null) mixer.block(wallSeconds | 0, highBits(wallSeconds), hashAuthor(by), 0);
+  mixer.mixBlock(length, created | 0, changed | 0, lease | 0);
+  mixer.mixBlock(0, highBits(created), highBits(changed), highBits(lease));
+  if (by !== null) mixer.mixBlock(wallSeconds | 0, highBits(wallSeconds), hashAuthor(by), 0);
   mixer.finish();
   return mixer;
 }
@@ -126,9 +126,9 @@ export function computeBytesDigest(bytes: Uint8Array): Digest {
  * call overwrites.
  */
 export function mixBytes(bytes: Uint8Array, length: number, from = 0): Digest {
-  mixer.begin();
-  mixer.bytes(bytes, from, from + length);
-  mixer.block(length, 0, 0, 0);
+  mixer.reset();
+  mixer.mixByteRange(bytes, from, from + length);
+  mixer.mixBlock(length, 0, 0, 0);
   mixer.finish();
   return mixer;
 }
@@ -154,13 +154,13 @@ function avalanche(lane: number): number {
  * (Austin Appleby, public domain). Input is zero-padded to a whole block, so callers that mix bytes
  * must also mix their length. The hash detects accidental corruption and is not cryptographic.
  */
-class Mixer {
+class DigestMixer {
   a = 0;
   b = 0;
   c = 0;
   d = 0;
 
-  begin(): void {
+  reset(): void {
     this.a = 0;
     this.b = 0;
     this.c = 0;
@@ -168,11 +168,11 @@ class Mixer {
   }
 
   /** Mixes one byte per character, which is sufficient for paths. */
-  ascii(text: string): void {
+  mixAscii(text: string): void {
     const { length } = text;
     let i = 0;
     for (; i + 16 <= length; i += 16) {
-      this.block(
+      this.mixBlock(
         packWord(text, i),
         packWord(text, i + 4),
         packWord(text, i + 8),
@@ -187,11 +187,11 @@ class Mixer {
       else if (n < 12) k3 |= code;
       else k4 |= code;
     }
-    this.block(k1, k2, k3, k4);
+    this.mixBlock(k1, k2, k3, k4);
   }
 
   /** Copies the lanes into locals to avoid loading and storing fields in every round. */
-  bytes(bytes: Uint8Array, from = 0, to = bytes.length): void {
+  mixByteRange(bytes: Uint8Array, from = 0, to = bytes.length): void {
     let i = to - from < viewBytesMin ? from : this.#mixWords(bytes, from, to);
     let { a, b, c, d } = this;
     for (; i + 16 <= to; i += 16) {
@@ -216,7 +216,7 @@ class Mixer {
       else if (n < 12) k3 |= byte;
       else k4 |= byte;
     }
-    this.block(k1, k2, k3, k4);
+    this.mixBlock(k1, k2, k3, k4);
   }
 
   /** Mixes all whole blocks like `bytes`, but loads a word at a time. Returns where they end. */
@@ -257,7 +257,7 @@ class Mixer {
     this.d = (this.d + this.a) | 0;
   }
 
-  block(k1: number, k2: number, k3: number, k4: number): void {
+  mixBlock(k1: number, k2: number, k3: number, k4: number): void {
     const a = this.a ^ Math.imul(rotate(Math.imul(k1, 0x239b961b), 15), 0xab0e9789);
     this.a = (Math.imul((rotate(a, 19) + this.b) | 0, 5) + 0x561ccd1b) | 0;
     const b = this.b ^ Math.imul(rotate(Math.imul(k2, 0xab0e9789), 16), 0x38b34ae5);
@@ -270,7 +270,7 @@ class Mixer {
 }
 
 /** Shared instance: callers consume each result before the next use. */
-const mixer = new Mixer();
+const mixer = new DigestMixer();
 
 /** Packs four one-byte characters of `text` into a little-endian word. */
 const packWord = (text: string, i: number): number =>

@@ -74,14 +74,14 @@ export function* encodeSnapshot(state: TreeState): Generator<Uint8Array, void> {
   }
   const authors = new AuthorWriter();
   for (const [path, file] of state.files.entries()) {
-    const from = writer.begin();
+    const from = writer.beginRecord();
     writer.text(path);
-    writer.number(file.created);
-    writer.number(file.changed);
-    writer.number(file.lease);
+    writer.varint(file.created);
+    writer.varint(file.changed);
+    writer.varint(file.lease);
     if (hasAuthors) authors.write(writer, file);
     writer.raw(file.body);
-    writer.end(from);
+    writer.endRecord(from);
     if (writer.length >= chunkBytes) yield* takeFullChunks(writer);
   }
   const etcdChecksum = new DigestSum(zeroDigest);
@@ -92,7 +92,7 @@ export function* encodeSnapshot(state: TreeState): Generator<Uint8Array, void> {
   }
   writeRecord(writer, encodeDigest(snapshotDigest(state, etcdChecksum)));
   yield* takeFullChunks(writer);
-  if (writer.length > 0) yield writer.bytes();
+  if (writer.length > 0) yield writer.toBytes();
 }
 
 /** Returns true if a record with the last event's previous value follows the header. */
@@ -102,10 +102,10 @@ export const hasPreviousValue = (
 
 function writePreviousValue(writer: ByteWriter, lastEvent: Event | null): void {
   const previous = lastEvent?.previous ?? null;
-  const from = writer.begin();
+  const from = writer.beginRecord();
   writer.byte(previous === null ? 0 : 1);
   if (previous !== null) writer.raw(previous);
-  writer.end(from);
+  writer.endRecord(from);
 }
 
 function writeLease(
@@ -113,28 +113,28 @@ function writeLease(
   { id, lengthMs, deadline, owner, address, session }: Lease,
   behaviourVersion: number,
 ): void {
-  const from = writer.begin();
-  writer.number(id);
-  writer.number(lengthMs);
+  const from = writer.beginRecord();
+  writer.varint(id);
+  writer.varint(lengthMs);
   if (behaviourVersion >= authorsVersion) writer.text(owner);
-  if (behaviourVersion >= deadlinesVersion) writer.number(deadline === null ? 0 : deadline + 1);
+  if (behaviourVersion >= deadlinesVersion) writer.varint(deadline === null ? 0 : deadline + 1);
   if (behaviourVersion >= leaseReserveVersion) writer.text(address);
-  writer.number(session?.window ?? 0);
+  writer.varint(session?.window ?? 0);
   if (session !== null) {
-    writer.number(session.ackedBelow);
-    writer.number(session.replies.length);
+    writer.varint(session.ackedBelow);
+    writer.varint(session.replies.length);
     for (const { seq, reply } of session.replies) {
-      writer.number(seq);
+      writer.varint(seq);
       writeReply(writer, reply);
     }
   }
-  writer.end(from);
+  writer.endRecord(from);
 }
 
 function writeRecord(writer: ByteWriter, bytes: Uint8Array): void {
-  const from = writer.begin();
+  const from = writer.beginRecord();
   writer.raw(bytes);
-  writer.end(from);
+  writer.endRecord(from);
 }
 
 /** Removes and yields all full chunks. */
@@ -177,22 +177,22 @@ export const encodeDigest = (digest: Digest): Uint8Array => {
 function encodeHeader(state: TreeState): Uint8Array {
   const { lineage, lastEvent } = state;
   const writer = new ByteWriter();
-  writer.number(state.behaviourVersion);
-  writer.number(state.appliedIndex);
-  writer.number(state.appliedTerm);
-  writer.number(state.clusterTime);
-  writer.number(state.revision);
+  writer.varint(state.behaviourVersion);
+  writer.varint(state.appliedIndex);
+  writer.varint(state.appliedTerm);
+  writer.varint(state.clusterTime);
+  writer.varint(state.revision);
   writer.byte(lineage === null ? 0 : 1);
   if (lineage !== null) {
     writer.text(lineage.clusterId);
-    writer.number(lineage.epoch);
+    writer.varint(lineage.epoch);
     writer.text(lineage.epochId);
   }
   writer.text(state.name);
-  writer.number(state.limits.valueBytesMax);
-  writer.number(state.limits.pathBytesMax);
+  writer.varint(state.limits.valueBytesMax);
+  writer.varint(state.limits.pathBytesMax);
   if (state.behaviourVersion >= sessionsVersion) {
-    for (const name of laterLimits) writer.number(state.limits[name]);
+    for (const name of laterLimits) writer.varint(state.limits[name]);
   }
   writeMembership(writer, state.membership);
   writeMembership(writer, state.membershipInForce);
@@ -202,11 +202,11 @@ function encodeHeader(state: TreeState): Uint8Array {
     new AuthorWriter().write(writer, lastEvent ?? noAuthorship);
   }
   // Unused field: behaviour version 1 reserved it for a separate session count.
-  writer.number(0);
-  writer.number(state.leases.size);
-  writer.number(state.files.size);
+  writer.varint(0);
+  writer.varint(state.leases.size);
+  writer.varint(state.files.size);
   if (state.etcd !== null) writeEtcdHeader(writer, state.etcd);
-  return writer.bytes();
+  return writer.toBytes();
 }
 
 function writeMembership(writer: ByteWriter, membership: Membership): void {
@@ -218,7 +218,7 @@ function writeMembership(writer: ByteWriter, membership: Membership): void {
   writeStrings(writer, membership.parked);
   // Sort, because the encoding must not depend on the map's insertion order.
   const addresses = [...membership.addresses].sort(([a], [b]) => compareText(a, b));
-  writer.number(addresses.length);
+  writer.varint(addresses.length);
   for (const [id, address] of addresses) {
     writer.text(id);
     writer.text(address);
@@ -226,6 +226,6 @@ function writeMembership(writer: ByteWriter, membership: Membership): void {
 }
 
 function writeStrings(writer: ByteWriter, texts: readonly string[]): void {
-  writer.number(texts.length);
+  writer.varint(texts.length);
   for (const text of texts) writer.text(text);
 }

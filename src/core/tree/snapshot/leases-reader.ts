@@ -2,12 +2,12 @@ import { clusterTime, type LeaseId, leaseId } from '../../../base/index.ts';
 import { comparePaths, type Path } from '../../paths/index.ts';
 import {
   createSavedReply,
+  estimateLeasedFileBytes,
+  estimateLeaseRetainedBytes,
   type Lease,
   leaseDigest,
   leaseKey,
   type Session,
-  weighLease,
-  weighLeasedFile,
 } from '../lease.ts';
 import { LeaseCounts } from '../lease-counts.ts';
 import { SavedReplies, type SavedReply } from '../saved-replies.ts';
@@ -24,8 +24,8 @@ type DecodedLease = { readonly lease: Lease; files: PathMapBuilder<true> | null 
 /** Decodes the leases of a snapshot, then attaches the files that refer to them. */
 export class LeasesReader {
   readonly #decoded = new Map<LeaseId, DecodedLease>();
-  readonly #sum = new DigestSum(zeroDigest);
-  #last: Path | null = null;
+  readonly #digestSum = new DigestSum(zeroDigest);
+  #lastLeaseKey: Path | null = null;
   #bytes = 0;
   #counts = new LeaseCounts();
 
@@ -39,23 +39,23 @@ export class LeasesReader {
   }
 
   read(reader: ByteReader, behaviourVersion: number): void {
-    const id = leaseId(reader.number());
+    const id = leaseId(reader.varint());
     const key = leaseKey(id);
-    if (this.#last !== null && comparePaths(this.#last, key) >= 0) {
+    if (this.#lastLeaseKey !== null && comparePaths(this.#lastLeaseKey, key) >= 0) {
       reader.fail('leases out of order');
     }
-    this.#last = key;
-    const lengthMs = reader.number();
+    this.#lastLeaseKey = key;
+    const lengthMs = reader.varint();
     const owner = behaviourVersion >= authorsVersion ? reader.text() : '';
-    const stored = behaviourVersion >= deadlinesVersion ? reader.number() : 0;
+    const stored = behaviourVersion >= deadlinesVersion ? reader.varint() : 0;
     const deadline = stored === 0 ? null : clusterTime(stored - 1);
     const address = behaviourVersion >= leaseReserveVersion ? reader.text() : '';
-    const window = reader.number();
+    const window = reader.varint();
     const session = window === 0 ? null : readSession(reader, id, window);
-    const files = PathMap.empty(weighLeasedFile);
+    const files = PathMap.empty(estimateLeasedFileBytes);
     const lease: Lease = { id, lengthMs, deadline, owner, address, files, session };
-    this.#sum.addDigest(leaseDigest(lease));
-    for (const { digest } of session?.replies ?? []) this.#sum.addDigest(digest);
+    this.#digestSum.addDigest(leaseDigest(lease));
+    for (const { digest } of session?.replies ?? []) this.#digestSum.addDigest(digest);
     this.#decoded.set(id, { lease, files: null });
     this.#bytes += leaseUsage(lease);
     this.#counts = this.#counts.with(lease);
@@ -65,7 +65,7 @@ export class LeasesReader {
    * Attaches a file to its lease. Paths must arrive in walk order. Returns false if the lease does
    * not exist.
    */
-  attach(path: Path, id: LeaseId): boolean {
+  attachFile(path: Path, id: LeaseId): boolean {
     const read = this.#decoded.get(id);
     if (read === undefined) return false;
     read.files ??= new PathMapBuilder<true>();
@@ -79,12 +79,12 @@ export class LeasesReader {
     for (const { lease, files } of this.#decoded.values()) {
       leases.add(
         leaseKey(lease.id),
-        files === null ? lease : { ...lease, files: files.finish(weighLeasedFile) },
+        files === null ? lease : { ...lease, files: files.finish(estimateLeasedFileBytes) },
       );
     }
     return {
-      leases: leases.finish(weighLease),
-      leasesDigest: this.#sum.sum,
+      leases: leases.finish(estimateLeaseRetainedBytes),
+      leasesDigest: this.#digestSum.sum,
       leaseBytes: this.#bytes,
       leaseCounts: this.#counts,
     };
@@ -92,18 +92,18 @@ export class LeasesReader {
 }
 
 function readSession(reader: ByteReader, id: LeaseId, window: number): Session {
-  const ackedBelow = reader.number();
+  const ackedBelow = reader.varint();
   const replies: SavedReply[] = [];
   let replyBytes = 0;
   let minSeq = ackedBelow;
-  for (let left = reader.number(); left > 0; left--) {
-    const seq = reader.number();
+  for (let left = reader.varint(); left > 0; left--) {
+    const seq = reader.varint();
     if (seq < minSeq || seq >= ackedBelow + window)
       reader.fail('saved reply outside the session window');
     minSeq = seq + 1;
     const saved = createSavedReply(id, seq, readReply(reader));
     replies.push(saved);
-    replyBytes += saved.bytes;
+    replyBytes += saved.valueBytes;
   }
   return { window, ackedBelow, replies: SavedReplies.of(replies), replyBytes };
 }

@@ -45,7 +45,7 @@ const kinds = [
 export function encodeReply(reply: Reply): Uint8Array {
   const writer = new ByteWriter();
   writeReply(writer, reply);
-  return writer.bytes();
+  return writer.toBytes();
 }
 
 /** @throws ERR_BAD_FRAME unless `bytes` contains exactly one reply. */
@@ -53,28 +53,28 @@ export function decodeReply(bytes: Uint8Array): Reply {
   const reader = new ByteReader((what, at) => {
     throw new ClusterError('ERR_BAD_FRAME', `Cannot read a reply at byte ${at}: ${what}`);
   });
-  reader.begin(bytes, 0, bytes.length);
+  reader.beginRecord(bytes, 0, bytes.length);
   const reply = readReply(reader);
-  reader.end();
+  reader.expectRecordEnd();
   return reply;
 }
 
 export function writeReply(writer: ByteWriter, reply: Reply): void {
   writer.byte(kinds.indexOf(reply.kind));
-  writer.number(reply.revision);
+  writer.varint(reply.revision);
   switch (reply.kind) {
     case 'applied':
       return;
     case 'counted':
       return writeValue(writer, reply.value);
     case 'granted':
-      return writer.number(reply.lease);
+      return writer.varint(reply.lease);
     case 'enqueued':
-      writer.number(reply.lease);
-      return writer.number(reply.previous === null ? 0 : reply.previous + 1);
+      writer.varint(reply.lease);
+      return writer.varint(reply.previous === null ? 0 : reply.previous + 1);
     case 'decided':
       writer.byte(reply.succeeded ? 1 : 0);
-      writer.number(reply.results.length);
+      writer.varint(reply.results.length);
       for (const result of reply.results) writeResult(writer, result);
       return;
     case 'refused':
@@ -82,65 +82,65 @@ export function writeReply(writer: ByteWriter, reply: Reply): void {
       writer.text(reply.detail);
       return;
     case 'etcd':
-      writer.number(reply.etcdRevision);
+      writer.varint(reply.etcdRevision);
       return writeOutcome(writer, reply.outcome);
     case 'deleted':
-      writer.number(reply.count);
-      writer.number(reply.kept);
+      writer.varint(reply.count);
+      writer.varint(reply.kept);
       writer.text(reply.firstKept ?? '');
       return writer.text(reply.next ?? '');
     case 'keys':
       writer.byte(keyForms.indexOf(reply.form));
-      writer.number(reply.first);
-      writer.number(reply.random);
-      writer.number(reply.count);
+      writer.varint(reply.first);
+      writer.varint(reply.random);
+      writer.varint(reply.count);
   }
 }
 
 function writeResult(writer: ByteWriter, result: OperationResult): void {
   if (result.kind === 'written') {
     writer.byte(0);
-    writer.number(result.revision);
+    writer.varint(result.revision);
   } else if (result.kind === 'counted') {
     writer.byte(1);
-    writer.number(result.revision);
+    writer.varint(result.revision);
     writeValue(writer, result.value);
   } else if (result.file === null) {
     writer.byte(2);
   } else {
     const { body, created, changed, lease } = result.file;
     writer.byte(3);
-    writer.number(created);
-    writer.number(changed);
-    writer.number(lease);
-    writer.number(body.length);
+    writer.varint(created);
+    writer.varint(changed);
+    writer.varint(lease);
+    writer.varint(body.length);
     writer.raw(body);
   }
 }
 
 function writeValue(writer: ByteWriter, value: number): void {
   writer.byte(value < 0 ? 1 : 0);
-  writer.number(Math.abs(value));
+  writer.varint(Math.abs(value));
 }
 
 export function readReply(reader: ByteReader): Reply {
   const kind = kinds[reader.byte()];
-  const at = revision(reader.number());
+  const at = revision(reader.varint());
   switch (kind) {
     case 'applied':
       return { kind, revision: at };
     case 'counted':
       return { kind, revision: at, value: readValue(reader) };
     case 'granted':
-      return { kind, revision: at, lease: leaseId(reader.number()) };
+      return { kind, revision: at, lease: leaseId(reader.varint()) };
     case 'enqueued': {
-      const [lease, previous] = [leaseId(reader.number()), reader.number() - 1];
+      const [lease, previous] = [leaseId(reader.varint()), reader.varint() - 1];
       return { kind, revision: at, lease, previous: previous < 0 ? null : previous };
     }
     case 'decided': {
       const succeeded = reader.byte() === 1;
       const results: OperationResult[] = [];
-      for (let left = reader.number(); left > 0; left--) results.push(readResult(reader));
+      for (let left = reader.varint(); left > 0; left--) results.push(readResult(reader));
       return { kind, revision: at, succeeded, results };
     }
     case 'refused': {
@@ -149,15 +149,15 @@ export function readReply(reader: ByteReader): Reply {
       return { kind, code: code satisfies ErrorCode, detail: reader.text(), revision: at };
     }
     case 'etcd':
-      return { kind, revision: at, etcdRevision: reader.number(), outcome: readOutcome(reader) };
+      return { kind, revision: at, etcdRevision: reader.varint(), outcome: readOutcome(reader) };
     case 'deleted': {
-      const [count, kept] = [reader.number(), reader.number()];
+      const [count, kept] = [reader.varint(), reader.varint()];
       const [firstKept, next] = [readPathOrNull(reader), readPathOrNull(reader)];
       return { kind, revision: at, count, kept, firstKept, next };
     }
     case 'keys': {
       const form = keyForms[reader.byte()] ?? reader.fail('unknown key form');
-      const [first, random, count] = [reader.number(), reader.number(), reader.number()];
+      const [first, random, count] = [reader.varint(), reader.varint(), reader.varint()];
       return { kind, revision: at, form, first, random, count };
     }
     default:
@@ -173,16 +173,16 @@ function readPathOrNull(reader: ByteReader): Path | null {
 function readResult(reader: ByteReader): OperationResult {
   switch (reader.byte()) {
     case 0:
-      return { kind: 'written', revision: revision(reader.number()) };
+      return { kind: 'written', revision: revision(reader.varint()) };
     case 1:
-      return { kind: 'counted', revision: revision(reader.number()), value: readValue(reader) };
+      return { kind: 'counted', revision: revision(reader.varint()), value: readValue(reader) };
     case 2:
       return { kind: 'read', file: null };
     case 3: {
-      const created = revision(reader.number());
-      const changed = revision(reader.number());
-      const lease = leaseId(reader.number());
-      const body = reader.raw(reader.number());
+      const created = revision(reader.varint());
+      const changed = revision(reader.varint());
+      const lease = leaseId(reader.varint());
+      const body = reader.raw(reader.varint());
       // Files read by a transaction are returned without their author.
       const file: File = { body, created, changed, lease, ...noAuthorship };
       return { kind: 'read', file };
@@ -194,6 +194,6 @@ function readResult(reader: ByteReader): OperationResult {
 
 function readValue(reader: ByteReader): number {
   const sign = reader.byte();
-  const size = reader.number();
+  const size = reader.varint();
   return sign === 1 && size > 0 ? -size : size;
 }

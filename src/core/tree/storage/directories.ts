@@ -5,7 +5,7 @@ import { PathMap } from './path-map.ts';
 /** Directories up to this depth always have an entry, so ordinary paths take one hash lookup. */
 export const shallowDepthMax = 8;
 
-/** The number of writes that `index` processes per step. */
+/** The number of writes that `buildIndexes` processes per step. */
 const indexStepWrites = 32;
 
 /** Returns true if `path` has more than `shallowDepthMax` names. */
@@ -29,7 +29,7 @@ export function directoryAt(path: Path, end: number): Path {
 }
 
 /** Returns the directories between `existing` and a new file at `path` that need an entry, from the top. */
-export function newEntries(existing: Path, path: Path): Path[] {
+export function listNewDirectories(existing: Path, path: Path): Path[] {
   const entries: Path[] = [];
   const parentEnd = path.lastIndexOf('/');
   for (
@@ -91,7 +91,7 @@ export class Directories {
   }
 
   /** Returns the lowest existing ancestor of `path`. `path` must not be the root. */
-  nearestAbove(path: Path): Path {
+  nearestAncestor(path: Path): Path {
     const parent = must(parentPath(path), 'a path other than the root must have a parent');
     if (this.#entry(parent) !== undefined) return parent;
     if (isDeep(parent)) {
@@ -117,9 +117,10 @@ export class Directories {
     const parent = must(parentPath(path), 'the root cannot be a file');
     const count = this.#entry(parent);
     if (count !== undefined) return this.withCount(parent, count + 1);
-    const nearest = this.nearestAbove(path);
+    const nearest = this.nearestAncestor(path);
     let result = this.withCount(nearest, (this.get(nearest) ?? 0) + 1);
-    for (const directory of newEntries(nearest, path)) result = result.withCount(directory, 1);
+    for (const directory of listNewDirectories(nearest, path))
+      result = result.withCount(directory, 1);
     return result;
   }
 
@@ -129,7 +130,7 @@ export class Directories {
     for (
       let at = must(parentPath(path), 'the root cannot be a file');
       ;
-      at = result.nearestAbove(at)
+      at = result.nearestAncestor(at)
     ) {
       const count = must(result.get(at), 'T3: the ancestors of a file must exist');
       if (count === 2 && isDeep(at) && result.#hasEntryBelow(at)) return result.#without(at);
@@ -168,15 +169,15 @@ export class Directories {
    * Returns an equal instance for one historical read, so that the caches it builds are freed with
    * it.
    */
-  forReader(): Directories {
-    return new Directories(this.shallow, this.deep.later(0) ?? this.deep);
+  copyForReader(): Directories {
+    return new Directories(this.shallow, this.deep.versionAfterWrites(0) ?? this.deep);
   }
 
   /** Builds the indexes that `get` needs in an old version, and yields after each bounded step. */
-  *index(): Generator<void, void> {
-    yield* this.shallow.index();
-    while (this.deep.size > 0 && this.deep.lag > indexStepWrites) {
-      this.deep.detach(indexStepWrites);
+  *buildIndexes(): Generator<void, void> {
+    yield* this.shallow.buildIndexes();
+    while (this.deep.size > 0 && this.deep.laterWriteCount > indexStepWrites) {
+      this.deep.detachFromUndoLog(indexStepWrites);
       yield;
     }
   }

@@ -12,10 +12,10 @@ export type FileRecord = Authorship & {
 
 /** @param authors  `null` if the snapshot's behaviour version does not record authors. */
 export function readFileRecord(reader: ByteReader, authors: AuthorReader | null): FileRecord {
-  const created = revision(reader.number());
-  const changed = revision(reader.number());
-  const lease = leaseId(reader.number());
+  const created = revision(reader.varint());
+  const changed = revision(reader.varint());
+  const lease = leaseId(reader.varint());
   const by = authors === null ? null : authors.read(reader);
-  const wallSeconds = by === null ? 0 : reader.number();
+  const wallSeconds = by === null ? 0 : reader.varint();
   return { created, changed, lease, by, wallSeconds };
 }

@@ -9,7 +9,7 @@ import { readFileRecord } from './file-record.ts';
 import type { PackedValues } from './path-map.ts';
 import { PathMap } from './path-map.ts';
 import { ShardedMap } from './sharded-map.ts';
-import { Slabs } from './slabs.ts';
+import { SlabAllocator } from './slabs.ts';
 import type { PathRun } from './sorted-paths.ts';
 import { SortedPaths } from './sorted-paths.ts';
 import { bodyLength, StoredFile } from './stored.ts';
@@ -27,11 +27,11 @@ export const probesMax = 256;
 export type PackedBlock = {
   readonly bytes: Uint8Array;
   /** The start and end offset of each path. The rest of the record follows, up to the next path. */
-  readonly places: Uint32Array;
+  readonly pathOffsets: Uint32Array;
   /** The author of each file, since a record may only refer to the previous author. */
   readonly authors: readonly (Author | null)[];
   /** The number of files that are still packed in this block. */
-  left: number;
+  packedFileCount: number;
 };
 
 const reader = new ByteReader((what) => {
@@ -51,18 +51,18 @@ export class PackedFiles implements PackedValues<File> {
    */
   readonly #hashTable: Int32Array;
   /** 1 for each file that was overwritten or deleted. */
-  readonly #removed: Uint8Array;
+  readonly #removedFlags: Uint8Array;
   readonly #hasAuthors: boolean;
-  readonly #slabs = new Slabs();
+  readonly #slabs = new SlabAllocator();
   #size: number;
 
   /** @param gone  1 for each file whose path is stored here but whose record is not. */
   constructor(blocks: PackedBlock[], numbers: Int32Array, gone: Uint8Array, hasAuthors: boolean) {
     this.#blocks = blocks;
     this.#hashTable = numbers;
-    this.#removed = gone;
+    this.#removedFlags = gone;
     this.#hasAuthors = hasAuthors;
-    this.#size = blocks.reduce((sum, { left }) => sum + left, 0);
+    this.#size = blocks.reduce((sum, { packedFileCount }) => sum + packedFileCount, 0);
   }
 
   get size(): number {
@@ -75,32 +75,32 @@ export class PackedFiles implements PackedValues<File> {
     for (let probe = 0; probe < probesMax; probe++) {
       const nth = (this.#hashTable[(hash + probe) & mask] ?? 0) - 1;
       if (nth < 0) return -1;
-      if (this.#removed[nth] === 0 && this.compare(nth, path) === 0) return nth;
+      if (this.#removedFlags[nth] === 0 && this.compare(nth, path) === 0) return nth;
     }
     return -1;
   }
 
   /** Decodes a file. The body is copied, so that it does not keep the block alive. */
   value(nth: number): File {
-    return this.#file(nth, this.#slabs);
+    return this.#decodeFile(nth, this.#slabs);
   }
 
   /** Like `value`, but without copying the body. For short-lived use only. */
-  shared(nth: number): File {
-    return this.#file(nth, null);
+  valueWithoutCopy(nth: number): File {
+    return this.#decodeFile(nth, null);
   }
 
   take(nth: number): File {
     const file = this.value(nth);
-    this.#removed[nth] = 1;
-    this.#block(nth).left--;
+    this.#removedFlags[nth] = 1;
+    this.#block(nth).packedFileCount--;
     this.#size--;
     return file;
   }
 
   shouldUnpack(nth: number): boolean {
-    const { left, authors } = this.#block(nth);
-    return 2 * left < authors.length;
+    const { packedFileCount, authors } = this.#block(nth);
+    return 2 * packedFileCount < authors.length;
   }
 
   *unpack(nth: number): Generator<[Path, File]> {
@@ -113,31 +113,31 @@ export class PackedFiles implements PackedValues<File> {
   }
 
   isRemoved(nth: number): boolean {
-    return this.#removed[nth] === 1;
+    return this.#removedFlags[nth] === 1;
   }
 
   path(nth: number): Path {
-    const { bytes, places } = this.#block(nth);
+    const { bytes, pathOffsets } = this.#block(nth);
     const at = 2 * (nth % filesPerBlock);
-    const from = places[at] ?? 0;
-    return decodeAsciiRange(bytes, from, (places[at + 1] ?? 0) - from) as Path;
+    const from = pathOffsets[at] ?? 0;
+    return decodeAsciiRange(bytes, from, (pathOffsets[at + 1] ?? 0) - from) as Path;
   }
 
   /** Compares the path at this index with `path`, like `comparePaths`. */
   compare(nth: number, path: Path): number {
-    const { bytes, places } = this.#block(nth);
+    const { bytes, pathOffsets } = this.#block(nth);
     const at = 2 * (nth % filesPerBlock);
-    const from = places[at] ?? 0;
-    return comparePathBytes(bytes, from, (places[at + 1] ?? 0) - from, path);
+    const from = pathOffsets[at] ?? 0;
+    return comparePathBytes(bytes, from, (pathOffsets[at + 1] ?? 0) - from, path);
   }
 
-  #file(nth: number, slabs: Slabs | null): File {
-    const { bytes, places, authors } = this.#block(nth);
+  #decodeFile(nth: number, slabs: SlabAllocator | null): File {
+    const { bytes, pathOffsets, authors } = this.#block(nth);
     const at = nth % filesPerBlock;
-    reader.begin(bytes, places[2 * at + 1] ?? 0, places[2 * at + 2] ?? 0);
+    reader.beginRecord(bytes, pathOffsets[2 * at + 1] ?? 0, pathOffsets[2 * at + 2] ?? 0);
     const author = this.#hasAuthors ? new AuthorReader(authors[at]) : null;
     const { created, changed, lease, by, wallSeconds } = readFileRecord(reader, author);
-    const body = slabs === null ? reader.restShared() : reader.restIn(slabs);
+    const body = slabs === null ? reader.restAsView() : reader.copyRestToSlab(slabs);
     return new StoredFile(body, created, changed, lease, by, wallSeconds);
   }
 
@@ -153,29 +153,29 @@ export class PackedFiles implements PackedValues<File> {
 export class PackedRun implements PathRun<File> {
   readonly length: number;
   readonly #files: PackedFiles;
-  readonly #first: number;
+  readonly #firstIndex: number;
 
-  constructor(files: PackedFiles, first: number, end: number) {
-    this.length = end - first;
+  constructor(files: PackedFiles, firstIndex: number, end: number) {
+    this.length = end - firstIndex;
     this.#files = files;
-    this.#first = first;
+    this.#firstIndex = firstIndex;
   }
 
   path(nth: number): Path {
-    return this.#files.path(this.#first + nth);
+    return this.#files.path(this.#firstIndex + nth);
   }
 
   compare(nth: number, path: Path): number {
-    return this.#files.compare(this.#first + nth, path);
+    return this.#files.compare(this.#firstIndex + nth, path);
   }
 
   value(nth: number): File | undefined {
-    const number = this.#first + nth;
-    return this.#files.isRemoved(number) ? undefined : this.#files.shared(number);
+    const number = this.#firstIndex + nth;
+    return this.#files.isRemoved(number) ? undefined : this.#files.valueWithoutCopy(number);
   }
 
-  open(nth: number): [PackedRun, Path[], PackedRun] {
-    const [files, first, end] = [this.#files, this.#first, this.#first + this.length];
+  unpackAround(nth: number): [PackedRun, Path[], PackedRun] {
+    const [files, first, end] = [this.#files, this.#firstIndex, this.#firstIndex + this.length];
     const from = first + nth - ((first + nth) % filesPerBlock);
     const to = Math.min(from + filesPerBlock, end);
     const paths = Array.from({ length: to - from }, (_, i) => files.path(from + i));
@@ -191,11 +191,11 @@ export class PackedFilesBuilder {
   readonly #blocks: PackedBlock[] = [];
   readonly #hashes: number[] = [];
   /** Files that are not packed. */
-  readonly #large = new ShardedMap<File>();
-  /** The indexes of the files in `#large`. */
+  readonly #largeFiles = new ShardedMap<File>();
+  /** The indexes of the files in `#largeFiles`. */
   readonly #largeIndexes: number[] = [];
   readonly #writer = new ByteWriter();
-  readonly #slabs = new Slabs();
+  readonly #slabs = new SlabAllocator();
   #offsets: number[] = [];
   #authors: (Author | null)[] = [];
 
@@ -211,23 +211,23 @@ export class PackedFilesBuilder {
    * because every lookup of a packed file makes a copy.
    */
   add(path: PathBytes, file: FileRecord, bodyAt: number, end: number, isShared = false): void {
-    const { bytes, at, length } = path;
+    const { bytes, offset, length } = path;
     if (this.#authors.length === filesPerBlock) this.#endBlock();
     const from = this.#writer.length;
     this.#offsets.push(from, from + length);
-    if (end - bodyAt <= packedBytesMax && !isShared) this.#writer.raw(bytes, at, end);
+    if (end - bodyAt <= packedBytesMax && !isShared) this.#writer.raw(bytes, offset, end);
     else {
-      this.#writer.raw(bytes, at, at + length);
+      this.#writer.raw(bytes, offset, offset + length);
       const { created, changed, lease, by, wallSeconds } = file;
       const body = this.#slabs.copy(bytes, bodyAt, end);
-      this.#large.set(
+      this.#largeFiles.set(
         decodePathBytes(path),
         new StoredFile(body, created, changed, lease, by, wallSeconds),
       );
       this.#largeIndexes.push(this.size);
     }
     this.#authors.push(file.by);
-    this.#hashes.push(hashPathBytes(bytes, at, length));
+    this.#hashes.push(hashPathBytes(bytes, offset, length));
   }
 
   /** Returns the map. No files may be added afterwards. */
@@ -239,24 +239,24 @@ export class PackedFilesBuilder {
     for (const index of this.#largeIndexes) {
       gone[index] = 1;
       const block = this.#blocks[Math.floor(index / filesPerBlock)];
-      if (block !== undefined) block.left--;
+      if (block !== undefined) block.packedFileCount--;
     }
-    const { numbers, without } = this.#buildHashTable();
-    const files = new PackedFiles(this.#blocks, numbers, gone, hasAuthors);
-    for (const index of without) {
-      if (!files.isRemoved(index)) this.#large.set(files.path(index), files.take(index));
+    const { hashTable, overflowIndexes } = this.#buildHashTable();
+    const files = new PackedFiles(this.#blocks, hashTable, gone, hasAuthors);
+    for (const index of overflowIndexes) {
+      if (!files.isRemoved(index)) this.#largeFiles.set(files.path(index), files.take(index));
     }
     const order = new SortedPaths([new PackedRun(files, 0, size)]);
-    return PathMap.of(this.#large, order, files, bodyLength);
+    return PathMap.of(this.#largeFiles, order, files, bodyLength);
   }
 
   #endBlock(): void {
     this.#blocks.push({
-      bytes: this.#writer.bytes(),
-      places: Uint32Array.from([...this.#offsets, this.#writer.length]),
+      bytes: this.#writer.toBytes(),
+      pathOffsets: Uint32Array.from([...this.#offsets, this.#writer.length]),
       // Copying drops the spare capacity that `push` leaves in an array.
       authors: this.#authors.slice(),
-      left: this.#authors.length,
+      packedFileCount: this.#authors.length,
     });
     this.#writer.clear();
     this.#offsets = [];
@@ -265,19 +265,19 @@ export class PackedFilesBuilder {
 
   /**
    * Builds an open-addressing hash table that is at most half full, so lookups take few probes.
-   * `without` lists the files that found no free slot within `probesMax`.
+   * `overflowIndexes` lists the files that found no free slot within `probesMax`.
    */
-  #buildHashTable(): { numbers: Int32Array; without: number[] } {
+  #buildHashTable(): { hashTable: Int32Array; overflowIndexes: number[] } {
     const mask = 2 ** Math.ceil(Math.log2(2 * this.size)) - 1;
-    const numbers = new Int32Array(mask + 1);
-    const without: number[] = [];
+    const hashTable = new Int32Array(mask + 1);
+    const overflowIndexes: number[] = [];
     for (let index = 0; index < this.#hashes.length; index++) {
       const hash = this.#hashes[index] ?? 0;
       let probe = 0;
-      while (probe < probesMax && numbers[(hash + probe) & mask] !== 0) probe++;
-      if (probe < probesMax) numbers[(hash + probe) & mask] = index + 1;
-      else without.push(index);
+      while (probe < probesMax && hashTable[(hash + probe) & mask] !== 0) probe++;
+      if (probe < probesMax) hashTable[(hash + probe) & mask] = index + 1;
+      else overflowIndexes.push(index);
     }
-    return { numbers, without };
+    return { hashTable, overflowIndexes };
   }
 }

@@ -2,7 +2,7 @@ import { assert } from '../../../base/index.ts';
 import { comparePaths, type Path } from '../../paths/index.ts';
 import { ShardedMap } from './sharded-map.ts';
 import { chunkPathsMax, SortedPaths } from './sorted-paths.ts';
-import { UndoChunk, type Weigh } from './undo.ts';
+import { type RetainedBytesEstimator, UndoChunk } from './undo.ts';
 
 /**
  * Iteration fetches entries in growing batches. The first is small because most callers read only a
@@ -15,7 +15,7 @@ const scannedEntriesMax = 64;
 
 /** The number of writes that a scan of an old map processes per step. */
 const detachStepWrites = 32;
-/** Estimated memory of one entry of `Differences`, without its path and its value's own bytes. */
+/** Estimated memory of one entry of `VersionDifferences`, without its path and its value's own bytes. */
 const differenceBytes = 64;
 /** Estimated memory of a value object that only an old map references. */
 const oldValueBytes = 160;
@@ -48,23 +48,23 @@ export type PackedValues<V> = {
 class LatestVersion<V> {
   /** The values that are not in `packed`. */
   readonly values: ShardedMap<V>;
-  readonly order: SortedPaths<V>;
+  readonly sortedPaths: SortedPaths<V>;
   readonly packed: PackedValues<V> | null;
-  readonly weigh: Weigh<V>;
+  readonly estimateRetainedBytes: RetainedBytesEstimator<V>;
   /** The last chunk of the undo log. */
-  undo = new UndoChunk<V>();
+  lastUndoChunk = new UndoChunk<V>();
   /** The total number of writes. */
-  writes = 0;
+  writeCount = 0;
 
   constructor(
     values: ShardedMap<V>,
-    order: SortedPaths<V>,
+    sortedPaths: SortedPaths<V>,
     packed: PackedValues<V> | null,
-    weigh: Weigh<V>,
+    estimateRetainedBytes: RetainedBytesEstimator<V>,
   ) {
-    this.weigh = weigh;
+    this.estimateRetainedBytes = estimateRetainedBytes;
     this.values = values;
-    this.order = order;
+    this.sortedPaths = sortedPaths;
     this.packed = packed;
   }
 
@@ -81,26 +81,26 @@ class LatestVersion<V> {
 
   /** Sets a value, or deletes it if `value` is `undefined`. */
   put(path: Path, value: V | undefined): void {
-    const { values, order } = this;
+    const { values, sortedPaths } = this;
     const old = values.get(path) ?? this.#takePacked(path);
     if (value !== undefined) {
       values.set(path, value);
-      if (old === undefined) order.add(path);
+      if (old === undefined) sortedPaths.add(path);
     } else if (old !== undefined) {
       values.delete(path);
-      order.delete(path);
+      sortedPaths.delete(path);
     }
-    this.undo = this.undo.note(path, old, this.weigh(old));
-    this.writes++;
+    this.lastUndoChunk = this.lastUndoChunk.recordWrite(path, old, this.estimateRetainedBytes(old));
+    this.writeCount++;
   }
 
   #takePacked(path: Path): V | undefined {
-    const { values, order, packed } = this;
+    const { values, sortedPaths, packed } = this;
     const nth = packed?.find(path) ?? -1;
     if (packed === null || nth < 0) return undefined;
     const value = packed.take(nth);
     if (packed.shouldUnpack(nth)) {
-      order.open(path);
+      sortedPaths.unpackChunkFor(path);
       for (const [each, unpacked] of packed.unpack(nth)) values.set(each, unpacked);
     }
     return value;
@@ -108,28 +108,28 @@ class LatestVersion<V> {
 }
 
 /** The differences between an old version and the latest. */
-class Differences<V> {
+class VersionDifferences<V> {
   /** The old version's values. `undefined` means that the path did not exist. */
-  readonly values = new ShardedMap<V | undefined>();
+  readonly oldValues = new ShardedMap<V | undefined>();
   /** Paths that exist in the old version and were deleted later. Some may have been recreated. */
-  readonly lost = new SortedPaths<never>();
+  readonly deletedPaths = new SortedPaths<never>();
   /** The number of writes recorded. */
-  writes = 0;
+  writeCount = 0;
   bytes = 0;
 
   /**
    * Records the next write from the undo log. Only the first write to a path holds the old
    * version's value.
    */
-  note(path: Path, was: V | undefined, latest: LatestVersion<V>): void {
-    this.writes++;
-    if (!this.values.has(path)) {
-      this.values.set(path, was);
+  recordWrite(path: Path, was: V | undefined, latest: LatestVersion<V>): void {
+    this.writeCount++;
+    if (!this.oldValues.has(path)) {
+      this.oldValues.set(path, was);
       this.bytes += differenceBytes + path.length;
-      if (was !== undefined) this.bytes += oldValueBytes + latest.weigh(was);
+      if (was !== undefined) this.bytes += oldValueBytes + latest.estimateRetainedBytes(was);
     }
-    if (latest.values.has(path) || this.values.get(path) === undefined) return;
-    this.lost.add(path);
+    if (latest.values.has(path) || this.oldValues.get(path) === undefined) return;
+    this.deletedPaths.add(path);
   }
 }
 
@@ -146,30 +146,30 @@ export class PathMap<V> {
   readonly size: number;
   readonly #latest: LatestVersion<V>;
   /** The total number of writes when this version was the latest. */
-  #writes: number;
+  #writeCount: number;
   /** The undo log position of the first write after this version. */
-  #undo: UndoChunk<V>;
-  #at: number;
+  #undoChunk: UndoChunk<V>;
+  #undoOffset: number;
   /**
    * The writes between this version and its log position. Built when an old version is iterated.
    */
-  #differences: Differences<V> | null = null;
+  #differences: VersionDifferences<V> | null = null;
 
   private constructor(
     latest: LatestVersion<V>,
     size: number,
-    writes: number,
-    undo: UndoChunk<V>,
-    at: number,
+    writeCount: number,
+    undoChunk: UndoChunk<V>,
+    undoOffset: number,
   ) {
     this.size = size;
     this.#latest = latest;
-    this.#writes = writes;
-    this.#undo = undo;
-    this.#at = at;
+    this.#writeCount = writeCount;
+    this.#undoChunk = undoChunk;
+    this.#undoOffset = undoOffset;
   }
 
-  static empty<V>(weigh?: Weigh<V>): PathMap<V> {
+  static empty<V>(weigh?: RetainedBytesEstimator<V>): PathMap<V> {
     return PathMap.of(new ShardedMap<V>(), new SortedPaths<V>(), null, weigh);
   }
 
@@ -181,26 +181,27 @@ export class PathMap<V> {
     values: ShardedMap<V>,
     order: SortedPaths<V>,
     packed: PackedValues<V> | null = null,
-    weigh: Weigh<V> = weightless,
+    weigh: RetainedBytesEstimator<V> = weightless,
   ): PathMap<V> {
-    return PathMap.#current(new LatestVersion(values, order, packed, weigh));
+    return PathMap.#fromLatest(new LatestVersion(values, order, packed, weigh));
   }
 
-  static #current<V>(latest: LatestVersion<V>): PathMap<V> {
-    const { size, writes, undo } = latest;
-    return new PathMap(latest, size, writes, undo, undo.paths.length);
+  static #fromLatest<V>(latest: LatestVersion<V>): PathMap<V> {
+    const { size, writeCount, lastUndoChunk } = latest;
+    return new PathMap(latest, size, writeCount, lastUndoChunk, lastUndoChunk.paths.length);
   }
 
   get(path: Path): V | undefined {
-    if (this.#differences?.values.has(path)) return this.#differences.values.get(path);
-    let { paths, was, next } = this.#undo;
-    for (let i = this.#at; i < paths.length; i++) if (paths[i] === path) return was[i];
+    if (this.#differences?.oldValues.has(path)) return this.#differences.oldValues.get(path);
+    let { paths, previousValues, next } = this.#undoChunk;
+    for (let i = this.#undoOffset; i < paths.length; i++)
+      if (paths[i] === path) return previousValues[i];
     for (; next !== null && next.next !== null; next = next.next) {
-      if (next.first.has(path)) return next.first.get(path);
+      if (next.originalValues.has(path)) return next.originalValues.get(path);
     }
     if (next !== null) {
-      ({ paths, was } = next);
-      for (let i = 0; i < paths.length; i++) if (paths[i] === path) return was[i];
+      ({ paths, previousValues } = next);
+      for (let i = 0; i < paths.length; i++) if (paths[i] === path) return previousValues[i];
     }
     return this.#latest.get(path);
   }
@@ -221,31 +222,35 @@ export class PathMap<V> {
 
   /** Returns a version without `paths`, which must all be in the map. Walk order is fastest. */
   withoutAll(paths: readonly Path[]): PathMap<V> {
-    if (!this.#isLatest()) this.#restore();
+    if (!this.#isLatest()) this.#restoreAsLatest();
     // Go backwards, because removing the last path of a chunk moves no others.
     for (let i = paths.length - 1; i >= 0; i--) this.#latest.put(paths[i] as Path, undefined);
-    return PathMap.#current(this.#latest);
+    return PathMap.#fromLatest(this.#latest);
   }
 
   /**
-   * Returns true if this version is `writes` writes after `before`, and `before.later` can recreate
+   * Returns true if this version is `writes` writes after `before`, and `before.versionAfterWrites` can recreate
    * it.
    */
-  isLater(before: PathMap<V>, writes: number): boolean {
+  isDerivableFrom(before: PathMap<V>, writes: number): boolean {
     const sharesStorage = this.#latest === before.#latest && before.#differences === null;
     // Require the same log chunk, so that `before` retains little more than this version does.
-    return sharesStorage && this.#undo === before.#undo && this.#writes === before.#writes + writes;
+    return (
+      sharesStorage &&
+      this.#undoChunk === before.#undoChunk &&
+      this.#writeCount === before.#writeCount + writes
+    );
   }
 
   /**
    * Returns the version after `writes` more writes, all of which must be overwrites. Returns `null`
    * if this version has lost its log position because it was iterated after a later write.
    */
-  later(writes: number): PathMap<V> | null {
+  versionAfterWrites(writes: number): PathMap<V> | null {
     if (this.#differences !== null) return null;
-    let [undo, at] = [this.#undo, this.#at + writes];
+    let [undo, at] = [this.#undoChunk, this.#undoOffset + writes];
     for (; undo.next !== null && at >= undo.paths.length; undo = undo.next) at -= undo.paths.length;
-    return new PathMap(this.#latest, this.size, this.#writes + writes, undo, at);
+    return new PathMap(this.#latest, this.size, this.#writeCount + writes, undo, at);
   }
 
   /** Returns the first path after `position`, which need not be in the map. */
@@ -256,9 +261,15 @@ export class PathMap<V> {
 
   /** Returns the last path before `position`, which need not be in the map. */
   lastBefore(position: Path): Path | null {
-    const lost = this.#isLatest() ? null : this.#collectDifferences().lost.before(position);
-    const { order } = this.#latest;
-    for (let path = order.before(position); path !== null; path = order.before(path)) {
+    const lost = this.#isLatest()
+      ? null
+      : this.#collectDifferences().deletedPaths.lastBefore(position);
+    const { sortedPaths } = this.#latest;
+    for (
+      let path = sortedPaths.lastBefore(position);
+      path !== null;
+      path = sortedPaths.lastBefore(path)
+    ) {
       if (lost !== null && comparePaths(path, lost) <= 0) break;
       if (this.has(path)) return path;
     }
@@ -270,7 +281,7 @@ export class PathMap<V> {
     let [position, isAfter] = [from, false];
     for (let count = firstBatch; ; count = Math.min(4 * count, batchMax)) {
       const values: (V | undefined)[] = [];
-      const paths = this.#batch(position, isAfter, count, values);
+      const paths = this.#readBatch(position, isAfter, count, values);
       for (let i = 0; i < paths.length; i++) {
         const value = values[i];
         if (value !== undefined) yield [paths[i] as Path, value];
@@ -289,7 +300,7 @@ export class PathMap<V> {
     let [from, excludes] = [position, isAfter];
     for (let count = firstBatch; ; count = Math.min(4 * count, batchMax)) {
       yield* this.#catchUp();
-      const paths = this.#batch(from, excludes, count, null);
+      const paths = this.#readBatch(from, excludes, count, null);
       for (let i = 0; i < paths.length; i++) yield paths[i] as Path;
       if (paths.length < count) return;
       [from, excludes] = [paths[count - 1] as Path, true];
@@ -306,7 +317,7 @@ export class PathMap<V> {
     for (let count = firstBatch; ; count = Math.min(4 * count, scannedEntriesMax)) {
       yield* this.#catchUp();
       const values: (V | undefined)[] = [];
-      const paths = this.#batch(from, excludes, count, values);
+      const paths = this.#readBatch(from, excludes, count, values);
       if (paths.length > 0) yield { paths, values };
       if (paths.length < count) return;
       [from, excludes] = [paths[count - 1] as Path, true];
@@ -315,25 +326,29 @@ export class PathMap<V> {
 
   /** Processes the later writes in steps, so that the next batch has few of them left to process. */
   *#catchUp(): Generator<null, void> {
-    while (this.lag > detachStepWrites) {
-      this.detach(detachStepWrites);
+    while (this.laterWriteCount > detachStepWrites) {
+      this.detachFromUndoLog(detachStepWrites);
       yield null;
     }
   }
 
   /** Builds the indexes that `get` needs in an old map, and yields after each. */
-  *index(): Generator<void, void> {
-    for (let chunk = this.#undo.next; chunk !== null && chunk.next !== null; chunk = chunk.next) {
+  *buildIndexes(): Generator<void, void> {
+    for (
+      let chunk = this.#undoChunk.next;
+      chunk !== null && chunk.next !== null;
+      chunk = chunk.next
+    ) {
       if (chunk.buildIndex()) yield;
     }
   }
 
   /** The number of later writes that this version keeps in memory through the undo log. */
-  get lag(): number {
-    return this.#latest.writes - this.#writes - (this.#differences?.writes ?? 0);
+  get laterWriteCount(): number {
+    return this.#latest.writeCount - this.#writeCount - (this.#differences?.writeCount ?? 0);
   }
 
-  /** Estimated memory of what `detach` has copied. */
+  /** Estimated memory of what `detachFromUndoLog` has copied. */
   get retainedBytes(): number {
     return this.#differences?.bytes ?? 0;
   }
@@ -342,36 +357,36 @@ export class PathMap<V> {
    * Copies the values that this version needs from the next `writesMax` writes of the undo log, so
    * that those writes can be garbage collected.
    */
-  detach(writesMax: number): void {
-    if (this.lag > 0) this.#collectDifferences(writesMax);
+  detachFromUndoLog(writesMax: number): void {
+    if (this.laterWriteCount > 0) this.#collectDifferences(writesMax);
   }
 
   #write(path: Path, value: V | undefined): PathMap<V> {
     const latest = this.#latest;
-    if (!this.#isLatest()) this.#restore();
+    if (!this.#isLatest()) this.#restoreAsLatest();
     latest.put(path, value);
-    return PathMap.#current(latest);
+    return PathMap.#fromLatest(latest);
   }
 
   #isLatest(): boolean {
-    const { next, paths } = this.#undo;
-    return next === null && this.#at === paths.length && this.#differences === null;
+    const { next, paths } = this.#undoChunk;
+    return next === null && this.#undoOffset === paths.length && this.#differences === null;
   }
 
   /**
    * Makes this old version the latest again by writing its values back as ordinary writes. Intended
    * for rolling back a command that was just rejected.
    */
-  #restore(): void {
+  #restoreAsLatest(): void {
     const differences = this.#collectDifferences();
-    for (const [path, value] of differences.values) {
+    for (const [path, value] of differences.oldValues) {
       if (this.#latest.values.get(path) !== value) this.#latest.put(path, value);
     }
     // Mark this version as the latest, so that it is not restored a second time.
-    const { undo, writes } = this.#latest;
-    this.#undo = undo;
-    this.#at = undo.paths.length;
-    this.#writes = writes;
+    const { lastUndoChunk, writeCount } = this.#latest;
+    this.#undoChunk = lastUndoChunk;
+    this.#undoOffset = lastUndoChunk.paths.length;
+    this.#writeCount = writeCount;
     this.#differences = null;
   }
 
@@ -379,11 +394,16 @@ export class PathMap<V> {
    * Returns up to `count` paths from `position` on, or after it. Appends their values to `values`,
    * with `undefined` for paths that were created later.
    */
-  #batch(position: Path, after: boolean, count: number, values: (V | undefined)[] | null): Path[] {
-    const { order } = this.#latest;
+  #readBatch(
+    position: Path,
+    after: boolean,
+    count: number,
+    values: (V | undefined)[] | null,
+  ): Path[] {
+    const { sortedPaths } = this.#latest;
     const differences = this.#isLatest() ? null : this.#collectDifferences();
-    const latestPaths = order.from(position, after);
-    const lost = differences?.lost.from(position, after) ?? null;
+    const latestPaths = sortedPaths.cursorAt(position, after);
+    const lost = differences?.deletedPaths.cursorAt(position, after) ?? null;
     const batch: Path[] = [];
     while (batch.length < count) {
       const path = minPath(latestPaths.path, lost?.path ?? null);
@@ -391,7 +411,9 @@ export class PathMap<V> {
       // A value that is still packed was never overwritten, so it is valid in every version.
       values?.push(
         (latestPaths.path === path ? latestPaths.value : undefined) ??
-          (differences?.values.has(path) ? differences.values.get(path) : this.#latest.get(path)),
+          (differences?.oldValues.has(path)
+            ? differences.oldValues.get(path)
+            : this.#latest.get(path)),
       );
       batch.push(path);
       if (latestPaths.path === path) latestPaths.next();
@@ -404,18 +426,22 @@ export class PathMap<V> {
    * Returns the differences to the current latest version, after processing up to `writesMax` more
    * writes.
    */
-  #collectDifferences(writesMax = Number.POSITIVE_INFINITY): Differences<V> {
-    this.#differences ??= new Differences<V>();
+  #collectDifferences(writesMax = Number.POSITIVE_INFINITY): VersionDifferences<V> {
+    this.#differences ??= new VersionDifferences<V>();
     const differences = this.#differences;
     for (let left = writesMax; ; ) {
-      const { paths, was, next } = this.#undo;
-      for (; this.#at < paths.length; this.#at++) {
+      const { paths, previousValues, next } = this.#undoChunk;
+      for (; this.#undoOffset < paths.length; this.#undoOffset++) {
         if (left-- === 0) return differences;
-        differences.note(paths[this.#at] as Path, was[this.#at], this.#latest);
+        differences.recordWrite(
+          paths[this.#undoOffset] as Path,
+          previousValues[this.#undoOffset],
+          this.#latest,
+        );
       }
       if (next === null) return differences;
-      this.#undo = next;
-      this.#at = 0;
+      this.#undoChunk = next;
+      this.#undoOffset = 0;
     }
   }
 }
@@ -462,7 +488,7 @@ export class PathMapBuilder<V> {
   }
 
   /** Returns the map. No paths may be added afterwards. */
-  finish(weigh?: Weigh<V>): PathMap<V> {
+  finish(weigh?: RetainedBytesEstimator<V>): PathMap<V> {
     if (this.#chunk.length > 0) this.#endChunk();
     return PathMap.of(this.#values, new SortedPaths(this.#chunks), null, weigh);
   }

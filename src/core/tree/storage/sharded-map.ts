@@ -13,9 +13,12 @@ const movesPerWrite = 8;
  * cluster would stall for as long as an election timeout.
  */
 export class ShardedMap<V> {
-  readonly #first = new Map<Path, V>();
+  readonly #initialMap = new Map<Path, V>();
   /** Set once the first map is full. Each write then moves a few of its entries into shards. */
-  #sharded: { readonly shards: Map<Path, V>[]; readonly rest: Iterator<[Path, V]> } | null = null;
+  #sharded: {
+    readonly shards: Map<Path, V>[];
+    readonly unmovedEntries: Iterator<[Path, V]>;
+  } | null = null;
   #size = 0;
 
   get size(): number {
@@ -35,7 +38,7 @@ export class ShardedMap<V> {
     const before = map.size;
     this.#size += map.set(path, value).size - before;
     if (this.#size <= unshardedMax) return;
-    for (let i = 0; i < movesPerWrite && this.#first.size > 0; i++) this.#moveOne();
+    for (let i = 0; i < movesPerWrite && this.#initialMap.size > 0; i++) this.#moveEntryToShard();
   }
 
   delete(path: Path): void {
@@ -44,23 +47,23 @@ export class ShardedMap<V> {
 
   /** Iterates in no particular order. */
   *[Symbol.iterator](): Generator<[Path, V], void> {
-    yield* this.#first;
+    yield* this.#initialMap;
     for (const shard of this.#sharded?.shards ?? []) yield* shard;
   }
 
   #mapFor(path: Path): Map<Path, V> {
-    const first = this.#first;
+    const first = this.#initialMap;
     if (this.#sharded === null || (first.size > 0 && first.has(path))) return first;
     return this.#sharded.shards[hashPath(path) & (shardCount - 1)] as Map<Path, V>;
   }
 
-  #moveOne(): void {
+  #moveEntryToShard(): void {
     this.#sharded ??= {
       shards: Array.from({ length: shardCount }, () => new Map<Path, V>()),
-      rest: this.#first.entries(),
+      unmovedEntries: this.#initialMap.entries(),
     };
-    const [path, value] = this.#sharded.rest.next().value as [Path, V];
-    this.#first.delete(path);
+    const [path, value] = this.#sharded.unmovedEntries.next().value as [Path, V];
+    this.#initialMap.delete(path);
     this.#mapFor(path).set(path, value);
   }
 }

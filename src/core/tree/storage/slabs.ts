@@ -19,9 +19,9 @@ const ownBytesMin = slabBytes / 8;
  *
  * The slabs are at most one seventh larger than the values allocated from them.
  */
-export class Slabs {
+export class SlabAllocator {
   #slab = noBytes.buffer;
-  #at = 0;
+  #usedBytes = 0;
 
   /** Returns a read-only copy of `bytes` from `from` to `to`. */
   copy(bytes: Uint8Array, from: number, to: number): Uint8Array {
@@ -34,12 +34,12 @@ export class Slabs {
 
   #allocate(length: number): Uint8Array {
     if (length >= ownBytesMin) return new Uint8Array(length);
-    if (this.#at + length > this.#slab.byteLength) {
+    if (this.#usedBytes + length > this.#slab.byteLength) {
       this.#slab = new ArrayBuffer(slabBytes);
-      this.#at = 0;
+      this.#usedBytes = 0;
     }
-    const view = new Uint8Array(this.#slab, this.#at, length);
-    this.#at += length;
+    const view = new Uint8Array(this.#slab, this.#usedBytes, length);
+    this.#usedBytes += length;
     return view;
   }
 }

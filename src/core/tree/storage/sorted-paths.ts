@@ -19,7 +19,7 @@ export type PathRun<V> = {
    * Unpacks the paths around this index. Returns the run before them, the paths, and the run after
    * them.
    */
-  readonly open: (nth: number) => [PathRun<V>, Path[], PathRun<V>];
+  readonly unpackAround: (nth: number) => [PathRun<V>, Path[], PathRun<V>];
 };
 
 type PathChunk<V> = Path[] | PathRun<V>;
@@ -32,8 +32,8 @@ export class SortedPaths<V> {
   /** No chunk is empty. */
   readonly #chunks: PathChunk<V>[];
   /** Where the last deleted path was. A bulk delete finds its next path there without a search. */
-  #deletedChunk = 0;
-  #deletedAt = 0;
+  #lastDeleteChunkIndex = 0;
+  #lastDeleteOffset = 0;
 
   /**
    * @param chunks sorted and non-empty, with arrays of at most `chunkPathsMax` paths. The set takes
@@ -46,7 +46,7 @@ export class SortedPaths<V> {
   /** Does nothing if the path is already present. */
   add(path: Path): void {
     const chunks = this.#chunks;
-    const [nth, chunk] = this.open(path);
+    const [nth, chunk] = this.unpackChunkFor(path);
     const at = lowerBound(chunk, path);
     if (chunk[at] === path) return;
     chunk.splice(at, 0, path);
@@ -59,22 +59,22 @@ export class SortedPaths<V> {
 
   /** The path must be present. */
   delete(path: Path): void {
-    let chunk = this.#chunks[this.#deletedChunk];
+    let chunk = this.#chunks[this.#lastDeleteChunkIndex];
     if (Array.isArray(chunk) && chunk.length > 1 && chunk.at(-1) === path) return void chunk.pop();
-    if (!Array.isArray(chunk) || chunk[this.#deletedAt] !== path) {
-      [this.#deletedChunk, chunk] = this.open(path);
-      this.#deletedAt = lowerBound(chunk, path);
-      assert(chunk[this.#deletedAt] === path, 'cannot delete a path that is not in the set');
+    if (!Array.isArray(chunk) || chunk[this.#lastDeleteOffset] !== path) {
+      [this.#lastDeleteChunkIndex, chunk] = this.unpackChunkFor(path);
+      this.#lastDeleteOffset = lowerBound(chunk, path);
+      assert(chunk[this.#lastDeleteOffset] === path, 'cannot delete a path that is not in the set');
     }
-    if (chunk.length > 1) chunk.splice(this.#deletedAt, 1);
-    else this.#chunks.splice(this.#deletedChunk, 1);
+    if (chunk.length > 1) chunk.splice(this.#lastDeleteOffset, 1);
+    else this.#chunks.splice(this.#lastDeleteChunkIndex, 1);
   }
 
   /**
    * Returns a cursor at `position`, or just after it if `after` is true. Any modification
    * invalidates the cursor.
    */
-  from(position: Path, after: boolean): PathCursor<V> {
+  cursorAt(position: Path, after: boolean): PathCursor<V> {
     const nth = this.#findChunk(position);
     const chunk = this.#chunks[nth] ?? [];
     const at = lowerBound(chunk, position);
@@ -82,7 +82,7 @@ export class SortedPaths<V> {
   }
 
   /** Returns the last path before `position`. */
-  before(position: Path): Path | null {
+  lastBefore(position: Path): Path | null {
     const nth = this.#findChunk(position);
     const at = lowerBound(this.#chunks[nth] ?? [], position);
     if (at > 0) return new PathCursor(this.#chunks, nth, at - 1).path;
@@ -96,7 +96,7 @@ export class SortedPaths<V> {
    * Returns the index and array of the chunk where `path` belongs, creating or unpacking the array
    * if needed.
    */
-  open(path: Path): [number, Path[]] {
+  unpackChunkFor(path: Path): [number, Path[]] {
     const chunks = this.#chunks;
     const nth = this.#findChunk(path);
     const chunk = chunks[nth];
@@ -107,7 +107,9 @@ export class SortedPaths<V> {
       return [nth, first];
     }
     const at = lowerBound(chunk, path);
-    const [before, paths, after] = chunk.open(isPathAt(chunk, at, path) ? at : Math.max(0, at - 1));
+    const [before, paths, after] = chunk.unpackAround(
+      isPathAt(chunk, at, path) ? at : Math.max(0, at - 1),
+    );
     const opened = [before, paths, after].filter(({ length }) => length > 0);
     chunks.splice(nth, 1, ...opened);
     return [nth + opened.indexOf(paths), paths];
@@ -150,36 +152,41 @@ function lowerBound<V>(chunk: PathChunk<V>, path: Path): number {
 /** Points at a path, or past the end. */
 export class PathCursor<V> {
   readonly #chunks: readonly PathChunk<V>[];
-  #nth: number;
-  #at: number;
+  #chunkIndex: number;
+  #offsetInChunk: number;
   /** `null` past the end. */
   path: Path | null = null;
 
-  constructor(chunks: readonly PathChunk<V>[], nth: number, at: number) {
+  constructor(chunks: readonly PathChunk<V>[], chunkIndex: number, offsetInChunk: number) {
     this.#chunks = chunks;
-    this.#nth = nth;
-    this.#at = at;
-    this.#settle();
+    this.#chunkIndex = chunkIndex;
+    this.#offsetInChunk = offsetInChunk;
+    this.#loadCurrentPath();
   }
 
   /** The current path's value, if it is stored in a packed run. */
   get value(): V | undefined {
-    const chunk = this.#chunks[this.#nth];
-    return chunk === undefined || Array.isArray(chunk) ? undefined : chunk.value(this.#at);
+    const chunk = this.#chunks[this.#chunkIndex];
+    return chunk === undefined || Array.isArray(chunk)
+      ? undefined
+      : chunk.value(this.#offsetInChunk);
   }
 
   next(): void {
-    this.#at++;
-    this.#settle();
+    this.#offsetInChunk++;
+    this.#loadCurrentPath();
   }
 
-  #settle(): void {
-    if (this.#at >= (this.#chunks[this.#nth]?.length ?? 0)) {
-      this.#nth++;
-      this.#at = 0;
+  #loadCurrentPath(): void {
+    if (this.#offsetInChunk >= (this.#chunks[this.#chunkIndex]?.length ?? 0)) {
+      this.#chunkIndex++;
+      this.#offsetInChunk = 0;
     }
-    const chunk = this.#chunks[this.#nth];
+    const chunk = this.#chunks[this.#chunkIndex];
     if (chunk === undefined) this.path = null;
-    else this.path = Array.isArray(chunk) ? (chunk[this.#at] as Path) : chunk.path(this.#at);
+    else
+      this.path = Array.isArray(chunk)
+        ? (chunk[this.#offsetInChunk] as Path)
+        : chunk.path(this.#offsetInChunk);
   }
 }

@@ -14,7 +14,7 @@ export class StoredFile implements File {
   readonly by: Author | null;
   readonly wallSeconds: number;
   readonly #buffer: ArrayBufferLike;
-  readonly #at: number;
+  readonly #bodyOffset: number;
   readonly length: number;
 
   /** The caller must not modify `body` afterwards. */
@@ -32,13 +32,13 @@ export class StoredFile implements File {
     this.by = by;
     this.wallSeconds = wallSeconds;
     this.#buffer = body.buffer;
-    this.#at = body.byteOffset;
+    this.#bodyOffset = body.byteOffset;
     this.length = body.length;
   }
 
   /** Creates a new view on each access. */
   get body(): Uint8Array {
-    return new Uint8Array(this.#buffer, this.#at, this.length);
+    return new Uint8Array(this.#buffer, this.#bodyOffset, this.length);
   }
 }
 
@@ -86,7 +86,7 @@ export class StoredEvent implements Event {
   readonly by: Author | null;
   readonly wallSeconds: number;
   readonly #file: File | null;
-  readonly #before: File | null;
+  readonly #previousFile: File | null;
   /** Cached on first access, so that all watchers share one view. */
   #body: Uint8Array | null = null;
 
@@ -95,7 +95,7 @@ export class StoredEvent implements Event {
     path: Path,
     revision: Revision,
     file: File | null,
-    before: File | null,
+    previousFile: File | null,
     { by, wallSeconds }: Authorship,
   ) {
     this.kind = kind;
@@ -104,7 +104,7 @@ export class StoredEvent implements Event {
     this.by = by;
     this.wallSeconds = wallSeconds;
     this.#file = file;
-    this.#before = before;
+    this.#previousFile = previousFile;
   }
 
   get body(): Uint8Array {
@@ -117,24 +117,24 @@ export class StoredEvent implements Event {
   }
 
   get previous(): Uint8Array | null {
-    return this.#before?.body ?? null;
+    return this.#previousFile?.body ?? null;
   }
 
   /** The combined length of both bodies, computed without allocating views. */
-  get bytes(): number {
-    return bodyLength(this.#file) + bodyLength(this.#before);
+  get bodyBytes(): number {
+    return bodyLength(this.#file) + bodyLength(this.#previousFile);
   }
 
   /**
    * The written file, which describes the whole event except the previous value, or `null` if there
    * is none.
    */
-  get written(): WrittenFile | null {
+  get writtenFile(): WrittenFile | null {
     return this.#file instanceof WrittenFile ? this.#file : null;
   }
 
-  get before(): File | null {
-    return this.#before;
+  get previousFile(): File | null {
+    return this.#previousFile;
   }
 }
 
@@ -145,8 +145,8 @@ export type CompactEvent = WrittenFile | Event;
 export const compactEvent = (
   event: Event,
 ): { readonly trace: CompactEvent; readonly before: File | null } =>
-  event instanceof StoredEvent && event.written !== null
-    ? { trace: event.written, before: event.before }
+  event instanceof StoredEvent && event.writtenFile !== null
+    ? { trace: event.writtenFile, before: event.previousFile }
     : { trace: event, before: null };
 
 /** The inverse of `compactEvent`. */
@@ -157,7 +157,7 @@ export const expandEvent = (trace: CompactEvent, before: File | null): Event =>
 
 /** Returns true if the file that an event replaced or deleted is known to have had a lease. */
 export const wasLeased = (event: Event): boolean =>
-  event instanceof StoredEvent && (event.before?.lease ?? noLease) !== noLease;
+  event instanceof StoredEvent && (event.previousFile?.lease ?? noLease) !== noLease;
 
 /** The length of a file's body, without allocating a view of it. */
 export const bodyLength = (file: File | null | undefined): number => {
@@ -167,4 +167,6 @@ export const bodyLength = (file: File | null | undefined): number => {
 
 /** Returns the combined length of an event's new and previous bodies. */
 export const eventBodyBytes = (event: Event): number =>
-  event instanceof StoredEvent ? event.bytes : event.body.length + (event.previous?.length ?? 0);
+  event instanceof StoredEvent
+    ? event.bodyBytes
+    : event.body.length + (event.previous?.length ?? 0);

@@ -9,7 +9,7 @@ export const undoWritesMax = 1024;
 export const undoBytesMax = 256 * 1024;
 
 /** Returns the bytes that a replaced value keeps in memory. */
-export type Weigh<V> = (was: V | undefined) => number;
+export type RetainedBytesEstimator<V> = (was: V | undefined) => number;
 
 /**
  * One chunk of the undo log: the path and previous value of each write, in order. The log runs from
@@ -18,16 +18,16 @@ export type Weigh<V> = (was: V | undefined) => number;
  */
 export class UndoChunk<V> {
   readonly paths: Path[] = [];
-  readonly was: (V | undefined)[] = [];
+  readonly previousValues: (V | undefined)[] = [];
   /** The next chunk, or `null` if this chunk is still being appended to. */
   next: UndoChunk<V> | null = null;
   #bytes = 0;
-  #first: Map<Path, V | undefined> | null = null;
+  #originalValues: Map<Path, V | undefined> | null = null;
 
   /** Records a write and returns the chunk for the next one. */
-  note(path: Path, was: V | undefined, bytes: number): UndoChunk<V> {
+  recordWrite(path: Path, was: V | undefined, bytes: number): UndoChunk<V> {
     this.paths.push(path);
-    this.was.push(was);
+    this.previousValues.push(was);
     this.#bytes += bytes;
     if (this.paths.length < undoWritesMax && this.#bytes < undoBytesMax) return this;
     this.next = new UndoChunk<V>();
@@ -36,15 +36,15 @@ export class UndoChunk<V> {
 
   /** Returns false if `first` was already built. */
   buildIndex(): boolean {
-    if (this.#first !== null) return false;
-    this.#first = indexFirstValues(this.paths, this.was);
+    if (this.#originalValues !== null) return false;
+    this.#originalValues = indexFirstValues(this.paths, this.previousValues);
     return true;
   }
 
   /** The value of each path before its first write in this chunk. The chunk must be full. */
-  get first(): ReadonlyMap<Path, V | undefined> {
-    this.#first ??= indexFirstValues(this.paths, this.was);
-    return this.#first;
+  get originalValues(): ReadonlyMap<Path, V | undefined> {
+    this.#originalValues ??= indexFirstValues(this.paths, this.previousValues);
+    return this.#originalValues;
   }
 }
 

@@ -25,7 +25,7 @@ export class SnapshotFileError extends Error {
   override readonly name = 'SnapshotFileError';
 }
 
-export const damaged = (cause: string): SnapshotFileError =>
+export const damagedFileError = (cause: string): SnapshotFileError =>
   new SnapshotFileError(`it is damaged: ${cause}`);
 
 /** A tree with two children per branch would need 2^40 pages to be deeper. */
@@ -34,19 +34,20 @@ const depthMax = 40;
 const pageBytesMax = 512 * 1024 * 1024;
 
 type Entry = BoltEntry & { readonly isBucket: boolean };
-type Meta = { pageSize: number; root: number; pageCount: number; transaction: bigint };
+type BoltMeta = { pageSize: number; rootPageId: number; pageCount: number; transactionId: bigint };
 
 /** Reads the top-level buckets of a bbolt file, one page at a time. Throws `SnapshotFileError`. */
 export class BoltReader {
   readonly #file: RandomAccessFile;
-  readonly #meta: Meta;
+  readonly #meta: BoltMeta;
 
   constructor(file: RandomAccessFile) {
     this.#file = file;
     const first = readMeta(file, 0);
     const second = readMeta(file, first.pageSize);
-    if (second.pageSize !== first.pageSize) throw damaged('its headers disagree on the page size');
-    this.#meta = second.transaction > first.transaction ? second : first;
+    if (second.pageSize !== first.pageSize)
+      throw damagedFileError('its headers disagree on the page size');
+    this.#meta = second.transactionId > first.transactionId ? second : first;
     const expected = this.#meta.pageCount * first.pageSize;
     if (file.size < expected)
       throw new SnapshotFileError(`it is truncated: it has ${file.size} of ${expected} bytes`);
@@ -54,9 +55,10 @@ export class BoltReader {
 
   /** Returns the entries of a bucket in key order, or `null` if there is no such bucket. */
   bucket(name: string): Iterable<BoltEntry> | null {
-    for (const { key, value, isBucket } of this.#walk(this.#meta.root, new Set(), 0)) {
+    for (const { key, value, isBucket } of this.#walk(this.#meta.rootPageId, new Set(), 0)) {
       if (!isBucket || decodeAsciiRange(key, 0, key.length) !== name) continue;
-      if (value.length < bucketHeaderBytes) throw damaged(`the bucket "${name}" is incomplete`);
+      if (value.length < bucketHeaderBytes)
+        throw damagedFileError(`the bucket "${name}" is incomplete`);
       const root = Number(toDataView(value).getBigUint64(0, true));
       if (root !== 0) return this.#walk(root, new Set(), 0);
       return readLeaf(value.subarray(bucketHeaderBytes), `the bucket "${name}"`);
@@ -65,7 +67,7 @@ export class BoltReader {
   }
 
   *#walk(id: number, visited: Set<number>, depth: number): Generator<Entry> {
-    if (depth > depthMax) throw damaged(`page ${id} is nested too deeply`);
+    if (depth > depthMax) throw damagedFileError(`page ${id} is nested too deeply`);
     const page = this.#readPage(id, visited);
     const view = toDataView(page);
     if (view.getUint16(8, true) !== pageTypes.branch) {
@@ -78,22 +80,24 @@ export class BoltReader {
 
   #readPage(id: number, visited: Set<number>): Uint8Array {
     const { pageSize, pageCount } = this.#meta;
-    if (id < 2 || id >= pageCount) throw damaged(`it refers to page ${id} of ${pageCount}`);
+    if (id < 2 || id >= pageCount)
+      throw damagedFileError(`it refers to page ${id} of ${pageCount}`);
     const first = this.#file.read(id * pageSize, pageSize);
     const view = toDataView(first);
-    if (view.getBigUint64(0, true) !== BigInt(id)) throw damaged(`page ${id} has another number`);
+    if (view.getBigUint64(0, true) !== BigInt(id))
+      throw damagedFileError(`page ${id} has another number`);
     const count = 1 + view.getUint32(12, true);
     if (id + count > pageCount || count * pageSize > pageBytesMax)
-      throw damaged(`page ${id} is too long`);
+      throw damagedFileError(`page ${id} is too long`);
     for (let i = id; i < id + count; i++) {
-      if (visited.has(i)) throw damaged(`page ${i} is used twice`);
+      if (visited.has(i)) throw damagedFileError(`page ${i} is used twice`);
       visited.add(i);
     }
     return count === 1 ? first : this.#file.read(id * pageSize, count * pageSize);
   }
 }
 
-function readMeta(file: RandomAccessFile, offset: number): Meta {
+function readMeta(file: RandomAccessFile, offset: number): BoltMeta {
   const page = file.read(Math.min(offset, file.size), clampLength(file, offset, metaOffsets.end));
   const view = toDataView(page);
   const hasMagic =
@@ -102,17 +106,18 @@ function readMeta(file: RandomAccessFile, offset: number): Meta {
   if (page.length < metaOffsets.end)
     throw new SnapshotFileError(`it is truncated: it has only ${file.size} bytes`);
   if (view.getBigUint64(metaOffsets.checksum, true) !== computeMetaChecksum(page))
-    throw damaged(`the header at byte ${offset} has a wrong checksum`);
+    throw damagedFileError(`the header at byte ${offset} has a wrong checksum`);
   const version = view.getUint32(metaOffsets.version, true);
   if (version !== formatVersion)
     throw new SnapshotFileError(`it has bbolt format ${version}, not ${formatVersion}`);
   const pageSize = view.getUint32(metaOffsets.pageSize, true);
-  if (pageSize < 512 || pageSize % 512 !== 0) throw damaged(`its page size is ${pageSize}`);
+  if (pageSize < 512 || pageSize % 512 !== 0)
+    throw damagedFileError(`its page size is ${pageSize}`);
   return {
     pageSize,
-    root: Number(view.getBigUint64(metaOffsets.root, true)),
+    rootPageId: Number(view.getBigUint64(metaOffsets.root, true)),
     pageCount: Number(view.getBigUint64(metaOffsets.pageCount, true)),
-    transaction: view.getBigUint64(metaOffsets.transaction, true),
+    transactionId: view.getBigUint64(metaOffsets.transaction, true),
   };
 }
 
@@ -138,21 +143,22 @@ function describeForeignFile(start: Uint8Array): string {
 
 function elementOffsets(page: Uint8Array, what: string): number[] {
   const length = toDataView(page).getUint16(10, true);
-  if (headerBytes + length * elementBytes > page.length) throw damaged(`${what} is incomplete`);
+  if (headerBytes + length * elementBytes > page.length)
+    throw damagedFileError(`${what} is incomplete`);
   return Array.from({ length }, (_, i) => headerBytes + i * elementBytes);
 }
 
 function* readLeaf(page: Uint8Array, what: string): Generator<Entry> {
   const view = toDataView(page);
   if (page.length < headerBytes || view.getUint16(8, true) !== pageTypes.leaf)
-    throw damaged(`${what} has an unexpected type`);
+    throw damagedFileError(`${what} has an unexpected type`);
   let end = 0;
   for (const at of elementOffsets(page, what)) {
     const keyStart = at + view.getUint32(at + 4, true);
-    if (keyStart < end) throw damaged(`entries of ${what} overlap`);
+    if (keyStart < end) throw damagedFileError(`entries of ${what} overlap`);
     const valueStart = keyStart + view.getUint32(at + 8, true);
     end = valueStart + view.getUint32(at + 12, true);
-    if (end > page.length) throw damaged(`an entry extends beyond ${what}`);
+    if (end > page.length) throw damagedFileError(`an entry extends beyond ${what}`);
     yield {
       key: page.subarray(keyStart, valueStart),
       value: page.subarray(valueStart, end),

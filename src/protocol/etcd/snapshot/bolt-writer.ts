@@ -15,7 +15,7 @@ import {
 
 export interface BoltBucket {
   readonly name: string;
-  readonly length: number;
+  readonly entryCount: number;
   /** Returns the entry at `index`, in key order. It is called twice for each index. */
   entryAt(index: number): BoltEntry;
 }
@@ -33,14 +33,14 @@ const leafBytesMax = 8 * pageSize;
 const branchLengthMax = 120;
 const freeListPage = 2;
 
-type Child = { readonly id: number; readonly key: Uint8Array };
+type ChildPage = { readonly pageId: number; readonly key: Uint8Array };
 
 /**
  * Lays out a bbolt file, yielding after each leaf. The header comes first in the file but names the
  * last page, so the layout must be known before anything is streamed.
  */
 export function* planBoltFile(buckets: readonly BoltBucket[]): Generator<void, BoltFile> {
-  const layout = new Layout();
+  const layout = new BoltLayout();
   const roots: BoltEntry[] = [];
   for (const bucket of buckets.toSorted((a, b) => compareText(a.name, b.name))) {
     const value = new Uint8Array(bucketHeaderBytes);
@@ -48,25 +48,25 @@ export function* planBoltFile(buckets: readonly BoltBucket[]): Generator<void, B
     roots.push({ key: utf8(bucket.name), value });
   }
   const entryAt = (index: number): BoltEntry => must(roots[index], 'a bucket');
-  const root = yield* layout.addTree({ name: '', length: roots.length, entryAt }, bucketFlag);
+  const root = yield* layout.addTree({ name: '', entryCount: roots.length, entryAt }, bucketFlag);
   return { size: layout.pageCount * pageSize, chunks: layout.write(root) };
 }
 
-class Layout {
+class BoltLayout {
   pageCount = freeListPage + 1;
-  readonly #writers: (() => Uint8Array)[] = [];
+  readonly #pageWriters: (() => Uint8Array)[] = [];
 
   /** Adds the pages of one B+ tree, and returns its root page. */
   *addTree(bucket: BoltBucket, flags: number): Generator<void, number> {
-    let level: Child[] = [];
+    let level: ChildPage[] = [];
     let leaf = { from: 0, bytes: headerBytes, key: noBytes };
     const endLeaf = (to: number): void => {
       const { from, bytes, key } = leaf;
       const write = (page: Uint8Array): void => writeLeaf(page, bucket, from, to, flags);
-      level.push({ key, id: this.#addPage(pageTypes.leaf, to - from, bytes, write) });
+      level.push({ key, pageId: this.#addPage(pageTypes.leaf, to - from, bytes, write) });
       leaf = { from: to, bytes: headerBytes, key: noBytes };
     };
-    for (let i = 0; i < bucket.length; i++) {
+    for (let i = 0; i < bucket.entryCount; i++) {
       const { key, value } = bucket.entryAt(i);
       const bytes = elementBytes + key.length + value.length;
       if (i > leaf.from && leaf.bytes + bytes > leafBytesMax) {
@@ -76,21 +76,21 @@ class Layout {
       if (i === leaf.from) leaf.key = key.slice();
       leaf.bytes += bytes;
     }
-    endLeaf(bucket.length);
+    endLeaf(bucket.entryCount);
     while (level.length > 1) level = this.#addBranches(level);
-    return must(level[0], 'a root page').id;
+    return must(level[0], 'a root page').pageId;
   }
 
   /** Spreads the children evenly, because bbolt fails on a branch with only one. */
-  #addBranches(level: readonly Child[]): Child[] {
+  #addBranches(level: readonly ChildPage[]): ChildPage[] {
     const length = Math.ceil(level.length / branchLengthMax);
     const start = (index: number): number => Math.floor((index * level.length) / length);
     return Array.from({ length }, (_, index) => {
       const children = level.slice(start(index), start(index + 1));
       const bytes = children.reduce((sum, { key }) => sum + elementBytes + key.length, headerBytes);
       const write = (page: Uint8Array): void => writeBranch(page, children);
-      const id = this.#addPage(pageTypes.branch, children.length, bytes, write);
-      return { id, key: must(children[0], 'a child page').key };
+      const pageId = this.#addPage(pageTypes.branch, children.length, bytes, write);
+      return { pageId, key: must(children[0], 'a child page').key };
     });
   }
 
@@ -98,7 +98,7 @@ class Layout {
     const id = this.pageCount;
     const pages = Math.ceil(bytes / pageSize);
     this.pageCount += pages;
-    this.#writers.push(() => {
+    this.#pageWriters.push(() => {
       const page = createPage(id, type, count, pages);
       write(page);
       return page;
@@ -110,7 +110,7 @@ class Layout {
     yield createMetaPage(0, root, this.pageCount);
     yield createMetaPage(1, root, this.pageCount);
     yield createPage(freeListPage, pageTypes.freeList, 0, 1);
-    for (const write of this.#writers) yield write();
+    for (const write of this.#pageWriters) yield write();
   }
 }
 
@@ -159,14 +159,14 @@ function writeLeaf(
   }
 }
 
-function writeBranch(page: Uint8Array, children: readonly Child[]): void {
+function writeBranch(page: Uint8Array, children: readonly ChildPage[]): void {
   const view = toDataView(page);
   let dataAt = headerBytes + children.length * elementBytes;
-  for (const [i, { id, key }] of children.entries()) {
+  for (const [i, { pageId, key }] of children.entries()) {
     const at = headerBytes + i * elementBytes;
     view.setUint32(at, dataAt - at, true);
     view.setUint32(at + 4, key.length, true);
-    view.setBigUint64(at + 8, BigInt(id), true);
+    view.setBigUint64(at + 8, BigInt(pageId), true);
     page.set(key, dataAt);
     dataAt += key.length;
   }

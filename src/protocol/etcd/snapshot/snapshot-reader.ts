@@ -5,7 +5,12 @@ import { decodeProtobuf } from '../protobuf-decoder.ts';
 import type { MessageType } from '../schema.ts';
 import type { KeyValue } from '../types.ts';
 import { toDataView } from './bolt-format.ts';
-import { BoltReader, damaged, type RandomAccessFile, SnapshotFileError } from './bolt-reader.ts';
+import {
+  BoltReader,
+  damagedFileError,
+  type RandomAccessFile,
+  SnapshotFileError,
+} from './bolt-reader.ts';
 import {
   compactionMarkers,
   revisionKeyBytes,
@@ -27,7 +32,7 @@ export interface SnapshotSummary {
 }
 
 /** Reads an etcd database. It keeps the keys in memory, but not the values. */
-export class SnapshotReader {
+export class EtcdSnapshotReader {
   readonly #bolt: BoltReader;
 
   /** Reads only the header. This and every other method throws `SnapshotFileError`. */
@@ -61,8 +66,8 @@ export class SnapshotReader {
       revision,
       keyCount: lastChanges.size,
       leases: Array.from(leases, ({ value }) => decodeRecord(storedLease, value)),
-      users: this.#names('authUsers'),
-      roles: this.#names('authRoles'),
+      users: this.#listBucketKeys('authUsers'),
+      roles: this.#listBucketKeys('authRoles'),
       keys: () => this.#liveKeys(isLive),
     };
   }
@@ -79,7 +84,7 @@ export class SnapshotReader {
         createRevision > revision ||
         version < 1
       )
-        throw damaged(`a key at revision ${revision} has impossible revisions or version`);
+        throw damagedFileError(`a key at revision ${revision} has impossible revisions or version`);
       yield kv;
     }
   }
@@ -91,20 +96,20 @@ export class SnapshotReader {
     let previous = 0;
     for (const { key, value } of entries) {
       const revision = decodeRevision(key);
-      if (revision < previous) throw damaged(`revision ${revision} follows ${previous}`);
+      if (revision < previous) throw damagedFileError(`revision ${revision} follows ${previous}`);
       previous = revision;
       yield { revision, isDeletion: key[revisionKeyBytes] === tombstoneMark, value };
     }
   }
 
-  #names(bucket: string): string[] {
+  #listBucketKeys(bucket: string): string[] {
     return Array.from(this.#bolt.bucket(bucket) ?? [], ({ key }) => decodeUtf8(key));
   }
 }
 
 function decodeRevision(key: Uint8Array): number {
   if (key.length < revisionKeyBytes || key[8] !== revisionSeparator)
-    throw damaged('a revision is malformed');
+    throw damagedFileError('a revision is malformed');
   const revision = toDataView(key).getBigUint64(0);
   if (revision > Number.MAX_SAFE_INTEGER)
     throw new SnapshotFileError(`its revision ${revision} exceeds 2^53 - 1`);
@@ -115,6 +120,6 @@ function decodeRecord<T>(type: MessageType<T>, bytes: Uint8Array): T {
   try {
     return decodeProtobuf(type, bytes);
   } catch (error) {
-    throw error instanceof MessageError ? damaged(error.message) : error;
+    throw error instanceof MessageError ? damagedFileError(error.message) : error;
   }
 }

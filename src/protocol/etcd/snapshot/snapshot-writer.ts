@@ -42,7 +42,7 @@ const toBucket = <T>(
   encode: (item: T, index: number) => BoltEntry,
 ): BoltBucket => ({
   name,
-  length: items.length,
+  entryCount: items.length,
   entryAt: (index) => encode(must(items[index], 'a bucket entry'), index),
 });
 
@@ -54,7 +54,7 @@ function toKeyBucket(keys: readonly KeyValue[], revision: number): BoltBucket {
   const needsMarker = (keys.at(-1)?.modRevision ?? 1) < revision;
   return {
     name: 'key',
-    length: keys.length + Number(needsMarker),
+    entryCount: keys.length + Number(needsMarker),
     entryAt(index) {
       const kv = keys[index];
       // The position only has to distinguish the keys of one revision, so the index serves.

@@ -11,10 +11,15 @@ export const authService: ServiceFactory = (context) => {
       (call, { name, password }) =>
         // The barrier makes a secret usable on every node as soon as it has been created.
         call.afterReadBarrier(() => {
-          if (!server.guarded) return call.fail(etcdErrors.authNotEnabled);
+          if (!server.requiresSecret) return call.fail(etcdErrors.authNotEnabled);
           const { address } = call.client.author;
-          const result = server.credentials.login(name, password, address, etcdClientProgram);
-          if (result.kind === 'right') {
+          const result = server.credentialVerifier.login(
+            name,
+            password,
+            address,
+            etcdClientProgram,
+          );
+          if (result.kind === 'accepted') {
             return call.respond({ header: context.header(), token: result.token });
           }
           const { error, delayMs } = toCallRejection(result, etcdErrors.authFailed);
@@ -26,7 +31,7 @@ export const authService: ServiceFactory = (context) => {
     unary(
       methods.authStatus,
       (call) =>
-        call.respond({ header: context.header(), enabled: server.guarded, authRevision: 1 }),
+        call.respond({ header: context.header(), enabled: server.requiresSecret, authRevision: 1 }),
       { isPublic: true },
     ),
   ];

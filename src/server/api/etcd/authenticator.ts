@@ -19,12 +19,12 @@ export class CallRejection {
 }
 
 export function toCallRejection(
-  result: Exclude<AuthResult, { kind: 'right' }>,
+  result: Exclude<AuthResult, { kind: 'accepted' }>,
   wrongCredentialError: EtcdError,
 ): CallRejection {
-  if (result.kind === 'wrong') return new CallRejection(wrongCredentialError, result.afterMs);
+  if (result.kind === 'rejected') return new CallRejection(wrongCredentialError, result.delayMs);
   return new CallRejection(
-    result.kind === 'unheard' ? etcdErrors.tooManyRequests : toEtcdError(result.why),
+    result.kind === 'throttled' ? etcdErrors.tooManyRequests : toEtcdError(result.error),
   );
 }
 
@@ -48,15 +48,15 @@ export class CallAuthenticator {
 
   authenticate(token: string): ClientPermissions | CallRejection {
     const server = this.#server;
-    if (!server.guarded) return server.anonymous;
+    if (!server.requiresSecret) return server.anonymousPermissions;
     const verified = this.#lastVerified;
-    if (verified?.token === token && verified.permissions.refusal() === null) {
+    if (verified?.token === token && verified.permissions.getAccessError() === null) {
       return verified.permissions;
     }
     const permissions = token === '' ? this.#checkCertificate() : this.#checkToken(token);
     if (permissions instanceof CallRejection) return permissions;
-    const refusal = permissions.refusal();
-    if (permissions === server.anonymous) {
+    const refusal = permissions.getAccessError();
+    if (permissions === server.anonymousPermissions) {
       return refusal === null ? permissions : new CallRejection(etcdErrors.userNameEmpty);
     }
     if (refusal !== null) return new CallRejection(toEtcdError(refusal));
@@ -65,22 +65,26 @@ export class CallAuthenticator {
   }
 
   #checkCertificate(): ClientPermissions {
-    const { credentials, anonymous } = this.#server;
+    const { credentialVerifier, anonymousPermissions } = this.#server;
     const { commonName } = this.#peer;
     return commonName === null
-      ? anonymous
-      : (credentials.authenticateCertificate(commonName) ?? anonymous);
+      ? anonymousPermissions
+      : (credentialVerifier.authenticateCertificate(commonName) ?? anonymousPermissions);
   }
 
   #checkToken(token: string): ClientPermissions | CallRejection {
-    const { credentials, environment } = this.#server;
+    const { credentialVerifier, environment } = this.#server;
     const nowMs = environment.clock.now();
     if (this.#lastRejected?.token === token && nowMs < this.#lastRejected.untilMs) {
       return new CallRejection(etcdErrors.invalidToken);
     }
-    const result = credentials.authenticateToken(token, this.#peer.address, etcdClientProgram);
-    if (result.kind === 'right') return result.rights;
-    if (result.kind === 'wrong')
+    const result = credentialVerifier.authenticateToken(
+      token,
+      this.#peer.address,
+      etcdClientProgram,
+    );
+    if (result.kind === 'accepted') return result.permissions;
+    if (result.kind === 'rejected')
       this.#lastRejected = { token, untilMs: nowMs + limits.wrongSecretMsMax };
     return toCallRejection(result, etcdErrors.invalidToken);
   }

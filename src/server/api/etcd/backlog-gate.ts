@@ -29,8 +29,8 @@ export class BacklogGate {
 
   /** Above this size, the transports no longer produce responses for clients that are behind. */
   get isFull(): boolean {
-    const { bytes, bytesMax } = this.#deps.unsent;
-    return bytes > bytesMax;
+    const { usedBytes, bytesMax } = this.#deps.unsent;
+    return usedBytes > bytesMax;
   }
 
   /** Calls `waiter`, which must not throw, once when the backlog is no longer full. */
@@ -57,9 +57,9 @@ export class BacklogGate {
 
   /** A client that has stopped reading must not delay the others indefinitely. */
   #checkProgress(): void {
-    const { bytes } = this.#deps.unsent;
-    this.#stalledPolls = bytes < this.#lastBytes ? 0 : this.#stalledPolls + 1;
-    this.#lastBytes = bytes;
+    const { usedBytes } = this.#deps.unsent;
+    this.#stalledPolls = usedBytes < this.#lastBytes ? 0 : this.#stalledPolls + 1;
+    this.#lastBytes = usedBytes;
     if (this.#stalledPolls * pollMs < limits.etcdBacklogStallMs) return;
     this.#stalledPolls = 0;
     this.#deps.closeSlowestConnection();

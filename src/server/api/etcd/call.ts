@@ -146,9 +146,9 @@ export class EtcdCall<Response> implements CallInput {
     this.#possibleWrites += 1;
     const command = { kind: 'etcd', action } as const;
     submit(this.client, command, {
-      applied: (reply) => this.#onProposalApplied(reply, applied),
-      failed: (error) => this.#onProposalFailed(error),
-      threw: (error) => this.onException(error),
+      onApplied: (reply) => this.#onProposalApplied(reply, applied),
+      onFailed: (error) => this.#onProposalFailed(error),
+      onException: (error) => this.onException(error),
     });
   }
 
@@ -183,10 +183,10 @@ export class EtcdCall<Response> implements CallInput {
     if (this.#isEnded) return;
     this.#pendingNodeRequests += 1;
     this.client.node.read({
-      ready: () => {
+      onReady: () => {
         if (this.#completeNodeRequest()) this.runGuarded(ready);
       },
-      failed: (error) => {
+      onFailed: (error) => {
         if (this.#completeNodeRequest()) this.runGuarded(() => this.fail(error));
       },
     });
@@ -304,7 +304,7 @@ export class EtcdCall<Response> implements CallInput {
     this.#isEnded = true;
     if (this.#cleanups === null) return true;
     for (const cleanup of this.#cleanups) {
-      this.client.errors.guard('etcd', this.handler.method.name, cleanup, () => {});
+      this.client.errors.runCatching('etcd', this.handler.method.name, cleanup, () => {});
     }
     return true;
   }

@@ -103,10 +103,10 @@ function getStatus(context: ServiceContext): StatusResponse {
     dbSizeInUse: usedBytes,
     dbSizeQuota: status.memory?.quotaBytes ?? 0,
     leader: leader === null ? 0n : toEtcdId(leader),
-    raftIndex: status.newestCommit,
+    raftIndex: status.highestKnownCommit,
     raftTerm: term,
     raftAppliedIndex: status.appliedIndex,
     errors: listErrors(context),
-    isLearner: !isVoter(status.members, status.id),
+    isLearner: !isVoter(status.membership, status.id),
   };
 }

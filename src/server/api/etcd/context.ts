@@ -63,7 +63,7 @@ export class ServiceContext {
 
   /** Returns the error with which this node rejects all calls at the moment, or `null`. */
   checkAvailable(): EtcdError | null {
-    if (!this.node.serves()) return divergedError;
+    if (!this.node.isServing()) return divergedError;
     if (!this.startupGate.isOpen) return startingError;
     const { etcd } = this.node.view();
     if (etcd === null) return notEnabledError;

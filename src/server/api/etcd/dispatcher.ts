@@ -125,7 +125,7 @@ export class CallDispatcher implements CallOwner {
     const unavailable = context.checkAvailable();
     if (unavailable !== null) return new CallRejection(unavailable);
     const permissions = handler.isPublic
-      ? context.server.anonymous
+      ? context.server.anonymousPermissions
       : this.#authenticator.authenticate(stream.token);
     if (permissions instanceof CallRejection) return permissions;
     const client = this.#clients.get(permissions) ?? this.#addClient(permissions);

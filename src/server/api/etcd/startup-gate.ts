@@ -22,7 +22,7 @@ export class StartupGate {
   }
 
   get isOpen(): boolean {
-    return this.#timer === null || this.#node.ageMs() !== null;
+    return this.#timer === null || this.#node.stateAgeMs() !== null;
   }
 
   /** Calls `listener`, which must not throw, when the gate opens. It must still be closed. */
@@ -36,7 +36,7 @@ export class StartupGate {
   }
 
   #poll(): void {
-    if (this.#node.ageMs() === null) {
+    if (this.#node.stateAgeMs() === null) {
       this.#timer = this.#clock.after(pollMs, () => this.#poll());
       return;
     }

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { isLocalHostName } from '../../../base/index.ts';
 import { Problem } from './problem.ts';
-import { challenge } from './session.ts';
+import { authChallengeHeaders } from './session.ts';
 
 /** The origins and host names that the operator allows in addition to the safe defaults. */
 export type BrowserRules = {
@@ -48,7 +48,7 @@ export function checkOrigin(
 const stripPort = (host: string): string => host.replace(/:[0-9]*$/, '');
 
 /** Returns why a request without a secret may not use `host`, or `null` if it may. This prevents DNS rebinding. */
-export function hostRefusal(host: string, allowed: readonly string[]): string | null {
+export function getHostRefusal(host: string, allowed: readonly string[]): string | null {
   const name = stripPort(host.toLowerCase()).replace(/\.$/, '');
   if (isLocalHostName(host) || allowed.includes(name)) return null;
   const reason = `host name "${name.slice(0, 200)}" is not allowed without a secret`;
@@ -62,8 +62,8 @@ export function hostRefusal(host: string, allowed: readonly string[]): string | 
  * @throws Problem for any other name, with an authentication challenge if the cluster has a secret.
  */
 export function checkHost(host: string, { hosts }: BrowserRules, guarded: boolean): void {
-  const refusal = hostRefusal(host, hosts);
+  const refusal = getHostRefusal(host, hosts);
   if (refusal === null) return;
-  const options = guarded ? { status: 401, headers: challenge } : {};
+  const options = guarded ? { status: 401, headers: authChallengeHeaders } : {};
   throw new Problem('ERR_ACCESS_DENIED', refusal, options);
 }

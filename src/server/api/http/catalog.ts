@@ -23,10 +23,10 @@ export class NodeCatalog {
   readonly #clock: Clock;
   readonly #mirror: ServiceMirror;
   readonly #server: CatalogServer;
-  readonly #filters = new WeakMap<Scope, ServiceFilter>();
+  readonly #filterByScope = new WeakMap<Scope, ServiceFilter>();
   /** A node that has just started has an old or empty tree, which would remove a proxy's routes. */
   #hasBeenCurrent = false;
-  #requests = 0;
+  #pendingRequestCount = 0;
   #idleTimer: Timer | null = null;
   #isStopped = false;
 
@@ -37,7 +37,7 @@ export class NodeCatalog {
       node,
       clock,
       errors,
-      onChange: () => this.#server.notify(),
+      onChange: () => this.#server.notifyChange(),
     });
     this.#server = new CatalogServer(this.#mirror, clock);
   }
@@ -45,7 +45,7 @@ export class NodeCatalog {
   async respond(exchange: Exchange, query: CatalogQuery): Promise<void> {
     const { connection, response, session } = exchange;
     const ended = new AbortController();
-    this.#requests += 1;
+    this.#pendingRequestCount += 1;
     this.#idleTimer?.cancel();
     try {
       this.#authorize(session.client, query);
@@ -58,18 +58,18 @@ export class NodeCatalog {
         if (!this.#mirror.isLoaded) throw notLoaded();
         return this.#authorize(session.client, query);
       };
-      if (query.index > 0) connection.setWatchCanceller(() => ended.abort());
-      const ageMs = () => this.#node.ageMs();
-      await this.#server.respond({ query, response, authorize, ageMs, signal: ended.signal });
+      if (query.blockingIndex > 0) connection.setWatchCanceller(() => ended.abort());
+      const stalenessMs = () => this.#node.stateAgeMs();
+      await this.#server.respond({ query, response, authorize, stalenessMs, signal: ended.signal });
     } finally {
       connection.setWatchCanceller(null);
-      if (--this.#requests === 0) this.#onIdle();
+      if (--this.#pendingRequestCount === 0) this.#onIdle();
     }
   }
 
   stop(): void {
     this.#isStopped = true;
-    if (this.#requests === 0) this.#onIdle();
+    if (this.#pendingRequestCount === 0) this.#onIdle();
   }
 
   #onIdle(): void {
@@ -91,8 +91,8 @@ export class NodeCatalog {
     if (refusal !== null) throw new Problem(refusal.code, refusal.message);
     const { scope } = client;
     if (scope === null || scope.mayReadAllIn(servicesDirectory)) return null;
-    const filter = this.#filters.get(scope) ?? createFilter(scope);
-    this.#filters.set(scope, filter);
+    const filter = this.#filterByScope.get(scope) ?? createFilter(scope);
+    this.#filterByScope.set(scope, filter);
     if (service === null ? scope.mayReadBelow(servicesDirectory) : filter(service)) return filter;
     const needed = service === null ? servicesDirectory : serviceDirectory(service);
     const detail = `permission denied: this needs permission to read ${needed}/**`;

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { assert, type InternalErrors, limits, programName } from '../../../base/index.ts';
+import { assert, type InternalErrors, limits, sanitiseProgramName } from '../../../base/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
 import {
   type ConnectionUsage,
@@ -13,10 +13,10 @@ import type { EventTextCache } from './watch-formats.ts';
 
 export type ConnectionDeps = HttpSessionDeps & {
   /** The budget for unsent response bytes, shared with all other client connections. */
-  readonly unsent: UnsentBudget;
-  readonly unfinished: PartialFrameBudget;
+  readonly unsentBudget: UnsentBudget;
+  readonly partialFrameBudget: PartialFrameBudget;
   /** The cache of formatted events, shared by all watches. */
-  readonly texts: EventTextCache;
+  readonly eventTextCache: EventTextCache;
   readonly errors: InternalErrors;
 };
 
@@ -38,13 +38,13 @@ export class HttpConnection {
   #session: HttpSession | null = null;
   /** Tracks the request body that is being received. */
   readonly #partialBody: PartialFrame;
-  /** This connection's share of `unsent.bytes`. */
+  /** This connection's share of `unsentBudget.bytes`. */
   #unsentBytes = 0;
   /** Ends the current response if it is a watch, which would not end by itself. */
   #endWatch: (() => void) | null = null;
-  isQuiet = false;
+  isShuttingDown = false;
   #requestCount = 0;
-  #program = '';
+  #programName = '';
 
   constructor(
     deps: ConnectionDeps,
@@ -54,23 +54,23 @@ export class HttpConnection {
     this.#deps = deps;
     this.#socket = socket;
     this.#handler = answer;
-    this.#partialBody = new PartialFrame(deps.unfinished, {
-      paused: () => socket.isPaused(),
-      drop: () => void socket.destroy(),
+    this.#partialBody = new PartialFrame(deps.partialFrameBudget, {
+      isPaused: () => socket.isPaused(),
+      dropConnection: () => void socket.destroy(),
     });
     socket.on('drain', () => {
-      this.updateUnsent();
+      this.updateUnsentBytes();
       this.#session?.onDrain();
     });
     socket.once('close', () => this.#onClose());
   }
 
-  get use(): ConnectionUsage {
+  get usage(): ConnectionUsage {
     return {
       protocol: 'http',
       client: this.#session?.client ?? null,
-      program: this.#program,
-      requests: this.#requestCount,
+      program: this.#programName,
+      pendingRequestCount: this.#requestCount,
       unsentBytes: this.#socket.writableLength,
     };
   }
@@ -79,15 +79,15 @@ export class HttpConnection {
     return this.#deps.clock;
   }
 
-  get texts(): EventTextCache {
-    return this.#deps.texts;
+  get eventTextCache(): EventTextCache {
+    return this.#deps.eventTextCache;
   }
 
   enqueue(call: QueuedRequest): void {
     if (this.#queue.length >= limits.httpPipelinedMax) return void this.#socket.destroy();
     this.#queue.push(call);
     this.#requestCount += 1;
-    this.#program ||= programName(call.request.headers['user-agent'] ?? '');
+    this.#programName ||= sanitiseProgramName(call.request.headers['user-agent'] ?? '');
     if (this.#queue.length === 1)
       this.#processQueue().catch((error: unknown) => this.abortWithError(error));
   }
@@ -101,20 +101,20 @@ export class HttpConnection {
   async #processQueue(): Promise<void> {
     for (let call = this.#queue[0]; call !== undefined; call = this.#queue[0]) {
       await this.#handler(call, this);
-      this.updateUnsent();
+      this.updateUnsentBytes();
       this.#queue.shift();
     }
-    if (this.isQuiet) this.#socket.end();
+    if (this.isShuttingDown) this.#socket.end();
   }
 
   /**
    * Returns a session authenticated with `secret`. Reuses the previous session if the secret is the
    * same.
    */
-  async session(secret: string): Promise<HttpSession> {
+  async getSession(secret: string): Promise<HttpSession> {
     if (this.#session?.secret === secret) return this.#session;
     this.closeSession();
-    const from = { address: this.#socket.remoteAddress ?? '', program: this.#program };
+    const from = { address: this.#socket.remoteAddress ?? '', program: this.#programName };
     const session = await openSession(this.#deps, secret, from, () => this.hasCapacity);
     if (this.#socket.destroyed) session.close();
     this.#session = session;
@@ -132,7 +132,7 @@ export class HttpConnection {
 
   /** Records how many body bytes are buffered. Pass 0 when the body is complete or discarded. */
   setBufferedBytes(bytes: number): void {
-    this.#partialBody.update(bytes, false);
+    this.#partialBody.setBufferedBytes(bytes, false);
   }
 
   /** False while the socket's write buffer is full. */
@@ -141,14 +141,14 @@ export class HttpConnection {
   }
 
   /** Updates the count of unsent bytes. Call it after each write and on drain. */
-  updateUnsent(): void {
-    const { unsent } = this.#deps;
+  updateUnsentBytes(): void {
+    const { unsentBudget } = this.#deps;
     const { destroyed, writableLength, writableNeedDrain } = this.#socket;
     const unread = writableNeedDrain && !destroyed ? writableLength : 0;
-    unsent.bytes += unread - this.#unsentBytes;
+    unsentBudget.usedBytes += unread - this.#unsentBytes;
     this.#unsentBytes = unread;
-    assert(unsent.bytes >= 0, 'N3: the total of unsent bytes must not be negative');
-    if (unread > 0 && unsent.bytes > 2 * unsent.bytesMax) this.#socket.destroy();
+    assert(unsentBudget.usedBytes >= 0, 'N3: the total of unsent bytes must not be negative');
+    if (unread > 0 && unsentBudget.usedBytes > 2 * unsentBudget.bytesMax) this.#socket.destroy();
   }
 
   /**
@@ -163,13 +163,13 @@ export class HttpConnection {
 
   // The members below are used during shutdown, and match those of native and legacy connections.
 
-  get idle(): boolean {
+  get isIdle(): boolean {
     const isBusy = this.#queue.length > 0 && this.#endWatch === null;
     return !isBusy && this.#socket.writableLength === 0;
   }
 
-  quiesce(): void {
-    this.isQuiet = true;
+  stopReadingRequests(): void {
+    this.isShuttingDown = true;
   }
 
   end(): void {
@@ -181,6 +181,6 @@ export class HttpConnection {
   #onClose(): void {
     this.closeSession();
     this.#partialBody.close();
-    this.updateUnsent();
+    this.updateUnsentBytes();
   }
 }

@@ -44,10 +44,19 @@ async function removeTree(exchange: Exchange, path: string): Promise<void> {
     if (!(error instanceof ClusterError)) throw error;
     const { code, effect, message } = error;
     const status = code === 'ERR_REV_MISMATCH' ? { status: 412 } : {};
-    throw new Problem(code, message, { effect, deleted: deletion?.deleted, ...status });
+    throw new Problem(code, message, {
+      effect,
+      deletedFileCount: deletion?.deletedCount,
+      ...status,
+    });
   }
-  const { deleted, kept, revision } = deletion;
-  send(response, 200, mediaTypes.json, `${JSON.stringify({ path, revision, deleted, kept })}\n`);
+  const { deletedCount, keptCount, revision } = deletion;
+  send(
+    response,
+    200,
+    mediaTypes.json,
+    `${JSON.stringify({ path, revision, deleted: deletedCount, kept: keptCount })}\n`,
+  );
 }
 
 function createDeps(session: HttpSession): TreeDeletionDeps {
@@ -67,7 +76,7 @@ function createDeps(session: HttpSession): TreeDeletionDeps {
       });
       return found.what === 'file';
     },
-    step: (request) => ask({ ...request, tag: session.nextTag(), ...withoutSession }),
+    sendDeleteStep: (request) => ask({ ...request, tag: session.nextTag(), ...withoutSession }),
     transact: (request) => ask({ ...request, tag: session.nextTag(), ...withoutSession }),
     walk: async (glob, after, limit) => {
       const files: Pick<NativeFile, 'path' | 'revision'>[] = [];

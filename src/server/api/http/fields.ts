@@ -8,7 +8,7 @@ import {
 const utf8Text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Formats bytes as a JSON field: `body` if they are valid UTF-8, otherwise `bodyBase64`. */
-export function bodyField(bytes: Uint8Array): string {
+export function formatBodyField(bytes: Uint8Array): string {
   try {
     return `"body":${JSON.stringify(utf8Text.decode(bytes))}`;
   } catch {
@@ -21,13 +21,13 @@ const byField = (by: WrittenBy | null | undefined): string =>
   by ? `,${JSON.stringify(writtenByField(by)).slice(1, -1)}` : '';
 
 /** Formats a file like `doozer -json get`. Paths never need JSON escaping. */
-export const fileJson = ({ body, by, created, lease, path, revision }: NativeFile): string =>
-  `{"path":"${path}","revision":${revision},"created":${created},"lease":${lease},${bodyField(body)}${byField(by)}}`;
+export const formatFileJson = ({ body, by, created, lease, path, revision }: NativeFile): string =>
+  `{"path":"${path}","revision":${revision},"created":${created},"lease":${lease},${formatBodyField(body)}${byField(by)}}`;
 
 const eventNames = { set: 'set', delete: 'del', nop: 'nop' } as const;
 
 /** Formats an event like `doozer -json watch`, but without the closing brace. */
-export function openEventJson({
+export function formatUnclosedEventJson({
   body,
   by,
   kind,
@@ -35,5 +35,5 @@ export function openEventJson({
   revision,
 }: Omit<NativeEvent, 'previous'>): string {
   const head = `{"path":"${path}","revision":${revision},"event":"${eventNames[kind]}"`;
-  return `${head}${kind === 'set' ? `,${bodyField(body)}` : ''}${byField(by)}`;
+  return `${head}${kind === 'set' ? `,${formatBodyField(body)}` : ''}${byField(by)}`;
 }

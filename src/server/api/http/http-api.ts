@@ -13,7 +13,7 @@ import type { Exchange } from './exchange.ts';
 import { Problem } from './problem.ts';
 import { read } from './read.ts';
 import { send } from './response.ts';
-import { challenge, type HttpSession } from './session.ts';
+import { authChallengeHeaders, type HttpSession } from './session.ts';
 import { decodeTreePath, parseTarget, QueryParameters, type RequestTarget } from './target.ts';
 import { transact } from './transaction.ts';
 import { watch } from './watch.ts';
@@ -25,24 +25,24 @@ import {
 } from './watch-formats.ts';
 import { put, revokeLease, takeKeys } from './write.ts';
 
-export type HttpApiDeps = Omit<ConnectionDeps, 'server' | 'texts' | 'errors'> & {
-  readonly server: Pick<Server, 'openNative' | 'node' | 'guarded' | 'errors'>;
-  readonly browsers: BrowserRules;
+export type HttpApiDeps = Omit<ConnectionDeps, 'server' | 'eventTextCache' | 'errors'> & {
+  readonly server: Pick<Server, 'openNativeSession' | 'node' | 'requiresSecret' | 'errors'>;
+  readonly browserRules: BrowserRules;
   /** Called once per connection. Returns the reason to reject it, or `null` to accept it. */
-  readonly welcome: (socket: Socket) => ConnectionRejection | null;
+  readonly admitClient: (socket: Socket) => ConnectionRejection | null;
   /** Returns the request's secret, or an empty string if it has none. */
-  readonly secretIn: (request: IncomingMessage) => string;
+  readonly extractSecret: (request: IncomingMessage) => string;
 };
 
 /** The status and reason with which a connection is rejected. */
-export type ConnectionRejection = { readonly status: 403 | 503; readonly why: string };
+export type ConnectionRejection = { readonly status: 403 | 503; readonly reason: string };
 
 /** The handler for one method of a resource, and the query parameters that it accepts. */
 type MethodHandler = {
   /** Returns why the client may not do this. It runs before the parameters and the body are read. */
   readonly authorize: (client: HttpSession['client'], path: string) => ClusterError | null;
   readonly parameters: readonly string[];
-  readonly answer: (exchange: Exchange, path: string) => Promise<void>;
+  readonly handle: (exchange: Exchange, path: string) => Promise<void>;
 };
 
 const authorizeRead: MethodHandler['authorize'] = (client) => client.getRefusal('read');
@@ -51,7 +51,7 @@ const authorizeWrite: MethodHandler['authorize'] = (client, path) => client.getW
 const get: MethodHandler = {
   authorize: authorizeRead,
   parameters: ['revision', 'local', 'recursive'],
-  answer: read,
+  handle: read,
 };
 
 type MethodHandlers = { readonly [method: string]: MethodHandler };
@@ -59,28 +59,28 @@ type MethodHandlers = { readonly [method: string]: MethodHandler };
 const tree: MethodHandlers = {
   GET: get,
   HEAD: get,
-  PUT: { authorize: authorizeWrite, parameters: ['length'], answer: put },
+  PUT: { authorize: authorizeWrite, parameters: ['length'], handle: put },
   DELETE: {
     // The permission for the path depends on `recursive`, so the handler checks it.
     authorize: (client) => client.getRefusal('write'),
     parameters: ['recursive', 'guard'],
-    answer: removeFileOrTree,
+    handle: removeFileOrTree,
   },
 };
 
 const watching: MethodHandlers = {
-  GET: { authorize: authorizeRead, parameters: ['glob', 'from', 'wait'], answer: watch },
+  GET: { authorize: authorizeRead, parameters: ['glob', 'from', 'wait'], handle: watch },
 };
 
 const transactions: MethodHandlers = {
-  POST: { authorize: (client) => client.getRefusal('write'), parameters: [], answer: transact },
+  POST: { authorize: (client) => client.getRefusal('write'), parameters: [], handle: transact },
 };
 
 const leases: MethodHandlers = {
   DELETE: {
     authorize: (client) => client.getRefusal('write'),
     parameters: [],
-    answer: revokeLease,
+    handle: revokeLease,
   },
 };
 
@@ -88,7 +88,7 @@ const keys: MethodHandlers = {
   POST: {
     authorize: (client, space) => client.getTakeKeysRefusal(space),
     parameters: ['n', 'form', 'start', 'skip'],
-    answer: takeKeys,
+    handle: takeKeys,
   },
 };
 
@@ -97,7 +97,7 @@ const keys: MethodHandlers = {
  */
 export class HttpApi {
   readonly #deps: HttpApiDeps;
-  readonly #texts = new EventTextCache();
+  readonly #eventTextCache = new EventTextCache();
   readonly #connections = new Map<Duplex, HttpConnection>();
   readonly #catalog: NodeCatalog;
 
@@ -120,10 +120,10 @@ export class HttpApi {
     const { socket } = request;
     let connection = this.#connections.get(socket);
     if (connection === undefined) {
-      const refusal = this.#deps.welcome(socket);
+      const refusal = this.#deps.admitClient(socket);
       if (refusal !== null) return rejectConnection(request, response, refusal);
       connection = new HttpConnection(
-        { ...this.#deps, texts: this.#texts, errors: this.#deps.server.errors },
+        { ...this.#deps, eventTextCache: this.#eventTextCache, errors: this.#deps.server.errors },
         socket,
         this.#handle,
       );
@@ -157,9 +157,9 @@ export class HttpApi {
   }
 
   async #dispatch({ request, response }: QueuedRequest, connection: HttpConnection): Promise<void> {
-    const { browsers, secretIn, server } = this.#deps;
+    const { browserRules, extractSecret, server } = this.#deps;
     const target = parseTarget(request);
-    checkOrigin(request, response, target.host, browsers);
+    checkOrigin(request, response, target.host, browserRules);
     const isCatalog = isCatalogPath(target.path);
     const { methods, path } = isCatalog ? this.#resolveCatalogRoute(target) : resolveRoute(target);
     const allow = `${Object.keys(methods).join(', ')}, OPTIONS`;
@@ -167,31 +167,38 @@ export class HttpApi {
     const method = methods[isCatalog ? 'GET' : (request.method ?? '')];
     // Browsers send preflight requests without credentials.
     if (request.method === 'OPTIONS') return sendOptions(response, allow);
-    const secret = server.guarded
-      ? (isCatalog && getConsulToken(request)) || secretIn(request)
+    const secret = server.requiresSecret
+      ? (isCatalog && getConsulToken(request)) || extractSecret(request)
       : '';
-    if (secret === '') checkHost(target.host, browsers, server.guarded);
+    if (secret === '') checkHost(target.host, browserRules, server.requiresSecret);
     if (method === undefined) {
       const detail = `Method ${request.method} is not allowed here: use one of ${allow}`;
       throw new Problem('ERR_UNKNOWN_VERB', detail, { status: 405, headers: { allow } });
     }
-    if (connection.isQuiet)
+    if (connection.isShuttingDown)
       throw new Problem('ERR_STOPPED', 'This node is shutting down: retry on another node');
-    const session = await connection.session(secret);
-    const { writes } = session;
+    const session = await connection.getSession(secret);
+    const { sentWriteCount } = session;
     try {
       const reason = method.authorize(session.client, path);
       if (reason !== null) throw new Problem(reason.code, reason.message);
       const parameters = new QueryParameters(isCatalog ? '' : target.query, method.parameters);
-      await method.answer({ request, response, connection, session, parameters }, path);
+      await method.handle({ request, response, connection, session, parameters }, path);
     } catch (thrown) {
-      const error = this.#toProblem(request, thrown, session.writes > writes ? 'unknown' : 'none');
+      const error = this.#toProblem(
+        request,
+        thrown,
+        session.sentWriteCount > sentWriteCount ? 'unknown' : 'none',
+      );
       if (error.code === 'ERR_ACCESS_DENIED') {
         // Authenticate the next request again, because the secret may by now have different
         // permissions or belong to another client.
         connection.closeSession();
         if (secret === '') {
-          throw new Problem(error.code, error.message, { status: 401, headers: challenge });
+          throw new Problem(error.code, error.message, {
+            status: 401,
+            headers: authChallengeHeaders,
+          });
         }
       }
       throw error;
@@ -200,12 +207,12 @@ export class HttpApi {
 
   /** The catalog parses its own query string, because Consul's rules for it differ from ours. */
   #resolveCatalogRoute({ path, query }: RequestTarget): ReturnType<typeof resolveRoute> {
-    const answer = async (exchange: Exchange): Promise<void> =>
+    const handle = async (exchange: Exchange): Promise<void> =>
       this.#catalog.respond(
         exchange,
         parseCatalogQuery(exchange.request.method ?? '', path, query),
       );
-    const handler = { authorize: authorizeRead, parameters: [], answer };
+    const handler = { authorize: authorizeRead, parameters: [], handle };
     return { methods: { GET: handler, HEAD: handler }, path };
   }
 }
@@ -213,18 +220,23 @@ export class HttpApi {
 function rejectConnection(
   request: IncomingMessage,
   response: ServerResponse,
-  { status, why }: ConnectionRejection,
+  { status, reason }: ConnectionRejection,
 ): void {
   response.shouldKeepAlive = false;
   const code = status === 403 ? 'ERR_ACCESS_DENIED' : 'ERR_OVERLOADED';
-  sendProblem(request, response, new Problem(code, why, { status }));
+  sendProblem(request, response, new Problem(code, reason, { status }));
 }
 
 function sendProblem(request: IncomingMessage, response: ServerResponse, problem: Problem): void {
   discardBody(request);
   // A browser's EventSource never reconnects after a response that is not an event stream.
   if (problem.status === 503 && selectWatchFormat(request) === eventStreamFormat) {
-    return send(response, 200, eventStreamFormat.type, eventStreamFormat.mark(toEndEvent(problem)));
+    return send(
+      response,
+      200,
+      eventStreamFormat.contentType,
+      eventStreamFormat.formatControlEvent(toEndEvent(problem)),
+    );
   }
   send(response, problem.status, 'application/problem+json', problem.json, problem.headers);
 }

@@ -4,7 +4,7 @@
 // permission checks and limits. A request is authorised before its parameters and body are parsed,
 // and only status 504 means that a write may have been applied.
 export { discardBody } from './body.ts';
-export { type BrowserRules, checkOrigin, hostRefusal } from './browsers.ts';
+export { type BrowserRules, checkOrigin, getHostRefusal } from './browsers.ts';
 export { type ConnectionRejection, HttpApi } from './http-api.ts';
 export { Problem } from './problem.ts';
 export { parseTarget } from './target.ts';

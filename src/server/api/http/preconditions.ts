@@ -6,8 +6,8 @@ type RevisionList = readonly number[] | 'any';
 
 /** The preconditions on a file: `If-Match` and `If-None-Match` (RFC 9110, 13.1). */
 export class Preconditions {
-  readonly #match: RevisionList | null;
-  readonly #noneMatch: RevisionList | null;
+  readonly #ifMatch: RevisionList | null;
+  readonly #ifNoneMatch: RevisionList | null;
 
   /**
    * @throws Problem for a malformed entity tag, because ignoring it would make the write
@@ -16,12 +16,12 @@ export class Preconditions {
   constructor(headers: IncomingHttpHeaders) {
     const { 'if-match': match, 'if-none-match': noneMatch } = headers;
     // Weak tags count only in the weak comparison of `If-None-Match` (RFC 9110, 8.8.3.2).
-    this.#match = match === undefined ? null : parseEntityTags(match, false);
-    this.#noneMatch = noneMatch === undefined ? null : parseEntityTags(noneMatch, true);
+    this.#ifMatch = match === undefined ? null : parseEntityTags(match, false);
+    this.#ifNoneMatch = noneMatch === undefined ? null : parseEntityTags(noneMatch, true);
   }
 
   get isEmpty(): boolean {
-    return this.#match === null && this.#noneMatch === null;
+    return this.#ifMatch === null && this.#ifNoneMatch === null;
   }
 
   /**
@@ -29,19 +29,21 @@ export class Preconditions {
    * the headers imply none.
    */
   get expectedRevision(): number | null {
-    if (this.#match !== null && this.#match !== 'any' && this.#match.length > 0) {
-      return Math.max(...this.#match);
+    if (this.#ifMatch !== null && this.#ifMatch !== 'any' && this.#ifMatch.length > 0) {
+      return Math.max(...this.#ifMatch);
     }
-    return this.#match === null && this.#noneMatch === 'any' ? 0 : null;
+    return this.#ifMatch === null && this.#ifNoneMatch === 'any' ? 0 : null;
   }
 
   /**
    * Evaluates the conditions against a revision (0 for a missing file). Returns `failed` if
    * `If-Match` fails and `known` if `If-None-Match` fails.
    */
-  evaluate(revision: number): 'holds' | 'failed' | 'known' {
-    if (this.#match !== null && !isAmong(revision, this.#match)) return 'failed';
-    return this.#noneMatch !== null && isAmong(revision, this.#noneMatch) ? 'known' : 'holds';
+  evaluate(revision: number): 'holds' | 'failed' | 'notModified' {
+    if (this.#ifMatch !== null && !isAmong(revision, this.#ifMatch)) return 'failed';
+    return this.#ifNoneMatch !== null && isAmong(revision, this.#ifNoneMatch)
+      ? 'notModified'
+      : 'holds';
   }
 }
 

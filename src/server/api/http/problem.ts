@@ -10,9 +10,9 @@ export type ProblemOptions = {
   /** The file's current revision, or 0 if it does not exist. */
   readonly revision?: number | undefined;
   /** The oldest revision that can still be read. */
-  readonly oldest?: number | undefined;
+  readonly oldestRevision?: number | undefined;
   /** The files that a recursive DELETE is known to have deleted. */
-  readonly deleted?: number | undefined;
+  readonly deletedFileCount?: number | undefined;
 };
 
 /** An error that is sent as a problem details response (RFC 9457). */
@@ -40,9 +40,9 @@ export class Problem extends Error {
 
   get json(): string {
     const { code, effect, message: detail, status } = this;
-    const { deleted, oldest, revision } = this.#options;
+    const { deletedFileCount, oldestRevision, revision } = this.#options;
     const title = STATUS_CODES[status];
-    return `${JSON.stringify({ status, title, code, detail, effect, revision, oldest, deleted })}\n`;
+    return `${JSON.stringify({ status, title, code, detail, effect, revision, oldest: oldestRevision, deleted: deletedFileCount })}\n`;
   }
 }
 

@@ -1,13 +1,13 @@
 import { limits } from '../../../base/index.ts';
 import { formatWrittenBy, type NativeFile } from '../../../protocol/native/index.ts';
 import type { Exchange } from './exchange.ts';
-import { fileJson } from './fields.ts';
+import { formatFileJson } from './fields.ts';
 import { Preconditions } from './preconditions.ts';
 import { Problem } from './problem.ts';
 import { commonHeaders, mediaTypes, StreamedResponse, send } from './response.ts';
 import type { Reply } from './session.ts';
 
-type Freshness = { readonly rev: number | null; readonly least: number | null };
+type Freshness = { readonly atRevision: number | null; readonly revisionMin: number | null };
 
 /**
  * Handles GET and HEAD: responds with a file's body, the names in a directory, or all files under
@@ -15,8 +15,8 @@ type Freshness = { readonly rev: number | null; readonly least: number | null };
  */
 export async function read(exchange: Exchange, path: string): Promise<void> {
   const { parameters } = exchange;
-  const rev = parameters.revision('revision');
-  const freshness: Freshness = { rev, least: parameters.flag('local') ? 0 : null };
+  const atRevision = parameters.revision('revision');
+  const freshness: Freshness = { atRevision, revisionMin: parameters.flag('local') ? 0 : null };
   const directory = path.length > 1 && path.endsWith('/') ? path.slice(0, -1) : path;
   if (parameters.flag('recursive')) return walk(exchange, directory, freshness);
   const found = directory === path ? await getFile(exchange, path, freshness) : null;
@@ -28,10 +28,16 @@ export async function read(exchange: Exchange, path: string): Promise<void> {
 async function getFile(
   { session }: Exchange,
   path: string,
-  { rev, least }: Freshness,
+  { atRevision, revisionMin }: Freshness,
 ): Promise<Reply<'get'> | null> {
   try {
-    return await session.read({ kind: 'get', tag: session.nextTag(), path, rev, least });
+    return await session.read({
+      kind: 'get',
+      tag: session.nextTag(),
+      path,
+      rev: atRevision,
+      least: revisionMin,
+    });
   } catch (error) {
     if (error instanceof Problem && error.code === 'ERR_IS_DIRECTORY') return null;
     throw error;
@@ -44,7 +50,7 @@ function sendFile(
   { ageMs, at, body, by, revision }: Reply<'get'>,
 ): void {
   const headers = {
-    'doozer-id': session.resumeId(at),
+    'doozer-id': session.formatResumeId(at),
     ...(ageMs !== null && { 'doozer-age-ms': ageMs }),
   };
   if (revision === 0) throw notFound(path, headers);
@@ -57,7 +63,7 @@ function sendFile(
   if (match !== undefined || noneMatch !== undefined) {
     const result = new Preconditions(request.headers).evaluate(revision);
     if (result === 'failed') throw preconditionFailed(path, revision);
-    if (result === 'known') {
+    if (result === 'notModified') {
       response.writeHead(304, { ...commonHeaders, ...tagged });
       response.end();
       return;
@@ -82,17 +88,26 @@ const notFound = (path: string, headers: Record<string, string | number>): Probl
 /** Sends all names in a directory as one JSON value, reading them page by page. */
 async function list(exchange: Exchange, path: string, freshness: Freshness): Promise<void> {
   const { request, response, session } = exchange;
-  const ask = (after: string | null, { rev, least }: Freshness): Promise<Reply<'list'>> => {
+  const ask = (
+    after: string | null,
+    { atRevision, revisionMin }: Freshness,
+  ): Promise<Reply<'list'>> => {
     const pageRequest = { path, offset: 0, limit: limits.pageEntriesMax, after };
-    return session.read({ kind: 'list', tag: session.nextTag(), ...pageRequest, rev, least });
+    return session.read({
+      kind: 'list',
+      tag: session.nextTag(),
+      ...pageRequest,
+      rev: atRevision,
+      least: revisionMin,
+    });
   };
   let { at, more, names } = await ask(null, freshness);
-  const next = (after: string | null) => ask(after, { rev: at, least: null });
+  const next = (after: string | null) => ask(after, { atRevision: at, revisionMin: null });
   // Do not start the response until a name is found, because a directory without readable names
   // must be reported as missing.
   while (more && names.length === 0) ({ more, names } = await next(null));
   const parts = new StreamedResponse(response, mediaTypes.json, {
-    'doozer-id': session.resumeId(at),
+    'doozer-id': session.formatResumeId(at),
   });
   let text = `{"path":"${path}","revision":${at},"names":[${quoted(names)}`;
   for (let last: string | null = null; more; ) {
@@ -109,11 +124,21 @@ async function list(exchange: Exchange, path: string, freshness: Freshness): Pro
 const quoted = (names: readonly string[]): string => names.map((name) => `"${name}"`).join();
 
 /** Sends every file at or under `path`, one per line, all read at the same revision. */
-async function walk(exchange: Exchange, path: string, { rev, least }: Freshness): Promise<void> {
+async function walk(
+  exchange: Exchange,
+  path: string,
+  { atRevision, revisionMin }: Freshness,
+): Promise<void> {
   const { request, response, session } = exchange;
-  const found = await session.read({ kind: 'stat', tag: session.nextTag(), path, rev, least });
+  const found = await session.read({
+    kind: 'stat',
+    tag: session.nextTag(),
+    path,
+    rev: atRevision,
+    least: revisionMin,
+  });
   const { at, what } = found;
-  const headers = { 'doozer-id': session.resumeId(at) };
+  const headers = { 'doozer-id': session.formatResumeId(at) };
   if (what === 'missing') throw notFound(path, headers);
   const parts = new StreamedResponse(response, mediaTypes.lines, headers);
   if (request.method === 'HEAD') {
@@ -122,7 +147,7 @@ async function walk(exchange: Exchange, path: string, { rev, least }: Freshness)
     return parts.end('');
   }
   const glob = what === 'file' ? path : `${path === '/' ? '' : path}/**`;
-  const line = (file: NativeFile) => `${fileJson(file)}\n`;
+  const line = (file: NativeFile) => `${formatFileJson(file)}\n`;
   await writePages(exchange, glob, at, line, (lines) => parts.write(lines));
   parts.end('');
 }

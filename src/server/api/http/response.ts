@@ -42,14 +42,14 @@ export function send(
  */
 export class StreamedResponse {
   readonly #response: ServerResponse;
-  readonly #type: string;
+  readonly #contentType: string;
   readonly #headers: OutgoingHttpHeaders;
   /** Resolves when the socket drains. `null` when there is no backpressure. */
-  #drained: Promise<void> | null = null;
+  #drainPromise: Promise<void> | null = null;
 
-  constructor(response: ServerResponse, type: string, headers: OutgoingHttpHeaders = {}) {
+  constructor(response: ServerResponse, contentType: string, headers: OutgoingHttpHeaders = {}) {
     this.#response = response;
-    this.#type = type;
+    this.#contentType = contentType;
     this.#headers = headers;
   }
 
@@ -60,20 +60,24 @@ export class StreamedResponse {
   write(text: string): Promise<void> | null {
     const response = this.#response;
     if (!response.headersSent) {
-      response.writeHead(200, { 'content-type': this.#type, ...commonHeaders, ...this.#headers });
+      response.writeHead(200, {
+        'content-type': this.#contentType,
+        ...commonHeaders,
+        ...this.#headers,
+      });
     }
     if (response.write(text)) return null;
-    this.#drained ??= new Promise<void>((resolve) => {
+    this.#drainPromise ??= new Promise<void>((resolve) => {
       response.once('drain', () => {
-        this.#drained = null;
+        this.#drainPromise = null;
         resolve();
       });
     });
-    return this.#drained;
+    return this.#drainPromise;
   }
 
   end(text: string): void {
     if (this.#response.headersSent) this.#response.end(text);
-    else send(this.#response, 200, this.#type, text, this.#headers);
+    else send(this.#response, 200, this.#contentType, text, this.#headers);
   }
 }

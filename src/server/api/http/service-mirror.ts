@@ -22,9 +22,9 @@ export class ServiceMirror implements CatalogSource {
   readonly #deps: Deps;
   #table = new ServiceTable();
   #isLoaded = false;
-  #nextExpiryMs = 0;
+  #nextExpiryAtMs = 0;
   /** Aborted to end the current load and watch. `null` if there are none. */
-  #following: AbortController | null = null;
+  #followAbortController: AbortController | null = null;
   /** `null` until the watch has started. */
   #subscription: { readonly isDelayed: boolean } | null = null;
 
@@ -34,11 +34,11 @@ export class ServiceMirror implements CatalogSource {
 
   /** False while the table is missing, or may hold damaged data. */
   get isLoaded(): boolean {
-    return this.#isLoaded && this.#deps.node.serves();
+    return this.#isLoaded && this.#deps.node.isServing();
   }
 
-  names(): Iterable<string> {
-    return this.#table.names();
+  serviceNames(): Iterable<string> {
+    return this.#table.serviceNames();
   }
 
   instances(service: string): ReturnType<CatalogSource['instances']> {
@@ -53,8 +53,8 @@ export class ServiceMirror implements CatalogSource {
   async catchUp(): Promise<boolean> {
     const { clock, node } = this.#deps;
     const endMs = clock.now() + limits.requestTimeoutMs;
-    while (node.serves() && clock.now() < endMs) {
-      if (this.#following === null) this.#start();
+    while (node.isServing() && clock.now() < endMs) {
+      if (this.#followAbortController === null) this.#start();
       if (this.#subscription?.isDelayed === false) return true;
       await pause(clock, pollMs);
     }
@@ -69,21 +69,21 @@ export class ServiceMirror implements CatalogSource {
   }
 
   #unfollow(): void {
-    this.#following?.abort();
-    this.#following = null;
+    this.#followAbortController?.abort();
+    this.#followAbortController = null;
     this.#subscription = null;
   }
 
   #start(): void {
     this.#unfollow();
-    this.#following = new AbortController();
-    const { signal } = this.#following;
-    signal.addEventListener('abort', this.#deps.node.onDiverged(this.#discard));
+    this.#followAbortController = new AbortController();
+    const { signal } = this.#followAbortController;
+    signal.addEventListener('abort', this.#deps.node.onDiverged(this.#markUnusable));
     new WorkQueue(this.#deps.clock).run(this.#load(signal)).catch(this.#onError);
   }
 
   /** Queries that are being evaluated still read the table, so it is only marked as unusable. */
-  readonly #discard = (): void => {
+  readonly #markUnusable = (): void => {
     this.#unfollow();
     this.#isLoaded = false;
     this.#deps.onChange();
@@ -91,7 +91,7 @@ export class ServiceMirror implements CatalogSource {
 
   readonly #onError = (error: unknown): void => {
     this.#deps.errors.report('http', error, 'catalog');
-    this.#discard();
+    this.#markUnusable();
   };
 
   *#load(signal: AbortSignal): Generator<void, void> {
@@ -117,9 +117,9 @@ export class ServiceMirror implements CatalogSource {
   #delete(path: string): void {
     const nowMs = this.#deps.clock.now();
     this.#table.delete(path, nowMs);
-    if (nowMs < this.#nextExpiryMs) return;
-    this.#nextExpiryMs = nowMs + limits.serviceLengthMs;
-    this.#table.expire(nowMs);
+    if (nowMs < this.#nextExpiryAtMs) return;
+    this.#nextExpiryAtMs = nowMs + limits.serviceLengthMs;
+    this.#table.expireFallbacks(nowMs);
   }
 
   /** Applies every event, because the table must see that an instance drained before it left. */
@@ -127,7 +127,7 @@ export class ServiceMirror implements CatalogSource {
     const { node, onChange } = this.#deps;
     this.#subscription = { isDelayed: false };
     const cancel = node.watch(must(compileGlob(`${prefix}*/*`), 'the glob is valid'), from, {
-      event: ({ body, kind, lease, path }) => {
+      onEvent: ({ body, kind, lease, path }) => {
         try {
           if (kind === 'set') this.#table.set({ path, body, lease, atMs: null });
           else this.#delete(path);
@@ -136,8 +136,8 @@ export class ServiceMirror implements CatalogSource {
           this.#onError(error);
         }
       },
-      compacted: () => this.#start(),
-      subscribed: (state) => {
+      onCompacted: () => this.#start(),
+      onSubscribed: (state) => {
         this.#subscription = state;
       },
     });

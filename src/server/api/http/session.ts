@@ -35,14 +35,16 @@ export type Reply<Kind extends keyof ReplyKinds> = Extract<
 type ErrorReply = Extract<NativeReply, { readonly kind: 'error' }>;
 
 export type HttpSessionDeps = {
-  readonly server: Pick<Server, 'openNative' | 'node'>;
+  readonly server: Pick<Server, 'openNativeSession' | 'node'>;
   readonly clock: Clock;
 };
 
 type ReplyHandlers = Map<number, (reply: NativeReply) => void>;
 
 /** The same authentication challenge as the web view sends. */
-export const challenge = { 'www-authenticate': 'Basic realm="doozer", charset="UTF-8"' } as const;
+export const authChallengeHeaders = {
+  'www-authenticate': 'Basic realm="doozer", charset="UTF-8"',
+} as const;
 
 /**
  * Authenticates `secret` and opens a session. `hasCapacity` reports whether watches may send more
@@ -58,53 +60,53 @@ export async function openSession(
 ): Promise<HttpSession> {
   const handlers: ReplyHandlers = new Map();
   const sink = {
-    answer: (reply: NativeReply) => handlers.get(reply.tag)?.(reply),
+    sendReply: (reply: NativeReply) => handlers.get(reply.tag)?.(reply),
     hasCapacity,
   };
   const { newest: version } = nativeProtocol;
   const hello = { version, clusterName: null, secret, client: program || 'http' };
-  const opened = server.openNative(hello, sink, () => {}, address);
+  const opened = server.openNativeSession(hello, sink, () => {}, address);
   const session =
     opened.session === null
       ? null
       : new HttpSession(clock, secret, opened.session, handlers, server.node);
   if (session !== null) return session;
-  const { afterMs = 0, hello: refused } = opened as Extract<typeof opened, { session: null }>;
-  if (afterMs > 0) await new Promise<void>((resolve) => void clock.after(afterMs, resolve));
+  const { delayMs = 0, hello: refused } = opened as Extract<typeof opened, { session: null }>;
+  if (delayMs > 0) await new Promise<void>((resolve) => void clock.after(delayMs, resolve));
   const { code, detail } = refused;
   // ERR_OVERLOADED means too many failed authentication attempts. After any other error, the
   // request may succeed on another node.
   if (code === 'ERR_OVERLOADED') throw new Problem(code, detail, { status: 429 });
   if (code !== 'ERR_ACCESS_DENIED') throw new Problem(code, detail);
-  throw new Problem(code, detail, { status: 401, headers: challenge });
+  throw new Problem(code, detail, { status: 401, headers: authChallengeHeaders });
 }
 
 /** An authenticated native-protocol session with a promise-based interface. */
 export class HttpSession {
   readonly secret: string;
   readonly #clock: Clock;
-  readonly #native: NativeSession;
-  readonly #handlers: ReplyHandlers;
+  readonly #nativeSession: NativeSession;
+  readonly #replyHandlerByTag: ReplyHandlers;
   readonly #node: Server['node'];
-  #cluster = '';
-  #tag = 0;
+  #clusterKey = '';
+  #lastTag = 0;
   /**
    * The number of writes sent so far. If an exception occurs after a write was sent, the outcome of
    * the HTTP request is unknown.
    */
-  writes = 0;
+  sentWriteCount = 0;
 
   constructor(
     clock: Clock,
     secret: string,
-    native: NativeSession,
-    handlers: ReplyHandlers,
+    nativeSession: NativeSession,
+    replyHandlerByTag: ReplyHandlers,
     node: Server['node'],
   ) {
     this.secret = secret;
     this.#clock = clock;
-    this.#native = native;
-    this.#handlers = handlers;
+    this.#nativeSession = nativeSession;
+    this.#replyHandlerByTag = replyHandlerByTag;
     this.#node = node;
   }
 
@@ -112,41 +114,41 @@ export class HttpSession {
    * Identifies the cluster and its epoch. Empty while the node has no cluster, for example while it
    * is joining.
    */
-  get cluster(): string {
-    if (this.#cluster === '') {
+  get clusterKey(): string {
+    if (this.#clusterKey === '') {
       const { lineage } = this.#node.status();
       if (lineage !== null) {
-        this.#cluster = `${lineage.clusterId}-${lineage.epoch}${lineage.epochId}`;
+        this.#clusterKey = `${lineage.clusterId}-${lineage.epoch}${lineage.epochId}`;
       }
     }
-    return this.#cluster;
+    return this.#clusterKey;
   }
 
   get client(): NativeSession['client'] {
-    return this.#native.client;
+    return this.#nativeSession.client;
   }
 
   /** Returns the id of a revision in this cluster's history. A watch can resume from this id. */
-  resumeId(revision: number): string {
-    return `${this.cluster}-${revision}`;
+  formatResumeId(revision: number): string {
+    return `${this.clusterKey}-${revision}`;
   }
 
   /** Returns the tag for the next request. */
   nextTag(): number {
-    this.#tag += 1;
-    return this.#tag;
+    this.#lastTag += 1;
+    return this.#lastTag;
   }
 
   /** @throws Problem if the request is rejected or its outcome is unknown. */
   request<Q extends SessionRequest>(request: Q): Promise<Reply<Q['kind']>> {
-    if ('session' in request) this.writes += 1;
+    if ('session' in request) this.sentWriteCount += 1;
     return new Promise((resolve, reject) => {
-      this.#handlers.set(request.tag, (reply) => {
-        this.#handlers.delete(request.tag);
+      this.#replyHandlerByTag.set(request.tag, (reply) => {
+        this.#replyHandlerByTag.delete(request.tag);
         if (reply.kind === 'error') reject(toProblem(reply));
         else resolve(reply as Reply<Q['kind']>);
       });
-      this.#native.handle(request);
+      this.#nativeSession.handle(request);
     });
   }
 
@@ -173,33 +175,33 @@ export class HttpSession {
 
   /** Starts a watch and passes every reply to `onReply`. */
   watch(request: OfKind<'watch'>, onReply: (reply: NativeReply) => void): void {
-    this.#handlers.set(request.tag, onReply);
-    this.#native.handle(request);
+    this.#replyHandlerByTag.set(request.tag, onReply);
+    this.#nativeSession.handle(request);
   }
 
   /**
    * Cancels a watch and drops its remaining replies. Do not call it from the watch's own callback.
    */
   unwatch(tag: number): void {
-    this.#handlers.delete(tag);
+    this.#replyHandlerByTag.delete(tag);
     this.cancel(tag);
   }
 
   /** Cancels a wait or a watch. */
   cancel(tag: number): void {
-    this.#native.handle({ kind: 'cancel', tag, isQuiet: false });
+    this.#nativeSession.handle({ kind: 'cancel', tag, isQuiet: false });
   }
 
   /** Resumes watches after the socket has drained. */
   onDrain(): void {
-    this.#native.onDrained();
+    this.#nativeSession.onDrained();
   }
 
   close(): void {
-    this.#handlers.clear();
-    this.#native.close();
+    this.#replyHandlerByTag.clear();
+    this.#nativeSession.close();
   }
 }
 
-export const toProblem = ({ code, detail, effect, oldest }: ErrorReply): Problem =>
-  new Problem(code, detail, { effect, ...(oldest !== null && { oldest }) });
+export const toProblem = ({ code, detail, effect, oldest: oldestRevision }: ErrorReply): Problem =>
+  new Problem(code, detail, { effect, ...(oldestRevision !== null && { oldestRevision }) });

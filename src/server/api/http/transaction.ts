@@ -2,10 +2,10 @@ import {
   decodeText,
   isRecord,
   isTooDeep,
+  jsonTooDeepMessage,
   leaseId,
   limits,
   noLease,
-  tooDeep,
 } from '../../../base/index.ts';
 import { sequencePath } from '../../../core/paths/index.ts';
 import {
@@ -16,7 +16,7 @@ import {
 } from '../../../protocol/native/index.ts';
 import { readBody } from './body.ts';
 import type { Exchange } from './exchange.ts';
-import { bodyField } from './fields.ts';
+import { formatBodyField } from './fields.ts';
 import { Problem } from './problem.ts';
 import { mediaTypes, send } from './response.ts';
 import { withoutSession } from './write.ts';
@@ -34,7 +34,7 @@ export async function transact(exchange: Exchange): Promise<void> {
     fields.list('ifTrue', parseOperation),
     fields.list('ifFalse', parseOperation),
   ];
-  fields.end();
+  fields.rejectUnreadFields();
   const branches = { compares, ifTrue, ifFalse };
   const decided = await session.request({
     kind: 'transact',
@@ -73,7 +73,7 @@ function parseJsonBody(bytes: Uint8Array): unknown {
   }
   try {
     if (text === null) throw new Error('it is not valid UTF-8');
-    if (isTooDeep(text)) throw new Error(tooDeep);
+    if (isTooDeep(text)) throw new Error(jsonTooDeepMessage);
     return JSON.parse(text);
   } catch (error) {
     const reason = error instanceof Error ? error.message : 'unknown error';
@@ -142,7 +142,7 @@ function resultJson(operation: NativeOperation, result: NativeResult | undefined
     operation.kind === 'create' ? sequencePath(operation.prefix, revision) : operation.path;
   const head = `{"operation":"${word}","path":"${path}","revision":${revision}`;
   if (result?.kind === 'counted') return `${head},"sum":${result.value}}`;
-  return file === null ? `${head}}` : `${head},${bodyField(file.body)}}`;
+  return file === null ? `${head}}` : `${head},${formatBodyField(file.body)}}`;
 }
 
 /** Uses a loop, because a regular expression that ends in `+$` would take quadratic time. */
@@ -163,25 +163,25 @@ class JsonFieldReader {
   constructor(value: unknown, location: string) {
     this.#location = location;
     if (!isRecord(value)) {
-      throw this.#error('expected an object');
+      throw this.#createProblem('expected an object');
     }
     this.#values = new Map(Object.entries(value));
   }
 
-  #error(reason: string): Problem {
+  #createProblem(reason: string): Problem {
     return new Problem('ERR_BAD_ARGUMENT', `Cannot parse ${this.#location}: ${reason}`);
   }
 
-  #take(name: string): unknown {
+  #takeField(name: string): unknown {
     const value = this.#values.get(name);
     this.#values.delete(name);
     return value;
   }
 
   text(name: string): string {
-    const value = this.#take(name);
+    const value = this.#takeField(name);
     if (typeof value === 'string') return value;
-    throw this.#error(`"${name}" must be a string`);
+    throw this.#createProblem(`"${name}" must be a string`);
   }
 
   choice<const Choice extends string>(
@@ -189,23 +189,23 @@ class JsonFieldReader {
     choices: readonly Choice[],
     fallback?: Choice,
   ): Choice {
-    const value = this.#take(name) ?? fallback;
+    const value = this.#takeField(name) ?? fallback;
     const word = choices.find((one) => one === value);
     if (word !== undefined) return word;
-    throw this.#error(`"${name}" must be one of ${choices.join(', ')}`);
+    throw this.#createProblem(`"${name}" must be one of ${choices.join(', ')}`);
   }
 
   integer(name: string, fallback?: number): number {
-    const value = this.#take(name) ?? fallback;
+    const value = this.#takeField(name) ?? fallback;
     if (typeof value === 'number' && Number.isSafeInteger(value)) return value;
-    throw this.#error(`"${name}" must be an integer`);
+    throw this.#createProblem(`"${name}" must be an integer`);
   }
 
   /** Returns the lease id, or 0 for no lease. */
   lease() {
     const id = this.integer('lease', noLease);
     if (id >= 0) return leaseId(id);
-    throw this.#error('"lease" must be a lease id, or 0 for no lease');
+    throw this.#createProblem('"lease" must be a lease id, or 0 for no lease');
   }
 
   /** Reads the body from `body` (text) or `bodyBase64`. */
@@ -214,28 +214,30 @@ class JsonFieldReader {
       const text = this.text('body');
       // A lone surrogate has no UTF-8 encoding, and would be stored as a replacement character.
       if (!/\p{Surrogate}/u.test(text)) return Buffer.from(text);
-      throw this.#error('"body" contains a lone surrogate: send binary data as "bodyBase64"');
+      throw this.#createProblem(
+        '"body" contains a lone surrogate: send binary data as "bodyBase64"',
+      );
     }
     const text = this.text('bodyBase64');
     const bytes = Buffer.from(text, 'base64');
     if (stripPadding(bytes.toString('base64')) === stripPadding(text)) return bytes;
-    throw this.#error('"bodyBase64" must be valid base64 (RFC 4648)');
+    throw this.#createProblem('"bodyBase64" must be valid base64 (RFC 4648)');
   }
 
   list<T>(name: string, read: (fields: JsonFieldReader) => T): readonly T[] {
-    const value = this.#take(name) ?? [];
-    if (!Array.isArray(value)) throw this.#error(`"${name}" must be an array`);
+    const value = this.#takeField(name) ?? [];
+    if (!Array.isArray(value)) throw this.#createProblem(`"${name}" must be an array`);
     return value.map((item: unknown, i) => {
       const fields = new JsonFieldReader(item, `${name}[${i}]`);
       const one = read(fields);
-      fields.end();
+      fields.rejectUnreadFields();
       return one;
     });
   }
 
   /** Rejects any field that was not read. */
-  end(): void {
+  rejectUnreadFields(): void {
     const [name] = this.#values.keys();
-    if (name !== undefined) throw this.#error(`unknown field "${name.slice(0, 80)}"`);
+    if (name !== undefined) throw this.#createProblem(`unknown field "${name.slice(0, 80)}"`);
   }
 }

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { NativeEvent, NativeFile } from '../../../protocol/native/index.ts';
-import { openEventJson } from './fields.ts';
+import { formatUnclosedEventJson } from './fields.ts';
 import type { Problem } from './problem.ts';
 import { mediaTypes } from './response.ts';
 import type { HttpSession } from './session.ts';
@@ -20,28 +20,28 @@ export const toEndEvent = ({ code, message: detail }: Problem): ControlEvent => 
 
 /** The wire format of a watch. `id` is the position from which a client can resume. */
 export type WatchFormat = {
-  readonly type: string;
-  readonly change: (event: NativeEvent, id: string) => string;
+  readonly contentType: string;
+  readonly formatChange: (event: NativeEvent, id: string) => string;
   /**
    * Formats a file of the initial listing. It has no id, because a client cannot resume in the
    * middle of the listing.
    */
-  readonly file: (file: NativeFile) => string;
-  readonly mark: (mark: ControlEvent, id?: string) => string;
+  readonly formatFile: (file: NativeFile) => string;
+  readonly formatControlEvent: (mark: ControlEvent, id?: string) => string;
   /** Formats a heartbeat. */
-  readonly beat: (id: string) => string;
+  readonly formatHeartbeat: (id: string) => string;
 };
 
 const fileAsEvent = ({ body, by = null, path, revision }: NativeFile): string =>
-  `${openEventJson({ kind: 'set', path, body, revision, by })}}`;
+  `${formatUnclosedEventJson({ kind: 'set', path, body, revision, by })}}`;
 
 /** One JSON value per line. */
 const jsonLinesFormat: WatchFormat = {
-  type: mediaTypes.lines,
-  change: (event, id) => `${openEventJson(event)},"id":"${id}"}\n`,
-  file: (file) => `${fileAsEvent(file)}\n`,
-  mark: (mark, id) => `${JSON.stringify({ ...mark, id })}\n`,
-  beat: () => '\n',
+  contentType: mediaTypes.lines,
+  formatChange: (event, id) => `${formatUnclosedEventJson(event)},"id":"${id}"}\n`,
+  formatFile: (file) => `${fileAsEvent(file)}\n`,
+  formatControlEvent: (mark, id) => `${JSON.stringify({ ...mark, id })}\n`,
+  formatHeartbeat: () => '\n',
 };
 
 /**
@@ -49,15 +49,15 @@ const jsonLinesFormat: WatchFormat = {
  * never contains a line break.
  */
 export const eventStreamFormat: WatchFormat = {
-  type: mediaTypes.events,
-  change: (event, id) => `id: ${id}\ndata: ${openEventJson(event)}}\n\n`,
-  file: (file) => `data: ${fileAsEvent(file)}\n\n`,
-  mark: (mark, id) => {
+  contentType: mediaTypes.events,
+  formatChange: (event, id) => `id: ${id}\ndata: ${formatUnclosedEventJson(event)}}\n\n`,
+  formatFile: (file) => `data: ${fileAsEvent(file)}\n\n`,
+  formatControlEvent: (mark, id) => {
     const idLine = id === undefined ? '' : `id: ${id}\n`;
     return `event: ${mark.event}\n${idLine}data: ${JSON.stringify(mark)}\n\n`;
   },
   // A message without data dispatches no event, but still sets the last event id.
-  beat: (id) => `id: ${id}\n\n`,
+  formatHeartbeat: (id) => `id: ${id}\n\n`,
 };
 
 /** Selects the format from the `Accept` header. */
@@ -66,13 +66,16 @@ export const selectWatchFormat = ({ headers }: IncomingMessage): WatchFormat =>
 
 /** Caches the latest formatted change, so that it is serialised once for all watchers. */
 export class EventTextCache {
-  readonly #last = new Map<WatchFormat, { readonly revision: number; readonly text: string }>();
+  readonly #latestByFormat = new Map<
+    WatchFormat,
+    { readonly revision: number; readonly text: string }
+  >();
 
   format(format: WatchFormat, event: NativeEvent, session: HttpSession): string {
-    const last = this.#last.get(format);
+    const last = this.#latestByFormat.get(format);
     if (last?.revision === event.revision) return last.text;
-    const text = format.change(event, session.resumeId(event.revision));
-    this.#last.set(format, { revision: event.revision, text });
+    const text = format.formatChange(event, session.formatResumeId(event.revision));
+    this.#latestByFormat.set(format, { revision: event.revision, text });
     return text;
   }
 }

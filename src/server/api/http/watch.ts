@@ -48,7 +48,7 @@ async function resolveStartRevision({
     throw new Problem('ERR_BAD_ARGUMENT', `"from" must be ${expected}, not "${id.slice(0, 80)}"`);
   }
   const revision = Number(digits ?? 0);
-  if (revision === 0 || (cluster !== undefined && cluster !== session.cluster)) return null;
+  if (revision === 0 || (cluster !== undefined && cluster !== session.clusterKey)) return null;
   // A bare revision that this cluster has not reached yet must come from another cluster.
   return cluster !== undefined || revision <= (await now()) ? revision : null;
 }
@@ -58,7 +58,7 @@ class HttpWatch {
   readonly #format: WatchFormat;
   readonly #glob: string;
   /** The long-poll timeout, or `null` to stream indefinitely. */
-  readonly #waitMs: number | null;
+  readonly #longPollTimeoutMs: number | null;
   readonly #output: StreamedResponse;
   /** The client has been sent every change up to this revision. */
   #sentRevision = 0;
@@ -67,13 +67,18 @@ class HttpWatch {
   /** Ends the watch with an error, or with `null` when a long poll is complete. */
   #finish: (problem: Problem | null) => void = noop;
 
-  constructor(exchange: Exchange, format: WatchFormat, glob: string, waitMs: number | null) {
+  constructor(
+    exchange: Exchange,
+    format: WatchFormat,
+    glob: string,
+    longPollTimeoutMs: number | null,
+  ) {
     this.#exchange = exchange;
     this.#format = format;
     this.#glob = glob;
-    this.#waitMs = waitMs;
+    this.#longPollTimeoutMs = longPollTimeoutMs;
     // Without this header, nginx would buffer the whole response.
-    this.#output = new StreamedResponse(exchange.response, format.type, {
+    this.#output = new StreamedResponse(exchange.response, format.contentType, {
       'x-accel-buffering': 'no',
     });
   }
@@ -81,7 +86,10 @@ class HttpWatch {
   async run(from: number | null): Promise<void> {
     const { connection, response } = this.#exchange;
     const { clock } = connection;
-    const end = this.#waitMs === null ? null : clock.after(this.#waitMs, () => this.#finish(null));
+    const end =
+      this.#longPollTimeoutMs === null
+        ? null
+        : clock.after(this.#longPollTimeoutMs, () => this.#finish(null));
     this.#heartbeatTimer = clock.after(limits.httpHeartbeatMs, this.#sendHeartbeat);
     const cleanup = () => {
       end?.cancel();
@@ -101,7 +109,7 @@ class HttpWatch {
       if (problem !== null && !response.headersSent) throw problem;
       const mark: ControlEvent =
         problem === null ? { event: 'current', revision: this.#sentRevision } : toEndEvent(problem);
-      this.#output.end(this.#format.mark(mark, this.#id));
+      this.#output.end(this.#format.formatControlEvent(mark, this.#resumeId));
     } finally {
       cleanup();
     }
@@ -112,9 +120,9 @@ class HttpWatch {
     for (let next = from; ; next = null) {
       if (next === null) {
         await this.#sendAllFiles();
-        if (this.#waitMs !== null) return null;
+        if (this.#longPollTimeoutMs !== null) return null;
       } else this.#sentRevision = next;
-      const problem = await this.#follow();
+      const problem = await this.#streamChanges();
       if (problem?.code !== 'ERR_COMPACTED') return problem;
     }
   }
@@ -128,28 +136,28 @@ class HttpWatch {
       this.#sentRevision = 0;
       // This event is sent together with the first files, so that an invalid glob can still produce
       // an HTTP error status.
-      let next = this.#format.mark({ event: 'forgotten', revision }, this.#id);
+      let next = this.#format.formatControlEvent({ event: 'forgotten', revision }, this.#resumeId);
       const writeFiles = (files: string) => {
         const text = next + files;
         next = '';
         return this.#write(text);
       };
       try {
-        await writePages(this.#exchange, this.#glob, revision, this.#format.file, writeFiles);
+        await writePages(this.#exchange, this.#glob, revision, this.#format.formatFile, writeFiles);
       } catch (error) {
         if (error instanceof Problem && error.code === 'ERR_COMPACTED') continue;
         throw error;
       }
       this.#sentRevision = revision;
-      if (this.#waitMs === null)
-        next += this.#format.mark({ event: 'current', revision }, this.#id);
+      if (this.#longPollTimeoutMs === null)
+        next += this.#format.formatControlEvent({ event: 'current', revision }, this.#resumeId);
       await this.#write(next);
       return;
     }
   }
 
   /** Streams the changes after the last revision sent. */
-  async #follow(): Promise<Problem | null> {
+  async #streamChanges(): Promise<Problem | null> {
     const { response, session } = this.#exchange;
     const tag = session.nextTag();
     const problem = await new Promise<Problem | null>((resolve) => {
@@ -161,8 +169,8 @@ class HttpWatch {
       session.watch({ kind: 'watch', tag, glob, from, credits, previous: false }, this.#onReply);
       const isOver = this.#finish === noop;
       // Confirm that the watch has started, and send its position.
-      if (!isOver && this.#waitMs === null && !response.headersSent) {
-        void this.#write(this.#format.beat(this.#id));
+      if (!isOver && this.#longPollTimeoutMs === null && !response.headersSent) {
+        void this.#write(this.#format.formatHeartbeat(this.#resumeId));
       }
     });
     session.unwatch(tag);
@@ -178,9 +186,11 @@ class HttpWatch {
     this.#sentRevision = progress;
     if (changes.length === 0) return;
     const { connection, session } = this.#exchange;
-    const texts = changes.map((event) => connection.texts.format(this.#format, event, session));
+    const texts = changes.map((event) =>
+      connection.eventTextCache.format(this.#format, event, session),
+    );
     void this.#write(texts.join(''));
-    if (this.#waitMs !== null) this.#finish(null);
+    if (this.#longPollTimeoutMs !== null) this.#finish(null);
   };
 
   readonly #sendHeartbeat = (): void => {
@@ -188,8 +198,8 @@ class HttpWatch {
     this.#missedHeartbeats = connection.hasCapacity ? 0 : this.#missedHeartbeats + 1;
     if (this.#missedHeartbeats >= missedHeartbeatsMax) return void request.socket.destroy();
     try {
-      if (this.#waitMs === null && connection.hasCapacity)
-        void this.#write(this.#format.beat(this.#id));
+      if (this.#longPollTimeoutMs === null && connection.hasCapacity)
+        void this.#write(this.#format.formatHeartbeat(this.#resumeId));
     } catch (error) {
       return connection.abortWithError(error);
     }
@@ -198,11 +208,11 @@ class HttpWatch {
 
   #write(text: string): Promise<void> | null {
     const written = this.#output.write(text);
-    this.#exchange.connection.updateUnsent();
+    this.#exchange.connection.updateUnsentBytes();
     return written;
   }
 
-  get #id(): string {
-    return this.#exchange.session.resumeId(this.#sentRevision);
+  get #resumeId(): string {
+    return this.#exchange.session.formatResumeId(this.#sentRevision);
   }
 }

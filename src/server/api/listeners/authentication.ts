@@ -18,25 +18,25 @@ export function authenticateRequest(
   onAuthenticated: (permissions: ClientPermissions) => void,
   scheme: 'Basic' | 'Bearer' = 'Basic',
 ): void {
-  if (!server.guarded) return onAuthenticated(server.anonymous);
+  if (!server.requiresSecret) return onAuthenticated(server.anonymousPermissions);
   const { headers, socket } = request;
   const isIgnored = scheme === 'Bearer' && /^Basic /i.test(headers.authorization ?? '');
   const secret = isIgnored ? '' : extractSecret(request);
   const sendChallenge = scheme === 'Bearer' ? sendBearerChallenge : sendBasicChallenge;
   if (secret === '') return sendChallenge(response);
   const result = server.authenticate(secret, socket.remoteAddress ?? '', headers['user-agent']);
-  if (result.kind === 'right') {
-    onAuthenticated(result.rights);
-  } else if (result.kind === 'unheard') {
+  if (result.kind === 'accepted') {
+    onAuthenticated(result.permissions);
+  } else if (result.kind === 'throttled') {
     sendText(
       response,
       429,
       'Too many failed authentication attempts from this address: try again later.\n',
     );
-  } else if (result.kind === 'unknown') {
-    sendText(response, 503, `${result.why.message}\n`);
+  } else if (result.kind === 'unverifiable') {
+    sendText(response, 503, `${result.error.message}\n`);
   } else {
-    const timer = clock.after(result.afterMs, () => sendChallenge(response));
+    const timer = clock.after(result.delayMs, () => sendChallenge(response));
     response.once('close', () => timer.cancel());
   }
 }

@@ -40,9 +40,9 @@ export class ClientConnections {
   readonly #deps: ClientConnectionsDeps;
   readonly connections = new Map<Duplex, Connection>();
   /** The budget for unsent response bytes, shared with the HTTP connections. */
-  readonly unsent: UnsentBudget;
-  readonly unfinished: PartialFrameBudget;
-  readonly #webSockets = new WebSocketServer({
+  readonly unsentBudget: UnsentBudget;
+  readonly partialFrameBudget: PartialFrameBudget;
+  readonly #webSocketServer = new WebSocketServer({
     noServer: true,
     // Compression costs more than it saves on small messages, and allocates a window per
     // connection.
@@ -53,24 +53,27 @@ export class ClientConnections {
 
   constructor(deps: ClientConnectionsDeps) {
     this.#deps = deps;
-    this.unsent = new UnsentBudget(deps.unsentTotalBytesMax);
-    this.unfinished = new PartialFrameBudget({
+    this.unsentBudget = new UnsentBudget(deps.unsentTotalBytesMax);
+    this.partialFrameBudget = new PartialFrameBudget({
       clock: deps.clock,
       bytesMax: deps.partialMessageBytesMax,
-      lengthMs: deps.partialMessageTimeoutMs,
+      timeoutMs: deps.partialMessageTimeoutMs,
     });
   }
 
   /** Handles an upgrade request for the native protocol. */
-  readonly upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
-    this.#webSockets.handleUpgrade(request, socket, head, (webSocket) => {
+  readonly handleUpgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
+    this.#webSocketServer.handleUpgrade(request, socket, head, (webSocket) => {
       const wire = overWebSocket(webSocket, socket, request.socket.remoteAddress);
-      const connection = new NativeConnection({ ...this.#deps, unsent: this.unsent }, wire);
+      const connection = new NativeConnection(
+        { ...this.#deps, unsentBudget: this.unsentBudget },
+        wire,
+      );
       this.#track(connection, socket, webSocket);
       this.#observeSlowMessages(connection, webSocket, socket);
       webSocket.on('message', (data, isBinary) => {
         // With the default `binaryType`, a message is a single Buffer.
-        if (isBinary) connection.received(data as Buffer);
+        if (isBinary) connection.onData(data as Buffer);
         else connection.drop(closeCodes.unsupported, 'only binary messages are supported');
       });
       // ws closes the connection itself, so the error is only logged.
@@ -83,14 +86,14 @@ export class ClientConnections {
   /**
    * Takes over the socket of a legacy client. `first` contains the bytes that were already read.
    */
-  accept(socket: Socket, first: Uint8Array): void {
-    const shared = { unsent: this.unsent, unfinished: this.unfinished };
+  acceptLegacyClient(socket: Socket, first: Uint8Array): void {
+    const shared = { unsentBudget: this.unsentBudget, partialFrameBudget: this.partialFrameBudget };
     const connection = new LegacyConnection({ ...this.#deps, ...shared }, overTcp(socket));
     this.#track(connection, socket, socket);
     socket.allowHalfOpen = true;
-    socket.once('end', () => connection.finished());
-    socket.on('data', (chunk: Buffer) => connection.received(chunk));
-    connection.received(first);
+    socket.once('end', () => connection.onHalfClosed());
+    socket.on('data', (chunk: Buffer) => connection.onData(chunk));
+    connection.onData(first);
   }
 
   /**
@@ -98,9 +101,9 @@ export class ClientConnections {
    * and time that incomplete messages may use.
    */
   #observeSlowMessages(connection: NativeConnection, webSocket: WebSocket, socket: Duplex): void {
-    const partialFrame = new PartialFrame(this.unfinished, {
-      paused: () => webSocket.isPaused,
-      drop: (reason) => {
+    const partialFrame = new PartialFrame(this.partialFrameBudget, {
+      isPaused: () => webSocket.isPaused,
+      dropConnection: (reason) => {
         partialFrame.close();
         connection.drop(closeCodes.refused, reason);
         // Skip the closing handshake, because the client's close frame would be queued behind the
@@ -110,23 +113,23 @@ export class ClientConnections {
     });
     observeProgress(webSocket, socket, {
       now: () => this.#deps.clock.now(),
-      pending: (bytes) => partialFrame.update(bytes, false),
+      onPendingBytes: (bytes) => partialFrame.setBufferedBytes(bytes, false),
     });
     webSocket.once('close', () => partialFrame.close());
   }
 
   #track(connection: Connection, socket: Duplex, closes: WebSocket | Socket): void {
     this.connections.set(socket, connection);
-    socket.on('drain', () => connection.drained());
+    socket.on('drain', () => connection.onDrained());
     closes.once('close', () => {
       this.connections.delete(socket);
-      connection.closed();
+      connection.onClosed();
     });
   }
 }
 
 /** The write state of a socket, independent of the protocol. */
-class SocketState implements Pick<Wire, 'unsentBytes' | 'isFull' | 'isClosed'> {
+class SocketState implements Pick<Wire, 'unsentBytes' | 'isSendBufferFull' | 'isClosed'> {
   readonly #socket: Duplex;
 
   constructor(socket: Duplex) {
@@ -137,7 +140,7 @@ class SocketState implements Pick<Wire, 'unsentBytes' | 'isFull' | 'isClosed'> {
     return this.#socket.writableLength;
   }
 
-  get isFull(): boolean {
+  get isSendBufferFull(): boolean {
     return this.#socket.writableNeedDrain;
   }
 
@@ -154,7 +157,7 @@ const overWebSocket = (webSocket: WebSocket, socket: Duplex, address: string | u
     pause: () => webSocket.pause(),
     resume: () => webSocket.resume(),
     close: (code: number, reason: string) => webSocket.close(code, truncateCloseReason(reason)),
-    cut: () => webSocket.terminate(),
+    destroy: () => webSocket.terminate(),
   });
 
 const overTcp = (socket: Socket): Wire =>
@@ -165,7 +168,7 @@ const overTcp = (socket: Socket): Wire =>
     pause: () => void socket.pause(),
     resume: () => void socket.resume(),
     close: () => void socket.end(),
-    cut: () => void socket.destroy(),
+    destroy: () => void socket.destroy(),
   });
 
 /** A close reason is limited to 123 bytes (RFC 6455, 5.5). */

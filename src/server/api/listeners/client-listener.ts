@@ -21,13 +21,16 @@ export type ClientListenerDeps = {
    * Handles a peer's upgrade request on `/peer`. Returns `null` if the transport has taken over the
    * socket, or the HTTP status with which to reject the request.
    */
-  readonly peers: (...upgrade: Parameters<UpgradeHandler>) => string | null;
+  readonly handlePeerUpgrade: (...upgrade: Parameters<UpgradeHandler>) => string | null;
   /** Defaults to plain TCP. */
   readonly tls?: ListenerTls | null;
   /** The additional sources for /metrics. If omitted, /metrics is disabled. */
-  readonly meters?: Pick<MetricsDeps, 'links' | 'saveSeconds' | 'ofProcess' | 'etcd'>;
+  readonly metricSources?: Pick<
+    MetricsDeps,
+    'getPeerLinkStats' | 'saveSeconds' | 'includesProcessMetrics' | 'getEtcdCounts'
+  >;
   /** The allowed origins and host names. If omitted, only the safe defaults are allowed. */
-  readonly browsers?: BrowserRules;
+  readonly browserRules?: BrowserRules;
   /** The connection limiter that is shared with the web view's listener, if there is one. */
   readonly limiter?: ConnectionLimiter;
   /** Overrides for tests. */
@@ -45,53 +48,55 @@ export class ClientListener {
   readonly #http: HttpServer;
   readonly metrics: Metrics | null;
   readonly #port: ListenerPort;
-  #stopped: Promise<void> | null = null;
+  #stopPromise: Promise<void> | null = null;
 
   constructor(deps: ClientListenerDeps) {
     this.#deps = deps;
     const { server, clock, logger } = deps;
     this.#clients = new ClientConnections(deps);
-    const { unfinished, unsent } = this.#clients;
+    const { partialFrameBudget, unsentBudget } = this.#clients;
     this.#httpApi = new HttpApi({
-      ...{ server, clock, unfinished, unsent, secretIn: extractSecret },
-      browsers: deps.browsers ?? { origins: [], hosts: [], webPort: () => null },
-      welcome: (socket) => this.#port.admitClient(socket),
+      ...{ server, clock, partialFrameBudget, unsentBudget, extractSecret },
+      browserRules: deps.browserRules ?? { origins: [], hosts: [], webPort: () => null },
+      admitClient: (socket) => this.#port.admitClient(socket),
     });
-    const connections = () => this.#port.stats();
-    this.metrics = deps.meters ? new Metrics({ server, connections, ...deps.meters }) : null;
+    const getConnectionCounts = () => this.#port.stats();
+    this.metrics = deps.metricSources
+      ? new Metrics({ server, getConnectionCounts, ...deps.metricSources })
+      : null;
     this.#http = createHttpServer({
       errors: server.errors,
-      upgrades: new Map<string, UpgradeHandler>([
+      upgradeHandlerByPath: new Map<string, UpgradeHandler>([
         ['/peer', (request, socket, head) => this.#upgradePeer(request, socket, head)],
         ['/client', (request, socket, head) => this.#upgradeClient(request, socket, head)],
       ]),
-      unready: () => server.notReadyReason(),
+      getNotReadyReason: () => server.notReadyReason(),
       metrics: this.metrics,
-      admit: (request, response, then) =>
+      authenticateMetricsRequest: (request, response, then) =>
         authenticateRequest({ server, clock }, request, response, then),
-      api: (path) => (path.startsWith('/v1/') ? this.#httpApi.onRequest : undefined),
-      page: null,
+      findApiHandler: (path) => (path.startsWith('/v1/') ? this.#httpApi.onRequest : undefined),
+      pageHandler: null,
     });
     this.#port = new ListenerPort({
       errors: server.errors,
       clock,
       logger,
-      binary: {
+      binaryProtocol: {
         detect: (first) => !isHttpStart(first[0] ?? 0),
         accept: (socket, first, rejection) => {
-          if (rejection === null) this.#clients.accept(socket, first);
-          else rejectLegacyClient(socket, first, rejection.why);
+          if (rejection === null) this.#clients.acceptLegacyClient(socket, first);
+          else rejectLegacyClient(socket, first, rejection.reason);
         },
-        allowsSilence: true,
+        allowsIdleAfterConnect: true,
       },
-      http: this.#http,
+      httpServer: this.#http,
       limiter: deps.limiter ?? new ConnectionLimiter(),
       tls: deps.tls ?? null,
-      use: (socket) =>
-        (this.#clients.connections.get(socket) ?? this.#httpApi.connections.get(socket))?.use ??
+      getConnectionUsage: (socket) =>
+        (this.#clients.connections.get(socket) ?? this.#httpApi.connections.get(socket))?.usage ??
         null,
     });
-    server.ports.add(this.#port);
+    server.clientPorts.add(this.#port);
   }
 
   /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT. Both messages include the address. */
@@ -105,13 +110,13 @@ export class ClientListener {
   }
 
   /** The limits on buffered bytes, which apply to the clients of all ports together. */
-  get budgets(): Pick<ClientConnections, 'unfinished' | 'unsent'> {
+  get bufferBudgets(): Pick<ClientConnections, 'partialFrameBudget' | 'unsentBudget'> {
     return this.#clients;
   }
 
   /** The number of open client connections. */
-  get connections(): number {
-    return this.#port.connections;
+  get connectionCount(): number {
+    return this.#port.connectionCount;
   }
 
   /**
@@ -120,8 +125,8 @@ export class ClientListener {
    * shutdown. Peer connections stay open, because the peer transport owns them. Idempotent.
    */
   stop(): Promise<void> {
-    this.#stopped ??= this.#stop();
-    return this.#stopped;
+    this.#stopPromise ??= this.#stop();
+    return this.#stopPromise;
   }
 
   async #stop(): Promise<void> {
@@ -130,20 +135,20 @@ export class ClientListener {
       ...this.#clients.connections.values(),
       ...this.#httpApi.connections.values(),
     ];
-    await drainAndClose(all, this.#deps.clock, () => this.#port.connections === 0);
+    await drainAndClose(all, this.#deps.clock, () => this.#port.connectionCount === 0);
     this.#port.destroyAll();
     this.#httpApi.stop();
   }
 
   readonly #upgradePeer: UpgradeHandler = (request, socket, head) => {
-    if (socket instanceof Socket) this.#port.release(socket);
-    const refusal = this.#deps.peers(request, socket, head);
+    if (socket instanceof Socket) this.#port.releasePeerSocket(socket);
+    const refusal = this.#deps.handlePeerUpgrade(request, socket, head);
     if (refusal !== null) rejectSocket(socket, refusal);
   };
 
   readonly #upgradeClient: UpgradeHandler = (request, socket, head) => {
     const refusal = this.#port.admitClient(request.socket);
-    if (refusal !== null) rejectSocket(socket, `${refusal.status} ${refusal.why}`);
-    else this.#clients.upgrade(request, socket, head);
+    if (refusal !== null) rejectSocket(socket, `${refusal.status} ${refusal.reason}`);
+    else this.#clients.handleUpgrade(request, socket, head);
   };
 }

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { limits, plainAddress } from '../../../base/index.ts';
+import { limits, unmapIpv4Address } from '../../../base/index.ts';
 import type { Alarms } from '../../../core/health/index.ts';
 
 export type ConnectionLimiterDeps = {
@@ -19,22 +19,30 @@ export type ConnectionLimiterDeps = {
 export type LimitScope = 'node' | 'address';
 
 /**
- * Counts open connections. `others` counts those that are not clients: peers, unidentified
+ * Counts open connections. `nonClientCount` counts those that are not clients: peers, unidentified
  * connections above the client limit, and rejected connections that are closing.
  */
 type ConnectionTally = {
-  all: number;
-  others: number;
+  totalCount: number;
+  nonClientCount: number;
   /**
    * The connections above the client limit that are neither admitted clients nor peers, oldest
    * first, keyed by `connectionKey`.
    */
-  readonly evictable: Map<string, Evictable>;
+  readonly evictable: Map<string, EvictableConnection>;
 };
 
-type Evictable = { readonly socket: Socket; readonly forget: () => void; isRefused: boolean };
+type EvictableConnection = {
+  readonly socket: Socket;
+  readonly unmarkEvictable: () => void;
+  isRefused: boolean;
+};
 
-const createTally = (): ConnectionTally => ({ all: 0, others: 0, evictable: new Map() });
+const createTally = (): ConnectionTally => ({
+  totalCount: 0,
+  nonClientCount: 0,
+  evictable: new Map(),
+});
 
 /**
  * Identifies a connection by its endpoints, because with TLS the accepted socket and the served
@@ -45,20 +53,21 @@ const connectionKey = ({ localAddress, localPort, remoteAddress, remotePort }: S
 
 function markEvictable(socket: Socket, tallies: readonly ConnectionTally[]): void {
   const key = connectionKey(socket);
-  const forget = (): void => {
+  const unmarkEvictable = (): void => {
     for (const { evictable } of tallies) evictable.delete(key);
   };
-  const entry = { socket, forget, isRefused: false };
+  const entry = { socket, unmarkEvictable, isRefused: false };
   for (const { evictable } of tallies) evictable.set(key, entry);
-  socket.once('close', forget);
+  socket.once('close', unmarkEvictable);
 }
 
-const countClients = ({ all, others }: ConnectionTally): number => all - others;
+const countClients = ({ totalCount, nonClientCount }: ConnectionTally): number =>
+  totalCount - nonClientCount;
 
 const nodeAlarm = 'connections-full';
 const addressAlarm = 'address-full';
 
-const getRemoteAddress = (socket: Socket): string => plainAddress(socket.remoteAddress ?? '');
+const getRemoteAddress = (socket: Socket): string => unmapIpv4Address(socket.remoteAddress ?? '');
 
 /**
  * Limits the connections of a node across all its ports. Each connection uses a file descriptor, so
@@ -71,14 +80,14 @@ export class ConnectionLimiter {
    * `clientsMax` plus the reserve for peers, health checks and connections that have not identified
    * themselves yet.
    */
-  readonly allMax: number;
+  readonly totalConnectionsMax: number;
   readonly perAddressMax: number;
   /** Counts rejected connections. */
-  readonly refused: Record<LimitScope, number> = { node: 0, address: 0 };
+  readonly rejectedCountByLimit: Record<LimitScope, number> = { node: 0, address: 0 };
   readonly #deps: ConnectionLimiterDeps;
-  readonly #total = createTally();
-  readonly #byAddress = new Map<string, ConnectionTally>();
-  #operators = 0;
+  readonly #nodeTally = createTally();
+  readonly #tallyByAddress = new Map<string, ConnectionTally>();
+  #localReserveUsedCount = 0;
   /** Clears the `address-full` alarm. Set only while that alarm is active. */
   #addressAlarmTimer: NodeJS.Timeout | null = null;
 
@@ -89,7 +98,7 @@ export class ConnectionLimiter {
     const reserve = Math.floor(Math.min(limits.connectionsReserve, (open - own) / 2));
     const configuredMax = deps.connectionsMax ?? limits.connectionsMax;
     this.clientsMax = Math.min(configuredMax, Math.floor(open - own - reserve));
-    this.allMax = this.clientsMax + reserve;
+    this.totalConnectionsMax = this.clientsMax + reserve;
     this.perAddressMax = deps.perAddressMax ?? this.clientsMax;
   }
 
@@ -100,67 +109,72 @@ export class ConnectionLimiter {
    */
   register(socket: Socket): boolean {
     const address = getRemoteAddress(socket);
-    const addressTally = this.#byAddress.get(address) ?? createTally();
-    const reserve = this.allMax - this.clientsMax;
-    if (this.#total.all >= this.allMax && !this.#evictOldest(this.#total, 'node')) {
+    const addressTally = this.#tallyByAddress.get(address) ?? createTally();
+    const reserve = this.totalConnectionsMax - this.clientsMax;
+    if (
+      this.#nodeTally.totalCount >= this.totalConnectionsMax &&
+      !this.#evictOldest(this.#nodeTally, 'node')
+    ) {
       this.recordRejection(socket, 'node');
       return false;
     }
     // Each address may also exceed its limit by a margin, for peers and for rejected connections
     // that are closing.
     if (
-      addressTally.all >= this.perAddressMax + reserve &&
+      addressTally.totalCount >= this.perAddressMax + reserve &&
       !this.#evictOldest(addressTally, 'address')
     ) {
       this.recordRejection(socket, 'address');
       return false;
     }
-    this.#byAddress.set(address, addressTally);
-    for (const tally of [this.#total, addressTally]) tally.all += 1;
-    if (this.exceededLimit(socket) !== null) markEvictable(socket, [this.#total, addressTally]);
+    this.#tallyByAddress.set(address, addressTally);
+    for (const tally of [this.#nodeTally, addressTally]) tally.totalCount += 1;
+    if (this.exceededLimit(socket) !== null) markEvictable(socket, [this.#nodeTally, addressTally]);
     socket.once('close', () => {
-      for (const tally of [this.#total, addressTally]) tally.all -= 1;
-      if (addressTally.all === 0) this.#byAddress.delete(address);
-      if (countClients(this.#total) < 0.9 * this.clientsMax) this.#deps.alarms?.clear(nodeAlarm);
+      for (const tally of [this.#nodeTally, addressTally]) tally.totalCount -= 1;
+      if (addressTally.totalCount === 0) this.#tallyByAddress.delete(address);
+      if (countClients(this.#nodeTally) < 0.9 * this.clientsMax)
+        this.#deps.alarms?.clear(nodeAlarm);
     });
     return true;
   }
 
   /** Stops counting a connection as a client, for example because it belongs to a peer. */
-  release(socket: Socket): void {
-    this.#protect(socket);
-    this.#countAsOther(socket);
+  markAsNonClient(socket: Socket): void {
+    this.#exemptFromEviction(socket);
+    this.#countAsNonClient(socket);
   }
 
   #evictOldest({ evictable }: ConnectionTally, full: LimitScope): boolean {
     const [oldest] = evictable.values();
     if (oldest === undefined) return false;
-    oldest.forget();
+    oldest.unmarkEvictable();
     if (!oldest.isRefused) this.recordRejection(oldest.socket, full);
     oldest.socket.destroy();
     return true;
   }
 
   /** Exempts a connection from eviction. */
-  #protect(socket: Socket): void {
-    if (this.#total.evictable.size === 0) return;
-    this.#total.evictable.get(connectionKey(socket))?.forget();
+  #exemptFromEviction(socket: Socket): void {
+    if (this.#nodeTally.evictable.size === 0) return;
+    this.#nodeTally.evictable.get(connectionKey(socket))?.unmarkEvictable();
   }
 
-  #countAsOther(socket: Socket): void {
-    const addressTally = this.#byAddress.get(getRemoteAddress(socket));
-    const tallies = addressTally === undefined ? [this.#total] : [this.#total, addressTally];
-    for (const tally of tallies) tally.others += 1;
-    // Run before `all` is decremented, or the client count would briefly be one too low.
+  #countAsNonClient(socket: Socket): void {
+    const addressTally = this.#tallyByAddress.get(getRemoteAddress(socket));
+    const tallies =
+      addressTally === undefined ? [this.#nodeTally] : [this.#nodeTally, addressTally];
+    for (const tally of tallies) tally.nonClientCount += 1;
+    // Run before `totalCount` is decremented, or the client count would briefly be one too low.
     socket.prependOnceListener('close', () => {
-      for (const tally of tallies) tally.others -= 1;
+      for (const tally of tallies) tally.nonClientCount -= 1;
     });
   }
 
   /** Returns the limit that is exceeded when this connection is counted, or `null`. */
   exceededLimit(socket: Socket): LimitScope | null {
-    if (countClients(this.#total) > this.clientsMax) return 'node';
-    const addressTally = this.#byAddress.get(getRemoteAddress(socket));
+    if (countClients(this.#nodeTally) > this.clientsMax) return 'node';
+    const addressTally = this.#tallyByAddress.get(getRemoteAddress(socket));
     return addressTally !== undefined && countClients(addressTally) > this.perAddressMax
       ? 'address'
       : null;
@@ -173,23 +187,23 @@ export class ConnectionLimiter {
   admitClient(socket: Socket): string | null {
     const full = this.exceededLimit(socket);
     if (full === null) {
-      this.#protect(socket);
+      this.#exemptFromEviction(socket);
       return null;
     }
     // Stop counting the rejected connection as a client now. Otherwise every connection in a burst
     // would be rejected.
-    this.#countAsOther(socket);
+    this.#countAsNonClient(socket);
     const isLocal = socket.remoteAddress === socket.localAddress;
-    if (isLocal && this.#operators < limits.localConnectionsReserve) {
-      this.#protect(socket);
-      this.#operators += 1;
+    if (isLocal && this.#localReserveUsedCount < limits.localConnectionsReserve) {
+      this.#exemptFromEviction(socket);
+      this.#localReserveUsedCount += 1;
       socket.once('close', () => {
-        this.#operators -= 1;
+        this.#localReserveUsedCount -= 1;
       });
       return null;
     }
     this.recordRejection(socket, full);
-    const evictable = this.#total.evictable.get(connectionKey(socket));
+    const evictable = this.#nodeTally.evictable.get(connectionKey(socket));
     if (evictable !== undefined) evictable.isRefused = true;
     if (full === 'node') return `This node has ${this.clientsMax} connections and takes no more`;
     return `This node has ${this.perAddressMax} connections from ${getRemoteAddress(socket)} and takes no more from there`;
@@ -197,7 +211,7 @@ export class ConnectionLimiter {
 
   /** Counts a rejected connection and raises the alarm. */
   recordRejection(socket: Socket, full: LimitScope): void {
-    this.refused[full] += 1;
+    this.rejectedCountByLimit[full] += 1;
     if (full === 'node') this.#raiseNodeAlarm();
     else this.#raiseAddressAlarm(getRemoteAddress(socket));
   }

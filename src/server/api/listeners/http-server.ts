@@ -19,18 +19,22 @@ export type RequestHandler = (request: IncomingMessage, response: ServerResponse
 export type HttpServerDeps = {
   readonly errors: InternalErrors;
   /** Upgrade handlers by path. Other paths get a 404. */
-  readonly upgrades: ReadonlyMap<string, UpgradeHandler>;
+  readonly upgradeHandlerByPath: ReadonlyMap<string, UpgradeHandler>;
   /** Returns the handler for an upgrade path that same-origin browser pages may also use. */
-  readonly pageUpgrades?: (path: string) => UpgradeHandler | undefined;
+  readonly findPageUpgradeHandler?: (path: string) => UpgradeHandler | undefined;
   /** Returns why the node is not ready, or `null` if it is. */
-  readonly unready: () => string | null;
+  readonly getNotReadyReason: () => string | null;
   readonly metrics: Metrics | null;
   /** Calls `then` if the client may read the metrics, and otherwise sends an error response. */
-  readonly admit: (request: IncomingMessage, response: ServerResponse, then: () => void) => void;
+  readonly authenticateMetricsRequest: (
+    request: IncomingMessage,
+    response: ServerResponse,
+    then: () => void,
+  ) => void;
   /** Returns the handler for a path of the port's API. The handler also consumes the request's body. */
-  readonly api?: (path: string) => RequestHandler | undefined;
+  readonly findApiHandler?: (path: string) => RequestHandler | undefined;
   /** Handles all other requests. If `null`, they get a 404. */
-  readonly page: RequestHandler | null;
+  readonly pageHandler: RequestHandler | null;
 };
 
 const headerBytesMax = 16 * 1024;
@@ -79,13 +83,13 @@ export function createHttpServer(deps: HttpServerDeps): Server {
     guarded(request, response);
   });
   const upgrade: UpgradeHandler = (request, socket, head) => {
-    if (pending.at(socket) !== undefined) return void socket.destroy();
+    if (pending.findOldest(socket) !== undefined) return void socket.destroy();
     if (!isWebSocketUpgrade(request)) return replayWithoutUpgrade(server, request, socket, head);
     // Node removes its own timeout listener on an upgrade, so add one.
     socket.on('timeout', () => socket.destroy());
     const path = getRequestPath(request);
-    const forPages = deps.pageUpgrades?.(path);
-    const handler = forPages ?? deps.upgrades.get(path);
+    const forPages = deps.findPageUpgradeHandler?.(path);
+    const handler = forPages ?? deps.upgradeHandlerByPath.get(path);
     if (handler === undefined) rejectSocket(socket, '404 Not Found');
     // Only browsers send `Origin`, and they let any page open a WebSocket to any host. Without this
     // check, any website could read or write a cluster on its visitor's machine.
@@ -95,10 +99,10 @@ export function createHttpServer(deps: HttpServerDeps): Server {
   };
   server.on('upgrade', (request, socket, head) => {
     const cut = () => void socket.destroy();
-    deps.errors.guard('connection', 'upgrade', () => upgrade(request, socket, head), cut);
+    deps.errors.runCatching('connection', 'upgrade', () => upgrade(request, socket, head), cut);
   });
   server.on('clientError', (error: NodeJS.ErrnoException & { rawPacket?: Buffer }, socket) => {
-    const response = pending.at(socket);
+    const response = pending.findOldest(socket);
     const isLater = response !== undefined && (response.headersSent || response.req.complete);
     if (isLater) socket.destroy();
     else rejectSocket(socket, statusFor(error));
@@ -111,18 +115,18 @@ export function createHttpServer(deps: HttpServerDeps): Server {
  * response to a pending request.
  */
 class PendingResponses {
-  readonly #all = new WeakMap<Duplex, Set<ServerResponse>>();
+  readonly #responsesBySocket = new WeakMap<Duplex, Set<ServerResponse>>();
 
   add(response: ServerResponse): void {
     const { socket } = response.req;
-    const all = this.#all.get(socket) ?? new Set();
-    this.#all.set(socket, all.add(response));
+    const all = this.#responsesBySocket.get(socket) ?? new Set();
+    this.#responsesBySocket.set(socket, all.add(response));
     response.once('close', () => all.delete(response));
   }
 
   /** Returns the oldest pending response. */
-  at(socket: Duplex): ServerResponse | undefined {
-    return this.#all.get(socket)?.values().next().value;
+  findOldest(socket: Duplex): ServerResponse | undefined {
+    return this.#responsesBySocket.get(socket)?.values().next().value;
   }
 }
 
@@ -176,22 +180,22 @@ function routeRequest(
   response: ServerResponse,
 ): void {
   const path = getRequestPath(request);
-  const handler = deps.api?.(path);
+  const handler = deps.findApiHandler?.(path);
   if (handler !== undefined) return handler(request, response);
   // No other route takes a body, so discard it.
   request.resume();
   if (path === '/livez') {
     sendText(response, 200, 'live\n');
   } else if (path === '/readyz') {
-    const reason = deps.unready();
+    const reason = deps.getNotReadyReason();
     sendText(response, reason === null ? 200 : 503, `${reason ?? 'ready'}\n`);
   } else if (path === '/metrics' && deps.metrics !== null) {
     const { metrics } = deps;
-    deps.admit(request, response, () => {
+    deps.authenticateMetricsRequest(request, response, () => {
       sendMetrics(metrics, response).catch((error: unknown) => fail(deps, response, error));
     });
-  } else if (deps.page !== null) {
-    deps.page(request, response);
+  } else if (deps.pageHandler !== null) {
+    deps.pageHandler(request, response);
   } else {
     sendText(response, 404, '');
   }
@@ -201,14 +205,18 @@ function routeRequest(
  * Sends an error response after an unexpected exception. These routes never write to the tree, so
  * the response reports that the request had no effect.
  */
-function fail({ errors, page }: HttpServerDeps, response: ServerResponse, error: unknown): void {
-  errors.report(page === null ? 'http' : 'web', error, response.req.method ?? '');
+function fail(
+  { errors, pageHandler }: HttpServerDeps,
+  response: ServerResponse,
+  error: unknown,
+): void {
+  errors.report(pageHandler === null ? 'http' : 'web', error, response.req.method ?? '');
   if (response.headersSent) response.destroy();
   else sendText(response, 500, `${internalError('none').message}\n`);
 }
 
 async function sendMetrics(metrics: Metrics, response: ServerResponse): Promise<void> {
-  sendText(response, 200, await metrics.text(), metrics.contentType);
+  sendText(response, 200, await metrics.render(), metrics.contentType);
 }
 
 /**

@@ -1,10 +1,10 @@
 import type { Server as HttpServer } from 'node:http';
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
-import { assert, type InternalErrors, limits, plainAddress } from '../../../base/index.ts';
+import { assert, type InternalErrors, limits, unmapIpv4Address } from '../../../base/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { getBoundAddress, listenOn } from '../../../io/system/index.ts';
-import { isCertified } from '../../../io/tls/index.ts';
+import { hasVerifiedCertificate } from '../../../io/tls/index.ts';
 import type { ConnectionRejection } from '../http/index.ts';
 import type { ConnectionUsage, OpenConnection } from '../rpc/index.ts';
 import type { ConnectionLimiter } from './connection-limiter.ts';
@@ -19,7 +19,7 @@ export type BinaryProtocol = {
   /** Takes over the connection with the bytes that were already read, or rejects it. */
   readonly accept: (socket: Socket, first: Buffer, rejection: ConnectionRejection | null) => void;
   /** If true, a client may stay silent after connecting, for any length of time. */
-  readonly allowsSilence: boolean;
+  readonly allowsIdleAfterConnect: boolean;
   /** The ALPN protocols to offer with TLS, in order of preference. */
   readonly alpn?: readonly string[];
 };
@@ -29,8 +29,8 @@ export type ListenerPortDeps = {
   readonly logger: Logger;
   readonly errors: InternalErrors;
   /** If `null`, the port serves only HTTP/1. */
-  readonly binary: BinaryProtocol | null;
-  readonly http: HttpServer;
+  readonly binaryProtocol: BinaryProtocol | null;
+  readonly httpServer: HttpServer;
   /** Shared by all ports of a node. */
   readonly limiter: ConnectionLimiter;
   /** `null` for plain TCP. Otherwise the port accepts only TLS. */
@@ -39,7 +39,7 @@ export type ListenerPortDeps = {
    * Returns a connection's usage if a protocol handler owns it. The callback is `null` on the web
    * view's port.
    */
-  readonly use: ((socket: Socket) => ConnectionUsage | null) | null;
+  readonly getConnectionUsage: ((socket: Socket) => ConnectionUsage | null) | null;
 };
 
 /**
@@ -78,17 +78,17 @@ export class ListenerPort {
   readonly #deps: ListenerPortDeps;
   readonly #server: Server;
   /** Performs the TLS handshakes. `#server` does the listening. */
-  readonly #secure: TlsServer | null;
+  readonly #tlsServer: TlsServer | null;
   readonly #unsubscribeCertificates: () => void;
   /** The open sockets, each with the time at which it was accepted. */
-  readonly #sockets = new Map<Socket, number>();
+  readonly #acceptedAtMsBySocket = new Map<Socket, number>();
   /** Sockets that need no graceful shutdown: their protocol is not known yet, or is plain HTTP. */
-  readonly #unowned = new Set<Socket>();
+  readonly #unownedSockets = new Set<Socket>();
   /**
    * The raw sockets of pending TLS handshakes. They are keyed by endpoints, because Node does not
    * report which raw socket a TLS socket wraps.
    */
-  readonly #handshakes = new Map<string, Socket>();
+  readonly #handshakingSockets = new Map<string, Socket>();
   #address = '';
   #receivedBytes = 0;
   #sentBytes = 0;
@@ -96,16 +96,16 @@ export class ListenerPort {
   constructor(deps: ListenerPortDeps) {
     this.#deps = deps;
     const { tls } = deps;
-    const secure = tls === null ? null : this.#createSecureServer(tls);
-    this.#secure = secure;
+    const tlsServer = tls === null ? null : this.#createSecureServer(tls);
+    this.#tlsServer = tlsServer;
     this.#unsubscribeCertificates =
       tls?.certificates.onChange(() =>
-        secure?.setSecureContext(tls.certificates.serverOptions()),
+        tlsServer?.setSecureContext(tls.certificates.serverOptions()),
       ) ?? (() => {});
     this.#server = createServer({ noDelay: true }, (socket) => {
       if (!deps.limiter.register(socket)) socket.destroy();
-      else if (secure === null) this.#accept(socket);
-      else this.#startHandshake(secure, socket);
+      else if (tlsServer === null) this.#accept(socket);
+      else this.#startHandshake(tlsServer, socket);
     });
   }
 
@@ -117,7 +117,7 @@ export class ListenerPort {
     });
     this.#address = getBoundAddress(this.#server);
     // This event starts Node's checks for request timeouts.
-    this.#deps.http.emit('listening');
+    this.#deps.httpServer.emit('listening');
   }
 
   /**
@@ -130,42 +130,48 @@ export class ListenerPort {
   }
 
   /** The number of connections that count towards the limit. */
-  get connections(): number {
-    return this.#sockets.size;
+  get connectionCount(): number {
+    return this.#acceptedAtMsBySocket.size;
   }
 
   /** Returns the client connection statistics. The byte counts include closed connections. */
   stats(): ConnectionCounts {
     let [receivedBytes, sentBytes] = [this.#receivedBytes, this.#sentBytes];
-    for (const socket of this.#sockets.keys()) {
+    for (const socket of this.#acceptedAtMsBySocket.keys()) {
       receivedBytes += socket.bytesRead;
       sentBytes += getSentBytes(socket);
     }
-    const { refused } = this.#deps.limiter;
-    return { connections: this.#sockets.size, receivedBytes, sentBytes, refused };
+    const { rejectedCountByLimit } = this.#deps.limiter;
+    return {
+      connections: this.#acceptedAtMsBySocket.size,
+      receivedBytes,
+      sentBytes,
+      refused: rejectedCountByLimit,
+    };
   }
 
   /** Lists the open client connections for `doozer clients`. */
-  *open(): Iterable<OpenConnection> {
-    const { clock, use } = this.#deps;
+  *listOpenConnections(): Iterable<OpenConnection> {
+    const { clock, getConnectionUsage } = this.#deps;
     const nowMs = clock.now();
-    for (const [socket, sinceMs] of this.#sockets) {
+    for (const [socket, sinceMs] of this.#acceptedAtMsBySocket) {
       if (socket.destroyed || socket.writableEnded) continue;
-      const usage = use?.(socket) ?? null;
-      const { client = null, program = '', requests = 0 } = usage ?? {};
-      const defaultProtocol = socket.bytesRead === 0 ? '' : use === null ? 'web' : 'http';
+      const usage = getConnectionUsage?.(socket) ?? null;
+      const { client = null, program = '', pendingRequestCount = 0 } = usage ?? {};
+      const defaultProtocol =
+        socket.bytesRead === 0 ? '' : getConnectionUsage === null ? 'web' : 'http';
       const report = {
-        address: plainAddress(socket.remoteAddress ?? ''),
+        address: unmapIpv4Address(socket.remoteAddress ?? ''),
         port: socket.remotePort ?? 0,
         protocol: usage?.protocol ?? defaultProtocol,
         program,
         name: client?.author.name ?? '',
         openMs: Math.round(nowMs - sinceMs),
-        requests,
-        waits: client?.waits ?? 0,
+        requests: pendingRequestCount,
+        waits: client?.waitCount ?? 0,
         unsentBytes: usage?.unsentBytes ?? socket.writableLength,
       };
-      yield { report, client, cut: () => void socket.destroy() };
+      yield { report, client, destroy: () => void socket.destroy() };
     }
   }
 
@@ -173,36 +179,36 @@ export class ListenerPort {
    * Hands a peer connection over to the transport, which closes it. It no longer counts as a
    * client.
    */
-  release(socket: Socket): void {
-    this.#deps.limiter.release(socket);
+  releasePeerSocket(socket: Socket): void {
+    this.#deps.limiter.markAsNonClient(socket);
     this.#untrack(socket);
   }
 
   /** Stops tracking a socket, and adds its byte counts to the totals. */
   #untrack(socket: Socket): void {
-    this.#unowned.delete(socket);
-    if (!this.#sockets.delete(socket)) return;
+    this.#unownedSockets.delete(socket);
+    if (!this.#acceptedAtMsBySocket.delete(socket)) return;
     this.#receivedBytes += socket.bytesRead;
     this.#sentBytes += getSentBytes(socket);
   }
 
   /** Marks a connection as owned by a client protocol handler, which closes it. */
   markOwned(socket: Socket): void {
-    this.#unowned.delete(socket);
+    this.#unownedSockets.delete(socket);
   }
 
   /** Admits the socket as a client connection and returns `null`, or returns the reason to reject it. */
   admitClient(socket: Socket): ConnectionRejection | null {
     const { limiter, logger, tls } = this.#deps;
-    if (tls?.clientsCertified === true && !isCertified(socket)) {
+    if (tls?.clientsCertified === true && !hasVerifiedCertificate(socket)) {
       logger.debug(
         { from: socket.remoteAddress ?? null },
         'rejected a client without a certificate',
       );
-      return { status: 403, why: certificateRequiredMessage };
+      return { status: 403, reason: certificateRequiredMessage };
     }
     const reason = limiter.admitClient(socket);
-    if (reason !== null) return { status: 503, why: reason };
+    if (reason !== null) return { status: 503, reason };
     this.markOwned(socket);
     return null;
   }
@@ -210,20 +216,21 @@ export class ListenerPort {
   /** Stops accepting connections and destroys those that no handler owns. */
   close(): void {
     if (this.#server.listening) this.#server.close();
-    this.#deps.http.close();
+    this.#deps.httpServer.close();
     this.#unsubscribeCertificates();
-    for (const socket of [...this.#unowned, ...this.#handshakes.values()]) socket.destroy();
+    for (const socket of [...this.#unownedSockets, ...this.#handshakingSockets.values()])
+      socket.destroy();
   }
 
   destroyAll(): void {
-    for (const socket of this.#sockets.keys()) socket.destroy();
+    for (const socket of this.#acceptedAtMsBySocket.keys()) socket.destroy();
   }
 
   #createSecureServer({ certificates }: ListenerTls): TlsServer {
-    const alpn = this.#deps.binary?.alpn;
+    const alpn = this.#deps.binaryProtocol?.alpn;
     const options = { ...certificates.serverOptions(), ...(alpn && { ALPNProtocols: [...alpn] }) };
     const secure = createTlsServer(options, (socket) => {
-      this.#handshakes.delete(handshakeKey(socket));
+      this.#handshakingSockets.delete(handshakeKey(socket));
       this.#accept(socket);
     });
     secure.on('tlsClientError', (error, socket) => {
@@ -240,13 +247,13 @@ export class ListenerPort {
    */
   #startHandshake(secure: TlsServer, raw: Socket): void {
     const key = handshakeKey(raw);
-    this.#unowned.add(raw);
+    this.#unownedSockets.add(raw);
     const timeout = this.#deps.clock.after(limits.tlsHandshakeMs, () => raw.destroy());
     raw.on('error', () => raw.destroy());
     raw.once('close', () => {
       timeout.cancel();
-      this.#unowned.delete(raw);
-      this.#handshakes.delete(key);
+      this.#unownedSockets.delete(raw);
+      this.#handshakingSockets.delete(key);
     });
     raw.once('data', (first: Buffer) => {
       timeout.cancel();
@@ -257,8 +264,8 @@ export class ListenerPort {
         else raw.destroy();
         return;
       }
-      this.#unowned.delete(raw);
-      this.#handshakes.set(key, raw);
+      this.#unownedSockets.delete(raw);
+      this.#handshakingSockets.set(key, raw);
       raw.pause();
       raw.unshift(first);
       // The TLS server has its own handshake timeout.
@@ -267,9 +274,9 @@ export class ListenerPort {
   }
 
   #accept(socket: Socket): void {
-    const { binary, clock, limiter } = this.#deps;
-    this.#sockets.set(socket, clock.now());
-    this.#unowned.add(socket);
+    const { binaryProtocol, clock, limiter } = this.#deps;
+    this.#acceptedAtMsBySocket.set(socket, clock.now());
+    this.#unownedSockets.add(socket);
     // A client may stay idle for days, so TCP keep-alive detects dead machines.
     socket.setKeepAlive(true, limits.keepAliveMs);
     const full = limiter.exceededLimit(socket);
@@ -278,7 +285,7 @@ export class ListenerPort {
       socket.destroy();
     };
     const silenceMs = full === null ? limits.httpIdleTimeoutMs : limits.requestTimeoutMs;
-    const isLimited = full !== null || binary?.allowsSilence === false;
+    const isLimited = full !== null || binaryProtocol?.allowsIdleAfterConnect === false;
     const timeout = isLimited ? clock.after(silenceMs, onSilence) : null;
     socket.on('error', (error) => {
       this.#deps.logger.debug({ error: error.message }, 'connection failed');
@@ -288,20 +295,25 @@ export class ListenerPort {
       this.#untrack(socket);
     });
     const onFirstBytes = (first: Buffer): void => {
-      const isBinary = binary === null ? false : binary.detect(first);
+      const isBinary = binaryProtocol === null ? false : binaryProtocol.detect(first);
       if (isBinary === null) {
         socket.once('data', (more: Buffer) => onFirstBytes(Buffer.concat([first, more])));
         return;
       }
       timeout?.cancel();
-      const admit = () => this.#dispatch(socket, first, isBinary ? binary : null);
-      this.#deps.errors.guard('connection', 'first bytes', admit, () => void socket.destroy());
+      const admit = () => this.#dispatch(socket, first, isBinary ? binaryProtocol : null);
+      this.#deps.errors.runCatching(
+        'connection',
+        'first bytes',
+        admit,
+        () => void socket.destroy(),
+      );
     };
     socket.once('data', onFirstBytes);
   }
 
   #dispatch(socket: Socket, first: Buffer, binary: BinaryProtocol | null): void {
-    if (this.#secure === null && first[0] === tlsHandshake) {
+    if (this.#tlsServer === null && first[0] === tlsHandshake) {
       const from = socket.remoteAddress ?? null;
       this.#deps.logger.debug({ from }, 'rejected a TLS client because --tls-cert is not set');
     }
@@ -313,7 +325,7 @@ export class ListenerPort {
     // Pause first, or the unshifted bytes would flow before the HTTP server listens for them.
     socket.pause();
     socket.unshift(first);
-    this.#deps.http.emit('connection', socket);
+    this.#deps.httpServer.emit('connection', socket);
     socket.resume();
   }
 }

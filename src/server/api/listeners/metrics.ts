@@ -23,7 +23,7 @@ export type ConnectionCounts = {
 
 /** Statistics of the port of the etcd API, with the number of calls by method. */
 export type EtcdCounts = ConnectionCounts & {
-  readonly requests: readonly (readonly [method: string, count: number])[];
+  readonly requestCountByMethod: readonly (readonly [method: string, count: number])[];
 };
 
 /** Statistics of the peer connections. */
@@ -38,15 +38,15 @@ export type PeerLinkStats = {
 
 export type MetricsDeps = {
   readonly server: Server;
-  readonly connections: () => ConnectionCounts;
+  readonly getConnectionCounts: () => ConnectionCounts;
   /** Returns `null` if the node does not serve the etcd API. */
-  readonly etcd?: () => EtcdCounts | null;
+  readonly getEtcdCounts?: () => EtcdCounts | null;
   /** Returns `null` if the node has no peer transport. */
-  readonly links: () => PeerLinkStats | null;
+  readonly getPeerLinkStats: () => PeerLinkStats | null;
   /** The time taken to make a log batch durable. */
   readonly saveSeconds: HistogramView;
   /** Also export process metrics (memory, garbage collection, event loop). This starts a timer. */
-  readonly ofProcess: boolean;
+  readonly includesProcessMetrics: boolean;
 };
 
 /** The data for one scrape, read once at its start. */
@@ -56,14 +56,17 @@ type Scrape = {
   readonly deps: MetricsDeps;
 };
 
-type Values = readonly (readonly [labels: { readonly [label: string]: string }, value: number])[];
+type LabelledValues = readonly (readonly [
+  labels: { readonly [label: string]: string },
+  value: number,
+])[];
 
 /** A metric definition. `read` is called on each scrape. */
 type Metric = {
   readonly name: string;
   readonly help: string;
   readonly labels?: readonly string[];
-  readonly read: (scrape: Scrape) => number | Values;
+  readonly read: (scrape: Scrape) => number | LabelledValues;
 };
 
 /**
@@ -84,17 +87,17 @@ export class Metrics {
       const view = () => of(this.#scrape);
       this.#registry.registerMetric(new ScrapedHistogram({ name, help, registers: [] }, view));
     }
-    if (deps.ofProcess) sharedProcessRegistry ??= createProcessRegistry();
+    if (deps.includesProcessMetrics) sharedProcessRegistry ??= createProcessRegistry();
   }
 
   get contentType(): string {
     return this.#registry.contentType;
   }
 
-  async text(): Promise<string> {
+  async render(): Promise<string> {
     this.#scrape = this.#readScrape();
     const own = await this.#registry.metrics();
-    if (!this.#deps.ofProcess || sharedProcessRegistry === null) return own;
+    if (!this.#deps.includesProcessMetrics || sharedProcessRegistry === null) return own;
     return `${own}\n${await sharedProcessRegistry.metrics()}`;
   }
 
@@ -114,7 +117,7 @@ export class Metrics {
       collect() {
         metric.reset();
         const result = read(scrape());
-        const values: Values = typeof result === 'number' ? [[{}, result]] : result;
+        const values: LabelledValues = typeof result === 'number' ? [[{}, result]] : result;
         // Counters have no `set`, so increment from the 0 left by the reset.
         for (const [sampleLabels, value] of values) metric.inc(sampleLabels, value);
         // After a reset, a metric without labels would be exported as 0 instead of omitted.
@@ -145,23 +148,23 @@ const gauges: readonly Metric[] = [
   { name: 'doozer_uptime_seconds', help: 'Time since the process started',
     read: ({ deps }) => seconds(deps.server.host?.uptimeMs() ?? 0) },
   { name: 'doozer_ready', help: '1 if the node is a member, knows the leader and serves requests, as /readyz reports',
-    read: ({ deps }) => (deps.server.ready() ? 1 : 0) },
+    read: ({ deps }) => (deps.server.isReady() ? 1 : 0) },
   { name: 'doozer_role', help: '1 for the current Raft role of the node', labels: ['role'],
     read: ({ status }) => roles.map((role) => [{ role }, status.raft.role === role ? 1 : 0]) },
   { name: 'doozer_leader_known', help: '1 if the node knows the current leader', read: ({ status }) => (status.raft.leader === null ? 0 : 1) },
   { name: 'doozer_term', help: 'Current Raft term', read: ({ status }) => status.raft.term },
-  { name: 'doozer_log_last_index', help: 'Index of the last log entry', read: ({ status }) => status.raft.last.index },
+  { name: 'doozer_log_last_index', help: 'Index of the last log entry', read: ({ status }) => status.raft.lastPosition.index },
   { name: 'doozer_commit_index', help: 'Index of the last entry known to be committed', read: ({ status }) => status.raft.commitIndex },
   { name: 'doozer_applied_index', help: 'Index of the last entry applied to the tree', read: ({ status }) => status.appliedIndex },
-  { name: 'doozer_apply_lag_entries', help: 'Entries committed on any node but not yet applied on this one', read: ({ status }) => Math.max(0, status.newestCommit - status.appliedIndex) },
+  { name: 'doozer_apply_lag_entries', help: 'Entries committed on any node but not yet applied on this one', read: ({ status }) => Math.max(0, status.highestKnownCommit - status.appliedIndex) },
   { name: 'doozer_state_age_seconds', help: 'Maximum staleness of the tree, as `local` reads report it; absent if unknown',
-    read: ({ deps }) => valueOrNone(secondsOrNone(deps.server.node.ageMs())) },
+    read: ({ deps }) => valueOrNone(secondsOrNone(deps.server.node.stateAgeMs())) },
   { name: 'doozer_replica_source', help: 'Replica only: 1 for the node that it replicates from', labels: ['address'],
-    read: ({ status: { replica } }) => (replica?.source ? [[{ address: replica.source }, 1]] : []) },
+    read: ({ status: { replica } }) => (replica?.sourceAddress ? [[{ address: replica.sourceAddress }, 1]] : []) },
   { name: 'doozer_failure_tolerance', help: 'Leader only: number of additional voters that can fail without stopping writes',
-    read: ({ deps }) => valueOrNone(deps.server.judgement()?.failureTolerance) },
+    read: ({ deps }) => valueOrNone(deps.server.clusterHealth()?.failureTolerance) },
   { name: 'doozer_uncommitted_seconds', help: 'Leader only: how long entries have been waiting to be committed',
-    read: ({ status: { commits } }) => (commits === null ? [] : [[{}, seconds(commits.waitingMs)]]) },
+    read: ({ status: { commitLag } }) => (commitLag === null ? [] : [[{}, seconds(commitLag.waitingMs)]]) },
   { name: 'doozer_revision', help: 'Current revision of the tree', read: ({ status }) => status.revision },
   { name: 'doozer_history_oldest_revision', help: 'Oldest revision that can still be read', read: ({ deps }) => deps.server.node.oldestRevision() },
   { name: 'doozer_files', help: 'Number of files in the tree', read: ({ deps }) => deps.server.node.view().files.size },
@@ -171,30 +174,30 @@ const gauges: readonly Metric[] = [
   { name: 'doozer_etcd_keys', help: 'Number of etcd keys', read: ({ deps }) => valueOrNone(deps.server.node.view().etcd?.keys.size) },
   { name: 'doozer_etcd_history_bytes', help: 'Estimated memory used by the etcd history', read: ({ deps }) => valueOrNone(deps.server.node.view().etcd?.history.bytes) },
   { name: 'doozer_members', help: 'Number of members, by voter or spare', labels: ['part'], read: ({ status }) => membersByPart(status) },
-  { name: 'doozer_slots_empty', help: 'Number of unoccupied voter slots', read: ({ deps }) => readSlots(deps.server.node.view()).empty.length },
+  { name: 'doozer_slots_empty', help: 'Number of unoccupied voter slots', read: ({ deps }) => readSlots(deps.server.node.view()).emptySlots.length },
   { name: 'doozer_member_silent_seconds', help: 'Time since this node last heard from the member', labels: ['member'],
     read: ({ status }) => status.peers.map(({ id, silentMs }) => [{ member: id }, seconds(silentMs ?? 0)]) },
   { name: 'doozer_member_lag_entries', help: 'Leader only: committed entries that the member does not have', labels: ['member'],
-    read: ({ status }) => status.raft.progress.flatMap(({ id, matched }) => (matched === 0 ? [] : [[{ member: id }, Math.max(0, status.raft.commitIndex - matched)]])) },
+    read: ({ status }) => status.raft.followerProgress.flatMap(({ id, matched }) => (matched === 0 ? [] : [[{ member: id }, Math.max(0, status.raft.commitIndex - matched)]])) },
   { name: 'doozer_member_behind_seconds', help: 'Leader only: how long the member has been missing committed entries', labels: ['member'],
     read: ({ status }) => status.peers.flatMap(({ id, behindMs }) => (behindMs === null ? [] : [[{ member: id }, seconds(behindMs)]])) },
   { name: 'doozer_proposals_waiting', help: 'Client commands waiting for an outcome', read: ({ counts }) => counts.proposalsWaiting },
   { name: 'doozer_reads_waiting', help: 'Reads waiting for a read barrier to be requested', read: ({ counts }) => counts.readsWaiting },
   { name: 'doozer_log_tail_bytes', help: 'Size of the log after the latest snapshot', read: ({ counts }) => counts.logTailBytes },
-  { name: 'doozer_snapshot_bytes', help: 'Size of the latest snapshot written since startup; 0 if none', read: ({ counts }) => counts.snapshotBytes },
-  { name: 'doozer_data_bytes', help: 'Size of the data directory', read: ({ deps }) => valueOrNone(deps.server.host?.disk().dataBytes) },
+  { name: 'doozer_snapshot_bytes', help: 'Size of the latest snapshot written since startup; 0 if none', read: ({ counts }) => counts.latestSnapshotBytes },
+  { name: 'doozer_data_bytes', help: 'Size of the data directory', read: ({ deps }) => valueOrNone(deps.server.host?.diskUsage().dataBytes) },
   { name: 'doozer_memory_used_bytes', help: 'Estimated memory used by the tree, as counted against the quota', read: ({ status }) => valueOrNone(status.memory?.usedBytes) },
   { name: 'doozer_memory_quota_bytes', help: 'Smallest memory quota among the members; on a replica, its own capacity', read: ({ status }) => valueOrNone(status.memory?.quotaBytes) },
-  { name: 'doozer_disk_free_bytes', help: 'Free space on the disk of the data directory', read: ({ deps }) => valueOrNone(deps.server.host?.disk().freeBytes) },
-  { name: 'doozer_disk_full', help: '1 if the disk is too full to accept set requests', read: ({ status }) => (status.diskFull ? 1 : 0) },
+  { name: 'doozer_disk_free_bytes', help: 'Free space on the disk of the data directory', read: ({ deps }) => valueOrNone(deps.server.host?.diskUsage().freeBytes) },
+  { name: 'doozer_disk_full', help: '1 if the disk is too full to accept set requests', read: ({ status }) => (status.isDiskFull ? 1 : 0) },
   { name: 'doozer_connections', help: 'Open client connections', read: ({ deps }) => sumPorts(deps, 'connections') },
-  { name: 'doozer_waits', help: 'Active client waits and watches', read: ({ deps }) => deps.server.waiting.waits },
-  { name: 'doozer_peer_links', help: 'Number of members that this node is connected to', read: ({ deps }) => valueOrNone(deps.links()?.linked) },
-  { name: 'doozer_clock_seconds', help: 'System clock of the machine, as Unix time', read: ({ deps }) => valueOrNone(deps.server.host && seconds(deps.server.host.clockMs())) },
+  { name: 'doozer_waits', help: 'Active client waits and watches', read: ({ deps }) => deps.server.waitCounter.waitCount },
+  { name: 'doozer_peer_links', help: 'Number of members that this node is connected to', read: ({ deps }) => valueOrNone(deps.getPeerLinkStats()?.linked) },
+  { name: 'doozer_clock_seconds', help: 'System clock of the machine, as Unix time', read: ({ deps }) => valueOrNone(deps.server.host && seconds(deps.server.host.wallClockMs())) },
   { name: 'doozer_backup_age_seconds', help: 'On the node that writes the backup: time since the latest backed-up change was committed; also grows when there are no writes',
     read: ({ deps }) => secondsSince(deps, ({ newestMs }) => newestMs) },
   { name: 'doozer_backup_behind_seconds', help: 'How long the backup has been missing changes, as far as this node knows; 0 if up to date',
-    read: ({ deps }) => valueOrNone(deps.server.host?.backup() && seconds(deps.server.host.backup()?.behindMs ?? 0)) },
+    read: ({ deps }) => valueOrNone(deps.server.host?.backupStatus() && seconds(deps.server.host.backupStatus()?.behindMs ?? 0)) },
   { name: 'doozer_backup_proved_seconds', help: 'Time since the backup was last verified by a test restore',
     read: ({ deps }) => secondsSince(deps, ({ provedMs }) => provedMs) },
   { name: 'doozer_alarm', help: '1 for each active alarm', labels: ['alarm'],
@@ -203,9 +206,9 @@ const gauges: readonly Metric[] = [
 
 // biome-ignore format: the table is easier to read with one metric per row.
 const counters: readonly Metric[] = [
-  { name: 'doozer_elections_total', help: 'Elections started by this node', read: ({ counts }) => counts.elections },
-  { name: 'doozer_leader_changes_total', help: 'Leader changes seen by this node', read: ({ counts }) => counts.leaderChanges },
-  { name: 'doozer_proposals_total', help: 'Commands submitted by clients of this node', read: ({ counts }) => counts.proposals },
+  { name: 'doozer_elections_total', help: 'Elections started by this node', read: ({ counts }) => counts.electionCount },
+  { name: 'doozer_leader_changes_total', help: 'Leader changes seen by this node', read: ({ counts }) => counts.leaderChangeCount },
+  { name: 'doozer_proposals_total', help: 'Commands submitted by clients of this node', read: ({ counts }) => counts.proposalCount },
   { name: 'doozer_proposals_failed_total', help: 'Client commands that failed without a result from the tree', read: ({ counts }) => counts.proposalsFailed },
   { name: 'doozer_snapshots_written_total', help: 'Snapshots written', read: ({ counts }) => counts.snapshotsWritten },
   { name: 'doozer_snapshots_installed_total', help: 'Snapshots installed from other nodes', read: ({ counts }) => counts.snapshotsInstalled },
@@ -213,7 +216,7 @@ const counters: readonly Metric[] = [
   { name: 'doozer_internal_errors_total', help: 'Unexpected exceptions that failed one request, connection or stored file', labels: ['source'],
     read: ({ deps }) => deps.server.errors.counts.map(([source, count]) => [{ source }, count]) },
   { name: 'doozer_connections_refused_total', help: 'Connections rejected because the limit per node or per address was reached', labels: ['full'],
-    read: ({ deps }) => Object.entries(deps.connections().refused).map(([full, count]) => [{ full }, count]) },
+    read: ({ deps }) => Object.entries(deps.getConnectionCounts().refused).map(([full, count]) => [{ full }, count]) },
   { name: 'doozer_received_bytes_total', help: 'Bytes received from clients', read: ({ deps }) => sumPorts(deps, 'receivedBytes') },
   { name: 'doozer_sent_bytes_total', help: 'Bytes sent to clients', read: ({ deps }) => sumPorts(deps, 'sentBytes') },
   { name: 'doozer_log_lines_lost_total', help: 'Log lines that could not be written', read: ({ deps }) => deps.server.host?.lostLogLines() ?? 0 },
@@ -239,21 +242,21 @@ const histograms: readonly {
 ];
 
 /** Omits the sample if the value is unknown. */
-const valueOrNone = (value: number | null | undefined): Values =>
+const valueOrNone = (value: number | null | undefined): LabelledValues =>
   value === null || value === undefined ? [] : [[{}, value]];
 
 /** Returns the seconds since a wall-clock timestamp in the backup's health report. */
 function secondsSince(
   { server }: MetricsDeps,
   of: (backup: BackupHealth) => number | null,
-): Values {
-  const backup = server.host?.backup() ?? null;
+): LabelledValues {
+  const backup = server.host?.backupStatus() ?? null;
   const atMs = backup && of(backup);
   if (!server.host || atMs === null) return [];
-  return [[{}, seconds(Math.max(0, server.host.clockMs() - atMs))]];
+  return [[{}, seconds(Math.max(0, server.host.wallClockMs() - atMs))]];
 }
 
-function membersByPart({ raft: { membership } }: NodeStatus): Values {
+function membersByPart({ raft: { membership } }: NodeStatus): LabelledValues {
   const all = listMembers(membership);
   const voters = all.filter((id) => isVoter(membership, id)).length;
   return [
@@ -263,23 +266,25 @@ function membersByPart({ raft: { membership } }: NodeStatus): Values {
 }
 
 const sumPorts = (deps: MetricsDeps, name: Exclude<keyof ConnectionCounts, 'refused'>): number =>
-  deps.connections()[name] + (deps.etcd?.()?.[name] ?? 0);
+  deps.getConnectionCounts()[name] + (deps.getEtcdCounts?.()?.[name] ?? 0);
 
 const requests = ({
   server: {
-    requests: { native, doozer },
+    requestCounts: { nativeCountByVerb, legacyCounts },
   },
-  etcd,
-}: MetricsDeps): Values => [
-  ...Object.entries(native).map(([verb, count]) => [{ protocol: 'native', verb }, count] as const),
-  ...doozer.map(([verb, count]) => [{ protocol: 'doozer', verb }, count] as const),
-  ...(etcd?.()?.requests ?? []).map(
+  getEtcdCounts,
+}: MetricsDeps): LabelledValues => [
+  ...Object.entries(nativeCountByVerb).map(
+    ([verb, count]) => [{ protocol: 'native', verb }, count] as const,
+  ),
+  ...legacyCounts.map(([verb, count]) => [{ protocol: 'doozer', verb }, count] as const),
+  ...(getEtcdCounts?.()?.requestCountByMethod ?? []).map(
     ([verb, count]) => [{ protocol: 'etcd', verb }, count] as const,
   ),
 ];
 
-function frames({ links }: MetricsDeps): Values {
-  const stats = links();
+function frames({ getPeerLinkStats }: MetricsDeps): LabelledValues {
+  const stats = getPeerLinkStats();
   if (stats === null) return [];
   return [
     [{ way: 'sent' }, stats.framesSent],
@@ -288,8 +293,8 @@ function frames({ links }: MetricsDeps): Values {
   ];
 }
 
-function peerBytes({ links }: MetricsDeps): Values {
-  const stats = links();
+function peerBytes({ getPeerLinkStats }: MetricsDeps): LabelledValues {
+  const stats = getPeerLinkStats();
   if (stats === null) return [];
   return [
     [{ way: 'sent' }, stats.bytesSent],
@@ -321,17 +326,17 @@ type Value = {
  */
 class ScrapedHistogram extends Gauge {
   readonly #config: GaugeConfiguration<string>;
-  readonly #view: () => HistogramView;
+  readonly #readHistogram: () => HistogramView;
 
-  constructor(config: GaugeConfiguration<string>, view: () => HistogramView) {
+  constructor(config: GaugeConfiguration<string>, readHistogram: () => HistogramView) {
     super(config);
     this.#config = config;
-    this.#view = view;
+    this.#readHistogram = readHistogram;
   }
 
   override async get(): Promise<MetricObjectWithValues<never>> {
     const { name, help } = this.#config;
-    const { bounds, counts, sum, count } = this.#view();
+    const { bounds, counts, sum, count } = this.#readHistogram();
     let cumulative = 0;
     const values: Value[] = bounds.map((le, i) => {
       cumulative += counts[i] ?? 0;

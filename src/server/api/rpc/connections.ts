@@ -9,10 +9,10 @@ export type Wire = {
   /** The number of bytes in the send buffer. */
   readonly unsentBytes: number;
   /**
-   * True while the send buffer is full. The transport's owner calls `drained` once it has space
+   * True while the send buffer is full. The transport's owner calls `onDrained` once it has space
    * again.
    */
-  readonly isFull: boolean;
+  readonly isSendBufferFull: boolean;
   readonly isClosed: boolean;
   readonly isPaused: () => boolean;
   readonly send: (bytes: Uint8Array) => void;
@@ -24,7 +24,7 @@ export type Wire = {
    */
   readonly close: (code: number, reason: string) => void;
   /** Closes immediately and discards the send buffer. */
-  readonly cut: () => void;
+  readonly destroy: () => void;
 };
 
 /** The details of a connection that are shown to operators. */
@@ -34,7 +34,7 @@ export type ConnectionUsage = {
   readonly client: ClientConnection | null;
   /** The name that the client reports for itself, or an empty string. */
   readonly program: string;
-  readonly requests: number;
+  readonly pendingRequestCount: number;
   readonly unsentBytes: number;
 };
 
@@ -43,14 +43,14 @@ export type ConnectionUsage = {
  * methods.
  */
 export type Connection = {
-  readonly use: ConnectionUsage;
-  readonly received: (bytes: Uint8Array) => void;
-  readonly drained: () => void;
-  readonly closed: () => void;
+  readonly usage: ConnectionUsage;
+  readonly onData: (bytes: Uint8Array) => void;
+  readonly onDrained: () => void;
+  readonly onClosed: () => void;
   /** True if every accepted request has a response and all responses have been sent. */
-  readonly idle: boolean;
+  readonly isIdle: boolean;
   /** Stops reading requests. */
-  readonly quiesce: () => void;
+  readonly stopReadingRequests: () => void;
   /** Ends all waits and closes after flushing buffered output. */
   readonly end: () => void;
 };
@@ -63,12 +63,12 @@ const drainPollMs = 5;
  * waits do not delay this. Resolves when `isClosed` returns true or `limits.closeGraceMs` has passed.
  */
 export async function drainAndClose(
-  open: () => Iterable<Pick<Connection, 'idle' | 'quiesce' | 'end'>>,
+  open: () => Iterable<Pick<Connection, 'isIdle' | 'stopReadingRequests' | 'end'>>,
   clock: Clock,
   isClosed: () => boolean,
 ): Promise<void> {
-  for (const connection of open()) connection.quiesce();
-  await until(clock, () => [...open()].every(({ idle }) => idle), limits.drainMs);
+  for (const connection of open()) connection.stopReadingRequests();
+  await until(clock, () => [...open()].every(({ isIdle }) => isIdle), limits.drainMs);
   for (const connection of open()) connection.end();
   await until(clock, isClosed, limits.closeGraceMs);
 }

@@ -8,7 +8,11 @@
 export type { AuthResult, Secrets } from './auth/authenticator.ts';
 export type { ClientPermissions } from './auth/permissions.ts';
 export { AlarmMonitor } from './common/alarm-monitor.ts';
-export type { Abandonable, ClientConnection, ServerLimits } from './common/client-connection.ts';
+export type {
+  AbandonableWait,
+  ClientConnection,
+  ServerLimits,
+} from './common/client-connection.ts';
 export { readSlots } from './common/health.ts';
 export { getClusterMemory } from './common/obstacles.ts';
 export type { ClientPort, OpenConnection } from './common/open-connections.ts';

@@ -3,7 +3,7 @@ import {
   type ErrorCode,
   InternalErrors,
   limits,
-  plainAddress,
+  unmapIpv4Address,
   utf8,
 } from '../../../base/index.ts';
 import {
@@ -32,7 +32,7 @@ import {
   type ServerLimits,
   type WaitCounter,
 } from './common/client-connection.ts';
-import type { Replicas } from './common/feed-readers.ts';
+import type { ReplicaByConnection } from './common/feed-readers.ts';
 import { evaluateClusterHealth, getNodeHealth } from './common/health.ts';
 import { listObstacles } from './common/obstacles.ts';
 import type { ClientPort } from './common/open-connections.ts';
@@ -52,13 +52,13 @@ export type ServerDeps = {
    */
   readonly sha256?: (text: string) => string;
   /** The information that `status` reports in addition to the node's own state. */
-  readonly about: NodeInfo;
+  readonly nodeInfo: NodeInfo;
   /** Changes to files that match these globs are audited, in addition to those below `/ctl`. */
-  readonly audit?: readonly string[] | undefined;
+  readonly auditedGlobs?: readonly string[] | undefined;
   /** Overrides of the default limits, from flags or tests. */
   readonly limits?: Partial<ServerLimits>;
   /** See `InternalErrors`. */
-  readonly rethrows?: boolean | undefined;
+  readonly shouldRethrow?: boolean | undefined;
 };
 
 /** The result of a native handshake: the server's hello and, on success, a session. */
@@ -68,7 +68,7 @@ export type HandshakeResult =
       readonly hello: Extract<ServerHello, { kind: 'refused' }>;
       readonly session: null;
       /** How long to delay the rejection. */
-      readonly afterMs: number;
+      readonly delayMs: number;
     };
 
 /** Creates a session for each connection and holds the state that sessions share. */
@@ -81,40 +81,40 @@ export class Server {
    * budget.
    */
   readonly scheduler: Scheduler;
-  readonly requests = new RequestCounts();
+  readonly requestCounts = new RequestCounts();
   /**
    * Reports unexpected exceptions. It is shared with the listeners, so that one metric counts them
    * all.
    */
   readonly errors: InternalErrors;
-  readonly waiting: WaitCounter = { waits: 0 };
-  readonly #replicas: Replicas = new Map();
-  readonly #audited: readonly Glob[];
+  readonly waitCounter: WaitCounter = { waitCount: 0 };
+  readonly #replicas: ReplicaByConnection = new Map();
+  readonly #auditedGlobs: readonly Glob[];
   /** The listeners that accept clients. */
-  readonly ports = new Set<ClientPort>();
+  readonly clientPorts = new Set<ClientPort>();
   /** Caches the positions of offset-based listings for all clients. */
   readonly #cursors = new CursorCache(limits.cursorPositionsMax);
 
   constructor(deps: ServerDeps) {
     this.#deps = deps;
-    this.#audited = (deps.audit ?? []).flatMap((text) => compileGlob(text) ?? []);
+    this.#auditedGlobs = (deps.auditedGlobs ?? []).flatMap((text) => compileGlob(text) ?? []);
     this.#limits = { ...defaultServerLimits, ...deps.limits };
     this.errors = new InternalErrors(deps);
     this.#authenticator = new Authenticator({
       ...deps,
       errors: this.errors,
-      wallMs: deps.about.host?.clockMs,
+      wallMs: deps.nodeInfo.host?.wallClockMs,
     });
     this.scheduler = new Scheduler(deps.clock, this.#limits.scanSliceSteps);
   }
 
   /** The process that hosts the node, or `null` if there is none. */
   get host(): Host | null {
-    return this.#deps.about.host ?? null;
+    return this.#deps.nodeInfo.host ?? null;
   }
 
   get version(): string {
-    return this.#deps.about.version;
+    return this.#deps.nodeInfo.version;
   }
 
   get node(): NodeHandle {
@@ -132,7 +132,7 @@ export class Server {
   }
 
   /** Evaluates the cluster's health. Returns `null` unless this node is the leader. */
-  judgement(): ClusterEvaluation | null {
+  clusterHealth(): ClusterEvaluation | null {
     return evaluateClusterHealth(this.#deps.node, this.host);
   }
 
@@ -140,8 +140,8 @@ export class Server {
    * True if any secret is configured. Front ends that expose the tree must then authenticate their
    * clients.
    */
-  get guarded(): boolean {
-    return this.#authenticator.guarded;
+  get requiresSecret(): boolean {
+    return this.#authenticator.requiresSecret;
   }
 
   /** Authenticates a secret from `address`, for listeners that obtain it themselves. */
@@ -150,21 +150,21 @@ export class Server {
   }
 
   /** Verifies the credentials of protocols that send a token or a certificate with each call. */
-  get credentials(): Pick<
+  get credentialVerifier(): Pick<
     Authenticator,
     'login' | 'authenticateToken' | 'authenticateCertificate'
   > {
     return this.#authenticator;
   }
 
-  /** Subscribes to permission changes. See `Authenticator.follow`. */
-  subscribe(...args: Parameters<Authenticator['follow']>): Cancel {
-    return this.#authenticator.follow(...args);
+  /** Subscribes to permission changes. See `Authenticator.watchPermissions`. */
+  watchPermissions(...args: Parameters<Authenticator['watchPermissions']>): Cancel {
+    return this.#authenticator.watchPermissions(...args);
   }
 
   /** The permissions of a client that presents no secret. */
-  get anonymous(): ClientPermissions {
-    return this.#authenticator.anonymous;
+  get anonymousPermissions(): ClientPermissions {
+    return this.#authenticator.anonymousPermissions;
   }
 
   /** Returns the reasons why this node cannot serve. See `evaluateNode`. */
@@ -172,7 +172,7 @@ export class Server {
     return listObstacles(this.#deps.node, this.host, isEtcdStarting);
   }
 
-  ready(): boolean {
+  isReady(): boolean {
     return this.notReadyReason() === null;
   }
 
@@ -189,12 +189,12 @@ export class Server {
    * @param onCapacity Called when the connection can accept requests again. It must only schedule work.
    * @param address The client's address without the port.
    */
-  openLegacy(sink: LegacySink, onCapacity: () => void, address = ''): LegacySession {
+  openLegacySession(sink: LegacySink, onCapacity: () => void, address = ''): LegacySession {
     return new LegacySession({
-      client: this.createClient(this.#authenticator.anonymous, onCapacity, address),
-      access: this.#authenticator,
+      client: this.createClient(this.#authenticator.anonymousPermissions, onCapacity, address),
+      authenticator: this.#authenticator,
       cursors: this.#cursors,
-      requests: this.requests,
+      requestCounts: this.requestCounts,
       clock: this.#deps.clock,
       address,
       sink,
@@ -205,7 +205,7 @@ export class Server {
    * Checks a native client's hello (version, cluster name and secret, in that order) and opens a
    * session.
    */
-  openNative(
+  openNativeSession(
     hello: ClientHello,
     sink: NativeSink,
     onCapacity: () => void,
@@ -225,7 +225,7 @@ export class Server {
       );
     }
     const result = this.authenticate(hello.secret, address, hello.client);
-    if (result.kind === 'unheard') {
+    if (result.kind === 'throttled') {
       return rejectHandshake(
         'ERR_OVERLOADED',
         'Too many wrong secrets from this address: try again later',
@@ -233,15 +233,17 @@ export class Server {
     }
     // As in the legacy protocol, a client without a secret gets anonymous access, which always
     // includes REV and SELF.
-    if (result.kind === 'wrong' && hello.secret !== '') {
+    if (result.kind === 'rejected' && hello.secret !== '') {
       const detail = "permission denied: the secret is not this cluster's";
-      return rejectHandshake('ERR_ACCESS_DENIED', detail, result.afterMs);
+      return rejectHandshake('ERR_ACCESS_DENIED', detail, result.delayMs);
     }
-    if (result.kind === 'unknown') return rejectHandshake(result.why.code, result.why.message);
-    const permissions = result.kind === 'right' ? result.rights : this.#authenticator.anonymous;
+    if (result.kind === 'unverifiable')
+      return rejectHandshake(result.error.code, result.error.message);
+    const permissions =
+      result.kind === 'accepted' ? result.permissions : this.#authenticator.anonymousPermissions;
     const client = this.createClient(permissions, onCapacity, address, hello.client);
-    const { clock, about, random } = this.#deps;
-    const maySeeMembers = client.getRefusal('know') === null;
+    const { clock, nodeInfo, random } = this.#deps;
+    const maySeeMembers = client.getRefusal('inspect') === null;
     const members = maySeeMembers ? [...status.raft.membership.addresses] : [];
     return {
       hello: {
@@ -259,19 +261,20 @@ export class Server {
       },
       session: new NativeSession({
         client,
-        version: hello.version,
+        protocolVersion: hello.version,
         health: () => ({
           ...this.health(),
           oldSecrets: client.operatorNode === null ? null : this.#oldSecrets(),
         }),
         cursors: this.#cursors,
-        requests: this.requests,
-        ports: this.ports,
+        requestCounts: this.requestCounts,
+        clientPorts: this.clientPorts,
         replicas: this.#replicas,
-        getRefusal: (author, command) => this.#authenticator.getRefusal(author, command),
+        checkRelayedCommand: (author, command) =>
+          this.#authenticator.checkRelayedCommand(author, command),
         clock,
         random,
-        about,
+        nodeInfo,
         sink,
       }),
     };
@@ -284,7 +287,7 @@ export class Server {
   #oldSecrets(): readonly OldSecret[] | null {
     const { oldSecrets } = this.#authenticator;
     if (oldSecrets.length === 0) return null;
-    const peers = this.#deps.about.oldSecretPeers?.() ?? [];
+    const peers = this.#deps.nodeInfo.oldSecretPeers?.() ?? [];
     const nodes = peers.map(({ id, address }) => {
       return { program: `doozerd ${id}`, address, connections: 1, agoMs: 0 };
     });
@@ -300,30 +303,31 @@ export class Server {
     from: string,
     program = '',
   ): ClientConnection {
-    const address = plainAddress(from);
-    const { waiting } = this;
+    const address = unmapIpv4Address(from);
+    const { waitCounter } = this;
     const { logger } = this.#deps;
-    const follow: ClientConnectionDeps['follow'] = (...args) => this.subscribe(...args, program);
+    const watchPermissions: ClientConnectionDeps['watchPermissions'] = (...args) =>
+      this.watchPermissions(...args, program);
     return new ClientConnection({
-      rights: permissions,
+      permissions,
       onCapacity,
       address,
-      waiting,
-      lane: this.scheduler.lane(),
-      follow,
+      waitCounter,
+      lane: this.scheduler.createLane(),
+      watchPermissions,
       logger,
       errors: this.errors,
-      audited: this.#audited,
+      auditedGlobs: this.#auditedGlobs,
       limits: this.#limits,
     });
   }
 }
 
-function rejectHandshake(code: ErrorCode, detail: string, afterMs = 0): HandshakeResult {
+function rejectHandshake(code: ErrorCode, detail: string, delayMs = 0): HandshakeResult {
   const { code: checked, message } = new ClusterError(code, detail);
   return {
     hello: { kind: 'refused', version: nativeProtocol.newest, code: checked, detail: message },
     session: null,
-    afterMs,
+    delayMs,
   };
 }

@@ -29,19 +29,19 @@ import { encodeWebMessage, type Viewer } from './viewer.ts';
 const cardSteps = 16;
 
 /** The pages that have the same read permissions. They share lists and encoded messages. */
-export class Audience {
+export class ViewerGroup {
   readonly node: ClientNode;
   readonly lists: OpenLists;
   readonly reports: OpenReports;
   readonly viewers = new Set<Viewer>();
   readonly #errors: InternalErrors;
-  readonly #expedite: () => void;
+  readonly #onTreeChanged: () => void;
   readonly #changedFiles = new Set<Path>();
   readonly #lane: Lane;
   #cancelWatch: Cancel | null = null;
-  #cancelPass: Cancel | null = null;
+  #cancelUpdatePass: Cancel | null = null;
   /** The start time of the running update pass, or `null` if none is running. */
-  #passSinceMs: number | null = null;
+  #passStartedAtMs: number | null = null;
   #pausedUntilMs = 0;
 
   /** @param expedite Called when the tree changes. */
@@ -51,37 +51,39 @@ export class Audience {
     reports: OpenReports,
     errors: InternalErrors,
     lane: Lane,
-    expedite: () => void,
+    onTreeChanged: () => void,
   ) {
     this.#lane = lane;
     this.node = node;
     this.lists = new OpenLists(openLists);
     this.reports = reports;
     this.#errors = errors;
-    this.#expedite = expedite;
+    this.#onTreeChanged = onTreeChanged;
   }
 
   /**
    * Starts an update pass, which reads the changed entries and queues messages for the pages that
    * show them.
    */
-  startPass(nowMs: number): void {
-    if (this.#passSinceMs !== null) {
+  startUpdatePass(nowMs: number): void {
+    if (this.#passStartedAtMs !== null) {
       // If the update pass did not finish in one call, pause afterwards in proportion to its
       // duration.
-      this.#pausedUntilMs = nowMs + (nowMs - this.#passSinceMs) * (limits.webTickShare - 1);
+      this.#pausedUntilMs = nowMs + (nowMs - this.#passStartedAtMs) * (limits.webTickShare - 1);
       return;
     }
     if (nowMs < this.#pausedUntilMs) return;
-    this.#passSinceMs = nowMs;
+    this.#passStartedAtMs = nowMs;
     const done = (): void => {
-      this.#passSinceMs = null;
+      this.#passStartedAtMs = null;
     };
-    this.#cancelPass = runScan(this.#lane, this.#pass(), done, (error) => this.#onError(error));
+    this.#cancelUpdatePass = runScan(this.#lane, this.#runUpdatePass(), done, (error) =>
+      this.#onError(error),
+    );
   }
 
-  *#pass(): Scan<void> {
-    if (!this.node.serves()) return;
+  *#runUpdatePass(): Scan<void> {
+    if (!this.node.isServing()) return;
     this.#watch();
     this.reports.refresh();
     const lists = new Set(this.lists.all);
@@ -94,30 +96,30 @@ export class Audience {
   #onError(error: unknown): void {
     this.#errors.report('web', error, 'stream');
     this.unwatch();
-    for (const viewer of this.viewers) viewer.end('internal error');
+    for (const viewer of this.viewers) viewer.closeStream('internal error');
   }
 
   unwatch(): void {
     this.#cancelWatch?.();
     this.#cancelWatch = null;
-    this.#cancelPass?.();
+    this.#cancelUpdatePass?.();
     this.reports.invalidate();
-    this.#passSinceMs = null;
+    this.#passStartedAtMs = null;
   }
 
   *#sendLists(lists: ReadonlySet<LiveList>): Scan<void> {
     for (const list of lists) {
       try {
-        if (list.dirty) yield* this.#sendList(list);
+        if (list.isDirty) yield* this.#sendList(list);
       } catch (error) {
         this.#errors.report('web', error, 'list');
-        for (const viewer of this.viewers) viewer.fail(list);
+        for (const viewer of this.viewers) viewer.failList(list);
       }
     }
     const view = this.node.view();
     for (const viewer of this.#eligibleViewers(view)) {
       for (const list of viewer.takePendingListings(lists)) {
-        const listing = list.listing(view.revision);
+        const listing = list.toListing(view.revision);
         viewer.send(listing);
         yield listing.rows.length;
       }
@@ -128,7 +130,7 @@ export class Audience {
     // Use the latest view, because the list has recorded changes up to now.
     const view = this.node.view();
     const update = yield* list.update(view);
-    if (update === null || !this.node.serves()) return;
+    if (update === null || !this.node.isServing()) return;
     const message = encodeWebMessage(update);
     for (const viewer of this.#eligibleViewers(view)) viewer.sendChange(list, message);
     yield 1;
@@ -140,7 +142,7 @@ export class Audience {
     for (const viewer of this.#eligibleViewers(this.node.view())) {
       const { selectedPath, needsFile } = viewer;
       if (selectedPath === null || !(needsFile || changed.has(selectedPath))) continue;
-      if (!viewer.hasCapacity || !this.node.serves()) {
+      if (!viewer.hasCapacity || !this.node.isServing()) {
         viewer.needsFile = true;
         continue;
       }
@@ -152,7 +154,7 @@ export class Audience {
 
   /** Yields the viewers that have not already seen a revision newer than `view`. */
   *#eligibleViewers(view: View): Generator<Viewer, void> {
-    for (const viewer of this.viewers) if (viewer.from <= view.revision) yield viewer;
+    for (const viewer of this.viewers) if (viewer.seenRevision <= view.revision) yield viewer;
   }
 
   #watch(): void {
@@ -164,22 +166,22 @@ export class Audience {
     for (const viewer of this.viewers) viewer.needsFile = viewer.selectedPath !== null;
     let isOver = false;
     const watcher: EventWatcher & ErrorBoundary = {
-      event: (event) => {
+      onEvent: (event) => {
         const { path, revision } = event;
         try {
           this.lists.recordChange(path, revision);
           this.reports.recordChange(event);
           this.#recordFileChange(path);
-          this.#expedite();
+          this.#onTreeChanged();
         } catch (error) {
           this.#onError(error);
         }
       },
-      compacted: () => {
+      onCompacted: () => {
         isOver = true;
         this.#cancelWatch = null;
       },
-      threw: (error) => this.#onError(error),
+      onException: (error) => this.#onError(error),
     };
     const all = must(compileGlob('/**'), '/** is a valid glob');
     const cancel = this.node.watch(all, nextRevision(this.node.view().revision), watcher);

@@ -13,14 +13,14 @@ export class DirectoryList {
   readonly path: Path;
   readonly #rows: RowWindow;
   /** The names that changed since the last update, each with its latest revision. */
-  readonly #changed = new Map<string, number>();
+  readonly #changeRevisionByName = new Map<string, number>();
   /** The revision of the latest change under each listed subdirectory. */
-  readonly #touched = new Map<string, number>();
+  readonly #changeRevisionBySubdirectory = new Map<string, number>();
   /** The list needs a full read, because it is new or too many names changed. */
   #needsReload = true;
   /** A name after the last row changed, which affects only the count of remaining names. */
-  #moreChanged = false;
-  #entries = 0;
+  #hasChangeBeyondRows = false;
+  #entryCount = 0;
   /** During an update the rows are incomplete, so they cannot show whether a name is in range. */
   #isUpdating = false;
 
@@ -30,17 +30,17 @@ export class DirectoryList {
     this.#rows = new RowWindow(pages * limits.webRows, compareText);
   }
 
-  get dirty(): boolean {
-    return this.#needsReload || this.#moreChanged || this.#changed.size > 0;
+  get isDirty(): boolean {
+    return this.#needsReload || this.#hasChangeBeyondRows || this.#changeRevisionByName.size > 0;
   }
 
   /** Records a change at or under `name`. */
   recordChange(name: string, revision: number): void {
     if (this.#needsReload) return;
-    if (!this.#isUpdating && this.#isBeyond(name)) {
-      this.#moreChanged = true;
-    } else if (this.#changed.size < limits.webChangedMax) {
-      this.#changed.set(name, revision);
+    if (!this.#isUpdating && this.#isBeyondLastRow(name)) {
+      this.#hasChangeBeyondRows = true;
+    } else if (this.#changeRevisionByName.size < limits.webChangedMax) {
+      this.#changeRevisionByName.set(name, revision);
     } else {
       this.invalidate();
     }
@@ -49,68 +49,75 @@ export class DirectoryList {
   /** Invalidates the list, so that the next update reads the whole directory. */
   invalidate(): void {
     this.#needsReload = true;
-    this.#changed.clear();
+    this.#changeRevisionByName.clear();
   }
 
   /** Returns the message for the pages, or `null`. `view` is the latest state when the scan starts. */
   *update(view: View): Scan<ListChanges | Listing | null> {
-    const before = this.#entries;
+    const before = this.#entryCount;
     const isFirst = this.#needsReload;
-    const changed = [...this.#changed].filter(([name]) => !this.#isBeyond(name));
-    this.#changed.clear();
-    this.#moreChanged = false;
+    const changed = [...this.#changeRevisionByName].filter(
+      ([name]) => !this.#isBeyondLastRow(name),
+    );
+    this.#changeRevisionByName.clear();
+    this.#hasChangeBeyondRows = false;
     this.#needsReload = false;
     this.#isUpdating = true;
     const stat = yield* scanStat(view, this.path, null);
-    this.#entries = stat.kind === 'directory' ? stat.count : 0;
+    this.#entryCount = stat.kind === 'directory' ? stat.childCount : 0;
     if (isFirst) this.#rows.clear();
     for (const [name, revision] of changed) yield* this.#refreshRow(view, name, revision);
     this.#rows.trim();
-    yield* this.#fill(view);
+    yield* this.#fillRows(view);
     this.#isUpdating = false;
-    const changes = this.#rows.changes(
+    const changes = this.#rows.takeChanges(
       this.id,
       view.revision,
-      this.#more,
-      before !== this.#entries,
+      this.#remainingCount,
+      before !== this.#entryCount,
     );
-    return isFirst ? this.listing(view.revision) : changes;
+    return isFirst ? this.toListing(view.revision) : changes;
   }
 
   /** Returns the full listing as of the last update. */
-  listing(revision: number): Listing {
-    return this.#rows.listing(this.id, revision, this.#more);
+  toListing(revision: number): Listing {
+    return this.#rows.toListing(this.id, revision, this.#remainingCount);
   }
 
-  get #more(): number {
-    return Math.max(0, this.#entries - this.#rows.size);
+  get #remainingCount(): number {
+    return Math.max(0, this.#entryCount - this.#rows.size);
   }
 
-  #isBeyond(name: string): boolean {
-    return this.#more > 0 && !this.#rows.isWithin(name);
+  #isBeyondLastRow(name: string): boolean {
+    return this.#remainingCount > 0 && !this.#rows.isWithin(name);
   }
 
   *#refreshRow(view: View, name: string, revision: number): Scan<void> {
-    this.#touched.set(name, revision);
-    if (!(yield* this.#put(view, name))) {
+    this.#changeRevisionBySubdirectory.set(name, revision);
+    if (!(yield* this.#putRow(view, name))) {
       this.#rows.remove(name);
-      this.#touched.delete(name);
+      this.#changeRevisionBySubdirectory.delete(name);
     }
   }
 
   /** Adds the names after the last row, until the rows are full. */
-  *#fill(view: View): Scan<void> {
-    const count = Math.min(this.#rows.freeCapacity, this.#more);
+  *#fillRows(view: View): Scan<void> {
+    const count = Math.min(this.#rows.freeCapacity, this.#remainingCount);
     if (count <= 0) return;
-    const { last } = this.#rows;
-    const after = last === null ? null : endOfSubtree(joinPath(this.path, last));
+    const { lastName } = this.#rows;
+    const after = lastName === null ? null : endOfSubtree(joinPath(this.path, lastName));
     const names: string[] = [];
     yield* scanEach(listNames(view, this.path), after, (name) => names.push(name) < count);
-    for (const name of names) yield* this.#put(view, name);
+    for (const name of names) yield* this.#putRow(view, name);
   }
 
-  *#put(view: View, name: string): Scan<boolean> {
-    const row = yield* readRow(view, joinPath(this.path, name), name, this.#touched.get(name) ?? 0);
+  *#putRow(view: View, name: string): Scan<boolean> {
+    const row = yield* readRow(
+      view,
+      joinPath(this.path, name),
+      name,
+      this.#changeRevisionBySubdirectory.get(name) ?? 0,
+    );
     if (row !== null) this.#rows.put(row);
     yield 1;
     return row !== null;
@@ -123,5 +130,5 @@ function* readRow(view: View, path: Path, name: string, touched: number): Scan<L
     return { name, revision: file.changed, bytes: file.body.length, lease: file.lease };
   }
   const stat = yield* scanStat(view, path, null);
-  return stat.kind === 'directory' ? { name, entries: stat.count, touched } : null;
+  return stat.kind === 'directory' ? { name, entries: stat.childCount, touched } : null;
 }

@@ -29,18 +29,18 @@ export function toLiveStatus(
   const responsiveVoters = voters.filter(
     (id) => id === status.id || (silentMs.get(id) ?? Number.POSITIVE_INFINITY) < reachableWithinMs,
   );
-  const serves = node.serves();
+  const serves = node.isServing();
   return {
     kind: 'now',
     revision: status.revision,
     files: serves ? node.view().files.size : 0,
     term: raft.term,
     role: raft.role,
-    life: status.life,
+    life: status.phase,
     leader: raft.leader,
     serves,
     obstacle: obstacles[0] ?? null,
-    ageMs: rounded(node.ageMs()),
+    ageMs: rounded(node.stateAgeMs()),
     heard: responsiveVoters.length,
     voters: voters.length,
   };
@@ -58,7 +58,7 @@ export const isUrgentChange = (a: LiveStatus, b: LiveStatus): boolean =>
 /** Returns the time since a member's last heartbeat, and how overdue the next one is. */
 export type HeartbeatLookup = (
   id: NodeId,
-) => { readonly sinceMs: number; readonly lateMs: number } | null;
+) => { readonly ageMs: number; readonly overdueMs: number } | null;
 
 export function toClusterFacts(
   status: NodeStatus,
@@ -116,8 +116,8 @@ function toMemberFacts(
     lagEntries: leads ? Math.max(0, raft.commitIndex - matchedIndex) : null,
     lagRevisions: getLagRevisions(view, member),
     silentMs: member.silentMs,
-    pulseMs: rounded(heartbeat?.sinceMs ?? null),
-    pulseLateMs: rounded(heartbeat?.lateMs ?? null),
+    pulseMs: rounded(heartbeat?.ageMs ?? null),
+    pulseLateMs: rounded(heartbeat?.overdueMs ?? null),
   };
 }
 
@@ -135,19 +135,19 @@ function getLagRevisions(view: View, { id }: MemberHealth): number | null {
 /** Every election passes through these states, and the timeline already records elections. */
 const electionAlarms: readonly string[] = ['no-leader', 'catching-up'];
 
-export function toClusterScene(status: NodeStatus, health: NodeHealth): ClusterObservation {
-  const { members: membership, raft } = status;
+export function toClusterObservation(status: NodeStatus, health: NodeHealth): ClusterObservation {
+  const { membership, raft } = status;
   const members = listMembers(membership).map((id) => {
     const part = isVoter(membership, id) ? 'voter' : toSpareKind(membership.parked.includes(id));
     return [id, { part, address: membership.addresses.get(id) ?? '' }] as const;
   });
-  const slots = new Map<string, string>(health.emptySlots.map((slot) => [slot, '']));
-  for (const { id, slot } of health.members) if (slot !== null) slots.set(slot, id);
+  const holderBySlot = new Map<string, string>(health.emptySlots.map((slot) => [slot, '']));
+  for (const { id, slot } of health.members) if (slot !== null) holderBySlot.set(slot, id);
   return {
     leader: raft.leader,
     term: raft.term,
     members: new Map(members),
-    slots,
+    holderBySlot,
     alarms: health.alarms.map(({ name }) => name).filter((name) => !electionAlarms.includes(name)),
   };
 }

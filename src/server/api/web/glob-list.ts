@@ -13,15 +13,15 @@ export class GlobList {
   readonly id: string;
   readonly #glob: Glob;
   readonly #rows: RowWindow;
-  readonly #changed = new Set<Path>();
+  readonly #changedPaths = new Set<Path>();
   /** The position from which the scan resumes, or `null` if it has finished. */
-  #scan: { readonly after: Path | null } | null = null;
+  #scanPosition: { readonly after: Path | null } | null = null;
   /** The list needs a full scan, because it is new or was invalidated. */
   #needsReload = true;
   /** There may be more matches after the last row. */
-  #more = false;
+  #mayHaveMoreMatches = false;
   /** The scan has finished, but the pages have not been notified yet. */
-  #ended = false;
+  #isScanEndUnreported = false;
 
   constructor(id: string, glob: Glob, pages: number) {
     this.id = id;
@@ -31,20 +31,25 @@ export class GlobList {
     );
   }
 
-  get dirty(): boolean {
-    return this.#needsReload || this.#scan !== null || this.#ended || this.#changed.size > 0;
+  get isDirty(): boolean {
+    return (
+      this.#needsReload ||
+      this.#scanPosition !== null ||
+      this.#isScanEndUnreported ||
+      this.#changedPaths.size > 0
+    );
   }
 
   recordChange(path: Path): void {
     if (this.#needsReload || !this.#glob.matches(path)) return;
-    if (this.#changed.size < limits.webChangedMax) this.#changed.add(path);
+    if (this.#changedPaths.size < limits.webChangedMax) this.#changedPaths.add(path);
     else this.invalidate();
   }
 
   invalidate(): void {
     this.#needsReload = true;
-    this.#changed.clear();
-    this.#scan = null;
+    this.#changedPaths.clear();
+    this.#scanPosition = null;
   }
 
   /**
@@ -55,40 +60,44 @@ export class GlobList {
     if (this.#needsReload) {
       this.#needsReload = false;
       this.#rows.clear();
-      this.#more = false;
-      this.#scan = { after: null };
+      this.#mayHaveMoreMatches = false;
+      this.#scanPosition = { after: null };
       yield* this.#scanSlice(view);
       yield* this.#applyChanges(view);
-      this.#rows.changes(this.id, view.revision, this.#remaining);
-      this.#ended = false;
-      return this.listing(view.revision);
+      this.#rows.takeChanges(this.id, view.revision, this.#remainingRows);
+      this.#isScanEndUnreported = false;
+      return this.toListing(view.revision);
     }
     yield* this.#scanSlice(view);
     yield* this.#applyChanges(view);
-    const ended = this.#ended;
-    this.#ended = false;
-    return this.#rows.changes(this.id, view.revision, this.#remaining, ended);
+    const ended = this.#isScanEndUnreported;
+    this.#isScanEndUnreported = false;
+    return this.#rows.takeChanges(this.id, view.revision, this.#remainingRows, ended);
   }
 
-  listing(revision: number): Listing {
-    return this.#rows.listing(this.id, revision, this.#remaining);
+  toListing(revision: number): Listing {
+    return this.#rows.toListing(this.id, revision, this.#remainingRows);
   }
 
-  get #remaining(): RemainingRows {
-    if (this.#scan !== null) return 'looking';
-    return this.#more ? 'many' : 0;
+  get #remainingRows(): RemainingRows {
+    if (this.#scanPosition !== null) return 'looking';
+    return this.#mayHaveMoreMatches ? 'many' : 0;
   }
 
   *#scanSlice(view: View): Scan<void> {
-    if (this.#scan === null) return;
+    if (this.#scanPosition === null) return;
     let left: number = limits.webScanFiles;
-    for (const step of listMatches(view, this.#glob).steps(this.#scan.after)) {
-      if (step !== null && step.item !== null && this.#rows.get(step.after) === undefined) {
-        if (this.#rows.full) return this.#finishScan(true);
-        this.#put(view, step.after);
+    for (const step of listMatches(view, this.#glob).stepsAfter(this.#scanPosition.after)) {
+      if (
+        step !== null &&
+        step.item !== null &&
+        this.#rows.get(step.lastExaminedPath) === undefined
+      ) {
+        if (this.#rows.isFull) return this.#finishScan(true);
+        this.#putRow(view, step.lastExaminedPath);
       }
       if (step !== null && --left === 0) {
-        this.#scan = { after: step.after };
+        this.#scanPosition = { after: step.lastExaminedPath };
         return;
       }
       yield 1;
@@ -97,9 +106,9 @@ export class GlobList {
   }
 
   #finishScan(more: boolean): void {
-    this.#scan = null;
-    this.#more = more;
-    this.#ended = true;
+    this.#scanPosition = null;
+    this.#mayHaveMoreMatches = more;
+    this.#isScanEndUnreported = true;
   }
 
   /**
@@ -107,19 +116,20 @@ export class GlobList {
    * of the rows known.
    */
   *#applyChanges(view: View): Scan<void> {
-    if (this.#scan !== null) return;
-    for (const path of this.#changed) {
-      if (this.#more && !this.#rows.isWithin(path)) continue;
-      if (!this.#put(view, path)) this.#rows.remove(path);
+    if (this.#scanPosition !== null) return;
+    for (const path of this.#changedPaths) {
+      if (this.#mayHaveMoreMatches && !this.#rows.isWithin(path)) continue;
+      if (!this.#putRow(view, path)) this.#rows.remove(path);
       yield 1;
     }
-    this.#changed.clear();
-    if (this.#rows.trim()) this.#more = true;
+    this.#changedPaths.clear();
+    if (this.#rows.trim()) this.#mayHaveMoreMatches = true;
     // Rows were deleted, so scan for further matches.
-    if (this.#more && !this.#rows.full) this.#scan = { after: this.#rows.last as Path | null };
+    if (this.#mayHaveMoreMatches && !this.#rows.isFull)
+      this.#scanPosition = { after: this.#rows.lastName as Path | null };
   }
 
-  #put(view: View, path: Path): boolean {
+  #putRow(view: View, path: Path): boolean {
     const file = view.files.get(path);
     if (file === undefined) return false;
     const { changed, body, lease } = file;

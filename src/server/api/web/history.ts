@@ -35,7 +35,7 @@ const isAtOrBelow = (path: Path, directory: Path): boolean =>
 
 /** Returns the event at `revision`, or `null` if it was compacted or the client may not read it. */
 export function findEvent(node: ClientNode, revision: number): Event | null {
-  const past = node.pastEvent(everything, revision as Revision, 1);
+  const past = node.findPastEvent(everything, revision as Revision, 1);
   return past.kind === 'found' && past.event.revision === revision ? past.event : null;
 }
 
@@ -85,13 +85,13 @@ function* scanWindow(
   let window = { entries: [] as HistoryEntry[], start };
   for (let next = start; next < end; ) {
     const before = next;
-    const past = node.pastEvent(glob, next as Revision, end - next);
+    const past = node.findPastEvent(glob, next as Revision, end - next);
     if (past.kind === 'compacted') {
-      next = Math.min(past.oldest, end);
+      next = Math.min(past.oldestRevision, end);
       window = { entries: [], start: next };
       continue;
     }
-    next = past.kind === 'none' ? past.next : past.event.revision + 1;
+    next = past.kind === 'none' ? past.nextRevision : past.event.revision + 1;
     if (past.kind === 'found' && isShown(past.event)) window.entries.push(toEntry(past.event));
     yield next - before;
   }

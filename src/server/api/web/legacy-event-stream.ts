@@ -42,9 +42,9 @@ export class LegacyEventStream {
    * The length of the prefix that is stripped from paths: the directory without its trailing slash.
    */
   readonly #prefixLength: number;
-  #cancel: Cancel | null = null;
+  #cancelWatch: Cancel | null = null;
   #timer: Timer | null = null;
-  #stopped = false;
+  #isStopped = false;
 
   constructor(deps: LegacyEventStreamDeps) {
     this.#deps = deps;
@@ -55,13 +55,14 @@ export class LegacyEventStream {
   start(): void {
     const { node, sink, directory } = this.#deps;
     const glob = compileLegacyGlob(directory);
-    if (glob === null || !node.serves()) return sink.close('invalid directory or condemned state');
+    if (glob === null || !node.isServing())
+      return sink.close('invalid directory or condemned state');
     const view = node.view();
     const { revision } = view;
-    const steps = listMatches(view, glob).steps(null)[Symbol.iterator]();
+    const steps = listMatches(view, glob).stepsAfter(null)[Symbol.iterator]();
     node.pin(revision, 'begin');
     const sendFiles = () => {
-      if (this.#stopped) return;
+      if (this.#isStopped) return;
       // The node may release the pinned revision, which bounds the memory retained for a dashboard
       // that reads slowly.
       if (revision > 0 && node.viewAt(revision) === 'compacted')
@@ -69,7 +70,7 @@ export class LegacyEventStream {
       const slice = new Slice(this.#deps.clock, limits.webScanFiles);
       let left: number = limits.webLegacyBatchFiles;
       while (sink.unsentBytes() <= limits.webUnsentBytesMax) {
-        if (left === 0 || slice.isOver) return this.#schedule(0, sendFiles);
+        if (left === 0 || slice.isExhausted) return this.#schedule(0, sendFiles);
         const { done, value } = steps.next();
         if (done === true) {
           node.pin(revision, 'end');
@@ -83,21 +84,21 @@ export class LegacyEventStream {
       }
       this.#schedule(retryMs, sendFiles);
     };
-    this.#guard(sendFiles);
+    this.#runGuarded(sendFiles);
   }
 
   /** Stops sending. Idempotent. */
   stop(): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#timer?.cancel();
-    this.#cancel?.();
+    this.#cancelWatch?.();
   }
 
   #schedule(ms: number, then: () => void): void {
-    this.#timer = this.#deps.clock.after(ms, () => this.#guard(then));
+    this.#timer = this.#deps.clock.after(ms, () => this.#runGuarded(then));
   }
 
-  #guard(task: () => void): void {
+  #runGuarded(task: () => void): void {
     try {
       task();
     } catch (error) {
@@ -113,19 +114,19 @@ export class LegacyEventStream {
   #follow(glob: Glob, from: Event['revision']): void {
     const { node } = this.#deps;
     const watcher: EventWatcher & ErrorBoundary = {
-      event: (event) => this.#guard(() => this.#onEvent(event)),
-      compacted: () => this.#end('changes were missed'),
-      threw: (error) => this.#onError(error),
+      onEvent: (event) => this.#runGuarded(() => this.#onEvent(event)),
+      onCompacted: () => this.#end('changes were missed'),
+      onException: (error) => this.#onError(error),
     };
     const cancel = node.watch(glob, from, watcher);
-    if (this.#stopped) cancel();
-    else this.#cancel = cancel;
+    if (this.#isStopped) cancel();
+    else this.#cancelWatch = cancel;
   }
 
   #onEvent({ kind, path, body, revision }: Event): void {
     const { node, sink } = this.#deps;
-    if (this.#stopped) return;
-    if (!node.serves()) return this.#end('the state of this node is condemned');
+    if (this.#isStopped) return;
+    if (!node.isServing()) return this.#end('the state of this node is condemned');
     if (sink.unsentBytes() > limits.webUnsentBytesMax)
       return this.#end('the client is not reading');
     const rev = { set: revision, delete: 0, nop: -3 }[kind];

@@ -13,8 +13,8 @@ import { fileAt, type View } from '../../../core/tree/index.ts';
 import type { Clock, Timer } from '../../../io/interfaces/index.ts';
 import type { NodeHealth } from '../../../protocol/native/index.ts';
 import type { ClientNode, NodeHandle, NodeStatus, Scheduler } from '../../node/index.ts';
-import { Audience } from './audience.ts';
-import { isUrgentChange, toClusterFacts, toClusterScene, toLiveStatus } from './facts.ts';
+import { ViewerGroup } from './audience.ts';
+import { isUrgentChange, toClusterFacts, toClusterObservation, toLiveStatus } from './facts.ts';
 import {
   type ClusterFacts,
   type LiveStatus,
@@ -42,8 +42,8 @@ export type LiveViewDeps = {
 
 /** The server side of one page's stream. */
 export type WebStream = {
-  readonly receive: (text: string) => void;
-  readonly closed: () => void;
+  readonly onMessage: (text: string) => void;
+  readonly onClosed: () => void;
 };
 
 /** The intervals between status messages and between updates of the cluster view. */
@@ -60,21 +60,21 @@ export class LiveView {
   readonly #deps: LiveViewDeps;
   readonly #viewers = new Set<Viewer>();
   /** Keyed by the permission-filtered node that the pages read from. */
-  readonly #audiences = new Map<ClientNode, Audience>();
+  readonly #viewerGroupByNode = new Map<ClientNode, ViewerGroup>();
   /** Counted across all pages. */
-  readonly #openLists = { count: 0 };
+  readonly #openListCounter = { count: 0 };
   readonly #samples = new SampleRing();
   readonly #timeline: Timeline;
   readonly #heartbeats = new MemberHeartbeats();
   #timer: Timer | null = null;
   #status: LiveStatus | null = null;
-  #statusAtMs = 0;
-  #clusterAtMs = 0;
-  #sampleAtMs = 0;
+  #statusSentAtMs = 0;
+  #clusterUpdatedAtMs = 0;
+  #sampledAtMs = 0;
   /** The earliest time for the next update pass, after one that sent messages. */
   #pausedUntilMs = 0;
   #isPassImminent = false;
-  #stopped = false;
+  #isStopped = false;
 
   constructor(deps: LiveViewDeps) {
     this.#deps = deps;
@@ -82,27 +82,32 @@ export class LiveView {
   }
 
   start(): void {
-    this.#pass();
+    this.#runUpdatePass();
   }
 
   /** Closes all streams. Idempotent. */
   stop(): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#timer?.cancel();
-    for (const audience of this.#audiences.values()) audience.unwatch();
-    for (const viewer of this.#viewers) viewer.end('this node is shutting down');
+    for (const audience of this.#viewerGroupByNode.values()) audience.unwatch();
+    for (const viewer of this.#viewers) viewer.closeStream('this node is shutting down');
   }
 
   open(sink: WebSink, access: ViewerAccess): WebStream {
     const { node } = access;
-    let audience = this.#audiences.get(node);
+    let audience = this.#viewerGroupByNode.get(node);
     if (audience === undefined) {
       const { errors, scheduler } = this.#deps;
       const reports = this.#createReports(access);
-      audience = new Audience(node, this.#openLists, reports, errors, scheduler.lane(), () =>
-        this.#requestPass(),
+      audience = new ViewerGroup(
+        node,
+        this.#openListCounter,
+        reports,
+        errors,
+        scheduler.createLane(),
+        () => this.#requestPass(),
       );
-      this.#audiences.set(node, audience);
+      this.#viewerGroupByNode.set(node, audience);
     }
     const { viewers, lists, reports } = audience;
     const viewer = new Viewer(sink, lists);
@@ -110,19 +115,19 @@ export class LiveView {
     viewers.add(viewer);
     if (this.#viewers.size === 1) this.#schedulePass(0);
     return {
-      receive: (text) =>
-        this.#deps.errors.guard(
+      onMessage: (text) =>
+        this.#deps.errors.runCatching(
           'web',
           'request',
           () => this.#receive(viewer, reports, text),
-          () => viewer.end('internal error'),
+          () => viewer.closeStream('internal error'),
         ),
-      closed: () => {
-        viewer.closeAll();
+      onClosed: () => {
+        viewer.closeAllLists();
         reports.subscribe(viewer, null);
         this.#viewers.delete(viewer);
         viewers.delete(viewer);
-        if (viewers.size === 0) this.#removeAudience(node);
+        if (viewers.size === 0) this.#removeViewerGroup(node);
       },
     };
   }
@@ -135,22 +140,23 @@ export class LiveView {
       scope: scope(),
       connections,
     });
-    return new OpenReports({ node, clock, errors, lane: scheduler.lane(), createContext });
+    return new OpenReports({ node, clock, errors, lane: scheduler.createLane(), createContext });
   }
 
   /** Removes a group of pages with the same permissions once its last page has closed. */
-  #removeAudience(node: ClientNode): void {
-    this.#audiences.get(node)?.unwatch();
-    this.#audiences.delete(node);
+  #removeViewerGroup(node: ClientNode): void {
+    this.#viewerGroupByNode.get(node)?.unwatch();
+    this.#viewerGroupByNode.delete(node);
   }
 
   #receive(viewer: Viewer, reports: OpenReports, text: string): void {
-    if (this.#stopped) return;
-    if (!viewer.allowRequest(this.#deps.clock.now())) return viewer.end('too many requests');
+    if (this.#isStopped) return;
+    if (!viewer.allowRequest(this.#deps.clock.now()))
+      return viewer.closeStream('too many requests');
     const request = parseWebRequest(text);
     if (request === null) viewer.refuse('Unknown request: reload the page');
     else if (request.kind === 'hello') this.#handleHello(viewer, request);
-    else if (viewer.greeted) this.#serve(viewer, reports, request);
+    else if (viewer.hasSentHello) this.#serveRequest(viewer, reports, request);
     else viewer.refuse('The first request must be "hello"');
     viewer.flush();
   }
@@ -161,9 +167,9 @@ export class LiveView {
     const { lineage, revision } = status;
     const clusterKey =
       lineage === null ? '' : `${lineage.clusterId}.${lineage.epoch}.${lineage.epochId}`;
-    viewer.greeted = true;
+    viewer.hasSentHello = true;
     // Revisions from another cluster are meaningless here.
-    viewer.from = cluster === clusterKey ? (from ?? 0) : 0;
+    viewer.seenRevision = cluster === clusterKey ? (from ?? 0) : 0;
     viewer.send({
       kind: 'welcome',
       clusterName: status.clusterName,
@@ -177,19 +183,19 @@ export class LiveView {
     viewer.send(toLiveStatus(node, status, this.#deps.obstacles()));
   }
 
-  #serve(
+  #serveRequest(
     viewer: Viewer,
     reports: OpenReports,
     request: Exclude<WebRequest, { kind: 'hello' }>,
   ): void {
     switch (request.kind) {
       case 'open': {
-        const reason = viewer.open(request.list, request.pages);
+        const reason = viewer.openList(request.list, request.pages);
         if (reason !== null) viewer.refuse(reason, request.list.id);
         return;
       }
       case 'close':
-        return viewer.close(request.list);
+        return viewer.closeList(request.list);
       case 'look':
         viewer.selectedPath = request.path;
         viewer.needsFile = request.path !== null;
@@ -205,7 +211,7 @@ export class LiveView {
 
   #sendCluster(viewer: Viewer): void {
     const { node, health, clock } = this.#deps;
-    if (!node.serves()) return;
+    if (!node.isServing()) return;
     viewer.send(this.#clusterFacts(node.status(), health()));
     viewer.send(this.#encodeTimeline(clock.now()));
     viewer.send({ kind: 'samples', all: true, samples: this.#samples.all });
@@ -220,21 +226,25 @@ export class LiveView {
   }
 
   #encodeTimeline(atMs: number): string {
-    const [entries, sinceMs] = [this.#timeline.entries(atMs), this.#timeline.sinceMs(atMs)];
+    const [entries, sinceMs] = [
+      this.#timeline.entries(atMs),
+      this.#timeline.getRecordingDurationMs(atMs),
+    ];
     return encodeWebMessage({ kind: 'timeline', entries, sinceMs });
   }
 
   #schedulePass(afterMs: number): void {
     this.#timer?.cancel();
-    if (!this.#stopped) this.#timer = this.#deps.clock.after(afterMs, () => this.#pass());
+    if (!this.#isStopped)
+      this.#timer = this.#deps.clock.after(afterMs, () => this.#runUpdatePass());
   }
 
   /**
    * Runs one update pass. An exception that is not specific to one group of pages skips this pass;
    * pages show a warning when their data gets old.
    */
-  #pass(): void {
-    this.#deps.errors.guard(
+  #runUpdatePass(): void {
+    this.#deps.errors.runCatching(
       'web',
       'update',
       () => this.#update(),
@@ -251,14 +261,14 @@ export class LiveView {
     const status = node.status();
     this.#sendStatus(toLiveStatus(node, status, this.#deps.obstacles()), startMs);
     // A state that has diverged from the majority's is never shown.
-    if (node.serves()) {
-      this.#deps.errors.guard(
+    if (node.isServing()) {
+      this.#deps.errors.runCatching(
         'web',
         'cluster view',
         () => this.#updateClusterView(status, startMs),
         () => {},
       );
-      for (const audience of this.#audiences.values()) audience.startPass(startMs);
+      for (const audience of this.#viewerGroupByNode.values()) audience.startUpdatePass(startMs);
     }
     let sent = false;
     for (const viewer of this.#viewers) sent = viewer.flush() || sent;
@@ -277,36 +287,37 @@ export class LiveView {
 
   #sendStatus(now: LiveStatus, atMs: number): void {
     const isUrgent = this.#status === null || isUrgentChange(now, this.#status);
-    if (!isUrgent && atMs - this.#statusAtMs < statusIntervalMs) return;
+    if (!isUrgent && atMs - this.#statusSentAtMs < statusIntervalMs) return;
     this.#status = now;
-    this.#statusAtMs = atMs;
-    if (isUrgent) this.#clusterAtMs = 0;
+    this.#statusSentAtMs = atMs;
+    if (isUrgent) this.#clusterUpdatedAtMs = 0;
     const message = encodeWebMessage(now);
     for (const viewer of this.#viewers)
-      if (viewer.greeted && viewer.hasCapacity) viewer.send(message);
+      if (viewer.hasSentHello && viewer.hasCapacity) viewer.send(message);
   }
 
   /** Updates the cluster view: its status, timeline and charts. */
   #updateClusterView(status: NodeStatus, atMs: number): void {
     const { node, health, saveSeconds } = this.#deps;
-    const isDue = atMs - this.#clusterAtMs >= clusterIntervalMs || this.#clusterAtMs === 0;
-    const isSampled = atMs - this.#sampleAtMs >= sampleIntervalMs || this.#sampleAtMs === 0;
+    const isDue =
+      atMs - this.#clusterUpdatedAtMs >= clusterIntervalMs || this.#clusterUpdatedAtMs === 0;
+    const isSampled = atMs - this.#sampledAtMs >= sampleIntervalMs || this.#sampledAtMs === 0;
     if (!isDue && !isSampled) return;
     const nodeHealth = health();
-    this.#heartbeats.poll(node.view(), status.workRevision, listMembers(status.members), atMs);
+    this.#heartbeats.poll(node.view(), status.workRevision, listMembers(status.membership), atMs);
     const messages: string[] = [];
-    if (this.#timeline.observe(toClusterScene(status, nodeHealth), atMs))
+    if (this.#timeline.observe(toClusterObservation(status, nodeHealth), atMs))
       messages.push(this.#encodeTimeline(atMs));
     if (isSampled) {
-      this.#sampleAtMs = atMs;
+      this.#sampledAtMs = atMs;
       const { commitSeconds } = node.counts();
       const { revision } = status;
-      const sample = this.#samples.take({ revision, commitSeconds, saveSeconds }, atMs);
+      const sample = this.#samples.takeSample({ revision, commitSeconds, saveSeconds }, atMs);
       if (sample !== null)
         messages.push(encodeWebMessage({ kind: 'samples', all: false, samples: [sample] }));
     }
     if (isDue) {
-      this.#clusterAtMs = atMs;
+      this.#clusterUpdatedAtMs = atMs;
       const shown = [...this.#viewers].some(({ showsCluster }) => showsCluster);
       if (shown) messages.push(encodeWebMessage(this.#clusterFacts(status, nodeHealth)));
     }
@@ -319,11 +330,11 @@ export class LiveView {
 
 type HeartbeatRecord = {
   readonly revision: Revision;
-  readonly atMs: number;
+  readonly seenAtMs: number;
   /** Since when the member has had a committed change to report, or `null` if it is up to date. */
   readonly behindSinceMs: number | null;
   /** How long the member took to report the previous change, or `null` if unknown. */
-  readonly usualMs: number | null;
+  readonly lastReportDelayMs: number | null;
 };
 
 /**
@@ -332,7 +343,7 @@ type HeartbeatRecord = {
  * come from this node's clock and are only as precise as the polling interval.
  */
 export class MemberHeartbeats {
-  #records = new Map<NodeId, HeartbeatRecord>();
+  #recordByNodeId = new Map<NodeId, HeartbeatRecord>();
 
   /** @param workRevision The latest revision that is not itself a progress report. */
   poll(view: View, workRevision: Revision, ids: readonly NodeId[], nowMs: number): void {
@@ -341,30 +352,33 @@ export class MemberHeartbeats {
       const file = fileAt(view, nodeFile(id, 'applied'));
       if (file === null) continue;
       const { body, changed: revision } = file;
-      const before = this.#records.get(id);
+      const before = this.#recordByNodeId.get(id);
       const isSame = before?.revision === revision;
       const owedSinceMs = before?.behindSinceMs ?? null;
       const isBehind = Number(decodeUtf8(body.subarray(0, 20))) < workRevision;
       next.set(id, {
         revision,
-        atMs: isSame ? before.atMs : nowMs,
+        seenAtMs: isSame ? before.seenAtMs : nowMs,
         behindSinceMs: isBehind ? ((isSame ? owedSinceMs : null) ?? nowMs) : null,
-        usualMs: isSame || owedSinceMs === null ? (before?.usualMs ?? null) : nowMs - owedSinceMs,
+        lastReportDelayMs:
+          isSame || owedSinceMs === null
+            ? (before?.lastReportDelayMs ?? null)
+            : nowMs - owedSinceMs,
       });
     }
-    this.#records = next;
+    this.#recordByNodeId = next;
   }
 
   /**
    * Returns the time since the member's last report and how overdue the next one is, or `null` if
    * unknown.
    */
-  get(id: NodeId, nowMs: number): { readonly sinceMs: number; readonly lateMs: number } | null {
-    const record = this.#records.get(id);
+  get(id: NodeId, nowMs: number): { readonly ageMs: number; readonly overdueMs: number } | null {
+    const record = this.#recordByNodeId.get(id);
     if (record === undefined) return null;
-    const { atMs, behindSinceMs, usualMs } = record;
-    const isKnown = behindSinceMs !== null && usualMs !== null;
-    const lateMs = isKnown ? Math.max(0, nowMs - behindSinceMs - usualMs) : 0;
-    return { sinceMs: nowMs - atMs, lateMs };
+    const { seenAtMs, behindSinceMs, lastReportDelayMs } = record;
+    const isKnown = behindSinceMs !== null && lastReportDelayMs !== null;
+    const overdueMs = isKnown ? Math.max(0, nowMs - behindSinceMs - lastReportDelayMs) : 0;
+    return { ageMs: nowMs - seenAtMs, overdueMs };
   }
 }

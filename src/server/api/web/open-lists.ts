@@ -7,7 +7,7 @@ import type { ListName } from './messages.ts';
 
 export type LiveList = DirectoryList | GlobList;
 
-type SharedList = { readonly list: LiveList; users: number };
+type SharedList = { readonly list: LiveList; subscriberCount: number };
 
 /**
  * The lists that are open in any page. Pages that show the same list share one instance, so each
@@ -15,64 +15,64 @@ type SharedList = { readonly list: LiveList; users: number };
  */
 export class OpenLists {
   /** Keyed by page count and list id. */
-  readonly #shared = new Map<string, SharedList>();
-  readonly #byDirectory = new Map<Path, Set<DirectoryList>>();
-  readonly #globs = new Set<GlobList>();
+  readonly #sharedListByKey = new Map<string, SharedList>();
+  readonly #listsByDirectory = new Map<Path, Set<DirectoryList>>();
+  readonly #globLists = new Set<GlobList>();
   /** Changed files that have not been matched against the globs yet. */
-  #changed = new Set<Path>();
+  #changedPaths = new Set<Path>();
   /** The number of open lists across all pages, whatever their permissions. */
-  readonly #open: { count: number };
+  readonly #openListCounter: { count: number };
 
-  constructor(open: { count: number }) {
-    this.#open = open;
+  constructor(openListCounter: { count: number }) {
+    this.#openListCounter = openListCounter;
   }
 
   get all(): readonly LiveList[] {
-    return [...this.#shared.values()].map(({ list }) => list);
+    return [...this.#sharedListByKey.values()].map(({ list }) => list);
   }
 
   /** Returns `null` if the limit on open lists across all pages is reached. */
   open(name: ListName, pages: number): LiveList | null {
     const key = `${pages} ${name.id}`;
-    const shared = this.#shared.get(key);
+    const shared = this.#sharedListByKey.get(key);
     if (shared !== undefined) {
-      shared.users += 1;
+      shared.subscriberCount += 1;
       return shared.list;
     }
-    if (this.#open.count >= limits.webListsTotalMax) return null;
-    this.#open.count += 1;
+    if (this.#openListCounter.count >= limits.webListsTotalMax) return null;
+    this.#openListCounter.count += 1;
     const list = this.#createList(name, pages);
-    this.#shared.set(key, { list, users: 1 });
+    this.#sharedListByKey.set(key, { list, subscriberCount: 1 });
     return list;
   }
 
   close(name: ListName, pages: number): void {
     const key = `${pages} ${name.id}`;
-    const shared = this.#shared.get(key);
+    const shared = this.#sharedListByKey.get(key);
     if (shared === undefined) return;
-    shared.users -= 1;
-    if (shared.users > 0) return;
-    this.#shared.delete(key);
-    this.#open.count -= 1;
-    if (shared.list instanceof GlobList) this.#globs.delete(shared.list);
-    else this.#drop(shared.list);
+    shared.subscriberCount -= 1;
+    if (shared.subscriberCount > 0) return;
+    this.#sharedListByKey.delete(key);
+    this.#openListCounter.count -= 1;
+    if (shared.list instanceof GlobList) this.#globLists.delete(shared.list);
+    else this.#removeDirectoryList(shared.list);
   }
 
   recordChange(path: Path, revision: number): void {
     // Iterate over the open directories rather than the ancestors, of which a path may have
     // thousands.
-    for (const [directory, lists] of this.#byDirectory) {
+    for (const [directory, lists] of this.#listsByDirectory) {
       if (!isBelow(path, directory)) continue;
       const from = directory === rootPath ? 1 : directory.length + 1;
       const end = path.indexOf('/', from);
       const name = path.slice(from, end === -1 ? path.length : end);
       for (const list of lists) list.recordChange(name, revision);
     }
-    if (this.#globs.size === 0) return;
-    this.#changed.add(path);
-    if (this.#changed.size > limits.webChangedMax) {
-      this.#changed.clear();
-      for (const list of this.#globs) list.invalidate();
+    if (this.#globLists.size === 0) return;
+    this.#changedPaths.add(path);
+    if (this.#changedPaths.size > limits.webChangedMax) {
+      this.#changedPaths.clear();
+      for (const list of this.#globLists) list.invalidate();
     }
   }
 
@@ -81,10 +81,10 @@ export class OpenLists {
    * an update rather than on every change.
    */
   *applyChanges(): Scan<void> {
-    const changed = this.#changed;
-    this.#changed = new Set();
+    const changed = this.#changedPaths;
+    this.#changedPaths = new Set();
     for (const path of changed) {
-      for (const list of this.#globs) {
+      for (const list of this.#globLists) {
         list.recordChange(path);
         yield 1;
       }
@@ -93,24 +93,24 @@ export class OpenLists {
 
   /** Invalidates all lists after changes were missed. */
   invalidate(): void {
-    for (const { list } of this.#shared.values()) list.invalidate();
+    for (const { list } of this.#sharedListByKey.values()) list.invalidate();
   }
 
   #createList(name: ListName, pages: number): LiveList {
     if (name.kind === 'glob') {
       const list = new GlobList(name.id, name.glob, pages);
-      this.#globs.add(list);
+      this.#globLists.add(list);
       return list;
     }
     const list = new DirectoryList(name.id, name.path, pages);
-    const siblings = this.#byDirectory.get(name.path) ?? new Set();
-    this.#byDirectory.set(name.path, siblings.add(list));
+    const siblings = this.#listsByDirectory.get(name.path) ?? new Set();
+    this.#listsByDirectory.set(name.path, siblings.add(list));
     return list;
   }
 
-  #drop(list: DirectoryList): void {
-    const siblings = this.#byDirectory.get(list.path);
+  #removeDirectoryList(list: DirectoryList): void {
+    const siblings = this.#listsByDirectory.get(list.path);
     siblings?.delete(list);
-    if (siblings?.size === 0) this.#byDirectory.delete(list.path);
+    if (siblings?.size === 0) this.#listsByDirectory.delete(list.path);
   }
 }

@@ -23,23 +23,30 @@ const snapshotHistogram = (view: HistogramView | null): HistogramSnapshot =>
 /** One sample per second for the last two minutes. */
 export class SampleRing {
   readonly #samples: Sample[] = [];
-  #revision: number | null = null;
-  #commit = snapshotHistogram(null);
-  #save = snapshotHistogram(null);
-  #atMs = 0;
+  #lastRevision: number | null = null;
+  #lastCommitHistogram = snapshotHistogram(null);
+  #lastSaveHistogram = snapshotHistogram(null);
+  #sampledAtMs = 0;
 
   get all(): readonly Sample[] {
     return this.#samples;
   }
 
   /** Adds a sample for the time since the previous call. Returns `null` on the first call. */
-  take({ revision, commitSeconds, saveSeconds }: SampleCounters, nowMs: number): Sample | null {
-    const [before, commit, save] = [this.#revision, this.#commit, this.#save];
-    const seconds = Math.max(0.001, (nowMs - this.#atMs) / 1000);
-    this.#revision = revision;
-    this.#commit = snapshotHistogram(commitSeconds);
-    this.#save = snapshotHistogram(saveSeconds);
-    this.#atMs = nowMs;
+  takeSample(
+    { revision, commitSeconds, saveSeconds }: SampleCounters,
+    nowMs: number,
+  ): Sample | null {
+    const [before, commit, save] = [
+      this.#lastRevision,
+      this.#lastCommitHistogram,
+      this.#lastSaveHistogram,
+    ];
+    const seconds = Math.max(0.001, (nowMs - this.#sampledAtMs) / 1000);
+    this.#lastRevision = revision;
+    this.#lastCommitHistogram = snapshotHistogram(commitSeconds);
+    this.#lastSaveHistogram = snapshotHistogram(saveSeconds);
+    this.#sampledAtMs = nowMs;
     if (before === null) return null;
     const commitNow = summarizeSince(commitSeconds, commit);
     const saveNow = saveSeconds === null ? noLatency : summarizeSince(saveSeconds, save);

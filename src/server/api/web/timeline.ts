@@ -11,7 +11,7 @@ export type ClusterObservation = {
     { readonly part: 'voter' | 'spare' | 'parked'; readonly address: string }
   >;
   /** The node id in each slot, or an empty string for an empty slot. */
-  readonly slots: ReadonlyMap<string, string>;
+  readonly holderBySlot: ReadonlyMap<string, string>;
   readonly alarms: readonly string[];
 };
 
@@ -19,20 +19,20 @@ type RecordedEntry = Omit<TimelineEntry, 'agoMs'> & { readonly atMs: number };
 
 /** Records cluster events as this node sees them, by comparing consecutive states. */
 export class Timeline {
-  readonly #startedMs: number;
+  readonly #startedAtMs: number;
   readonly #entries: RecordedEntry[] = [];
-  #observation: ClusterObservation | null = null;
+  #lastObservation: ClusterObservation | null = null;
   #sequence = 0;
 
   constructor(nowMs: number) {
-    this.#startedMs = nowMs;
+    this.#startedAtMs = nowMs;
   }
 
   /** Compares `observation` with the previous state, and returns true if that added an entry. */
   observe(observation: ClusterObservation, nowMs: number): boolean {
-    const before = this.#observation;
+    const before = this.#lastObservation;
     const count = this.#sequence;
-    this.#observation = observation;
+    this.#lastObservation = observation;
     if (before === null) {
       if (observation.leader !== null)
         this.#record('leader', formatLeader(observation, observation.leader), nowMs);
@@ -57,8 +57,8 @@ export class Timeline {
     }));
   }
 
-  sinceMs(nowMs: number): number {
-    return Math.round(nowMs - this.#startedMs);
+  getRecordingDurationMs(nowMs: number): number {
+    return Math.round(nowMs - this.#startedAtMs);
   }
 
   #diffLeader(
@@ -95,8 +95,8 @@ export class Timeline {
   }
 
   #diffSlots(before: ClusterObservation, observation: ClusterObservation, nowMs: number): void {
-    for (const [slot, holder] of observation.slots) {
-      const previous = before.slots.get(slot);
+    for (const [slot, holder] of observation.holderBySlot) {
+      const previous = before.holderBySlot.get(slot);
       if (previous === holder) continue;
       if (holder !== '')
         this.#record(
@@ -108,8 +108,9 @@ export class Timeline {
         this.#record('slot', `empty slot ${slot} was created`, nowMs);
       else this.#record('slot', `slot ${slot} was emptied`, nowMs);
     }
-    for (const slot of before.slots.keys()) {
-      if (!observation.slots.has(slot)) this.#record('slot', `slot ${slot} was deleted`, nowMs);
+    for (const slot of before.holderBySlot.keys()) {
+      if (!observation.holderBySlot.has(slot))
+        this.#record('slot', `slot ${slot} was deleted`, nowMs);
     }
   }
 

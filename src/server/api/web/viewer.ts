@@ -26,23 +26,23 @@ type ListSubscription = {
 export class Viewer {
   readonly #sink: WebSink;
   readonly #lists: OpenLists;
-  readonly #open = new Map<string, ListSubscription>();
+  readonly #subscriptionByListId = new Map<string, ListSubscription>();
   /** The lists for which the page needs a full listing. */
-  readonly #needsListing = new Set<string>();
+  readonly #listIdsNeedingListing = new Set<string>();
   /** True once the page has sent `hello`. */
-  greeted = false;
+  hasSentHello = false;
   /** The page has already seen this revision, so it is sent nothing older. */
-  from = 0;
+  seenRevision = 0;
   selectedPath: Path | null = null;
   /** True if the selected file must be sent. */
   needsFile = false;
   showsCluster = false;
   /** The messages for the next frame. */
-  #pending: string[] = [];
+  #pendingMessages: string[] = [];
   /** Since when the send buffer has been full, or `null`. */
-  #fullSinceMs: number | null = null;
-  #requests = 0;
-  #requestsSinceMs = 0;
+  #bufferFullSinceMs: number | null = null;
+  #rateWindowRequestCount = 0;
+  #rateWindowStartMs = 0;
 
   constructor(sink: WebSink, lists: OpenLists) {
     this.#sink = sink;
@@ -56,32 +56,32 @@ export class Viewer {
 
   /** Closes the stream if the page has not read for too long. */
   checkStalled(nowMs: number): void {
-    if (this.hasCapacity) this.#fullSinceMs = null;
-    else this.#fullSinceMs ??= nowMs;
-    const sinceMs = this.#fullSinceMs ?? nowMs;
-    if (nowMs - sinceMs > limits.webUnreadMs) this.end('the client is not reading');
+    if (this.hasCapacity) this.#bufferFullSinceMs = null;
+    else this.#bufferFullSinceMs ??= nowMs;
+    const sinceMs = this.#bufferFullSinceMs ?? nowMs;
+    if (nowMs - sinceMs > limits.webUnreadMs) this.closeStream('the client is not reading');
   }
 
   /** Counts a request, and returns false if the page exceeds the rate limit. */
   allowRequest(nowMs: number): boolean {
-    if (nowMs - this.#requestsSinceMs > 1000) {
-      this.#requestsSinceMs = nowMs;
-      this.#requests = 0;
+    if (nowMs - this.#rateWindowStartMs > 1000) {
+      this.#rateWindowStartMs = nowMs;
+      this.#rateWindowRequestCount = 0;
     }
-    this.#requests += 1;
-    return this.#requests <= limits.webRequestsMax;
+    this.#rateWindowRequestCount += 1;
+    return this.#rateWindowRequestCount <= limits.webRequestsMax;
   }
 
   /** Queues a message until `flush`. */
   send(message: WebMessage | string): void {
-    this.#pending.push(typeof message === 'string' ? message : encodeWebMessage(message));
+    this.#pendingMessages.push(typeof message === 'string' ? message : encodeWebMessage(message));
   }
 
   /** Sends all queued messages as a JSON array in one frame. Returns whether there were any. */
   flush(): boolean {
-    if (this.#pending.length === 0) return false;
-    this.#sink.send(utf8(`[${this.#pending.join(',')}]`));
-    this.#pending = [];
+    if (this.#pendingMessages.length === 0) return false;
+    this.#sink.send(utf8(`[${this.#pendingMessages.join(',')}]`));
+    this.#pendingMessages = [];
     return true;
   }
 
@@ -89,15 +89,15 @@ export class Viewer {
     this.send({ kind: 'refused', why: reason, list });
   }
 
-  end(reason: string): void {
+  closeStream(reason: string): void {
     this.#sink.close(reason);
   }
 
   /** Subscribes to a list. Returns `null` on success, or the reason for the rejection. */
-  open(name: ListName, pages: number): string | null {
-    const before = this.#open.get(name.id);
+  openList(name: ListName, pages: number): string | null {
+    const before = this.#subscriptionByListId.get(name.id);
     if (before === undefined) {
-      const others = [...this.#open.values()];
+      const others = [...this.#subscriptionByListId.values()];
       const filters = others.filter((each) => each.name.kind === 'glob').length;
       if (others.length >= limits.webListsMax) {
         return `No more than ${limits.webListsMax} directories can be open at once`;
@@ -110,30 +110,30 @@ export class Viewer {
     if (list === null) {
       return `No more than ${limits.webListsTotalMax} directories can be open at once in all pages of this node`;
     }
-    this.#open.set(name.id, { name, pages, list });
+    this.#subscriptionByListId.set(name.id, { name, pages, list });
     if (before !== undefined) this.#lists.close(before.name, before.pages);
-    this.#needsListing.add(name.id);
+    this.#listIdsNeedingListing.add(name.id);
     return null;
   }
 
-  close(name: ListName): void {
-    const before = this.#open.get(name.id);
+  closeList(name: ListName): void {
+    const before = this.#subscriptionByListId.get(name.id);
     if (before === undefined) return;
-    this.#open.delete(name.id);
-    this.#needsListing.delete(name.id);
+    this.#subscriptionByListId.delete(name.id);
+    this.#listIdsNeedingListing.delete(name.id);
     this.#lists.close(before.name, before.pages);
   }
 
   /** Closes `list` if this page has it open, and sends the page an error. */
-  fail(list: LiveList): void {
-    const opened = this.#open.get(list.id);
+  failList(list: LiveList): void {
+    const opened = this.#subscriptionByListId.get(list.id);
     if (opened?.list !== list) return;
-    this.close(opened.name);
+    this.closeList(opened.name);
     this.refuse("Internal error: cannot show this list; see the node's log", list.id);
   }
 
-  closeAll(): void {
-    for (const { name } of [...this.#open.values()]) this.close(name);
+  closeAllLists(): void {
+    for (const { name } of [...this.#subscriptionByListId.values()]) this.closeList(name);
   }
 
   /**
@@ -142,9 +142,10 @@ export class Viewer {
    */
   sendChange(list: LiveList, change: string): void {
     const { id } = list;
-    if (this.#open.get(id)?.list !== list || this.#needsListing.has(id)) return;
+    if (this.#subscriptionByListId.get(id)?.list !== list || this.#listIdsNeedingListing.has(id))
+      return;
     if (this.hasCapacity) this.send(change);
-    else this.#needsListing.add(id);
+    else this.#listIdsNeedingListing.add(id);
   }
 
   /**
@@ -152,11 +153,11 @@ export class Viewer {
    * while the buffer is full.
    */
   takePendingListings(updated: ReadonlySet<LiveList>): readonly LiveList[] {
-    if (this.#needsListing.size === 0 || !this.hasCapacity) return [];
-    const lists = [...this.#needsListing]
-      .flatMap((id) => this.#open.get(id)?.list ?? [])
+    if (this.#listIdsNeedingListing.size === 0 || !this.hasCapacity) return [];
+    const lists = [...this.#listIdsNeedingListing]
+      .flatMap((id) => this.#subscriptionByListId.get(id)?.list ?? [])
       .filter((list) => updated.has(list));
-    for (const { id } of lists) this.#needsListing.delete(id);
+    for (const { id } of lists) this.#listIdsNeedingListing.delete(id);
     return lists;
   }
 }

@@ -10,4 +10,4 @@ export {
   type OptionValues,
   optionEntries,
 } from './table.ts';
-export type { FrontEnd } from './validate.ts';
+export type { OptionFrontEnd } from './validate.ts';

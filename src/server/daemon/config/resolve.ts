@@ -1,10 +1,13 @@
 import { type LogLevel, limits } from '../../../base/index.ts';
 import type { BackupOptions, DaemonOptions, DaemonTls } from '../options.ts';
 import { nodeOptions, type OptionValues } from './table.ts';
-import { type FrontEnd, validate } from './validate.ts';
+import { type OptionFrontEnd, validate } from './validate.ts';
 
 /** The part of `DaemonOptions` that the user's options determine. */
-export type NodeConfig = Omit<DaemonOptions, 'version' | 'writeLog' | 'began' | 'founders'>;
+export type NodeConfig = Omit<
+  DaemonOptions,
+  'version' | 'writeLog' | 'onInstanceStarted' | 'founders'
+>;
 
 /**
  * Validates the options and applies the defaults. `backupProgram` is the script that runs the backup process.
@@ -13,7 +16,7 @@ export type NodeConfig = Omit<DaemonOptions, 'version' | 'writeLog' | 'began' | 
  */
 export function resolveConfig(
   given: OptionValues,
-  frontEnd: FrontEnd,
+  frontEnd: OptionFrontEnd,
   backupProgram: string,
 ): NodeConfig {
   const values = validate(given, frontEnd);
@@ -31,7 +34,7 @@ export function resolveConfig(
     ...(values.replica === true && { isReplica: true }),
     bootUri: values.bootUri ?? null,
     web: values.web ?? null,
-    webExplicit: true,
+    isWebAddressExplicit: true,
     ...(values.webEdit === true && { webEdit: true }),
     ...(values.etcd !== undefined && { etcd: values.etcd }),
     browsers: { origins: values.origins ?? [], hosts: values.hosts ?? [] },
@@ -79,7 +82,7 @@ function resolveTls(values: OptionValues): DaemonTls | null {
 
 function resolveBackup(
   values: OptionValues,
-  frontEnd: FrontEnd,
+  frontEnd: OptionFrontEnd,
   program: string,
 ): BackupOptions | null {
   const url = values['backup.store'];
@@ -89,7 +92,7 @@ function resolveBackup(
     values['backup.keepDailyMs'] ?? Math.max(keepMs, nodeOptions['backup.keepDailyMs'].default);
   if (dailyMs < keepMs) {
     const expected = `a retention for daily copies that is at least as long as the one for point-in-time restores (${frontEnd.formatNumber(keepMs, 'duration')})`;
-    throw frontEnd.invalid('backup.keepDailyMs', dailyMs, expected);
+    throw frontEnd.createInvalidValueError('backup.keepDailyMs', dailyMs, expected);
   }
   return {
     url,

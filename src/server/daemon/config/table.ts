@@ -10,7 +10,7 @@ import {
 } from '../../../client/discovery/index.ts';
 import { compileGlob } from '../../../core/paths/index.ts';
 
-export type Format = {
+export type ValueFormat = {
   /** Completes the sentence "the value must be ...". */
   readonly expected: string;
   /** Returns the normalised value, or `null` if the text is invalid. */
@@ -31,13 +31,13 @@ export type NumberSpec = {
 
 type StringSpec = {
   readonly type: 'string';
-  readonly format?: Format;
+  readonly format?: ValueFormat;
   readonly default?: string;
   /** The default in `doozerd`, if it differs. */
   readonly flagDefault?: string;
 };
 
-type ListSpec = { readonly type: 'list'; readonly format: Format; readonly maxItems?: number };
+type ListSpec = { readonly type: 'list'; readonly format: ValueFormat; readonly maxItems?: number };
 
 export type OptionSpec = (NumberSpec | StringSpec | ListSpec | { readonly type: 'boolean' }) & {
   /** The name in `doozerd`: its long flag, its configuration key, and its `DOOZERD_` variable. */
@@ -68,15 +68,18 @@ const dayMs = 24 * hourMs;
 const interval = { type: 'duration', max: 2 ** 31 - 1, flagMax: 365 * dayMs } as const;
 const retention = { type: 'duration', min: hourMs, max: 3650 * dayMs } as const;
 
-const matching = (expected: string, isValid: (text: string) => boolean): Format => ({
+const matching = (expected: string, isValid: (text: string) => boolean): ValueFormat => ({
   expected,
   parse: (text) => (isValid(text) ? text : null),
 });
-const lowerCase = ({ expected, parse }: Format): Format => ({
+const lowerCase = ({ expected, parse }: ValueFormat): ValueFormat => ({
   expected,
   parse: (text) => parse(text.toLowerCase()),
 });
-const address = (parse: Format['parse']): Format => ({ expected: 'HOST or HOST:PORT', parse });
+const address = (parse: ValueFormat['parse']): ValueFormat => ({
+  expected: 'HOST or HOST:PORT',
+  parse,
+});
 const reachable = 'HOST or HOST:PORT at which other nodes can reach the node';
 const file = matching('the name of a file', (text) => text !== '');
 

@@ -1,43 +1,47 @@
 import { parseUri } from '../../../client/discovery/index.ts';
 import {
-  type Format,
   type NumberSpec,
   type OptionName,
   type OptionSpec,
   type OptionValues,
   optionEntries,
+  type ValueFormat,
 } from './table.ts';
 
 /** Describes how `doozerd` or `startNode` names options and reports errors. */
-export type FrontEnd = {
+export type OptionFrontEnd = {
   /** Whether `flagMax` applies instead of `max`. */
   readonly isCommandLine: boolean;
   /** Returns the option's name as the user writes it. */
-  readonly label: (name: OptionName) => string;
+  readonly formatOptionName: (name: OptionName) => string;
   readonly formatNumber: (value: number, type: NumberSpec['type']) => string;
   /** Creates the error for a value that is not what `expected` describes. */
-  readonly invalid: (name: OptionName, value: string | number, expected: string) => Error;
+  readonly createInvalidValueError: (
+    name: OptionName,
+    value: string | number,
+    expected: string,
+  ) => Error;
   /** Creates any other error. `kind` is `range` if a number or the length of a list is at fault. */
-  readonly error: (kind: 'range' | 'usage', message: string) => Error;
+  readonly createError: (kind: 'range' | 'usage', message: string) => Error;
 };
 
 /** Checks the options against the table and returns their normalised values. Applies no defaults. */
-export function validate(given: OptionValues, frontEnd: FrontEnd): OptionValues {
+export function validate(given: OptionValues, frontEnd: OptionFrontEnd): OptionValues {
   const values: OptionValues = Object.fromEntries(
     optionEntries.map(([name, spec]) => [name, normalise(name, spec, given[name], frontEnd)]),
   );
   for (const [name, spec] of optionEntries) {
     if (isSet(values[name])) checkRelations(name, spec, values, frontEnd);
   }
-  const { error, label } = frontEnd;
+  const { createError, formatOptionName } = frontEnd;
   const uri = values.bootUri === undefined ? null : parseUri(values.bootUri);
   if (uri?.kind === 'invalid') {
-    throw error('usage', `${label('bootUri')}: invalid uri: ${uri.reason}`);
+    throw createError('usage', `${formatOptionName('bootUri')}: invalid uri: ${uri.reason}`);
   }
   if (isSet(values.oldSecret) && values.oldSecret === values.readOnlySecret) {
-    throw error(
+    throw createError(
       'usage',
-      `${label('oldSecret')} equals ${label('readOnlySecret')}, but one secret cannot have both permissions: choose another ${label('readOnlySecret')}`,
+      `${formatOptionName('oldSecret')} equals ${formatOptionName('readOnlySecret')}, but one secret cannot have both permissions: choose another ${formatOptionName('readOnlySecret')}`,
     );
   }
   return values;
@@ -48,24 +52,34 @@ type Value = OptionValues[OptionName];
 const isSet = (value: Value): boolean =>
   Array.isArray(value) ? value.length > 0 : value !== undefined && value !== '' && value !== false;
 
-function normalise(name: OptionName, spec: OptionSpec, value: Value, frontEnd: FrontEnd): Value {
+function normalise(
+  name: OptionName,
+  spec: OptionSpec,
+  value: Value,
+  frontEnd: OptionFrontEnd,
+): Value {
   if (value === undefined || spec.type === 'boolean') return value;
-  const parse = (text: string, format: Format): string => {
+  const parse = (text: string, format: ValueFormat): string => {
     const parsed = format.parse(text);
-    if (parsed === null) throw frontEnd.invalid(name, text, format.expected);
+    if (parsed === null) throw frontEnd.createInvalidValueError(name, text, format.expected);
     return parsed;
   };
   if (spec.type === 'string') return spec.format ? parse(value as string, spec.format) : value;
   if (spec.type !== 'list') return checkRange(name, spec, value as number, frontEnd);
   const items = [...new Set((value as readonly string[]).map((text) => parse(text, spec.format)))];
   if (items.length <= (spec.maxItems ?? Number.POSITIVE_INFINITY)) return items;
-  throw frontEnd.error(
+  throw frontEnd.createError(
     'range',
-    `${frontEnd.label(name)} has ${items.length} values, but the maximum is ${spec.maxItems}`,
+    `${frontEnd.formatOptionName(name)} has ${items.length} values, but the maximum is ${spec.maxItems}`,
   );
 }
 
-function checkRange(name: OptionName, spec: NumberSpec, value: number, frontEnd: FrontEnd): number {
+function checkRange(
+  name: OptionName,
+  spec: NumberSpec,
+  value: number,
+  frontEnd: OptionFrontEnd,
+): number {
   const { formatNumber, isCommandLine } = frontEnd;
   const { min, type, zeroDisables = false } = spec;
   const max = isCommandLine ? (spec.flagMax ?? spec.max) : spec.max;
@@ -74,21 +88,31 @@ function checkRange(name: OptionName, spec: NumberSpec, value: number, frontEnd:
   if (isInRange || (zeroDisables && value === 0)) return value;
   const range = `from ${formatNumber(min, type)} to ${formatNumber(max, type)}`;
   const expected = isCommandLine ? range : `a whole number ${range}`;
-  throw frontEnd.invalid(name, value, zeroDisables ? `0 (never) or ${expected}` : expected);
+  throw frontEnd.createInvalidValueError(
+    name,
+    value,
+    zeroDisables ? `0 (never) or ${expected}` : expected,
+  );
 }
 
 function checkRelations(
   name: OptionName,
   { conflicts = {}, requires = {} }: OptionSpec,
   values: OptionValues,
-  { error, label }: FrontEnd,
+  { createError, formatOptionName }: OptionFrontEnd,
 ): void {
   for (const [other, reason] of Object.entries(requires) as [OptionName, string][]) {
     if (isSet(values[other])) continue;
-    throw error('usage', `${label(name)} requires ${label(other)}: ${reason}`);
+    throw createError(
+      'usage',
+      `${formatOptionName(name)} requires ${formatOptionName(other)}: ${reason}`,
+    );
   }
   for (const [other, reason] of Object.entries(conflicts) as [OptionName, string][]) {
     if (!isSet(values[other])) continue;
-    throw error('usage', `${label(name)} cannot be combined with ${label(other)}: ${reason}`);
+    throw createError(
+      'usage',
+      `${formatOptionName(name)} cannot be combined with ${formatOptionName(other)}: ${reason}`,
+    );
   }
 }

@@ -1,5 +1,5 @@
 import { assert, isDiskFull, limits, type NodeId } from '../../../base/index.ts';
-import type { StartsStore } from '../../../io/interfaces/index.ts';
+import type { BootHistoryStore } from '../../../io/interfaces/index.ts';
 import type { NodeStart } from '../../../protocol/index.ts';
 
 /**
@@ -7,72 +7,72 @@ import type { NodeStart } from '../../../protocol/index.ts';
  * data directory.
  */
 export class BootHistory {
-  readonly #store: StartsStore;
+  readonly #store: BootHistoryStore;
   readonly #onError: (error: unknown) => void;
-  #own: readonly NodeStart[];
-  readonly #peers: Map<NodeId, NodeStart>;
+  #ownStarts: readonly NodeStart[];
+  readonly #startsByPeer: Map<NodeId, NodeStart>;
   /**
    * The starts of peers that were still waiting for startup confirmation when they connected. They
    * are not recorded yet, because such a peer has not voted or acknowledged anything until it sends
    * a frame.
    */
-  readonly #pending = new Map<NodeId, NodeStart>();
+  readonly #unconfirmedStarts = new Map<NodeId, NodeStart>();
   /** Peers whose latest start has not been saved to this node's disk yet. */
-  readonly #unsaved = new Set<NodeId>();
+  readonly #unsavedPeers = new Set<NodeId>();
   #nextHeartbeatMs = 0;
   #saving: Promise<void> = Promise.resolve();
   #isStopped = false;
 
   /** `onError` receives every error from saving the history, except for a full disk. */
-  constructor(store: StartsStore, onError: (error: unknown) => void) {
+  constructor(store: BootHistoryStore, onError: (error: unknown) => void) {
     this.#store = store;
     this.#onError = onError;
-    this.#own = store.found.own;
-    this.#peers = new Map(store.found.peers);
+    this.#ownStarts = store.loadedHistory.ownStarts;
+    this.#startsByPeer = new Map(store.loadedHistory.latestStartByPeer);
   }
 
   /**
    * The starts of this node that are saved on disk. Only these may be reported: if a peer knew of
    * more, the data directory would look like an outdated copy after a restart.
    */
-  get own(): readonly NodeStart[] {
-    return this.#own;
+  get ownStarts(): readonly NodeStart[] {
+    return this.#ownStarts;
   }
 
   /** The latest known start of each peer. */
-  get peers(): ReadonlyMap<NodeId, NodeStart> {
-    return this.#peers;
+  get startsByPeer(): ReadonlyMap<NodeId, NodeStart> {
+    return this.#startsByPeer;
   }
 
   pendingStart(peer: NodeId): NodeStart | null {
-    return this.#pending.get(peer) ?? null;
+    return this.#unconfirmedStarts.get(peer) ?? null;
   }
 
   isUnsaved(peer: NodeId): boolean {
-    return this.#unsaved.has(peer);
+    return this.#unsavedPeers.has(peer);
   }
 
   /**
    * Remembers, in memory only, the start of a peer that is still waiting for startup confirmation.
    */
   setPending(peer: NodeId, start: NodeStart): void {
-    this.#pending.set(peer, start);
+    this.#unconfirmedStarts.set(peer, start);
   }
 
   /** Records a peer's start, and saves it if it is new. */
   record(peer: NodeId, start: NodeStart): void {
-    this.#pending.delete(peer);
-    if (start.nonce === this.#peers.get(peer)?.nonce) return;
-    this.#peers.set(peer, start);
-    this.#unsaved.add(peer);
+    this.#unconfirmedStarts.delete(peer);
+    if (start.nonce === this.#startsByPeer.get(peer)?.nonce) return;
+    this.#startsByPeer.set(peer, start);
+    this.#unsavedPeers.add(peer);
     void this.#save().then(() => {
-      if (this.#peers.get(peer)?.nonce === start.nonce) this.#unsaved.delete(peer);
+      if (this.#startsByPeer.get(peer)?.nonce === start.nonce) this.#unsavedPeers.delete(peer);
     });
   }
 
   /** Updates the heartbeat count of a peer's recorded start. The next save makes it durable. */
   recordHeartbeat(peer: NodeId, start: NodeStart): void {
-    if (this.#peers.get(peer)?.nonce === start.nonce) this.#peers.set(peer, start);
+    if (this.#startsByPeer.get(peer)?.nonce === start.nonce) this.#startsByPeer.set(peer, start);
   }
 
   /**
@@ -83,16 +83,16 @@ export class BootHistory {
     if (nowMs < this.#nextHeartbeatMs) return;
     const isFirst = this.#nextHeartbeatMs === 0;
     this.#nextHeartbeatMs = nowMs + limits.startHeartbeatMs;
-    const running = this.#own.at(-1);
+    const running = this.#ownStarts.at(-1);
     if (isFirst || running === undefined || !isActive) return;
     const start = { ...running, beats: running.beats + 1 };
-    void this.#save([...this.#own.slice(0, -1), start]).then((isDurable) => {
+    void this.#save([...this.#ownStarts.slice(0, -1), start]).then((isDurable) => {
       if (isDurable) onDurable();
     });
   }
 
   evict(shouldEvict: (peer: NodeId) => boolean): void {
-    for (const map of [this.#peers, this.#pending]) {
+    for (const map of [this.#startsByPeer, this.#unconfirmedStarts]) {
       for (const peer of map.keys()) if (shouldEvict(peer)) map.delete(peer);
     }
   }
@@ -110,14 +110,14 @@ export class BootHistory {
   #save(next?: readonly NodeStart[]): Promise<boolean> {
     if (this.#isStopped) return Promise.resolve(false);
     const saved = this.#saving.then(async () => {
-      const own = next ?? this.#own;
+      const ownStarts = next ?? this.#ownStarts;
       try {
         assert(
-          heartbeats(own) >= heartbeats(this.#own),
+          heartbeats(ownStarts) >= heartbeats(this.#ownStarts),
           'N6: the heartbeat count must not decrease',
         );
-        await this.#store.save({ own, peers: new Map(this.#peers) });
-        this.#own = own;
+        await this.#store.save({ ownStarts, latestStartByPeer: new Map(this.#startsByPeer) });
+        this.#ownStarts = ownStarts;
         return true;
       } catch (error) {
         if (!isDiskFull(error)) this.#onError(error);

@@ -8,7 +8,7 @@ type ReportedDigests = Pick<DigestClaim, 'node' | 'points'>;
 /** The voters grouped by the digest they report, at one index and behaviour version. */
 type DigestSplit = {
   readonly index: LogIndex;
-  readonly groups: ReadonlyMap<string, readonly NodeId[]>;
+  readonly votersByDigest: ReadonlyMap<string, readonly NodeId[]>;
 };
 
 /**
@@ -16,10 +16,10 @@ type DigestSplit = {
  */
 export type Divergence = {
   readonly index: LogIndex;
-  readonly digest: string;
-  readonly majority: string;
+  readonly ownDigest: string;
+  readonly majorityDigest: string;
   /** The voters in the majority. */
-  readonly agree: readonly NodeId[];
+  readonly majorityVoters: readonly NodeId[];
 };
 
 /**
@@ -30,9 +30,9 @@ export type DigestComparison = {
    * Set if this node's digest differs from the majority's, with the latest index at which it does.
    * The node then stops serving and fetches another node's state.
    */
-  readonly diverged: Divergence | null;
+  readonly ownDivergence: Divergence | null;
   /** Other members whose reported digests differ from the majority's. */
-  readonly outvoted: readonly NodeId[];
+  readonly divergedPeers: readonly NodeId[];
   /** Set if the voters disagree and no majority agrees at any of the disputed indexes. */
   readonly dispute: DigestSplit | null;
 };
@@ -51,29 +51,33 @@ export function compareDigests(
   claims: readonly ReportedDigests[],
 ): DigestComparison {
   const voters = new Set(listVoters(membership));
-  let diverged: Divergence | null = null;
+  let ownDivergence: Divergence | null = null;
   let dispute: DigestSplit | null = null;
   const outvoted = new Set<NodeId>();
   let isDecided = false;
-  for (const { index, groups } of groupByPoint(claims)) {
-    if (groups.size < 2) continue;
-    const majority = findMajority(membership, groups);
-    if (majority === null) {
-      const split = splitVoters(voters, index, groups);
-      if (split.groups.size > 1) dispute ??= split;
+  for (const { index, nodesByDigest } of groupByPoint(claims)) {
+    if (nodesByDigest.size < 2) continue;
+    const majorityDigest = findMajority(membership, nodesByDigest);
+    if (majorityDigest === null) {
+      const split = splitVoters(voters, index, nodesByDigest);
+      if (split.votersByDigest.size > 1) dispute ??= split;
       continue;
     }
     isDecided = true;
-    const agree = (groups.get(majority) ?? []).filter((id) => voters.has(id));
-    for (const [digest, holders] of groups) {
-      if (digest === majority) continue;
+    const majorityVoters = (nodesByDigest.get(majorityDigest) ?? []).filter((id) => voters.has(id));
+    for (const [ownDigest, holders] of nodesByDigest) {
+      if (ownDigest === majorityDigest) continue;
       for (const id of holders) {
         if (id !== self) outvoted.add(id);
-        else diverged ??= { index, digest, majority, agree };
+        else ownDivergence ??= { index, ownDigest, majorityDigest, majorityVoters };
       }
     }
   }
-  return { diverged, outvoted: [...outvoted].sort(), dispute: isDecided ? null : dispute };
+  return {
+    ownDivergence,
+    divergedPeers: [...outvoted].sort(),
+    dispute: isDecided ? null : dispute,
+  };
 }
 
 /** Returns the digests on which a strict majority of all voters agrees, latest first. */
@@ -81,29 +85,40 @@ export function findAgreedDigests(
   membership: Membership,
   claims: readonly ReportedDigests[],
 ): readonly DigestPoint[] {
-  return groupByPoint(claims).flatMap(({ index, version, groups }) => {
-    const digest = findMajority(membership, groups);
-    return digest === null ? [] : [{ index, version, digest }];
+  return groupByPoint(claims).flatMap(({ index, behaviourVersion, nodesByDigest }) => {
+    const digest = findMajority(membership, nodesByDigest);
+    return digest === null ? [] : [{ index, version: behaviourVersion, digest }];
   });
 }
 
-type DigestGroups = { index: LogIndex; version: number; groups: Map<string, NodeId[]> };
+type DigestGroups = {
+  index: LogIndex;
+  behaviourVersion: number;
+  nodesByDigest: Map<string, NodeId[]>;
+};
 
 function groupByPoint(claims: readonly ReportedDigests[]): readonly DigestGroups[] {
   const splits = new Map<string, DigestGroups>();
   for (const { node, points } of claims) {
-    for (const { index, version, digest } of points) {
-      const key = `${index} ${version}`;
-      const split = splits.get(key) ?? { index, version, groups: new Map<string, NodeId[]>() };
+    for (const { index, version: behaviourVersion, digest } of points) {
+      const key = `${index} ${behaviourVersion}`;
+      const split = splits.get(key) ?? {
+        index,
+        behaviourVersion,
+        nodesByDigest: new Map<string, NodeId[]>(),
+      };
       splits.set(key, split);
-      split.groups.set(digest, [...(split.groups.get(digest) ?? []), node]);
+      split.nodesByDigest.set(digest, [...(split.nodesByDigest.get(digest) ?? []), node]);
     }
   }
   return [...splits.values()].sort((a, b) => b.index - a.index);
 }
 
 /** Returns the digest that a strict majority of all voters reports, or `null`. */
-function findMajority(membership: Membership, groups: DigestSplit['groups']): string | null {
+function findMajority(
+  membership: Membership,
+  groups: DigestSplit['votersByDigest'],
+): string | null {
   for (const [digest, holders] of groups) {
     if (hasQuorum(membership, (id) => holders.includes(id))) return digest;
   }
@@ -114,12 +129,12 @@ function findMajority(membership: Membership, groups: DigestSplit['groups']): st
 function splitVoters(
   voters: ReadonlySet<NodeId>,
   index: LogIndex,
-  groups: DigestSplit['groups'],
+  groups: DigestSplit['votersByDigest'],
 ): DigestSplit {
   const ofVoters = new Map<string, readonly NodeId[]>();
   for (const [digest, holders] of groups) {
     const votingHolders = holders.filter((id) => voters.has(id)).sort();
     if (votingHolders.length > 0) ofVoters.set(digest, votingHolders);
   }
-  return { index, groups: ofVoters };
+  return { index, votersByDigest: ofVoters };
 }

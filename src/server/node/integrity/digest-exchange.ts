@@ -14,7 +14,7 @@ import { compareDigests, type DigestComparison, findAgreedDigests } from './dige
 
 type DigestMessage = Extract<NodeMessage, { kind: 'digest' }>;
 
-const allAgree: DigestComparison = { diverged: null, outvoted: [], dispute: null };
+const allAgree: DigestComparison = { ownDivergence: null, divergedPeers: [], dispute: null };
 
 /**
  * Digests arrive from one node at a time, so a disagreement among voters counts only after this
@@ -38,16 +38,16 @@ export class DigestExchange {
    * The digests that each other member last reported. Those of former members are dropped in the
    * next comparison round.
    */
-  readonly #claims = new Map<NodeId, DigestClaim>();
+  readonly #claimsByPeer = new Map<NodeId, DigestClaim>();
   /** Peers that have not been sent this round's digests yet. */
-  readonly #due = new Set<NodeId>();
+  readonly #peersToNotify = new Set<NodeId>();
   /** How many digest reports this node has created since it started. */
   #claimCount = 0;
   #nextRoundAtMs = 0;
   #comparison: DigestComparison = allAgree;
-  #agreed: readonly DigestPoint[] = [];
+  #agreedDigests: readonly DigestPoint[] = [];
   #disputeRounds = 0;
-  #logged = '';
+  #loggedSummary = '';
 
   constructor(deps: CommonDeps) {
     this.#deps = deps;
@@ -57,7 +57,7 @@ export class DigestExchange {
    * The result of the latest comparison. It includes a disagreement without a majority only after
    * that has lasted several rounds.
    */
-  get judgement(): DigestComparison {
+  get comparison(): DigestComparison {
     const { dispute } = this.#comparison;
     return dispute === null || this.#disputeRounds >= disputeRoundsMin
       ? this.#comparison
@@ -65,31 +65,31 @@ export class DigestExchange {
   }
 
   /** The latest few digests, with their log indexes, on which a majority of voters agrees. */
-  get agreed(): readonly DigestPoint[] {
-    return this.#agreed;
+  get agreedDigests(): readonly DigestPoint[] {
+    return this.#agreedDigests;
   }
 
   /**
    * Records a checkpoint. Call when the tree reaches an index at which all nodes compare digests.
    */
-  passed(state: TreeState): void {
-    this.#points.passed(state);
+  recordCheckpoint(state: TreeState): void {
+    this.#points.recordCheckpoint(state);
   }
 
   /** Discards the digests of the old tree. Call when it is replaced with another node's tree. */
-  replaced(): void {
+  onTreeReplaced(): void {
     this.#points.clear();
     this.#comparison = allAgree;
     this.#disputeRounds = 0;
   }
 
-  arrived(message: DigestMessage): void {
-    const { membership } = this.#deps.core;
+  onMessage(message: DigestMessage): void {
+    const { membership } = this.#deps.raft;
     for (const claim of message.claims) {
       const { node } = claim;
       if (node === this.#deps.id || !isMember(membership, node)) continue;
-      const known = this.#claims.get(node);
-      if (known === undefined || isLater(claim, known)) this.#claims.set(node, claim);
+      const known = this.#claimsByPeer.get(node);
+      if (known === undefined || isLater(claim, known)) this.#claimsByPeer.set(node, claim);
     }
   }
 
@@ -98,12 +98,12 @@ export class DigestExchange {
    * this round.
    */
   messageFor(to: NodeId): NodeMessage | null {
-    if (!this.#due.delete(to)) return null;
-    const { term, role, membership } = this.#deps.core;
+    if (!this.#peersToNotify.delete(to)) return null;
+    const { term, role, membership } = this.#deps.raft;
     const claims = [this.#ownClaim()];
     if (role === 'leader') {
       const voters = listVoters(membership);
-      for (const claim of this.#claims.values()) {
+      for (const claim of this.#claimsByPeer.values()) {
         if (voters.includes(claim.node) && claim.node !== to) claims.push(claim);
       }
     }
@@ -114,21 +114,23 @@ export class DigestExchange {
    * Samples the tree and compares digests, at most once per `limits.digestEveryMs`. Returns true if
    * a round ran.
    */
-  beat(nowMs: number, state: TreeState): boolean {
+  runRoundIfDue(nowMs: number, state: TreeState): boolean {
     if (nowMs < this.#nextRoundAtMs) return false;
     this.#nextRoundAtMs = nowMs + limits.digestEveryMs;
-    const { membership } = this.#deps.core;
-    for (const id of this.#claims.keys()) if (!isMember(membership, id)) this.#claims.delete(id);
+    const { membership } = this.#deps.raft;
+    for (const id of this.#claimsByPeer.keys())
+      if (!isMember(membership, id)) this.#claimsByPeer.delete(id);
     this.#points.sample(state);
     this.#claimCount++;
-    this.#due.clear();
-    for (const id of membership.addresses.keys()) if (id !== this.#deps.id) this.#due.add(id);
+    this.#peersToNotify.clear();
+    for (const id of membership.addresses.keys())
+      if (id !== this.#deps.id) this.#peersToNotify.add(id);
     const own = this.#ownClaim();
-    const claims = [own, ...this.#claims.values()];
+    const claims = [own, ...this.#claimsByPeer.values()];
     this.#comparison = compareDigests(this.#deps.id, membership, claims);
-    this.#agreed = findAgreedDigests(membership, claims).slice(0, agreedMax);
+    this.#agreedDigests = findAgreedDigests(membership, claims).slice(0, agreedMax);
     this.#disputeRounds = this.#comparison.dispute === null ? 0 : this.#disputeRounds + 1;
-    this.#log();
+    this.#logDisagreement();
     return true;
   }
 
@@ -141,21 +143,26 @@ export class DigestExchange {
    * Logs disagreements among voters and peers with a diverged tree, whenever they change.
    * `Quarantine` logs this node's own divergence.
    */
-  #log(): void {
-    const { outvoted, dispute } = this.judgement;
-    const groups = dispute === null ? [] : [...dispute.groups.values()].map(String).sort();
-    const summary = `${outvoted.join()}/${groups.join('|')}`;
-    if (summary === this.#logged || (this.#logged === '' && summary === '/')) return;
-    this.#logged = summary;
+  #logDisagreement(): void {
+    const { divergedPeers, dispute } = this.comparison;
+    const groups = dispute === null ? [] : [...dispute.votersByDigest.values()].map(String).sort();
+    const summary = `${divergedPeers.join()}/${groups.join('|')}`;
+    if (summary === this.#loggedSummary || (this.#loggedSummary === '' && summary === '/')) return;
+    this.#loggedSummary = summary;
     const { logger } = this.#deps;
     if (dispute !== null) {
-      const held = [...dispute.groups].map(([digest, holders]) => `${holders.join()}: ${digest}`);
+      const held = [...dispute.votersByDigest].map(
+        ([digest, holders]) => `${holders.join()}: ${digest}`,
+      );
       logger.error(
         { index: dispute.index, held },
         'voters have different states and no majority agrees',
       );
-    } else if (outvoted.length > 0) {
-      logger.error({ nodes: outvoted }, 'the state of these nodes differs from that of a majority');
+    } else if (divergedPeers.length > 0) {
+      logger.error(
+        { nodes: divergedPeers },
+        'the state of these nodes differs from that of a majority',
+      );
     } else {
       logger.info({}, 'all nodes have the same state again');
     }
@@ -189,18 +196,18 @@ const eagerEveryEntries = 2 ** exponents[1];
  * current index.
  */
 export class DigestPoints {
-  readonly #multiples = exponents.map((): (DigestPoint | LazyPoint)[] => []);
+  readonly #checkpoints = exponents.map((): (DigestPoint | LazyPoint)[] => []);
   /** The digests from the latest calls of `sample`, latest first. */
   #samples: DigestPoint[] = [];
 
   /** Records a checkpoint. Call when the applied index is a multiple of `digestEveryEntries`. */
-  passed(state: TreeState): void {
+  recordCheckpoint(state: TreeState): void {
     // Most digests are never requested, so computing them is deferred. The tree is retained until
     // its digest is needed or two later checkpoints replace it.
     const isEager = state.appliedIndex % eagerEveryEntries === 0;
     const point = isEager ? toDigestPoint(state) : new LazyPoint(state);
     exponents.forEach((exponent, i) => {
-      const kept = this.#multiples[i];
+      const kept = this.#checkpoints[i];
       if (kept === undefined || state.appliedIndex % 2 ** exponent !== 0) return;
       kept.unshift(point);
       kept.length = Math.min(kept.length, pointsPerExponent);
@@ -217,7 +224,7 @@ export class DigestPoints {
   /** Returns at most `limits.digestPointsMax` digests, latest first and one per log index. */
   all(): readonly DigestPoint[] {
     const byIndex = new Map<LogIndex, DigestPoint>();
-    for (const points of [this.#samples, ...this.#multiples]) {
+    for (const points of [this.#samples, ...this.#checkpoints]) {
       for (const point of points) {
         byIndex.set(point.index, point instanceof LazyPoint ? point.point : point);
       }
@@ -227,7 +234,7 @@ export class DigestPoints {
 
   /** Discards all digests. Call when the tree is replaced. */
   clear(): void {
-    for (const kept of this.#multiples) kept.length = 0;
+    for (const kept of this.#checkpoints) kept.length = 0;
     this.#samples = [];
   }
 }

@@ -11,12 +11,15 @@ export class DuplicateIdDetector {
    * The peers that have reported another node with this node's id, or are that node, with the times
    * of their first and last report.
    */
-  readonly #sightings = new Map<NodeId, { readonly sinceMs: number; readonly lastMs: number }>();
+  readonly #sightings = new Map<
+    NodeId,
+    { readonly firstSeenAtMs: number; readonly lastSeenAtMs: number }
+  >();
   /**
    * The last node with the same id that connected while still waiting for startup confirmation, and
    * whether it must give up the id.
    */
-  #rival: { readonly nonce: string; readonly yields: boolean } | null = null;
+  #rival: { readonly nonce: string; readonly mustYieldId: boolean } | null = null;
 
   constructor(awakeMs: () => number) {
     this.#awakeMs = awakeMs;
@@ -28,18 +31,20 @@ export class DuplicateIdDetector {
    */
   get isCertain(): boolean {
     return [...this.#sightings.values()].some(
-      ({ sinceMs, lastMs }) => lastMs - sinceMs >= staleLinkMs,
+      ({ firstSeenAtMs, lastSeenAtMs }) => lastSeenAtMs - firstSeenAtMs >= staleLinkMs,
     );
   }
 
   /** True if a peer has recently reported another node with this id. */
   get isSuspected(): boolean {
     const nowMs = this.#awakeMs();
-    return [...this.#sightings.values()].some(({ lastMs }) => nowMs - lastMs < staleLinkMs);
+    return [...this.#sightings.values()].some(
+      ({ lastSeenAtMs }) => nowMs - lastSeenAtMs < staleLinkMs,
+    );
   }
 
-  setRival(nonce: string, yields: boolean): void {
-    this.#rival = { nonce, yields };
+  setRival(nonce: string, mustYieldId: boolean): void {
+    this.#rival = { nonce, mustYieldId };
   }
 
   /**
@@ -56,9 +61,9 @@ export class DuplicateIdDetector {
     const rival = this.#rival?.nonce === nonce ? this.#rival : null;
     // If both nodes with this id are still waiting for startup confirmation, only one of them must
     // give up the id.
-    const otherYields = nonce !== undefined && (rival?.yields ?? nonce < ownNonce);
-    const sinceMs = otherYields ? nowMs : (this.#sightings.get(peer)?.sinceMs ?? nowMs);
-    this.#sightings.set(peer, { sinceMs, lastMs: nowMs });
+    const otherYields = nonce !== undefined && (rival?.mustYieldId ?? nonce < ownNonce);
+    const firstSeenAtMs = otherYields ? nowMs : (this.#sightings.get(peer)?.firstSeenAtMs ?? nowMs);
+    this.#sightings.set(peer, { firstSeenAtMs, lastSeenAtMs: nowMs });
   }
 
   evict(shouldEvict: (peer: NodeId) => boolean): void {

@@ -14,9 +14,9 @@ export type OlderCopyPlan =
    * The cluster needs this node. It resumes with its data, marked as possibly missing entries that
    * it acknowledged.
    */
-  | { readonly kind: 'resume'; readonly term: Term; readonly known: KnownStarts }
+  | { readonly kind: 'resume'; readonly term: Term; readonly knownStarts: KnownStarts }
   /**
    * The node waits until these members are reachable. `null` means that there is no other voter, so
    * an operator must decide.
    */
-  | { readonly kind: 'wait'; readonly for: readonly NodeId[] | null };
+  | { readonly kind: 'wait'; readonly awaitedMembers: readonly NodeId[] | null };

@@ -9,7 +9,7 @@ import type { DigestExchange } from './digest-exchange.ts';
 
 export type QuarantineDeps = CommonDeps & {
   readonly applier: Applier;
-  readonly digests: DigestExchange;
+  readonly digestExchange: DigestExchange;
   readonly snapshotReceiver: SnapshotReceiver;
   readonly snapshotSender: SnapshotSender;
   readonly snapshotWriter: SnapshotWriter;
@@ -39,9 +39,9 @@ const leaderlessRoundsMax = Math.ceil((2 * limits.requestTimeoutMs) / limits.dig
 export class Quarantine {
   readonly #deps: QuarantineDeps;
   #divergence: Divergence | null = null;
-  #requests = 0;
+  #snapshotRequestCount = 0;
   #leaderlessRounds = 0;
-  #isBarred = false;
+  #isBarredFromElection = false;
 
   constructor(deps: QuarantineDeps) {
     this.#deps = deps;
@@ -52,9 +52,9 @@ export class Quarantine {
   }
 
   /** Starts or continues the quarantine. Call after each round of digest comparison. */
-  beat(): void {
-    const { diverged } = this.#deps.digests.judgement;
-    if (this.#divergence === null && diverged !== null) this.#enter(diverged);
+  onDigestRound(): void {
+    const { ownDivergence } = this.#deps.digestExchange.comparison;
+    if (this.#divergence === null && ownDivergence !== null) this.#enter(ownDivergence);
     if (this.#divergence !== null) this.#recover(this.#divergence);
   }
 
@@ -64,13 +64,13 @@ export class Quarantine {
    *
    * @returns true if the state was replaced.
    */
-  settle(): boolean {
+  tryReplaceState(): boolean {
     if (this.#divergence === null) return false;
     const { applier, snapshotReceiver } = this.#deps;
-    const received = snapshotReceiver.replacement(applier.takenIndex);
+    const received = snapshotReceiver.takeReplacement(applier.lastQueuedIndex);
     if (received === null) return false;
-    applier.replace(received.state, received.meta);
-    this.installed();
+    applier.replaceDivergedState(received.state, received.meta);
+    this.onStateReplaced();
     return true;
   }
 
@@ -78,9 +78,9 @@ export class Quarantine {
    * Ends the quarantine. Call whenever the state is replaced with another node's, including by a
    * regular snapshot.
    */
-  installed(): void {
-    const { digests, logger, applier } = this.#deps;
-    digests.replaced();
+  onStateReplaced(): void {
+    const { digestExchange, logger, applier } = this.#deps;
+    digestExchange.onTreeReplaced();
     if (this.#divergence === null) return;
     this.#divergence = null;
     this.#barFromElection(false);
@@ -90,46 +90,50 @@ export class Quarantine {
   #enter(divergence: Divergence): void {
     const { applier, snapshotSender, snapshotWriter, logger, owner } = this.#deps;
     this.#divergence = divergence;
-    this.#requests = 0;
+    this.#snapshotRequestCount = 0;
     this.#leaderlessRounds = 0;
-    const { index, digest, majority, agree } = divergence;
-    const fields = { index, digest, majority, agree };
+    const { index, ownDigest, majorityDigest, majorityVoters } = divergence;
+    const fields = { index, digest: ownDigest, majority: majorityDigest, agree: majorityVoters };
     logger.error(
       fields,
       "the state of this node differs from the majority's: it is condemned and stops serving",
     );
     applier.freeze();
     snapshotSender.endAll();
-    snapshotWriter.diverge();
+    snapshotWriter.onDiverged();
     this.#barFromElection(true);
-    owner.diverged();
+    owner.onDiverged();
   }
 
-  #recover({ agree }: Divergence): void {
-    const { core, snapshotReceiver, applier, id, outbox, owner } = this.#deps;
-    const { leader, membership, role, progress, transferring, term } = core;
+  #recover({ majorityVoters }: Divergence): void {
+    const { raft, snapshotReceiver, applier, id, outbox, owner } = this.#deps;
+    const { leader, membership, role, followerProgress, isTransferringLeadership, term } = raft;
     this.#leaderlessRounds = leader === null ? this.#leaderlessRounds + 1 : 0;
     this.#barFromElection(this.#leaderlessRounds < leaderlessRoundsMax);
-    const others = agree.filter((other) => other !== id && membership.addresses.has(other));
-    if (role === 'leader' && !transferring) {
-      const matchedIndex = (other: NodeId) => progress.find((p) => p.id === other)?.matched ?? 0;
+    const others = majorityVoters.filter(
+      (other) => other !== id && membership.addresses.has(other),
+    );
+    if (role === 'leader' && !isTransferringLeadership) {
+      const matchedIndex = (other: NodeId) =>
+        followerProgress.find((p) => p.id === other)?.matched ?? 0;
       const voters = others.filter((other) => membership.voters.includes(other));
       const best = voters.sort((a, b) => matchedIndex(b) - matchedIndex(a))[
-        this.#requests % voters.length
+        this.#snapshotRequestCount % voters.length
       ];
       // If the transfer is rejected or times out, the next round retries.
       if (best !== undefined) void owner.transferLeadership(best).catch(() => {});
     }
-    const source = others[Math.floor(this.#requests / requestsPerSource) % others.length];
-    this.#requests++;
-    if (source === undefined || snapshotReceiver.active) return;
+    const source =
+      others[Math.floor(this.#snapshotRequestCount / requestsPerSource) % others.length];
+    this.#snapshotRequestCount++;
+    if (source === undefined || snapshotReceiver.isActive) return;
     outbox.add(source, { kind: 'snapshotWanted', term, index: applier.applied.index });
     outbox.flush();
   }
 
-  #barFromElection(on: boolean): void {
-    if (this.#isBarred === on) return;
-    this.#isBarred = on;
-    this.#deps.owner.offer({ kind: 'diverged', on });
+  #barFromElection(isDiverged: boolean): void {
+    if (this.#isBarredFromElection === isDiverged) return;
+    this.#isBarredFromElection = isDiverged;
+    this.#deps.owner.queueRaftInput({ kind: 'diverged', isDiverged });
   }
 }

@@ -14,7 +14,7 @@ import {
   type Term,
 } from '../../../base/index.ts';
 import { comparePositions, hasQuorum, type Position } from '../../../core/raft/index.ts';
-import type { StartsStore } from '../../../io/interfaces/index.ts';
+import type { BootHistoryStore } from '../../../io/interfaces/index.ts';
 import {
   decodeStartsReport,
   encodeStartsReport,
@@ -33,27 +33,27 @@ import { StartupConfirmation } from './startup-confirmation.ts';
  */
 export class RollbackDetector {
   readonly #deps: CommonDeps;
-  readonly #history: BootHistory;
+  readonly #bootHistory: BootHistory;
   readonly #confirmation: StartupConfirmation;
-  readonly #duplicates: DuplicateIdDetector;
+  readonly #duplicateIdDetector: DuplicateIdDetector;
   /** The latest start report from each peer, or `null` if its protocol version has none. */
   readonly #reports = new Map<NodeId, StartsReport | null>();
   /**
    * The address from which each peer reported, which may differ from its address in the membership.
    */
-  readonly #reportedFrom = new Map<NodeId, string>();
+  readonly #reportAddressByPeer = new Map<NodeId, string>();
   /**
    * Peers that had an outdated data directory at their last handshake. The value is true if a frame
    * from a later boot of that peer has arrived since.
    */
-  readonly #olderPeers = new Map<NodeId, boolean>();
+  readonly #outdatedPeers = new Map<NodeId, boolean>();
 
   /** `hasPast` is true if this node may have voted or acknowledged entries before this start. */
-  constructor(deps: CommonDeps, store: StartsStore, hasPast: boolean) {
+  constructor(deps: CommonDeps, store: BootHistoryStore, hasPast: boolean) {
     this.#deps = deps;
-    this.#history = new BootHistory(store, (error) => deps.owner.failed(error));
-    this.#duplicates = new DuplicateIdDetector(() => deps.awakeMs());
-    const isAlone = this.#others(deps.core.membership).length === 0;
+    this.#bootHistory = new BootHistory(store, (error) => deps.owner.onFatalError(error));
+    this.#duplicateIdDetector = new DuplicateIdDetector(() => deps.awakeMs());
+    const isAlone = this.#otherMembers(deps.raft.membership).length === 0;
     const mustWait = hasPast && (!isAlone || deps.options.hasPeerAddresses === true);
     this.#confirmation = new StartupConfirmation(deps.id, mustWait);
   }
@@ -62,44 +62,44 @@ export class RollbackDetector {
    * True once enough peers have confirmed that the data directory is current, so that the Raft core
    * may send and receive.
    */
-  get participates(): boolean {
+  get mayParticipate(): boolean {
     return this.#confirmation.phase === 'active';
   }
 
-  get isOlderCopy(): boolean {
+  get isDataDirectoryOutdated(): boolean {
     return this.#confirmation.phase === 'olderCopy';
   }
 
   /** Returns true if frames from this peer may be passed to the core. */
   acceptsFrames(peer: NodeId): boolean {
-    if (this.#olderPeers.has(peer)) this.#olderPeers.set(peer, true);
-    const start = this.#history.pendingStart(peer);
-    if (start !== null) this.#history.record(peer, start);
-    return this.participates && !this.#history.isUnsaved(peer);
+    if (this.#outdatedPeers.has(peer)) this.#outdatedPeers.set(peer, true);
+    const start = this.#bootHistory.pendingStart(peer);
+    if (start !== null) this.#bootHistory.record(peer, start);
+    return this.mayParticipate && !this.#bootHistory.isUnsaved(peer);
   }
 
   /**
    * The members that have yet to confirm that the data directory is current, or `null` if the node
    * is not waiting.
    */
-  get waitsFor(): NodeId[] | null {
+  get awaitedConfirmers(): NodeId[] | null {
     if (!this.#confirmation.isUnconfirmed) return null;
-    return this.#confirmation.missing(this.#others(this.membership));
+    return this.#confirmation.unconfirmedPeers(this.#otherMembers(this.membership));
   }
 
   /**
    * Encodes the report to send to `peer` on a new link. `isElsewhere` is true if its id is already
    * connected from another address.
    */
-  report(peer: NodeId, isLinkedElsewhere: boolean): Uint8Array {
-    const { term, membership, membershipAt, suspect } = this.#deps.core.view();
+  encodeReport(peer: NodeId, isLinkedElsewhere: boolean): Uint8Array {
+    const { term, membership, membershipAt, suspect } = this.#deps.raft.view();
     return encodeStartsReport({
-      own: this.#history.own,
-      yours: this.#history.peers.get(peer) ?? null,
+      own: this.#bootHistory.ownStarts,
+      yours: this.#bootHistory.startsByPeer.get(peer) ?? null,
       // A node on a copied data directory may use the same address as the original node.
-      isElsewhere: isLinkedElsewhere || this.#olderPeers.get(peer) === true,
-      waitingElsewhere: isLinkedElsewhere ? this.#history.pendingStart(peer) : null,
-      isOlderCopy: this.isOlderCopy,
+      isElsewhere: isLinkedElsewhere || this.#outdatedPeers.get(peer) === true,
+      waitingElsewhere: isLinkedElsewhere ? this.#bootHistory.pendingStart(peer) : null,
+      isOlderCopy: this.isDataDirectoryOutdated,
       isInDoubt: suspect !== null,
       isWaiting: this.#confirmation.isUnconfirmed,
       term,
@@ -123,30 +123,33 @@ export class RollbackDetector {
     if (peer === this.#deps.id) return this.#onDuplicate(report);
     this.#evictNonMembers();
     this.#reports.set(peer, report);
-    this.#reportedFrom.set(peer, address);
+    this.#reportAddressByPeer.set(peer, address);
     this.#observeDuplicate(peer, report);
-    this.#deps.owner.offer({ kind: 'toldOfMembership', at: this.#reportedMembershipAt() });
+    this.#deps.owner.queueRaftInput({
+      kind: 'membershipReported',
+      membershipAt: this.#reportedMembershipAt(),
+    });
     const newest = report?.own.at(-1);
     if (report !== null && newest !== undefined) {
-      if (report.yours !== null && lacksStart(this.#history.own, report.yours)) {
-        this.#markOlderCopy(
+      if (report.yours !== null && lacksStart(this.#bootHistory.ownStarts, report.yours)) {
+        this.#markDataOutdated(
           'this data directory is an outdated copy: the node has run since the copy was made',
         );
       }
       if (this.#hasForgottenVoters(report)) {
-        this.#markOlderCopy(
+        this.#markDataOutdated(
           'this data directory is an outdated copy: the node has added other voters since the copy was made',
         );
       }
-      const known = this.#history.peers.get(peer);
+      const known = this.#bootHistory.startsByPeer.get(peer);
       // Skip the check if the peer has not restarted, since a later heartbeat count may have
       // arrived first on another link.
       if (known !== undefined && newest.nonce !== known.nonce && lacksStart(report.own, known)) {
-        this.#olderPeers.set(peer, false);
+        this.#outdatedPeers.set(peer, false);
         return `data directory: node ${peer} runs on an outdated copy, which lacks its start ${known.boot}`;
       }
     }
-    if (this.isOlderCopy) return 'data directory: this node runs on an outdated copy';
+    if (this.isDataDirectoryOutdated) return 'data directory: this node runs on an outdated copy';
     if (isLinkedElsewhere)
       return `data directory: a duplicate of node ${peer} is already connected`;
     if (report?.isElsewhere === true) {
@@ -156,10 +159,10 @@ export class RollbackDetector {
     if (report?.isOlderCopy === true)
       return `data directory: node ${peer} runs on an outdated copy`;
     this.#confirmation.confirm(peer);
-    this.#olderPeers.delete(peer);
+    this.#outdatedPeers.delete(peer);
     if (newest !== undefined) {
-      if (report?.isWaiting === true) this.#history.setPending(peer, newest);
-      else this.#history.record(peer, newest);
+      if (report?.isWaiting === true) this.#bootHistory.setPending(peer, newest);
+      else this.#bootHistory.record(peer, newest);
     }
     return null;
   }
@@ -168,13 +171,13 @@ export class RollbackDetector {
    * Discards the startup confirmation from a peer whose last link has closed. The peer may learn of
    * a later start of this node before it reconnects.
    */
-  unlinked(peer: NodeId): void {
+  onPeerDisconnected(peer: NodeId): void {
     this.#confirmation.revoke(peer);
   }
 
   /** Records a peer's heartbeat. It becomes durable with this node's next heartbeat. */
   onHeartbeat(peer: NodeId, start: NodeStart): void {
-    this.#history.recordHeartbeat(peer, start);
+    this.#bootHistory.recordHeartbeat(peer, start);
   }
 
   /**
@@ -182,25 +185,25 @@ export class RollbackDetector {
    * number of members that gave no reliable confirmation; otherwise returns `null`.
    */
   tick(nowMs: number): number | null {
-    this.#history.tick(nowMs, this.participates, () => this.#sendHeartbeat());
-    if (this.isOlderCopy) return null;
+    this.#bootHistory.tick(nowMs, this.mayParticipate, () => this.#sendHeartbeat());
+    if (this.isDataDirectoryOutdated) return null;
     // A new node waits for no confirmation, but peers may have mistaken it for the node whose data
     // directory it copied.
-    const isNew = this.#deps.core.term === 0;
-    if ((this.#confirmation.isUnconfirmed || isNew) && this.#duplicates.isCertain) {
-      this.#markOlderCopy('another node is running on a copy of this data directory');
+    const isNew = this.#deps.raft.term === 0;
+    if ((this.#confirmation.isUnconfirmed || isNew) && this.#duplicateIdDetector.isCertain) {
+      this.#markDataOutdated('another node is running on a copy of this data directory');
       return null;
     }
     if (!this.#confirmation.isUnconfirmed) return null;
-    const { membership } = this.#deps.core;
+    const { membership } = this.#deps.raft;
     // A peer may know a later membership, in which there is a quorum.
     const isConfirmed = [membership, this.membership].some((candidate) =>
       this.#confirmation.hasQuorum(candidate),
     );
-    const isEligible = isConfirmed && !this.#duplicates.isSuspected;
-    const others = this.#others(membership);
+    const isEligible = isConfirmed && !this.#duplicateIdDetector.isSuspected;
+    const others = this.#otherMembers(membership);
     if (!this.#confirmation.tryActivate(nowMs, isEligible, others)) return null;
-    const missing = this.#confirmation.missing(others);
+    const missing = this.#confirmation.unconfirmedPeers(others);
     // Peers must record this start before they receive any other message from it.
     this.#sendHeartbeat();
     // A peer that itself resumed from an outdated data directory may have lost its record of this
@@ -218,17 +221,17 @@ export class RollbackDetector {
   }
 
   /** Decides how to recover when the data directory is an outdated copy. */
-  plan(isStuck: boolean): OlderCopyPlan {
+  planRecovery(isStuck: boolean): OlderCopyPlan {
     const { id } = this.#deps;
     const membership = this.membership;
     const reports = [...this.#reports.values()].filter((report) => report !== null);
-    if (this.#duplicates.isCertain) return { kind: 'yield' };
-    if (this.#duplicates.isSuspected) return { kind: 'wait', for: [] };
+    if (this.#duplicateIdDetector.isCertain) return { kind: 'yield' };
+    if (this.#duplicateIdDetector.isSuspected) return { kind: 'wait', awaitedMembers: [] };
     const isIntact = (other: NodeId) => {
       const report = other === id ? undefined : this.#reports.get(other);
       return report !== undefined && !(report?.isOlderCopy || report?.isInDoubt);
     };
-    const voters = this.#others(membership).filter((other) => isVoter(membership, other));
+    const voters = this.#otherMembers(membership).filter((other) => isVoter(membership, other));
     // Another voter may run on an outdated data directory that was not detected. It then uses an
     // earlier membership, in which it may need this node's vote.
     const theirs = voters.flatMap((voter) => this.#reports.get(voter)?.membership ?? []);
@@ -241,13 +244,16 @@ export class RollbackDetector {
     if (this.#confirmation.isOverruled || !isMember(membership, id) || !isNeeded)
       return { kind: 'leave' };
     const unreportedVoters = voters.filter((other) => !this.#reports.has(other));
-    if (voters.length === 0) return { kind: 'wait', for: null };
-    if (unreportedVoters.length > 0) return { kind: 'wait', for: unreportedVoters };
+    if (voters.length === 0) return { kind: 'wait', awaitedMembers: null };
+    if (unreportedVoters.length > 0) return { kind: 'wait', awaitedMembers: unreportedVoters };
     const known = reports.flatMap(({ yours }) => (yours === null ? [] : [yours]));
     return {
       kind: 'resume',
-      term: this.newestTerm,
-      known: { own: mergeStarts(this.#history.own, known), peers: this.#history.peers },
+      term: this.highestKnownTerm,
+      knownStarts: {
+        ownStarts: mergeStarts(this.#bootHistory.ownStarts, known),
+        latestStartByPeer: this.#bootHistory.startsByPeer,
+      },
     };
   }
 
@@ -255,15 +261,18 @@ export class RollbackDetector {
    * Called when the other voters have lost entries that are committed here, and have continued
    * without them.
    */
-  overruled(): void {
-    this.#markOlderCopy('the other voters have discarded entries that are committed on this node', {
-      isOverruled: true,
-    });
+  onOverruled(): void {
+    this.#markDataOutdated(
+      'the other voters have discarded entries that are committed on this node',
+      {
+        isOverruled: true,
+      },
+    );
   }
 
   /** The highest term that this node or any peer has reported. */
-  get newestTerm(): Term {
-    let newest = this.#deps.core.term;
+  get highestKnownTerm(): Term {
+    let newest = this.#deps.raft.term;
     for (const report of this.#reports.values()) {
       if (report !== null && report.term > newest) newest = report.term;
     }
@@ -273,7 +282,7 @@ export class RollbackDetector {
   /** The latest membership that this node or any peer has reported. */
   get membership(): Membership {
     let newest: { readonly membership: Membership; readonly membershipAt: Position } =
-      this.#deps.core.view();
+      this.#deps.raft.view();
     for (const report of this.#reports.values()) {
       if (report !== null && isLater(report.membershipAt, newest.membershipAt)) newest = report;
     }
@@ -281,17 +290,17 @@ export class RollbackDetector {
   }
 
   /** Returns all known addresses of other members, from the log and from peers' reports. */
-  addresses(): string[] {
+  otherMemberAddresses(): string[] {
     const { id } = this.#deps;
-    const all = new Map(this.#deps.core.membership.addresses);
+    const all = new Map(this.#deps.raft.membership.addresses);
     for (const [other, address] of this.membership.addresses) all.set(other, address);
     all.delete(id);
-    return [...new Set([...this.#reportedFrom.values(), ...all.values()])];
+    return [...new Set([...this.#reportAddressByPeer.values(), ...all.values()])];
   }
 
   /** Resolves when all saves have finished. Handshakes with peers remain possible. */
   stop(): Promise<void> {
-    return this.#history.stop();
+    return this.#bootHistory.stop();
   }
 
   /**
@@ -315,23 +324,23 @@ export class RollbackDetector {
    * durable here. Joint memberships are excluded, since this node may never have saved one.
    */
   #hasForgottenVoters({ membership, membershipAt }: StartsReport): boolean {
-    const { core, id } = this.#deps;
-    const { outgoing, voters } = core.membership;
+    const { raft, id } = this.#deps;
+    const { outgoing, voters } = raft.membership;
     // A node that knows it may have lost entries already relies on the other voters' logs.
-    const isLogTrusted = core.view().suspect === null;
+    const isLogTrusted = raft.view().suspect === null;
     const isAlone = isLogTrusted && outgoing === null && voters.length === 1 && voters[0] === id;
     const areOthers =
       membership.outgoing === null && membership.voters.some((candidate) => candidate !== id);
-    return isAlone && areOthers && isLater(membershipAt, core.last);
+    return isAlone && areOthers && isLater(membershipAt, raft.lastPosition);
   }
 
-  #markOlderCopy(reason: string, { isOverruled = false } = {}): void {
-    if (!this.#confirmation.markOlderCopy(isOverruled)) return;
+  #markDataOutdated(reason: string, { isOverruled = false } = {}): void {
+    if (!this.#confirmation.markDataOutdated(isOverruled)) return;
     this.#deps.logger.error(
       {},
       `${reason}. This node stays out of the cluster until it has a new id`,
     );
-    this.#deps.owner.olderCopy();
+    this.#deps.owner.onOutdatedDataDirectory();
   }
 
   /**
@@ -341,7 +350,7 @@ export class RollbackDetector {
   #onDuplicate(report: StartsReport | null): null {
     const waitingElsewhere = report?.isWaiting === true ? (report.own.at(-1) ?? null) : null;
     if (report !== null && waitingElsewhere !== null) {
-      this.#duplicates.setRival(waitingElsewhere.nonce, this.#isNewerThan(report));
+      this.#duplicateIdDetector.setRival(waitingElsewhere.nonce, this.#isNewerThan(report));
     }
     const isRunning = report !== null && !report.isOlderCopy;
     const theirs = isRunning ? { ...report, isElsewhere: true, waitingElsewhere } : null;
@@ -354,39 +363,46 @@ export class RollbackDetector {
    * waiting for startup confirmation. A higher term shows later participation.
    */
   #isNewerThan({ own, term }: StartsReport): boolean {
-    const { term: ours } = this.#deps.core;
-    return term === ours ? ranLast(this.#history.own, own) : term < ours;
+    const { term: ours } = this.#deps.raft;
+    return term === ours ? ranLast(this.#bootHistory.ownStarts, own) : term < ours;
   }
 
   #observeDuplicate(peer: NodeId, report: StartsReport | null): void {
-    this.#duplicates.observe(peer, report, this.#history.own.at(-1)?.nonce ?? '');
+    this.#duplicateIdDetector.observe(
+      peer,
+      report,
+      this.#bootHistory.ownStarts.at(-1)?.nonce ?? '',
+    );
   }
 
-  #others(membership: Membership): NodeId[] {
+  #otherMembers(membership: Membership): NodeId[] {
     return listMembers(membership).filter((id) => id !== this.#deps.id);
   }
 
   /** Sends a heartbeat for the current start to peers with protocol version 3 or later. */
   #sendHeartbeat(): void {
-    const { core, outbox, owner } = this.#deps;
-    const start = this.#history.own.at(-1);
+    const { raft, outbox, owner } = this.#deps;
+    const start = this.#bootHistory.ownStarts.at(-1);
     if (start === undefined) return;
     for (const [peer, report] of this.#reports) {
-      if (report !== null) outbox.add(peer, { kind: 'beat', term: core.term, start });
+      if (report !== null) outbox.add(peer, { kind: 'beat', term: raft.term, start });
     }
-    owner.wake();
+    owner.wakeLoop();
   }
 
   /** Bounds the per-peer state, since a peer can connect under any number of ids. */
   #evictNonMembers(): void {
-    if (this.#reports.size < limits.peerLinksMax && this.#history.peers.size < limits.peerLinksMax)
+    if (
+      this.#reports.size < limits.peerLinksMax &&
+      this.#bootHistory.startsByPeer.size < limits.peerLinksMax
+    )
       return;
-    const { membership } = this.#deps.core;
+    const { membership } = this.#deps.raft;
     const isNonMember = (id: NodeId) => !isMember(membership, id);
-    for (const map of [this.#reports, this.#reportedFrom, this.#olderPeers]) {
+    for (const map of [this.#reports, this.#reportAddressByPeer, this.#outdatedPeers]) {
       for (const id of map.keys()) if (isNonMember(id)) map.delete(id);
     }
-    for (const part of [this.#history, this.#confirmation, this.#duplicates])
+    for (const part of [this.#bootHistory, this.#confirmation, this.#duplicateIdDetector])
       part.evict(isNonMember);
   }
 }
@@ -394,8 +410,8 @@ export class RollbackDetector {
 const isLater = (a: Position, b: Position): boolean => comparePositions(a, b) > 0;
 
 /** Creates the store for a node without a disk, for which every start is the first. */
-export const startsInMemory = (boot: BootNumber, nonce: string): StartsStore => ({
-  found: { own: [{ boot, nonce, beats: 0 }], peers: new Map() },
+export const createMemoryStartsStore = (boot: BootNumber, nonce: string): BootHistoryStore => ({
+  loadedHistory: { ownStarts: [{ boot, nonce, beats: 0 }], latestStartByPeer: new Map() },
   save: async () => {},
 });
 

@@ -31,7 +31,7 @@ export class StartupConfirmation {
    * Connected peers that have confirmed this start: the boot histories exchanged with them showed
    * no conflict.
    */
-  readonly #confirmed = new Set<NodeId>();
+  readonly #confirmingPeers = new Set<NodeId>();
   #phase: Phase;
 
   constructor(id: NodeId, mustWait: boolean) {
@@ -56,22 +56,22 @@ export class StartupConfirmation {
   }
 
   confirm(peer: NodeId): void {
-    this.#confirmed.add(peer);
+    this.#confirmingPeers.add(peer);
   }
 
   revoke(peer: NodeId): void {
-    this.#confirmed.delete(peer);
+    this.#confirmingPeers.delete(peer);
   }
 
   /** Returns those of `peers` that have not confirmed the start. */
-  missing(peers: readonly NodeId[]): NodeId[] {
-    return peers.filter((peer) => !this.#confirmed.has(peer));
+  unconfirmedPeers(peers: readonly NodeId[]): NodeId[] {
+    return peers.filter((peer) => !this.#confirmingPeers.has(peer));
   }
 
   hasQuorum(membership: Membership): boolean {
     // Only this node may know of a joint membership, so the voters from before the change decide.
     const { voters, outgoing } = membership;
-    const agrees = (voter: NodeId) => voter === this.#id || this.#confirmed.has(voter);
+    const agrees = (voter: NodeId) => voter === this.#id || this.#confirmingPeers.has(voter);
     return hasQuorum({ ...membership, voters: outgoing ?? voters, outgoing: null }, agrees);
   }
 
@@ -90,7 +90,7 @@ export class StartupConfirmation {
       return false;
     }
     phase.quorumAtMs ??= nowMs;
-    const missing = this.missing(peers).length;
+    const missing = this.unconfirmedPeers(peers).length;
     const waitedMs = nowMs - phase.quorumAtMs;
     if (missing === peers.length && waitedMs < aloneMs) return false;
     if (missing > 0 && waitedMs < limits.startConfirmMs) return false;
@@ -112,7 +112,7 @@ export class StartupConfirmation {
    * Marks the data directory as an outdated copy, which is final. Returns false if it was already
    * marked.
    */
-  markOlderCopy(isOverruled: boolean): boolean {
+  markDataOutdated(isOverruled: boolean): boolean {
     const isNew = this.#phase.kind !== 'olderCopy';
     this.#phase = {
       kind: 'olderCopy',
@@ -123,6 +123,7 @@ export class StartupConfirmation {
   }
 
   evict(shouldEvict: (peer: NodeId) => boolean): void {
-    for (const peer of this.#confirmed) if (shouldEvict(peer)) this.#confirmed.delete(peer);
+    for (const peer of this.#confirmingPeers)
+      if (shouldEvict(peer)) this.#confirmingPeers.delete(peer);
   }
 }

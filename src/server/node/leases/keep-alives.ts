@@ -2,9 +2,9 @@ import { type LeaseId, limits, type NodeId } from '../../../base/index.ts';
 import { leaseKey, type TreeState } from '../../../core/tree/index.ts';
 import type { NodeMessage } from '../../../protocol/index.ts';
 import type { CommonDeps } from '../common.ts';
-import { overloaded, unavailableError } from '../refusals.ts';
+import { overloadedError, unavailableError } from '../refusals.ts';
 import type { LeaseWaiter } from '../types.ts';
-import type { Leases } from './leases.ts';
+import type { LeaderLeases } from './leases.ts';
 
 type PendingKeepAlive = {
   readonly leases: readonly LeaseId[];
@@ -12,7 +12,7 @@ type PendingKeepAlive = {
   readonly waiter: LeaseWaiter;
   readonly requestedAtMs: number;
   readonly deadlineMs: number;
-  to: NodeId | null;
+  sentTo: NodeId | null;
   sentAtMs: number;
 };
 
@@ -21,7 +21,7 @@ type KeepAliveResponse = Extract<NodeMessage, { kind: 'keptAlive' }>;
 
 /** `leases` handles the keep-alives while this node is leader. */
 export type KeepAlivesDeps = CommonDeps & {
-  readonly leases: Leases;
+  readonly leases: LeaderLeases;
   readonly applier: { readonly state: TreeState };
 };
 
@@ -39,10 +39,10 @@ const requestsPerBoot = 2 ** 32;
  * Forwards this node's keep-alives to the leader and, on the leader, handles those that other nodes
  * forward.
  */
-export class KeepAlives {
+export class KeepAliveForwarder {
   readonly #deps: KeepAlivesDeps;
   readonly #pending = new Map<number, PendingKeepAlive>();
-  #count = 0;
+  #lastRequestNumber = 0;
 
   constructor(deps: KeepAlivesDeps) {
     this.#deps = deps;
@@ -55,21 +55,21 @@ export class KeepAlives {
     nowMs: number,
     deadlineMs: number,
   ): void {
-    const { core, boot, outbox } = this.#deps;
-    if (core.role === 'leader') return this.#deps.leases.keepAlive(leases, renew, waiter);
+    const { raft, boot, outbox } = this.#deps;
+    if (raft.role === 'leader') return this.#deps.leases.keepAlive(leases, renew, waiter);
     if (this.#pending.size >= limits.keepAlivesMax) {
-      return waiter.failed(overloaded('keep-alives', limits.keepAlivesMax));
+      return waiter.onFailed(overloadedError('keep-alives', limits.keepAlivesMax));
     }
-    this.#count = (this.#count + 1) % requestsPerBoot;
-    const n = boot * requestsPerBoot + this.#count;
-    const endMs = Math.min(deadlineMs, nowMs + this.#longestMs(leases));
+    this.#lastRequestNumber = (this.#lastRequestNumber + 1) % requestsPerBoot;
+    const n = boot * requestsPerBoot + this.#lastRequestNumber;
+    const endMs = Math.min(deadlineMs, nowMs + this.#longestLeaseMs(leases));
     const pending = {
       leases,
       renew,
       waiter,
       requestedAtMs: nowMs,
       deadlineMs: endMs,
-      to: null,
+      sentTo: null,
       sentAtMs: nowMs,
     };
     this.#pending.set(n, pending);
@@ -81,34 +81,34 @@ export class KeepAlives {
    * Handles a forwarded keep-alive. A node that is not the leader ignores it, and the sender
    * retries.
    */
-  arrived(from: NodeId, { n, renew, leases }: KeepAliveRequest): void {
-    const { core, outbox } = this.#deps;
-    if (core.role !== 'leader') return;
+  onRequest(from: NodeId, { n, renew, leases }: KeepAliveRequest): void {
+    const { raft, outbox } = this.#deps;
+    if (raft.role !== 'leader') return;
     this.#deps.leases.keepAlive(leases, renew, {
-      left: (leftMs) => {
-        outbox.add(from, { kind: 'keptAlive', term: core.term, n, leftMs });
+      onRemainingMs: (leftMs) => {
+        outbox.add(from, { kind: 'keptAlive', term: raft.term, n, leftMs });
         outbox.flush();
       },
-      failed: () => {},
+      onFailed: () => {},
     });
   }
 
-  answered({ n, leftMs }: KeepAliveResponse): void {
+  onResponse({ n, leftMs }: KeepAliveResponse): void {
     const pending = this.#pending.get(n);
     if (pending === undefined || pending.leases.length !== leftMs.length) return;
     this.#pending.delete(n);
-    pending.waiter.left(leftMs);
+    pending.waiter.onRemainingMs(leftMs);
   }
 
   /** Fails requests that have timed out and resends the others when due. Call periodically. */
   expire(nowMs: number): void {
     if (this.#pending.size === 0) return;
-    const { leader } = this.#deps.core;
+    const { leader } = this.#deps.raft;
     for (const [n, pending] of this.#pending) {
       const isLeaderless = leader === null && nowMs - pending.requestedAtMs >= leaderlessMsMax;
       if (pending.deadlineMs <= nowMs || isLeaderless) {
         this.#pending.delete(n);
-        pending.waiter.failed(unavailableError('quorum'));
+        pending.waiter.onFailed(unavailableError('quorum'));
       } else {
         this.#send(n, pending, nowMs);
       }
@@ -119,14 +119,14 @@ export class KeepAlives {
   failAll(): void {
     const all = [...this.#pending.values()];
     this.#pending.clear();
-    for (const { waiter } of all) waiter.failed(unavailableError('stopped'));
+    for (const { waiter } of all) waiter.onFailed(unavailableError('stopped'));
   }
 
   /**
    * Returns the duration of the longest of these leases. A response after that time is useless, and
    * a retry after it would extend the leases of a client that may be dead.
    */
-  #longestMs(leases: readonly LeaseId[]): number {
+  #longestLeaseMs(leases: readonly LeaseId[]): number {
     const { state } = this.#deps.applier;
     // A follower that lags may not know a lease yet.
     const lengthOf = (id: LeaseId): number =>
@@ -135,16 +135,17 @@ export class KeepAlives {
   }
 
   #send(n: number, pending: PendingKeepAlive, nowMs: number): void {
-    const { core, outbox } = this.#deps;
-    const { role, leader, term } = core;
+    const { raft, outbox } = this.#deps;
+    const { role, leader, term } = raft;
     const { leases, renew } = pending;
     if (role === 'leader') {
       // This node was elected while the request was pending.
       this.#pending.delete(n);
       return this.#deps.leases.keepAlive(leases, renew, pending.waiter);
     }
-    if (leader === null || (leader === pending.to && nowMs - pending.sentAtMs < resendMs)) return;
-    pending.to = leader;
+    if (leader === null || (leader === pending.sentTo && nowMs - pending.sentAtMs < resendMs))
+      return;
+    pending.sentTo = leader;
     pending.sentAtMs = nowMs;
     outbox.add(leader, { kind: 'keepAlive', term, n, renew, leases });
   }

@@ -6,34 +6,34 @@ import { type ClusterTime, clusterTime, noTime } from '../../../base/index.ts';
  * LogCabin's ClusterClock). It never decreases during a leadership (T5).
  */
 export class LeaderClock {
-  #base: ClusterTime = noTime;
-  #sinceMs: number | null = null;
+  #baseTime: ClusterTime = noTime;
+  #leadingSinceMs: number | null = null;
   /**
    * The highest timestamp issued since this node became leader. It is needed because a stall that
    * is detected late moves `awakeMs` back.
    */
-  #highest: ClusterTime = noTime;
+  #highestIssued: ClusterTime = noTime;
 
   /**
    * Continues the cluster time from `last`. Call when this node becomes leader, or finds later
    * timestamps in the log. `awakeMs` is monotonic time without this node's stalls.
    */
-  lead(last: ClusterTime, awakeMs: number): void {
-    if (this.#sinceMs !== null && last <= this.now(awakeMs)) return;
-    this.#base = last;
-    this.#highest = last;
-    this.#sinceMs = awakeMs;
+  startLeading(last: ClusterTime, awakeMs: number): void {
+    if (this.#leadingSinceMs !== null && last <= this.now(awakeMs)) return;
+    this.#baseTime = last;
+    this.#highestIssued = last;
+    this.#leadingSinceMs = awakeMs;
   }
 
-  follow(): void {
-    this.#base = this.#highest;
-    this.#sinceMs = null;
+  stopLeading(): void {
+    this.#baseTime = this.#highestIssued;
+    this.#leadingSinceMs = null;
   }
 
   now(awakeMs: number): ClusterTime {
-    if (this.#sinceMs === null) return this.#base;
-    const elapsedMs = Math.max(0, Math.floor(awakeMs - this.#sinceMs));
-    this.#highest = clusterTime(Math.max(this.#highest, this.#base + elapsedMs));
-    return this.#highest;
+    if (this.#leadingSinceMs === null) return this.#baseTime;
+    const elapsedMs = Math.max(0, Math.floor(awakeMs - this.#leadingSinceMs));
+    this.#highestIssued = clusterTime(Math.max(this.#highestIssued, this.#baseTime + elapsedMs));
+    return this.#highestIssued;
   }
 }

@@ -20,8 +20,8 @@ const roundIntervalMs = 10;
 
 type DeadlineRequest = {
   /** The earliest time at which each lease may expire, on the `awakeMs` clock. */
-  readonly ends: ReadonlyMap<LeaseId, number>;
-  readonly recorded: RecordCallback;
+  readonly expiryMsByLease: ReadonlyMap<LeaseId, number>;
+  readonly onRecorded: RecordCallback;
 };
 
 /**
@@ -36,8 +36,8 @@ export class DeadlineRecorder {
    * Requests from keep-alives. Clients are waiting for them, so they must not queue behind the
    * initial deadlines of, say, 100,000 leases.
    */
-  readonly #urgent: DeadlineRequest[] = [];
-  readonly #background: DeadlineRequest[] = [];
+  readonly #urgentRequests: DeadlineRequest[] = [];
+  readonly #backgroundRequests: DeadlineRequest[] = [];
   #isBusy = false;
   #roundAtMs = Number.NEGATIVE_INFINITY;
 
@@ -57,27 +57,30 @@ export class DeadlineRecorder {
    * current cluster time.
    */
   record(
-    ends: DeadlineRequest['ends'],
+    expiryMsByLease: DeadlineRequest['expiryMsByLease'],
     priority: 'urgent' | 'background',
-    recorded: RecordCallback,
+    onRecorded: RecordCallback,
   ): void {
-    (priority === 'urgent' ? this.#urgent : this.#background).push({ ends, recorded });
+    (priority === 'urgent' ? this.#urgentRequests : this.#backgroundRequests).push({
+      expiryMsByLease,
+      onRecorded,
+    });
     if (!this.#isBusy) this.#schedule();
   }
 
   #schedule(): void {
     const { clock } = this.#deps;
-    this.#isBusy = this.#urgent.length + this.#background.length > 0;
+    this.#isBusy = this.#urgentRequests.length + this.#backgroundRequests.length > 0;
     if (!this.#isBusy) return;
     const delayMs = this.#roundAtMs + roundIntervalMs - clock.now();
-    if (delayMs > 0) clock.after(delayMs, () => this.#round());
-    else clock.soon(() => this.#round());
+    if (delayMs > 0) clock.after(delayMs, () => this.#proposeRound());
+    else clock.soon(() => this.#proposeRound());
   }
 
-  #round(): void {
+  #proposeRound(): void {
     const { awakeMs, clock, owner } = this.#deps;
     const ends = new Map<LeaseId, number>();
-    const requests = [...take(this.#urgent, ends), ...take(this.#background, ends)];
+    const requests = [...take(this.#urgentRequests, ends), ...take(this.#backgroundRequests, ends)];
     this.#roundAtMs = clock.now();
     const nowMs = awakeMs();
     const all = [...ends].map(([lease, endMs]) => ({
@@ -90,7 +93,7 @@ export class DeadlineRecorder {
     const done = (error: ClusterError | null): void => {
       failure ??= error;
       if (--open > 0) return;
-      for (const { recorded } of requests) recorded(failure);
+      for (const { onRecorded } of requests) onRecorded(failure);
       this.#schedule();
     };
     for (let i = 0; i < entries; i++) {
@@ -98,8 +101,8 @@ export class DeadlineRecorder {
       owner.propose(
         { kind: 'checkpoint', term: this.#term, leases },
         {
-          applied: ({ kind }) => done(kind === 'refused' ? this.#voidError() : null),
-          failed: done,
+          onApplied: ({ kind }) => done(kind === 'refused' ? this.#voidError() : null),
+          onFailed: done,
         },
       );
     }
@@ -114,7 +117,8 @@ function take(queue: DeadlineRequest[], ends: Map<LeaseId, number>): DeadlineReq
   let count = 0;
   for (const request of queue) {
     if (ends.size >= leasesPerEntryMax * entriesPerRoundMax) break;
-    for (const [id, endMs] of request.ends) ends.set(id, Math.max(endMs, ends.get(id) ?? endMs));
+    for (const [id, endMs] of request.expiryMsByLease)
+      ends.set(id, Math.max(endMs, ends.get(id) ?? endMs));
     count++;
   }
   return queue.splice(0, count);

@@ -31,28 +31,28 @@ export type LeasesDeps = CommonDeps & {
 type Leadership = {
   readonly term: Term;
   /** When this leadership started, in `awakeMs`. */
-  readonly sinceMs: number;
+  readonly startedAtMs: number;
   /** The same moment in cluster time. */
-  readonly sinceTime: ClusterTime;
+  readonly startClusterTime: ClusterTime;
   /**
    * When each lease expires, on the `awakeMs` clock. Leases granted under earlier leaders are
    * missing until their first keep-alive.
    */
-  readonly ends: Map<LeaseId, number>;
+  readonly expiryMsByLease: Map<LeaseId, number>;
   readonly queue: LeaseQueue;
   /**
    * Leases that were taken from the queue but not checked yet. All leases of a cluster may be due
    * at once.
    */
-  readonly due: LeaseId[];
+  readonly dueLeases: LeaseId[];
   /** Leases whose expiry was proposed. No client may be told that they are still alive (L2). */
-  readonly ending: Set<LeaseId>;
-  readonly recorder: DeadlineRecorder;
+  readonly expiringLeases: Set<LeaseId>;
+  readonly deadlineRecorder: DeadlineRecorder;
   /**
    * Until this time, on the `awakeMs` clock, a lease with a deadline may exist, so the leader must
    * periodically write the cluster time to the log.
    */
-  stampUntilMs: number;
+  recordTimeUntilMs: number;
 };
 
 /**
@@ -95,10 +95,10 @@ const retryMs = 1000;
  *
  * L5: no response promises time beyond the lease's deadline.
  */
-export class Leases {
+export class LeaderLeases {
   readonly #deps: LeasesDeps;
   #leadership: Leadership | null = null;
-  #entries = 0;
+  #expiryProposalCount = 0;
 
   constructor(deps: LeasesDeps) {
     this.#deps = deps;
@@ -107,72 +107,75 @@ export class Leases {
   /**
    * Starts tracking leases. Call when this node has applied the first entry of its term as leader.
    */
-  established(term: Term): void {
-    const sinceMs = this.#deps.awakeMs();
+  onLeadershipEstablished(term: Term): void {
+    const startedAtMs = this.#deps.awakeMs();
     const leadership: Leadership = {
       term,
-      sinceMs,
-      sinceTime: this.#deps.clusterTime(),
-      ends: new Map(),
-      queue: new LeaseQueue(sinceMs),
-      due: [],
-      ending: new Set(),
-      recorder: new DeadlineRecorder(this.#deps, term, leaderChanged),
-      stampUntilMs: Number.NEGATIVE_INFINITY,
+      startedAtMs,
+      startClusterTime: this.#deps.clusterTime(),
+      expiryMsByLease: new Map(),
+      queue: new LeaseQueue(startedAtMs),
+      dueLeases: [],
+      expiringLeases: new Set(),
+      deadlineRecorder: new DeadlineRecorder(this.#deps, term, leaderChanged),
+      recordTimeUntilMs: Number.NEGATIVE_INFINITY,
     };
     this.#leadership = leadership;
-    this.#entries = 0;
-    this.#inherit(leadership, this.#deps.applier.state.leases.entries());
+    this.#expiryProposalCount = 0;
+    this.#queueInheritedLeases(leadership, this.#deps.applier.state.leases.entries());
   }
 
   /** Starts tracking a lease whose grant was just applied. */
-  granted(id: LeaseId): void {
-    const leadership = this.#current();
+  onGranted(id: LeaseId): void {
+    const leadership = this.#currentLeadership();
     const lease = this.#lease(id);
     if (leadership === null || lease === undefined) return;
     const nowMs = this.#deps.awakeMs();
     const endMs = nowMs + lease.lengthMs;
-    leadership.ends.set(id, endMs);
+    leadership.expiryMsByLease.set(id, endMs);
     // Delay writing the deadline, so that many grants share one log entry and leases that are
     // released immediately need none.
-    leadership.queue.add(id, this.#lacksDeadline(lease) ? nowMs + this.#slackMs / 5 : endMs);
+    leadership.queue.add(
+      id,
+      this.#lacksDeadline(lease) ? nowMs + this.#deadlineSlackMs / 5 : endMs,
+    );
   }
 
   /**
    * Stops tracking a lease whose revocation was just applied. An unauthorised revocation leaves the
    * lease in place.
    */
-  revoked(id: LeaseId): void {
+  onRevoked(id: LeaseId): void {
     if (this.#lease(id) !== undefined) return;
-    this.#leadership?.ends.delete(id);
-    this.#leadership?.ending.delete(id);
+    this.#leadership?.expiryMsByLease.delete(id);
+    this.#leadership?.expiringLeases.delete(id);
   }
 
   /** Renews the leases and reports their remaining time. With `renew` false, only reports it. */
   keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
     const requestedMs = this.#deps.awakeMs();
-    const tenureOnArrival = this.#current();
+    const tenureOnArrival = this.#currentLeadership();
     // Renew on arrival, so that the lease cannot expire while a slow disk delays the barrier.
     if (tenureOnArrival !== null && renew) this.#renew(tenureOnArrival, leases, requestedMs);
     this.#deps.owner.read({
-      ready: () => {
-        const leadership = this.#current();
+      onReady: () => {
+        const leadership = this.#currentLeadership();
         if (leadership === null || (tenureOnArrival !== null && leadership !== tenureOnArrival)) {
-          return waiter.failed(leaderChanged());
+          return waiter.onFailed(leaderChanged());
         }
         if (tenureOnArrival === null && renew) this.#renew(leadership, leases, requestedMs);
-        const ends = this.#toRecord(leadership, leases, renew);
+        const ends = this.#deadlinesToRecord(leadership, leases, renew);
         const respond = (error: ClusterError | null): void => {
-          if (error !== null) waiter.failed(toRetryableError(error));
+          if (error !== null) waiter.onFailed(toRetryableError(error));
           else
-            waiter.left(
+            waiter.onRemainingMs(
               leases.map((id) => this.#remainingMs(leadership, id, requestedMs, ends.get(id))),
             );
         };
         if (ends.size === 0) respond(null);
-        else leadership.recorder.record(ends, 'urgent', respond);
+        else leadership.deadlineRecorder.record(ends, 'urgent', respond);
       },
-      failed: (error) => waiter.failed(error),
+      onFailed: (error) => waiter.onFailed(error),
     });
   }
 
@@ -181,18 +184,18 @@ export class Leases {
    * periodically.
    */
   expire(): void {
-    const leadership = this.#current();
+    const leadership = this.#currentLeadership();
     if (leadership === null) return;
     const nowMs = this.#deps.awakeMs();
-    for (const id of leadership.queue.due(nowMs)) leadership.due.push(id);
-    if (this.#entries >= entriesMax) return;
+    for (const id of leadership.queue.takeDue(nowMs)) leadership.dueLeases.push(id);
+    if (this.#expiryProposalCount >= entriesMax) return;
     const over: Lease[] = [];
     const ends = new Map<LeaseId, number>();
-    for (const id of leadership.due.splice(0, checksMax)) {
+    for (const id of leadership.dueLeases.splice(0, checksMax)) {
       const lease = this.#lease(id);
       if (lease === undefined) {
-        leadership.ends.delete(id);
-        leadership.ending.delete(id);
+        leadership.expiryMsByLease.delete(id);
+        leadership.expiringLeases.delete(id);
         continue;
       }
       const endMs = getExpiryMs(leadership, lease);
@@ -202,16 +205,17 @@ export class Leases {
       }
       leadership.queue.add(id, endMs);
       if (this.#lacksDeadline(lease)) ends.set(id, endMs);
-      if (this.#needsStamps(lease)) leadership.stampUntilMs = nowMs + 2 * checkIntervalMsMax;
+      if (this.#needsTimeEntries(lease))
+        leadership.recordTimeUntilMs = nowMs + 2 * checkIntervalMsMax;
     }
     // If the write fails, it is retried when these leases are next checked.
-    if (ends.size > 0 || this.#isStampDue(leadership, nowMs)) {
-      leadership.recorder.record(ends, 'background', () => {});
+    if (ends.size > 0 || this.#isTimeEntryDue(leadership, nowMs)) {
+      leadership.deadlineRecorder.record(ends, 'background', () => {});
     }
-    while (over.length > 0 && this.#entries < entriesMax) {
+    while (over.length > 0 && this.#expiryProposalCount < entriesMax) {
       this.#proposeExpiry(leadership, takeBatch(over), nowMs);
     }
-    for (const { id } of over) leadership.due.push(id);
+    for (const { id } of over) leadership.dueLeases.push(id);
   }
 
   /**
@@ -219,18 +223,21 @@ export class Leases {
    * keep-alives share one entry. Also how far the last timestamp in an idle cluster's log may lag
    * behind the cluster time. 5 s by default.
    */
-  get #slackMs(): number {
-    return this.#longMs / 12;
+  get #deadlineSlackMs(): number {
+    return this.#longLeaseMsMin / 12;
   }
 
-  get #longMs(): number {
+  get #longLeaseMsMin(): number {
     return this.#deps.timing.longLeaseMsMin ?? limits.longLeaseMsMin;
   }
 
   /** Returns true if the lease has a deadline in the log, or is long enough to need one. */
   #isLong({ deadline, lengthMs }: Lease): boolean {
     const { behaviourVersion } = this.#deps.applier.state;
-    return deadline !== null || (lengthMs >= this.#longMs && behaviourVersion >= deadlinesVersion);
+    return (
+      deadline !== null ||
+      (lengthMs >= this.#longLeaseMsMin && behaviourVersion >= deadlinesVersion)
+    );
   }
 
   #lacksDeadline(lease: Lease): boolean {
@@ -242,7 +249,7 @@ export class Leases {
    * session without files does not, because nothing waits for it to expire, and an idle cluster
    * should not write.
    */
-  #needsStamps(lease: Lease): boolean {
+  #needsTimeEntries(lease: Lease): boolean {
     const isBareSession =
       lease.session !== null && !isSingleFileLease(lease) && lease.files.size === 0;
     return !isBareSession && this.#isLong(lease);
@@ -252,17 +259,17 @@ export class Leases {
    * Returns true if the cluster time should be written to the log now. The next leader continues
    * from the last entry's timestamp, so any time after it would not count towards lease deadlines.
    */
-  #isStampDue({ recorder, stampUntilMs }: Leadership, nowMs: number): boolean {
+  #isTimeEntryDue({ deadlineRecorder, recordTimeUntilMs }: Leadership, nowMs: number): boolean {
     const { applier, clusterTime } = this.#deps;
-    if (nowMs >= stampUntilMs || !recorder.isIdle) return false;
-    return clusterTime() - applier.state.clusterTime >= this.#slackMs;
+    if (nowMs >= recordTimeUntilMs || !deadlineRecorder.isIdle) return false;
+    return clusterTime() - applier.state.clusterTime >= this.#deadlineSlackMs;
   }
 
   /**
    * Returns the lease state for the current term as leader, and discards the state of a term that
    * has ended.
    */
-  #current(): Leadership | null {
+  #currentLeadership(): Leadership | null {
     const term = this.#deps.leadingTerm;
     if (this.#leadership !== null && this.#leadership.term !== term) this.#leadership = null;
     return this.#leadership;
@@ -276,35 +283,35 @@ export class Leases {
    * Queues the leases that were granted under earlier leaders, in batches that yield to the event
    * loop.
    */
-  #inherit(leadership: Leadership, leases: Iterator<readonly [unknown, Lease]>): void {
+  #queueInheritedLeases(leadership: Leadership, leases: Iterator<readonly [unknown, Lease]>): void {
     if (this.#leadership !== leadership) return;
     for (let taken = 0; taken < inheritBatchMax; taken++) {
       const { done, value } = leases.next();
       if (done === true) return;
       const [, lease] = value;
       const checkMs = this.#lacksDeadline(lease)
-        ? leadership.sinceMs
+        ? leadership.startedAtMs
         : getExpiryMs(leadership, lease);
       leadership.queue.add(lease.id, checkMs);
-      if (this.#needsStamps(lease))
-        leadership.stampUntilMs = leadership.sinceMs + 2 * checkIntervalMsMax;
+      if (this.#needsTimeEntries(lease))
+        leadership.recordTimeUntilMs = leadership.startedAtMs + 2 * checkIntervalMsMax;
     }
-    this.#deps.clock.soon(() => this.#inherit(leadership, leases));
+    this.#deps.clock.soon(() => this.#queueInheritedLeases(leadership, leases));
   }
 
   /** Returns the lease, unless it no longer exists or its expiry was proposed. */
-  #live(leadership: Leadership, id: LeaseId): Lease | undefined {
+  #findLiveLease(leadership: Leadership, id: LeaseId): Lease | undefined {
     const lease = this.#lease(id);
-    if (lease === undefined || leadership.ending.has(id)) return undefined;
+    if (lease === undefined || leadership.expiringLeases.has(id)) return undefined;
     return lease;
   }
 
   #renew(leadership: Leadership, ids: readonly LeaseId[], requestedMs: number): void {
     for (const id of ids) {
-      const lease = this.#live(leadership, id);
+      const lease = this.#findLiveLease(leadership, id);
       if (lease === undefined || isFromEarlierEpoch(this.#deps.applier.state, id)) continue;
       const renewedMs = Math.max(getExpiryMs(leadership, lease), requestedMs + lease.lengthMs);
-      leadership.ends.set(id, renewedMs);
+      leadership.expiryMsByLease.set(id, renewedMs);
     }
   }
 
@@ -312,21 +319,25 @@ export class Leases {
    * Returns the expiry times that must be written to the log before the keep-alive is answered
    * (L5).
    */
-  #toRecord(leadership: Leadership, ids: readonly LeaseId[], renew: boolean): Map<LeaseId, number> {
+  #deadlinesToRecord(
+    leadership: Leadership,
+    ids: readonly LeaseId[],
+    renew: boolean,
+  ): Map<LeaseId, number> {
     const { applier, awakeMs, clusterTime } = this.#deps;
     const ends = new Map<LeaseId, number>();
     const [nowMs, time] = [awakeMs(), clusterTime()];
     // The margin covers the time until the response. Without it, the response could report less than
     // the full length, which clients interpret as a lease from an earlier epoch.
-    const marginMs = this.#slackMs / 5;
+    const marginMs = this.#deadlineSlackMs / 5;
     for (const id of ids) {
-      const lease = this.#live(leadership, id);
+      const lease = this.#findLiveLease(leadership, id);
       if (lease === undefined || !this.#isLong(lease)) continue;
       const { deadline, lengthMs } = lease;
       if (!renew || isFromEarlierEpoch(applier.state, id)) {
         if (deadline === null) ends.set(id, getExpiryMs(leadership, lease));
       } else if (deadline === null || deadline - time < lengthMs + marginMs) {
-        ends.set(id, nowMs + lengthMs + this.#slackMs);
+        ends.set(id, nowMs + lengthMs + this.#deadlineSlackMs);
       }
     }
     return ends;
@@ -343,7 +354,7 @@ export class Leases {
     requestedMs: number,
     recordedEndMs?: number,
   ): number {
-    const lease = this.#live(leadership, id);
+    const lease = this.#findLiveLease(leadership, id);
     if (lease === undefined) return 0;
     // Cap at the lease's length: a later keep-alive may have extended the lease, but its read
     // barrier has not completed yet.
@@ -357,13 +368,13 @@ export class Leases {
   }
 
   #proposeExpiry(leadership: Leadership, leases: readonly LeaseId[], nowMs: number): void {
-    this.#entries++;
-    for (const id of leases) leadership.ending.add(id);
+    this.#expiryProposalCount++;
+    for (const id of leases) leadership.expiringLeases.add(id);
     const over = (isKnown: boolean): void => {
       if (this.#leadership !== leadership) return;
-      this.#entries--;
+      this.#expiryProposalCount--;
       for (const id of leases) {
-        if (isKnown) leadership.ending.delete(id);
+        if (isKnown) leadership.expiringLeases.delete(id);
         // Leases that no longer exist are dropped at their next check.
         leadership.queue.add(id, isKnown ? nowMs : nowMs + retryMs);
       }
@@ -371,19 +382,20 @@ export class Leases {
     this.#deps.owner.propose(
       { kind: 'expire', leases, term: leadership.term },
       {
-        applied: (_: Reply) => over(true),
-        failed: ({ effect }) => over(effect === 'none'),
+        onApplied: (_: Reply) => over(true),
+        onFailed: ({ effect }) => over(effect === 'none'),
       },
     );
   }
 }
 
 function getExpiryMs(
-  { ends, sinceMs, sinceTime }: Leadership,
+  { expiryMsByLease, startedAtMs, startClusterTime }: Leadership,
   { id, lengthMs, deadline }: Lease,
 ): number {
-  const inheritedMs = deadline === null ? lengthMs : Math.min(lengthMs, deadline - sinceTime);
-  return ends.get(id) ?? sinceMs + inheritedMs;
+  const inheritedMs =
+    deadline === null ? lengthMs : Math.min(lengthMs, deadline - startClusterTime);
+  return expiryMsByLease.get(id) ?? startedAtMs + inheritedMs;
 }
 
 const isUnused = (lease: Lease, leftMs: number): boolean =>
@@ -434,15 +446,15 @@ const checkIntervalMsMax = 60_000;
 export class LeaseQueue {
   readonly #buckets = new Map<number, LeaseId[]>();
   /** All earlier buckets have been processed. */
-  #next = 0;
+  #nextBucket = 0;
 
   constructor(nowMs: number) {
-    this.#next = Math.floor(nowMs / bucketMs);
+    this.#nextBucket = Math.floor(nowMs / bucketMs);
   }
 
   add(id: LeaseId, endMs: number): void {
-    const latest = this.#next + checkIntervalMsMax / bucketMs;
-    const at = Math.min(latest, Math.max(this.#next, Math.floor(endMs / bucketMs) + 1));
+    const latest = this.#nextBucket + checkIntervalMsMax / bucketMs;
+    const at = Math.min(latest, Math.max(this.#nextBucket, Math.floor(endMs / bucketMs) + 1));
     const bucket = this.#buckets.get(at);
     if (bucket === undefined) this.#buckets.set(at, [id]);
     else bucket.push(id);
@@ -452,22 +464,22 @@ export class LeaseQueue {
    * Removes and returns the leases whose recorded expiry has passed, and those that are due for
    * their periodic check.
    */
-  due(nowMs: number): LeaseId[] {
+  takeDue(nowMs: number): LeaseId[] {
     const upto = Math.floor(nowMs / bucketMs);
     const due: LeaseId[] = [];
     // After a large clock jump, visit only the existing buckets instead of every skipped interval.
-    if (upto - this.#next > this.#buckets.size) {
+    if (upto - this.#nextBucket > this.#buckets.size) {
       for (const at of [...this.#buckets.keys()].sort((a, b) => a - b)) {
-        if (at <= upto) this.#take(at, due);
+        if (at <= upto) this.#drainBucket(at, due);
       }
     } else {
-      for (let at = this.#next; at <= upto; at++) this.#take(at, due);
+      for (let at = this.#nextBucket; at <= upto; at++) this.#drainBucket(at, due);
     }
-    this.#next = Math.max(this.#next, upto + 1);
+    this.#nextBucket = Math.max(this.#nextBucket, upto + 1);
     return due;
   }
 
-  #take(at: number, due: LeaseId[]): void {
+  #drainBucket(at: number, due: LeaseId[]): void {
     const ids = this.#buckets.get(at);
     if (ids === undefined) return;
     this.#buckets.delete(at);

@@ -9,20 +9,20 @@ const stallMsMin = 100;
  * Tracks when each peer last sent a message, and how long this node itself has stalled. Local
  * stalls are subtracted from a peer's silence, so that they never make the peer look unresponsive.
  */
-export class Liveness {
+export class PeerLiveness {
   readonly #lastHeard = new Map<NodeId, Timestamp>();
   readonly #tickMs: number;
   #progressAtMs = Number.NEGATIVE_INFINITY;
   #stalledMs = 0;
-  #tickAtMs: number;
+  #lastTickAtMs: number;
   #leadingSince: Timestamp | null = null;
-  #changeAt: Timestamp;
+  #votersChangedAt: Timestamp;
 
-  /** @param tickMs  the expected interval between calls of `ticked`. */
+  /** @param tickMs  the expected interval between calls of `onTick`. */
   constructor(nowMs: number, tickMs: number) {
     this.#tickMs = tickMs;
-    this.#tickAtMs = nowMs;
-    this.#changeAt = this.#at(nowMs);
+    this.#lastTickAtMs = nowMs;
+    this.#votersChangedAt = this.#createTimestamp(nowMs);
   }
 
   /**
@@ -30,17 +30,17 @@ export class Liveness {
    * newer.
    */
   get readThroughMs(): number {
-    return this.#tickAtMs;
+    return this.#lastTickAtMs;
   }
 
-  ticked(nowMs: number): void {
-    this.#stalledMs = this.#stalledBy(nowMs);
-    this.#tickAtMs = nowMs;
+  onTick(nowMs: number): void {
+    this.#stalledMs = this.#totalStalledMs(nowMs);
+    this.#lastTickAtMs = nowMs;
   }
 
   /** Returns `nowMs` minus the total time this node has stalled. */
   awakeMs(nowMs: number): number {
-    return nowMs - this.#stalledBy(nowMs);
+    return nowMs - this.#totalStalledMs(nowMs);
   }
 
   /**
@@ -55,12 +55,12 @@ export class Liveness {
    * Records a message from a peer. Unknown ids are ignored, since a peer can connect under any
    * number of ids.
    */
-  heard(peer: NodeId, nowMs: number): void {
+  onMessage(peer: NodeId, nowMs: number): void {
     if (this.#lastHeard.has(peer)) this.#record(peer, nowMs);
   }
 
   /** Records that a message that is slow to transfer to or from `peer` made progress. */
-  progressed(peer: NodeId, nowMs: number): void {
+  onLinkProgress(peer: NodeId, nowMs: number): void {
     if (!this.#lastHeard.has(peer)) return;
     this.#record(peer, nowMs);
     this.#progressAtMs = nowMs;
@@ -71,17 +71,17 @@ export class Liveness {
     return this.#progressAtMs;
   }
 
-  retain(isPeer: (id: NodeId) => boolean): void {
+  evictNonPeers(isPeer: (id: NodeId) => boolean): void {
     for (const id of this.#lastHeard.keys()) if (!isPeer(id)) this.#lastHeard.delete(id);
   }
 
-  leading(yes: boolean, nowMs: number): void {
+  setLeading(yes: boolean, nowMs: number): void {
     if (!yes) this.#leadingSince = null;
-    else this.#leadingSince ??= this.#at(nowMs);
+    else this.#leadingSince ??= this.#createTimestamp(nowMs);
   }
 
-  votersChanged(nowMs: number): void {
-    this.#changeAt = this.#at(nowMs);
+  onVotersChanged(nowMs: number): void {
+    this.#votersChangedAt = this.#createTimestamp(nowMs);
   }
 
   /**
@@ -90,35 +90,35 @@ export class Liveness {
    */
   silentMs(peer: NodeId, nowMs: number): number | null {
     const heard = this.#lastHeard.get(peer);
-    return heard === undefined ? null : this.#since(heard, nowMs);
+    return heard === undefined ? null : this.#awakeMsSince(heard, nowMs);
   }
 
   leadingForMs(nowMs: number): number | null {
-    return this.#leadingSince === null ? null : this.#since(this.#leadingSince, nowMs);
+    return this.#leadingSince === null ? null : this.#awakeMsSince(this.#leadingSince, nowMs);
   }
 
-  sinceChangeMs(nowMs: number): number {
-    return this.#since(this.#changeAt, nowMs);
+  sinceVoterChangeMs(nowMs: number): number {
+    return this.#awakeMsSince(this.#votersChangedAt, nowMs);
   }
 
   #record(peer: NodeId, nowMs: number): void {
-    this.#lastHeard.set(peer, this.#at(nowMs));
+    this.#lastHeard.set(peer, this.#createTimestamp(nowMs));
   }
 
-  #at(nowMs: number): Timestamp {
-    return { atMs: nowMs, stalledMs: this.#stalledBy(nowMs) };
+  #createTimestamp(nowMs: number): Timestamp {
+    return { atMs: nowMs, stalledMs: this.#totalStalledMs(nowMs) };
   }
 
   /**
    * Returns the total time this node has stalled. An overdue tick already counts, because after a
    * stall other callers may run before the ticker fires.
    */
-  #stalledBy(nowMs: number): number {
-    const lateMs = nowMs - this.#tickAtMs - this.#tickMs;
+  #totalStalledMs(nowMs: number): number {
+    const lateMs = nowMs - this.#lastTickAtMs - this.#tickMs;
     return this.#stalledMs + (lateMs >= stallMsMin ? lateMs : 0);
   }
 
-  #since(from: Timestamp, nowMs: number): number {
-    return Math.max(0, nowMs - from.atMs - (this.#stalledBy(nowMs) - from.stalledMs));
+  #awakeMsSince(from: Timestamp, nowMs: number): number {
+    return Math.max(0, nowMs - from.atMs - (this.#totalStalledMs(nowMs) - from.stalledMs));
   }
 }

@@ -8,10 +8,13 @@ export class Peers {
   readonly #lingerMs: number;
   #members: ReadonlyMap<NodeId, string> = new Map();
   /** Members that other nodes reported. Used only while this node knows no other members. */
-  #reported: ReadonlyMap<NodeId, string> = new Map();
+  #reportedMembers: ReadonlyMap<NodeId, string> = new Map();
   /** This node's own address in the membership. */
   #ownAddress: string | undefined;
-  readonly #departed = new Map<NodeId, { readonly address: string; readonly untilMs: number }>();
+  readonly #removedMembers = new Map<
+    NodeId,
+    { readonly address: string; readonly untilMs: number }
+  >();
 
   /**
    * @param lingerMs how long a removed member's link stays open, so that it learns that its removal
@@ -24,14 +27,15 @@ export class Peers {
   }
 
   /** Sets the current members, which may come from an uncommitted entry (R10). */
-  set(addresses: ReadonlyMap<NodeId, string>, nowMs: number): void {
+  setMembers(addresses: ReadonlyMap<NodeId, string>, nowMs: number): void {
     for (const [id, address] of this.#members) {
-      if (!addresses.has(id)) this.#departed.set(id, { address, untilMs: nowMs + this.#lingerMs });
+      if (!addresses.has(id))
+        this.#removedMembers.set(id, { address, untilMs: nowMs + this.#lingerMs });
     }
     const members = new Map(addresses);
     this.#ownAddress = members.get(this.#self);
     members.delete(this.#self);
-    for (const id of members.keys()) this.#departed.delete(id);
+    for (const id of members.keys()) this.#removedMembers.delete(id);
     this.#members = members;
     this.#dial();
   }
@@ -40,8 +44,8 @@ export class Peers {
    * Sets the members that other nodes reported. This node's data directory may date from when it
    * was the only member.
    */
-  reported(addresses: ReadonlyMap<NodeId, string>): void {
-    this.#reported = addresses;
+  setReportedMembers(addresses: ReadonlyMap<NodeId, string>): void {
+    this.#reportedMembers = addresses;
     this.#dial();
   }
 
@@ -56,15 +60,15 @@ export class Peers {
   }
 
   /**
-   * Returns the members that may not support `version`. `isThere` is true if a member is connected
+   * Returns the members that may not support `version`. `isConnected` is true if a member is connected
    * with an older version, and false if it is not connected.
    */
-  membersWithoutVersion(version: number): { readonly id: NodeId; readonly isThere: boolean }[] {
+  membersWithoutVersion(version: number): { readonly id: NodeId; readonly isConnected: boolean }[] {
     return [...this.#members.keys()].flatMap((id) => {
-      const peerVersion = this.#links.versionOf(id);
+      const peerVersion = this.#links.getProtocolVersion(id);
       return peerVersion !== null && peerVersion >= version
         ? []
-        : [{ id, isThere: peerVersion !== null }];
+        : [{ id, isConnected: peerVersion !== null }];
     });
   }
 
@@ -79,17 +83,17 @@ export class Peers {
   expire(nowMs: number, shouldRedial = false): void {
     if (shouldRedial) this.redial();
     let ended = false;
-    for (const [id, { untilMs }] of this.#departed) {
+    for (const [id, { untilMs }] of this.#removedMembers) {
       if (untilMs > nowMs) continue;
-      this.#departed.delete(id);
+      this.#removedMembers.delete(id);
       ended = true;
     }
     if (ended) this.#dial();
   }
 
   #dial(): void {
-    const dialled = new Map(this.#members.size === 0 ? this.#reported : this.#members);
-    for (const [id, { address }] of this.#departed) dialled.set(id, address);
+    const dialled = new Map(this.#members.size === 0 ? this.#reportedMembers : this.#members);
+    for (const [id, { address }] of this.#removedMembers) dialled.set(id, address);
     if (this.#ownAddress !== undefined) dialled.set(this.#self, this.#ownAddress);
     this.#links.setPeers(dialled);
   }

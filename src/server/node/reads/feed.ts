@@ -14,9 +14,9 @@ import type { Cancel } from '../types.ts';
 import type { StateAge } from './state-age.ts';
 
 export type FeedDeps = CommonDeps & {
-  readonly age: StateAge;
+  readonly stateAge: StateAge;
   readonly applier: Applier;
-  readonly digests: DigestExchange;
+  readonly digestExchange: DigestExchange;
   /** Returns wall-clock time in ms since the Unix epoch. `null` if the node has no wall clock. */
   readonly wallMs: (() => number) | null;
 };
@@ -35,7 +35,7 @@ export type FeedChunk = {
   readonly clock: ClockPair | null;
 };
 
-type FeedWaiter = { readonly index: LogIndex; readonly come: () => void };
+type FeedWaiter = { readonly index: LogIndex; readonly onCommitted: () => void };
 
 /**
  * Serves the log to readers outside the cluster. The only state per reader is the index that it
@@ -43,12 +43,12 @@ type FeedWaiter = { readonly index: LogIndex; readonly come: () => void };
  */
 export class Feed {
   readonly #deps: FeedDeps;
-  readonly #times = new CommitTimes();
-  readonly #waiting = new Set<FeedWaiter>();
+  readonly #commitTimes = new CommitTimes();
+  readonly #waiters = new Set<FeedWaiter>();
   /** The lowest index that any reader waits for. */
-  #lowest = Infinity;
+  #lowestAwaitedIndex = Infinity;
   /** Serialises disk reads, so that only one response is in memory at a time. */
-  #reading: Promise<unknown> = Promise.resolve();
+  #diskReadQueue: Promise<unknown> = Promise.resolve();
 
   constructor(deps: FeedDeps) {
     this.#deps = deps;
@@ -60,8 +60,8 @@ export class Feed {
   }
 
   /** The digests on which a majority of voters agrees, latest first. */
-  get digests(): readonly DigestPoint[] {
-    return this.#deps.digests.agreed;
+  get agreedDigests(): readonly DigestPoint[] {
+    return this.#deps.digestExchange.agreedDigests;
   }
 
   /**
@@ -72,48 +72,48 @@ export class Feed {
    *
    * @throws ERR_DISK_CORRUPT, as a rejection, if the entries on disk are damaged.
    */
-  after(
+  readAfter(
     after: FeedPosition,
     bytesMax: number,
     isWaiting: () => boolean,
   ): FeedChunk | Promise<FeedChunk> | null {
-    const { core, applier } = this.#deps;
+    const { raft, applier } = this.#deps;
     const { lineage } = applier.state;
     if (lineage === null) return null;
     if (after.epochId !== lineage.epochId) return emptyChunk('diverged');
     const committed = applier.applied.index;
     if (after.index > committed) return null;
-    const term = core.termAt(after.index);
+    const term = raft.termAt(after.index);
     if (term !== null && term !== after.term) return emptyChunk('diverged');
     if (after.index === committed) return null;
     const first = nextIndex(after.index);
-    const { clock, upto } = this.#times.at(first);
-    const through = logIndex(Math.min(committed, upto - 1));
+    const { clock, validBeforeIndex } = this.#commitTimes.clockPairAt(first);
+    const through = logIndex(Math.min(committed, validBeforeIndex - 1));
     const bytes = Math.min(bytesMax, limits.feedBytesMax);
-    if (term === null) return this.#fromDisk(after, through, bytes, clock, isWaiting);
-    const found = core.window(first, through, limits.feedEntriesMax, bytes);
+    if (term === null) return this.#readFromDisk(after, through, bytes, clock, isWaiting);
+    const found = raft.sliceEntries(first, through, limits.feedEntriesMax, bytes);
     return { outcome: 'entries', entries: found.map(encodeEntry), clock };
   }
 
-  #fromDisk(
+  #readFromDisk(
     { index, term }: Position,
     through: LogIndex,
     bytesMax: number,
     clock: ClockPair | null,
     isWaiting: () => boolean,
   ): FeedChunk | Promise<FeedChunk> {
-    const { log, core } = this.#deps;
+    const { log, raft } = this.#deps;
     if (log.read === undefined) return emptyChunk('compacted');
     const read = log.read.bind(log);
     // Only entries that the core has evicted from memory are certain to be on disk.
-    const last = logIndex(Math.min(through, core.firstIndex - 1));
-    const chunk = this.#reading.then(async () => {
+    const last = logIndex(Math.min(through, raft.firstIndex - 1));
+    const chunk = this.#diskReadQueue.then(async () => {
       if (!isWaiting()) return emptyChunk('entries');
       const found = await read({ index, term }, last, bytesMax);
       if (found.kind !== 'entries') return emptyChunk(found.kind);
       return { outcome: found.kind, entries: found.entries, clock };
     });
-    this.#reading = chunk.catch(() => {});
+    this.#diskReadQueue = chunk.catch(() => {});
     return chunk;
   }
 
@@ -121,12 +121,12 @@ export class Feed {
    * Calls the callback once, when an entry after `index` is committed here. Never calls it
    * synchronously.
    */
-  whenAfter(index: LogIndex, come: () => void): Cancel {
-    const waiting = { index: nextIndex(index), come };
-    this.#waiting.add(waiting);
-    this.#lowest = Math.min(this.#lowest, waiting.index);
+  waitForEntryAfter(index: LogIndex, onCommitted: () => void): Cancel {
+    const waiting = { index: nextIndex(index), onCommitted };
+    this.#waiters.add(waiting);
+    this.#lowestAwaitedIndex = Math.min(this.#lowestAwaitedIndex, waiting.index);
     return () => {
-      this.#waiting.delete(waiting);
+      this.#waiters.delete(waiting);
     };
   }
 
@@ -135,33 +135,34 @@ export class Feed {
    * may not know it.
    */
   recordCommitted(entries: readonly Entry[]): void {
-    const { age, clock, core, wallMs } = this.#deps;
+    const { stateAge, clock, raft, wallMs } = this.#deps;
     const last = entries.at(-1);
     if (last === undefined || wallMs === null) return;
     const nowMs = clock.now();
-    const ownMs = last.term === core.term ? nowMs : null;
-    const atMs = core.role === 'leader' ? ownMs : age.caughtUp.committedAtMs(last.index, nowMs);
+    const ownMs = last.term === raft.term ? nowMs : null;
+    const atMs =
+      raft.role === 'leader' ? ownMs : stateAge.commitTracker.committedAtMs(last.index, nowMs);
     if (atMs === null) return;
     const first = entries.find(({ term }) => term === last.term) ?? last;
-    this.#times.record(first.index, last.time, Math.round(wallMs() - (nowMs - atMs)));
+    this.#commitTimes.record(first.index, last.time, Math.round(wallMs() - (nowMs - atMs)));
   }
 
   /** Notifies waiting readers. Call after entries were applied. */
-  progressed(): void {
+  notifyWaiters(): void {
     const { index } = this.committed;
-    if (index < this.#lowest) return;
-    this.#lowest = Infinity;
+    if (index < this.#lowestAwaitedIndex) return;
+    this.#lowestAwaitedIndex = Infinity;
     const ready: FeedWaiter[] = [];
-    for (const waiting of this.#waiting) {
+    for (const waiting of this.#waiters) {
       if (waiting.index <= index) ready.push(waiting);
-      else this.#lowest = Math.min(this.#lowest, waiting.index);
+      else this.#lowestAwaitedIndex = Math.min(this.#lowestAwaitedIndex, waiting.index);
     }
-    for (const waiting of ready) if (this.#waiting.delete(waiting)) waiting.come();
+    for (const waiting of ready) if (this.#waiters.delete(waiting)) waiting.onCommitted();
   }
 }
 
 /** The part of the feed that request handlers use. */
-export type LogFeed = Omit<Feed, 'recordCommitted' | 'progressed'>;
+export type LogFeed = Omit<Feed, 'recordCommitted' | 'notifyWaiters'>;
 
 const emptyChunk = (outcome: FeedChunk['outcome']): FeedChunk => ({
   outcome,
@@ -209,14 +210,17 @@ class CommitTimes {
 
   /**
    * Returns the pair of cluster time and wall-clock time for the entry at `index`. It is valid for
-   * all later entries before `upto`.
+   * all later entries before `validBeforeIndex`.
    */
-  at(index: LogIndex): { readonly clock: ClockPair | null; readonly upto: number } {
+  clockPairAt(index: LogIndex): {
+    readonly clock: ClockPair | null;
+    readonly validBeforeIndex: number;
+  } {
     const next = this.#records.findIndex(({ from }) => from > index);
     const note = this.#records.at(next < 0 ? -1 : next - 1);
-    const upto = next < 0 ? Infinity : (this.#records[next]?.from ?? Infinity);
-    if (next === 0 || note === undefined) return { clock: null, upto };
-    return { clock: { clusterMs: note.clusterMs, wallMs: note.wallMs }, upto };
+    const validBeforeIndex = next < 0 ? Infinity : (this.#records[next]?.from ?? Infinity);
+    if (next === 0 || note === undefined) return { clock: null, validBeforeIndex };
+    return { clock: { clusterMs: note.clusterMs, wallMs: note.wallMs }, validBeforeIndex };
   }
 }
 

@@ -15,7 +15,7 @@ type ConfirmedBarrier = {
  * that was requested before the read arrived (etcd#20418).
  */
 export class Reads {
-  readonly #max: number;
+  readonly #pendingMax: number;
   #waiting: PendingRead[] = [];
   /**
    * Barriers in flight, indexed by the reference given to the core. Completed barriers are `null`.
@@ -24,11 +24,11 @@ export class Reads {
   /**
    * Read barriers that a quorum has confirmed but whose index is not applied yet, sorted by index.
    */
-  #confirmed: ConfirmedBarrier[] = [];
-  #count = 0;
+  #confirmedBarriers: ConfirmedBarrier[] = [];
+  #pendingCount = 0;
 
-  constructor(max: number) {
-    this.#max = max;
+  constructor(pendingMax: number) {
+    this.#pendingMax = pendingMax;
   }
 
   /** The number of reads that have no barrier yet. */
@@ -36,8 +36,8 @@ export class Reads {
     return this.#waiting.length;
   }
 
-  get full(): boolean {
-    return this.#count >= this.#max;
+  get isFull(): boolean {
+    return this.#pendingCount >= this.#pendingMax;
   }
 
   get hasWaiting(): boolean {
@@ -45,14 +45,14 @@ export class Reads {
   }
 
   add(waiter: ViewWaiter, deadlineMs: number): void {
-    assert(!this.full, 'N3: pending reads must not exceed their limit');
-    this.#count++;
+    assert(!this.isFull, 'N3: pending reads must not exceed their limit');
+    this.#pendingCount++;
     this.#waiting.push({ waiter, deadlineMs });
   }
 
-  /** Groups all queued reads under a new barrier, and returns its reference for `result`. */
+  /** Groups all queued reads under a new barrier, and returns its reference for `onBarrierResult`. */
   startBarrier(): number {
-    const ref = this.#inFlight.end;
+    const ref = this.#inFlight.endIndex;
     this.#inFlight.push({ waiting: this.#waiting });
     this.#waiting = [];
     return ref;
@@ -62,62 +62,65 @@ export class Reads {
    * Handles the result of a barrier. The reads complete once `index` is applied, or are requeued if
    * `index` is `null`.
    */
-  result(ref: number, index: LogIndex | null): void {
+  onBarrierResult(ref: number, index: LogIndex | null): void {
     const pendingRead = this.#inFlight.at(ref);
     if (pendingRead === null) return;
-    this.#close(ref);
+    this.#removeBarrier(ref);
     const { waiting } = pendingRead;
     if (index === null) {
       this.#waiting = [...waiting, ...this.#waiting];
       return;
     }
-    this.#confirmed.push({ ref, index, waiting });
-    const before = this.#confirmed.at(-2);
+    this.#confirmedBarriers.push({ ref, index, waiting });
+    const before = this.#confirmedBarriers.at(-2);
     if (before !== undefined && before.index > index) {
-      this.#confirmed.sort((a, b) => a.index - b.index);
+      this.#confirmedBarriers.sort((a, b) => a.index - b.index);
     }
   }
 
   /** Completes the reads whose barrier is at or below `index`, with `view` as their state. */
-  applied(index: LogIndex, view: View): void {
+  onApplied(index: LogIndex, view: View): void {
     let done = 0;
-    while ((this.#confirmed[done]?.index ?? Infinity) <= index) done++;
+    while ((this.#confirmedBarriers[done]?.index ?? Infinity) <= index) done++;
     if (done === 0) return;
-    const ready = this.#confirmed.slice(0, done);
-    this.#confirmed = this.#confirmed.slice(done);
+    const ready = this.#confirmedBarriers.slice(0, done);
+    this.#confirmedBarriers = this.#confirmedBarriers.slice(done);
     for (const { waiting } of ready) {
-      this.#count -= waiting.length;
-      for (const { waiter } of waiting) waiter.ready(view);
+      this.#pendingCount -= waiting.length;
+      for (const { waiter } of waiting) waiter.onReady(view);
     }
   }
 
   expire(nowMs: number, errorFor: () => ClusterError): void {
     const expired: PendingRead[] = [];
     this.#waiting = this.#filterExpired(this.#waiting, nowMs, expired) as PendingRead[];
-    for (let ref = this.#inFlight.first; ref < this.#inFlight.end; ref++) {
+    for (let ref = this.#inFlight.firstIndex; ref < this.#inFlight.endIndex; ref++) {
       const pendingRead = this.#inFlight.at(ref);
       if (pendingRead === null) continue;
       pendingRead.waiting = this.#filterExpired(pendingRead.waiting, nowMs, expired);
-      if (pendingRead.waiting.length === 0) this.#close(ref);
+      if (pendingRead.waiting.length === 0) this.#removeBarrier(ref);
     }
-    if (this.#confirmed.length > 0) {
-      this.#confirmed = this.#confirmed
+    if (this.#confirmedBarriers.length > 0) {
+      this.#confirmedBarriers = this.#confirmedBarriers
         .map((round) => ({ ...round, waiting: this.#filterExpired(round.waiting, nowMs, expired) }))
         .filter((round) => round.waiting.length > 0);
     }
-    this.#count -= expired.length;
+    this.#pendingCount -= expired.length;
     // Notify last, since a waiter may add a new read from its callback.
-    for (const { waiter } of expired) waiter.failed(errorFor());
+    for (const { waiter } of expired) waiter.onFailed(errorFor());
   }
 
   failAll(error: ClusterError): void {
     this.expire(Number.POSITIVE_INFINITY, () => error);
   }
 
-  #close(ref: number): void {
+  #removeBarrier(ref: number): void {
     const pendingRead = this.#inFlight;
-    pendingRead.clear(ref);
-    while (pendingRead.first < pendingRead.end && pendingRead.at(pendingRead.first) === null)
+    pendingRead.clearAt(ref);
+    while (
+      pendingRead.firstIndex < pendingRead.endIndex &&
+      pendingRead.at(pendingRead.firstIndex) === null
+    )
       pendingRead.shift();
   }
 

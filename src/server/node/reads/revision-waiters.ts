@@ -10,7 +10,7 @@ export class RevisionWaiters {
   readonly #viewAt: ViewAt;
   readonly #waiting = new Set<RevisionWaiter>();
   /** The lowest awaited revision, so that most loop iterations skip the scan. */
-  #lowest = Infinity;
+  #lowestAwaitedRevision = Infinity;
 
   constructor(viewAt: ViewAt) {
     this.#viewAt = viewAt;
@@ -25,7 +25,7 @@ export class RevisionWaiters {
     }
     const waiting = { revision, waiter };
     this.#waiting.add(waiting);
-    this.#lowest = Math.min(this.#lowest, revision);
+    this.#lowestAwaitedRevision = Math.min(this.#lowestAwaitedRevision, revision);
     return () => {
       this.#waiting.delete(waiting);
     };
@@ -34,13 +34,13 @@ export class RevisionWaiters {
   /**
    * Notifies the waiters for revisions up to `revision`. A snapshot may have skipped some of them.
    */
-  reached(revision: Revision): void {
-    if (revision < this.#lowest) return;
+  onRevisionReached(revision: Revision): void {
+    if (revision < this.#lowestAwaitedRevision) return;
     const ready: RevisionWaiter[] = [];
-    this.#lowest = Infinity;
+    this.#lowestAwaitedRevision = Infinity;
     for (const waiting of this.#waiting) {
       if (waiting.revision <= revision) ready.push(waiting);
-      else this.#lowest = Math.min(this.#lowest, waiting.revision);
+      else this.#lowestAwaitedRevision = Math.min(this.#lowestAwaitedRevision, waiting.revision);
     }
     for (const waiting of ready) {
       // An earlier callback may have cancelled this waiter.
@@ -52,11 +52,12 @@ export class RevisionWaiters {
   failAll(error: ClusterError): void {
     const waiting = [...this.#waiting];
     this.#waiting.clear();
-    for (const { waiter } of waiting) waiter.failed(error);
+    for (const { waiter } of waiting) waiter.onFailed(error);
   }
 }
 
 function notify(waiter: ViewWaiter, revision: Revision, view: ReturnType<ViewAt>): void {
-  if (typeof view !== 'string') waiter.ready(view);
-  else waiter.failed(new ClusterError('ERR_COMPACTED', `Revision ${revision} has been compacted`));
+  if (typeof view !== 'string') waiter.onReady(view);
+  else
+    waiter.onFailed(new ClusterError('ERR_COMPACTED', `Revision ${revision} has been compacted`));
 }

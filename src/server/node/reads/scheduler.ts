@@ -19,8 +19,8 @@ export class Slice {
   readonly #stepsMax: number;
   readonly #startMs: number;
   #steps = 0;
-  #clockReadAt = 0;
-  #isOver = false;
+  #stepsAtClockRead = 0;
+  #isExhausted = false;
 
   constructor(clock: Clock, stepsMax: number) {
     this.#clock = clock;
@@ -28,25 +28,25 @@ export class Slice {
     this.#startMs = clock.now();
   }
 
-  get isOver(): boolean {
-    return this.#isOver;
+  get isExhausted(): boolean {
+    return this.#isExhausted;
   }
 
   /**
    * How much of the budget was used, where 1 is a whole time slice. A slow step can take it above
    * 1.
    */
-  get used(): number {
+  get usedFraction(): number {
     const time = (this.#clock.now() - this.#startMs) / limits.scanSliceMs;
     return Math.max(time, this.#steps / this.#stepsMax);
   }
 
   spend(steps: number): void {
     this.#steps += steps;
-    if (this.#steps >= this.#stepsMax) this.#isOver = true;
-    else if (this.#steps - this.#clockReadAt >= stepsPerClockRead) {
-      this.#clockReadAt = this.#steps;
-      this.#isOver ||= this.#clock.now() - this.#startMs >= limits.scanSliceMs;
+    if (this.#steps >= this.#stepsMax) this.#isExhausted = true;
+    else if (this.#steps - this.#stepsAtClockRead >= stepsPerClockRead) {
+      this.#stepsAtClockRead = this.#steps;
+      this.#isExhausted ||= this.#clock.now() - this.#startMs >= limits.scanSliceMs;
     }
   }
 
@@ -57,7 +57,7 @@ export class Slice {
       // The last step has no stated cost, but its time counts.
       this.spend(step.done === true ? stepsPerClockRead : step.value);
       if (step.done === true) return step;
-      if (this.#isOver) return step;
+      if (this.#isExhausted) return step;
     }
   }
 }
@@ -66,7 +66,7 @@ export class Slice {
  * Work that can pause. `slice` runs it for one time slice and returns true if more remains. It must
  * handle its own exceptions.
  */
-export type Task = { readonly slice: (slice: Slice) => boolean };
+export type Task = { readonly runSlice: (slice: Slice) => boolean };
 
 /**
  * The task queue of one connection. Its tasks take turns within that connection's share of the
@@ -93,7 +93,7 @@ export class Scheduler {
   readonly #clock: Clock;
   readonly #sliceSteps: number;
   /** The task queues of connections with unfinished tasks, in the order in which they run next. */
-  readonly #waiting = new Set<Set<Task>>();
+  readonly #waitingLanes = new Set<Set<Task>>();
   /** The time slices that new tasks have used in this event loop iteration. */
   #startedSlices = 0;
   #isRunning = false;
@@ -105,13 +105,13 @@ export class Scheduler {
     this.#sliceSteps = sliceSteps;
   }
 
-  lane(): Lane {
+  createLane(): Lane {
     const tasks = new Set<Task>();
     return {
       start: (task) => this.#start(tasks, task),
       enqueue: (task) => this.#enqueue(tasks, task),
       cancel: (task) => {
-        if (tasks.delete(task) && tasks.size === 0) this.#waiting.delete(tasks);
+        if (tasks.delete(task) && tasks.size === 0) this.#waitingLanes.delete(tasks);
       },
     };
   }
@@ -124,7 +124,7 @@ export class Scheduler {
   }
 
   #enqueue(tasks: Set<Task>, task: Task): void {
-    this.#waiting.add(tasks.add(task));
+    this.#waitingLanes.add(tasks.add(task));
     this.#schedule();
   }
 
@@ -137,17 +137,17 @@ export class Scheduler {
     try {
       for (const task of tasks) {
         slice.spend(taskSteps);
-        const hasMore = task.slice(slice);
+        const hasMore = task.runSlice(slice);
         // A task that was cancelled during its own slice stays cancelled.
         if (tasks.delete(task) && hasMore) tasks.add(task);
-        if (slice.isOver) break;
+        if (slice.isExhausted) break;
       }
     } finally {
       this.#isRunning = false;
     }
-    this.#waiting.delete(tasks);
-    if (tasks.size > 0) this.#waiting.add(tasks);
-    return slice.used;
+    this.#waitingLanes.delete(tasks);
+    if (tasks.size > 0) this.#waitingLanes.add(tasks);
+    return slice.usedFraction;
   }
 
   #schedule(): void {
@@ -160,11 +160,11 @@ export class Scheduler {
     this.#isScheduled = false;
     this.#startedSlices = 0;
     let used = 0;
-    for (const tasks of this.#waiting) {
+    for (const tasks of this.#waitingLanes) {
       used += this.#run(tasks);
       if (used >= limits.scanSlices) break;
     }
-    if (this.#waiting.size > 0) this.#schedule();
+    if (this.#waitingLanes.size > 0) this.#schedule();
   }
 }
 
@@ -179,7 +179,7 @@ export function runScan<T>(
   threw: (error: unknown) => void,
 ): () => void {
   const task: Task = {
-    slice: (slice) => {
+    runSlice: (slice) => {
       try {
         const step = slice.run(scan);
         if (step.done !== true) return true;

@@ -28,8 +28,12 @@ const reportsMax = 1024;
  */
 const reportGapMsMax = 2000;
 
-/** The leader reported `index` as its commit index from `firstMs` until at least `lastMs`. */
-type CommitReport = { readonly index: LogIndex; readonly firstMs: number; lastMs: number };
+/** The leader reported `index` as its commit index from `firstReportedAtMs` until at least `lastReportedAtMs`. */
+type CommitReport = {
+  readonly index: LogIndex;
+  readonly firstReportedAtMs: number;
+  lastReportedAtMs: number;
+};
 
 /**
  * Tracks how far this node is behind its leader. Heartbeats prove that a leader exists, but not
@@ -52,10 +56,14 @@ export class CommitTracker {
    * Records the commit index in a leader's message, which is processed at `nowMs` and arrived at
    * `arrivedMs` or later.
    */
-  heard(message: Message, nowMs: number, arrivedMs = nowMs): void {
+  onLeaderMessage(message: Message, nowMs: number, arrivedMs = nowMs): void {
     if (message.kind !== 'appendRequest' && message.kind !== 'heartbeat') return;
     if (this.#term !== null && message.term < this.#term) return;
-    this.#report(message.kind === 'heartbeat' ? message.newest : message.commit, nowMs, arrivedMs);
+    this.#recordCommitIndex(
+      message.kind === 'heartbeat' ? message.newest : message.commit,
+      nowMs,
+      arrivedMs,
+    );
     // A new leader may not yet know everything its predecessor committed, so its reports cannot
     // prove that a state from an earlier term is fresh.
     if (message.term !== this.#term) this.#initialCommit = null;
@@ -67,11 +75,11 @@ export class CommitTracker {
    * Records that this node, as leader, has just committed `entries`. The previous commit index was
    * current until now.
    */
-  committed(entries: readonly Entry[], nowMs: number): void {
+  onCommitted(entries: readonly Entry[], nowMs: number): void {
     const [first, last] = [entries[0], entries.at(-1)];
     if (first === undefined || last === undefined) return;
-    this.#report(logIndex(first.index - 1), nowMs);
-    this.#report(last.index, nowMs);
+    this.#recordCommitIndex(logIndex(first.index - 1), nowMs);
+    this.#recordCommitIndex(last.index, nowMs);
   }
 
   /**
@@ -82,7 +90,7 @@ export class CommitTracker {
     const next = this.#reports.findIndex(({ index }) => index > applied.index);
     const past = (next < 0 ? this.#reports.length : next) - 1;
     if (past > 0) this.#reports.splice(0, past);
-    return past < 0 ? null : (this.#reports[0]?.lastMs ?? null);
+    return past < 0 ? null : (this.#reports[0]?.lastReportedAtMs ?? null);
   }
 
   /**
@@ -93,12 +101,12 @@ export class CommitTracker {
     const before = this.#reports.findLastIndex((report) => report.index < index);
     const last = this.#reports[before];
     // Reports that closely follow another are not recorded, so there may be no next report.
-    const atMs = this.#reports[before + 1]?.firstMs ?? nowMs;
-    return last !== undefined && atMs - last.lastMs <= reportGapMsMax ? atMs : null;
+    const atMs = this.#reports[before + 1]?.firstReportedAtMs ?? nowMs;
+    return last !== undefined && atMs - last.lastReportedAtMs <= reportGapMsMax ? atMs : null;
   }
 
   /** The highest index that is known to be committed on any node. */
-  get newest(): LogIndex {
+  get highestKnownCommit(): LogIndex {
     return this.#reports.at(-1)?.index ?? noIndex;
   }
 
@@ -112,15 +120,15 @@ export class CommitTracker {
     return applied.term === term;
   }
 
-  #report(index: LogIndex, nowMs: number, arrivedMs = nowMs): void {
+  #recordCommitIndex(index: LogIndex, nowMs: number, arrivedMs = nowMs): void {
     const last = this.#reports.at(-1);
     if (last !== undefined && index <= last.index) {
-      if (index === last.index) last.lastMs = arrivedMs;
+      if (index === last.index) last.lastReportedAtMs = arrivedMs;
       return;
     }
     // Dropping a report can only make the state look older, never fresher.
-    if (last !== undefined && nowMs - last.firstMs < reportWindowMs) return;
-    this.#reports.push({ index, firstMs: nowMs, lastMs: arrivedMs });
+    if (last !== undefined && nowMs - last.firstReportedAtMs < reportWindowMs) return;
+    this.#reports.push({ index, firstReportedAtMs: nowMs, lastReportedAtMs: arrivedMs });
     if (this.#reports.length > reportsMax)
       this.#reports = this.#reports.filter((_, i) => i % 2 === 0);
   }
@@ -131,7 +139,7 @@ export class CommitTracker {
  * No other node can have been leader before that moment. Returns 0 for a sole voter, and `null` if
  * the majority would need an unknown peer.
  */
-export function unheardMajorityMs(
+export function majoritySilenceMs(
   { voters, outgoing }: Pick<Membership, 'voters' | 'outgoing'>,
   self: NodeId,
   unheardMs: GetSilenceMs,
@@ -154,7 +162,7 @@ export class LeaderContact {
   #term: Term | null = null;
   readonly #repliedAtMs = new Map<NodeId, number>();
 
-  heard(from: NodeId, message: Message, nowMs: number): void {
+  onMessage(from: NodeId, message: Message, nowMs: number): void {
     if (!isReply(message) || (this.#term !== null && message.term < this.#term)) return;
     if (message.term !== this.#term) this.#repliedAtMs.clear();
     this.#term = message.term;
@@ -164,7 +172,7 @@ export class LeaderContact {
     }
   }
 
-  unheardMs(peer: NodeId, term: Term, nowMs: number): number | null {
+  silenceMs(peer: NodeId, term: Term, nowMs: number): number | null {
     const atMs = this.#term === term ? this.#repliedAtMs.get(peer) : undefined;
     return atMs === undefined ? null : Math.max(0, nowMs - atMs);
   }
@@ -179,16 +187,16 @@ type LeaderView = Pick<RaftView, 'membership' | 'term' | 'commitIndex'>;
  * Estimates how stale this node's state may be. The methods return `null` if the node cannot tell.
  */
 export class StateAge {
-  readonly caughtUp = new CommitTracker();
-  readonly #contact = new LeaderContact();
+  readonly commitTracker = new CommitTracker();
+  readonly #leaderContact = new LeaderContact();
 
   /**
    * `arrivedMs` is the earliest possible arrival time. A message that was queued during a stall does
    * not prove freshness now.
    */
-  heard(from: NodeId, message: Message, nowMs: number, arrivedMs: number): void {
-    this.caughtUp.heard(message, nowMs, arrivedMs);
-    this.#contact.heard(from, message, arrivedMs);
+  onMessage(from: NodeId, message: Message, nowMs: number, arrivedMs: number): void {
+    this.commitTracker.onLeaderMessage(message, nowMs, arrivedMs);
+    this.#leaderContact.onMessage(from, message, arrivedMs);
   }
 
   /**
@@ -198,11 +206,11 @@ export class StateAge {
    */
   leaderAgeMs(self: NodeId, view: LeaderView, applied: Position, nowMs: number): number | null {
     const { membership, term, commitIndex } = view;
-    const unheardMs = unheardMajorityMs(membership, self, (peer) =>
-      this.#contact.unheardMs(peer, term, nowMs),
+    const unheardMs = majoritySilenceMs(membership, self, (peer) =>
+      this.#leaderContact.silenceMs(peer, term, nowMs),
     );
     if (unheardMs === null || commitIndex <= applied.index) return unheardMs;
-    const freshAtMs = this.caughtUp.freshAtMs(applied);
+    const freshAtMs = this.commitTracker.freshAtMs(applied);
     return freshAtMs === null ? null : Math.max(unheardMs, nowMs - freshAtMs);
   }
 
@@ -211,8 +219,8 @@ export class StateAge {
    * newer was committed.
    */
   followerAgeMs(term: Term, applied: Position, nowMs: number): number | null {
-    if (!this.caughtUp.isCaughtUp(term, applied)) return null;
-    const freshAtMs = this.caughtUp.freshAtMs(applied);
+    if (!this.commitTracker.isCaughtUp(term, applied)) return null;
+    const freshAtMs = this.commitTracker.freshAtMs(applied);
     return freshAtMs === null ? null : nowMs - freshAtMs;
   }
 }

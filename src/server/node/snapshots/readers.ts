@@ -14,7 +14,7 @@ const pollMs = 50;
 /** Opens snapshots for readers outside the cluster, and limits how many are open. */
 export class SnapshotReaders {
   readonly #deps: SnapshotReadersDeps;
-  #open = 0;
+  #openCount = 0;
 
   constructor(deps: SnapshotReadersDeps) {
     this.#deps = deps;
@@ -29,42 +29,42 @@ export class SnapshotReaders {
    */
   async open(isWaiting: () => boolean): Promise<SnapshotSource> {
     const { feedSnapshotsMax: max } = limits;
-    if (this.#open >= max) {
+    if (this.#openCount >= max) {
       throw new ClusterError(
         'ERR_OVERLOADED',
         `${max} readers already have a snapshot open; retry later`,
       );
     }
-    this.#open += 1;
+    this.#openCount += 1;
     try {
-      const source = await this.#newest(isWaiting);
+      const source = await this.#openLatest(isWaiting);
       let isOpen = true;
       const close = async () => {
-        if (isOpen) this.#open -= 1;
+        if (isOpen) this.#openCount -= 1;
         isOpen = false;
         await source.close();
       };
-      const { meta, bytes } = source;
-      return { meta, bytes, read: (position, length) => source.read(position, length), close };
+      const { meta, sizeBytes } = source;
+      return { meta, sizeBytes, read: (position, length) => source.read(position, length), close };
     } catch (error) {
-      this.#open -= 1;
+      this.#openCount -= 1;
       throw error;
     }
   }
 
-  async #newest(isWaiting: () => boolean): Promise<SnapshotSource> {
+  async #openLatest(isWaiting: () => boolean): Promise<SnapshotSource> {
     const { clock, snapshotStore, snapshotWriter } = this.#deps;
     const endMs = clock.now() + limits.feedSnapshotTimeoutMs;
     for (;;) {
       let cause: unknown;
       try {
         // A replica reloads when the data has shrunk, and the old snapshot would not fit.
-        const source = snapshotWriter.replaceIfShrunk() ? null : await snapshotStore.newest();
+        const source = snapshotWriter.replaceIfShrunk() ? null : await snapshotStore.openLatest();
         if (source !== null) return source;
         snapshotWriter.writeFresh();
       } catch (error) {
         cause = error;
-        snapshotWriter.writeAgain();
+        snapshotWriter.rewriteUnreadable();
       }
       if (!isWaiting() || clock.now() >= endMs) {
         throw new ClusterError('ERR_TIMEOUT', 'This node could not write a snapshot in time', {

@@ -27,7 +27,7 @@ export type SnapshotReceiverDeps = CommonDeps & {
     readonly state: TreeState;
   };
   readonly snapshotStore: SnapshotStore;
-  readonly snapshotWriter: { readonly busy: boolean; readonly installed: () => void };
+  readonly snapshotWriter: { readonly isBusy: boolean; readonly onSnapshotInstalled: () => void };
 };
 
 type IncomingTransfer = {
@@ -36,7 +36,7 @@ type IncomingTransfer = {
   readonly size: number;
   readonly sink: SnapshotSink;
   readonly decoder: ReturnType<typeof createSnapshotDecoder>;
-  position: number;
+  receivedBytes: number;
 };
 
 /**
@@ -57,17 +57,17 @@ export class SnapshotReceiver {
    * The Raft message for the received snapshot, to be passed to the core in the next loop
    * iteration.
    */
-  #input: Input | null = null;
+  #pendingRaftInput: Input | null = null;
   /** True if the snapshot's Raft message was passed to the core in the current loop iteration. */
   #wasPassedToCore = false;
   /** True from just before a transfer starts until its sink is finished or aborted. */
-  #active = false;
+  #isActive = false;
   #progressAtMs = 0;
-  #stopped = false;
+  #isStopped = false;
   /** The index of the latest snapshot that did not fit into memory. */
-  #tooLarge: LogIndex | null = null;
+  #tooLargeIndex: LogIndex | null = null;
   /** Serialises the processing of chunks. */
-  #chain: Promise<void> = Promise.resolve();
+  #workQueue: Promise<void> = Promise.resolve();
 
   constructor(deps: SnapshotReceiverDeps) {
     this.#deps = deps;
@@ -77,8 +77,8 @@ export class SnapshotReceiver {
    * True while a snapshot is being received or waits to be installed. The store can hold only one
    * such snapshot.
    */
-  get active(): boolean {
-    return this.#active || this.#received !== null;
+  get isActive(): boolean {
+    return this.#isActive || this.#received !== null;
   }
 
   /**
@@ -86,7 +86,7 @@ export class SnapshotReceiver {
    * memory.
    */
   get isTooLarge(): boolean {
-    return this.#tooLarge !== null && this.#deps.applier.applied.index < this.#tooLarge;
+    return this.#tooLargeIndex !== null && this.#deps.applier.applied.index < this.#tooLargeIndex;
   }
 
   onChunk(from: NodeId, chunk: SnapshotChunk): void {
@@ -97,24 +97,24 @@ export class SnapshotReceiver {
    * Resets the timeout while a slow message from `from` is arriving, since it may be the next
    * chunk.
    */
-  progressed(from: NodeId): void {
+  onLinkProgress(from: NodeId): void {
     if (this.#transfer?.from === from) this.#progressAtMs = this.#deps.clock.now();
   }
 
   /** Handles the Raft snapshot message that follows the last chunk. */
-  async arrived(from: NodeId, boot: BootNumber, message: SnapshotMessage): Promise<void> {
-    const { owner, core } = this.#deps;
+  async onSnapshotMessage(from: NodeId, boot: BootNumber, message: SnapshotMessage): Promise<void> {
+    const { owner, raft } = this.#deps;
     const { index, term } = message.meta;
-    await this.#chain;
+    await this.#workQueue;
     if (this.#received !== null && this.#hasReceived(index, term)) {
       // Use the metadata that came with the bytes, so that the core sees exactly what will be
       // installed.
       const { meta } = this.#received;
-      this.#input ??= { kind: 'message', from, boot, message: { ...message, meta } };
-      owner.wake();
-    } else if (index <= core.commitIndex) {
+      this.#pendingRaftInput ??= { kind: 'message', from, boot, message: { ...message, meta } };
+      owner.wakeLoop();
+    } else if (index <= raft.commitIndex) {
       // Nothing will be installed, but the core still replies with this node's position.
-      owner.offer({ kind: 'message', from, boot, message });
+      owner.queueRaftInput({ kind: 'message', from, boot, message });
     }
   }
 
@@ -122,13 +122,13 @@ export class SnapshotReceiver {
    * Returns the pending snapshot message once, for the iteration in which the snapshot may be
    * installed.
    */
-  take(): Input | null {
+  takeRaftInput(): Input | null {
     assert(
       !this.#wasPassedToCore,
       'the previous snapshot must be settled before another is passed to the core',
     );
-    const input = this.#input;
-    this.#input = null;
+    const input = this.#pendingRaftInput;
+    this.#pendingRaftInput = null;
     this.#wasPassedToCore = input !== null;
     return input;
   }
@@ -145,7 +145,7 @@ export class SnapshotReceiver {
       'the core must install the snapshot that was announced to it',
     );
     const { snapshotWriter, counters, logger } = this.#deps;
-    snapshotWriter.installed();
+    snapshotWriter.onSnapshotInstalled();
     counters.snapshotsInstalled += 1;
     logger.info({ index, revision: received.state.revision }, 'snapshot installed');
     return received;
@@ -155,8 +155,8 @@ export class SnapshotReceiver {
    * Discards a snapshot that was passed to the core in the previous loop iteration, whether or not
    * it was installed.
    */
-  settle(): void {
-    if (this.#wasPassedToCore && this.#input === null) this.#received = null;
+  discardPassedSnapshot(): void {
+    if (this.#wasPassedToCore && this.#pendingRaftInput === null) this.#received = null;
     this.#wasPassedToCore = false;
   }
 
@@ -164,7 +164,7 @@ export class SnapshotReceiver {
    * Takes the received snapshot if it can replace a diverged state. `upTo` is the last committed
    * index given to the applier.
    */
-  replacement(upTo: LogIndex): ReceivedSnapshot | null {
+  takeReplacement(upTo: LogIndex): ReceivedSnapshot | null {
     const received = this.#received;
     if (received === null || this.#isAwaited) return null;
     const { index } = received.meta;
@@ -177,7 +177,7 @@ export class SnapshotReceiver {
    * True if the core is about to be notified of the snapshot, or may install it in this iteration.
    */
   get #isAwaited(): boolean {
-    return this.#input !== null || this.#wasPassedToCore;
+    return this.#pendingRaftInput !== null || this.#wasPassedToCore;
   }
 
   /**
@@ -190,29 +190,29 @@ export class SnapshotReceiver {
   }
 
   async stop(): Promise<void> {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#enqueue(() => this.#abort());
-    await this.#chain;
+    await this.#workQueue;
   }
 
   #enqueue(work: () => Promise<void>): void {
-    this.#chain = this.#chain.then(work).catch((error: unknown) => this.#failed(error));
+    this.#workQueue = this.#workQueue.then(work).catch((error: unknown) => this.#onError(error));
   }
 
   /** Aborts the transfer if the disk is full; the sender will retry. Any other error is fatal. */
-  async #failed(error: unknown): Promise<void> {
+  async #onError(error: unknown): Promise<void> {
     const { logger, owner } = this.#deps;
-    if (!isDiskFull(error)) return owner.failed(error);
+    if (!isDiskFull(error)) return owner.onFatalError(error);
     logger.error(
       { index: this.#transfer?.meta.index ?? null },
       "disk is full: cannot store the leader's snapshot",
     );
-    await this.#abort().catch(owner.failed);
-    this.#active = false;
+    await this.#abort().catch(owner.onFatalError);
+    this.#isActive = false;
   }
 
   async #receiveChunk(from: NodeId, chunk: SnapshotChunk): Promise<void> {
-    if (this.#stopped) return;
+    if (this.#isStopped) return;
     const { index, term, position, size } = chunk;
     const ack = (through: number): void => {
       const { outbox } = this.#deps;
@@ -226,31 +226,32 @@ export class SnapshotReceiver {
     if (transfer === null) return;
     // For a duplicate or a gap, acknowledge the current position so that the sender resumes from
     // there.
-    if (transfer.position === position && !(await this.#add(transfer, chunk.bytes))) return;
-    ack(transfer.position);
+    if (transfer.receivedBytes === position && !(await this.#appendChunk(transfer, chunk.bytes)))
+      return;
+    ack(transfer.receivedBytes);
   }
 
   /** Returns true if this node is already past a snapshot at `index`. */
   #isPast(index: LogIndex): boolean {
-    const { applier, core } = this.#deps;
-    return applier.isFrozen ? index < applier.applied.index : index <= core.commitIndex;
+    const { applier, raft } = this.#deps;
+    return applier.isFrozen ? index < applier.applied.index : index <= raft.commitIndex;
   }
 
   /**
    * Appends a chunk. Returns false if the snapshot is invalid or too large; without an
    * acknowledgement, the sender times out.
    */
-  async #add(transfer: IncomingTransfer, bytes: Uint8Array): Promise<boolean> {
+  async #appendChunk(transfer: IncomingTransfer, bytes: Uint8Array): Promise<boolean> {
     this.#progressAtMs = this.#deps.clock.now();
     await transfer.sink.write(bytes);
     try {
       transfer.decoder.push(bytes);
-      if (!this.#fits(transfer)) {
+      if (!this.#fitsInMemory(transfer)) {
         await this.#abort();
         return false;
       }
-      transfer.position += bytes.length;
-      if (transfer.position < transfer.size) return true;
+      transfer.receivedBytes += bytes.length;
+      if (transfer.receivedBytes < transfer.size) return true;
       const state = transfer.decoder.finish();
       verifyPosition(state, transfer.meta);
       await this.#finish(transfer, state);
@@ -267,11 +268,11 @@ export class SnapshotReceiver {
     }
   }
 
-  #fits({ decoder, meta: { index } }: IncomingTransfer): boolean {
+  #fitsInMemory({ decoder, meta: { index } }: IncomingTransfer): boolean {
     const { applier, logger, memory } = this.#deps;
     const freeBytes = Math.max(0, memory.treeAndSnapshotBytes - stateUsage(applier.state));
-    if (decoder.usage() <= freeBytes) return true;
-    this.#tooLarge = index;
+    if (decoder.usageBytes() <= freeBytes) return true;
+    this.#tooLargeIndex = index;
     logger.error({ index, freeBytes }, 'snapshot rejected: it does not fit into memory');
     return false;
   }
@@ -295,21 +296,21 @@ export class SnapshotReceiver {
     from: NodeId,
     { position, meta, size }: SnapshotChunk,
   ): Promise<IncomingTransfer | null> {
-    if (position !== 0 || meta === null || meta.index === this.#tooLarge) return null;
+    if (position !== 0 || meta === null || meta.index === this.#tooLargeIndex) return null;
     await this.#abort();
-    if (this.#deps.snapshotWriter.busy || this.#isAwaited) return null;
+    if (this.#deps.snapshotWriter.isBusy || this.#isAwaited) return null;
     this.#received = null;
-    this.#active = true;
+    this.#isActive = true;
     const sink = await this.#deps.snapshotStore.begin(meta);
-    this.#transfer = { from, meta, size, sink, decoder: createSnapshotDecoder(), position: 0 };
+    this.#transfer = { from, meta, size, sink, decoder: createSnapshotDecoder(), receivedBytes: 0 };
     return this.#transfer;
   }
 
   async #finish(transfer: IncomingTransfer, state: TreeState): Promise<void> {
     await transfer.sink.finish();
     this.#transfer = null;
-    this.#active = false;
-    this.#tooLarge = null;
+    this.#isActive = false;
+    this.#tooLargeIndex = null;
     this.#received = { meta: transfer.meta, state };
   }
 
@@ -318,7 +319,7 @@ export class SnapshotReceiver {
     this.#transfer = null;
     if (transfer === null) return;
     await transfer.sink.abort();
-    this.#active = false;
+    this.#isActive = false;
   }
 }
 

@@ -17,7 +17,10 @@ type SnapshotAck = Extract<NodeMessage, { kind: 'snapshotAck' }>;
 export type SnapshotSenderDeps = CommonDeps & {
   readonly applier: { readonly isFrozen: boolean };
   readonly snapshotStore: SnapshotStore;
-  readonly snapshotWriter: { readonly writeFresh: () => void; readonly writeAgain: () => void };
+  readonly snapshotWriter: {
+    readonly writeFresh: () => void;
+    readonly rewriteUnreadable: () => void;
+  };
 };
 
 /** The maximum of unacknowledged bytes per stream. */
@@ -30,7 +33,7 @@ const resendMs = 1000;
 /** A stream is aborted after this many resend intervals without progress. */
 const resendsMax = Math.ceil(limits.requestTimeoutMs / resendMs);
 
-class SnapshotStream {
+class OutgoingTransfer {
   /**
    * The Raft message to send after the last chunk, or `null` if the core did not request this
    * stream.
@@ -38,13 +41,13 @@ class SnapshotStream {
   message: SnapshotMessage | null;
   /** The snapshot being sent, once it is open. */
   meta: SnapshotMeta | null = null;
-  acked = 0;
+  ackedBytes = 0;
   /**
    * True if the follower has reported that a slow message is still arriving, since this flag was
    * last reset.
    */
-  isMoving = false;
-  ended = false;
+  hasLinkProgress = false;
+  isEnded = false;
   done: Promise<void> = Promise.resolve();
   #wake: (() => void) | null = null;
 
@@ -53,18 +56,18 @@ class SnapshotStream {
   }
 
   ack(position: number): void {
-    if (position <= this.acked) return;
-    this.acked = position;
+    if (position <= this.ackedBytes) return;
+    this.ackedBytes = position;
     this.#wake?.();
   }
 
   end(): void {
-    this.ended = true;
+    this.isEnded = true;
     this.#wake?.();
   }
 
   /** Resolves when more bytes are acknowledged, the stream ends, or `ms` have passed. */
-  progress(clock: Clock, ms: number): Promise<void> {
+  waitForProgress(clock: Clock, ms: number): Promise<void> {
     return new Promise((resolve) => {
       const wake = () => {
         this.#wake = null;
@@ -86,12 +89,12 @@ export type SentSnapshot = { readonly index: LogIndex; readonly bytes: number };
  */
 export class SnapshotSender {
   readonly #deps: SnapshotSenderDeps;
-  readonly #streams = new Map<NodeId, SnapshotStream>();
+  readonly #streams = new Map<NodeId, OutgoingTransfer>();
   /**
    * The last snapshot sent to each follower that has not caught up yet. The log must be retained
    * from there.
    */
-  readonly #sent = new Map<NodeId, SentSnapshot>();
+  readonly #lastSentByFollower = new Map<NodeId, SentSnapshot>();
 
   constructor(deps: SnapshotSenderDeps) {
     this.#deps = deps;
@@ -116,23 +119,23 @@ export class SnapshotSender {
   }
 
   #start(to: NodeId, message: SnapshotMessage | null, atLeast: LogIndex): void {
-    const stream = new SnapshotStream(message);
+    const stream = new OutgoingTransfer(message);
     const isFull = this.#streams.size >= limits.snapshotStreamsMax;
-    if (isFull || this.#deps.applier.isFrozen) return this.#ended(to, stream, false);
+    if (isFull || this.#deps.applier.isFrozen) return this.#onStreamEnded(to, stream, false);
     this.#streams.set(to, stream);
     stream.done = this.#run(to, stream, atLeast).then((delivered) => {
       this.#streams.delete(to);
-      this.#ended(to, stream, delivered);
+      this.#onStreamEnded(to, stream, delivered);
     });
   }
 
-  #ended(to: NodeId, { message, meta }: SnapshotStream, delivered: boolean): void {
+  #onStreamEnded(to: NodeId, { message, meta }: OutgoingTransfer, isDelivered: boolean): void {
     if (message === null) return;
     const { links, owner } = this.#deps;
-    if (delivered && meta !== null) {
+    if (isDelivered && meta !== null) {
       links.send(to, { messages: [{ ...message, meta }], nodeMessages: [] });
     }
-    owner.offer({ kind: 'snapshotSent', to, index: message.meta.index, delivered });
+    owner.queueRaftInput({ kind: 'snapshotSent', to, index: message.meta.index, isDelivered });
   }
 
   /**
@@ -140,13 +143,13 @@ export class SnapshotSender {
    * from a snapshot, and the size of the largest such snapshot. `progress` is the leader's
    * replication progress.
    */
-  pin(progress: readonly ProgressView[]): SentSnapshot | null {
+  oldestNeededSnapshot(progress: readonly ProgressView[]): SentSnapshot | null {
     let index: LogIndex | null = null;
     let bytes = 0;
-    for (const [id, sentSnapshot] of this.#sent) {
+    for (const [id, sentSnapshot] of this.#lastSentByFollower) {
       const view = progress.find((p) => p.id === id);
       if (view === undefined ? !this.#streams.has(id) : view.caughtUp) {
-        this.#sent.delete(id);
+        this.#lastSentByFollower.delete(id);
         continue;
       }
       const from = logIndex(Math.max(view?.matched ?? noIndex, sentSnapshot.index));
@@ -156,7 +159,7 @@ export class SnapshotSender {
     return index === null ? null : { index, bytes };
   }
 
-  acked(from: NodeId, { index, term, position }: SnapshotAck): void {
+  onAck(from: NodeId, { index, term, position }: SnapshotAck): void {
     const stream = this.#streams.get(from);
     const meta = stream?.meta ?? null;
     // Ignore acknowledgements for an earlier stream.
@@ -167,9 +170,9 @@ export class SnapshotSender {
    * Records that `to` is receiving a slow message: a chunk, or something that the chunks are queued
    * behind.
    */
-  progressed(to: NodeId): void {
+  onLinkProgress(to: NodeId): void {
     const stream = this.#streams.get(to);
-    if (stream !== undefined) stream.isMoving = true;
+    if (stream !== undefined) stream.hasLinkProgress = true;
   }
 
   endAll(): void {
@@ -182,10 +185,10 @@ export class SnapshotSender {
     await Promise.all([...this.#streams.values()].map(({ done }) => done));
   }
 
-  async #run(to: NodeId, stream: SnapshotStream, atLeast: LogIndex): Promise<boolean> {
+  async #run(to: NodeId, stream: OutgoingTransfer, atLeast: LogIndex): Promise<boolean> {
     const { logger, snapshotStore, snapshotWriter } = this.#deps;
     try {
-      const source = await snapshotStore.newest();
+      const source = await snapshotStore.openLatest();
       if (source === null) {
         if (stream.message === null) snapshotWriter.writeFresh();
         return false;
@@ -203,51 +206,55 @@ export class SnapshotSender {
       // Not fatal: the follower can use the next snapshot, or another leader's.
       const text = errorMessage(error);
       logger.error({ to, error: text }, 'cannot read the snapshot to send');
-      snapshotWriter.writeAgain();
+      snapshotWriter.rewriteUnreadable();
       return false;
     }
   }
 
-  async #sendChunks(to: NodeId, stream: SnapshotStream, source: SnapshotSource): Promise<boolean> {
+  async #sendChunks(
+    to: NodeId,
+    stream: OutgoingTransfer,
+    source: SnapshotSource,
+  ): Promise<boolean> {
     const { clock, links } = this.#deps;
-    const { meta, bytes: size } = source;
+    const { meta, sizeBytes: size } = source;
     stream.meta = meta;
-    this.#sent.set(to, { index: meta.index, bytes: size });
+    this.#lastSentByFollower.set(to, { index: meta.index, bytes: size });
     let position = 0;
     let idleIntervals = 0;
-    while (stream.acked < size && !stream.ended) {
-      if (position < size && position - stream.acked < windowBytes) {
+    while (stream.ackedBytes < size && !stream.isEnded) {
+      if (position < size && position - stream.ackedBytes < windowBytes) {
         const sent = await this.#sendChunk(to, stream, source, position);
         if (sent === 0) return false;
         position += sent;
         continue;
       }
-      const before = stream.acked;
-      stream.isMoving = false;
-      await stream.progress(clock, resendMs);
-      if (stream.acked > before || stream.isMoving) {
+      const before = stream.ackedBytes;
+      stream.hasLinkProgress = false;
+      await stream.waitForProgress(clock, resendMs);
+      if (stream.ackedBytes > before || stream.hasLinkProgress) {
         idleIntervals = 0;
-        if (position < stream.acked) position = stream.acked;
+        if (position < stream.ackedBytes) position = stream.ackedBytes;
       } else {
         idleIntervals++;
         if (idleIntervals >= resendsMax) return false;
         // Do not resend while a slow link still has bytes queued.
-        if (links.unsentBytes(to) === 0) position = stream.acked;
+        if (links.unsentBytes(to) === 0) position = stream.ackedBytes;
       }
     }
-    return !stream.ended && size > 0;
+    return !stream.isEnded && size > 0;
   }
 
   /** Sends one chunk and returns its length. */
   async #sendChunk(
     to: NodeId,
-    stream: SnapshotStream,
+    stream: OutgoingTransfer,
     source: SnapshotSource,
     position: number,
   ): Promise<number> {
     const bytes = await source.read(position, limits.snapshotChunkBytesMax);
-    if (stream.ended) return 0;
-    const { meta, bytes: size } = source;
+    if (stream.isEnded) return 0;
+    const { meta, sizeBytes: size } = source;
     const { index, term } = meta;
     const header = { index, term, meta: position === 0 ? meta : null, position, size };
     const nodeMessages: NodeMessage[] = [{ kind: 'snapshotPiece', ...header, bytes }];

@@ -62,15 +62,15 @@ const newMemberWaitMs = 2000;
 /** Writes this node's own snapshots, in slices, when the log has grown enough. */
 export class SnapshotWriter {
   readonly #deps: SnapshotWriterDeps;
-  #bytes = 0;
-  /** The part of `#bytes` that the latest snapshot covers. */
+  #committedLogBytes = 0;
+  /** The part of `#committedLogBytes` that the latest snapshot covers. */
   #coveredBytes = 0;
   /** The log's last index, sampled at regular byte intervals. */
-  #marks: LogMark[] = [];
-  #running: Promise<void> | null = null;
+  #logMarks: LogMark[] = [];
+  #runningWrite: Promise<void> | null = null;
   #startedAtMs = 0;
   /** The index of the latest snapshot that was started. */
-  #index: LogIndex = noIndex;
+  #latestSnapshotIndex: LogIndex = noIndex;
   /** A snapshot at or after this index is needed to repair corruption on disk. */
   #repairIndex: LogIndex = noIndex;
   /** The earliest time to retry after the disk was full. */
@@ -78,7 +78,7 @@ export class SnapshotWriter {
   /** The earliest time to rewrite an unreadable snapshot. */
   #rewriteAtMs = 0;
   /** The largest size of the tree since the latest snapshot was started. */
-  #peakUsage = 0;
+  #peakTreeBytes = 0;
   #shrunkTimer: Timer | null = null;
   /** True if the tree had shrunk when the latest snapshot was started. */
   #startedAfterShrinking = false;
@@ -92,30 +92,30 @@ export class SnapshotWriter {
     this.#deps = deps;
   }
 
-  get busy(): boolean {
-    return this.#running !== null;
+  get isBusy(): boolean {
+    return this.#runningWrite !== null;
   }
 
-  committed(entries: readonly Entry[]): void {
+  onCommitted(entries: readonly Entry[]): void {
     const markEveryBytes = this.#deps.options.snapshotEveryBytes / marksPerSnapshot;
     for (const entry of entries) {
-      this.#bytes += encodedEntryLength(entry);
-      const last = this.#marks.at(-1);
-      if (last === undefined || this.#bytes - last.bytes >= markEveryBytes) {
-        this.#marks.push({ index: entry.index, bytes: this.#bytes });
+      this.#committedLogBytes += encodedEntryLength(entry);
+      const last = this.#logMarks.at(-1);
+      if (last === undefined || this.#committedLogBytes - last.bytes >= markEveryBytes) {
+        this.#logMarks.push({ index: entry.index, bytes: this.#committedLogBytes });
       }
     }
   }
 
   /** Call when a snapshot from the leader has replaced all committed entries. */
-  installed(): void {
-    this.#peakUsage = 0;
-    this.#coveredBytes = this.#bytes;
+  onSnapshotInstalled(): void {
+    this.#peakTreeBytes = 0;
+    this.#coveredBytes = this.#committedLogBytes;
   }
 
   /** Bytes of committed entries after the latest snapshot. */
-  get tailBytes(): number {
-    return this.#bytes - this.#coveredBytes;
+  get logTailBytes(): number {
+    return this.#committedLogBytes - this.#coveredBytes;
   }
 
   /**
@@ -131,19 +131,19 @@ export class SnapshotWriter {
    * freed when the snapshot finishes, so large writes must wait.
    */
   get isLogFull(): boolean {
-    return this.busy && this.tailBytes >= this.#deps.memory.logBytes;
+    return this.isBusy && this.logTailBytes >= this.#deps.memory.logGrowthBytesMax;
   }
 
   /** Call after entries were applied. */
-  applied(): void {
-    this.#peakUsage = Math.max(this.#peakUsage, stateUsage(this.#deps.applier.state));
+  onApplied(): void {
+    this.#peakTreeBytes = Math.max(this.#peakTreeBytes, stateUsage(this.#deps.applier.state));
     this.#scheduleIfShrunk();
   }
 
   /** A snapshot is due when the log has grown enough. */
-  get due(): boolean {
+  get isDue(): boolean {
     const hasGrown = this.coverableBytes >= this.#deps.options.snapshotEveryBytes;
-    return hasGrown && this.#mayWrite && !this.#isWaiting;
+    return hasGrown && this.#mayWrite && !this.#isBackingOff;
   }
 
   /** Without a snapshot, a restart, a new member and a replica would need memory for the deleted data. */
@@ -161,17 +161,17 @@ export class SnapshotWriter {
    * than the tree and is being replaced.
    */
   replaceIfShrunk(): boolean {
-    if (this.#hasShrunk && this.#mayWrite && !this.#isWaiting) this.write();
-    return this.busy && (this.#startedAfterShrinking || this.#hasShrunk);
+    if (this.#hasShrunk && this.#mayWrite && !this.#isBackingOff) this.write();
+    return this.isBusy && (this.#startedAfterShrinking || this.#hasShrunk);
   }
 
   get #hasShrunk(): boolean {
     const usage = stateUsage(this.#deps.applier.state);
-    return this.#peakUsage - usage >= Math.max(usage, shrunkBytesMin);
+    return this.#peakTreeBytes - usage >= Math.max(usage, shrunkBytesMin);
   }
 
   #bytesThrough(index: LogIndex): number {
-    return this.#marks.findLast((mark) => mark.index <= index)?.bytes ?? 0;
+    return this.#logMarks.findLast((mark) => mark.index <= index)?.bytes ?? 0;
   }
 
   /**
@@ -180,10 +180,10 @@ export class SnapshotWriter {
    */
   get #mayWrite(): boolean {
     const { applier, snapshotReceiver } = this.#deps;
-    return !this.busy && !this.#isStopped && !applier.isFrozen && !snapshotReceiver.active;
+    return !this.isBusy && !this.#isStopped && !applier.isFrozen && !snapshotReceiver.isActive;
   }
 
-  get #isWaiting(): boolean {
+  get #isBackingOff(): boolean {
     return this.#deps.clock.now() < this.#retryAtMs;
   }
 
@@ -193,16 +193,17 @@ export class SnapshotWriter {
    */
   write(): void {
     const { applier, owner } = this.#deps;
-    const meta = applier.meta();
-    if (this.busy || (meta.index <= this.#index && this.#repairIndex === noIndex)) return;
-    this.#index = meta.index;
+    const meta = applier.snapshotMeta();
+    if (this.isBusy || (meta.index <= this.#latestSnapshotIndex && this.#repairIndex === noIndex))
+      return;
+    this.#latestSnapshotIndex = meta.index;
     this.#startedAtMs = this.#deps.clock.now();
     this.#startedAfterShrinking = this.#hasShrunk;
-    this.#peakUsage = stateUsage(applier.state);
-    this.#running = this.#write(applier.state, meta, this.#repairIndex)
-      .catch(owner.failed)
+    this.#peakTreeBytes = stateUsage(applier.state);
+    this.#runningWrite = this.#write(applier.state, meta, this.#repairIndex)
+      .catch(owner.onFatalError)
       .finally(() => {
-        this.#running = null;
+        this.#runningWrite = null;
         this.#isCancelled = false;
         this.#isAwaited = false;
       });
@@ -211,7 +212,7 @@ export class SnapshotWriter {
   /** Starts a snapshot if possible, for a caller that needs a newer one and will retry. */
   writeFresh(): void {
     if (this.#mayWrite) this.write();
-    this.#isAwaited = this.busy;
+    this.#isAwaited = this.isBusy;
   }
 
   /**
@@ -221,9 +222,9 @@ export class SnapshotWriter {
    */
   prepareForNewMember(): Promise<void> | null {
     const { clock } = this.#deps;
-    if (!this.#isSnapshotCheaperThanLog || this.#isWaiting) return null;
+    if (!this.#isSnapshotCheaperThanLog || this.#isBackingOff) return null;
     this.writeFresh();
-    const running = this.#running;
+    const running = this.#runningWrite;
     const leftMs = this.#startedAtMs + newMemberWaitMs - clock.now();
     if (running === null || leftMs <= 0) return null;
     return new Promise((resolve) => {
@@ -238,7 +239,7 @@ export class SnapshotWriter {
   get #isSnapshotCheaperThanLog(): boolean {
     const { applier, options } = this.#deps;
     const bytes = this.coverableBytes;
-    const first = this.#marks.find((mark) => mark.bytes > this.#coveredBytes);
+    const first = this.#logMarks.find((mark) => mark.bytes > this.#coveredBytes);
     // Compaction retains `logKeptBytes`, and a member that can start from the log gets no snapshot.
     if (first === undefined || bytes < 2 * options.logKeptBytes) return false;
     const entries = applier.applied.index - first.index;
@@ -249,11 +250,11 @@ export class SnapshotWriter {
    * Rewrites an unreadable snapshot, since the follower that needs it may be required for this
    * leader's quorum. Rate-limited, in case the disk keeps losing what is written.
    */
-  writeAgain(): void {
+  rewriteUnreadable(): void {
     const nowMs = this.#deps.clock.now();
-    if (this.busy || nowMs < this.#rewriteAtMs) return;
+    if (this.isBusy || nowMs < this.#rewriteAtMs) return;
     this.#rewriteAtMs = nowMs + limits.diskRetryMs;
-    this.#index = noIndex;
+    this.#latestSnapshotIndex = noIndex;
     this.writeFresh();
   }
 
@@ -261,37 +262,37 @@ export class SnapshotWriter {
    * Requests a snapshot at or after `through`, and compaction of the log up to there, as soon as
    * that index is applied.
    */
-  repair(through: LogIndex): void {
+  requestRepair(through: LogIndex): void {
     if (through > this.#repairIndex) this.#repairIndex = through;
     this.repairIfNeeded();
   }
 
-  /** Writes the snapshot that `repair` requested, if that is possible now. */
+  /** Writes the snapshot that `requestRepair` requested, if that is possible now. */
   repairIfNeeded(): void {
     const isApplied = this.#deps.applier.applied.index >= this.#repairIndex;
-    if (this.#repairIndex !== noIndex && isApplied && !this.#isWaiting) this.writeFresh();
+    if (this.#repairIndex !== noIndex && isApplied && !this.#isBackingOff) this.writeFresh();
   }
 
   /** Requests a snapshot of the current state, so that the log before it can be deleted. */
-  shorten(): void {
-    this.repair(this.#deps.applier.applied.index);
+  requestLogCompaction(): void {
+    this.requestRepair(this.#deps.applier.applied.index);
   }
 
   /**
    * Cancels the running snapshot of a diverged state, and saves that state separately for
    * inspection.
    */
-  diverge(): void {
-    this.#isCancelled = this.busy;
+  onDiverged(): void {
+    this.#isCancelled = this.isBusy;
     const { state } = this.#deps.applier;
-    const meta = this.#deps.applier.meta();
+    const meta = this.#deps.applier.snapshotMeta();
     this.#savingDiverged = this.#savingDiverged.then(() => this.#saveDiverged(state, meta));
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#shrunkTimer?.cancel();
-    await this.#running;
+    await this.#runningWrite;
     await this.#savingDiverged;
   }
 
@@ -303,10 +304,10 @@ export class SnapshotWriter {
     this.#coveredBytes = Math.max(this.#coveredBytes, this.#bytesThrough(index));
     if (index >= this.#repairIndex) this.#repairIndex = noIndex;
     counters.snapshotsWritten += 1;
-    counters.snapshotBytes = stats.bytes;
+    counters.latestSnapshotBytes = stats.bytes;
     logger.info({ index, ...stats }, 'snapshot written');
     const compactThrough = this.#compactThrough(index);
-    owner.offer({ kind: 'compacted', meta, compactThrough });
+    owner.queueRaftInput({ kind: 'compacted', meta, compactThrough });
     await log.compact(compactThrough > minIndex ? compactThrough : minIndex);
   }
 
@@ -323,8 +324,9 @@ export class SnapshotWriter {
       } catch (error) {
         if (!isDiskFull(error)) throw error;
       }
-      if (tries < attemptsMax && ((await log.upkeep?.spendReserve()) ?? false)) continue;
-      this.#index = noIndex;
+      if (tries < attemptsMax && ((await log.diskMaintenance?.releaseReservedSpace()) ?? false))
+        continue;
+      this.#latestSnapshotIndex = noIndex;
       this.#retryAtMs = clock.now() + limits.diskRetryMs;
       logger.error({ index: meta.index }, 'disk is full: cannot write a snapshot');
       return null;
@@ -337,7 +339,7 @@ export class SnapshotWriter {
     const isCancelled = () => this.#isStopped || this.#isCancelled;
     // Hurry once the log has grown to twice the snapshot interval.
     const isAwaited = () =>
-      this.#isAwaited || this.tailBytes >= 2 * this.#deps.options.snapshotEveryBytes;
+      this.#isAwaited || this.logTailBytes >= 2 * this.#deps.options.snapshotEveryBytes;
     try {
       return await writeState(state, sink, clock, isCancelled, isAwaited);
     } catch (error) {
@@ -355,7 +357,7 @@ export class SnapshotWriter {
     const { index } = meta;
     let sink: SnapshotSink | null = null;
     try {
-      sink = (await snapshotStore.setAside?.(meta)) ?? null;
+      sink = (await snapshotStore.beginDivergedDump?.(meta)) ?? null;
       if (sink === null) return;
       const stats = await writeState(state, sink, clock, () => this.#isStopped);
       if (stats !== null) logger.info({ index }, 'saved the condemned state in "damaged"');
@@ -371,19 +373,19 @@ export class SnapshotWriter {
    * the entries that a joining node still needs.
    */
   #compactThrough(index: LogIndex): LogIndex {
-    const { core, options, snapshotSender } = this.#deps;
-    const pinned = snapshotSender.pin(core.progress);
+    const { raft, options, snapshotSender } = this.#deps;
+    const pinned = snapshotSender.oldestNeededSnapshot(raft.followerProgress);
     const pinnedBytesMax = options.snapshotEveryBytes * pinnedSnapshotsMax + (pinned?.bytes ?? 0);
     let through: LogIndex = noIndex;
     let dropped = 0;
-    for (const mark of this.#marks) {
-      const behind = this.#bytes - mark.bytes;
+    for (const mark of this.#logMarks) {
+      const behind = this.#committedLogBytes - mark.bytes;
       if (mark.index > index || behind < options.logKeptBytes) break;
       if (pinned !== null && mark.index > pinned.index && behind < pinnedBytesMax) break;
       through = mark.index;
       dropped++;
     }
-    this.#marks = this.#marks.slice(dropped);
+    this.#logMarks = this.#logMarks.slice(dropped);
     return through;
   }
 }
@@ -414,7 +416,7 @@ async function writeState(
     if (sliceMs >= limits.snapshotSliceMs) {
       slices++;
       sliceMs = 0;
-      await pause.run(isAwaited());
+      await pause.waitForNextSlice(isAwaited());
     }
     atMs = clock.now();
   }
@@ -463,7 +465,7 @@ export class SlicePause {
   /**
    * Resolves when the next slice may start, at the latest after the full pause plus timer latency.
    */
-  async run(isAwaited: boolean): Promise<void> {
+  async waitForNextSlice(isAwaited: boolean): Promise<void> {
     const clock = this.#clock;
     const startMs = clock.now();
     for (let i = 0; i < probeIterations; i++) {

@@ -8,14 +8,14 @@ import type { KeyGuard } from './key-guard.ts';
 
 export type BackupRelayDeps = CommonDeps & {
   readonly applier: { readonly state: TreeState };
-  readonly starts: { readonly participates: boolean };
+  readonly rollbackDetector: { readonly mayParticipate: boolean };
   readonly peers: Peers;
   readonly keyGuard: KeyGuard;
   /**
    * The component that uploads to the backup store, or `null` if this node was started without a
    * backup.
    */
-  readonly copier: LocalCopier | null;
+  readonly backupCopier: LocalCopier | null;
 };
 
 type BackupMessage = Extract<NodeMessage, { readonly kind: 'backup' }>;
@@ -29,7 +29,7 @@ const backupPeerVersion = 5;
  */
 export class BackupRelay {
   readonly #deps: BackupRelayDeps;
-  #peerCopierAtMs = Number.NEGATIVE_INFINITY;
+  #peerCopierSeenAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: BackupRelayDeps) {
     this.#deps = deps;
@@ -37,49 +37,49 @@ export class BackupRelay {
 
   /** Whether the cluster is backed up, by this node or by another member. */
   get hasBackup(): boolean {
-    const { clock, copier } = this.#deps;
-    return copier !== null || clock.now() - this.#peerCopierAtMs < limits.backupPeerMs;
+    const { clock, backupCopier } = this.#deps;
+    return backupCopier !== null || clock.now() - this.#peerCopierSeenAtMs < limits.backupPeerMs;
   }
 
   /**
    * Handles a progress report from this node's backup copier. `progress` is `null` if the copier
    * knows nothing about the backup store.
    */
-  reported(progress: BackupProgress | null): void {
+  onCopierReport(progress: BackupProgress | null): void {
     this.#broadcast(progress, false);
     if (progress !== null) this.#record(progress);
   }
 
-  arrived({ hasCopier, isUrgent, progress }: BackupMessage): void {
-    const { clock, copier } = this.#deps;
-    if (hasCopier) this.#peerCopierAtMs = clock.now();
+  onMessage({ hasCopier, isUrgent, progress }: BackupMessage): void {
+    const { clock, backupCopier } = this.#deps;
+    if (hasCopier) this.#peerCopierSeenAtMs = clock.now();
     if (progress !== null) {
-      copier?.peerReported(progress);
+      backupCopier?.onPeerProgress(progress);
       this.#record(progress);
     }
-    if (isUrgent) copier?.expedite();
+    if (isUrgent) backupCopier?.requestUpload();
   }
 
-  expedite(): void {
+  requestUpload(): void {
     if (!this.hasBackup) return;
-    this.#deps.copier?.expedite();
+    this.#deps.backupCopier?.requestUpload();
     this.#broadcast(null, true);
   }
 
   #record({ lineage, storedIndex }: BackupProgress): void {
     const { applier, keyGuard } = this.#deps;
     const own = applier.state.lineage;
-    if (own !== null && sameLineage(own, lineage)) keyGuard.stored(storedIndex);
+    if (own !== null && sameLineage(own, lineage)) keyGuard.onBackedUp(storedIndex);
   }
 
   #broadcast(progress: BackupProgress | null, isUrgent: boolean): void {
-    const { copier, core, links, outbox, owner, peers, starts } = this.#deps;
-    if (!starts.participates) return;
-    const hasCopier = copier !== null;
+    const { backupCopier, raft, links, outbox, owner, peers, rollbackDetector } = this.#deps;
+    if (!rollbackDetector.mayParticipate) return;
+    const hasCopier = backupCopier !== null;
     for (const peer of peers.ids()) {
-      if ((links.versionOf(peer) ?? 0) < backupPeerVersion) continue;
-      outbox.add(peer, { kind: 'backup', term: core.term, hasCopier, isUrgent, progress });
+      if ((links.getProtocolVersion(peer) ?? 0) < backupPeerVersion) continue;
+      outbox.add(peer, { kind: 'backup', term: raft.term, hasCopier, isUrgent, progress });
     }
-    owner.wake();
+    owner.wakeLoop();
   }
 }

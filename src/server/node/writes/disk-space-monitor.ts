@@ -22,7 +22,7 @@ export class DiskSpaceMonitor {
   #isTransferring = false;
   /** True if no other voter has taken over leadership since the disk filled up. */
   #hasNoSuccessor = false;
-  #stopped = false;
+  #isStopped = false;
 
   constructor(deps: DiskSpaceMonitorDeps) {
     this.#deps = deps;
@@ -30,7 +30,7 @@ export class DiskSpaceMonitor {
   }
 
   get isFull(): boolean {
-    return this.#space.isFull || (this.#deps.log.upkeep?.isFull() ?? false);
+    return this.#space.isFull || (this.#deps.log.diskMaintenance?.isFull() ?? false);
   }
 
   /**
@@ -42,15 +42,15 @@ export class DiskSpaceMonitor {
   }
 
   tick(nowMs: number): void {
-    const { upkeep } = this.#deps.log;
-    if (upkeep === undefined || this.#stopped) return;
+    const { diskMaintenance } = this.#deps.log;
+    if (diskMaintenance === undefined || this.#isStopped) return;
     if (nowMs < this.#checkAtMs || this.#checking !== null) return;
     this.#checkAtMs = nowMs + limits.diskCheckMs;
-    this.#checking = upkeep
+    this.#checking = diskMaintenance
       .checkSpace()
       .then((space) => this.#onChecked(space))
       .catch((error: unknown) => {
-        if (!this.#stopped) this.#deps.owner.failed(error);
+        if (!this.#isStopped) this.#deps.owner.onFatalError(error);
       })
       .finally(() => {
         this.#checking = null;
@@ -59,13 +59,13 @@ export class DiskSpaceMonitor {
 
   /** Stops polling, and resolves when the running check has finished. */
   async stop(): Promise<void> {
-    this.#stopped = true;
+    this.#isStopped = true;
     await this.#checking;
   }
 
   #onChecked(space: DiskSpace): void {
-    if (this.#stopped) return;
-    const { logger, clock, core, snapshotWriter } = this.#deps;
+    if (this.#isStopped) return;
+    const { logger, clock, raft, snapshotWriter } = this.#deps;
     const wasFull = this.#space.isFull;
     this.#space = space;
     const { isFull, freeBytes } = space;
@@ -80,12 +80,12 @@ export class DiskSpaceMonitor {
     }
     snapshotWriter.repairIfNeeded();
     if (!isFull) return;
-    if (snapshotWriter.coverableBytes >= snapshotBytesMin) snapshotWriter.shorten();
-    if (core.role !== 'leader') {
+    if (snapshotWriter.coverableBytes >= snapshotBytesMin) snapshotWriter.requestLogCompaction();
+    if (raft.role !== 'leader') {
       this.#hasNoSuccessor = false;
       this.#transferAtMs = 0;
     }
-    if (core.role !== 'leader' || clock.now() < this.#transferAtMs || this.#isTransferring) return;
+    if (raft.role !== 'leader' || clock.now() < this.#transferAtMs || this.#isTransferring) return;
     this.#transferAtMs = clock.now() + limits.diskTransferMs;
     this.#isTransferring = true;
     void this.#transferLeadership().finally(() => {
@@ -95,9 +95,9 @@ export class DiskSpaceMonitor {
 
   /** Tries each voter in turn. A voter whose disk is also full ignores the transfer. */
   async #transferLeadership(): Promise<void> {
-    const { id, logger, core, owner } = this.#deps;
-    for (const to of core.membership.voters) {
-      if (to === id || this.#stopped || !this.isFull || core.role !== 'leader') continue;
+    const { id, logger, raft, owner } = this.#deps;
+    for (const to of raft.membership.voters) {
+      if (to === id || this.#isStopped || !this.isFull || raft.role !== 'leader') continue;
       try {
         await owner.transferLeadership(to);
         logger.info({ to }, 'transferred leadership because the disk is full');
@@ -107,6 +107,6 @@ export class DiskSpaceMonitor {
         logger.debug({ to, error: String(error) }, 'leadership transfer failed');
       }
     }
-    this.#hasNoSuccessor = this.isFull && core.role === 'leader';
+    this.#hasNoSuccessor = this.isFull && raft.role === 'leader';
   }
 }

@@ -9,8 +9,8 @@ type ForwardHistory = {
   readonly boot: BootNumber;
   readonly term: Term;
   /** Recent batch numbers, each with its rejection reason or `null`. */
-  readonly recent: Map<number, RefusalReason | null>;
-  highest: number;
+  readonly refusalByBatch: Map<number, RefusalReason | null>;
+  highestBatch: number;
 };
 
 /**
@@ -45,18 +45,18 @@ export class ForwardTracker {
       boot > history.boot ||
       (boot === history.boot && term > history.term)
     ) {
-      history = { boot, term, recent: new Map(), highest: 0 };
+      history = { boot, term, refusalByBatch: new Map(), highestBatch: 0 };
       this.#histories.set(from, history);
     }
     if (boot < history.boot || term < history.term) return 'repeat';
-    if (batch <= history.highest - recentMax) return 'repeat';
-    const refused = history.recent.get(batch);
+    if (batch <= history.highestBatch - recentMax) return 'repeat';
+    const refused = history.refusalByBatch.get(batch);
     if (refused !== undefined) return refused === null ? 'repeat' : { refused };
     recordBatch(history, batch);
     return 'new';
   }
 
-  opened(ref: number, forward: PendingForward): void {
+  addPending(ref: number, forward: PendingForward): void {
     this.#pending.set(ref, forward);
   }
 
@@ -64,7 +64,7 @@ export class ForwardTracker {
    * Removes and returns the forwarded batch that was proposed to the Raft core under the reference
    * `ref`.
    */
-  closed(ref: number): PendingForward | null {
+  takePending(ref: number): PendingForward | null {
     const open = this.#pending.get(ref) ?? null;
     this.#pending.delete(ref);
     return open;
@@ -72,21 +72,22 @@ export class ForwardTracker {
 
   refused({ from, term, batch }: PendingForward, reason: RefusalReason): void {
     const history = this.#histories.get(from);
-    if (history?.term === term && history.recent.has(batch)) history.recent.set(batch, reason);
+    if (history?.term === term && history.refusalByBatch.has(batch))
+      history.refusalByBatch.set(batch, reason);
   }
 
-  forget(isMember: (id: NodeId) => boolean): void {
+  evictNonMembers(isMember: (id: NodeId) => boolean): void {
     for (const id of this.#histories.keys()) if (!isMember(id)) this.#histories.delete(id);
   }
 }
 
 function recordBatch(history: ForwardHistory, batch: number): void {
-  history.recent.set(batch, null);
-  history.highest = Math.max(history.highest, batch);
+  history.refusalByBatch.set(batch, null);
+  history.highestBatch = Math.max(history.highestBatch, batch);
   // Evict in bulk, because finding the first key of a `Map` scans past all keys that were deleted
   // before it.
-  if (history.recent.size < 2 * recentMax) return;
-  for (const old of history.recent.keys()) {
-    if (old <= history.highest - recentMax) history.recent.delete(old);
+  if (history.refusalByBatch.size < 2 * recentMax) return;
+  for (const old of history.refusalByBatch.keys()) {
+    if (old <= history.highestBatch - recentMax) history.refusalByBatch.delete(old);
   }
 }

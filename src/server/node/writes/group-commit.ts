@@ -36,7 +36,7 @@ export class GroupCommit {
   #concurrency = 0;
   #flushedAtMs = 0;
   /** When the batch started to wait for more commands with nothing in flight. */
-  #heldAtMs: number | null = null;
+  #gatheringSinceMs: number | null = null;
 
   /** `wakeIn` schedules a loop iteration after the given delay. */
   constructor(wakeIn: (ms: number) => void) {
@@ -55,21 +55,21 @@ export class GroupCommit {
       this.#concurrency < concurrencyMin || waiting >= completeFraction * this.#concurrency;
     const isEnough = isFull || isComplete || bytes >= fullBatchBytes;
     const isReadyToFlush = isEnough && (isFull || waiting >= inFlight);
-    if (!isReadyToFlush && !this.#isLate(inFlight, nowMs)) return false;
+    if (!isReadyToFlush && !this.#hasWaitedEnough(inFlight, nowMs)) return false;
     // The wait timed out, so lower the expected concurrency instead of waiting again for clients
     // that sent no further request.
     if (!isEnough) this.#concurrency = all;
-    this.#heldAtMs = null;
+    this.#gatheringSinceMs = null;
     this.#flushedAtMs = nowMs;
     return true;
   }
 
-  #isLate(inFlight: number, nowMs: number): boolean {
+  #hasWaitedEnough(inFlight: number, nowMs: number): boolean {
     if (inFlight > 0) return nowMs - this.#flushedAtMs >= commitWaitMs;
-    if (this.#heldAtMs === null) {
-      this.#heldAtMs = nowMs;
+    if (this.#gatheringSinceMs === null) {
+      this.#gatheringSinceMs = nowMs;
       this.#wakeIn(gatherWaitMs);
     }
-    return nowMs - this.#heldAtMs >= gatherWaitMs;
+    return nowMs - this.#gatheringSinceMs >= gatherWaitMs;
   }
 }

@@ -19,65 +19,65 @@ type PendingChange = {
    * The input for the core, or `null` once it was submitted. A request that times out before then
    * is never submitted.
    */
-  input: Input | null;
+  unsubmittedInput: Input | null;
   /** The log position of the change, once the core has appended it. */
-  at: { readonly first: LogIndex; readonly term: Term } | null;
+  appendedAt: { readonly first: LogIndex; readonly term: Term } | null;
   /** True once the Raft core has accepted the leadership transfer. */
   isInProgress: boolean;
 };
 
 /** Tracks pending membership changes and leadership transfers. There are only a few at a time. */
 export class MembershipChanges {
-  readonly #max: number;
-  readonly #waiting = new Map<number, PendingChange>();
-  #ref = 0;
+  readonly #pendingMax: number;
+  readonly #pendingByRef = new Map<number, PendingChange>();
+  #lastRef = 0;
 
-  constructor(max: number) {
-    this.#max = max;
+  constructor(pendingMax: number) {
+    this.#pendingMax = pendingMax;
   }
 
-  get full(): boolean {
-    return this.#waiting.size >= this.#max;
+  get isFull(): boolean {
+    return this.#pendingByRef.size >= this.#pendingMax;
   }
 
   /** Registers a request. Returns its reference and a promise for its outcome. */
-  open(
+  addRequest(
     kind: RequestKind,
     deadlineMs: number,
     createInput: (ref: number) => Input,
   ): { ref: number; done: Promise<void> } {
     // Use negative references, since positive ones identify proposals.
-    const ref = --this.#ref;
+    const ref = --this.#lastRef;
     const done = new Promise<void>((resolve, reject) => {
-      const state = { input: createInput(ref), at: null, isInProgress: false };
-      this.#waiting.set(ref, { kind, deadlineMs, resolve, reject, ...state });
+      const state = { unsubmittedInput: createInput(ref), appendedAt: null, isInProgress: false };
+      this.#pendingByRef.set(ref, { kind, deadlineMs, resolve, reject, ...state });
     });
     return { ref, done };
   }
 
   /** Returns the inputs that have not been submitted to the core yet, in order. */
-  take(): Input[] {
+  takeInputs(): Input[] {
     const inputs: Input[] = [];
-    for (const waiting of this.#waiting.values()) {
-      if (waiting.input === null) continue;
-      inputs.push(waiting.input);
-      waiting.input = null;
+    for (const waiting of this.#pendingByRef.values()) {
+      if (waiting.unsubmittedInput === null) continue;
+      inputs.push(waiting.unsubmittedInput);
+      waiting.unsubmittedInput = null;
     }
     return inputs;
   }
 
-  receipt(receipt: Receipt, core: Pick<RaftView, 'leader' | 'membership'>): void {
-    const waiting = this.#waiting.get(receipt.ref);
+  onReceipt(receipt: Receipt, core: Pick<RaftView, 'leader' | 'membership'>): void {
+    const waiting = this.#pendingByRef.get(receipt.requestId);
     if (waiting === undefined) return;
     if (receipt.kind === 'appended') {
-      waiting.at = { first: receipt.first, term: receipt.term };
+      waiting.appendedAt = { first: receipt.firstIndex, term: receipt.term };
     } else if (receipt.kind === 'refused') {
-      this.#waiting.delete(receipt.ref);
+      this.#pendingByRef.delete(receipt.requestId);
       waiting.reject(refusalError(receipt.reason, receipt.detail, core));
     } else if (waiting.kind === 'transfer') {
       waiting.isInProgress = true;
     } else {
-      this.#waiting.delete(receipt.ref);
+      this.#pendingByRef.delete(receipt.requestId);
       waiting.resolve();
     }
   }
@@ -86,11 +86,11 @@ export class MembershipChanges {
    * Resolves or rejects the pending changes that this membership completes. Call when it is applied
    * to the tree.
    */
-  applied(membership: Membership, at: Position): void {
+  onMembershipApplied(membership: Membership, at: Position): void {
     if (isJoint(membership)) return;
-    for (const [ref, { at: appended, resolve, reject }] of this.#waiting) {
+    for (const [ref, { appendedAt: appended, resolve, reject }] of this.#pendingByRef) {
       if (appended === null || at.index < appended.first) continue;
-      this.#waiting.delete(ref);
+      this.#pendingByRef.delete(ref);
       // An entry from another leader may have completed this change or replaced it.
       if (at.term === appended.term) resolve();
       else reject(unknownOutcome());
@@ -101,11 +101,11 @@ export class MembershipChanges {
    * Settles the running transfers. They succeed if this node is no longer leader, and fail if the
    * core aborted the transfer.
    */
-  transfersEnded(led: 'on' | 'no more'): void {
-    for (const [ref, { kind, isInProgress, resolve, reject }] of this.#waiting) {
+  settleTransfers(led: 'stillLeader' | 'steppedDown'): void {
+    for (const [ref, { kind, isInProgress, resolve, reject }] of this.#pendingByRef) {
       if (kind !== 'transfer' || !isInProgress) continue;
-      this.#waiting.delete(ref);
-      if (led === 'no more') resolve();
+      this.#pendingByRef.delete(ref);
+      if (led === 'steppedDown') resolve();
       else
         reject(
           new ClusterError('ERR_TIMEOUT', 'Leadership transfer timed out: no voter took over'),
@@ -141,10 +141,10 @@ export class MembershipChanges {
   }
 
   #failWhere(matches: (waiting: PendingChange) => boolean, notStarted: () => ClusterError): void {
-    for (const [ref, waiting] of this.#waiting) {
+    for (const [ref, waiting] of this.#pendingByRef) {
       if (!matches(waiting)) continue;
-      this.#waiting.delete(ref);
-      waiting.reject(waiting.input !== null ? notStarted() : unknownOutcome());
+      this.#pendingByRef.delete(ref);
+      waiting.reject(waiting.unsubmittedInput !== null ? notStarted() : unknownOutcome());
     }
   }
 }

@@ -13,17 +13,17 @@ import type { ProposalWaiter } from '../types.ts';
 /** A command from this node that has no outcome yet. */
 type PendingProposal = {
   /** The command's sequence number in this boot, which is also stored in its entry. */
-  readonly n: number;
+  readonly sequenceNumber: number;
   readonly bytes: Uint8Array;
   readonly waiter: ProposalWaiter;
   /** The bytes of the memory quota that the command has reserved. */
-  readonly reserved: number;
-  readonly proposedMs: number;
+  readonly reservedBytes: number;
+  readonly proposedAtMs: number;
   readonly deadlineMs: number;
   /** The term whose leader received the command, or `null` while it is unsent. */
-  sentIn: Term | null;
+  sentInTerm: Term | null;
   /** The number of the batch that it was appended or forwarded in, or 0 while it is unsent. */
-  batch: number;
+  batchNumber: number;
 };
 
 /** Commands that are submitted together. Either all of them are appended or none. */
@@ -31,7 +31,7 @@ export type ProposalBatch = {
   readonly batch: number;
   readonly commands: readonly Uint8Array[];
   /** The sequence number of the last command. */
-  readonly lastN: number;
+  readonly lastSequenceNumber: number;
 };
 
 /** The range of sequence numbers in a batch. It may also include commands of other batches. */
@@ -58,16 +58,16 @@ export class Proposals {
   readonly #pending: Ring<PendingProposal>;
   #size = 0;
   /** The number of unsent commands, and a lower bound for their sequence numbers. */
-  #unsent = 0;
-  #unsentFrom: number;
-  #bytes = 0;
-  #reserved = 0;
+  #unsentCount = 0;
+  #firstUnsentNumber: number;
+  #pendingBytes = 0;
+  #reservedBytes = 0;
   /** Indexed by batch number. The oldest batches may already be complete. */
   readonly #batches: Ring<BatchRange>;
   readonly #counters: Counters;
 
   /**
-   * Each boot has its own range of batch numbers; see `Proposals.take`. Sequence numbers start at
+   * Each boot has its own range of batch numbers; see `Proposals.takeBatch`. Sequence numbers start at
    * `firstN`, which should be random, since a node on an outdated copy of its data directory can
    * repeat a boot number.
    */
@@ -80,7 +80,7 @@ export class Proposals {
     this.#pending = new Ring(firstN);
     this.#counters = counters;
     this.#bounds = bounds;
-    this.#unsentFrom = firstN;
+    this.#firstUnsentNumber = firstN;
     const before = boot * batchesPerBoot;
     assert(
       Number.isSafeInteger(before + batchesPerBoot),
@@ -89,8 +89,8 @@ export class Proposals {
     this.#batches = new Ring(before + 1);
   }
 
-  get full(): boolean {
-    return this.#size >= this.#bounds.countMax || this.#bytes >= this.#bounds.bytesMax;
+  get isFull(): boolean {
+    return this.#size >= this.#bounds.countMax || this.#pendingBytes >= this.#bounds.bytesMax;
   }
 
   get size(): number {
@@ -98,39 +98,48 @@ export class Proposals {
   }
 
   /** Bytes of the memory quota that commands without an outcome have reserved. */
-  get reserved(): number {
-    return this.#reserved;
+  get reservedBytes(): number {
+    return this.#reservedBytes;
   }
 
   get hasUnsent(): boolean {
-    return this.#unsent > 0;
+    return this.#unsentCount > 0;
   }
 
   /** The number of unsent commands. */
-  get unsent(): number {
-    return this.#unsent;
+  get unsentCount(): number {
+    return this.#unsentCount;
   }
 
-  get nextN(): number {
-    return this.#pending.end;
+  get nextSequenceNumber(): number {
+    return this.#pending.endIndex;
   }
 
-  /** Adds a command. `bytes` must be encoded with `nextN` as the sequence number. */
+  /** Adds a command. `bytes` must be encoded with `nextSequenceNumber` as the sequence number. */
   add(
     bytes: Uint8Array,
     waiter: ProposalWaiter,
     deadlineMs: number,
-    proposedMs = 0,
-    reserved = 0,
+    proposedAtMs = 0,
+    reservedBytes = 0,
   ): void {
-    assert(!this.full, 'N3: pending proposals must not exceed their limit');
-    const n = this.nextN;
-    const pending = { n, bytes, waiter, reserved, proposedMs, deadlineMs, sentIn: null, batch: 0 };
+    assert(!this.isFull, 'N3: pending proposals must not exceed their limit');
+    const sequenceNumber = this.nextSequenceNumber;
+    const pending = {
+      sequenceNumber,
+      bytes,
+      waiter,
+      reservedBytes,
+      proposedAtMs,
+      deadlineMs,
+      sentInTerm: null,
+      batchNumber: 0,
+    };
     this.#pending.push(pending);
     this.#size++;
-    this.#unsent++;
-    this.#bytes += bytes.length;
-    this.#reserved += reserved;
+    this.#unsentCount++;
+    this.#pendingBytes += bytes.length;
+    this.#reservedBytes += reservedBytes;
   }
 
   /**
@@ -139,57 +148,59 @@ export class Proposals {
    * Batch numbers are unique across boots, because a stalled leader may reject a batch from an
    * earlier boot only now.
    */
-  take(term: Term, bytesMax: number): ProposalBatch {
-    while ((this.#batches.at(this.#batches.first)?.last ?? Infinity) < this.#pending.first) {
+  takeBatch(term: Term, bytesMax: number): ProposalBatch {
+    while (
+      (this.#batches.at(this.#batches.firstIndex)?.last ?? Infinity) < this.#pending.firstIndex
+    ) {
       this.#batches.shift();
     }
-    const batch = this.#batches.end;
+    const batch = this.#batches.endIndex;
     const commands: Uint8Array[] = [];
     let bytes = 0;
     let [first, last] = [0, 0];
-    this.#unsentFrom = Math.max(this.#unsentFrom, this.#pending.first);
-    for (; this.#unsent > 0; this.#unsentFrom++) {
-      const pending = this.#pending.at(this.#unsentFrom);
-      if (pending === null || pending.sentIn !== null) continue;
+    this.#firstUnsentNumber = Math.max(this.#firstUnsentNumber, this.#pending.firstIndex);
+    for (; this.#unsentCount > 0; this.#firstUnsentNumber++) {
+      const pending = this.#pending.at(this.#firstUnsentNumber);
+      if (pending === null || pending.sentInTerm !== null) continue;
       if (bytes > 0 && bytes + pending.bytes.length > bytesMax) break;
-      pending.sentIn = term;
-      pending.batch = batch;
-      this.#unsent--;
+      pending.sentInTerm = term;
+      pending.batchNumber = batch;
+      this.#unsentCount--;
       commands.push(pending.bytes);
       bytes += pending.bytes.length;
-      last = pending.n;
+      last = pending.sequenceNumber;
       if (first === 0) first = last;
     }
     this.#batches.push({ first, last });
-    return { batch, commands, lastN: last };
+    return { batch, commands, lastSequenceNumber: last };
   }
 
   /** Returns true if the batch has no outcome yet. */
-  isOpen({ batch, lastN }: ProposalBatch): boolean {
-    return this.#pending.at(lastN)?.batch === batch;
+  isBatchPending({ batch, lastSequenceNumber }: ProposalBatch): boolean {
+    return this.#pending.at(lastSequenceNumber)?.batchNumber === batch;
   }
 
   /** Completes this node's command `n`. Never called for commands of other nodes. */
-  applied(n: number, reply: Reply, nowMs = 0): void {
+  onApplied(n: number, reply: Reply, nowMs = 0): void {
     const pending = this.#pending.at(n);
     if (pending === null) return;
     this.#remove(pending);
-    this.#counters.commitSeconds.observe((nowMs - pending.proposedMs) / 1000);
-    pending.waiter.applied(reply);
+    this.#counters.commitSeconds.observe((nowMs - pending.proposedAtMs) / 1000);
+    pending.waiter.onApplied(reply);
   }
 
   /**
    * Requeues the commands that were sent in terms before `term`, which can no longer commit. Call
    * when an entry of `term` is applied.
    */
-  termApplied(term: Term): void {
+  onTermApplied(term: Term): void {
     for (const pending of this.#all()) {
-      if (pending.sentIn !== null && pending.sentIn < term) this.#requeue(pending);
+      if (pending.sentInTerm !== null && pending.sentInTerm < term) this.#requeue(pending);
     }
   }
 
   /** Requeues a batch that was rejected for a transient reason. */
-  refused(batch: number): void {
+  requeueBatch(batch: number): void {
     for (const pending of this.#inBatch(batch)) this.#requeue(pending);
   }
 
@@ -204,8 +215,8 @@ export class Proposals {
   }
 
   /** Fails all sent commands. Call when a snapshot skips entries that may have contained them. */
-  jumped(error: ClusterError): void {
-    const failed = [...this.#all()].filter(({ sentIn }) => sentIn !== null);
+  failSent(error: ClusterError): void {
+    const failed = [...this.#all()].filter(({ sentInTerm }) => sentInTerm !== null);
     this.#fail(failed, () => error);
   }
 
@@ -218,21 +229,24 @@ export class Proposals {
    */
   expire(nowMs: number, errorFor: (sent: boolean) => ClusterError, isTransferring = false): void {
     for (const pending of this.#all()) {
-      const isInFlight = isTransferring && pending.sentIn !== null;
+      const isInFlight = isTransferring && pending.sentInTerm !== null;
       const extraMs = isInFlight ? 2 * slowTransferMs(pending.bytes.length) : 0;
       if (pending.deadlineMs + extraMs > nowMs) break;
       this.#remove(pending);
       this.#counters.proposalsFailed += 1;
-      pending.waiter.failed(errorFor(pending.sentIn !== null));
+      pending.waiter.onFailed(errorFor(pending.sentInTerm !== null));
     }
   }
 
   failAll(errorFor: (sent: boolean) => ClusterError): void {
-    this.#fail([...this.#all()], ({ sentIn }) => errorFor(sentIn !== null));
+    this.#fail([...this.#all()], ({ sentInTerm }) => errorFor(sentInTerm !== null));
   }
 
   /** Yields the pending commands in sequence order. */
-  *#all(first = this.#pending.first, end = this.#pending.end): Generator<PendingProposal, void> {
+  *#all(
+    first = this.#pending.firstIndex,
+    end = this.#pending.endIndex,
+  ): Generator<PendingProposal, void> {
     for (let n = first; n < end; n++) {
       const pending = this.#pending.at(n);
       if (pending !== null) yield pending;
@@ -244,26 +258,27 @@ export class Proposals {
     const span = this.#batches.at(batch);
     if (span === null) return;
     for (const pending of this.#all(span.first, span.last + 1)) {
-      if (pending.batch === batch) yield pending;
+      if (pending.batchNumber === batch) yield pending;
     }
   }
 
-  #remove({ n, bytes, reserved, sentIn }: PendingProposal): void {
+  #remove({ sequenceNumber, bytes, reservedBytes, sentInTerm }: PendingProposal): void {
     const pending = this.#pending;
-    if (pending.at(n) === null) return;
-    pending.clear(n);
+    if (pending.at(sequenceNumber) === null) return;
+    pending.clearAt(sequenceNumber);
     this.#size--;
-    if (sentIn === null) this.#unsent--;
-    this.#bytes -= bytes.length;
-    this.#reserved -= reserved;
-    while (pending.first < pending.end && pending.at(pending.first) === null) pending.shift();
+    if (sentInTerm === null) this.#unsentCount--;
+    this.#pendingBytes -= bytes.length;
+    this.#reservedBytes -= reservedBytes;
+    while (pending.firstIndex < pending.endIndex && pending.at(pending.firstIndex) === null)
+      pending.shift();
   }
 
   #requeue(pending: PendingProposal): void {
-    pending.sentIn = null;
-    pending.batch = 0;
-    this.#unsent++;
-    this.#unsentFrom = Math.min(this.#unsentFrom, pending.n);
+    pending.sentInTerm = null;
+    pending.batchNumber = 0;
+    this.#unsentCount++;
+    this.#firstUnsentNumber = Math.min(this.#firstUnsentNumber, pending.sequenceNumber);
   }
 
   #fail(
@@ -272,6 +287,6 @@ export class Proposals {
   ): void {
     for (const pending of failed) this.#remove(pending);
     this.#counters.proposalsFailed += failed.length;
-    for (const pending of failed) pending.waiter.failed(errorFor(pending));
+    for (const pending of failed) pending.waiter.onFailed(errorFor(pending));
   }
 }

@@ -22,7 +22,7 @@ import {
 } from '../../../core/tree/index.ts';
 import { decodeEnvelope } from '../../../protocol/index.ts';
 import type { CommonDeps } from '../common.ts';
-import { grows } from '../refusals.ts';
+import { canGrowTree } from '../refusals.ts';
 import type { MemoryStatus } from '../types.ts';
 
 export type QuotaDeps = Pick<CommonDeps, 'id' | 'memory'> & {
@@ -37,7 +37,7 @@ const repliesWhenFull = 4;
 
 export class Quota {
   readonly #deps: QuotaDeps;
-  #bytes: number;
+  #quotaBytes: number;
   #limitedBy: NodeId;
   /**
    * The lowest usage by leases and sessions since the quota was reached; infinite below the quota.
@@ -46,16 +46,16 @@ export class Quota {
 
   constructor(deps: QuotaDeps) {
     this.#deps = deps;
-    this.#bytes = deps.memory.quotaBytes;
+    this.#quotaBytes = deps.memory.quotaBytes;
     this.#limitedBy = deps.id;
     this.refresh();
   }
 
   status(): MemoryStatus | null {
-    if (!Number.isFinite(this.#bytes)) return null;
+    if (!Number.isFinite(this.#quotaBytes)) return null;
     return {
       usedBytes: treeUsage(this.#deps.applier.state),
-      quotaBytes: this.#bytes,
+      quotaBytes: this.#quotaBytes,
       limitedBy: this.#limitedBy,
     };
   }
@@ -64,17 +64,18 @@ export class Quota {
   refresh(): void {
     const { id, memory, applier } = this.#deps;
     const { membership } = applier.state;
-    this.#bytes = memory.quotaBytes;
+    this.#quotaBytes = memory.quotaBytes;
     this.#limitedBy = id;
     for (const member of listMembers(membership)) {
       const bytes = member === id ? memory.quotaBytes : readPublishedQuota(applier.state, member);
       // Break ties by id, so that all nodes name the same member when several have the smallest
       // quota.
-      if (bytes > this.#bytes || (bytes === this.#bytes && member > this.#limitedBy)) continue;
-      this.#bytes = bytes;
+      if (bytes > this.#quotaBytes || (bytes === this.#quotaBytes && member > this.#limitedBy))
+        continue;
+      this.#quotaBytes = bytes;
       this.#limitedBy = member;
     }
-    this.#noteLeaseBytes();
+    this.#recordLeaseBytes();
   }
 
   /**
@@ -84,14 +85,15 @@ export class Quota {
    */
   admit(command: Command, inSession: InSession, reserved: number): number | ClusterError {
     const { state } = this.#deps.applier;
-    const quota = this.#bytes;
+    const quota = this.#quotaBytes;
     const used = treeUsage(state);
-    const margin = this.#margin;
+    const margin = this.#marginBytes;
     const growth = commandGrowth(state, command);
     const limit = growth > 0 ? this.#limitFor(command) : quota;
-    if (growth > 0 && (used >= limit || used + growth > limit + margin)) return this.exceeded();
+    if (growth > 0 && (used >= limit || used + growth > limit + margin))
+      return this.createExceededError();
     const retained = inSession.session === noSession ? 0 : replyGrowth(state, command);
-    this.#noteLeaseBytes();
+    this.#recordLeaseBytes();
     const isSessionBudgetSpent = state.leaseBytes >= this.#leaseBytesWhenFull + margin;
     if (isSessionBudgetSpent && (retained > 0 || growsSession(command, inSession))) {
       return sessionsFull();
@@ -109,18 +111,18 @@ export class Quota {
   rejectsForwarded(commands: readonly Uint8Array[]): boolean {
     const { state } = this.#deps.applier;
     const used = treeUsage(state);
-    if (used < this.#bytes) return false;
+    if (used < this.#quotaBytes) return false;
     return commands.some((bytes) => {
       const { command } = decodeEnvelope(bytes);
       return commandGrowth(state, command) > 0 && used >= this.#limitFor(command);
     });
   }
 
-  exceeded(): ClusterError {
+  createExceededError(): ClusterError {
     const { state } = this.#deps.applier;
     const address = state.membership.addresses.get(this.#limitedBy) ?? this.#limitedBy;
-    const figures = Number.isFinite(this.#bytes)
-      ? `the data uses ${formatByteSize(treeUsage(state))} and the node at ${address} allows ${formatByteSize(this.#bytes)}`
+    const figures = Number.isFinite(this.#quotaBytes)
+      ? `the data uses ${formatByteSize(treeUsage(state))} and the node at ${address} allows ${formatByteSize(this.#quotaBytes)}`
       : 'the leader rejected the write';
     return new ClusterError(
       'ERR_QUOTA_EXCEEDED',
@@ -133,17 +135,17 @@ export class Quota {
    * sessions to delete files, so sessions get a reserve above that amount, even if leases filled
    * the quota.
    */
-  #noteLeaseBytes(): void {
+  #recordLeaseBytes(): void {
     const { state } = this.#deps.applier;
     this.#leaseBytesWhenFull =
-      treeUsage(state) < this.#bytes
+      treeUsage(state) < this.#quotaBytes
         ? Number.POSITIVE_INFINITY
         : Math.min(this.#leaseBytesWhenFull, state.leaseBytes);
   }
 
   /** The last write may cross the quota by this much, and each node has at most this much in flight. */
-  get #margin(): number {
-    return Math.max(2 * limits.valueBytesMax, this.#bytes / 16);
+  get #marginBytes(): number {
+    return Math.max(2 * limits.valueBytesMax, this.#quotaBytes / 16);
   }
 
   /**
@@ -153,7 +155,7 @@ export class Quota {
    */
   #limitFor(command: Command): number {
     const isReport = updatesInstance(this.#deps.applier.state, command);
-    return isReport ? this.#bytes + 2 * this.#margin : this.#bytes;
+    return isReport ? this.#quotaBytes + 2 * this.#marginBytes : this.#quotaBytes;
   }
 }
 
@@ -172,7 +174,7 @@ function updatesInstance(state: TreeState, command: Command | Operation): boolea
 
 /** Returns true if `command` adds data in some state. A follower fails these commands of a rejected batch. */
 export const mayGrow = (command: Command): boolean =>
-  grows(command) || (command.kind === 'grant' && command.window === fileLeaseWindow);
+  canGrowTree(command) || (command.kind === 'grant' && command.window === fileLeaseWindow);
 
 /**
  * Returns the quota that a node published in its `quota` file. Operators can overwrite the file; a

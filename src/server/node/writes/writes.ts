@@ -20,15 +20,15 @@ import {
 import { decodeEnvelope, encodeEnvelope } from '../../../protocol/index.ts';
 import type { CommonDeps } from '../common.ts';
 import {
-  awaitingSeeds,
+  awaitingSeedsError,
+  canGrowTree,
   checkVersion,
-  diskFull,
-  diverged,
-  grows,
+  diskFullError,
   isLargeBatch,
-  leaderOverloaded,
-  outcomeError,
-  overloaded,
+  leaderOverloadedError,
+  nodeDivergedError,
+  overloadedError,
+  proposalTimeoutError,
   unavailableError,
 } from '../refusals.ts';
 import type { ProposalWaiter } from '../types.ts';
@@ -59,7 +59,7 @@ type ForwardedBatch = ProposalBatch & {
   readonly to: NodeId;
   readonly term: Term;
   sentAtMs: number;
-  pauseMs: number;
+  resendDelayMs: number;
   /** True if a link to the leader has closed since the batch was sent. */
   mayBeLost: boolean;
 };
@@ -96,37 +96,37 @@ export class Writes {
   /** The term on disk at startup. All entries that this boot appends have later terms. */
   readonly #bootTerm: Term;
   readonly #proposals: Proposals;
-  readonly #forwards = new ForwardTracker();
+  readonly #forwardTracker = new ForwardTracker();
   readonly #groupCommit: GroupCommit;
-  #arrived: ReceivedForward[] = [];
-  #arrivedBytes = 0;
+  #receivedForwards: ReceivedForward[] = [];
+  #receivedBytes = 0;
   /** The size of this node's unsent commands. */
-  #ownBytes = 0;
-  #forwarded: ForwardedBatch[] = [];
-  #ref = 0;
+  #unsentOwnBytes = 0;
+  #forwardedBatches: ForwardedBatch[] = [];
+  #lastProposalRef = 0;
   #retryAtMs = 0;
   /**
    * Until this time, the leader's disk is assumed to be full and writes that add data are rejected
    * locally.
    */
-  #fullUntilMs = 0;
+  #leaderDiskFullUntilMs = 0;
 
   constructor(deps: WritesDeps, bootTerm: Term) {
     const { boot, prng, clock, counters, memory, owner } = deps;
     this.#deps = deps;
     this.#bootTerm = bootTerm;
-    this.#groupCommit = new GroupCommit((ms) => void clock.after(ms, owner.wake));
-    const bounds = { countMax: memory.pendingRequests, bytesMax: memory.proposalBytes };
+    this.#groupCommit = new GroupCommit((ms) => void clock.after(ms, owner.wakeLoop));
+    const bounds = { countMax: memory.pendingRequestsMax, bytesMax: memory.proposalBytes };
     this.#proposals = new Proposals(bounds, boot, counters, 1 + prng.below(firstNMax));
   }
 
   /** The number of this node's commands that have no outcome yet. */
-  get waiting(): number {
+  get pendingCount(): number {
     return this.#proposals.size;
   }
 
   /** No command is appended while this is above 0. */
-  get missingVoters(): number {
+  get missingVoterCount(): number {
     const { applier, options } = this.#deps;
     return options.seedCount ? countMissingVoters(applier.state, options.seedCount) : 0;
   }
@@ -138,35 +138,35 @@ export class Writes {
     inSession: InSession = withoutSession,
     author: Author | null = null,
   ): void {
-    if (this.#proposals.full) {
+    if (this.#proposals.isFull) {
       this.#deps.counters.proposalsFailed += 1;
-      waiter.failed(overloaded('proposals', this.#deps.memory.pendingRequests));
+      waiter.onFailed(overloadedError('proposals', this.#deps.memory.pendingRequestsMax));
       return;
     }
     // The behaviour version, which determines who may use a lease, is not known yet.
     if (author !== null && this.#deps.applier.state.lineage === null) {
       this.#deps.counters.proposalsFailed += 1;
-      waiter.failed(unavailableError('empty'));
+      waiter.onFailed(unavailableError('empty'));
       return;
     }
-    if (nowMs < this.#fullUntilMs && grows(command)) {
+    if (nowMs < this.#leaderDiskFullUntilMs && canGrowTree(command)) {
       this.#deps.counters.proposalsFailed += 1;
-      waiter.failed(diskFull());
+      waiter.onFailed(diskFullError());
       return;
     }
     const reserved =
       checkVersion(command, this.#deps.applier.state.behaviourVersion) ??
-      this.#deps.quota.admit(command, inSession, this.#proposals.reserved);
+      this.#deps.quota.admit(command, inSession, this.#proposals.reservedBytes);
     if (typeof reserved !== 'number') {
       this.#deps.counters.proposalsFailed += 1;
-      waiter.failed(reserved);
+      waiter.onFailed(reserved);
       return;
     }
     const { session, seq, ackedBelow } = inSession;
     const { id, boot, options, applier, wallMs } = this.#deps;
     const by = applier.state.behaviourVersion < authorsVersion ? null : author;
     const wallSeconds = by === null || wallMs === null ? 0 : Math.floor(wallMs() / 1000);
-    const origin = { node: id, boot, n: this.#proposals.nextN };
+    const origin = { node: id, boot, n: this.#proposals.nextSequenceNumber };
     // List the fields explicitly: with a spread plus extra fields, V8 creates a new object shape
     // each time, which costs a microsecond.
     const bytes = encodeEnvelope({
@@ -179,39 +179,44 @@ export class Writes {
       command,
     });
     this.#proposals.add(bytes, waiter, nowMs + options.requestTimeoutMs, nowMs, reserved);
-    this.#ownBytes += bytes.length;
+    this.#unsentOwnBytes += bytes.length;
   }
 
   /** Queues a batch from a node that considers this node the leader. */
-  arrived(from: NodeId, boot: BootNumber, forward: Forward): void {
+  onForward(from: NodeId, boot: BootNumber, forward: Forward): void {
     // The queue fills up only while this node's disk is stalled. The sender will resend the batch.
-    if (this.#arrivedBytes >= this.#deps.memory.arrivedBytes) return;
-    for (const bytes of forward.commands) this.#arrivedBytes += bytes.length;
-    this.#arrived.push({ from, boot, forward });
+    if (this.#receivedBytes >= this.#deps.memory.forwardedWriteBytes) return;
+    for (const bytes of forward.commands) this.#receivedBytes += bytes.length;
+    this.#receivedForwards.push({ from, boot, forward });
   }
 
   /** Submits the queued commands to the core, or forwards them to the leader. */
   submit(nowMs: number): void {
-    const hasArrived = this.#arrived.length > 0;
+    const hasArrived = this.#receivedForwards.length > 0;
     const hasOwn = this.#proposals.hasUnsent && nowMs >= this.#retryAtMs;
-    if ((!hasArrived && !hasOwn) || !this.#isDue(nowMs)) return;
-    if (hasArrived) this.#submitArrived(nowMs);
+    if ((!hasArrived && !hasOwn) || !this.#isSubmitDue(nowMs)) return;
+    if (hasArrived) this.#submitReceivedForwards(nowMs);
     if (hasOwn) this.#submitOwn(nowMs);
   }
 
   /** The leader waits to form a group commit. Other nodes forward immediately. */
-  #isDue(nowMs: number): boolean {
-    const { core } = this.#deps;
-    if (core.role !== 'leader') return true;
-    let waiting = this.#proposals.unsent;
-    for (const { forward } of this.#arrived) waiting += forward.commands.length;
-    const bytes = this.#arrivedBytes + this.#ownBytes;
-    return this.#groupCommit.shouldFlush(waiting, bytes, core.last.index - core.commitIndex, nowMs);
+  #isSubmitDue(nowMs: number): boolean {
+    const { raft } = this.#deps;
+    if (raft.role !== 'leader') return true;
+    let waiting = this.#proposals.unsentCount;
+    for (const { forward } of this.#receivedForwards) waiting += forward.commands.length;
+    const bytes = this.#receivedBytes + this.#unsentOwnBytes;
+    return this.#groupCommit.shouldFlush(
+      waiting,
+      bytes,
+      raft.lastPosition.index - raft.commitIndex,
+      nowMs,
+    );
   }
 
   /** Handles the Raft core's acceptance or rejection of a batch. */
-  receipt(receipt: Receipt, nowMs: number): void {
-    const forward = this.#forwards.closed(receipt.ref);
+  onReceipt(receipt: Receipt, nowMs: number): void {
+    const forward = this.#forwardTracker.takePending(receipt.requestId);
     if (forward !== null && receipt.kind === 'refused') {
       this.#refuse(forward, receipt.reason, nowMs);
     }
@@ -221,59 +226,59 @@ export class Writes {
    * Handles the rejection of one of this node's batches. None of its commands was or will be
    * appended.
    */
-  refused(batch: number, reason: RefusalReason, nowMs: number): void {
+  onBatchRefused(batch: number, reason: RefusalReason, nowMs: number): void {
     if (reason === 'overloaded') {
-      this.#proposals.failBatch(batch, leaderOverloaded());
+      this.#proposals.failBatch(batch, leaderOverloadedError());
       return;
     }
     if (reason === 'diskFull') {
-      this.#fullUntilMs = nowMs + limits.diskCheckMs;
-      this.#proposals.failBatch(batch, diskFull(), bytesGrow);
+      this.#leaderDiskFullUntilMs = nowMs + limits.diskCheckMs;
+      this.#proposals.failBatch(batch, diskFullError(), bytesGrow);
     }
     if (reason === 'quota')
-      this.#proposals.failBatch(batch, this.#deps.quota.exceeded(), bytesMayGrow);
-    this.#proposals.refused(batch);
+      this.#proposals.failBatch(batch, this.#deps.quota.createExceededError(), bytesMayGrow);
+    this.#proposals.requeueBatch(batch);
     this.#retryAtMs = nowMs + retryMs;
   }
 
   /** Completes this node's command `n`, which was just applied. */
-  applied(n: number, reply: Reply): void {
-    this.#proposals.applied(n, reply, this.#deps.clock.now());
+  onApplied(n: number, reply: Reply): void {
+    this.#proposals.onApplied(n, reply, this.#deps.clock.now());
   }
 
   /** Called when the first entry of `term` is applied. */
-  termApplied(term: Term): void {
-    this.#proposals.termApplied(term);
+  onTermApplied(term: Term): void {
+    this.#proposals.onTermApplied(term);
   }
 
   /**
    * Fails the submitted commands, because a snapshot skipped entries that may have contained them.
    */
-  jumped(): void {
-    this.#proposals.jumped(outcomeError(true, this.#deps.options.requestTimeoutMs));
+  onSnapshotInstalled(): void {
+    this.#proposals.failSent(proposalTimeoutError(true, this.#deps.options.requestTimeoutMs));
   }
 
   /**
    * Fails all pending commands, because a diverged tree would give wrong replies. Submitted
    * commands may still commit.
    */
-  diverged(): void {
+  onDiverged(): void {
     this.#proposals.failAll((sent) =>
-      sent ? outcomeError(true, this.#deps.options.requestTimeoutMs) : diverged(),
+      sent ? proposalTimeoutError(true, this.#deps.options.requestTimeoutMs) : nodeDivergedError(),
     );
   }
 
-  forget(isKnown: (id: NodeId) => boolean): void {
-    this.#forwards.forget(isKnown);
+  evictUnknownPeers(isKnown: (id: NodeId) => boolean): void {
+    this.#forwardTracker.evictNonMembers(isKnown);
   }
 
-  linkClosed(peer: NodeId): void {
-    for (const forwarded of this.#forwarded) forwarded.mayBeLost ||= forwarded.to === peer;
+  onLinkClosed(peer: NodeId): void {
+    for (const forwarded of this.#forwardedBatches) forwarded.mayBeLost ||= forwarded.to === peer;
   }
 
   /**
    * Times out commands and resends forwarded batches. Call periodically with the current `term`;
-   * batches from earlier terms are requeued by `termApplied`.
+   * batches from earlier terms are requeued by `onTermApplied`.
    *
    * @param progressAtMs  when a slow message to or from a peer last made progress.
    */
@@ -282,61 +287,68 @@ export class Writes {
     const { requestTimeoutMs } = this.#deps.options;
     const isTransferring = nowMs - progressAtMs < requestTimeoutMs;
     const toError = (sent: boolean): ClusterError =>
-      !sent && this.missingVoters > 0
-        ? awaitingSeeds(this.missingVoters)
-        : outcomeError(sent, requestTimeoutMs);
+      !sent && this.missingVoterCount > 0
+        ? awaitingSeedsError(this.missingVoterCount)
+        : proposalTimeoutError(sent, requestTimeoutMs);
     this.#proposals.expire(nowMs, toError, isTransferring);
-    if (this.#forwarded.length === 0) return;
-    this.#forwarded = this.#forwarded.filter((forwarded) => this.#proposals.isOpen(forwarded));
-    for (const forwarded of this.#forwarded) {
+    if (this.#forwardedBatches.length === 0) return;
+    this.#forwardedBatches = this.#forwardedBatches.filter((forwarded) =>
+      this.#proposals.isBatchPending(forwarded),
+    );
+    for (const forwarded of this.#forwardedBatches) {
       if (forwarded.term !== term) continue;
       // Do not resend while the batch may still be in transit: the duplicate would queue behind it
       // and delay everything else on a slow link.
       const waitsSinceMs = forwarded.mayBeLost
         ? forwarded.sentAtMs
         : Math.max(forwarded.sentAtMs, progressAtMs);
-      if (nowMs - waitsSinceMs < forwarded.pauseMs) continue;
+      if (nowMs - waitsSinceMs < forwarded.resendDelayMs) continue;
       forwarded.mayBeLost = false;
       forwarded.sentAtMs = nowMs;
-      forwarded.pauseMs *= 2;
+      forwarded.resendDelayMs *= 2;
       this.#forward(forwarded);
     }
   }
 
-  endAll(): void {
-    this.#arrived = [];
+  failAll(): void {
+    this.#receivedForwards = [];
     this.#proposals.failAll((sent) =>
-      sent ? outcomeError(true, this.#deps.options.requestTimeoutMs) : unavailableError('stopped'),
+      sent
+        ? proposalTimeoutError(true, this.#deps.options.requestTimeoutMs)
+        : unavailableError('stopped'),
     );
   }
 
   #submitOwn(nowMs: number): void {
-    const { id, core } = this.#deps;
-    const { term, leader } = core;
+    const { id, raft } = this.#deps;
+    const { term, leader } = raft;
     if (leader === null) return;
-    if (this.missingVoters > 0) {
+    if (this.missingVoterCount > 0) {
       this.#retryAtMs = nowMs + retryMs;
       return;
     }
-    this.#ownBytes = 0;
+    this.#unsentOwnBytes = 0;
     // A batch that is rejected synchronously is requeued, so check the retry time on every pass.
     while (this.#proposals.hasUnsent && nowMs >= this.#retryAtMs) {
-      const { batch, commands, lastN } = this.#proposals.take(term, batchBytesMax);
+      const { batch, commands, lastSequenceNumber } = this.#proposals.takeBatch(
+        term,
+        batchBytesMax,
+      );
       if (leader === id) {
         this.#append(id, { term, batch, commands }, nowMs);
       } else {
-        const [sentAtMs, pauseMs] = [nowMs, resendMs];
+        const [sentAtMs, resendDelayMs] = [nowMs, resendMs];
         const forwarded = {
           batch,
           commands,
-          lastN,
+          lastSequenceNumber,
           to: leader,
           term,
           sentAtMs,
-          pauseMs,
+          resendDelayMs,
           mayBeLost: false,
         };
-        this.#forwarded.push(forwarded);
+        this.#forwardedBatches.push(forwarded);
         this.#forward(forwarded);
       }
     }
@@ -346,13 +358,13 @@ export class Writes {
     this.#deps.outbox.add(to, { kind: 'forward', term, batch, commands });
   }
 
-  #submitArrived(nowMs: number): void {
-    const arrived = this.#arrived;
-    this.#arrived = [];
-    this.#arrivedBytes = 0;
+  #submitReceivedForwards(nowMs: number): void {
+    const arrived = this.#receivedForwards;
+    this.#receivedForwards = [];
+    this.#receivedBytes = 0;
     for (const { from, boot, forward } of arrived) {
       if (forward.commands.length === 0 || this.#isStale(from, forward.term)) continue;
-      const result = this.#forwards.classify(from, boot, forward);
+      const result = this.#forwardTracker.classify(from, boot, forward);
       if (result === 'new') this.#append(from, forward, nowMs);
       else if (result !== 'repeat') this.#sendRefusal(from, forward, result.refused);
     }
@@ -364,30 +376,30 @@ export class Writes {
     { term, batch, commands }: Pick<Forward, 'term' | 'batch' | 'commands'>,
     nowMs: number,
   ): void {
-    const { id, core, diskSpace, links, quota, clusterTime } = this.#deps;
+    const { id, raft, diskSpace, links, quota, clusterTime } = this.#deps;
     const forward = { from, term, batch };
     // The sender treats this reason as transient, and submits the batch again.
-    if (this.missingVoters > 0) return this.#refuse(forward, 'transferring', nowMs);
-    if (core.role === 'leader' && diskSpace.isFull && commands.some(bytesGrow)) {
+    if (this.missingVoterCount > 0) return this.#refuse(forward, 'transferring', nowMs);
+    if (raft.role === 'leader' && diskSpace.isFull && commands.some(bytesGrow)) {
       return this.#refuse(forward, diskSpace.refusesGrowth ? 'diskFull' : 'transferring', nowMs);
     }
-    if (from !== id && core.role === 'leader' && quota.rejectsForwarded(commands)) {
-      // Older followers cannot read the reason `quota`; they treat `diskFull` the same way.
-      const knowsQuota = (links.versionOf(from) ?? 0) >= quotaPeerVersion;
+    if (from !== id && raft.role === 'leader' && quota.rejectsForwarded(commands)) {
+      // Older followers cannot read the reason `quota`; they treat `diskFullError` the same way.
+      const knowsQuota = (links.getProtocolVersion(from) ?? 0) >= quotaPeerVersion;
       return this.#refuse(forward, knowsQuota ? 'quota' : 'diskFull', nowMs);
     }
-    const isLogFull = core.role === 'leader' && this.#deps.snapshotWriter.isLogFull;
+    const isLogFull = raft.role === 'leader' && this.#deps.snapshotWriter.isLogFull;
     if (isLogFull && isLargeBatch(commands.map(({ length }) => length))) {
       return this.#refuse(forward, 'overloaded', nowMs);
     }
-    const ref = ++this.#ref;
-    this.#forwards.opened(ref, forward);
-    core.step({ kind: 'propose', ref, commands, time: clusterTime(), onlyInTerm: term });
+    const requestId = ++this.#lastProposalRef;
+    this.#forwardTracker.addPending(requestId, forward);
+    raft.step({ kind: 'propose', requestId, commands, time: clusterTime(), onlyInTerm: term });
   }
 
   #refuse(forward: PendingForward, reason: RefusalReason, nowMs: number): void {
-    if (forward.from === this.#deps.id) return this.refused(forward.batch, reason, nowMs);
-    this.#forwards.refused(forward, reason);
+    if (forward.from === this.#deps.id) return this.onBatchRefused(forward.batch, reason, nowMs);
+    this.#forwardTracker.refused(forward, reason);
     this.#sendRefusal(forward.from, forward, reason);
   }
 
@@ -406,12 +418,12 @@ export class Writes {
    * entry of a later term.
    */
   #isStale(from: NodeId, targetTerm: Term): boolean {
-    const { core } = this.#deps;
+    const { raft } = this.#deps;
     return (
-      targetTerm < core.term || targetTerm <= this.#bootTerm || !isMember(core.membership, from)
+      targetTerm < raft.term || targetTerm <= this.#bootTerm || !isMember(raft.membership, from)
     );
   }
 }
 
-const bytesGrow = (bytes: Uint8Array): boolean => grows(decodeEnvelope(bytes).command);
+const bytesGrow = (bytes: Uint8Array): boolean => canGrowTree(decodeEnvelope(bytes).command);
 const bytesMayGrow = (bytes: Uint8Array): boolean => mayGrow(decodeEnvelope(bytes).command);

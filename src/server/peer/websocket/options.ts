@@ -7,9 +7,9 @@ export type PeerTls = {
    * Returns the certificates and key for dialling. Called for each connection, because they can be
    * reloaded while the node runs.
    */
-  readonly dialTexts: () => TlsTexts;
+  readonly getDialCertificates: () => TlsTexts;
   /** If true, an inbound link must present a node certificate. */
-  readonly mutual: boolean;
+  readonly isMutual: boolean;
 };
 
 export type PeerTransportOptions = {
@@ -18,7 +18,7 @@ export type PeerTransportOptions = {
   /** The host:port at which other nodes dial this node. */
   readonly address: string;
   /** Returns more addresses to try besides those in the membership. */
-  readonly elsewhere: () => readonly string[];
+  readonly getExtraAddresses: () => readonly string[];
   readonly clusterName: string;
   /**
    * Returns the cluster that this node belongs to, or `null` while a joining node does not know it.

@@ -7,8 +7,8 @@ import {
   checkPeerCertificate,
   checkPeerName,
   connectionOptions,
-  handshakeReason,
-  systemReason,
+  describeHandshakeError,
+  describeSystemError,
 } from '../../../io/tls/index.ts';
 import { proofBytes } from '../../../protocol/index.ts';
 import type { Hellos } from '../index.ts';
@@ -45,24 +45,24 @@ export class PeerTransport extends Links {
     const rejectedNewSecret = new Set<string>();
     super({
       ...options,
-      dial: (address, expect, events) => {
+      dial: (address, checkHello, events) => {
         const socket = dialSocket(address, tls);
         if (socket === null) return null;
         const offered = rejectedNewSecret.delete(address) ? proofs.slice(1) : proofs;
-        const down: LinkEvents['down'] = (_, reason, isExpected) => {
+        const onDown: LinkEvents['onDown'] = (_, reason, isExpected) => {
           const hasFallback = link.isProofRefused && offered.length > 1;
           if (hasFallback && rejectedNewSecret.size < limits.peerAddressesMax)
             rejectedNewSecret.add(address);
-          events.down(link, reason, isExpected || hasFallback);
+          events.onDown(link, reason, isExpected || hasFallback);
         };
         const link: PeerLink = createWebSocketLink(socket, null, {
           ...createHandshakeOptions(options, offered),
-          dialled: true,
+          isOutbound: true,
           // No delay is needed on outbound links, since the listening end cannot initiate attempts
           // to guess the secret.
-          wrongProof: () => 0,
-          expect,
-          events: { ...events, down },
+          onWrongProof: () => 0,
+          checkHello,
+          events: { ...events, onDown },
         });
         return link;
       },
@@ -85,18 +85,18 @@ export class PeerTransport extends Links {
       socket.destroy();
       return null;
     }
-    const mutual = this.#options.tls?.mutual === true;
+    const mutual = this.#options.tls?.isMutual === true;
     const refusal = mutual ? checkPeerCertificate(socket) : null;
     if (refusal !== null) {
-      this.linkLogger.down(null, refusal, from);
+      this.linkLogger.logDown(null, refusal, from);
       return `403 ${refusal}`;
     }
     this.#server.handleUpgrade(request, socket, head, (webSocket) => {
       const link = createWebSocketLink(webSocket, socket, {
         ...this.#handshakeOptions(),
-        wrongProof: () => this.#authThrottle.recordFailure(from, this.#options.clock.now()),
-        dialled: false,
-        expect: ({ address }) => (mutual ? checkPeerName(socket, address) : null),
+        onWrongProof: () => this.#authThrottle.recordFailure(from, this.#options.clock.now()),
+        isOutbound: false,
+        checkHello: ({ address }) => (mutual ? checkPeerName(socket, address) : null),
         events,
       });
       this.accept(link);
@@ -105,12 +105,12 @@ export class PeerTransport extends Links {
   }
 }
 
-function createHandshakeOptions(options: PeerTransportOptions, proofs: readonly SecretProver[]) {
-  const nonce = createNonce(proofs);
+function createHandshakeOptions(options: PeerTransportOptions, provers: readonly SecretProver[]) {
+  const nonce = createNonce(provers);
   return {
     clock: options.clock,
-    hello: () => createHello(options, nonce),
-    proofs,
+    createHello: () => createHello(options, nonce),
+    provers,
     helloTimeoutMs: options.peerHelloTimeoutMs,
   };
 }
@@ -119,7 +119,7 @@ function createHandshakeOptions(options: PeerTransportOptions, proofs: readonly 
 function dialSocket(address: string, tls: PeerTls | null): WebSocket | null {
   try {
     return new WebSocket(`${tls === null ? 'ws' : 'wss'}://${address}${peerUrlPath}`, {
-      ...connectionOptions(tls?.dialTexts() ?? null),
+      ...connectionOptions(tls?.getDialCertificates() ?? null),
       perMessageDeflate: false,
       maxPayload: limits.frameBytesMax,
       followRedirects: false,
@@ -156,36 +156,36 @@ function createWebSocketLink(
       send: (bytes) => socket.send(bytes, { binary: true, compress: false, fin: true }),
       ping: () => socket.ping(),
       close: (code, reason) => socket.close(code, truncateReason(reason)),
-      cut: () => socket.terminate(),
+      destroy: () => socket.terminate(),
     },
   });
   socket.binaryType = 'nodebuffer';
   socket.on('message', (data, isBinary) => {
     const isBytes = isBinary && Buffer.isBuffer(data);
     // Pass a plain Uint8Array, because `Buffer.slice` shares memory where callers expect a copy.
-    link.received(isBytes ? new Uint8Array(data.buffer, data.byteOffset, data.length) : null);
+    link.onMessage(isBytes ? new Uint8Array(data.buffer, data.byteOffset, data.length) : null);
   });
   socket.on('ping', () => link.onHeartbeat());
   socket.on('pong', () => link.onHeartbeat());
   socket.on('error', (error: NodeJS.ErrnoException) => {
     // A host with several addresses fails with an AggregateError that has one error per address.
     const isUnreachable = error.syscall === 'connect' || error instanceof AggregateError;
-    link.failed(handshakeReason(error) ?? systemReason(error), isUnreachable);
+    link.recordFailure(describeHandshakeError(error) ?? describeSystemError(error), isUnreachable);
   });
   socket.on('unexpected-response', (_request, { statusCode, statusMessage }) => {
-    link.end(`refused: ${statusCode} ${statusMessage}`);
+    link.terminate(`refused: ${statusCode} ${statusMessage}`);
   });
-  socket.on('close', (code, reason) => link.closed(code, reason.toString()));
+  socket.on('close', (code, reason) => link.onClose(code, reason.toString()));
   const observe = (stream: Duplex): void =>
     observeProgress(socket, stream, {
       now: () => deps.clock.now(),
-      progress: (direction) => link.progressed(direction),
+      onProgress: (direction) => link.onProgress(direction),
     });
   if (accepted !== null) observe(accepted);
   socket.once('upgrade', (response) => {
     socket.once('open', () => {
       observe(response.socket);
-      link.opened();
+      link.onOpen();
     });
   });
   return link;
@@ -230,9 +230,9 @@ function createProvers(
   });
 }
 
-const createProver = (key: Uint8Array, isOld: boolean): SecretProver => ({
-  isOld,
-  make: (by, hellos) => computeProof(key, by, hellos),
+const createProver = (key: Uint8Array, isOldSecret: boolean): SecretProver => ({
+  isOldSecret,
+  createProof: (by, hellos) => computeProof(key, by, hellos),
   isSame: (a, b) => a.length === b.length && timingSafeEqual(a, b),
 });
 

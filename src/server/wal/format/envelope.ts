@@ -22,14 +22,14 @@ export const envelopeBytes = 24;
  */
 export type EnvelopeFormat = { readonly magic: string; readonly version: number };
 
-export type Unwrapped = {
+export type UnwrappedEnvelope = {
   readonly body: Uint8Array;
   readonly checksum: number;
   /** The total size, including the envelope. */
-  readonly bytes: number;
+  readonly totalBytes: number;
 };
 
-export function wrap(format: EnvelopeFormat, body: Uint8Array): Uint8Array {
+export function wrapInEnvelope(format: EnvelopeFormat, body: Uint8Array): Uint8Array {
   assert(format.magic.length === 8, 'a magic must have 8 characters');
   const bytes = concatBytes([new Uint8Array(envelopeBytes), body]);
   const view = toDataView(bytes);
@@ -50,7 +50,10 @@ export const readChecksum = (wrapped: Uint8Array): number =>
   toDataView(wrapped).getUint32(16, true);
 
 /** Decodes the envelope at the start of `bytes`, or returns a description of the corruption. */
-export function unwrap(format: EnvelopeFormat, bytes: Uint8Array): Unwrapped | string {
+export function unwrapEnvelope(
+  format: EnvelopeFormat,
+  bytes: Uint8Array,
+): UnwrappedEnvelope | string {
   if (bytes.length < envelopeBytes) return `${bytes.length} bytes`;
   const view = toDataView(bytes);
   const magic = decodeUtf8(bytes.subarray(0, 8));
@@ -65,7 +68,7 @@ export function unwrap(format: EnvelopeFormat, bytes: Uint8Array): Unwrapped | s
   if (checksum !== expected) return `checksum ${checksum} over bytes that give ${expected}`;
   const version = view.getUint32(8, true);
   if (version !== format.version) return describeUnknownVersion(version);
-  return { body, checksum, bytes: envelopeBytes + length };
+  return { body, checksum, totalBytes: envelopeBytes + length };
 }
 
 /**
@@ -82,7 +85,7 @@ export async function readWrapped(
     return file && withFile(file, async () => file.read(0, await file.size()));
   });
   if (contents === null || contents === unreadable) return contents;
-  const unwrapped = unwrap(format, contents);
+  const unwrapped = unwrapEnvelope(format, contents);
   return typeof unwrapped === 'string' ? unwrapped : unwrapped.body;
 }
 
@@ -91,4 +94,4 @@ export const writeWrapped = (
   path: string,
   format: EnvelopeFormat,
   body: Uint8Array,
-): Promise<void> => writeAtomically(disk, path, wrap(format, body));
+): Promise<void> => writeAtomically(disk, path, wrapInEnvelope(format, body));

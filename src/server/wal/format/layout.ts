@@ -1,7 +1,7 @@
 // The layout of a data directory. The format is specified in wal-format.md in the docs.
 
 /** File and directory names, relative to the data directory. */
-export const names = {
+export const dataDirNames = {
   lock: 'lock',
   identity: 'node',
   hardState: 'state',
@@ -25,7 +25,8 @@ export const names = {
 
 const padded = (n: number, digits: number): string => String(n).padStart(digits, '0');
 
-export const segmentPath = (number: number): string => `${names.log}/${padded(number, 8)}.seg`;
+export const segmentPath = (number: number): string =>
+  `${dataDirNames.log}/${padded(number, 8)}.seg`;
 
 /** Returns the number in a segment's file name, or `null` for any other file. */
 export function parseSegmentNumber(name: string): number | null {
@@ -37,19 +38,19 @@ export function parseSegmentNumber(name: string): number | null {
  * The next segment, zero-filled and durable but not yet numbered. It has the `.part` name while it
  * is being filled.
  */
-export const preparedPath = `${names.log}/prepared`;
-export const preparingPath = `${names.log}/prepared.part`;
+export const preparedSegmentPath = `${dataDirNames.log}/prepared`;
+export const partialSegmentPath = `${dataDirNames.log}/prepared.part`;
 /** A temporary copy of the tail of the log, written during startup. */
-export const tailCopyPath = `${names.log}/again`;
+export const tailCopyPath = `${dataDirNames.log}/again`;
 
 export const snapshotPath = (index: number, term: number): string =>
-  `${names.snapshots}/${padded(index, 16)}-${padded(term, 16)}.snap`;
+  `${dataDirNames.snapshots}/${padded(index, 16)}-${padded(term, 16)}.snap`;
 export const isSnapshotName = (name: string): boolean => /^\d{16}-\d{16}\.snap$/.test(name);
 /** Returns the path at which a tree that differs from the majority's is saved for diagnosis. */
 export const divergedStatePath = (index: number, term: number): string =>
-  `${names.damaged}/state-${padded(index, 16)}-${padded(term, 16)}.snap`;
+  `${dataDirNames.damaged}/state-${padded(index, 16)}-${padded(term, 16)}.snap`;
 export const isDivergedStateName = (name: string): boolean => name.startsWith('state-');
-export const snapshotPartPath = `${names.snapshots}/next.part`;
+export const snapshotPartPath = `${dataDirNames.snapshots}/next.part`;
 
 /**
  * A segment file contains two copies of its header, a ring buffer with one slot for each recent

@@ -2,12 +2,14 @@
 import type { Position } from '../../../core/raft/index.ts';
 
 /** Returns true if a log that ends at `last` is at least as up to date as `position`. */
-export const reaches = (last: Position, position: Position): boolean =>
+export const isAtLeastAsUpToDate = (last: Position, position: Position): boolean =>
   last.term > position.term || (last.term === position.term && last.index >= position.index);
 
-export const furthest = (positions: readonly (Position | null)[]): Position | null =>
+export const findMostUpToDate = (positions: readonly (Position | null)[]): Position | null =>
   positions.reduce(
     (best, candidate) =>
-      best === null || (candidate !== null && !reaches(best, candidate)) ? candidate : best,
+      best === null || (candidate !== null && !isAtLeastAsUpToDate(best, candidate))
+        ? candidate
+        : best,
     null,
   );

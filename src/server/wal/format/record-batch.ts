@@ -24,10 +24,10 @@ const emptyBody = new Uint8Array(0);
 const headsBytes = recordHeaderBytes + entryHeaderBytes;
 
 type EncodedBatch = {
-  readonly parts: readonly Uint8Array[];
+  readonly buffers: readonly Uint8Array[];
   readonly bytes: number;
   /** Checksum of the last record. */
-  readonly chain: number;
+  readonly chainChecksum: number;
 };
 
 /**
@@ -35,16 +35,16 @@ type EncodedBatch = {
  * for each sync.
  */
 export class RecordBatch {
-  readonly #first = new Uint8Array(stageBytes);
+  readonly #firstStagingBuffer = new Uint8Array(stageBytes);
   #buffers: Uint8Array[] = [];
-  #stage = this.#first;
-  #view = toDataView(this.#first);
+  #stagingBuffer = this.#firstStagingBuffer;
+  #view = toDataView(this.#firstStagingBuffer);
   /** The range of the staging buffer that has not yet been added to the output buffers. */
-  #from = 0;
-  #at = 0;
-  #seed = 0;
-  #sync = 0;
-  #chain = 0;
+  #unflushedOffset = 0;
+  #writeOffset = 0;
+  #checksumSeed = 0;
+  #syncNumber = 0;
+  #chainChecksum = 0;
   #bytes = 0;
 
   get bytes(): number {
@@ -56,27 +56,27 @@ export class RecordBatch {
   }
 
   /** Returns the size of the batch with one more body of this length and the commit record. */
-  bytesWith(bodyLength: number): number {
+  sizeWithRecord(bodyLength: number): number {
     return this.#bytes + recordBytes(bodyLength) + recordHeaderBytes;
   }
 
   begin(seed: number, sync: number, chain: number): void {
     this.#buffers = [];
-    this.#stage = this.#first;
-    this.#view = toDataView(this.#first);
-    this.#from = 0;
-    this.#at = 0;
-    this.#seed = seed;
-    this.#sync = sync;
-    this.#chain = chain;
+    this.#stagingBuffer = this.#firstStagingBuffer;
+    this.#view = toDataView(this.#firstStagingBuffer);
+    this.#unflushedOffset = 0;
+    this.#writeOffset = 0;
+    this.#checksumSeed = seed;
+    this.#syncNumber = sync;
+    this.#chainChecksum = chain;
     this.#bytes = 0;
   }
 
   /** Adds a record without a body. */
-  add(head: RecordHeader): void {
+  addBodilessRecord(head: RecordHeader): void {
     this.#ensureCapacity(recordHeaderBytes);
-    const at = this.#at;
-    writeRecordHeader(this.#view, at, head, 0, this.#sync, this.#chain);
+    const at = this.#writeOffset;
+    writeRecordHeader(this.#view, at, head, 0, this.#syncNumber, this.#chainChecksum);
     this.#finishRecord(at, at + recordHeaderBytes, emptyBody);
   }
 
@@ -85,16 +85,16 @@ export class RecordBatch {
     const { index, term } = entry;
     const length = entryHeaderBytes + payload.length;
     this.#ensureCapacity(payload.length < gatherBytesMax ? recordBytes(length) : headsBytes);
-    const at = this.#at;
+    const at = this.#writeOffset;
     writeRecordHeader(
       this.#view,
       at,
       { kind: entryKind, index, term },
       length,
-      this.#sync,
-      this.#chain,
+      this.#syncNumber,
+      this.#chainChecksum,
     );
-    putEntryHeader(this.#stage, at + recordHeaderBytes, entry, payload.length);
+    putEntryHeader(this.#stagingBuffer, at + recordHeaderBytes, entry, payload.length);
     this.#finishRecord(at, at + headsBytes, payload);
   }
 
@@ -106,42 +106,43 @@ export class RecordBatch {
     const end = restAt + rest.length;
     const total = alignedLength(end - at);
     if (rest.length < gatherBytesMax) {
-      this.#stage.set(rest, restAt);
-      for (let i = end; i < at + total; i++) this.#stage[i] = 0;
-      this.#chain = crc32(this.#stage.subarray(at + 4, end), this.#seed);
-      this.#at = at + total;
+      this.#stagingBuffer.set(rest, restAt);
+      for (let i = end; i < at + total; i++) this.#stagingBuffer[i] = 0;
+      this.#chainChecksum = crc32(this.#stagingBuffer.subarray(at + 4, end), this.#checksumSeed);
+      this.#writeOffset = at + total;
     } else {
-      const headSum = crc32(this.#stage.subarray(at + 4, restAt), this.#seed);
-      this.#chain = crc32(rest, headSum);
-      this.#at = restAt;
+      const headSum = crc32(this.#stagingBuffer.subarray(at + 4, restAt), this.#checksumSeed);
+      this.#chainChecksum = crc32(rest, headSum);
+      this.#writeOffset = restAt;
       this.#flush();
       this.#buffers.push(rest);
       const padding = at + total - end;
       if (padding > 0) this.#buffers.push(new Uint8Array(padding));
     }
-    this.#view.setUint32(at, this.#chain, true);
+    this.#view.setUint32(at, this.#chainChecksum, true);
     this.#bytes += total;
   }
 
   /** Adds the commit record and returns the buffers, which stay valid until the next `begin`. */
   finish(last: Position): EncodedBatch {
     assert(!this.isEmpty, 'a sync must contain at least one record');
-    this.add({ kind: commitKind, index: last.index, term: last.term });
+    this.addBodilessRecord({ kind: commitKind, index: last.index, term: last.term });
     this.#flush();
-    return { parts: this.#buffers, bytes: this.#bytes, chain: this.#chain };
+    return { buffers: this.#buffers, bytes: this.#bytes, chainChecksum: this.#chainChecksum };
   }
 
   #ensureCapacity(bytes: number): void {
-    if (this.#at + bytes <= this.#stage.length) return;
+    if (this.#writeOffset + bytes <= this.#stagingBuffer.length) return;
     this.#flush();
-    this.#stage = new Uint8Array(stageBytes);
-    this.#view = toDataView(this.#stage);
-    this.#from = 0;
-    this.#at = 0;
+    this.#stagingBuffer = new Uint8Array(stageBytes);
+    this.#view = toDataView(this.#stagingBuffer);
+    this.#unflushedOffset = 0;
+    this.#writeOffset = 0;
   }
 
   #flush(): void {
-    if (this.#at > this.#from) this.#buffers.push(this.#stage.subarray(this.#from, this.#at));
-    this.#from = this.#at;
+    if (this.#writeOffset > this.#unflushedOffset)
+      this.#buffers.push(this.#stagingBuffer.subarray(this.#unflushedOffset, this.#writeOffset));
+    this.#unflushedOffset = this.#writeOffset;
   }
 }

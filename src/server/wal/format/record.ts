@@ -64,7 +64,7 @@ export function writeRecordHeader(
 }
 
 /** Returns true if the header at `at` is all zeros, meaning that no record was written there. */
-export function isBlank(view: DataView, at: number): boolean {
+export function isBlankHeader(view: DataView, at: number): boolean {
   for (let i = at; i < at + recordHeaderBytes; i += 4)
     if (view.getUint32(i, true) !== 0) return false;
   return true;

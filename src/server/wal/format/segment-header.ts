@@ -14,7 +14,7 @@ import type { Position } from '../../../core/raft/index.ts';
 import type { ReadableFile } from '../../../io/interfaces/index.ts';
 import { Reader } from '../../../protocol/index.ts';
 import { encodeLineage, readLineage } from '../identity.ts';
-import { unwrap, wrap } from './envelope.ts';
+import { unwrapEnvelope, wrapInEnvelope } from './envelope.ts';
 import {
   encodePosition,
   encodeText,
@@ -39,13 +39,13 @@ export type SegmentHeader = {
   /** `null` in segments created before the node knew its cluster. */
   readonly lineage: Lineage | null;
   /** Segments are numbered consecutively from 1. */
-  readonly number: number;
+  readonly segmentNumber: number;
   /** The last log position before this segment. */
-  readonly previous: Position;
+  readonly previousPosition: Position;
   /** The latest snapshot that the log was restarted from. Has index 0 if there was no restart. */
-  readonly base: Position;
+  readonly restartPosition: Position;
   /** The number and final checksum of the preceding sync. Both are 0 at the start of the log. */
-  readonly previousSync: number;
+  readonly previousSyncNumber: number;
   readonly previousChecksum: number;
 };
 
@@ -63,13 +63,13 @@ export function encodeHeader(header: SegmentHeader): Uint8Array {
   const fields = [
     encodeText(header.nodeId),
     encodeLineage(header.lineage),
-    encodeU64(header.number),
-    encodePosition(header.previous),
-    encodePosition(header.base),
-    encodeU64(header.previousSync),
+    encodeU64(header.segmentNumber),
+    encodePosition(header.previousPosition),
+    encodePosition(header.restartPosition),
+    encodeU64(header.previousSyncNumber),
     encodeU32(header.previousChecksum),
   ];
-  const wrapped = wrap(format, concatBytes(fields));
+  const wrapped = wrapInEnvelope(format, concatBytes(fields));
   assert(
     headerCopyOffsets[1] + wrapped.length <= nextMarkerOffset,
     'both copies of the header must fit in the block',
@@ -85,21 +85,21 @@ export function encodeHeader(header: SegmentHeader): Uint8Array {
  */
 export function decodeHeader(
   block: Uint8Array,
-): { readonly header: SegmentHeader; readonly seed: number } | string {
-  const [first, second] = headerCopyOffsets.map((at) => unwrap(format, block.subarray(at)));
+): { readonly header: SegmentHeader; readonly checksumSeed: number } | string {
+  const [first, second] = headerCopyOffsets.map((at) => unwrapEnvelope(format, block.subarray(at)));
   const unwrapped = typeof first === 'string' && typeof second !== 'string' ? second : first;
   if (unwrapped === undefined || typeof unwrapped === 'string') return unwrapped ?? '';
   const reader = new Reader(unwrapped.body, 'the header of a segment');
   const header = {
     nodeId: readNodeId(reader),
     lineage: readLineage(reader),
-    number: reader.whole(),
-    previous: readPosition(reader),
-    base: readPosition(reader),
-    previousSync: reader.whole(),
+    segmentNumber: reader.u64(),
+    previousPosition: readPosition(reader),
+    restartPosition: readPosition(reader),
+    previousSyncNumber: reader.u64(),
     previousChecksum: reader.u32(),
   };
-  return { header, seed: unwrapped.checksum };
+  return { header, checksumSeed: unwrapped.checksum };
 }
 
 /**
@@ -110,24 +110,24 @@ export function decodeHeader(
 const nextFormat = { magic: 'dzr-next', version: 1 };
 
 export type NextSegmentMarker = {
-  readonly number: number;
+  readonly segmentNumber: number;
   /**
    * The lowest index at which the log ended while this segment was active, which tells readers how
    * far back its truncations reach. `null` if the log was restarted in this segment, or if an
    * earlier release omitted the field.
    */
-  readonly lowest: LogIndex | null;
+  readonly lowestEndIndex: LogIndex | null;
 };
 
 /** Encodes the next-segment marker. `null` clears it. */
 export function encodeNextMarker(next: NextSegmentMarker | null): Uint8Array {
   const bytes = new Uint8Array(nextMarkerBytes);
   if (next === null) return bytes;
-  const { number, lowest } = next;
+  const { segmentNumber, lowestEndIndex } = next;
   bytes.set(
-    wrap(
+    wrapInEnvelope(
       nextFormat,
-      concatBytes([number, lowest].filter((value) => value !== null).map(encodeU64)),
+      concatBytes([segmentNumber, lowestEndIndex].filter((value) => value !== null).map(encodeU64)),
     ),
   );
   return bytes;
@@ -135,15 +135,15 @@ export function encodeNextMarker(next: NextSegmentMarker | null): Uint8Array {
 
 /** Decodes the next-segment marker. Returns `null` if it is absent or unreadable. */
 export function decodeNextMarker(block: Uint8Array): NextSegmentMarker | null {
-  const unwrapped = unwrap(
+  const unwrapped = unwrapEnvelope(
     nextFormat,
     block.subarray(nextMarkerOffset, nextMarkerOffset + nextMarkerBytes),
   );
   if (typeof unwrapped === 'string') return null;
   const view = toDataView(unwrapped.body);
   if (view.byteLength < 8 || !areSafe(view, Math.min(2, view.byteLength >> 3))) return null;
-  const lowest = unwrapped.body.length < 16 ? null : logIndex(readU64(view, 8));
-  return { number: readU64(view, 0), lowest };
+  const lowestEndIndex = unwrapped.body.length < 16 ? null : logIndex(readU64(view, 8));
+  return { segmentNumber: readU64(view, 0), lowestEndIndex };
 }
 
 /** Returns true if the first `count` 8-byte numbers are safe integers. */
@@ -151,8 +151,8 @@ const areSafe = (view: DataView, count: number): boolean =>
   Array.from({ length: count }, (_, i) => readU64(view, 8 * i)).every(Number.isSafeInteger);
 
 const readPosition = (reader: Reader): Position => ({
-  index: logIndex(reader.whole()),
-  term: term(reader.whole()),
+  index: logIndex(reader.u64()),
+  term: term(reader.u64()),
 });
 
 /**
@@ -160,39 +160,42 @@ const readPosition = (reader: Reader): Position => ({
  * sync, and is written in that sync but to a sector far from the records. If the records are
  * unreadable, the slot still shows that they were written.
  */
-export type RingEntry = {
-  readonly sync: number;
-  readonly last: Position;
+export type SyncRingEntry = {
+  readonly syncNumber: number;
+  readonly lastPosition: Position;
   /** The offset at which the sync's records end. */
-  readonly end: number;
+  readonly endOffset: number;
   readonly checksum: number;
 };
 
 export const ringEntryBytes = 40;
 
-export function encodeRingEntry(into: Uint8Array, entry: RingEntry, seed: number): void {
+export function encodeRingEntry(into: Uint8Array, entry: SyncRingEntry, seed: number): void {
   const view = toDataView(into);
-  writeU64(view, 0, entry.sync);
-  writeU64(view, 8, entry.last.index);
-  writeU64(view, 16, entry.last.term);
-  writeU64(view, 24, entry.end);
+  writeU64(view, 0, entry.syncNumber);
+  writeU64(view, 8, entry.lastPosition.index);
+  writeU64(view, 16, entry.lastPosition.term);
+  writeU64(view, 24, entry.endOffset);
   view.setUint32(32, entry.checksum, true);
   view.setUint32(36, crc32(into.subarray(0, 36), seed), true);
 }
 
 /** Returns the intact slots of the segment's ring of recent syncs, ignoring corrupt ones. */
-export async function readRing(file: ReadableFile, seed: number): Promise<readonly RingEntry[]> {
+export async function readSyncRing(
+  file: ReadableFile,
+  seed: number,
+): Promise<readonly SyncRingEntry[]> {
   const bytes = await file.read(headerBytes, ringSlots * ringSlotBytes);
-  const entries: RingEntry[] = [];
+  const entries: SyncRingEntry[] = [];
   for (let at = 0; at + ringEntryBytes <= bytes.length; at += ringSlotBytes) {
     const slot = bytes.subarray(at, at + ringEntryBytes);
     const view = toDataView(slot);
     if (view.getUint32(36, true) !== crc32(slot.subarray(0, 36), seed)) continue;
     if (!areSafe(view, 4)) continue;
     entries.push({
-      sync: readU64(view, 0),
-      last: { index: logIndex(readU64(view, 8)), term: term(readU64(view, 16)) },
-      end: readU64(view, 24),
+      syncNumber: readU64(view, 0),
+      lastPosition: { index: logIndex(readU64(view, 8)), term: term(readU64(view, 16)) },
+      endOffset: readU64(view, 24),
       checksum: view.getUint32(32, true),
     });
   }

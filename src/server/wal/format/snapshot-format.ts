@@ -18,7 +18,7 @@ import type { SnapshotMeta } from '../../../core/raft/index.ts';
 import type { ReadableFile } from '../../../io/interfaces/index.ts';
 import { decodeSnapshotMeta, encodeSnapshotMeta, Reader } from '../../../protocol/index.ts';
 import { corruptError, decodeVerified } from '../recovery/corrupt.ts';
-import { envelopeBytes, unwrap, wrap } from './envelope.ts';
+import { envelopeBytes, unwrapEnvelope, wrapInEnvelope } from './envelope.ts';
 import { encodeFlag, encodeText, encodeU32, encodeU64, toDataView } from './fields.ts';
 
 const headerFormat = { magic: 'dzr-snap', version: 1 };
@@ -37,19 +37,19 @@ export type SnapshotLayout = {
   readonly meta: SnapshotMeta;
   readonly chunkBytes: number;
   readonly headerBytes: number;
-  readonly seed: number;
+  readonly checksumSeed: number;
   readonly bodyBytes: number;
   /**
    * True if the log contained the snapshot's position when the snapshot was finished. Otherwise the
    * snapshot is valid only once the log has been restarted from it.
    */
-  readonly confirmed: boolean;
+  readonly isConfirmedByLog: boolean;
 };
 
 export function encodeSnapshotHeader(nodeId: NodeId, meta: SnapshotMeta): Uint8Array {
   const bytes = encodeSnapshotMeta(meta);
   const fields = [encodeText(nodeId), encodeU32(chunkBytes), encodeU32(bytes.length), bytes];
-  return wrap(headerFormat, concatBytes(fields));
+  return wrapInEnvelope(headerFormat, concatBytes(fields));
 }
 
 export const encodeSnapshotTrailer = (
@@ -57,7 +57,10 @@ export const encodeSnapshotTrailer = (
   confirmed: boolean,
   seed: number,
 ): Uint8Array =>
-  wrap(trailerFormat, concatBytes([encodeU64(bodyBytes), encodeFlag(confirmed), encodeU32(seed)]));
+  wrapInEnvelope(
+    trailerFormat,
+    concatBytes([encodeU64(bodyBytes), encodeFlag(confirmed), encodeU32(seed)]),
+  );
 
 /** Returns the stored size of a body, including the chunk checksums. */
 const storedBytes = (bodyBytes: number, chunk: number): number =>
@@ -72,26 +75,41 @@ export async function readLayout(file: ReadableFile, path: string): Promise<Snap
   const damaged = (offset: number, expected: string, found: string) =>
     corruptError({ file: path, offset, expected, found });
   const size = await file.size();
-  const header = unwrap(headerFormat, await file.read(0, Math.min(size, headerBytesMax)));
+  const header = unwrapEnvelope(headerFormat, await file.read(0, Math.min(size, headerBytesMax)));
   if (typeof header === 'string') throw damaged(0, 'the header of a snapshot', header);
   const trailerAt = Math.max(0, size - trailerBytes);
-  const trailer = unwrap(trailerFormat, await file.read(trailerAt, trailerBytes));
+  const trailer = unwrapEnvelope(trailerFormat, await file.read(trailerAt, trailerBytes));
   if (typeof trailer === 'string') throw damaged(trailerAt, 'the end of a snapshot', trailer);
   const { nodeId, piece, meta } = decodeVerified(path, () => {
     const front = new Reader(header.body, path);
     const fields = { nodeId: front.text(), piece: front.u32() };
-    return { ...fields, meta: decodeSnapshotMeta(front.long().slice()) };
+    return { ...fields, meta: decodeSnapshotMeta(front.bytesWithU32Length().slice()) };
   });
-  const { bodyBytes, confirmed, headerSum } = decodeVerified(path, () => {
+  const {
+    bodyBytes,
+    confirmed: isConfirmedByLog,
+    headerSum,
+  } = decodeVerified(path, () => {
     const back = new Reader(trailer.body, path);
-    return { bodyBytes: back.whole(), confirmed: back.flag(), headerSum: back.u32() };
+    return { bodyBytes: back.u64(), confirmed: back.flag(), headerSum: back.u32() };
   });
-  const seed = header.checksum;
-  if (headerSum !== seed || header.bytes + storedBytes(bodyBytes, piece) !== trailerAt) {
+  const checksumSeed = header.checksum;
+  if (
+    headerSum !== checksumSeed ||
+    header.totalBytes + storedBytes(bodyBytes, piece) !== trailerAt
+  ) {
     throw damaged(trailerAt, 'the end of this snapshot', 'the end of a different snapshot');
   }
-  const headerBytes = header.bytes;
-  return { nodeId, meta, chunkBytes: piece, headerBytes, seed, bodyBytes, confirmed };
+  const headerBytes = header.totalBytes;
+  return {
+    nodeId,
+    meta,
+    chunkBytes: piece,
+    headerBytes,
+    checksumSeed,
+    bodyBytes,
+    isConfirmedByLog,
+  };
 }
 
 /** @throws ERR_DISK_CORRUPT if the chunk is truncated or its checksum is wrong. */
@@ -107,7 +125,7 @@ export async function readChunk(
   const isComplete = stored.length === length + chunkChecksumBytes;
   const found = isComplete ? toDataView(stored).getUint32(length, true) : null;
   const bytes = stored.subarray(0, length);
-  if (found === crc32(bytes, chunkSeed(layout.seed, number))) return bytes;
+  if (found === crc32(bytes, chunkSeed(layout.checksumSeed, number))) return bytes;
   throw corruptError({
     file: path,
     offset,

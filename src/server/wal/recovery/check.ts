@@ -3,15 +3,15 @@ import type { Lineage } from '../../../base/index.ts';
 import type { Position } from '../../../core/raft/index.ts';
 import type { Disk } from '../../../io/interfaces/index.ts';
 import { openExisting, withFile } from '../files.ts';
-import { names, tailCopyPath } from '../format/layout.ts';
+import { dataDirNames, tailCopyPath } from '../format/layout.ts';
 import { readHardState, type SavedState } from '../hard-state.ts';
 import { readIdentity } from '../identity.ts';
 import { type RejoinNote, readRejoinNote } from '../rejoin.ts';
 import { isGap, listSegments } from '../segments.ts';
 import { listSnapshots, type StoredSnapshot } from '../snapshot-list.ts';
-import { wasUsed } from '../used.ts';
+import { wasDataDirUsed } from '../used.ts';
 import { CorruptError, type Damage, rejoinAsNewAdvice } from './corrupt.ts';
-import { type ExaminedDataDir, examine } from './examine.ts';
+import { type ExaminedDataDir, examineDataDir } from './examine.ts';
 import { readTailCopy } from './rewrite-tail.ts';
 
 /**
@@ -93,15 +93,18 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
   if (!known && rejoin === null)
     await attempt(async () => problems.push(await missingIdentityProblem(disk)));
   const hardState = identity && (await attempt(() => readHardState(disk, identity.nodeId)));
-  if (hardState?.damage) problems.push({ ...hardState.damage, ...singleSlotDamage });
-  const state = hardState?.newest.state ?? null;
+  if (hardState?.otherSlotDamage)
+    problems.push({ ...hardState.otherSlotDamage, ...singleSlotDamage });
+  const state = hardState?.latestSlot.state ?? null;
   const again = await attempt(() => readTailCopy(disk));
   if (again !== null) problems.push(interruptedStartProblem(again));
   // The tail of the log may be half rewritten, so it cannot be checked until the next start
   // completes the rewrite.
   const isReadable = again === null || typeof again === 'string';
   const examined =
-    identity && state && isReadable ? await attempt(() => examine(disk, identity, state)) : null;
+    identity && state && isReadable
+      ? await attempt(() => examineDataDir(disk, identity, state))
+      : null;
   problems.push(...(examined === null ? [] : listProblems(examined)));
   const segments = (await attempt(() => segmentReports(disk, examined))) ?? [];
   const snapshots =
@@ -120,10 +123,12 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
     vows: state && { ...state, suspect: examined?.suspect ?? state.suspect },
     last: examined && getLastPosition(examined),
     segments,
-    snapshots: await Promise.all((snapshots?.held ?? []).map((one) => snapshotReport(disk, one))),
+    snapshots: await Promise.all((snapshots?.intact ?? []).map((one) => snapshotReport(disk, one))),
     rejoin,
-    aside: (await disk.list(names.aside)).map((name) => `${names.aside}/${name}`),
-    damagedCopies: (await disk.list(names.damaged)).map((name) => `${names.damaged}/${name}`),
+    aside: (await disk.list(dataDirNames.aside)).map((name) => `${dataDirNames.aside}/${name}`),
+    damagedCopies: (await disk.list(dataDirNames.damaged)).map(
+      (name) => `${dataDirNames.damaged}/${name}`,
+    ),
     problems: deduplicate(problems),
   };
 }
@@ -146,22 +151,22 @@ const interruptedStartProblem = (again: object | string): DataDirProblem => ({
 });
 
 async function missingIdentityProblem(disk: Disk): Promise<DataDirProblem> {
-  const used = await wasUsed(disk);
+  const used = await wasDataDirUsed(disk);
   return {
-    file: names.identity,
+    file: dataDirNames.identity,
     offset: 0,
     expected: 'the identity of a node',
     found: 'no file',
     verdict: 'unusable',
     means: used
-      ? `this directory was used by a node, but its identity file is missing: restore "${names.identity}"; otherwise ${rejoinAsNewAdvice}`
+      ? `this directory was used by a node, but its identity file is missing: restore "${dataDirNames.identity}"; otherwise ${rejoinAsNewAdvice}`
       : 'this is not a data directory, or no node has ever started in it',
   };
 }
 
-function listProblems({ image, snapshots, suspect }: ExaminedDataDir): DataDirProblem[] {
-  const { covered, damage, dirtyTo, mark, last } = image;
-  const problems: DataDirProblem[] = covered.map(({ resumedAt: _, ...place }) => ({
+function listProblems({ scannedLog, snapshots, suspect }: ExaminedDataDir): DataDirProblem[] {
+  const { snapshotCoveredDamage, damage, nonZeroEndOffset, lastSyncMark, lastSegment } = scannedLog;
+  const problems: DataDirProblem[] = snapshotCoveredDamage.map(({ resumeOffset: _, ...place }) => ({
     ...place,
     verdict: 'damaged',
     means: 'a snapshot covers this range, so nothing is lost; the next compaction removes it',
@@ -171,25 +176,25 @@ function listProblems({ image, snapshots, suspect }: ExaminedDataDir): DataDirPr
     problems.push({ ...error.damage, verdict: 'damaged', means });
   }
   if (damage !== null) {
-    const isKnown = image.suspect === null || suspect === null;
+    const isKnown = scannedLog.suspect === null || suspect === null;
     const means = isKnown ? knownEndAdvice : formatSuspectAdvice(suspect);
     problems.push({ ...damage, verdict: 'damaged', means });
-  } else if (dirtyTo > mark.offset) {
+  } else if (nonZeroEndOffset > lastSyncMark.offset) {
     problems.push({
-      file: last.path,
-      offset: mark.offset,
+      file: lastSegment.path,
+      offset: lastSyncMark.offset,
       expected: 'zeros after the end of the log',
-      found: `${dirtyTo - mark.offset} bytes of an incomplete sync`,
+      found: `${nonZeroEndOffset - lastSyncMark.offset} bytes of an incomplete sync`,
       verdict: 'damaged',
       means: 'a crash interrupted a write that was never acknowledged; the next start truncates it',
     });
   }
-  if (suspect !== null && image.suspect === null) {
+  if (suspect !== null && scannedLog.suspect === null) {
     problems.push({
-      file: names.hardState,
+      file: dataDirNames.hardState,
       offset: 0,
       expected: `a log that reaches index ${suspect.index} of term ${suspect.term}`,
-      found: `a log that ends at index ${image.replay.extent.last.index}`,
+      found: `a log that ends at index ${scannedLog.replay.extent.lastPosition.index}`,
       verdict: 'damaged',
       means: formatSuspectAdvice(suspect),
     });
@@ -212,21 +217,21 @@ async function segmentReports(
   disk: Disk,
   examined: ExaminedDataDir | null,
 ): Promise<SegmentReport[]> {
-  const segmentFiles = examined?.places ?? (await listSegments(disk));
+  const segmentFiles = examined?.segmentFiles ?? (await listSegments(disk));
   const reports: SegmentReport[] = [];
   for (const [i, place] of segmentFiles.entries()) {
     if (isGap(place) && !place.exists) continue;
     const next = segmentFiles[i + 1];
-    const isLast = examined?.image.last === place;
+    const isLast = examined?.scannedLog.lastSegment === place;
     reports.push({
       path: place.path,
       bytes: await getFileSize(disk, place.path),
-      from: isGap(place) ? null : place.header.previous,
+      from: isGap(place) ? null : place.header.previousPosition,
       to: isLast
-        ? (examined?.image.replay.extent.last ?? null)
+        ? (examined?.scannedLog.replay.extent.lastPosition ?? null)
         : next === undefined || isGap(next)
           ? null
-          : next.header.previous,
+          : next.header.previousPosition,
     });
   }
   return reports;
@@ -234,9 +239,9 @@ async function segmentReports(
 
 async function snapshotReport(
   disk: Disk,
-  { path, meta: { index, term }, confirmed }: StoredSnapshot,
+  { path, meta: { index, term }, isConfirmedByLog }: StoredSnapshot,
 ): Promise<SnapshotReport> {
-  return { path, index, term, vouched: confirmed, bytes: await getFileSize(disk, path) };
+  return { path, index, term, vouched: isConfirmedByLog, bytes: await getFileSize(disk, path) };
 }
 
 const getFileSize = async (disk: Disk, path: string): Promise<number> =>

@@ -25,15 +25,15 @@ export const rejoinAsNewAdvice =
   'the node must not restart under its id: move the data directory aside and attach this node as a new one';
 
 /**
- * A file in the data directory is corrupt. If `isLost` is true, it cannot be recovered locally and
+ * A file in the data directory is corrupt. If `isUnrecoverable` is true, it cannot be recovered locally and
  * the node can only rejoin under a new id. Otherwise an operator must investigate first.
  */
 export class CorruptError extends ClusterError {
   readonly damage: Damage;
   readonly advice: string;
-  readonly isLost: boolean;
+  readonly isUnrecoverable: boolean;
 
-  constructor(damage: Damage, advice: string, isLost: boolean) {
+  constructor(damage: Damage, advice: string, isUnrecoverable: boolean) {
     const { file, offset, expected, found } = damage;
     const first = found.includes(unreadable)
       ? 'restart the node if the read error was temporary; otherwise '
@@ -42,7 +42,7 @@ export class CorruptError extends ClusterError {
     super('ERR_DISK_CORRUPT', message);
     this.damage = damage;
     this.advice = first + advice;
-    this.isLost = isLost;
+    this.isUnrecoverable = isUnrecoverable;
   }
 
   /** True if the file is intact but was written by a later release. */
@@ -93,4 +93,5 @@ export const unknownContentsError = (file: string, reason: string): CorruptError
 export const isLaterRelease = ({ found }: Damage): boolean => found.includes(unknownToRelease);
 
 /** Returns true if the error means that the node can only rejoin under a new id. */
-export const isLost = (error: unknown): boolean => error instanceof CorruptError && error.isLost;
+export const isUnrecoverableError = (error: unknown): boolean =>
+  error instanceof CorruptError && error.isUnrecoverable;

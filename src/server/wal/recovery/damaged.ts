@@ -2,7 +2,7 @@
 import { isDiskFull } from '../../../base/index.ts';
 import type { Disk, DiskFile, ReadableFile } from '../../../io/interfaces/index.ts';
 import { createFile, parentDirectory, withFile } from '../files.ts';
-import { names } from '../format/layout.ts';
+import { dataDirNames } from '../format/layout.ts';
 import { ErrorMaskingFile } from './unreadable.ts';
 
 const chunkBytes = 1024 * 1024;
@@ -16,9 +16,9 @@ const baseName = (path: string): string => path.slice(parentDirectory(path).leng
  * full.
  */
 export async function copyToDamaged(disk: Disk, path: string, suffix: string): Promise<void> {
-  await disk.makeDirectory(names.damaged);
-  if ((await disk.list(names.damaged)).length >= damagedFilesMax) return;
-  const copy = `${names.damaged}/${baseName(path)}-${suffix}`;
+  await disk.makeDirectory(dataDirNames.damaged);
+  if ((await disk.list(dataDirNames.damaged)).length >= damagedFilesMax) return;
+  const copy = `${dataDirNames.damaged}/${baseName(path)}-${suffix}`;
   if (await disk.exists(copy)) return;
   const source = await disk.open(path, 'read');
   if (source === null) return;
@@ -44,10 +44,10 @@ async function copyBytes(source: ReadableFile, target: DiskFile): Promise<void> 
 
 /** Moves `path` to the `damaged` directory, or removes it if the limit has been reached. */
 export async function moveToDamaged(disk: Disk, path: string): Promise<void> {
-  await disk.makeDirectory(names.damaged);
-  const isAtLimit = (await disk.list(names.damaged)).length >= damagedFilesMax;
+  await disk.makeDirectory(dataDirNames.damaged);
+  const isAtLimit = (await disk.list(dataDirNames.damaged)).length >= damagedFilesMax;
   if (isAtLimit) await disk.remove(path);
-  else await disk.rename(path, `${names.damaged}/${baseName(path)}`);
-  await disk.syncDirectory(names.damaged);
+  else await disk.rename(path, `${dataDirNames.damaged}/${baseName(path)}`);
+  await disk.syncDirectory(dataDirNames.damaged);
   await disk.syncDirectory(parentDirectory(path));
 }

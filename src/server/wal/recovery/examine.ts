@@ -3,8 +3,8 @@
 import { bootNumber, type Membership, term } from '../../../base/index.ts';
 import type { Entry, Position, SnapshotMeta } from '../../../core/raft/index.ts';
 import type { Disk } from '../../../io/interfaces/index.ts';
-import { names } from '../format/layout.ts';
-import { furthest, reaches } from '../format/position.ts';
+import { dataDirNames } from '../format/layout.ts';
+import { findMostUpToDate, isAtLeastAsUpToDate } from '../format/position.ts';
 import type { SavedState } from '../hard-state.ts';
 import type { Identity } from '../identity.ts';
 import { listSegments, type Segment, type SegmentGap } from '../segments.ts';
@@ -14,19 +14,19 @@ import {
   checkOwner,
   chooseSnapshot,
   entriesAfter,
-  type LogImage,
   noSnapshot,
   readLog,
+  type ScannedLog,
 } from './recovery.ts';
 
 export type ExaminedDataDir = {
-  readonly places: readonly (Segment | SegmentGap)[];
+  readonly segmentFiles: readonly (Segment | SegmentGap)[];
   readonly snapshots: SnapshotList;
-  readonly image: LogImage;
+  readonly scannedLog: ScannedLog;
   /** The snapshot that the log continues from. Has index 0 if there is none. */
   readonly snapshot: SnapshotMeta;
   /** Snapshots that do not belong to this log. */
-  readonly unwanted: readonly StoredSnapshot[];
+  readonly unrelatedSnapshots: readonly StoredSnapshot[];
   /** Consecutive entries after the snapshot. */
   readonly entries: readonly Entry[];
   /** A position that the node may have acknowledged but can no longer read. */
@@ -34,30 +34,35 @@ export type ExaminedDataDir = {
 };
 
 /** @throws CorruptError if the directory cannot be used under this node's id or by this release. */
-export async function examine(
+export async function examineDataDir(
   disk: Disk,
   identity: Identity,
   state: SavedState,
 ): Promise<ExaminedDataDir> {
-  const places = await listSegments(disk);
-  checkOwner(places, identity);
+  const segmentFiles = await listSegments(disk);
+  checkOwner(segmentFiles, identity);
   const snapshots = await listSnapshots(disk, identity.nodeId);
-  const { held, damaged } = snapshots;
-  const through = held.findLast(({ confirmed }) => confirmed)?.meta ?? noSnapshot;
-  const waiting = held.filter(
-    (candidate) => !candidate.confirmed && candidate.meta.index > through.index,
+  const { intact, damaged } = snapshots;
+  const latestConfirmed =
+    intact.findLast(({ isConfirmedByLog }) => isConfirmedByLog)?.meta ?? noSnapshot;
+  const waiting = intact.filter(
+    (candidate) => !candidate.isConfirmedByLog && candidate.meta.index > latestConfirmed.index,
   );
-  const cover = { through, waiting: waiting.map(({ meta }) => meta) };
-  const image = await readLog(disk, places, cover);
-  const { chosen, unwanted } = chooseSnapshot(held, image.replay);
+  const cover = { latestConfirmed, unconfirmedSnapshots: waiting.map(({ meta }) => meta) };
+  const scannedLog = await readLog(disk, segmentFiles, cover);
+  const { chosen, unrelatedSnapshots } = chooseSnapshot(intact, scannedLog.replay);
   const snapshot = chosen?.meta ?? noSnapshot;
-  const readable = entriesAfter(snapshot, image, damaged.at(-1)?.error.damage ?? null);
-  const entries = readable.filter(({ index }) => index <= (image.truncatedTo?.index ?? index));
-  checkTerm(image, state);
+  const readable = entriesAfter(snapshot, scannedLog, damaged.at(-1)?.error.damage ?? null);
+  const entries = readable.filter(({ index }) => index <= (scannedLog.truncatedTo?.index ?? index));
+  checkTerm(scannedLog, state);
   const end = entries.at(-1) ?? snapshot;
-  const evidence = furthest([state.suspect, image.suspect, findSnapshotConflict(snapshot, image)]);
-  const suspect = evidence === null || reaches(end, evidence) ? null : evidence;
-  return { places, snapshots, image, snapshot, unwanted, entries, suspect };
+  const evidence = findMostUpToDate([
+    state.suspect,
+    scannedLog.suspect,
+    findSnapshotConflict(snapshot, scannedLog),
+  ]);
+  const suspect = evidence === null || isAtLeastAsUpToDate(end, evidence) ? null : evidence;
+  return { segmentFiles, snapshots, scannedLog, snapshot, unrelatedSnapshots, entries, suspect };
 }
 
 /**
@@ -67,20 +72,22 @@ export async function examine(
  */
 function findSnapshotConflict(
   snapshot: Position,
-  { replay: { extent } }: LogImage,
+  { replay: { extent } }: ScannedLog,
 ): Position | null {
-  return extent.contains(snapshot) || reaches(snapshot, extent.last) ? null : extent.last;
+  return extent.contains(snapshot) || isAtLeastAsUpToDate(snapshot, extent.lastPosition)
+    ? null
+    : extent.lastPosition;
 }
 
 /**
  * An entry with a term above the current term means that a durable term, and possibly a vote, was
  * lost.
  */
-function checkTerm({ replay }: LogImage, { term }: SavedState): void {
+function checkTerm({ replay }: ScannedLog, { term }: SavedState): void {
   if (replay.lastTerm <= term) return;
   throw dataLostError(
     {
-      file: names.hardState,
+      file: dataDirNames.hardState,
       offset: 0,
       expected: `a term of at least ${replay.lastTerm}, to match the log`,
       found: `${term}`,
@@ -104,12 +111,12 @@ export async function readLatestMembership(
     suspect: null,
   };
   try {
-    const { entries, snapshot } = await examine(disk, identity, state);
+    const { entries, snapshot } = await examineDataDir(disk, identity, state);
     const newest = entries.findLast(({ kind }) => kind === 'membership');
     return newest?.kind === 'membership' ? newest : snapshot;
   } catch (error) {
     if (!(error instanceof CorruptError)) throw error;
-    const { held } = await listSnapshots(disk, identity.nodeId);
-    return held.at(-1)?.meta ?? noSnapshot;
+    const { intact } = await listSnapshots(disk, identity.nodeId);
+    return intact.at(-1)?.meta ?? noSnapshot;
   }
 }

@@ -12,9 +12,9 @@ import type { Entry, Position, SnapshotMeta } from '../../../core/raft/index.ts'
 import type { Disk, ReadableFile } from '../../../io/interfaces/index.ts';
 import { decodeEntry } from '../../../protocol/index.ts';
 import { openExisting, withFile } from '../files.ts';
-import { names, recordsOffset } from '../format/layout.ts';
-import { furthest, reaches } from '../format/position.ts';
-import { readRing } from '../format/segment-header.ts';
+import { dataDirNames, recordsOffset } from '../format/layout.ts';
+import { findMostUpToDate, isAtLeastAsUpToDate } from '../format/position.ts';
+import { readSyncRing } from '../format/segment-header.ts';
 import type { Identity } from '../identity.ts';
 import { isGap, type Segment, type SegmentGap } from '../segments.ts';
 import type { StoredSnapshot } from '../snapshot-list.ts';
@@ -27,9 +27,9 @@ import {
   decodeVerified,
   unknownContentsError,
 } from './corrupt.ts';
-import { Replay } from './replay.ts';
+import { RecordReplay } from './replay.ts';
 import { type SnapshotCoverage, salvage } from './salvage.ts';
-import { type ChainEnd, SegmentScanner, type SyncMark } from './segment-scanner.ts';
+import { type ChecksumChainEnd, SegmentScanner, type SyncMark } from './segment-scanner.ts';
 import { ErrorMaskingFile, unreadable } from './unreadable.ts';
 
 const chunkBytes = 1024 * 1024;
@@ -45,43 +45,43 @@ export const noSnapshot: SnapshotMeta = {
 };
 
 /** Corruption that is harmless because a snapshot covers the unreadable range. */
-export type CoveredDamage = Damage & {
+export type SnapshotCoveredDamage = Damage & {
   /** The offset at which reading resumed, or `null` if no part of the file is needed. */
-  readonly resumedAt: number | null;
+  readonly resumeOffset: number | null;
 };
 
 /** The readable part of the log, and the corruption found while reading it. */
-export type LogImage = {
-  readonly replay: Replay;
+export type ScannedLog = {
+  readonly replay: RecordReplay;
   /** The segment in which the log ends. `mark` is the end within that segment. */
-  readonly last: Segment;
-  readonly mark: SyncMark;
+  readonly lastSegment: Segment;
+  readonly lastSyncMark: SyncMark;
   /** The file offset at which the records of the last sync start. */
-  readonly lastFrom: number;
+  readonly lastSyncOffset: number;
   /** The segments up to and including `last`. */
   readonly segments: readonly Segment[];
   /**
    * The number of leading segments that were skipped. A snapshot covers them, so only log readers
    * need them.
    */
-  readonly old: number;
-  readonly stretches: SparseIndex;
+  readonly skippedSegmentCount: number;
+  readonly sparseIndex: SparseIndex;
   /** The files after `last`, which contain no usable data. */
-  readonly unusable: readonly (Segment | SegmentGap)[];
+  readonly unusableSegments: readonly (Segment | SegmentGap)[];
   /** Files before a gap in the segment sequence. A snapshot covers them. */
-  readonly dead: readonly string[];
-  readonly covered: readonly CoveredDamage[];
+  readonly obsoleteSegmentPaths: readonly string[];
+  readonly snapshotCoveredDamage: readonly SnapshotCoveredDamage[];
   /**
    * The end of the non-zero bytes in `last`. The bytes between `mark` and this offset are unusable.
    */
-  readonly dirtyTo: number;
+  readonly nonZeroEndOffset: number;
   /**
    * The numbers of the syncs that are listed in the segment's ring of recent syncs but whose
    * records are unreadable.
    */
-  readonly staleSyncs: readonly number[];
+  readonly unreadableSyncNumbers: readonly number[];
   /** Where and why reading stopped, unless it stopped at unwritten space. */
-  readonly broken: ChainEnd['broken'];
+  readonly chainBreak: ChecksumChainEnd['chainBreak'];
   /** The first missing or unreadable data for which there is evidence that it was written. */
   readonly damage: Damage | null;
   /**
@@ -101,9 +101,9 @@ export type LogImage = {
 export async function readLog(
   disk: Disk,
   segmentFiles: readonly (Segment | SegmentGap)[],
-  cover: SnapshotCoverage,
-): Promise<LogImage> {
-  const { through } = cover;
+  snapshotCoverage: SnapshotCoverage,
+): Promise<ScannedLog> {
+  const { latestConfirmed } = snapshotCoverage;
   const end = segmentFiles.at(-1);
   if (end === undefined) throw missingLogError();
   // The last segment contains the latest acknowledged entries. Without it, there is no way to tell
@@ -113,58 +113,69 @@ export async function readLog(
   // All surviving entries after `through` were written after a segment that started at or before
   // `through`, so reading can start at the last such segment.
   const found = segmentFiles.findLastIndex(
-    (segmentFile) => !isGap(segmentFile) && segmentFile.header.previous.index <= through.index,
+    (segmentFile) =>
+      !isGap(segmentFile) && segmentFile.header.previousPosition.index <= latestConfirmed.index,
   );
   const startAt = Math.max(0, found);
   const first = segmentFiles[startAt];
   assert(first !== undefined, 'the log must have a segment');
   if (isGap(first)) throw dataLostError(first.damage, 'part of the log is lost');
-  const covered: CoveredDamage[] = segmentFiles
+  const snapshotCoveredDamage: SnapshotCoveredDamage[] = segmentFiles
     .slice(0, startAt)
     .filter(isGap)
-    .map(({ damage }) => ({ ...damage, resumedAt: null }));
+    .map(({ damage }) => ({ ...damage, resumeOffset: null }));
   const firstContiguous =
     segmentFiles.findLastIndex((segmentFile, i) => i < startAt && isGap(segmentFile)) + 1;
   const old = segmentFiles
     .slice(firstContiguous, startAt)
     .filter((segmentFile): segmentFile is Segment => !isGap(segmentFile));
-  const stretches = new SparseIndex();
+  const sparseIndex = new SparseIndex();
   for (const [i, segment] of old.entries()) {
-    stretches.addClosed(segment, (old[i + 1] ?? first).header.previous);
+    sparseIndex.addClosedSegment(segment, (old[i + 1] ?? first).header.previousPosition);
   }
-  const { previous, base, previousSync, previousChecksum } = first.header;
-  let replay = new Replay(previous, base, through.index);
-  let mark: SyncMark = { offset: recordsOffset, sync: previousSync, chain: previousChecksum };
+  const { previousPosition, restartPosition, previousSyncNumber, previousChecksum } = first.header;
+  let replay = new RecordReplay(previousPosition, restartPosition, latestConfirmed.index);
+  let lastSyncMark: SyncMark = {
+    offset: recordsOffset,
+    syncNumber: previousSyncNumber,
+    chainChecksum: previousChecksum,
+  };
   for (let at = startAt; ; at++) {
     const segment = segmentFiles[at];
     assert(segment !== undefined && !isGap(segment), 'reading must continue in a readable segment');
     const after = segmentFiles[at + 1];
     const next = after === undefined || isGap(after) ? null : after;
-    const start = { ...mark, offset: recordsOffset };
-    stretches.begin(segment, start, replay.extent.last);
-    const read = await readSegment({ disk, cover, stretches }, segment, next, start, replay);
-    if (read.damage !== null) covered.push(read.damage);
-    ({ replay } = read);
-    const { end: ended } = read;
-    mark = ended.mark;
-    if (follows(next, mark, replay)) continue;
-    const before = segmentFiles.slice(0, firstContiguous);
-    return finishImage(disk, through, {
+    const start = { ...lastSyncMark, offset: recordsOffset };
+    sparseIndex.beginSegment(segment, start, replay.extent.lastPosition);
+    const read = await readSegment(
+      { disk, snapshotCoverage, sparseIndex },
+      segment,
+      next,
+      start,
       replay,
-      last: segment,
-      mark,
-      lastFrom: ended.lastFrom,
+    );
+    if (read.damage !== null) snapshotCoveredDamage.push(read.damage);
+    ({ replay } = read);
+    const { chainEnd: ended } = read;
+    lastSyncMark = ended.lastSyncMark;
+    if (follows(next, lastSyncMark, replay)) continue;
+    const before = segmentFiles.slice(0, firstContiguous);
+    return finishImage(disk, latestConfirmed, {
+      replay,
+      lastSegment: segment,
+      lastSyncMark,
+      lastSyncOffset: ended.lastSyncOffset,
       segments: segmentFiles
         .slice(firstContiguous, at + 1)
         .filter((segmentFile): segmentFile is Segment => !isGap(segmentFile)),
-      old: old.length,
-      stretches,
-      unusable: segmentFiles.slice(at + 1),
-      dead: before
+      skippedSegmentCount: old.length,
+      sparseIndex,
+      unusableSegments: segmentFiles.slice(at + 1),
+      obsoleteSegmentPaths: before
         .filter((segmentFile) => !isGap(segmentFile) || segmentFile.exists)
         .map(({ path }) => path),
-      covered,
-      broken: ended.broken,
+      snapshotCoveredDamage,
+      chainBreak: ended.chainBreak,
     });
   }
 }
@@ -173,53 +184,53 @@ export async function readLog(
  * Returns true if `next` starts exactly where reading stopped. A segment is only started once
  * everything before it is durable, so a mismatch means that data was lost.
  */
-const follows = (next: Segment | null, mark: SyncMark, { extent }: Replay): boolean =>
+const follows = (next: Segment | null, mark: SyncMark, { extent }: RecordReplay): boolean =>
   next !== null &&
-  next.header.previousSync === mark.sync &&
-  next.header.previousChecksum === mark.chain &&
-  next.header.previous.index === extent.last.index;
+  next.header.previousSyncNumber === mark.syncNumber &&
+  next.header.previousChecksum === mark.chainChecksum &&
+  next.header.previousPosition.index === extent.lastPosition.index;
 
 type SegmentReadResult = {
-  readonly replay: Replay;
-  readonly end: ChainEnd;
-  readonly damage: CoveredDamage | null;
+  readonly replay: RecordReplay;
+  readonly chainEnd: ChecksumChainEnd;
+  readonly damage: SnapshotCoveredDamage | null;
 };
 
 type ReadingDeps = {
   readonly disk: Disk;
-  readonly cover: SnapshotCoverage;
-  readonly stretches: SparseIndex;
+  readonly snapshotCoverage: SnapshotCoverage;
+  readonly sparseIndex: SparseIndex;
 };
 
 /** Follows the checksum chain through `segment`, skipping corruption that a snapshot covers. */
 async function readSegment(
-  { disk, cover, stretches }: ReadingDeps,
+  { disk, snapshotCoverage, sparseIndex }: ReadingDeps,
   segment: Segment,
   next: Segment | null,
   start: SyncMark,
-  replay: Replay,
+  replay: RecordReplay,
 ): Promise<SegmentReadResult> {
   return withFile(await openExisting(disk, segment.path, 'read'), async (opened) => {
     const file = new ErrorMaskingFile(opened);
-    const scanner = new SegmentScanner(file, await file.size(), segment.seed);
-    const end = await scanner.followChain(start, (records, mark) => {
+    const scanner = new SegmentScanner(file, await file.size(), segment.checksumSeed);
+    const chainEnd = await scanner.followChecksumChain(start, (records, mark) => {
       for (const record of records) replay.apply(record, segment.path);
-      stretches.addSync(records, mark, replay.extent.last);
+      sparseIndex.addSync(records, mark, replay.extent.lastPosition);
     });
-    const salvaged = follows(next, end.mark, replay)
+    const salvaged = follows(next, chainEnd.lastSyncMark, replay)
       ? null
-      : await salvage(file, scanner, segment, end, cover, next);
-    if (salvaged === null) return { replay, end, damage: null };
+      : await salvage(file, scanner, segment, chainEnd, snapshotCoverage, next);
+    if (salvaged === null) return { replay, chainEnd, damage: null };
     const damage = {
       file: segment.path,
-      offset: end.broken?.offset ?? end.mark.offset,
-      expected: `a record of sync ${end.mark.sync + 1}`,
-      found: file.badAt === null ? (end.broken?.reason ?? 'zeros') : unreadable,
-      resumedAt: salvaged.resumedAt,
+      offset: chainEnd.chainBreak?.offset ?? chainEnd.lastSyncMark.offset,
+      expected: `a record of sync ${chainEnd.lastSyncMark.syncNumber + 1}`,
+      found: file.firstErrorOffset === null ? (chainEnd.chainBreak?.reason ?? 'zeros') : unreadable,
+      resumeOffset: salvaged.resumeOffset,
     };
-    stretches.clear();
-    stretches.synced(salvaged.end.mark, salvaged.replay.extent.last);
-    return { replay: salvaged.replay, end: salvaged.end, damage };
+    sparseIndex.clear();
+    sparseIndex.recordSyncEnd(salvaged.chainEnd.lastSyncMark, salvaged.replay.extent.lastPosition);
+    return { replay: salvaged.replay, chainEnd: salvaged.chainEnd, damage };
   });
 }
 
@@ -227,42 +238,52 @@ async function readSegment(
 async function finishImage(
   disk: Disk,
   through: Position,
-  image: Omit<LogImage, 'dirtyTo' | 'staleSyncs' | 'suspect' | 'truncatedTo' | 'damage'>,
-): Promise<LogImage> {
-  const { last, mark, broken, unusable } = image;
-  const unread = mark.sync + 1;
-  const { ring, dirtyTo, badAt } = await withFile(
-    await openExisting(disk, last.path, 'read'),
-    async (opened) => {
-      const file = new ErrorMaskingFile(opened);
-      const ring = (await readRing(file, last.seed)).filter(({ sync }) => sync >= unread);
-      return { ring, dirtyTo: await findNonZeroEnd(file, mark.offset), badAt: file.badAt };
-    },
-  );
-  const bad = findReadErrorAfterEnd(last, badAt, unusable);
+  image: Omit<
+    ScannedLog,
+    'nonZeroEndOffset' | 'unreadableSyncNumbers' | 'suspect' | 'truncatedTo' | 'damage'
+  >,
+): Promise<ScannedLog> {
+  const { lastSegment, lastSyncMark, chainBreak, unusableSegments } = image;
+  const unread = lastSyncMark.syncNumber + 1;
+  const {
+    ring,
+    dirtyTo: nonZeroEndOffset,
+    badAt,
+  } = await withFile(await openExisting(disk, lastSegment.path, 'read'), async (opened) => {
+    const file = new ErrorMaskingFile(opened);
+    const ring = (await readSyncRing(file, lastSegment.checksumSeed)).filter(
+      ({ syncNumber }) => syncNumber >= unread,
+    );
+    return {
+      ring,
+      dirtyTo: await findNonZeroEnd(file, lastSyncMark.offset),
+      badAt: file.firstErrorOffset,
+    };
+  });
+  const bad = findReadErrorAfterEnd(lastSegment, badAt, unusableSegments);
   if (bad !== undefined) throw dataLostError(bad, 'some data of this node is lost');
   const traces: SyncEvidence[] = [...ring];
-  for (const segmentFile of unusable) {
+  for (const segmentFile of unusableSegments) {
     if (isGap(segmentFile)) continue;
-    const { previous, previousSync } = segmentFile.header;
+    const { previousPosition, previousSyncNumber } = segmentFile.header;
     const file = await openExisting(disk, segmentFile.path, 'read');
-    traces.push({ sync: previousSync, last: previous });
-    traces.push(...(await withFile(file, () => readRing(file, segmentFile.seed))));
+    traces.push({ syncNumber: previousSyncNumber, lastPosition: previousPosition });
+    traces.push(...(await withFile(file, () => readSyncRing(file, segmentFile.checksumSeed))));
   }
-  const [after] = unusable;
-  const isGone = broken === null && after !== undefined && isGap(after);
+  const [after] = unusableSegments;
+  const isGone = chainBreak === null && after !== undefined && isGap(after);
   const damage = isGone
     ? after.damage
     : {
-        file: last.path,
-        offset: broken?.offset ?? mark.offset,
+        file: lastSegment.path,
+        offset: chainBreak?.offset ?? lastSyncMark.offset,
         expected: `sync ${unread}, which other records refer to`,
-        found: broken?.reason ?? 'no records',
+        found: chainBreak?.reason ?? 'no records',
       };
   return {
     ...image,
-    dirtyTo,
-    staleSyncs: ring.map(({ sync }) => sync),
+    nonZeroEndOffset,
+    unreadableSyncNumbers: ring.map(({ syncNumber }) => syncNumber),
     damage: traces.length === 0 ? null : damage,
     ...inferLoss(image, traces, through),
   };
@@ -302,37 +323,45 @@ async function findNonZeroEnd(file: ReadableFile, from: number): Promise<number>
  * The last log position after a sync, as recorded in a segment's ring of recent syncs or in a
  * segment header.
  */
-type SyncEvidence = { readonly sync: number; readonly last: Position };
+type SyncEvidence = { readonly syncNumber: number; readonly lastPosition: Position };
 
 /**
  * Infers how the unreadable records changed the log, from the positions that were recorded for
  * their syncs.
  */
 function inferLoss(
-  { replay: { extent }, mark }: Pick<LogImage, 'replay' | 'mark'>,
+  { replay: { extent }, lastSyncMark }: Pick<ScannedLog, 'replay' | 'lastSyncMark'>,
   traces: readonly SyncEvidence[],
   through: Position,
-): Pick<LogImage, 'truncatedTo' | 'suspect'> {
-  const suspect = furthest(traces.map((trace) => trace.last));
+): Pick<ScannedLog, 'truncatedTo' | 'suspect'> {
+  const suspect = findMostUpToDate(traces.map((trace) => trace.lastPosition));
   const [first, ...others] = traces;
   if (suspect === null || first === undefined) return { truncatedTo: null, suspect: null };
-  const { last } = extent;
-  if (!reaches(last, suspect)) return { truncatedTo: null, suspect };
+  const { lastPosition } = extent;
+  if (!isAtLeastAsUpToDate(lastPosition, suspect)) return { truncatedTo: null, suspect };
   const newest = others.reduce(
-    (latest, candidate) => (candidate.sync > latest.sync ? candidate : latest),
+    (latest, candidate) => (candidate.syncNumber > latest.syncNumber ? candidate : latest),
     first,
   );
   // Two logs that contain an entry with the same index and term are identical up to it (R5). The
   // resulting log is therefore fully known, and everything after it was truncated (D2).
   const isKnown =
-    newest.sync >= mark.sync && newest.last.index >= through.index && extent.contains(newest.last);
+    newest.syncNumber >= lastSyncMark.syncNumber &&
+    newest.lastPosition.index >= through.index &&
+    extent.contains(newest.lastPosition);
   if (isKnown) {
-    return { truncatedTo: newest.last.index < last.index ? newest.last : null, suspect: null };
+    return {
+      truncatedTo: newest.lastPosition.index < lastPosition.index ? newest.lastPosition : null,
+      suspect: null,
+    };
   }
   // A later leader replaced the tail with entries from earlier terms. The readable tail is either
   // the replaced one or, if a power failure lost the replacement, the last one acknowledged. The
   // node cannot tell which until it receives an entry from a later term.
-  return { truncatedTo: null, suspect: { index: nextIndex(last.index), term: last.term } };
+  return {
+    truncatedTo: null,
+    suspect: { index: nextIndex(lastPosition.index), term: lastPosition.term },
+  };
 }
 
 /**
@@ -340,16 +369,19 @@ function inferLoss(
  */
 export function chooseSnapshot(
   held: readonly StoredSnapshot[],
-  replay: Replay,
-): { readonly chosen: StoredSnapshot | null; readonly unwanted: readonly StoredSnapshot[] } {
-  const belongsToLog = ({ meta, confirmed }: StoredSnapshot): boolean =>
-    confirmed ||
-    (meta.index === replay.base.index && meta.term === replay.base.term) ||
+  replay: RecordReplay,
+): {
+  readonly chosen: StoredSnapshot | null;
+  readonly unrelatedSnapshots: readonly StoredSnapshot[];
+} {
+  const belongsToLog = ({ meta, isConfirmedByLog }: StoredSnapshot): boolean =>
+    isConfirmedByLog ||
+    (meta.index === replay.restartPosition.index && meta.term === replay.restartPosition.term) ||
     replay.extent.contains(meta);
   const chosen = held.findLast(belongsToLog) ?? null;
   // A snapshot from a leader is ignored if it arrived completely but the log was never restarted
   // from it.
-  return { chosen, unwanted: held.filter((snapshot) => !belongsToLog(snapshot)) };
+  return { chosen, unrelatedSnapshots: held.filter((snapshot) => !belongsToLog(snapshot)) };
 }
 
 /**
@@ -360,34 +392,34 @@ export function chooseSnapshot(
  */
 export function entriesAfter(
   snapshot: SnapshotMeta,
-  image: LogImage,
+  image: ScannedLog,
   damaged: Damage | null,
 ): Entry[] {
-  const { replay, last } = image;
-  const { floor } = replay.extent;
-  if (floor.index > snapshot.index) {
+  const { replay, lastSegment } = image;
+  const { earliestPosition } = replay.extent;
+  if (earliestPosition.index > snapshot.index) {
     const damage = {
-      file: image.segments[0]?.path ?? last.path,
+      file: image.segments[0]?.path ?? lastSegment.path,
       offset: 0,
       expected: `a log that starts at index ${snapshot.index + 1}, after the latest intact snapshot`,
-      found: `a log that starts at index ${floor.index + 1}`,
+      found: `a log that starts at index ${earliestPosition.index + 1}`,
     };
     throw dataLostError(damaged ?? damage, 'some data of this node is lost');
   }
   // The log ends before the snapshot or diverges from it, so none of its entries follow the
   // snapshot.
   if (!replay.extent.contains(snapshot)) return [];
-  const skip = snapshot.index + 1 - replay.bodiesFrom;
+  const skip = snapshot.index + 1 - replay.firstEntryIndex;
   assert(
-    skip >= 0 || replay.bodies.length === 0,
+    skip >= 0 || replay.encodedEntries.length === 0,
     'the entries after a snapshot must be consecutive',
   );
-  return replay.bodies.slice(Math.max(0, skip)).map((body, i) => {
-    const entry = decodeVerified(names.log, () => decodeEntry(body));
+  return replay.encodedEntries.slice(Math.max(0, skip)).map((body, i) => {
+    const entry = decodeVerified(dataDirNames.log, () => decodeEntry(body));
     const index = logIndex(snapshot.index + 1 + i);
     if (entry.index === index && entry.term === replay.extent.termAt(index)) return entry;
     const reason = `record ${index} contains entry ${entry.index} of term ${entry.term}`;
-    throw unknownContentsError(names.log, reason);
+    throw unknownContentsError(dataDirNames.log, reason);
   });
 }
 
@@ -419,6 +451,6 @@ export function checkOwner(
 
 const missingLogError = (): CorruptError =>
   dataLostError(
-    { file: names.log, offset: 0, expected: 'a segment', found: 'none' },
+    { file: dataDirNames.log, offset: 0, expected: 'a segment', found: 'none' },
     'the log, including acknowledged entries, is lost',
   );

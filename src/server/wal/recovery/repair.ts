@@ -1,10 +1,10 @@
 import type { Disk, DiskFile } from '../../../io/interfaces/index.ts';
 import { openExisting, withFile } from '../files.ts';
-import { names, ringSlotBytes, ringSlotOffset } from '../format/layout.ts';
+import { dataDirNames, ringSlotBytes, ringSlotOffset } from '../format/layout.ts';
 import { encodeRingEntry, ringEntryBytes } from '../format/segment-header.ts';
 import { writeNextMarker } from '../segments.ts';
 import { copyToDamaged } from './damaged.ts';
-import type { LogImage } from './recovery.ts';
+import type { ScannedLog } from './recovery.ts';
 
 const chunkBytes = 1024 * 1024;
 
@@ -13,38 +13,47 @@ const chunkBytes = 1024 * 1024;
  * the last segment, so that stale bytes are never mistaken for records. If a crash interrupts it,
  * the next recovery finds the same end.
  */
-export async function repair(disk: Disk, image: LogImage): Promise<void> {
-  const { last, unusable, damage, dirtyTo, truncatedTo, mark } = image;
+export async function repairLog(disk: Disk, image: ScannedLog): Promise<void> {
+  const { lastSegment, unusableSegments, damage, nonZeroEndOffset, truncatedTo, lastSyncMark } =
+    image;
   // If a truncation record was lost, a slot in the ring of recent syncs records the truncation
   // before the other evidence is removed. The slot stays until the record has been rewritten in a
   // sync with the same number.
-  const isKept = (sync: number): boolean => truncatedTo !== null && sync === mark.sync + 1;
-  const staleSyncs = image.staleSyncs.filter((sync) => !isKept(sync));
+  const isKept = (sync: number): boolean =>
+    truncatedTo !== null && sync === lastSyncMark.syncNumber + 1;
+  const staleSyncs = image.unreadableSyncNumbers.filter((sync) => !isKept(sync));
   if (damage !== null) {
-    for (const { path } of [last, ...unusable]) {
-      await copyToDamaged(disk, path, `after-sync-${mark.sync}`);
+    for (const { path } of [lastSegment, ...unusableSegments]) {
+      await copyToDamaged(disk, path, `after-sync-${lastSyncMark.syncNumber}`);
     }
-    await disk.syncDirectory(names.damaged);
+    await disk.syncDirectory(dataDirNames.damaged);
   }
-  const isRecorded = unusable.length === 0 && image.staleSyncs.every(isKept);
+  const isRecorded = unusableSegments.length === 0 && image.unreadableSyncNumbers.every(isKept);
   if (truncatedTo !== null && !isRecorded) {
     const slot = new Uint8Array(ringEntryBytes);
-    const sync = mark.sync + 1;
-    const end = { sync, last: truncatedTo, end: mark.offset, checksum: mark.chain };
-    encodeRingEntry(slot, end, last.seed);
-    await writeAndSync(disk, last.path, (file) => file.write(ringSlotOffset(sync), [slot]));
+    const syncNumber = lastSyncMark.syncNumber + 1;
+    const end = {
+      syncNumber,
+      lastPosition: truncatedTo,
+      endOffset: lastSyncMark.offset,
+      checksum: lastSyncMark.chainChecksum,
+    };
+    encodeRingEntry(slot, end, lastSegment.checksumSeed);
+    await writeAndSync(disk, lastSegment.path, (file) =>
+      file.write(ringSlotOffset(syncNumber), [slot]),
+    );
   }
   // Clear the next-segment marker before removing the segment that it names, which would otherwise
   // appear to be missing.
-  if (last.next !== null) await writeNextMarker(disk, last.path, null);
+  if (lastSegment.nextMarker !== null) await writeNextMarker(disk, lastSegment.path, null);
   // Remove in reverse order, so that a crash cannot leave a gap.
-  for (const { path } of unusable.toReversed()) {
+  for (const { path } of unusableSegments.toReversed()) {
     await disk.remove(path);
-    await disk.syncDirectory(names.log);
+    await disk.syncDirectory(dataDirNames.log);
   }
-  if (dirtyTo === mark.offset && staleSyncs.length === 0) return;
-  await writeAndSync(disk, last.path, async (file) => {
-    await fillZero(file, mark.offset, dirtyTo);
+  if (nonZeroEndOffset === lastSyncMark.offset && staleSyncs.length === 0) return;
+  await writeAndSync(disk, lastSegment.path, async (file) => {
+    await fillZero(file, lastSyncMark.offset, nonZeroEndOffset);
     for (const sync of staleSyncs) {
       await file.write(ringSlotOffset(sync), [new Uint8Array(ringSlotBytes)]);
     }

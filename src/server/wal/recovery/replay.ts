@@ -3,62 +3,65 @@ import type { Position } from '../../../core/raft/index.ts';
 import { LogExtent } from '../extent.ts';
 import { entryKind, restartKind, truncateKind } from '../format/record.ts';
 import { corruptError } from './corrupt.ts';
-import type { ReadRecord } from './segment-scanner.ts';
+import type { ScannedRecord } from './segment-scanner.ts';
 
 /** Applies log records from a starting position and collects the entries that remain at the end. */
-export class Replay {
+export class RecordReplay {
   /** Entries up to this index are not retained, because a snapshot covers them. */
-  readonly #through: LogIndex;
+  readonly #snapshotIndex: LogIndex;
   readonly extent: LogExtent;
   /** The latest snapshot that the log was restarted from. Has index 0 if there was no restart. */
-  base: Position;
-  /** The encoded entries after `#through`, consecutive from index `bodiesFrom`. */
-  bodies: Uint8Array[] = [];
-  bodiesFrom: LogIndex;
+  restartPosition: Position;
+  /** The encoded entries after `#snapshotIndex`, consecutive from index `firstEntryIndex`. */
+  encodedEntries: Uint8Array[] = [];
+  firstEntryIndex: LogIndex;
 
-  constructor(start: Position, base: Position, through: LogIndex) {
+  constructor(start: Position, restartPosition: Position, snapshotIndex: LogIndex) {
     this.extent = new LogExtent(start);
-    this.base = base;
-    this.#through = through;
-    this.bodiesFrom = logIndex(Math.max(start.index, through) + 1);
+    this.restartPosition = restartPosition;
+    this.#snapshotIndex = snapshotIndex;
+    this.firstEntryIndex = logIndex(Math.max(start.index, snapshotIndex) + 1);
   }
 
   /** The highest term among the retained entries. */
   get lastTerm(): Term {
-    return this.bodies.length === 0 ? noTerm : this.extent.last.term;
+    return this.encodedEntries.length === 0 ? noTerm : this.extent.lastPosition.term;
   }
 
-  apply(record: ReadRecord, file: string): void {
+  apply(record: ScannedRecord, file: string): void {
     const index = logIndex(record.index);
     if (record.kind === truncateKind && index === 0) {
       const expected = 'a truncation from index 1 or later';
-      throw corruptError({ file, offset: record.at, expected, found: 'index 0' });
+      throw corruptError({ file, offset: record.offset, expected, found: 'index 0' });
     }
     if (record.kind === entryKind) this.#append(index, record, file);
     else if (record.kind === truncateKind) this.#truncate(index, term(record.term));
     else if (record.kind === restartKind) this.#restart({ index, term: term(record.term) });
   }
 
-  #append(index: LogIndex, record: ReadRecord, file: string): void {
-    const { at, body } = record;
+  #append(index: LogIndex, record: ScannedRecord, file: string): void {
+    const { offset, body } = record;
     const entryTerm = term(record.term);
-    const { last } = this.extent;
-    if (index !== last.index + 1 || entryTerm < last.term) {
+    const { lastPosition } = this.extent;
+    if (index !== lastPosition.index + 1 || entryTerm < lastPosition.term) {
       throw corruptError({
         file,
-        offset: at,
-        expected: `an entry after index ${last.index} of term ${last.term}`,
+        offset,
+        expected: `an entry after index ${lastPosition.index} of term ${lastPosition.term}`,
         found: `index ${index} of term ${entryTerm}`,
       });
     }
     this.extent.append(index, entryTerm);
-    if (index > this.#through) this.bodies.push(body);
+    if (index > this.#snapshotIndex) this.encodedEntries.push(body);
   }
 
   #truncate(index: LogIndex, termBefore: Term): void {
-    if (index > this.extent.floor.index) {
+    if (index > this.extent.earliestPosition.index) {
       this.extent.truncateFrom(index);
-      this.bodies.length = Math.min(this.bodies.length, Math.max(0, index - this.bodiesFrom));
+      this.encodedEntries.length = Math.min(
+        this.encodedEntries.length,
+        Math.max(0, index - this.firstEntryIndex),
+      );
       return;
     }
     // The truncation reaches back before the point where replay started. That part of the log is
@@ -68,13 +71,13 @@ export class Replay {
   }
 
   #restart(base: Position): void {
-    this.base = base;
+    this.restartPosition = base;
     this.#beginAfter(base);
   }
 
   #beginAfter(position: Position): void {
-    this.extent.restart(position);
-    this.bodies = [];
-    this.bodiesFrom = logIndex(Math.max(position.index, this.#through) + 1);
+    this.extent.restartAfter(position);
+    this.encodedEntries = [];
+    this.firstEntryIndex = logIndex(Math.max(position.index, this.#snapshotIndex) + 1);
   }
 }

@@ -12,10 +12,10 @@ import { Reader } from '../../../protocol/index.ts';
 import { openExisting, withFile } from '../files.ts';
 import { readWrapped, writeWrapped } from '../format/envelope.ts';
 import { encodeText, encodeU64 } from '../format/fields.ts';
-import { names, recordsOffset, ringSlotOffset, tailCopyPath } from '../format/layout.ts';
+import { dataDirNames, recordsOffset, ringSlotOffset, tailCopyPath } from '../format/layout.ts';
 import { encodeRingEntry, ringEntryBytes } from '../format/segment-header.ts';
 import { decodeVerified } from './corrupt.ts';
-import type { LogImage } from './recovery.ts';
+import type { ScannedLog } from './recovery.ts';
 
 /**
  * Version 1: segment path (text), u64 range count, u64 offset and u64 length of each range, then
@@ -24,22 +24,25 @@ import type { LogImage } from './recovery.ts';
 const format = { magic: 'dzr-agin', version: 1 };
 
 type ByteRange = { readonly offset: number; readonly bytes: Uint8Array };
-type TailCopy = { readonly segment: string; readonly pieces: readonly ByteRange[] };
+type TailCopy = { readonly segmentPath: string; readonly ranges: readonly ByteRange[] };
 
 /**
  * Rewrites the last sync's records, its slot in the ring of recent syncs, and the last segment's
  * header exactly as they were read, so that they are durable.
  */
-export async function rewriteTail(disk: Disk, image: LogImage): Promise<void> {
-  const { last, lastFrom, mark } = image;
-  const [head, sync] = await withFile(await openExisting(disk, last.path, 'read'), (file) =>
-    Promise.all([file.read(0, recordsOffset), file.read(lastFrom, mark.offset - lastFrom)]),
+export async function rewriteTail(disk: Disk, image: ScannedLog): Promise<void> {
+  const { lastSegment, lastSyncOffset, lastSyncMark } = image;
+  const [head, sync] = await withFile(await openExisting(disk, lastSegment.path, 'read'), (file) =>
+    Promise.all([
+      file.read(0, recordsOffset),
+      file.read(lastSyncOffset, lastSyncMark.offset - lastSyncOffset),
+    ]),
   );
   if (sync.length > 0) fillSlot(head, image);
   const tailCopy = {
-    segment: last.path,
-    pieces: [
-      { offset: lastFrom, bytes: sync },
+    segmentPath: lastSegment.path,
+    ranges: [
+      { offset: lastSyncOffset, bytes: sync },
       { offset: 0, bytes: head },
     ],
   };
@@ -51,18 +54,23 @@ export async function rewriteTail(disk: Disk, image: LogImage): Promise<void> {
  * Restores the last sync's slot in the ring of recent syncs. A power failure may have lost the slot
  * even though the records survived.
  */
-function fillSlot(head: Uint8Array, { last, mark, replay }: LogImage): void {
-  const slot = ringSlotOffset(mark.sync);
-  const end = { sync: mark.sync, last: replay.extent.last, end: mark.offset, checksum: mark.chain };
-  encodeRingEntry(head.subarray(slot, slot + ringEntryBytes), end, last.seed);
+function fillSlot(head: Uint8Array, { lastSegment, lastSyncMark, replay }: ScannedLog): void {
+  const slot = ringSlotOffset(lastSyncMark.syncNumber);
+  const end = {
+    syncNumber: lastSyncMark.syncNumber,
+    lastPosition: replay.extent.lastPosition,
+    endOffset: lastSyncMark.offset,
+    checksum: lastSyncMark.chainChecksum,
+  };
+  encodeRingEntry(head.subarray(slot, slot + ringEntryBytes), end, lastSegment.checksumSeed);
 }
 
-const encode = ({ segment, pieces }: TailCopy): Uint8Array =>
+const encode = ({ segmentPath, ranges }: TailCopy): Uint8Array =>
   concatBytes([
-    encodeText(segment),
-    encodeU64(pieces.length),
-    ...pieces.flatMap(({ offset, bytes }) => [encodeU64(offset), encodeU64(bytes.length)]),
-    ...pieces.map(({ bytes }) => bytes),
+    encodeText(segmentPath),
+    encodeU64(ranges.length),
+    ...ranges.flatMap(({ offset, bytes }) => [encodeU64(offset), encodeU64(bytes.length)]),
+    ...ranges.map(({ bytes }) => bytes),
   ]);
 
 /**
@@ -76,13 +84,13 @@ export async function readTailCopy(disk: Disk): Promise<TailCopy | string | null
 }
 
 function decode(reader: Reader): TailCopy {
-  const segment = reader.text();
-  const ranges = Array.from({ length: reader.count(reader.whole(), 16) }, () => ({
-    offset: reader.whole(),
-    length: reader.whole(),
+  const segmentPath = reader.text();
+  const ranges = Array.from({ length: reader.checkItemCount(reader.u64(), 16) }, () => ({
+    offset: reader.u64(),
+    length: reader.u64(),
   }));
   const chunks = ranges.map(({ offset, length }) => ({ offset, bytes: reader.take(length) }));
-  return { segment, pieces: chunks };
+  return { segmentPath, ranges: chunks };
 }
 
 /** Completes a rewrite that a crash interrupted. The log has not been written since then. */
@@ -90,7 +98,7 @@ export async function finishTailRewrite(disk: Disk): Promise<void> {
   const tailCopy = await readTailCopy(disk);
   if (tailCopy === null) return;
   // A corrupt copy can be dropped, because recovery detects any torn write in the log itself.
-  if (typeof tailCopy === 'string' || !(await disk.exists(tailCopy.segment)))
+  if (typeof tailCopy === 'string' || !(await disk.exists(tailCopy.segmentPath)))
     await removeTailCopy(disk);
   else await writeInPlace(disk, tailCopy);
 }
@@ -100,9 +108,9 @@ export async function finishTailRewrite(disk: Disk): Promise<void> {
  * in the ring of recent syncs, but never both. The survivor shows that the sync happened, even if
  * the temporary copy is lost too.
  */
-async function writeInPlace(disk: Disk, { segment, pieces }: TailCopy): Promise<void> {
-  await withFile(await openExisting(disk, segment, 'write'), async (file) => {
-    for (const { offset, bytes } of pieces) {
+async function writeInPlace(disk: Disk, { segmentPath, ranges }: TailCopy): Promise<void> {
+  await withFile(await openExisting(disk, segmentPath, 'write'), async (file) => {
+    for (const { offset, bytes } of ranges) {
       if (bytes.length === 0) continue;
       await file.write(offset, [bytes]);
       await file.sync();
@@ -113,5 +121,5 @@ async function writeInPlace(disk: Disk, { segment, pieces }: TailCopy): Promise<
 
 async function removeTailCopy(disk: Disk): Promise<void> {
   await disk.remove(tailCopyPath);
-  await disk.syncDirectory(names.log);
+  await disk.syncDirectory(dataDirNames.log);
 }

@@ -4,17 +4,17 @@ import { logIndex, term } from '../../../base/index.ts';
 import type { Position } from '../../../core/raft/index.ts';
 import type { ReadableFile } from '../../../io/interfaces/index.ts';
 import { commitKind, entryKind, restartKind, truncateKind } from '../format/record.ts';
-import { readRing } from '../format/segment-header.ts';
+import { readSyncRing } from '../format/segment-header.ts';
 import type { Segment } from '../segments.ts';
 import { CorruptError } from './corrupt.ts';
-import { Replay } from './replay.ts';
-import type { ChainEnd, SegmentScanner, StrayRecord, SyncMark } from './segment-scanner.ts';
+import { RecordReplay } from './replay.ts';
+import type { ChecksumChainEnd, SegmentScanner, StrayRecord, SyncMark } from './segment-scanner.ts';
 
 export type SalvageResult = {
-  readonly replay: Replay;
-  readonly end: ChainEnd;
+  readonly replay: RecordReplay;
+  readonly chainEnd: ChecksumChainEnd;
   /** The offset at which reading resumed. */
-  readonly resumedAt: number;
+  readonly resumeOffset: number;
 };
 
 /** The positions covered by intact snapshots. */
@@ -23,12 +23,12 @@ export type SnapshotCoverage = {
    * The latest snapshot whose position was in the log when it was finished. Has index 0 if there is
    * none.
    */
-  readonly through: Position;
+  readonly latestConfirmed: Position;
   /**
    * Complete snapshots received from a leader. Each is valid only if a record in the log shows that
    * the log was restarted from it.
    */
-  readonly waiting: readonly Position[];
+  readonly unconfirmedSnapshots: readonly Position[];
 };
 
 /**
@@ -37,7 +37,7 @@ export type SnapshotCoverage = {
 type ResumePoint = {
   readonly start: SyncMark;
   readonly position: Position;
-  readonly base: Position;
+  readonly restartPosition: Position;
 };
 
 /**
@@ -54,35 +54,49 @@ export async function salvage(
   file: ReadableFile,
   scanner: SegmentScanner,
   segment: Segment,
-  chainEnd: ChainEnd,
+  chainEnd: ChecksumChainEnd,
   cover: SnapshotCoverage,
   next: Segment | null,
 ): Promise<SalvageResult | null> {
-  const { through, waiting } = cover;
-  if (through.index === 0 && waiting.length === 0) return null;
-  const ring = await readRing(file, segment.seed);
-  const { mark, broken } = chainEnd;
-  if (broken === null && next === null && ring.every(({ sync }) => sync <= mark.sync)) return null;
+  const { latestConfirmed, unconfirmedSnapshots } = cover;
+  if (latestConfirmed.index === 0 && unconfirmedSnapshots.length === 0) return null;
+  const ring = await readSyncRing(file, segment.checksumSeed);
+  const { lastSyncMark, chainBreak } = chainEnd;
+  if (
+    chainBreak === null &&
+    next === null &&
+    ring.every(({ syncNumber }) => syncNumber <= lastSyncMark.syncNumber)
+  )
+    return null;
   let last: ResumePoint | null = null;
-  for await (const record of scanner.findStrayRecords(mark.offset, mark.sync + 1)) {
+  for await (const record of scanner.findStrayRecords(
+    lastSyncMark.offset,
+    lastSyncMark.syncNumber + 1,
+  )) {
     last = toResumePoint(record, segment, cover) ?? last;
   }
   if (last === null) return null;
-  const { start, position, base } = last;
+  const { start, position, restartPosition } = last;
   const isKnown = (at: SyncMark): boolean =>
-    ring.some(({ sync, checksum }) => sync === at.sync && checksum === at.chain);
-  const replay = new Replay(position, base, logIndex(Math.max(position.index, through.index)));
+    ring.some(
+      ({ syncNumber, checksum }) => syncNumber === at.syncNumber && checksum === at.chainChecksum,
+    );
+  const replay = new RecordReplay(
+    position,
+    restartPosition,
+    logIndex(Math.max(position.index, latestConfirmed.index)),
+  );
   let isVerified = isKnown(start);
   try {
-    const end = await scanner.followChain(start, (records, at) => {
+    const end = await scanner.followChecksumChain(start, (records, at) => {
       for (const record of records) replay.apply(record, segment.path);
       isVerified ||= isKnown(at);
     });
     isVerified ||=
       next !== null &&
-      next.header.previousSync === end.mark.sync &&
-      next.header.previousChecksum === end.mark.chain;
-    return isVerified ? { replay, end, resumedAt: start.offset } : null;
+      next.header.previousSyncNumber === end.lastSyncMark.syncNumber &&
+      next.header.previousChecksum === end.lastSyncMark.chainChecksum;
+    return isVerified ? { replay, chainEnd: end, resumeOffset: start.offset } : null;
   } catch (error) {
     // The following records contradict this starting point, so it is not valid.
     if (error instanceof CorruptError) return null;
@@ -93,28 +107,39 @@ export async function salvage(
 function toResumePoint(
   record: StrayRecord,
   { header }: Segment,
-  { through, waiting }: SnapshotCoverage,
+  { latestConfirmed, unconfirmedSnapshots }: SnapshotCoverage,
 ): ResumePoint | null {
-  const { kind, index, term: recordTerm, sync, checksum, previous } = record;
+  const { kind, index, term: recordTerm, syncNumber, checksum, previousChecksum } = record;
   const after: SyncMark = {
-    offset: record.end,
-    sync: kind === commitKind ? sync : sync - 1,
-    chain: checksum,
+    offset: record.endOffset,
+    syncNumber: kind === commitKind ? syncNumber : syncNumber - 1,
+    chainChecksum: checksum,
   };
-  if (kind === entryKind && index === through.index + 1) {
-    const before: SyncMark = { offset: record.at, sync: sync - 1, chain: previous };
-    return { start: before, position: through, base: header.base };
+  if (kind === entryKind && index === latestConfirmed.index + 1) {
+    const before: SyncMark = {
+      offset: record.offset,
+      syncNumber: syncNumber - 1,
+      chainChecksum: previousChecksum,
+    };
+    return { start: before, position: latestConfirmed, restartPosition: header.restartPosition };
   }
   const position = positionAfter(record);
   if (
     kind === restartKind &&
-    waiting.some((snapshot) => snapshot.index === index && snapshot.term === recordTerm)
+    unconfirmedSnapshots.some(
+      (snapshot) => snapshot.index === index && snapshot.term === recordTerm,
+    )
   ) {
-    return { start: after, position, base: position };
+    return { start: after, position, restartPosition: position };
   }
-  if (position.index > through.index) return null;
-  if (position.index === through.index && position.term !== through.term) return null;
-  return { start: after, position, base: kind === restartKind ? position : header.base };
+  if (position.index > latestConfirmed.index) return null;
+  if (position.index === latestConfirmed.index && position.term !== latestConfirmed.term)
+    return null;
+  return {
+    start: after,
+    position,
+    restartPosition: kind === restartKind ? position : header.restartPosition,
+  };
 }
 
 /** Returns the last log position after this record is applied. */

@@ -23,11 +23,11 @@ export type ScrubDeps = {
   readonly logger: Logger;
   readonly clock: Clock;
   /** The segments retained only for log readers, in order. They precede `segments`. */
-  readonly old: () => readonly Segment[];
+  readonly oldSegments: () => readonly Segment[];
   /**
    * Removes a corrupt segment and all earlier ones. Returns false if the segment is not in `old`.
    */
-  readonly removeOld: (segment: Segment) => Promise<boolean>;
+  readonly removeOldSegmentsThrough: (segment: Segment) => Promise<boolean>;
   /** In log order. The last one is the active segment. */
   readonly segments: () => readonly Segment[];
   readonly snapshots: () => readonly StoredSnapshot[];
@@ -35,9 +35,9 @@ export type ScrubDeps = {
    * Reports corruption in `path`. A snapshot at or after `through`, followed by compaction, repairs
    * it.
    */
-  readonly damaged: (path: string, through: LogIndex) => void;
+  readonly onDamage: (path: string, through: LogIndex) => void;
   /** Reports an I/O error, after which the disk cannot be trusted. */
-  readonly failed: (error: unknown) => void;
+  readonly onDiskError: (error: unknown) => void;
 };
 
 /**
@@ -50,8 +50,8 @@ export class Scrubber {
    * Paths already reported. Without this, every pass would report a file again until it is
    * repaired.
    */
-  readonly #reported = new Set<string>();
-  #stopped = false;
+  readonly #reportedPaths = new Set<string>();
+  #isStopped = false;
   #timer: Timer | null = null;
   #wake: () => void = () => {};
   #running: Promise<void> | null = null;
@@ -62,11 +62,11 @@ export class Scrubber {
 
   /** Schedules the first scan. It is delayed, because recovery has just read everything. */
   start(): void {
-    this.#running ??= this.#run().catch((error: unknown) => this.#deps.failed(error));
+    this.#running ??= this.#run().catch((error: unknown) => this.#deps.onDiskError(error));
   }
 
   async stop(): Promise<void> {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#timer?.cancel();
     this.#wake();
     await this.#running;
@@ -75,28 +75,28 @@ export class Scrubber {
   async #run(): Promise<void> {
     for (;;) {
       await this.#pause(limits.scrubPassIntervalMs);
-      if (this.#stopped) return;
-      await this.#pass();
+      if (this.#isStopped) return;
+      await this.#scrubAllFiles();
     }
   }
 
-  async #pass(): Promise<void> {
-    const old = this.#deps.old().length;
-    const segments = [...this.#deps.old(), ...this.#deps.segments()];
+  async #scrubAllFiles(): Promise<void> {
+    const old = this.#deps.oldSegments().length;
+    const segments = [...this.#deps.oldSegments(), ...this.#deps.segments()];
     for (const [i, segment] of segments.entries()) {
       const next = segments[i + 1];
-      if (next === undefined || this.#stopped) break;
+      if (next === undefined || this.#isStopped) break;
       const damage = await this.#verifyFile(segment.path, (file) =>
         this.#verifySegment(file, segment, next),
       );
       if (damage === null) continue;
-      if (await this.#deps.removeOld(segment)) {
+      if (await this.#deps.removeOldSegmentsThrough(segment)) {
         const advice =
           'the segment is not needed and was removed along with earlier ones; check the disk';
         this.#deps.logger.error({ ...damage, advice }, 'old segment is damaged');
         continue;
       }
-      const ends = segments.slice(old, i + 2).map(({ header }) => header.previous.index);
+      const ends = segments.slice(old, i + 2).map(({ header }) => header.previousPosition.index);
       this.#report(damage, 'segment is damaged', logIndex(Math.max(...ends)));
     }
     for (const { path, meta } of [...this.#deps.snapshots()]) {
@@ -110,7 +110,7 @@ export class Scrubber {
     path: string,
     verify: (file: ReadableFile) => Promise<Damage | null>,
   ): Promise<Damage | null> {
-    if (this.#stopped || this.#reported.has(path)) return null;
+    if (this.#isStopped || this.#reportedPaths.has(path)) return null;
     const file = await this.#deps.disk.open(path, 'read');
     if (file === null) return null;
     try {
@@ -126,27 +126,36 @@ export class Scrubber {
     segment: Segment,
     next: Segment,
   ): Promise<Damage | null> {
-    const { path, header, seed } = segment;
+    const { path, header, checksumSeed } = segment;
     const decoded = decodeHeader(await file.read(0, headerBytes));
     if (typeof decoded === 'string') {
-      const expected = `the header of segment ${header.number}`;
+      const expected = `the header of segment ${header.segmentNumber}`;
       return { file: path, offset: 0, expected, found: decoded };
     }
-    const scanner = new SegmentScanner(file, await file.size(), seed, limits.scrubSliceBytes);
+    const scanner = new SegmentScanner(
+      file,
+      await file.size(),
+      checksumSeed,
+      limits.scrubSliceBytes,
+    );
     const start = {
       offset: recordsOffset,
-      sync: header.previousSync,
-      chain: header.previousChecksum,
+      syncNumber: header.previousSyncNumber,
+      chainChecksum: header.previousChecksum,
     };
-    const { mark, broken } = await scanner.followChain(start, () => {});
-    const { previousSync, previousChecksum } = next.header;
-    if (this.#stopped || (mark.sync === previousSync && mark.chain === previousChecksum))
+    const { lastSyncMark, chainBreak } = await scanner.followChecksumChain(start, () => {});
+    const { previousSyncNumber, previousChecksum } = next.header;
+    if (
+      this.#isStopped ||
+      (lastSyncMark.syncNumber === previousSyncNumber &&
+        lastSyncMark.chainChecksum === previousChecksum)
+    )
       return null;
     return {
       file: path,
-      offset: broken?.offset ?? mark.offset,
-      expected: `a record of sync ${mark.sync + 1}, because ${next.path} continues after sync ${previousSync}`,
-      found: broken?.reason ?? 'zeros',
+      offset: chainBreak?.offset ?? lastSyncMark.offset,
+      expected: `a record of sync ${lastSyncMark.syncNumber + 1}, because ${next.path} continues after sync ${previousSyncNumber}`,
+      found: chainBreak?.reason ?? 'zeros',
     };
   }
 
@@ -161,11 +170,11 @@ export class Scrubber {
   }
 
   #report(damage: Damage, what: string, through: LogIndex): void {
-    if (this.#stopped) return;
-    this.#reported.add(damage.file);
+    if (this.#isStopped) return;
+    this.#reportedPaths.add(damage.file);
     const advice = 'this node will write a new snapshot and remove the file; check the disk';
     this.#deps.logger.error({ ...damage, through, advice }, what);
-    this.#deps.damaged(damage.file, through);
+    this.#deps.onDamage(damage.file, through);
   }
 
   #throttle(file: DiskFile): ReadableFile {
@@ -180,7 +189,7 @@ export class Scrubber {
 
   #pause(ms: number): Promise<void> {
     return new Promise((resolve) => {
-      if (this.#stopped) return resolve();
+      if (this.#isStopped) return resolve();
       this.#wake = resolve;
       this.#timer = this.#deps.clock.after(ms, resolve);
     });

@@ -41,9 +41,9 @@ const badPagesMax = 16;
  */
 export class ErrorMaskingFile implements ReadableFile {
   readonly #file: ReadableFile;
-  #badPages = 0;
+  #badPageCount = 0;
   /** The offset of the first failed read. */
-  badAt: number | null = null;
+  firstErrorOffset: number | null = null;
 
   constructor(file: ReadableFile) {
     this.#file = file;
@@ -54,15 +54,15 @@ export class ErrorMaskingFile implements ReadableFile {
   }
 
   async read(position: number, length: number): Promise<Uint8Array> {
-    if (this.#badPages < badPagesMax) {
+    if (this.#badPageCount < badPagesMax) {
       const bytes = await tryRead(() => this.#file.read(position, length));
       if (bytes !== unreadable) return bytes;
     }
     const end = position + length;
     const pageEnd = (Math.floor(position / pageBytes) + 1) * pageBytes;
-    if (end <= pageEnd || this.#badPages >= badPagesMax) {
-      this.#badPages++;
-      this.badAt ??= position;
+    if (end <= pageEnd || this.#badPageCount >= badPagesMax) {
+      this.#badPageCount++;
+      this.firstErrorOffset ??= position;
       return new Uint8Array(length).fill(0xff);
     }
     const pages: Uint8Array[] = [];

@@ -22,10 +22,10 @@ export type NaiveLease = {
   /** The name of the client that created the lease. */
   readonly owner: string;
   /** 0 for a lease that is not a session and caches no replies. */
-  readonly window: number;
+  readonly replyWindow: number;
   ackedBelow: number;
   /** Cached replies, by request number. */
-  readonly answers: Map<number, Reply>;
+  readonly cachedReplies: Map<number, Reply>;
 };
 
 /**
@@ -35,7 +35,7 @@ export type NaiveLease = {
 export type RequestStatus = 'new' | 'answered' | 'lost' | 'number';
 
 export type ExpectedOutcome = {
-  readonly standing: RequestStatus;
+  readonly requestStatus: RequestStatus;
   readonly reply: Reply;
 };
 
@@ -64,8 +64,8 @@ export class ReferenceModel {
   readonly tree = new NaiveTree();
   readonly leases = new Map<number, NaiveLease>();
   /** The name of the requesting client, or `null` for the cluster itself. */
-  #name: string | null = null;
-  readonly #hasLease = (id: number): boolean => this.#lease(id) !== null;
+  #clientName: string | null = null;
+  readonly #hasLease = (id: number): boolean => this.#findUsableLease(id) !== null;
 
   /**
    * Applies the command to the model and returns the expected reply.
@@ -73,14 +73,14 @@ export class ReferenceModel {
    * @param actual the reply of the code under test, which is trusted for cases that the model does
    * not cover.
    */
-  take(at: EntryPosition, envelope: CommandEnvelope, actual: Reply): ExpectedOutcome {
-    this.tree.begin(envelope);
-    this.#name = envelope.by?.name ?? null;
+  apply(at: EntryPosition, envelope: CommandEnvelope, actual: Reply): ExpectedOutcome {
+    this.tree.beginCommand(envelope);
+    this.#clientName = envelope.by?.name ?? null;
     const { session: id, seq, ackedBelow } = envelope;
-    const session = id === 0 ? null : this.#session(id);
+    const session = id === 0 ? null : this.#findSession(id);
     if (id !== 0 && session === null) return this.#rejectInSession('lost', 'ERR_SESSION_LOST');
-    const answer = session?.answers.get(seq);
-    if (answer !== undefined) return { standing: 'answered', reply: answer };
+    const answer = session?.cachedReplies.get(seq);
+    if (answer !== undefined) return { requestStatus: 'answered', reply: answer };
     if (session !== null && !isInWindow(session, seq, ackedBelow)) {
       return this.#rejectInSession('number', 'ERR_REQUEST_NUMBER');
     }
@@ -89,34 +89,34 @@ export class ReferenceModel {
     for (const { id } of forOneFile) if (this.tree.hasLostLastFile(id)) this.leases.delete(id);
     if (session !== null && this.leases.has(session.id)) {
       session.ackedBelow = Math.max(session.ackedBelow, ackedBelow);
-      for (const known of session.answers.keys()) {
-        if (known < session.ackedBelow) session.answers.delete(known);
+      for (const known of session.cachedReplies.keys()) {
+        if (known < session.ackedBelow) session.cachedReplies.delete(known);
       }
-      session.answers.set(seq, reply);
+      session.cachedReplies.set(seq, reply);
     }
-    return { standing: 'new', reply };
+    return { requestStatus: 'new', reply };
   }
 
-  #session(id: number): NaiveLease | null {
-    const lease = this.#lease(id);
-    return lease === null || lease.window === 0 ? null : lease;
+  #findSession(id: number): NaiveLease | null {
+    const lease = this.#findUsableLease(id);
+    return lease === null || lease.replyWindow === 0 ? null : lease;
   }
 
   /**
    * Returns the lease if the requester may use it: its owner, an operator, the cluster, or a client
    * that needs no secret.
    */
-  #lease(id: number): NaiveLease | null {
+  #findUsableLease(id: number): NaiveLease | null {
     const lease = this.leases.get(id);
-    const isAllowed = [null, '', 'operator', lease?.owner].includes(this.#name);
+    const isAllowed = [null, '', 'operator', lease?.owner].includes(this.#clientName);
     return lease !== undefined && isAllowed ? lease : null;
   }
 
-  #rejectInSession(standing: RequestStatus, code: ErrorCode): ExpectedOutcome {
-    return { standing, reply: this.#refused(code) };
+  #rejectInSession(requestStatus: RequestStatus, code: ErrorCode): ExpectedOutcome {
+    return { requestStatus, reply: this.#createRefusedReply(code) };
   }
 
-  #refused(code: ErrorCode): Reply {
+  #createRefusedReply(code: ErrorCode): Reply {
     // The detail is omitted because its wording may differ.
     return { kind: 'refused', code, revision: this.#revision } as Reply;
   }
@@ -125,7 +125,7 @@ export class ReferenceModel {
     return this.tree.revision as Revision;
   }
 
-  #applied(): Reply {
+  #createAppliedReply(): Reply {
     return { kind: 'applied', revision: this.#revision };
   }
 
@@ -133,7 +133,7 @@ export class ReferenceModel {
     if (actual.kind === 'refused' && uncheckedCodes.includes(actual.code)) {
       const isLeaseRefused = command.kind === 'enqueue' && actual.code === 'ERR_OVERLOADED';
       if (!isQuiet(command) && !isLeaseRefused) recordRejection(this.tree, actual.code);
-      return this.#refused(actual.code);
+      return this.#createRefusedReply(actual.code);
     }
     switch (command.kind) {
       case 'set':
@@ -141,18 +141,18 @@ export class ReferenceModel {
       case 'create':
       case 'count': {
         const outcome = write(this.tree, this.#hasLease, command);
-        if (outcome.code !== null) return this.#refuse(outcome.code);
+        if (outcome.code !== null) return this.#rollBackAndReject(outcome.code);
         const { value } = outcome;
         return value === null
-          ? this.#applied()
+          ? this.#createAppliedReply()
           : { kind: 'counted', revision: this.#revision, value };
       }
       case 'nop':
         this.tree.nop();
-        return this.#applied();
+        return this.#createAppliedReply();
       case 'transaction': {
         const outcome = transact(this.tree, this.#hasLease, command);
-        if (outcome.code !== null) return this.#refuse(outcome.code);
+        if (outcome.code !== null) return this.#rollBackAndReject(outcome.code);
         const { succeeded, results } = outcome;
         return { kind: 'decided', revision: this.#revision, succeeded, results };
       }
@@ -161,24 +161,26 @@ export class ReferenceModel {
       case 'enqueue':
         return this.#enqueue(at, command, actual);
       case 'revoke':
-        if (!this.#hasLease(command.lease)) return this.#refused('ERR_NO_LEASE');
-        this.#end(command.lease);
-        return this.#applied();
+        if (!this.#hasLease(command.lease)) return this.#createRefusedReply('ERR_NO_LEASE');
+        this.#endLease(command.lease);
+        return this.#createAppliedReply();
       case 'expire':
-        if (command.term !== at.term) return this.#refused('ERR_BAD_ARGUMENT');
-        for (const id of command.leases) if (this.leases.has(id)) this.#end(id);
-        return this.#applied();
+        if (command.term !== at.term) return this.#createRefusedReply('ERR_BAD_ARGUMENT');
+        for (const id of command.leases) if (this.leases.has(id)) this.#endLease(id);
+        return this.#createAppliedReply();
       case 'checkpoint':
         // `LeaseChecker` checks deadlines by their effect.
-        return command.term === at.term ? this.#applied() : this.#refused('ERR_BAD_ARGUMENT');
+        return command.term === at.term
+          ? this.#createAppliedReply()
+          : this.#createRefusedReply('ERR_BAD_ARGUMENT');
       case 'deleteTree': {
         const reply = deleteTree(this.tree, command);
-        return reply ?? this.#refuse('ERR_BAD_ARGUMENT');
+        return reply ?? this.#rollBackAndReject('ERR_BAD_ARGUMENT');
       }
       case 'takeKeys':
         return takeKeys(this.tree, command);
       case 'etcd':
-        return this.#followEtcd(at, actual);
+        return this.#copyEtcdEffect(at, actual);
       case 'found':
       case 'publish':
       case 'raiseVersion':
@@ -190,21 +192,28 @@ export class ReferenceModel {
     }
   }
 
-  #refuse(code: ErrorCode): Reply {
+  #rollBackAndReject(code: ErrorCode): Reply {
     this.tree.rollBack();
     recordRejection(this.tree, code);
-    return this.#refused(code);
+    return this.#createRefusedReply(code);
   }
 
   #grant(
     { index }: EntryPosition,
-    { lengthMs, window }: Extract<Command, { kind: 'grant' }>,
+    { lengthMs, window: replyWindow }: Extract<Command, { kind: 'grant' }>,
     actual: Reply,
   ): Reply {
-    if (actual.kind === 'refused') return this.#refused(actual.code);
-    const answers = new Map();
-    const owner = this.#name ?? '';
-    this.leases.set(index, { id: index, lengthMs, owner, window, ackedBelow: 1, answers });
+    if (actual.kind === 'refused') return this.#createRefusedReply(actual.code);
+    const cachedReplies = new Map();
+    const owner = this.#clientName ?? '';
+    this.leases.set(index, {
+      id: index,
+      lengthMs,
+      owner,
+      replyWindow,
+      ackedBelow: 1,
+      cachedReplies,
+    });
     return { kind: 'granted', revision: this.#revision, lease: index } as Reply;
   }
 
@@ -215,11 +224,11 @@ export class ReferenceModel {
   ): Reply {
     // Like a rejected grant, a rejected length takes no revision.
     if (actual.kind === 'refused' && actual.revision === this.#revision)
-      return this.#refused('ERR_BAD_ARGUMENT');
+      return this.#createRefusedReply('ERR_BAD_ARGUMENT');
     const lease = leaseId(at.index);
     const { code } = write(this.tree, () => true, { kind: 'create', prefix, body, lease });
-    if (code !== null) return this.#refuse(code);
-    this.#grant(at, { kind: 'grant', lengthMs, window: 0 }, this.#applied());
+    if (code !== null) return this.#rollBackAndReject(code);
+    this.#grant(at, { kind: 'grant', lengthMs, window: 0 }, this.#createAppliedReply());
     const revision = this.#revision;
     const names = this.tree.walk(`${prefix}**`).map(([each]) => each.slice(prefix.length));
     const before = names[names.indexOf(String(revision).padStart(16, '0')) - 1] ?? '';
@@ -229,12 +238,16 @@ export class ReferenceModel {
   }
 
   /** Copies the effect of an etcd command. `EtcdChecker` checks it against the client's request. */
-  #followEtcd({ index, events = [] }: EntryPosition, actual: Reply): Reply {
+  #copyEtcdEffect({ index, events = [] }: EntryPosition, actual: Reply): Reply {
     const outcome = actual.kind === 'etcd' ? actual.outcome : null;
     if (outcome?.kind === 'granted') {
-      const lease = { id: index, lengthMs: outcome.ttlSeconds * 1000, owner: this.#name ?? '' };
-      this.leases.set(index, { ...lease, window: 0, ackedBelow: 1, answers: new Map() });
-    } else if (outcome?.kind === 'revoked') this.#end(outcome.lease);
+      const lease = {
+        id: index,
+        lengthMs: outcome.ttlSeconds * 1000,
+        owner: this.#clientName ?? '',
+      };
+      this.leases.set(index, { ...lease, replyWindow: 0, ackedBelow: 1, cachedReplies: new Map() });
+    } else if (outcome?.kind === 'revoked') this.#endLease(outcome.lease);
     else {
       for (const { kind, path, body, lease } of events) {
         if (kind === 'set') this.tree.set(path, body, lease);
@@ -244,21 +257,21 @@ export class ReferenceModel {
     return actual;
   }
 
-  #end(id: number): void {
+  #endLease(id: number): void {
     // The keys of an etcd lease are deleted in key order.
     const toKey = (path: string): string => etcdPathToKey(path) ?? '';
-    const paths = this.tree.filesOf(id).toSorted((a, b) => compareText(toKey(a), toKey(b)));
+    const paths = this.tree.getLeasePaths(id).toSorted((a, b) => compareText(toKey(a), toKey(b)));
     for (const path of paths) this.tree.delete(path);
     this.leases.delete(id);
   }
 }
 
-const isForOneFile = ({ window, ackedBelow, answers }: NaiveLease): boolean =>
-  window === fileLeaseWindow && ackedBelow === 1 && answers.size === 0;
+const isForOneFile = ({ replyWindow, ackedBelow, cachedReplies }: NaiveLease): boolean =>
+  replyWindow === fileLeaseWindow && ackedBelow === 1 && cachedReplies.size === 0;
 
 function isInWindow(session: NaiveLease, seq: number, ackedBelow: number): boolean {
-  const { window, ackedBelow: known } = session;
-  return seq >= known && seq >= ackedBelow && seq < Math.max(known, ackedBelow) + window;
+  const { replyWindow, ackedBelow: known } = session;
+  return seq >= known && seq >= ackedBelow && seq < Math.max(known, ackedBelow) + replyWindow;
 }
 
 /**

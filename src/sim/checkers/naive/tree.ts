@@ -20,7 +20,7 @@ export type NaiveFile = Authorship & {
 };
 
 /** The file at a path from this revision on, or `null` if it was deleted. */
-type Version = { readonly revision: number; readonly file: NaiveFile | null };
+type FileVersion = { readonly revision: number; readonly file: NaiveFile | null };
 
 /**
  * An independent implementation of the tree: a list of all events, and all versions of each path.
@@ -28,14 +28,14 @@ type Version = { readonly revision: number; readonly file: NaiveFile | null };
  */
 export class NaiveTree {
   readonly #events: Event[] = [];
-  readonly #versions = new Map<string, Version[]>();
+  readonly #versionsByPath = new Map<string, FileVersion[]>();
   /** Maps a directory to all paths below it that ever held a file. */
-  readonly #below = new Map<string, Path[]>();
+  readonly #pathsByDirectory = new Map<string, Path[]>();
   /** Caches the paths that match each glob. Cleared when a new path is added. */
-  readonly #matches = new Map<string, readonly Path[]>();
-  readonly #shown: ClientEvent[] = [];
+  readonly #pathsByGlob = new Map<string, readonly Path[]>();
+  readonly #clientEventCache: ClientEvent[] = [];
   /** The revision before the last command. */
-  #before = 0;
+  #revisionBeforeCommand = 0;
   /** The author and time of the last command. */
   #authorship: Authorship = { by: null, wallSeconds: 0 };
 
@@ -44,20 +44,20 @@ export class NaiveTree {
   }
 
   /** The events of the last command. */
-  get events(): readonly Event[] {
-    return this.#events.slice(this.#before);
+  get lastCommandEvents(): readonly Event[] {
+    return this.#events.slice(this.#revisionBeforeCommand);
   }
 
   /** Starts a command, whose changes can be rolled back. */
-  begin({ by, wallSeconds }: Authorship): void {
+  beginCommand({ by, wallSeconds }: Authorship): void {
     this.#authorship = { by, wallSeconds };
-    this.#before = this.revision;
+    this.#revisionBeforeCommand = this.revision;
   }
 
   rollBack(): void {
-    while (this.revision > this.#before) {
+    while (this.revision > this.#revisionBeforeCommand) {
       const { path } = must(this.#events.pop(), 'every revision must have an event');
-      const versions = this.#versions.get(path) ?? [];
+      const versions = this.#versionsByPath.get(path) ?? [];
       if ((versions.at(-1)?.revision ?? 0) > this.revision) versions.pop();
     }
   }
@@ -65,14 +65,14 @@ export class NaiveTree {
   set(path: Path, body: Uint8Array, lease: number): void {
     const created = this.fileAt(path)?.created ?? this.revision + 1;
     const changed = this.#appendEvent('set', path, body);
-    if (!this.#versions.has(path)) this.#add(path);
+    if (!this.#versionsByPath.has(path)) this.#registerPath(path);
     const file = { body, created, changed, lease, ...this.#authorship };
-    this.#versions.get(path)?.push({ revision: changed, file });
+    this.#versionsByPath.get(path)?.push({ revision: changed, file });
   }
 
   delete(path: Path): void {
     const revision = this.#appendEvent('delete', path, noBytes);
-    this.#versions.get(path)?.push({ revision, file: null });
+    this.#versionsByPath.get(path)?.push({ revision, file: null });
   }
 
   nop(): void {
@@ -80,20 +80,20 @@ export class NaiveTree {
   }
 
   /** Applies an event without checking it. */
-  follow({ kind, path, body }: Pick<Event, 'kind' | 'path' | 'body'>): void {
+  applyEvent({ kind, path, body }: Pick<Event, 'kind' | 'path' | 'body'>): void {
     if (kind === 'set') this.set(path, body, 0);
     else if (kind === 'delete') this.delete(path);
     else this.nop();
   }
 
   fileAt(path: string, revision = this.revision): NaiveFile | null {
-    const versions = this.#versions.get(path) ?? [];
+    const versions = this.#versionsByPath.get(path) ?? [];
     return versions[countThrough(versions, revision) - 1]?.file ?? null;
   }
 
   isDirectory(path: string, revision = this.revision): boolean {
     const holds = (below: Path): boolean => this.fileAt(below, revision) !== null;
-    return path === rootPath || (this.#below.get(path)?.some(holds) ?? false);
+    return path === rootPath || (this.#pathsByDirectory.get(path)?.some(holds) ?? false);
   }
 
   isBelowFile(path: Path, revision = this.revision): boolean {
@@ -104,7 +104,7 @@ export class NaiveTree {
   namesAt(directory: string, revision: number): string[] {
     const start = directory === rootPath ? 1 : directory.length + 1;
     const names = new Set<string>();
-    for (const path of this.#below.get(directory) ?? []) {
+    for (const path of this.#pathsByDirectory.get(directory) ?? []) {
       if (this.fileAt(path, revision) !== null) names.add(path.slice(start).split('/', 1)[0] ?? '');
     }
     return [...names].sort((a, b) => (a < b ? -1 : 1));
@@ -112,12 +112,12 @@ export class NaiveTree {
 
   /** All files that match, in walk order. */
   walk(glob: string, revision = this.revision): (readonly [Path, NaiveFile])[] {
-    let paths = this.#matches.get(glob);
+    let paths = this.#pathsByGlob.get(glob);
     if (paths === undefined) {
       const pattern = must(compileGlob(glob), 'a glob that the server accepted must compile');
-      const all = [...this.#versions.keys()] as Path[];
+      const all = [...this.#versionsByPath.keys()] as Path[];
       paths = all.filter((path) => pattern.matches(path)).sort(comparePaths);
-      this.#matches.set(glob, paths);
+      this.#pathsByGlob.set(glob, paths);
     }
     return paths.flatMap((path) => {
       const file = this.fileAt(path, revision);
@@ -126,8 +126,8 @@ export class NaiveTree {
   }
 
   /** Returns the paths attached to a lease, in walk order. */
-  filesOf(lease: number): Path[] {
-    const paths = [...this.#versions.keys()] as Path[];
+  getLeasePaths(lease: number): Path[] {
+    const paths = [...this.#versionsByPath.keys()] as Path[];
     return paths.filter((path) => this.fileAt(path)?.lease === lease).sort(comparePaths);
   }
 
@@ -135,34 +135,43 @@ export class NaiveTree {
   hasLostLastFile(lease: number): boolean {
     const isOwnedByLease = (path: Path, revision: number) =>
       this.fileAt(path, revision)?.lease === lease;
-    const had = this.events.some(({ path, revision }) => isOwnedByLease(path, revision - 1));
-    return had && this.filesOf(lease).length === 0;
+    const had = this.lastCommandEvents.some(({ path, revision }) =>
+      isOwnedByLease(path, revision - 1),
+    );
+    return had && this.getLeasePaths(lease).length === 0;
   }
 
   /**
    * Returns an event as clients see it. The result is cached, so the event must not be rolled back
    * afterwards.
    */
-  shown(revision: number): ClientEvent | undefined {
+  getClientEvent(revision: number): ClientEvent | undefined {
     const event = this.#events[revision - 1];
-    if (event !== undefined && this.#shown[revision] === undefined) {
+    if (event !== undefined && this.#clientEventCache[revision] === undefined) {
       const { kind, path, body } = event;
       const before = this.fileAt(path, revision - 1);
       const previous = before && decodeUtf8(before.body);
       const by = toWrittenBy(event);
-      this.#shown[revision] = { kind, path, body: decodeUtf8(body), revision, previous, by };
+      this.#clientEventCache[revision] = {
+        kind,
+        path,
+        body: decodeUtf8(body),
+        revision,
+        previous,
+        by,
+      };
     }
-    return this.#shown[revision];
+    return this.#clientEventCache[revision];
   }
 
   /** Yields the events that a watch receives between two revisions, inclusive. */
-  *matching(glob: string, from: number, to = this.revision): Generator<ClientEvent> {
+  *matchingEvents(glob: string, from: number, to = this.revision): Generator<ClientEvent> {
     const pattern = must(compileGlob(glob), 'a glob that the server accepted must compile');
     for (let revision = Math.max(1, from); revision <= to; revision++) {
       const event = this.#events[revision - 1];
       // A nop has the path `/` and matches like any other event.
       if (event !== undefined && pattern.matches(event.path))
-        yield this.shown(revision) as ClientEvent;
+        yield this.getClientEvent(revision) as ClientEvent;
     }
   }
 
@@ -172,12 +181,12 @@ export class NaiveTree {
     return revision;
   }
 
-  #add(path: Path): void {
-    this.#versions.set(path, []);
-    this.#matches.clear();
+  #registerPath(path: Path): void {
+    this.#versionsByPath.set(path, []);
+    this.#pathsByGlob.clear();
     for (const above of ancestorPaths(path)) {
-      const below = this.#below.get(above);
-      if (below === undefined) this.#below.set(above, [path]);
+      const below = this.#pathsByDirectory.get(above);
+      if (below === undefined) this.#pathsByDirectory.set(above, [path]);
       else below.push(path);
     }
   }

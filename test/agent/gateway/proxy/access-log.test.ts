@@ -51,7 +51,7 @@ it('drops and counts lines while the output is full, and still closes', async ()
   const log = new AccessLog(path, lineLogger(lines));
   const target = 'x'.repeat(limits.proxyAccessLogBytesMax / 100);
   for (let i = 0; i < 150; i++) log.add({ target });
-  expect(log.lost).toBe(51);
+  expect(log.droppedLineCount).toBe(51);
   await log.close();
   expect(lines).toEqual([expect.stringContaining('dropping lines of the access log')]);
 });

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { ProxiedService } from '../../../../src/agent/gateway/proxy/services.ts';
-import { proxyTimes } from '../../../../src/agent/gateway/proxy/times.ts';
+import { proxyTimeouts } from '../../../../src/agent/gateway/proxy/times.ts';
 import { silentLogger } from '../../../server/api/rpc/support/silent.ts';
 import { FakeServiceDirectory } from './support/directory.ts';
 
@@ -20,11 +20,11 @@ function shares(clients: number, backends: Backend[]): number[] {
   const clock = { now: () => now, after: () => ({ cancel: () => {} }), soon: () => {} };
   const service = new ProxiedService(
     { service: 'web', tag: null },
-    { directory, clock, random, logger: silentLogger, times: proxyTimes() },
+    { directory, clock, random, logger: silentLogger, timeouts: proxyTimeouts() },
   );
   const counts = backends.map(() => 0);
   const send = () => {
-    const instance = service.pick(new Set());
+    const instance = service.pickInstance(new Set());
     const { ms = 20, status = () => 200 } =
       backends[Number(instance.endpoint.address.split(':')[1])];
     instance.startRequest();

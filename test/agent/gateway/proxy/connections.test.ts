@@ -19,7 +19,7 @@ async function backend(handler: Parameters<typeof instance>[0]) {
 it.each([1, 4])(
   'keeps no more connections than %i clients need for POST and GET',
   async (clients) => {
-    const { directory, port } = await startProxy({ times: { recentMs: 600_000 } });
+    const { directory, port } = await startProxy({ timeouts: { recentMs: 600_000 } });
     const { port: own, counts } = await backend((_, response) => response.end());
     directory.serve('web', [own]);
     const agent = new Agent({ keepAlive: true });
@@ -38,7 +38,7 @@ it.each([1, 4])(
 );
 
 it('closes the connections of a burst soon after it, but not one with a slow request', async () => {
-  const { directory, port } = await startProxy({ times: { idleMs: limits.proxyIdleMs } });
+  const { directory, port } = await startProxy({ timeouts: { idleMs: limits.proxyIdleMs } });
   const pending: (() => void)[] = [];
   const { port: own, counts } = await backend((_, response) =>
     pending.push(() => response.end('done')),

@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { implicitPolicy } from '../../../../src/agent/gateway/proxy/implicit.ts';
+import { createImplicitRoutePolicy } from '../../../../src/agent/gateway/proxy/implicit.ts';
 import { trustedProxyTest } from '../../../../src/agent/gateway/proxy/trust.ts';
 import { instance, sendRaw, sendRequest, startProxy } from './support/proxied.ts';
 
-const allows = (values, address, headers = {}) => implicitPolicy(values)(address, headers);
+const allows = (values, address, headers = {}) =>
+  createImplicitRoutePolicy(values)(address, headers);
 
 describe('by default', () => {
   it.each(
@@ -60,13 +61,17 @@ it('the set of clients that may use implicit service names can be narrowed, wide
 
 it('rejects invalid values of --implicit', () => {
   for (const value of ['', 'privat', '10.0.0.0/33', 'constructor']) {
-    expect(() => implicitPolicy([value])).toThrow(`Invalid --implicit "${value}": expected`);
+    expect(() => createImplicitRoutePolicy([value])).toThrow(
+      `Invalid --implicit "${value}": expected`,
+    );
   }
-  expect(() => implicitPolicy(['private', 'none'])).toThrow('Cannot combine --implicit none');
+  expect(() => createImplicitRoutePolicy(['private', 'none'])).toThrow(
+    'Cannot combine --implicit none',
+  );
 });
 
 it('does not route NAME.localhost or NAME.service.DOMAIN for an outside client, whatever form the request has', async () => {
-  const { directory, port } = await startProxy({ isTrusted: trustedProxyTest(['127.0.0.1']) });
+  const { directory, port } = await startProxy({ isTrustedProxy: trustedProxyTest(['127.0.0.1']) });
   for (const name of ['payroll', 'shop']) {
     directory.serve(name, [(await instance((_, response) => response.end(name))).port]);
   }

@@ -3,7 +3,7 @@ import { Agent } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { Worker } from 'node:worker_threads';
 import { expect, it, onTestFinished } from 'vitest';
-import type { ProxyTimes } from '../../../../src/agent/gateway/proxy/times.ts';
+import type { ProxyTimeouts } from '../../../../src/agent/gateway/proxy/times.ts';
 import { limits } from '../../../../src/base/index.ts';
 import {
   closedPort,
@@ -47,7 +47,7 @@ type Row = readonly [
   asked: TestRequest,
   /** A pattern for each response: the status and body, or `broken`. */
   expected: string,
-  times?: Partial<ProxyTimes>,
+  times?: Partial<ProxyTimeouts>,
 ];
 
 const cut = (socket: Socket) => socket.destroy();
@@ -200,7 +200,7 @@ it.each<Row>([
   ],
   ['responds 503 when no instance is reachable', [closedPort], {}, '503', { waitMs: 100 }],
 ])('%s', async (_, instances, options, expected, times) => {
-  const { directory, port } = await startProxy({ times: { leftOutMsMin: 1, ...times } });
+  const { directory, port } = await startProxy({ timeouts: { leftOutMsMin: 1, ...times } });
   const ports = await Promise.all(instances.map((start) => start()));
   directory.serve('web', ports);
   const agent = new Agent({ keepAlive: true });
@@ -281,7 +281,7 @@ it('ejects an instance that refuses connections, and tries it again later', asyn
 });
 
 it('falls back to failing instances when the others stay unreachable', async () => {
-  const { directory, port } = await startProxy({ times: { leftOutMsMin: 100 } });
+  const { directory, port } = await startProxy({ timeouts: { leftOutMsMin: 100 } });
   const failing = (await instance((_, response) => response.end('failing'))).port;
   const passing = await healthyInstance();
   directory.serve('web', [failing], { state: 'failing' });
@@ -296,7 +296,7 @@ it('immediately ejects a recovered instance that refuses a connection again', as
   const clock = { now: () => 0, after: () => ({ cancel: () => {} }), soon: () => {} };
   const { directory, port, proxy } = await startProxy({ clock, random: () => 0 });
   const { port: own, server } = await instance((_, response) => response.end('own'));
-  const failures = () => proxy.figures().failures[0]?.[2] ?? 0;
+  const failures = () => proxy.stats().failures[0]?.[2] ?? 0;
   server.close();
   directory.serve('web', [own]);
   const answer = sendRequest(port, 'web.localhost', { method: 'POST' });
@@ -408,7 +408,7 @@ it('succeeds when a dying instance closes a pooled connection and then a new one
 it.each(['has left', 'fails its checks'])(
   'retries the requests of an instance whose host is dead, once it %s',
   async (how) => {
-    const { directory, port } = await startProxy({ times: { connectMs: 500 } });
+    const { directory, port } = await startProxy({ timeouts: { connectMs: 500 } });
     // The server freezes on its first request, so it accepts no more connections.
     const worker = new Worker(
       `const { parentPort } = require('node:worker_threads');
@@ -457,7 +457,7 @@ it('distributes requests by weight', async () => {
 });
 
 it('counts requests by service and outcome, and failures by instance', async () => {
-  const { directory, port, proxy } = await startProxy({ times: { waitMs: 1 } });
+  const { directory, port, proxy } = await startProxy({ timeouts: { waitMs: 1 } });
   const { port: own } = await instance((_, response) => response.writeHead(404).end());
   const closed = await closedPort();
   directory.serve('web', [own]);
@@ -467,8 +467,8 @@ it('counts requests by service and outcome, and failures by instance', async () 
   await sendRequest(port, 'down.localhost');
   await sendRequest(port, 'made-up.localhost');
   await sendRequest(port, 'nowhere.example');
-  await until(() => expect(proxy.figures().open).toBe(0));
-  const { failures, requests, waiting } = proxy.figures();
+  await until(() => expect(proxy.stats().open).toBe(0));
+  const { failures, requests, waitingRequestCount } = proxy.stats();
   expect(requests).toEqual([
     ['web', '4xx', 2],
     ['down', '5xx', 1],
@@ -476,5 +476,5 @@ it('counts requests by service and outcome, and failures by instance', async () 
     ['-', '4xx', 1],
   ]);
   expect(failures).toEqual([['down', `127.0.0.1:${closed}`, expect.any(Number)]]);
-  expect(waiting).toBe(0);
+  expect(waitingRequestCount).toBe(0);
 });

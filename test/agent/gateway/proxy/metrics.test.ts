@@ -9,7 +9,7 @@ it('exports the metrics that docs/operations/metrics.md lists', async () => {
   const { port: own } = await instance((_, response) => response.writeHead(503).end());
   directory.serve('web', [own]);
   await sendRequest(port, 'web.localhost');
-  await until(() => expect(proxy.figures().open).toBe(0));
+  await until(() => expect(proxy.stats().open).toBe(0));
   const metrics = proxyMetrics(proxy);
   const rows = readFileSync('docs/operations/metrics.md', 'utf8').split('\n');
   expect(rows.filter((line) => line.startsWith('| `doozer_proxy_'))).toEqual(

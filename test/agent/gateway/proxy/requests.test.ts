@@ -76,7 +76,7 @@ it.each([
 });
 
 it('responds 408 when the headers arrive too slowly', async () => {
-  const { port } = await startProxy({ times: { headMs: 50 } });
+  const { port } = await startProxy({ timeouts: { headMs: 50 } });
   expect(await sendRaw(port, 'GET / HTTP/1.1\r\nHost: x')).toMatch(/^HTTP\/1.1 408 /);
 });
 
@@ -181,7 +181,7 @@ it('sets the forwarding headers and discards those from the client', async () =>
 
 it('trusts forwarding headers only from configured proxies', async () => {
   const { directory, port } = await startProxy({
-    isTrusted: trustedProxyTest(['10.0.0.0/8', '127.0.0.1']),
+    isTrustedProxy: trustedProxyTest(['10.0.0.0/8', '127.0.0.1']),
   });
   const { port: own } = await instance(({ headers }, response) => {
     response.end([headers['x-forwarded-for'], headers['x-forwarded-proto']].join());
@@ -210,11 +210,11 @@ it('detects a forwarding loop', async () => {
 
 it('holds requests until the service table has been loaded', async () => {
   const { directory, port, proxy } = await startProxy();
-  directory.isKnown = false;
+  directory.isLoaded = false;
   const { port: own } = await instance((_, response) => response.end('known'));
   const answer = sendRequest(port, 'web.localhost');
-  await until(() => expect(proxy.figures().waiting).toBe(1));
-  directory.isKnown = true;
+  await until(() => expect(proxy.stats().waitingRequestCount).toBe(1));
+  directory.isLoaded = true;
   directory.serve('web', [own]);
   expect((await answer).body).toBe('known');
 });

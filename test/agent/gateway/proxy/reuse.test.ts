@@ -7,7 +7,7 @@ const reply = (body: string) => `HTTP/1.1 200 OK\r\nContent-Length: ${body.lengt
 
 /** Calls `each` with the path of every request and its number on the connection. */
 async function proxyFor(each: (socket: Socket, path: string, nth: number) => void) {
-  const { directory, port } = await startProxy({ times: { recentMs: 600_000 } });
+  const { directory, port } = await startProxy({ timeouts: { recentMs: 600_000 } });
   const sockets: Socket[] = [];
   const own = await rawInstance((socket) => {
     let nth = 0;

@@ -80,7 +80,7 @@ it('pins a client to one instance on every gateway, until that instance fails', 
 });
 
 it('gives each request of a route with "close" its own connection', async () => {
-  const { directory, port } = await startProxy({ times: { recentMs: 600_000 } });
+  const { directory, port } = await startProxy({ timeouts: { recentMs: 600_000 } });
   let count = 0;
   // This instance ignores "Connection: close", so only the gateway prevents the reuse.
   const own = await rawInstance((socket) => {
@@ -104,7 +104,7 @@ it('prefers an exact host, then an implicit name, then the longest wildcard', ()
     Object.fromEntries(names.map((name, i) => [`/route/${name}`, { '/': `s${i}` }])),
   );
   const hosts = ['a.example', 'b.example', 'x.y.b.example', 'web.localhost', 'example'];
-  expect(hosts.map((host) => table.route(host, '/', () => true)?.service)).toEqual([
+  expect(hosts.map((host) => table.findRoute(host, '/', () => true)?.service)).toEqual([
     ...['s0', 's1', 's2', 'web', 's4'],
   ]);
 });

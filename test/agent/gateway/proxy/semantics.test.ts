@@ -84,7 +84,7 @@ it.each([
   const client = openClient(port, get);
   await until(() => expect(upstream.text).not.toBe(''));
   client.socket.destroy();
-  await until(() => expect(upstream.socket.destroyed).toBe(true));
+  await until(() => expect(upstream.socket.machinesThatLostData).toBe(true));
 });
 
 it('responds 502 to an unsolicited 101', async () => {
@@ -121,13 +121,13 @@ it('appends to Via, and counts down Max-Forwards of OPTIONS', async () => {
 });
 
 it('cancels the request of a client that leaves while it waits for an instance', async () => {
-  const times = { halfCloseMs: -1, halfClosedIdleMs: 600_000, waitMs: 600_000 };
-  const { directory, port, proxy } = await startProxy({ times });
+  const timeouts = { halfCloseMs: -1, halfClosedIdleMs: 600_000, waitMs: 600_000 };
+  const { directory, port, proxy } = await startProxy({ timeouts });
   directory.serve('web', []);
   const client = openClient(port, `${head('POST / HTTP/1.1', 'Content-Length: 1\r\n')}x`);
-  await until(() => expect(proxy.figures().waiting).toBe(1));
+  await until(() => expect(proxy.stats().waitingRequestCount).toBe(1));
   client.socket.destroy();
-  await until(() => expect(proxy.figures()).toMatchObject({ open: 0, waiting: 0 }));
+  await until(() => expect(proxy.stats()).toMatchObject({ open: 0, waitingRequestCount: 0 }));
 });
 
 it('does not forward the obsolete transfer coding "identity"', async () => {

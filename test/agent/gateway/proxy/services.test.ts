@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { ProxiedService } from '../../../../src/agent/gateway/proxy/services.ts';
-import { proxyTimes } from '../../../../src/agent/gateway/proxy/times.ts';
+import { proxyTimeouts } from '../../../../src/agent/gateway/proxy/times.ts';
 import { limits } from '../../../../src/base/index.ts';
 import { systemClock } from '../../../../src/io/system/index.ts';
 import { silentLogger } from '../../../server/api/rpc/support/silent.ts';
@@ -12,10 +12,10 @@ it('limits retries to a fifth of the requests, plus an initial burst', () => {
     clock: systemClock(),
     random: Math.random,
   };
-  const times = proxyTimes();
+  const timeouts = proxyTimeouts();
   const service = new ProxiedService(
     { service: 'web', tag: null },
-    { ...parts, logger: silentLogger, times },
+    { ...parts, logger: silentLogger, timeouts },
   );
   let repeats = 0;
   while (service.tryChargeRetry()) repeats++;

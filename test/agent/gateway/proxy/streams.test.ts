@@ -133,7 +133,7 @@ it('forwards the rest of a request after an early response', async () => {
 });
 
 it('limits how long it reads a request after an early response', async () => {
-  const { directory, port } = await startProxy({ times: { restMs: 30 } });
+  const { directory, port } = await startProxy({ timeouts: { restMs: 30 } });
   const { port: own } = await instance((_, response) => response.writeHead(413).end('no'));
   directory.serve('web', [own]);
   const head = 'POST / HTTP/1.1\r\nHost: web.localhost\r\nContent-Length: 9\r\n\r\npart';
@@ -142,8 +142,8 @@ it('limits how long it reads a request after an early response', async () => {
 });
 
 it('closes stalled clients, but waits for a slow service', async () => {
-  const times = { stalledMs: 40 };
-  const { directory, port } = await startProxy({ times });
+  const timeouts = { stalledMs: 40 };
+  const { directory, port } = await startProxy({ timeouts });
   let finish = () => {};
   const { port: own } = await instance(({ method }, response) => {
     if (method === 'GET') finish = () => response.end('late');

@@ -42,19 +42,26 @@ it('loads the data that another machine saved', async () => {
 
 it('skips -load on the machine that ran last, and reports why -save fails', async () => {
   const { folder, state } = createTestRun('shop');
-  folder.make();
+  folder.create();
   const data = join(state, 'data');
   let note: string | null = null;
   const lastStart = () => ({ read: async () => note, write: async () => (note = 'this machine') });
   const commands = { ...copyCommands(data, state), save: 'echo no room >&2; exit 3' };
-  const plan = { places: [], commands, beforeSave: null, cwd: state, env: {}, lastStart };
+  const plan = {
+    directories: [],
+    commands,
+    beforeSaveCommand: null,
+    cwd: state,
+    env: {},
+    lastStart,
+  };
   writeFileSync(join(state, 'saved'), 'saved');
   const lines: string[] = [];
-  for (const token of [1, 2, 3]) {
-    const turn = { token, env: {}, ending: never, over: never };
-    if (token === 3) note = 'another machine';
+  for (const fencingToken of [1, 2, 3]) {
+    const turn = { fencingToken, env: {}, stopSignal: never, killSignal: never };
+    if (fencingToken === 3) note = 'another machine';
     const dataSync = new DataSync(folder, plan);
-    writeFileSync(join(state, 'data'), String(token));
+    writeFileSync(join(state, 'data'), String(fencingToken));
     expect(await dataSync.prepare(turn, (line) => lines.push(line), never)).toBe(true);
     await dataSync.saveFinal((line) => lines.push(line), never);
   }
@@ -65,15 +72,22 @@ it('skips -load on the machine that ran last, and reports why -save fails', asyn
 
 it('-before-save copies excluded data into the first save, and its failure after a stop is reported', async () => {
   const { folder: run } = createTestRun('shop');
-  run.make();
+  run.create();
   const { folder, store } = machines();
   const { root } = folder('here');
   mkdirSync(root);
   writeFileSync(join(root, 'live'), 'data');
-  const places = [{ root, excluded: ['live'], store, sealing, isCopy: false }];
+  const directories = [{ root, excludedPaths: ['live'], store, sealing, isCopy: false }];
   // The command succeeds only once, because it moves its input away.
-  const beforeSave = 'mv live copy';
-  const plan = { places, commands: null, beforeSave, cwd: root, env: {}, lastStart: null };
+  const beforeSaveCommand = 'mv live copy';
+  const plan = {
+    directories,
+    commands: null,
+    beforeSaveCommand,
+    cwd: root,
+    env: {},
+    lastStart: null,
+  };
   const dataSync = new DataSync(run, plan);
   const lines: string[] = [];
   const log = (line: string) => lines.push(line);
@@ -87,9 +101,16 @@ it('-before-save copies excluded data into the first save, and its failure after
 
 it('reports the data as not saved until the final save has finished', async () => {
   const { folder, state } = createTestRun('shop');
-  folder.make();
+  folder.create();
   const commands = { save: 'true', load: null };
-  const plan = { places: [], commands, beforeSave: null, cwd: state, env: {}, lastStart: null };
+  const plan = {
+    directories: [],
+    commands,
+    beforeSaveCommand: null,
+    cwd: state,
+    env: {},
+    lastStart: null,
+  };
   const dataSync = new DataSync(folder, plan);
   await dataSync.prepare(null, () => undefined, never);
   const leaving = dataSync.saveFinal(() => undefined, never);

@@ -24,9 +24,9 @@ test('an ownership claim in the store that contains arbitrary JSON is either usa
     jsonLike({ from: 'a' }),
     async (one, claim) => {
       const store = memoryStore();
-      await store.claim(identityName, utf8(one));
-      await store.claim(holderName(1), utf8(claim));
-      await store.claim(startedName(1), utf8(''));
+      await store.createIfAbsent(identityName, utf8(one));
+      await store.createIfAbsent(holderName(1), utf8(claim));
+      await store.createIfAbsent(startedName(1), utf8(''));
       const identity = await readIdentity({ sealing, store }, 'shop').catch(rejected);
       const state = await readLatestState(store).catch(rejected);
       for (const text of [identity?.id, state?.save]) expect(text ?? '').toBeTypeOf('string');

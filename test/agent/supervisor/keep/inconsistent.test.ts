@@ -3,8 +3,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { CopiedDirectory } from '../../../../src/agent/supervisor/keep/copied-directory.ts';
-import { readSaveList } from '../../../../src/agent/supervisor/keep/load.ts';
-import { encodeList } from '../../../../src/agent/supervisor/keep/save-list.ts';
+import { readSaveManifest } from '../../../../src/agent/supervisor/keep/load.ts';
+import { encodeManifest } from '../../../../src/agent/supervisor/keep/save-list.ts';
 import { limits } from '../../../../src/base/index.ts';
 import { answer, expectQuestion, machines, never, sealing } from './machines.ts';
 
@@ -85,8 +85,8 @@ it('finds the last consistent save in a store written by release 0.2.0', async (
     lastConsistent: _,
     root: __,
     ...list
-  } = await readSaveList({ store, sealing }, saved.name);
-  await store.create(saved.name, sealing.seal(saved.name, await encodeList(list)));
+  } = await readSaveManifest({ store, sealing }, saved.name);
+  await store.create(saved.name, sealing.seal(saved.name, await encodeManifest(list)));
   const there = folder('there');
   await there.start();
   expect(contents(there.root)).toBe('consistent');
@@ -102,11 +102,11 @@ it('makes a consistent save once the program is idle, and does not count idle ti
   let writes = 0;
   const write = () => writeFileSync(join(here.root, 'db'), `busy ${++writes}`);
   write();
-  store.fault = (call) => {
+  store.chooseFault = (call) => {
     if (call === 'create') write();
     return null;
   };
   expect((await saveSlowly(here.kept)).isConsistent).toBe(false);
-  store.fault = () => null;
+  store.chooseFault = () => null;
   expect(await folder('there').start()).toContain(' 60 s of changes are LOST');
 });

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { readSaveList } from '../../../../src/agent/supervisor/keep/load.ts';
+import { readSaveManifest } from '../../../../src/agent/supervisor/keep/load.ts';
 import { limits } from '../../../../src/base/index.ts';
 import { answer, describeTree, expectQuestion, machines, never, sealing } from './machines.ts';
 
@@ -54,13 +54,13 @@ it.each([
 ])('fails a save if the store is unmounted at the %s of %s', async (call, prefix) => {
   const { expectComplete, here, store, unmount, write } = await running();
   let mount = () => {};
-  store.fault = (what, name) => {
+  store.chooseFault = (what, name) => {
     if (what === call && name.startsWith(prefix)) mount = unmount();
     return null;
   };
   write('second');
   await expect(here.kept.save(null)).rejects.toThrow('unmounted during the save');
-  store.fault = () => null;
+  store.chooseFault = () => null;
   mount();
   await here.kept.save(null);
   await expectComplete();
@@ -103,7 +103,7 @@ it('does not refill a bucket from a machine that may have outdated data', async 
   await expectComplete();
   remove('');
   const { kept } = folder('here');
-  expect(kept.resume()).toBe(true);
+  expect(kept.tryResume()).toBe(true);
   await expect(kept.save(null)).rejects.toThrow('no longer contains the saves');
 });
 
@@ -158,7 +158,7 @@ it('finds a damaged data object in the daily verification, and uploads its data 
   vi.setSystemTime(Date.now() + limits.keptVerifyMs);
   expect(await here.kept.verify(never)).toEqual([pack]);
   const { name } = await here.kept.save(null);
-  const { entries } = await readSaveList({ store, sealing }, name);
+  const { entries } = await readSaveManifest({ store, sealing }, name);
   expect(JSON.stringify(entries)).not.toContain(pack.slice('packs/'.length));
   await expectComplete();
 });

@@ -33,7 +33,7 @@ export function machines(store = memoryStore(), options = {}) {
       const kept = new KeptDirectory({ root, store, sealing, ...options }, run, before);
       const start = async (answers = {}) => {
         const line = await kept.prepare(never, false, answers);
-        await kept.start(null);
+        await kept.recordStart(null);
         return line;
       };
       return { root, kept, start };

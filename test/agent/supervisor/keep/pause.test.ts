@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { loadSave, readSaveList } from '../../../../src/agent/supervisor/keep/load.ts';
+import { loadSave, readSaveManifest } from '../../../../src/agent/supervisor/keep/load.ts';
 import { readProcess, signalIfAlive } from '../../../../src/agent/supervisor/processes.ts';
 import { until } from '../runs.ts';
 import { machines, never, sealing } from './machines.ts';
@@ -23,7 +23,12 @@ it('takes a point-in-time save while the program keeps writing', async () => {
     consistentSaves += 1;
     const copy = join(root, '..', `copy${consistentSaves}`);
     mkdirSync(copy);
-    await loadSave({ store, sealing }, await readSaveList({ store, sealing }, name), copy, never);
+    await loadSave(
+      { store, sealing },
+      await readSaveManifest({ store, sealing }, name),
+      copy,
+      never,
+    );
     const [a = 0, b = 0] = ['a', 'b'].map((file) => readFileSync(join(copy, file)).length);
     expect(b).toBeGreaterThan(0);
     expect([0, 1]).toContain(a - b);

@@ -34,9 +34,9 @@ it('prunes old saves even after other machines have tried and failed to take ove
   let there = folder('there');
   for (let i = 0; i < 4; i++) {
     old.push(await save());
-    store.fault = (_, name) => (name.startsWith('packs/') ? 'unreachable' : null);
+    store.chooseFault = (_, name) => (name.startsWith('packs/') ? 'unreachable' : null);
     await expect(there.start()).rejects.toThrow('store is unreachable');
-    store.fault = () => null;
+    store.chooseFault = () => null;
     // Simulate the same process acquiring the lock again.
     if (i === 1) there = folder('there', 'shop', there.kept);
   }
@@ -53,7 +53,7 @@ it('does not prune the save that another machine is still loading during a slow 
   const wanted = describeTree(here.root);
   await there.kept.prepare(never, false);
   await saveForLong();
-  await there.kept.start(null);
+  await there.kept.recordStart(null);
   expect(describeTree(there.root)).toEqual(wanted);
   const next = machines(store).folder('next');
   await next.start();

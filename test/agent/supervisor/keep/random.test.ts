@@ -47,10 +47,10 @@ describe('a kept directory', () => {
       const kind = (['unreachable', 'refused', 'lost'] as const)[random.below(3)] ?? 'lost';
       const isLong = random.below(2) === 0;
       faultIn = random.below(3) === 0 ? random.below(12) : Number.POSITIVE_INFINITY;
-      store.fault = () => (--faultIn === 0 || (isLong && faultIn < 0) ? kind : null);
+      store.chooseFault = () => (--faultIn === 0 || (isLong && faultIn < 0) ? kind : null);
     };
     const clearFault = () => {
-      store.fault = () => null;
+      store.chooseFault = () => null;
     };
     let now = folder('machine0');
     await now.start();

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { decodeList } from '../../../../src/agent/supervisor/keep/save-list.ts';
+import { decodeManifest } from '../../../../src/agent/supervisor/keep/save-list.ts';
 import { utf8 } from '../../../../src/base/index.ts';
 
 const entry = (path: string, kind = 'file', more = {}) => ({
@@ -8,7 +8,7 @@ const entry = (path: string, kind = 'file', more = {}) => ({
 });
 const link = (path: string) => entry(path, 'link', { target: '/etc' });
 const listOf = (entries: unknown) => ({ format: 1, savedAt: 'now', isConsistent: true, entries });
-const decode = (entries: unknown) => decodeList('save', utf8(JSON.stringify(listOf(entries))));
+const decode = (entries: unknown) => decodeManifest('save', utf8(JSON.stringify(listOf(entries))));
 
 test('reads files, directories and links', () => {
   const entries = [
@@ -37,5 +37,5 @@ test.each([
 });
 
 test('reports malformed JSON as corruption', () => {
-  expect(() => decodeList('save', utf8('{'))).toThrow('"save" is not valid JSON');
+  expect(() => decodeManifest('save', utf8('{'))).toThrow('"save" is not valid JSON');
 });

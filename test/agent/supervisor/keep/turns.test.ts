@@ -18,7 +18,7 @@ type Gate = (object: string | null) => Promise<void>;
 const gated = (store: ObjectStore, gate: Gate): ObjectStore => ({
   name: store.name,
   create: (...args) => gate(args[0]).then(() => store.create(...args)),
-  claim: (...args) => gate(args[0]).then(() => store.claim(...args)),
+  createIfAbsent: (...args) => gate(args[0]).then(() => store.createIfAbsent(...args)),
   read: (...args) => gate(args[0]).then(() => store.read(...args)),
   async *list(...args) {
     await gate(args[0]);
@@ -37,12 +37,12 @@ class Cluster {
   note: string | null = null;
 
   lastStart(gate: Gate) {
-    return ({ token }: Tenure) => ({
+    return ({ fencingToken }: Tenure) => ({
       read: () => gate(null).then(() => this.note),
       write: async () => {
         await gate(null);
-        if (token !== this.token) throw new Error('the lock is lost');
-        this.note = `note of ${token}`;
+        if (fencingToken !== this.token) throw new Error('the lock is lost');
+        this.note = `note of ${fencingToken}`;
         return this.note;
       },
     });
@@ -97,7 +97,7 @@ describe('a directory that machines take turns with', () => {
       const machine = `machine${random.below(3)}`;
       const { root } = folder(machine);
       const run = new RunDirectory(join(root, '..', `state of ${machine}`), 'shop');
-      run.make();
+      run.create();
       mkdirSync(root, { recursive: true });
       const {
         gate,
@@ -108,10 +108,21 @@ describe('a directory that machines take turns with', () => {
       } = drawFaults(random);
       const over = new AbortController();
       const { signal } = over;
-      const turn = { token: ++cluster.token, env: {}, ending: signal, over: signal };
+      const turn = {
+        fencingToken: ++cluster.token,
+        env: {},
+        stopSignal: signal,
+        killSignal: signal,
+      };
       const location = { root, store: gated(store, gate), sealing, isCopy: false };
       const lastStart = cluster.lastStart(gate);
-      const plan = { places: [location], commands: null, beforeSave: null, cwd: root, env: {} };
+      const plan = {
+        directories: [location],
+        commands: null,
+        beforeSaveCommand: null,
+        cwd: root,
+        env: {},
+      };
       const dataSync = new DataSync(run, { ...plan, lastStart });
       const noteBefore = cluster.note;
       const onLogLine = (line: string) => line.includes('waiting for') && markStalled();

@@ -22,7 +22,7 @@ import type {
   MembershipChange,
   Message,
   Output,
-  Persist,
+  PersistRequest,
   Position,
   RaftOptions,
   SnapshotMeta,
@@ -99,7 +99,7 @@ export const createRaftOptions = (
 ): RaftOptions => ({
   ...defaults,
   id: id(name),
-  boot: bootNumber(1),
+  bootNumber: bootNumber(1),
   prng: createPrng(Number(name)),
   hardState: { term: noTerm, votedFor: null },
   snapshot: noSnapshot,
@@ -144,14 +144,14 @@ export class TestDisk {
     this.hardState = { term: snapshot.term, votedFor: null };
   }
 
-  save(persist: Persist): void {
+  save(persist: PersistRequest): void {
     const before = this.entries;
     if (persist.snapshot !== null) {
       this.#before.length = 0;
       this.snapshot = persist.snapshot;
       this.entries = this.entries.filter((entry) => entry.index > this.snapshot.index);
     } else if (persist.entries.length > 0 || persist.truncateFrom !== null) {
-      this.#before.push({ entries: before, last: persist.through });
+      this.#before.push({ entries: before, last: persist.lastPosition });
       if (this.#before.length > corruptibleSavesMax) this.#before.shift();
     }
     this.#saveHardState(persist);
@@ -167,11 +167,11 @@ export class TestDisk {
       );
       this.entries.push(entry);
     }
-    expect(this.last, 'the saved log must end at persist.through').toEqual(persist.through);
+    expect(this.last, 'the saved log must end at persist.through').toEqual(persist.lastPosition);
     if (this.#reaches(this.corruptedThrough)) this.corruptedThrough = null;
   }
 
-  #saveHardState({ hardState }: Persist): void {
+  #saveHardState({ hardState }: PersistRequest): void {
     if (hardState === null) return;
     this.hardState = hardState;
     if (this.#reaches(this.suspect)) this.suspect = null;
@@ -185,12 +185,13 @@ export class TestDisk {
    * Simulates a power failure during a disk write. The hard state is stored, but the entries are
    * lost and only their last position is recorded in `suspect`.
    */
-  tear(persist: Persist): void {
+  tear(persist: PersistRequest): void {
     if (persist.snapshot !== null) return;
     this.#saveHardState(persist);
     const hasRecords = persist.entries.length > 0 || persist.truncateFrom !== null;
-    // A write with `alone` set does not set `suspect`, because no peer could clear it.
-    if (hasRecords && persist.alone !== true) this.suspect = later(this.suspect, persist.through);
+    // A write with `isSoleVoter` set does not set `suspect`, because no peer could clear it.
+    if (hasRecords && persist.isSoleVoter !== true)
+      this.suspect = later(this.suspect, persist.lastPosition);
   }
 
   /** The number of disk writes that can be corrupted. */
@@ -302,7 +303,7 @@ export class TestCluster {
     node.raft = new Raft(
       createRaftOptions(node.name, {
         ...this.#tuning,
-        boot: node.boot,
+        bootNumber: node.boot,
         prng: createPrng(this.#seed * 1000 + Number(node.name) * 10 + disk.boot),
         hardState,
         snapshot,
@@ -337,8 +338,8 @@ export class TestCluster {
     }
     while (node.saving === null) {
       for (const input of node.inbox.splice(0)) raft.step(input);
-      const output = raft.take();
-      raft.check();
+      const output = raft.takeOutput();
+      raft.checkInvariants();
       if (output === null) return;
       this.#watcher.output?.(node, output);
       this.#send(node, output.sendNow);
@@ -363,7 +364,7 @@ export class TestCluster {
     if (output.persist !== null) {
       node.disk.save(output.persist);
       if (output.persist.snapshot !== null) node.state = output.persist.snapshot;
-      raft.step({ kind: 'persisted', through: output.persist.through });
+      raft.step({ kind: 'persisted', through: output.persist.lastPosition });
     }
     this.#send(node, output.sendAfterPersist);
     for (const entry of output.committed) {
@@ -405,10 +406,10 @@ export class TestCluster {
     if (packet.message.kind === 'snapshot') this.#reportStream(packet, packet.message.meta, false);
   }
 
-  #reportStream(packet: Packet, { index }: SnapshotMeta, delivered: boolean): void {
+  #reportStream(packet: Packet, { index }: SnapshotMeta, isDelivered: boolean): void {
     const sender = this.nodes.get(packet.from);
     if (sender === undefined || sender.boot !== packet.boot) return;
-    this.step(sender, { kind: 'snapshotSent', to: packet.to, index, delivered });
+    this.step(sender, { kind: 'snapshotSent', to: packet.to, index, isDelivered });
   }
 
   /** Delivers the packets currently in flight, but not the packets that they trigger. */
@@ -468,15 +469,15 @@ export class TestCluster {
     this.step(node, { kind: 'compacted', meta, compactThrough });
   }
 
-  propose(node: TestNode, text: string, onlyInTerm: Term | null = null, ref = 0): void {
+  propose(node: TestNode, text: string, onlyInTerm: Term | null = null, requestId = 0): void {
     const commands = [utf8(text)];
-    this.step(node, { kind: 'propose', ref, commands, time: clusterTime(0), onlyInTerm });
+    this.step(node, { kind: 'propose', requestId, commands, time: clusterTime(0), onlyInTerm });
   }
 
   change(node: TestNode, change: MembershipChange, ifMembershipAt: Position | null = null): void {
     this.step(node, {
       kind: 'changeMembership',
-      ref: 0,
+      requestId: 0,
       change,
       ifMembershipAt,
       time: clusterTime(0),

@@ -120,7 +120,7 @@ export class Core {
   propose(...commands: string[]): void {
     this.step({
       kind: 'propose',
-      ref: 1,
+      requestId: 1,
       commands: commands.map(utf8),
       time: clusterTime(0),
       onlyInTerm: null,
@@ -128,18 +128,24 @@ export class Core {
   }
 
   change(change: MembershipChange, ifMembershipAt: Position | null = null): void {
-    this.step({ kind: 'changeMembership', ref: 1, change, ifMembershipAt, time: clusterTime(0) });
+    this.step({
+      kind: 'changeMembership',
+      requestId: 1,
+      change,
+      ifMembershipAt,
+      time: clusterTime(0),
+    });
   }
 
   /** Calls `take` once without reporting its output as persisted. */
   take(): Output {
-    const output = this.raft.take();
-    this.raft.check();
+    const output = this.raft.takeOutput();
+    this.raft.checkInvariants();
     return output ?? outputOf();
   }
 
   persisted({ persist }: Output): void {
-    if (persist !== null) this.step({ kind: 'persisted', through: persist.through });
+    if (persist !== null) this.step({ kind: 'persisted', through: persist.lastPosition });
   }
 
   /**
@@ -181,10 +187,10 @@ export class Core {
   establish(...followers: number[]): void {
     this.lead();
     for (const follower of followers)
-      this.receive(follower, appendReply(this.view.term, this.view.last.index));
+      this.receive(follower, appendReply(this.view.term, this.view.lastPosition.index));
     this.iterate();
     this.iterate();
-    expect(this.view.established).toBe(true);
+    expect(this.view.isEstablishedLeader).toBe(true);
   }
 }
 

@@ -218,7 +218,7 @@ class RaftScenario {
           cluster.propose(node, word, only === undefined ? null : termOf(Number(only)));
       }),
       // read 2
-      read: this.#on((node) => cluster.step(node, { kind: 'read', ref: 0 })),
+      read: this.#on((node) => cluster.step(node, { kind: 'read', requestId: 0 })),
       // link-closed 2 1: node 2 sees its link with 1 close.
       'link-closed': this.#on((node, { words }) =>
         cluster.step(node, { kind: 'linkClosed', peer: id(words[1] ?? '') }),
@@ -226,7 +226,11 @@ class RaftScenario {
       // transfer 1 [to=2]
       transfer: this.#on((node, { args }) => {
         const to = args.get('to');
-        cluster.step(node, { kind: 'transfer', ref: 0, to: to === undefined ? null : id(to) });
+        cluster.step(node, {
+          kind: 'transfer',
+          requestId: 0,
+          to: to === undefined ? null : id(to),
+        });
       }),
     };
   }
@@ -326,17 +330,17 @@ function describeNotice(notice: Notice): string {
       return `is ${notice.role}${follows} in term ${notice.term}`;
     }
     case 'membership':
-      return `has ${describeMembership(notice.membership)} at ${describePosition(notice.at)}`;
-    case 'onRemovalNotice':
-      return `learns from ${notice.by} that it was removed at ${describePosition(notice.membershipAt)}`;
-    case 'givenUp': {
-      const reason = notice.neverHeld ? 'it never reached a quorum' : 'no voter has it';
-      const after = describePosition(notice.after);
-      return `abandons ${describePosition(notice.through)} after ${after}: ${reason}`;
+      return `has ${describeMembership(notice.membership)} at ${describePosition(notice.position)}`;
+    case 'removalReported':
+      return `learns from ${notice.peer} that it was removed at ${describePosition(notice.membershipAt)}`;
+    case 'entriesAbandoned': {
+      const reason = notice.neverReachedQuorum ? 'it never reached a quorum' : 'no voter has it';
+      const after = describePosition(notice.lastKept);
+      return `abandons ${describePosition(notice.lastAbandoned)} after ${after}: ${reason}`;
     }
-    case 'overruled':
-      return `is overruled by ${notice.by}`;
-    case 'aloneInDoubt':
+    case 'committedConflict':
+      return `is overruled by ${notice.peer}`;
+    case 'soleVoterSuspect':
       return `is alone and suspect at ${describePosition(notice.suspect)}`;
   }
 }
@@ -344,7 +348,7 @@ function describeNotice(notice: Notice): string {
 function describeReceipt(receipt: Receipt): string {
   switch (receipt.kind) {
     case 'appended':
-      return `appended ${receipt.first}@${receipt.term}`;
+      return `appended ${receipt.firstIndex}@${receipt.term}`;
     case 'done':
       return 'done';
     case 'refused':

@@ -15,8 +15,8 @@ function logIn(fake: FakeEtcd, name: string, password: string) {
   return { token: responses[0].token };
 }
 
-function createWithApp(patterns = appPatterns, audit: string[] = []) {
-  const fake = new FakeEtcd({ secrets, audit });
+function createWithApp(patterns = appPatterns, auditedGlobs: string[] = []) {
+  const fake = new FakeEtcd({ secrets, auditedGlobs });
   fake.node.set('/ctl/access/app', accessFile(patterns, 'app.one'));
   return { fake, app: logIn(fake, 'app', 'app.one') };
 }
@@ -184,7 +184,7 @@ describe('permissions', () => {
 
   test('reserve the administrative commands for operators, in every protocol', () => {
     const { fake } = createWithApp({ write: ['/**'] });
-    const scope = fake.server.credentials.authenticateCertificate('app').scope();
+    const scope = fake.server.credentialVerifier.authenticateCertificate('app').scope();
     for (const kind of [
       'enable',
       'setHistoryLimit',

@@ -129,7 +129,7 @@ test('counts a cancelled call against the limit until the node has completed it'
 });
 
 test('fails only the call in which an exception is thrown', () => {
-  const fake = new FakeEtcd({ rethrows: false });
+  const fake = new FakeEtcd({ shouldRethrow: false });
   const send = () => {
     throw new Error('a bug');
   };

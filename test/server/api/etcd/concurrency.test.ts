@@ -25,7 +25,7 @@ describe('Lock', () => {
     expect(owners()).toEqual(['l/c', 'l/b']);
     etcd.call('leaseRevoke', { id: 11n });
     expect(owners()).toEqual(['l/c', 'l/b', 'l/a']);
-    expect([etcd.server.waiting.waits, etcd.node.etcdListeners.size]).toEqual([0, 0]);
+    expect([etcd.server.waitCounter.waitCount, etcd.node.etcdListeners.size]).toEqual([0, 0]);
   });
 
   test('removes the key of a cancelled waiter, and keeps the next one waiting', () => {

@@ -58,8 +58,8 @@ export class FakeEtcd {
       logger: lineLogger(this.log),
       secrets: { rw: '', ro: '' },
       sha256,
-      rethrows: true,
-      about: { address: () => '127.0.0.1:8046', version: 'test' },
+      shouldRethrow: true,
+      nodeInfo: { address: () => '127.0.0.1:8046', version: 'test' },
       ...deps,
     });
     this.etcd = new EtcdServer({

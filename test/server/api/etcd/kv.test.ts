@@ -89,8 +89,8 @@ describe('long reads', () => {
 
   test('wait while the node has too many unsent bytes, and displace a client that reads nothing', () => {
     const fake = createFilled(5);
-    fake.unsent.bytes = fake.unsent.bytesMax + 1;
-    fake.closeSlowestConnection = () => (fake.unsent.bytes = 0);
+    fake.unsent.usedBytes = fake.unsent.bytesMax + 1;
+    fake.closeSlowestConnection = () => (fake.unsent.usedBytes = 0);
     const read = fake.call('range', all);
     expect(fake.call('range', { key: '/0' }).status).toBe('ok');
     fake.clock.pass(limits.etcdBacklogStallMs - 100);
@@ -119,7 +119,7 @@ describe('long reads', () => {
     for (const [i, value] of [...values, '', 'x'].entries()) await client.put(`/${i}`, value);
     const summarise = (response) =>
       JSON.stringify(response, (name, it) => {
-        if (name === 'value') return `${it.length} ${it[0]} ${it.at(-1)}`;
+        if (name === 'value') return `${it.length} ${it[0]} ${it.findOldest(-1)}`;
         return typeof it === 'bigint' ? `${it}` : it;
       });
     const kvs = [];

@@ -10,7 +10,7 @@ const browsers = {
 };
 
 test('accepts only same-origin pages, the web view and configured origins', async () => {
-  const served = await ServedNode.open({ browsers });
+  const served = await ServedNode.open({ browserRules: browsers });
   const get = (origin: string, host = 'localhost:8046') =>
     sendRequest(served, 'GET /v1/tree/', { headers: { origin, host } });
   const own = await get('http://localhost:8046');
@@ -35,7 +35,7 @@ test('accepts only same-origin pages, the web view and configured origins', asyn
 });
 
 test('answers a preflight request from an allowed origin with the allowed methods and headers', async () => {
-  const served = await ServedNode.open({ browsers });
+  const served = await ServedNode.open({ browserRules: browsers });
   const preflight = (origin: string) =>
     sendRequest(served, 'OPTIONS /v1/tree/a', {
       headers: { origin, host: 'localhost', 'access-control-request-method': 'PUT' },
@@ -48,7 +48,7 @@ test('answers a preflight request from an allowed origin with the allowed method
 });
 
 test('without a secret, accepts only host names that an attacker cannot register', async () => {
-  const served = await ServedNode.open({ browsers });
+  const served = await ServedNode.open({ browserRules: browsers });
   const status = async (host: string) =>
     (await sendRequest(served, 'GET /v1/tree/', { headers: { host } })).status;
   for (const host of [
@@ -95,7 +95,7 @@ test('accepts a secret with spaces and non-ASCII characters', async () => {
 });
 
 test('sends an authentication challenge for any host name if the cluster has a secret', async () => {
-  const served = await ServedNode.open({ browsers, secrets: { rw: 'w', ro: '' } });
+  const served = await ServedNode.open({ browserRules: browsers, secrets: { rw: 'w', ro: '' } });
   const headers = { host: 'doozer.example:8046', origin: 'https://app.example' };
   // A browser sends no credentials with a preflight request, and with the real request only after a
   // challenge.

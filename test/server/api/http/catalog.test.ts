@@ -23,13 +23,20 @@ async function get(address: string, call: string, token?: string, method = 'GET'
 async function openGateway(address: string) {
   const gateway = await startGateway({
     cluster: { addresses: [address] },
-    ...{ http: [], tls: null, trusted: [], dns: [], admin: '127.0.0.1:0', domain: 'doozer' },
+    ...{
+      httpAddresses: [],
+      tls: null,
+      trustedProxies: [],
+      dnsAddresses: [],
+      adminAddress: '127.0.0.1:0',
+      domain: 'doozer',
+    },
     tableFile: `${nodes.folder}/table`,
-    logForm: 'json',
+    logFormat: 'json',
     logger: lineLogger([]),
   });
   onTestFinished(() => gateway.stop());
-  return { admin: gateway.places.at(-1) ?? '', stop: gateway.stop };
+  return { admin: gateway.boundAddresses.at(-1) ?? '', stop: gateway.stop };
 }
 
 test('uses one index on a node, on a gateway, and on a gateway restarted during an outage', async () => {

@@ -36,7 +36,7 @@ async function expectHandled(
 }
 
 async function open(): Promise<ServedNode> {
-  const served = await ServedNode.open({ rethrows: false });
+  const served = await ServedNode.open({ shouldRethrow: false });
   served.node.found(authorsVersion);
   return served;
 }
@@ -85,7 +85,7 @@ test('every route handles any path, parameter or header', { timeout: 60_000 }, a
 });
 
 test('the web view handles any path and any stream message', { timeout: 60_000 }, async () => {
-  const { served, at } = await openWeb({ rethrows: false });
+  const { served, at } = await openWeb({ shouldRethrow: false });
   for (const value of fc.sample(short, 10)) {
     for (const path of [`${value}/?plain`, `$services/${value}`, `$ticket?${value}`]) {
       expect((await fetch(`${at}/${path}`)).status).toBeLessThan(500);

@@ -8,7 +8,7 @@ test('forgets expired instances of services that no client queries', async () =>
   const clock = new FakeClock();
   let watcher = null;
   const node = {
-    serves: () => true,
+    isServing: () => true,
     onDiverged: () => () => {},
     view: () => ({ files: { scan: () => [] }, revision: 1 }),
     watch: (_glob, _from, given) => {
@@ -25,5 +25,5 @@ test('forgets expired instances of services that no client queries', async () =>
     watcher.event({ kind: 'set', path: `/service/${name}/a`, body, lease: 7 });
     watcher.event({ kind: 'delete', path: `/service/${name}/a` });
   }
-  expect([...mirror.names()]).toEqual(['recent']);
+  expect([...mirror.serviceNames()]).toEqual(['recent']);
 });

@@ -241,9 +241,9 @@ test('writes nothing if the upload is interrupted', async () => {
   const served = await ServedNode.open();
   const client = await served.dial();
   client.write(Buffer.from('PUT /v1/tree/a HTTP/1.1\r\nhost: x\r\ncontent-length: 9\r\n\r\nhalf'));
-  await until(() => served.listener.connections === 1);
+  await until(() => served.listener.connectionCount === 1);
   client.socket.end();
-  await until(() => served.listener.connections === 0);
+  await until(() => served.listener.connectionCount === 0);
   expect(served.node.proposed).toEqual([]);
 });
 

@@ -159,8 +159,9 @@ test('keeps a slow reader, and disconnects a client that reads nothing for three
   const served = await ServedNode.open({ clock });
   const client = await served.dial();
   const { socket } = client;
-  const [port] = served.server.ports;
-  const isFull = () => [...(port?.open() ?? [])].some(({ report }) => report.unsentBytes > 0);
+  const [port] = served.server.clientPorts;
+  const isFull = () =>
+    [...(port?.listOpenConnections() ?? [])].some(({ report }) => report.unsentBytes > 0);
   // The kernel enlarges the buffers of a socket that is read, so no fixed amount is sure to fill them.
   const isFullOrWrite = () => {
     if (isFull()) return true;
@@ -172,16 +173,16 @@ test('keeps a slow reader, and disconnects a client that reads nothing for three
   await until(() => served.node.watches.size === 1);
   for (let round = 0; round < 4; round++) {
     socket.pause();
-    await until(() => served.listener.connections === 0 || isFullOrWrite());
+    await until(() => served.listener.connectionCount === 0 || isFullOrWrite());
     beat();
     socket.resume();
     await until(() => !isFull());
   }
-  expect(served.listener.connections).toBe(1);
+  expect(served.listener.connectionCount).toBe(1);
   socket.pause();
   await until(() => {
     if (isFullOrWrite()) beat();
-    return served.node.watches.size === 0 && served.listener.connections === 0;
+    return served.node.watches.size === 0 && served.listener.connectionCount === 0;
   });
 });
 

@@ -40,14 +40,14 @@ test('limits each address separately, whatever its notation', () => {
     reason,
     null,
   ]);
-  expect(limiter.refused).toEqual({ node: 0, address: 1 });
+  expect(limiter.rejectedCountByLimit).toEqual({ node: 0, address: 1 });
 });
 
 test('does not count peers or closed connections', () => {
   const limiter = new ConnectionLimiter({ perAddressMax: 1 });
   const [peer, client] = [createSocket('10.0.0.7'), createSocket('10.0.0.7')];
   limiter.register(peer);
-  limiter.release(peer);
+  limiter.markAsNonClient(peer);
   limiter.register(client);
   expect(limiter.admitClient(client)).toBeNull();
   client.emit('close');
@@ -65,20 +65,22 @@ test('admits exactly the limit from a burst of connections', () => {
 
 test('evicts the oldest idle connection when the spare capacity is used up, but never a client or peer', () => {
   const limiter = new ConnectionLimiter({ connectionsMax: 1 });
-  const sockets = Array.from({ length: limiter.allMax }, () => createSocket('10.0.0.7'));
+  const sockets = Array.from({ length: limiter.totalConnectionsMax }, () =>
+    createSocket('10.0.0.7'),
+  );
   for (const socket of sockets) limiter.register(socket);
-  limiter.release(sockets[1]);
+  limiter.markAsNonClient(sockets[1]);
   expect(enter(limiter, '10.0.0.8')).toEqual(['This node has 1 connections and takes no more']);
   expect(sockets.filter(({ destroyed }) => destroyed)).toEqual([sockets[2]]);
-  expect(limiter.refused.node).toBe(2);
+  expect(limiter.rejectedCountByLimit.node).toBe(2);
 });
 
 test('rejects connections when peers use all the spare capacity above the client limit', () => {
   const limiter = new ConnectionLimiter({ connectionsMax: 1 });
-  for (let i = 0; i < limiter.allMax; i++) {
+  for (let i = 0; i < limiter.totalConnectionsMax; i++) {
     const socket = createSocket('10.0.0.7');
     limiter.register(socket);
-    if (i > 0) limiter.release(socket);
+    if (i > 0) limiter.markAsNonClient(socket);
   }
   expect(enter(limiter, '10.0.0.8')).toEqual(['closed']);
 });
@@ -86,7 +88,7 @@ test('rejects connections when peers use all the spare capacity above the client
 test('tells a rejected client the reason even when idle connections use all the spare capacity', async () => {
   const limiter = new ConnectionLimiter({ openFilesMax: 16 });
   const served = await ServedNode.open({ limiter });
-  for (let i = 0; i < limiter.allMax + 3; i++) await served.dial('127.0.0.2');
+  for (let i = 0; i < limiter.totalConnectionsMax + 3; i++) await served.dial('127.0.0.2');
   const client = await served.dial('127.0.0.3');
   client.write(encodeDoozerRequest(request('SELF', { tag: 1 })));
   await client.until(() => client.closed);
@@ -97,7 +99,7 @@ test('evicts the rejected connections of an address when its spare capacity is u
   const limiter = new ConnectionLimiter({ perAddressMax: 1 });
   const all = enter(limiter, ...Array<string>(limits.connectionsReserve + 2).fill('10.0.0.7'));
   expect(all.at(-1)).toContain('from 10.0.0.7');
-  expect(limiter.refused.address).toBe(limits.connectionsReserve + 1);
+  expect(limiter.rejectedCountByLimit.address).toBe(limits.connectionsReserve + 1);
   expect(enter(limiter, '10.0.0.8')).toEqual([null]);
 });
 
@@ -138,7 +140,7 @@ test('closes an idle connection above the limit after a timeout', async () => {
   first.write(self);
   await first.got(1);
   const second = await served.dial('127.0.0.2');
-  await vi.waitFor(() => expect(served.listener.connections).toBe(2));
+  await vi.waitFor(() => expect(served.listener.connectionCount).toBe(2));
   later();
   await second.until(() => second.closed);
   expect(first.closed).toBe(false);

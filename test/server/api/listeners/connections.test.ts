@@ -18,11 +18,11 @@ function ask(
 ): NativeReply | undefined {
   const replies: NativeReply[] = [];
   const sink = {
-    answer: (reply: NativeReply) => void replies.push(reply),
+    sendReply: (reply: NativeReply) => void replies.push(reply),
     hasCapacity: () => true,
   };
   const hello = { version: 10, clusterName: null, secret, client: 'test' };
-  const { session } = server.openNative(hello, sink, () => {}, '127.0.0.1');
+  const { session } = server.openNativeSession(hello, sink, () => {}, '127.0.0.1');
   session?.handle(question);
   session?.close();
   return replies[0];
@@ -93,8 +93,8 @@ test('lists connections with their protocol, program and activity', async () => 
 test('does not count pings as requests', async () => {
   const { server } = await open();
   const hello = { version: 10, clusterName: null, secret: 'w', client: 'test' };
-  const sink = { answer: () => {}, hasCapacity: () => true };
-  const { session } = server.openNative(hello, sink, () => {});
+  const sink = { sendReply: () => {}, hasCapacity: () => true };
+  const { session } = server.openNativeSession(hello, sink, () => {});
   for (const kind of ['ping', 'self', 'ping'] as const) session?.handle({ kind, tag: 1 });
   expect(session?.client.requestCount).toBe(1);
   session?.close();

@@ -12,14 +12,14 @@ import { ServedNode, until } from './support/served.ts';
 
 /** Checks that no connections or waits remain, and that a new client is served. */
 async function expectHealthy(served: ServedNode): Promise<void> {
-  await until(() => served.listener.connections === 0);
+  await until(() => served.listener.connectionCount === 0);
   expect(served.node.watches.size).toBe(0);
   expect(served.node.futures.size).toBe(0);
   const client = await served.dial();
   client.write(encodeDoozerRequest(request('SET', { tag: 1, path: '/fine', rev: -1 })));
   expect((await client.got(1))[0]).toMatch(/^tag=1 rev=\d+$/);
   client.socket.destroy();
-  await until(() => served.listener.connections === 0);
+  await until(() => served.listener.connectionCount === 0);
 }
 
 /** To reproduce a failure, use the seed that fast-check prints. */

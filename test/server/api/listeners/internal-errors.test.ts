@@ -15,10 +15,14 @@ const boom = (): never => {
 
 afterEach(() => vi.restoreAllMocks());
 
-const meters = { links: () => null, saveSeconds: new Histogram(secondsBounds), ofProcess: false };
+const meters = {
+  getPeerLinkStats: () => null,
+  saveSeconds: new Histogram(secondsBounds),
+  includesProcessMetrics: false,
+};
 
 test('a route that throws before proposing its write responds with 500 and counts the error', async () => {
-  const served = await ServedNode.open({ rethrows: false, meters });
+  const served = await ServedNode.open({ shouldRethrow: false, metricSources: meters });
   vi.spyOn(Preconditions.prototype, 'evaluate').mockImplementationOnce(boom);
   const { json } = await sendRequest(served, 'PUT /v1/tree/a', {
     headers: { 'if-none-match': '*' },
@@ -32,7 +36,7 @@ test('a route that throws before proposing its write responds with 500 and count
 });
 
 test('a route that throws after proposing its write reports an unknown outcome', async () => {
-  const served = await ServedNode.open({ rethrows: false });
+  const served = await ServedNode.open({ shouldRethrow: false });
   served.node.found(authorsVersion);
   // The second call follows the grant of the lease.
   vi.spyOn(Preconditions.prototype, 'evaluate')
@@ -44,14 +48,14 @@ test('a route that throws after proposing its write reports an unknown outcome',
 });
 
 test.each(['/metrics', '/readyz'])('%s responds with 500 after an exception', async (path) => {
-  const served = await ServedNode.open({ rethrows: false, meters });
+  const served = await ServedNode.open({ shouldRethrow: false, metricSources: meters });
   vi.spyOn(served.node, 'status').mockImplementationOnce(boom);
   expect((await sendRequest(served, `GET ${path}`)).status).toBe(500);
   expect((await sendRequest(served, `GET ${path}`)).status).toBe(200);
 });
 
 test('a page responds with 500 after an exception', async () => {
-  const { served, at } = await openWeb({ rethrows: false });
+  const { served, at } = await openWeb({ shouldRethrow: false });
   const spy = vi.spyOn(served.node, 'status').mockImplementation(boom);
   expect((await fetch(`${at}/?plain`)).status).toBe(500);
   spy.mockRestore();
@@ -64,7 +68,7 @@ test.each([
 ])(
   'an exception in one %s of the web view does not affect the other lists',
   async (_, type, request) => {
-    const { served, at } = await openWeb({ rethrows: false });
+    const { served, at } = await openWeb({ shouldRethrow: false });
     vi.spyOn(type.prototype, 'update').mockImplementation(boom);
     const page = new StreamClient(`${at}/$live`);
     await page.until(() => page.socket.readyState === page.socket.OPEN);
@@ -80,10 +84,10 @@ test.each([
 );
 
 test('an exception closes an event stream without failing the write that it was sending', async () => {
-  const { served, at } = await openWeb({ rethrows: false });
+  const { served, at } = await openWeb({ shouldRethrow: false });
   const stream = new StreamClient(`${at}/$events/`);
   await vi.waitFor(() => expect(served.node.watches.size).toBe(1), 10_000);
-  vi.spyOn(served.node, 'serves').mockImplementationOnce(boom);
+  vi.spyOn(served.node, 'isServing').mockImplementationOnce(boom);
   expect(served.node.set('/a', 'x')).toBe(1);
   await stream.until(() => stream.closed);
   expect(served.server.errors.counts).toEqual([['web', 1]]);

@@ -182,11 +182,11 @@ test('closes a client that never reads its events, before they exhaust memory', 
   }
   await until(() => served.node.watches.size === count);
   // Up to 100 MB of events, far more than the kernel can buffer.
-  for (let i = 0; i < count && served.listener.connections > 0; i++) {
+  for (let i = 0; i < count && served.listener.connectionCount > 0; i++) {
     served.node.set('/a', 'x'.repeat(50_000));
     await new Promise((resolve) => setImmediate(resolve));
   }
-  expect(served.listener.connections).toBe(0);
+  expect(served.listener.connectionCount).toBe(0);
   expect(served.node.watches.size).toBe(0);
   client.socket.resume();
   await client.until(() => client.closed);
@@ -231,7 +231,7 @@ test('rejects connections over the limit with a reason, and keeps existing ones'
   operator.write(frame('SELF', { tag: 1 }));
   expect(await operator.got(1)).not.toEqual(third.answers);
   for (const { socket } of [first, operator]) socket.destroy();
-  await until(() => served.listener.connections === 1);
+  await until(() => served.listener.connectionCount === 1);
   expect(alarms.active).toEqual([]);
   const fourth = await served.dial();
   fourth.write(frame('SELF', { tag: 1 }));

@@ -57,7 +57,7 @@ test('/livez always succeeds, and /readyz only with a leader', async () => {
 test('hands over an upgrade on /peer, and does not count it as a client', async () => {
   const peers = new WebSocketServer({ noServer: true });
   const served = await ServedNode.open({
-    peers: (incoming, socket, head) => {
+    handlePeerUpgrade: (incoming, socket, head) => {
       peers.handleUpgrade(incoming, socket, head, (link) => {
         link.on('message', (data) => link.send(data));
       });
@@ -69,7 +69,7 @@ test('hands over an upgrade on /peer, and does not count it as a client', async 
   link.send(Buffer.alloc(300_000, 7));
   const echo = await new Promise<Buffer>((resolve) => link.once('message', resolve));
   expect(echo.length).toBe(300_000);
-  expect(served.listener.connections).toBe(0);
+  expect(served.listener.connectionCount).toBe(0);
   // Stopping the listener leaves the link open, because the transport owns it.
   await served.listener.stop();
   expect(link.readyState).toBe(WebSocket.OPEN);
@@ -154,7 +154,7 @@ test('admits a peer when the client limit is reached', async () => {
   let peers = 0;
   const served = await ServedNode.open({
     limiter: new ConnectionLimiter({ connectionsMax: 1 }),
-    peers: (_request, socket) => {
+    handlePeerUpgrade: (_request, socket) => {
       peers += 1;
       socket.destroy();
       return null;
@@ -180,8 +180,11 @@ test.each([
   [256, 64, 128],
 ])(
   'an open-file limit of %s allows %i clients and %i connections in total',
-  (openFilesMax, clientsMax, allMax) => {
-    expect(new ConnectionLimiter({ openFilesMax })).toMatchObject({ clientsMax, allMax });
+  (openFilesMax, clientsMax, totalConnectionsMax) => {
+    expect(new ConnectionLimiter({ openFilesMax })).toMatchObject({
+      clientsMax,
+      totalConnectionsMax,
+    });
   },
 );
 

@@ -24,7 +24,10 @@ const links = () => ({
 });
 
 const open = (options: ServedNodeOptions = {}): Promise<ServedNode> =>
-  ServedNode.open({ meters: { links, saveSeconds, ofProcess: true }, ...options });
+  ServedNode.open({
+    metricSources: { getPeerLinkStats: links, saveSeconds, includesProcessMetrics: true },
+    ...options,
+  });
 
 const scrape = async (served: ServedNode, headers: { [name: string]: string } = {}) => {
   const response = await fetch(`http://${served.listener.address()}/metrics`, { headers });
@@ -88,9 +91,9 @@ test('the sent-bytes counter does not decrease when a client disconnects without
     while ((await number('doozer_requests_total{protocol="doozer",verb="GET"}')) < tag);
   }
   const before = await number('doozer_sent_bytes_total');
-  const { connections } = served.listener;
+  const { connectionCount } = served.listener;
   client.socket.destroy();
-  await until(() => served.listener.connections < connections);
+  await until(() => served.listener.connectionCount < connectionCount);
   expect(await number('doozer_sent_bytes_total')).toBeGreaterThanOrEqual(before);
 });
 
@@ -100,10 +103,10 @@ test('exports an alarm while it is active', async () => {
   const served = await open({
     host: {
       alarms,
-      disk: () => ({ freeBytes: 5, dataBytes: null }),
-      syncMs: () => 5,
-      backup: () => backup,
-      clockMs: () => 10_000,
+      diskUsage: () => ({ freeBytes: 5, dataBytes: null }),
+      meanSyncMs: () => 5,
+      backupStatus: () => backup,
+      wallClockMs: () => 10_000,
       logLevel: () => 'info',
       lostLogLines: () => 7,
       setLogLevel: () => undefined,

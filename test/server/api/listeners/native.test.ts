@@ -91,10 +91,10 @@ test('exchanges hellos, then requests and replies', async () => {
 test("sends only the fields of the client's protocol version", async () => {
   const host = {
     alarms: new Alarms(),
-    disk: () => ({ freeBytes: null, dataBytes: null }),
-    syncMs: () => null,
-    backup: () => null,
-    clockMs: () => 7,
+    diskUsage: () => ({ freeBytes: null, dataBytes: null }),
+    meanSyncMs: () => null,
+    backupStatus: () => null,
+    wallClockMs: () => 7,
     logLevel: () => 'info',
     lostLogLines: () => 0,
     setLogLevel: () => undefined,
@@ -120,7 +120,7 @@ test('rejects a hello with the reason and closes the connection', async () => {
   expect(foreignClient.closing).toBe('1008 This is cluster "test", not "prod"');
   const guesser = await Client.greet(served, { secret: 'guess' });
   expect(guesser.hello).toMatchObject({ kind: 'refused', code: 'ERR_ACCESS_DENIED' });
-  await until(() => served.listener.connections === 0);
+  await until(() => served.listener.connectionCount === 0);
 });
 
 test('garbage, text messages and requests before the hello close only their own connection', async () => {

@@ -13,11 +13,11 @@ test.each([
   const clock = new FakeClock();
   const reasons = [];
   const half = new PartialFrame(new PartialFrameBudget({ clock }), {
-    paused: () => false,
-    drop: (reason) => reasons.push(reason),
+    isPaused: () => false,
+    dropConnection: (reason) => reasons.push(reason),
   });
   for (let seconds = 10; seconds <= 120 && reasons.length === 0; seconds += 10) {
-    half.update(seconds * rate, false);
+    half.setBufferedBytes(seconds * rate, false);
     await clock.advance(10_000);
   }
   expect(reasons).toHaveLength(drops);

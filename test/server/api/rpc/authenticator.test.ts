@@ -10,8 +10,8 @@ const createAuthenticator = (rw: string, ro: string, clock = new FakeClock()) =>
 
 function getAccessLevel(rw: string, ro: string, given: string): 'write' | 'read' | 'none' {
   const verdict = createAuthenticator(rw, ro).authenticate(utf8(given), '');
-  if (verdict.kind !== 'right') return 'none';
-  return verdict.rights.operator === null ? 'read' : 'write';
+  if (verdict.kind !== 'accepted') return 'none';
+  return verdict.permissions.operatorNode === null ? 'read' : 'write';
 }
 
 test('derives anonymous permissions from the configured secrets', () => {
@@ -48,13 +48,13 @@ test('delays the response to a wrong secret with exponential backoff and stalls 
   const conversation = new LegacyConversation({ rw: 'w', ro: 'r' });
   for (const waitMs of [100, 200, 400, 800, 1600, 2000, 2000]) {
     expect(conversation.ask('ACCESS', { value: 'guess' })).toBe('nothing');
-    expect(conversation.session.client.full).toBe(true);
+    expect(conversation.session.client.isAtCapacity).toBe(true);
     const before = conversation.capacityEvents;
     conversation.clock.pass(waitMs - 1);
-    expect(conversation.session.client.full).toBe(true);
+    expect(conversation.session.client.isAtCapacity).toBe(true);
     conversation.clock.pass(1);
     expect(conversation.answers.at(-1)).toBe(denied);
-    expect([conversation.session.client.full, conversation.capacityEvents]).toEqual([
+    expect([conversation.session.client.isAtCapacity, conversation.capacityEvents]).toEqual([
       false,
       before + 1,
     ]);
@@ -63,7 +63,7 @@ test('delays the response to a wrong secret with exponential backoff and stalls 
   conversation.ask('ACCESS', { value: 'guess' });
   conversation.clock.pass(limits.wrongSecretMsMin);
   expect(
-    conversation.session.client.full,
+    conversation.session.client.isAtCapacity,
     'the backoff resets after a minute without failures',
   ).toBe(false);
 });
@@ -82,15 +82,15 @@ test('throttles guesses per address, across connections, without affecting other
   const authenticate = (secret: string, address: string) =>
     access.authenticate(utf8(secret), address).kind;
   const spent = Array.from({ length: 100 }, () => authenticate('guess', '10.0.0.9'));
-  expect(spent.filter((kind) => kind === 'wrong')).toHaveLength(limits.wrongSecretsPendingMax);
+  expect(spent.filter((kind) => kind === 'rejected')).toHaveLength(limits.wrongSecretsPendingMax);
   expect(
     authenticate('w', '10.0.0.9'),
     'a correct guess must be indistinguishable from a wrong one',
-  ).toBe('unheard');
-  expect(authenticate('', '10.0.0.9'), 'an empty secret is not a guess').toBe('right');
-  expect(authenticate('w', '10.0.0.8')).toBe('right');
+  ).toBe('throttled');
+  expect(authenticate('', '10.0.0.9'), 'an empty secret is not a guess').toBe('accepted');
+  expect(authenticate('w', '10.0.0.8')).toBe('accepted');
   clock.pass(limits.wrongSecretMsMax);
-  expect(authenticate('w', '10.0.0.9')).toBe('right');
+  expect(authenticate('w', '10.0.0.9')).toBe('accepted');
 });
 
 test('counts guesses per machine and bounds the number of tracked machines', () => {

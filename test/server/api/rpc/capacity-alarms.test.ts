@@ -106,11 +106,11 @@ test.each([
   [0, 80, ['watches-low']],
   [0, 100, ['watches-full']],
 ])('with %i connections and %i watches of 100, raises %j', (connections, watches, names) => {
-  const load = () => ({
+  const clientLoad = () => ({
     connections: { used: connections, max: 100 },
     watches: { used: watches, max: 100 },
   });
-  expect(setUp(5, { load }).check()).toEqual(names);
+  expect(setUp(5, { clientLoad }).check()).toEqual(names);
 });
 
 test.each([
@@ -119,6 +119,6 @@ test.each([
   [1001, 4000, []],
   [1000, 4000, ['disk-low']],
 ])('with %i MiB free and %i MiB of data, raises %j', (free, data, names) => {
-  const disk = () => ({ freeBytes: free * mib, dataBytes: data * mib });
-  expect(setUp(5, { disk }).check()).toEqual(names);
+  const diskUsage = () => ({ freeBytes: free * mib, dataBytes: data * mib });
+  expect(setUp(5, { diskUsage }).check()).toEqual(names);
 });

@@ -202,7 +202,7 @@ test('lets the read-only secret read everything except the account files', () =>
 test('records when and from where an account was last seen, at most every ten minutes', () => {
   const startMs = Date.UTC(2026, 11, 23, 14, 5, 7);
   const clock = new FakeClock();
-  const host = { clockMs: () => startMs + clock.now() } as Host;
+  const host = { wallClockMs: () => startMs + clock.now() } as Host;
   const { node } = connectAsApp({ read: ['/**'] });
   const seen = () => {
     const file = node.state.files.get(path('/ctl/seen/app'));
@@ -227,7 +227,7 @@ test('records when and from where an account was last seen, at most every ten mi
 test('records the use of an old secret immediately, and then at most every minute', () => {
   const startMs = Date.UTC(2026, 11, 23, 14, 5, 7);
   const clock = new FakeClock();
-  const host = { clockMs: () => startMs + clock.now() } as Host;
+  const host = { wallClockMs: () => startMs + clock.now() } as Host;
   const { node } = connectAsApp({ read: ['/**'] });
   const seen = () =>
     JSON.parse(decodeUtf8(node.state.files.get(path('/ctl/seen/app'))?.body ?? noBytes));
@@ -245,7 +245,7 @@ test('records the use of an old secret immediately, and then at most every minut
   clock.pass(limits.oldSecretLastSeenUpdateMs / 2);
   expect(node.state.revision).toBe(revision);
   clock.pass(limits.oldSecretLastSeenUpdateMs);
-  expect(seen().old.at).toMatch(/^2026-12-23T14:06/);
+  expect(seen().old.findOldest).toMatch(/^2026-12-23T14:06/);
   longLived.session.close();
 });
 

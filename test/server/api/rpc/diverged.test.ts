@@ -42,7 +42,7 @@ test('ends native waits and watches with an error that makes the client try anot
   conversation.node.set('/b', 'wrong');
   conversation.node.set('/c', 'wrong');
   expect(conversation.takeReplies()).toEqual([]);
-  expect(conversation.session.client.waits).toBe(0);
+  expect(conversation.session.client.waitCount).toBe(0);
 });
 
 test('serves self, ping and status on a diverged node but rejects requests for the tree', () => {
@@ -57,7 +57,7 @@ test('serves self, ping and status on a diverged node but rejects requests for t
   expect(conversation.ask(request('self'))).toContain('self');
   expect(conversation.ask(request('ping'))).toBe('1 pong');
   expect(conversation.ask(request('status'))).toContain('status');
-  expect(conversation.server.ready()).toBe(false);
+  expect(conversation.server.isReady()).toBe(false);
   conversation.session.close();
   expect(conversation.node.divergedListeners.size).toBe(0);
 });

@@ -27,7 +27,7 @@ test('responds to REV, SELF, ACCESS and invalid arguments in order behind a pend
     'tag=5',
     'tag=6 UNKNOWN_VERB',
   ]);
-  expect(conversation.session.client.requests).toBe(0);
+  expect(conversation.session.client.pendingRequestCount).toBe(0);
 });
 
 test('does not hold back a response because of a later REV', () => {
@@ -44,9 +44,9 @@ test('keeps REV responses in order when their barriers finish out of order or fa
   conversation.ask('REV', { tag: 1 });
   conversation.ask('REV', { tag: 2 });
   const [first, second] = conversation.node.heldReads;
-  second?.ready(conversation.node.view());
+  second?.onReady(conversation.node.view());
   expect(conversation.answers).toEqual([]);
-  first?.failed(new ClusterError('ERR_OVERLOADED', 'Too many reads'));
+  first?.onFailed(new ClusterError('ERR_OVERLOADED', 'Too many reads'));
   expect(conversation.answers).toEqual(['tag=1 OTHER "overloaded: Too many reads"', 'tag=2 rev=0']);
 });
 
@@ -134,7 +134,7 @@ test('cancels all waits and sends nothing after the connection closes', () => {
   conversation.node.releaseReads();
   conversation.node.releaseWrites();
   expect(conversation.answers).toEqual([]);
-  expect(conversation.session.client.requests).toBe(0);
+  expect(conversation.session.client.pendingRequestCount).toBe(0);
 });
 
 test('reports a connection as full at the request limit and signals when it has capacity again', () => {
@@ -142,14 +142,14 @@ test('reports a connection as full at the request limit and signals when it has 
   conversation.node.holdsReads = true;
   conversation.ask('GET', { path: '/a' });
   conversation.ask('REV');
-  expect(conversation.session.client.full).toBe(false);
+  expect(conversation.session.client.isAtCapacity).toBe(false);
   // A SELF queued behind a REV also counts as in flight.
   conversation.ask('SELF');
-  expect(conversation.session.client.full).toBe(true);
+  expect(conversation.session.client.isAtCapacity).toBe(true);
   expect(conversation.capacityEvents).toBe(0);
   conversation.node.releaseReads();
   expect(conversation.capacityEvents).toBeGreaterThan(0);
-  expect(conversation.session.client.full).toBe(false);
+  expect(conversation.session.client.isAtCapacity).toBe(false);
 });
 
 test('limits waits separately from requests and rejects the excess', () => {
@@ -158,7 +158,7 @@ test('limits waits separately from requests and rejects the excess', () => {
   });
   expect(conversation.ask('WAIT', { tag: 1, path: '/a', rev: 1 })).toBe('nothing');
   expect(conversation.ask('GET', { tag: 2, path: '/a', rev: 9 })).toBe('nothing');
-  expect(conversation.session.client.full).toBe(false);
+  expect(conversation.session.client.isAtCapacity).toBe(false);
   expect(conversation.ask('WAIT', { tag: 3, path: '/a', rev: 1 })).toMatch(
     /^tag=3 OTHER "overloaded: /,
   );

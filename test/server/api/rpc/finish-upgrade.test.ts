@@ -22,8 +22,8 @@ test('raises the behaviour version once all members support it, and then reports
   const { revision } = conversation.node.state;
   expect(conversation.server.health().upgradeWaits).toBe(true);
   conversation.node.behind = [
-    { id: fakeId, isThere: true },
-    { id: otherId, isThere: false },
+    { id: fakeId, isConnected: true },
+    { id: otherId, isConnected: false },
   ];
   expect(conversation.server.health().upgradeWaits).toBe(false);
   const refusal = await finish(conversation);
@@ -36,7 +36,7 @@ test('raises the behaviour version once all members support it, and then reports
   expect(conversation.node.state).toMatchObject({ behaviourVersion: 5, revision });
   expect(conversation.server.health().upgradeWaits).toBe(false);
   // Repeating it is a no-op, even if a member is unreachable.
-  conversation.node.behind = [{ id: otherId, isThere: false }];
+  conversation.node.behind = [{ id: otherId, isConnected: false }];
   expect(await finish(conversation)).toMatch(/members/);
   conversation.ask(set(1, '/a', 'x'));
   conversation.ask(get('/a'));
@@ -69,7 +69,7 @@ test.each([
 test('stops sending entries to an outdated replica, but not to a backup', () => {
   const conversation = connectAtVersion(4);
   const chunk = { outcome: 'entries', entries: [], clock: null } as const;
-  Object.assign(conversation.node.feed, { after: () => chunk });
+  Object.assign(conversation.node.feed, { readAfter: () => chunk });
   const asked = { epochId: '', after: { index: 0, term: 0 }, waitMs: 0, bytesMax: 1000 };
   conversation.ask(request('entries', { ...asked, replica: 'r:1' }));
   expect(conversation.detail).toContain('install the release that the members run');

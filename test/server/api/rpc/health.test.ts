@@ -11,12 +11,12 @@ class FakeHost implements Host {
   readonly alarms = new Alarms();
   readonly uptimeMs = () => 5000;
   readonly lostLogLines = () => 0;
-  readonly disk = () => ({ freeBytes: 1, dataBytes: null });
+  readonly diskUsage = () => ({ freeBytes: 1, dataBytes: null });
   sync: number | null = 5;
-  readonly syncMs = () => this.sync;
+  readonly meanSyncMs = () => this.sync;
   readonly sustainedSyncMs = () => this.sync ?? 0;
-  readonly clockMs = () => 1_700_000_000_000;
-  readonly backup = () => null;
+  readonly wallClockMs = () => 1_700_000_000_000;
+  readonly backupStatus = () => null;
   readonly logLevel = () => this.level;
   readonly setLogLevel = (level: LogLevel) => {
     this.level = level;

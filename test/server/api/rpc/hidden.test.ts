@@ -112,14 +112,14 @@ class Fixture {
   readonly clock = new FakeClock();
   readonly heard: unknown[] = [];
   readonly #server = new Server({
-    rethrows: true,
+    shouldRethrow: true,
     node: this.node,
     clock: this.clock,
     random: systemRandom(),
     logger: silentLogger,
     secrets: { rw: 'w', ro: '' },
     sha256,
-    about: { address: () => '127.0.0.1:8046', version: 'test' },
+    nodeInfo: { address: () => '127.0.0.1:8046', version: 'test' },
   });
   readonly native: NativeSession;
   readonly doozer: LegacySession;
@@ -130,16 +130,19 @@ class Fixture {
     this.node.set('/ctl/access/app', accessFile(rights, 'app.one'));
     const record = (what: unknown) => void this.heard.push(what);
     const hello = { version: 6, clusterName: null, secret: 'app.one', client: '' };
-    const sink = { answer: record, hasCapacity: () => true };
-    const { session } = this.#server.openNative(hello, sink, () => {});
+    const sink = { sendReply: record, hasCapacity: () => true };
+    const { session } = this.#server.openNativeSession(hello, sink, () => {});
     if (session === null) throw new Error('the secret was rejected');
     this.native = session;
-    const answer = (response: DoozerResponse) => record(told(response));
-    this.doozer = this.#server.openLegacy({ answer, drop: record }, () => {});
+    const sendResponse = (response: DoozerResponse) => record(told(response));
+    this.doozer = this.#server.openLegacySession(
+      { sendResponse, dropConnection: record },
+      () => {},
+    );
     this.doozer.handle(asked('ACCESS', { value: 'app.one' }));
     const verdict = this.#server.authenticate('app.one', '');
-    if (verdict.kind !== 'right') throw new Error('the secret was rejected');
-    const { node, scope } = verdict.rights;
+    if (verdict.kind !== 'accepted') throw new Error('the secret was rejected');
+    const { node, scope } = verdict.permissions;
     const frames = (frame: Uint8Array) => {
       const messages: { kind?: string }[] = [JSON.parse(decodeUtf8(frame))].flat();
       // Cluster-wide totals are not confidential.
@@ -171,7 +174,7 @@ class Fixture {
   }
 
   #observe(what: object): void {
-    this.page.receive(JSON.stringify(what));
+    this.page.onMessage(JSON.stringify(what));
   }
 
   ask(question: AnyRequest): void {

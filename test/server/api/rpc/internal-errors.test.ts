@@ -38,9 +38,10 @@ describe('the native protocol', () => {
       await conversation.clock.advance(1);
       expect(conversation.takeReplies()).toEqual([reply]);
       expect(conversation.server.errors.counts).toEqual([['native', 1]]);
-      expect([conversation.session.client.requests, conversation.server.waiting.waits]).toEqual([
-        0, 0,
-      ]);
+      expect([
+        conversation.session.client.pendingRequestCount,
+        conversation.server.waitCounter.waitCount,
+      ]).toEqual([0, 0]);
       expect(conversation.ask(set(2, '/b', 'x'))).toBe('2 revision 1');
     },
   );
@@ -93,15 +94,19 @@ describe('the apply loop of a real node', () => {
     const server = new Server({
       ...{ node: cluster.node('A'), clock: cluster.clock, random: systemRandom() },
       ...{ logger: silentLogger, secrets: { rw: '', ro: '' } },
-      about: { address: () => 'a:1', version: 'test' },
+      nodeInfo: { address: () => 'a:1', version: 'test' },
     });
     const replies: string[] = [];
-    const answer = (reply: NativeReply) => {
+    const sendReply = (reply: NativeReply) => {
       if (reply.kind !== 'error') throw error;
       replies.push(line(reply));
     };
     const hello = { version: 7, clusterName: null, secret: '', client: 'test' };
-    const { session } = server.openNative(hello, { answer, hasCapacity: () => true }, () => {});
+    const { session } = server.openNativeSession(
+      hello,
+      { sendReply, hasCapacity: () => true },
+      () => {},
+    );
     const from = cluster.node('A').view().revision + 1;
     session?.handle(request('watch', { tag: 1, glob: '/a', from }));
     session?.handle(request('wait', { tag: 2, glob: '/a', rev: from }));

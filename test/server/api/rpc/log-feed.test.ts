@@ -227,5 +227,5 @@ test('releases a snapshot that the reader abandons', async () => {
     expect(await node.settle(first())).toBe(limits.snapshotChunkBytesMax);
     await cluster.run(100);
   }
-  expect(node.server.waiting.waits).toBe(0);
+  expect(node.server.waitCounter.waitCount).toBe(0);
 });

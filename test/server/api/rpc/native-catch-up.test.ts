@@ -97,10 +97,10 @@ test('schedules sessions fairly, so that a client with many watches does not sta
   const conversation = new NativeConversation();
   for (let i = 0; i < catchUpEvents * 4; i++) conversation.node.set('/a', 'x');
   const other: number[] = [];
-  const opened = conversation.server.openNative(
+  const opened = conversation.server.openNativeSession(
     { version: 6, clusterName: 'test', secret: '', client: 'other' },
     {
-      answer: (reply) => {
+      sendReply: (reply) => {
         if (reply.kind === 'events') other.push(...reply.events.map((event) => event.revision));
       },
       hasCapacity: () => true,

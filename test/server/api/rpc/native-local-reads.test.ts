@@ -46,9 +46,9 @@ test('waits for the minimum revision and then responds from the latest state', (
   futures.clear();
   conversation.node.set('/a', '3');
   conversation.node.set('/a', '4');
-  waiting?.waiter.ready(conversation.node.states[3] as never);
+  waiting?.waiter.onReady(conversation.node.states[3] as never);
   expect(conversation.takeReplies()).toEqual(['9 value @4 rev=4 "4" age=0']);
-  expect(conversation.session.client.waits).toBe(0);
+  expect(conversation.session.client.waitCount).toBe(0);
   expect(conversation.clock.timers).toBe(0);
 });
 
@@ -61,7 +61,7 @@ test('times out and cleans up if the revision is never reached', () => {
   conversation.clock.pass(1);
   expect(conversation.takeReplies()).toEqual(['9 ERR_TIMEOUT']);
   expect(conversation.node.futures.size).toBe(0);
-  expect(conversation.session.client.waits).toBe(0);
+  expect(conversation.session.client.waitCount).toBe(0);
   conversation.ask(get('/a', 2 ** 53 - 1));
   conversation.clock.pass(limits.requestTimeoutMs);
   expect(conversation.detail).toContain(
@@ -76,7 +76,7 @@ test('responds if a snapshot skips over the minimum revision', () => {
   conversation.node.futures.clear();
   for (const body of ['1', '2', '3']) conversation.node.set('/a', body);
   conversation.node.forget(3);
-  waiting?.waiter.failed({ code: 'ERR_COMPACTED' } as never);
+  waiting?.waiter.onFailed({ code: 'ERR_COMPACTED' } as never);
   expect(conversation.takeReplies()).toEqual(['9 value @3 rev=3 "3" age=0']);
 });
 
@@ -94,7 +94,7 @@ test('ends a waiting read on cancellation, disconnection or divergence', () => {
   for (const { node, clock, session } of [cancelled, closed, diverged]) {
     expect(node.futures.size).toBe(0);
     expect(clock.timers).toBe(0);
-    expect(session.client.waits).toBe(0);
+    expect(session.client.waitCount).toBe(0);
   }
 });
 

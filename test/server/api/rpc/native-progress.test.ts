@@ -38,7 +38,7 @@ describe('a progress notification', () => {
     const conversation = new NativeConversation();
     conversation.ask(watch(1, '/quiet', 1));
     const state = { isDelayed: true };
-    for (const { watcher } of conversation.node.watches) watcher.subscribed(state);
+    for (const { watcher } of conversation.node.watches) watcher.onSubscribed(state);
     busy(conversation, watchProgressRevisions);
     conversation.clock.pass(watchProgressCheckMs);
     expect(conversation.takeReplies()).toEqual([]);

@@ -164,12 +164,13 @@ describe('a lease', () => {
     conversation.node.failsWith = noQuorum;
     expect(conversation.ask(keepAlive([2]))).toBe('1 ERR_NO_LEADER');
     expect(conversation.ask(listLeaseFiles(2))).toBe('1 ERR_NO_LEADER');
-    expect(conversation.session.client.requests).toBe(0);
+    expect(conversation.session.client.pendingRequestCount).toBe(0);
   });
 
   test('has its remaining time rounded down to whole milliseconds', () => {
     const conversation = connect();
-    conversation.node.keepAlive = (_leases, _renew, waiter) => waiter.left([1999.9, -3, 0.2]);
+    conversation.node.keepAlive = (_leases, _renew, waiter) =>
+      waiter.onRemainingMs([1999.9, -3, 0.2]);
     expect(conversation.ask(keepAlive([1, 2, 3]))).toBe('1 leases 1999,0,0');
   });
 });

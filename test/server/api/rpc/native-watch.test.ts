@@ -72,7 +72,7 @@ test('ends a slow watch with ERR_COMPACTED instead of skipping events', () => {
   conversation.node.set('/a', '7');
   conversation.ask(request('credit', { more: 10 }));
   expect(conversation.takeReplies()).toEqual([]);
-  expect(conversation.session.client.waits).toBe(0);
+  expect(conversation.session.client.waitCount).toBe(0);
 });
 
 test('rejects a watch from a compacted revision and reports the oldest one', () => {
@@ -133,7 +133,7 @@ test('responds to a wait with only the first matching event, past or future', ()
   conversation.takeReplies();
   for (const body of ['4', '5', '6']) conversation.node.set('/a', body);
   expect(conversation.takeReplies()).toEqual(['2 event set /a@5']);
-  expect([conversation.session.client.waits, conversation.node.watches.size]).toEqual([0, 0]);
+  expect([conversation.session.client.waitCount, conversation.node.watches.size]).toEqual([0, 0]);
   // As in the legacy protocol, a wait cannot start before the oldest readable revision.
   conversation.node.forget(3);
   expect(wait(3, 2)).toContain('ERR_COMPACTED');
@@ -153,7 +153,7 @@ test('cancels a watch, a wait and a waiting read, and frees their tags', () => {
   conversation.node.set('/a', 'x');
   expect(conversation.takeReplies()).toEqual([]);
   expect(conversation.node.watches.size + conversation.node.futures.size).toBe(0);
-  expect(conversation.session.client.waits).toBe(0);
+  expect(conversation.session.client.waitCount).toBe(0);
   expect(conversation.ask(request('wait', { tag: 2, glob: '/a', rev: 1 }))).toBe(
     '2 event set /a@1',
   );
@@ -168,7 +168,7 @@ test('a quiet cancel ends a watch, a wait and a waiting read without a response'
   conversation.node.set('/a', 'x');
   expect(conversation.takeReplies()).toEqual([]);
   expect(conversation.node.watches.size + conversation.node.futures.size).toBe(0);
-  expect(conversation.session.client.waits).toBe(0);
+  expect(conversation.session.client.waitCount).toBe(0);
 });
 
 test('rejects a tag that another wait uses, without affecting that wait', () => {

@@ -157,9 +157,9 @@ test('checks permissions for reads, writes and membership changes', () => {
 test('checks the version, cluster name and secret of a hello and reports the reason for a rejection', () => {
   const { server } = new NativeConversation({ rw: 'w', ro: '' });
   const hello = { version: 6, clusterName: 'test', secret: 'w', client: 'x' };
-  const sink = { answer: () => {}, hasCapacity: () => true };
+  const sink = { sendReply: () => {}, hasCapacity: () => true };
   const sendHello = (changed: object) =>
-    server.openNative({ ...hello, ...changed }, sink, () => {}).hello;
+    server.openNativeSession({ ...hello, ...changed }, sink, () => {}).hello;
   expect(sendHello({})).toMatchObject({
     kind: 'welcome',
     version: 6,
@@ -198,13 +198,13 @@ const settled = () => new Promise((resolve) => setImmediate(resolve));
 test('adds a joining node and responds with the member list', async () => {
   const conversation = fixture();
   conversation.ask(joining());
-  expect(conversation.session.client.requests).toBe(1);
+  expect(conversation.session.client.pendingRequestCount).toBe(1);
   await settled();
   expect(conversation.answers).toEqual(['1 members 127.0.0.1:8046,127.0.0.1:8047']);
   expect(conversation.node.changes).toEqual([
     { change: { kind: 'add', id: otherId, address: '127.0.0.1:8047' }, at: null },
   ]);
-  expect(conversation.session.client.requests).toBe(0);
+  expect(conversation.session.client.pendingRequestCount).toBe(0);
 });
 
 test('rejects a join for another cluster, with a stale membership, or on a follower', async () => {

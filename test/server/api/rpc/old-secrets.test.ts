@@ -11,11 +11,11 @@ function createAuthenticator(secrets: Secrets) {
   const access = new Authenticator({ secrets, node: new FakeNode(), clock, logger: silentLogger });
   const authenticate = (secret: string, program = '', address = '10.0.0.7') => {
     const verdict = access.authenticate(utf8(secret), address, program);
-    return verdict.kind === 'right' ? verdict.rights : null;
+    return verdict.kind === 'accepted' ? verdict.permissions : null;
   };
   const getAccessLevel = (secret: string) => {
     const rights = authenticate(secret);
-    return rights && (rights.operator === null ? 'read' : 'write');
+    return rights && (rights.operatorNode === null ? 'read' : 'write');
   };
   return { access, clock, rightsWith: authenticate, rightOf: getAccessLevel };
 }
@@ -44,7 +44,9 @@ test('tracks the users of an old secret with their connections and last use', ()
   authenticate('w', 'new one');
   const rights = authenticate('old-w', 'deploy 1.2');
   if (rights === null) throw new Error('refused');
-  const ends = [1, 2].map(() => access.follow(rights, '10.0.0.7', () => {}, 'deploy 1.2'));
+  const ends = [1, 2].map(() =>
+    access.watchPermissions(rights, '10.0.0.7', () => {}, 'deploy 1.2'),
+  );
   clock.pass(60_000);
   const [writes, reads] = access.oldSecrets;
   const deploy = { program: 'deploy 1.2', address: '10.0.0.7' };
@@ -59,7 +61,7 @@ test('evicts disconnected users before connected ones at the limit', () => {
   const { access, rightsWith: authenticate } = createAuthenticator(both);
   const rights = authenticate('old-r', 'stays');
   if (rights === null) throw new Error('refused');
-  access.follow(rights, '10.0.0.7', () => {}, 'stays');
+  access.watchPermissions(rights, '10.0.0.7', () => {}, 'stays');
   for (let i = 0; i < 2 * limits.oldSecretUsersMax; i++) authenticate('old-r', `job ${i}`);
   const users = access.oldSecrets[1]?.users ?? [];
   expect(users).toHaveLength(limits.oldSecretUsersMax);

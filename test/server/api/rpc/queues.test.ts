@@ -6,7 +6,7 @@ import { RequestQueue, ResponseQueue, UnsentBudget } from '../../../../src/serve
 const frameBytes = 10;
 
 /** Creates a response queue whose socket completes a write only when the test calls `take`. */
-function slowQueue(unsentBytesMax: number, all = new UnsentBudget()) {
+function slowQueue(unsentBytesMax: number, sharedBudget = new UnsentBudget()) {
   const takes: (() => void)[] = [];
   const writes: string[] = [];
   const seen = { most: 0, drained: 0, overrun: 0, encoded: 0 };
@@ -23,13 +23,13 @@ function slowQueue(unsentBytesMax: number, all = new UnsentBudget()) {
       get unsentBytes() {
         return socket.writableLength;
       },
-      get isFull() {
+      get isSendBufferFull() {
         return socket.writableNeedDrain;
       },
       isClosed: false,
     },
     unsentBytesMax,
-    all,
+    sharedBudget,
     write: (answers, first, room) => {
       const count = Math.min(answers.length - first, Math.ceil(room / frameBytes));
       seen.encoded += count;
@@ -42,14 +42,14 @@ function slowQueue(unsentBytesMax: number, all = new UnsentBudget()) {
       seen.most = Math.max(seen.most, socket.writableLength);
       return count;
     },
-    drained: () => {
+    onDrained: () => {
       seen.drained += 1;
     },
-    overrun: () => {
+    onOverrun: () => {
       seen.overrun += 1;
     },
   });
-  socket.on('drain', () => queue.drained());
+  socket.on('drain', () => queue.onDrained());
   const nextIteration = () => new Promise((resolve) => setImmediate(resolve));
   const take = async () => {
     takes.shift()?.();
@@ -60,12 +60,12 @@ function slowQueue(unsentBytesMax: number, all = new UnsentBudget()) {
 
 test('sends the responses of each event loop iteration in one write', async () => {
   const { queue, writes, turn: nextIteration, take } = slowQueue(1000);
-  queue.put('a', 0);
-  queue.put('b', 0);
+  queue.enqueue('a', 0);
+  queue.enqueue('b', 0);
   expect(writes).toEqual([]);
   await nextIteration();
   expect(writes).toEqual(['ab'.padEnd(20, '.')]);
-  queue.put('c', 0);
+  queue.enqueue('c', 0);
   await nextIteration();
   await take();
   expect(writes.at(-1)).toBe('c'.padEnd(10, '.'));
@@ -73,14 +73,14 @@ test('sends the responses of each event loop iteration in one write', async () =
 
 test('encodes responses only as buffer space allows, and sends all of them in order', async () => {
   const { queue, writes, seen, turn: nextIteration, take } = slowQueue(40);
-  for (const letter of 'abcdefghijkl') queue.put(letter, 0);
+  for (const letter of 'abcdefghijkl') queue.enqueue(letter, 0);
   // The client cannot have read anything before the iteration ends, so it is not behind yet.
   expect(queue.hasCapacity).toBe(true);
   await nextIteration();
   expect(seen.encoded).toBe(4);
   expect(queue.hasCapacity).toBe(false);
-  expect(queue.empty).toBe(false);
-  while (!queue.empty) await take();
+  expect(queue.isEmpty).toBe(false);
+  while (!queue.isEmpty) await take();
   expect(writes.join('').replaceAll('.', '')).toBe('abcdefghijkl');
   expect(seen.most).toBeLessThanOrEqual(40);
   expect(seen.drained).toBe(1);
@@ -89,26 +89,26 @@ test('encodes responses only as buffer space allows, and sends all of them in or
 
 test("reports an overrun when queued events retain too much memory, but never for responses that share the tree's data", async () => {
   const reads = slowQueue(40);
-  for (let i = 0; i < 10_000; i++) reads.queue.put('r', 0);
+  for (let i = 0; i < 10_000; i++) reads.queue.enqueue('r', 0);
   await reads.turn();
   expect(reads.seen.overrun).toBe(0);
 
   const events = slowQueue(40);
-  for (let i = 0; i < 7; i++) events.queue.put('e', 10);
+  for (let i = 0; i < 7; i++) events.queue.enqueue('e', 10);
   await events.turn();
   // 40 bytes are encoded and 30 pinned, which is within twice the limit.
   expect(events.seen.overrun).toBe(0);
-  events.queue.put('e', 10);
+  events.queue.enqueue('e', 10);
   expect(events.seen.overrun).toBe(0);
-  events.queue.put('e', 10);
+  events.queue.enqueue('e', 10);
   expect(events.seen.overrun).toBe(1);
-  events.queue.put('e', 10);
+  events.queue.enqueue('e', 10);
   expect(events.seen.overrun).toBe(1);
 });
 
 test('writes as many events of one event loop iteration as fit, before it checks the backlog against the limit', async () => {
   const { queue, seen, turn: nextIteration } = slowQueue(40);
-  for (let i = 0; i < 9; i++) queue.put('e', 10);
+  for (let i = 0; i < 9; i++) queue.enqueue('e', 10);
   await nextIteration();
   expect(seen.encoded).toBe(4);
   expect(seen.overrun).toBe(1);
@@ -117,29 +117,29 @@ test('writes as many events of one event loop iteration as fit, before it checks
 test('respects the shared budget while each connection progresses by at least one response', async () => {
   const all = new UnsentBudget(60);
   const [greedy, modest] = [slowQueue(1000, all), slowQueue(1000, all)];
-  for (let i = 0; i < 20; i++) greedy.queue.put('g', 0);
+  for (let i = 0; i < 20; i++) greedy.queue.enqueue('g', 0);
   await greedy.turn();
-  expect(all.bytes).toBe(60);
-  for (const letter of 'abc') modest.queue.put(letter, 0);
+  expect(all.usedBytes).toBe(60);
+  for (const letter of 'abc') modest.queue.enqueue(letter, 0);
   await modest.turn();
-  expect([modest.seen.encoded, all.bytes]).toEqual([1, 70]);
-  while (!modest.queue.empty) await modest.take();
+  expect([modest.seen.encoded, all.usedBytes]).toEqual([1, 70]);
+  while (!modest.queue.isEmpty) await modest.take();
   expect(modest.writes.join('').replaceAll('.', '')).toBe('abc');
-  while (!greedy.queue.empty) await greedy.take();
-  expect([greedy.seen.encoded, greedy.seen.overrun, all.bytes]).toEqual([20, 0, 0]);
+  while (!greedy.queue.isEmpty) await greedy.take();
+  expect([greedy.seen.encoded, greedy.seen.overrun, all.usedBytes]).toEqual([20, 0, 0]);
 });
 
 test('closes clients that are not reading once unsent bytes exceed twice the shared budget', async () => {
   const all = new UnsentBudget(50);
   const crowd = Array.from({ length: 9 }, () => slowQueue(1000, all));
-  for (const { queue } of crowd) for (let i = 0; i < 3; i++) queue.put('x', 10);
+  for (const { queue } of crowd) for (let i = 0; i < 3; i++) queue.enqueue('x', 10);
   await crowd[0]?.turn();
   const over = crowd.filter(({ seen }) => seen.overrun === 1);
   expect(over.length).toBeGreaterThan(0);
   expect(over.length).toBeLessThan(9);
-  expect(all.bytes).toBeLessThanOrEqual(100);
+  expect(all.usedBytes).toBeLessThanOrEqual(100);
   for (const { queue } of crowd) queue.close();
-  expect(all.bytes).toBe(0);
+  expect(all.usedBytes).toBe(0);
 });
 
 function requests(capacity: number) {
@@ -151,11 +151,11 @@ function requests(capacity: number) {
       handled.push(request);
       state.free -= 1;
     },
-    mayTake: () => state.free > 0,
-    pause: () => {
+    canHandleRequest: () => state.free > 0,
+    pauseReading: () => {
       state.reading = false;
     },
-    resume: () => {
+    resumeReading: () => {
       state.reading = true;
     },
   });
@@ -164,7 +164,7 @@ function requests(capacity: number) {
 
 test('handles requests while there is capacity, then queues the rest and pauses reading', async () => {
   const { way: intake, handled, state } = requests(2);
-  intake.offer([1, 2, 3, 4, 5]);
+  intake.enqueue([1, 2, 3, 4, 5]);
   expect(handled).toEqual([1, 2]);
   expect(state.reading).toBe(false);
   state.free = 2;
@@ -176,7 +176,7 @@ test('handles requests while there is capacity, then queues the rest and pauses 
   expect(handled).toEqual([1, 2, 3, 4]);
   expect(state.reading).toBe(false);
   // A paused WebSocket may still deliver messages that it has already read.
-  intake.offer([6]);
+  intake.enqueue([6]);
   state.free = 9;
   intake.wake();
   await Promise.resolve();
@@ -192,16 +192,16 @@ test('handles no more requests after closing, even in the middle of a chunk', ()
       handled.push(request);
       if (request === 2) stopping.close();
     },
-    mayTake: () => state.free > 0,
-    pause: () => {},
-    resume: () => {},
+    canHandleRequest: () => state.free > 0,
+    pauseReading: () => {},
+    resumeReading: () => {},
   });
-  stopping.offer([1, 2, 3]);
+  stopping.enqueue([1, 2, 3]);
   expect(handled).toEqual([1, 2]);
-  stopping.offer([4]);
+  stopping.enqueue([4]);
   expect(handled).toEqual([1, 2]);
   intake.close();
-  intake.offer([5]);
+  intake.enqueue([5]);
   expect(handled).toEqual([1, 2]);
 });
 
@@ -214,12 +214,12 @@ test('a batch of slow requests is handled in slices, in order, while the connect
       seen.handled.push(request);
       seen.nowMs += limits.requestSliceMs / 2;
     },
-    mayTake: () => true,
-    pause: () => Object.assign(seen, { isPaused: true }),
-    resume: () => Object.assign(seen, { isPaused: false }),
+    canHandleRequest: () => true,
+    pauseReading: () => Object.assign(seen, { isPaused: true }),
+    resumeReading: () => Object.assign(seen, { isPaused: false }),
   });
   // Several messages of one read share the slice.
-  for (const message of [[1], [2, 3], [4, 5]]) queue.offer(message);
+  for (const message of [[1], [2, 3], [4, 5]]) queue.enqueue(message);
   expect(seen).toMatchObject({ handled: [1, 2], isPaused: true });
   tasks.shift()();
   expect(seen).toMatchObject({ handled: [1, 2, 3, 4], isPaused: true });
@@ -231,7 +231,7 @@ test('a batch of slow requests is handled in slices, in order, while the connect
 test("reports that it is full before the events of one event loop iteration can exceed the client's backlog limit", async () => {
   const { queue, seen } = slowQueue(100);
   let count = 0;
-  for (; queue.hasCapacity && count < 100; count++) queue.put('e', 50);
+  for (; queue.hasCapacity && count < 100; count++) queue.enqueue('e', 50);
   expect(count).toBe(2);
   await Promise.resolve();
   expect(seen).toMatchObject({ overrun: 0, drained: 1 });

@@ -28,9 +28,9 @@ function serve(more = {}) {
   fill(conversation.node);
   const connect = (secret = 'w', version = nativeProtocol.newest) => {
     const replies = [];
-    const sink = { answer: (reply) => replies.push(reply), hasCapacity: () => true };
+    const sink = { sendReply: (reply) => replies.push(reply), hasCapacity: () => true };
     const hello = { version, clusterName: null, secret, client: 'test' };
-    const { session } = conversation.server.openNative(hello, sink, () => {});
+    const { session } = conversation.server.openNativeSession(hello, sink, () => {});
     const send = (kind, fields) => session.handle(request(kind, fields));
     const ask = (kind, fields) => {
       send(kind, fields);
@@ -124,7 +124,7 @@ describe('a long scan', () => {
     session.close();
     expect(clock.runAll()).toBe(1);
     expect(replies.map(text)).toEqual(['1 ERR_CANCELLED']);
-    expect(session.client.requests).toBe(0);
+    expect(session.client.pendingRequestCount).toBe(0);
   });
 
   test('omits files that the client lost permission for during the scan', () => {
@@ -146,7 +146,7 @@ describe('a long scan', () => {
     };
     conversation.clock.runAll();
     expect(conversation.replies.map(text)).toEqual(['1 ERR_INTERNAL']);
-    expect(conversation.session.client.requests).toBe(0);
+    expect(conversation.session.client.pendingRequestCount).toBe(0);
   });
 });
 
@@ -159,7 +159,7 @@ describe('a page that takes too long', () => {
       expect(pages).toBeLessThan(files / 5);
       paths.push(...page.files.map(({ path }) => path));
       if (!page.more) break;
-      page = ask('walk', { glob: '/**/1?00/x', rev: page.at, after: paths.at(-1) ?? null });
+      page = ask('walk', { glob: '/**/1?00/x', rev: page.findOldest, after: paths.at(-1) ?? null });
     }
     expect(paths).toEqual(['/app/1000/x', '/app/1100/x', '/app/1200/x', '/app/1300/x']);
   });
@@ -199,7 +199,10 @@ test('a listing that was started on another node keeps its revision readable bet
   node.pin = (revision, step) =>
     step === 'end'
       ? pins.release(revision, false)
-      : pins.hold(revision, node.viewAt(revision), step === 'begin', { oldest: 1, bytes: 0 });
+      : pins.pin(revision, node.viewAt(revision), step === 'begin', {
+          oldestRevision: 1,
+          bytes: 0,
+        });
   const { ask } = connect();
   const pinned = ['1049', '1199', '1349'].map((after) => {
     ask('list', { path: '/app', limit: 1000, after, rev: at });
@@ -216,9 +219,10 @@ test('a listing pins its revision from its first page to its last', () => {
   // Neither a complete listing nor a request for the first few entries needs a pin.
   ask('list', { path: '/z', limit: 1000 });
   ask('list', { path: '/app', limit: 10 });
-  const { at } = ask('list', { path: '/app', limit: 1000 });
-  for (const offset of [150, 300]) ask('list', { path: '/app', limit: 1000, offset, rev: at });
-  expect(steps).toEqual([`begin ${at}`, `continue ${at}`, `end ${at}`]);
+  const { findOldest } = ask('list', { path: '/app', limit: 1000 });
+  for (const offset of [150, 300])
+    ask('list', { path: '/app', limit: 1000, offset, rev: findOldest });
+  expect(steps).toEqual([`begin ${findOldest}`, `continue ${findOldest}`, `end ${findOldest}`]);
 });
 
 describe('in the legacy protocol', () => {
@@ -255,6 +259,6 @@ describe('in the legacy protocol', () => {
     expect(conversation.ask('WAIT', { path: '/q*', rev: 1 })).toBe('nothing');
     conversation.clock.runAll();
     expect(conversation.answers).toEqual([expect.stringContaining('path=/quiet')]);
-    expect(conversation.session.client.requests).toBe(0);
+    expect(conversation.session.client.pendingRequestCount).toBe(0);
   });
 });

@@ -10,7 +10,7 @@ const rows = limits.webRows;
 
 /** Applies the page's new messages to its model. */
 function read(page: FakePage, model: PageModel): void {
-  for (const message of page.told.splice(0)) model.take(message, 0);
+  for (const message of page.told.splice(0)) model.takeSample(message, 0);
 }
 
 test('sends an open directory in full, and then only its changes, once per tick', async () => {
@@ -144,10 +144,11 @@ test('a page converges to the tree after random changes and read stalls', async 
     expect(namesShown(model, 'd/')).toEqual(names('/'));
     expect(namesShown(model, 'd/m')).toEqual(names('/m'));
     for (const [name, line] of model.open.get('d/m')?.lines ?? []) {
-      if (line.goneAtMs !== null) continue;
+      if (line.deletedAtMs !== null) continue;
       const found = stat(view, path(`/m/${name}`));
       if (found.kind === 'file') expect(line.row).toMatchObject({ revision: found.revision });
-      else expect(line.row).toMatchObject({ entries: found.kind === 'directory' && found.count });
+      else
+        expect(line.row).toMatchObject({ entries: found.kind === 'directory' && found.childCount });
     }
     for (const glob of ['/m/**', '/**1**']) {
       const compiled = compileGlob(glob);
@@ -209,11 +210,11 @@ test('pages share a list, and closing one page does not affect the other', async
   expect(one.last('changes')).toMatchObject({ set: [{ name: 'b' }] });
   expect(other.last('listing').rows).toHaveLength(2);
   expect(other.all('changes')).toEqual([]);
-  one.stream.closed();
+  one.stream.onClosed();
   served.node.set('/c', '');
   await served.pass();
   expect(other.last('changes')).toMatchObject({ set: [{ name: 'c' }] });
   expect(served.node.watches.size).toBe(1);
-  other.stream.closed();
+  other.stream.onClosed();
   expect(served.node.watches.size).toBe(0);
 });

@@ -178,7 +178,7 @@ test('rejects invalid and excessive requests with a reason', async () => {
     '{"kind":"look","path":"x"}',
   ]) {
     page.forget();
-    page.stream.receive(wrong);
+    page.stream.onMessage(wrong);
     expect(page.last('refused').why).toMatch(/^Unknown request/);
   }
   for (let i = 0; i <= limits.webListsMax; i++) {
@@ -223,7 +223,7 @@ test('reloads a list after missing changes', async () => {
   await served.pass();
   page.forget();
   // As when a snapshot is installed: the watch ends, and the missed changes are unknown.
-  for (const { watcher } of served.node.watches) watcher.compacted(served.node.oldestRevision());
+  for (const { watcher } of served.node.watches) watcher.onCompacted(served.node.oldestRevision());
   served.node.watches.clear();
   served.node.set('/b', '');
   await served.pass(100);

@@ -16,14 +16,14 @@ test('a member with nothing new to report is never overdue', () => {
   const say = () => node.set(`/ctl/node/${id}/applied`, String(node.state.revision));
   node.set('/a', 'x');
   say();
-  expect(observe(0, 1)).toEqual({ sinceMs: 0, lateMs: 0 });
+  expect(observe(0, 1)).toEqual({ ageMs: 0, overdueMs: 0 });
   node.set('/a', 'y');
   observe(500, 3);
   say();
   observe(1500, 3);
-  expect(observe(3_600_000, 3)).toEqual({ sinceMs: 3_598_500, lateMs: 0 });
+  expect(observe(3_600_000, 3)).toEqual({ ageMs: 3_598_500, overdueMs: 0 });
   node.set('/a', 'z');
-  expect(observe(3_600_100, 5)?.lateMs).toBe(0);
+  expect(observe(3_600_100, 5)?.overdueMs).toBe(0);
   // The previous report took one second.
-  expect(observe(3_606_100, 5)?.lateMs).toBe(5000);
+  expect(observe(3_606_100, 5)?.overdueMs).toBe(5000);
 });

@@ -10,7 +10,7 @@ const initial: ClusterObservation = {
     ['AAAA1111', { part: 'voter', address: 'a:1' }],
     ['BBBB2222', { part: 'voter', address: 'b:1' }],
   ]),
-  slots: new Map([
+  holderBySlot: new Map([
     ['0', 'AAAA1111'],
     ['1', 'BBBB2222'],
   ]),
@@ -32,7 +32,7 @@ test('records the replacement of a voter and a leader change', () => {
   const alone: ClusterObservation = {
     ...initial,
     members: new Map([...initial.members].slice(0, 1)),
-    slots: new Map([...initial.slots, ['1', '']]),
+    holderBySlot: new Map([...initial.holderBySlot, ['1', '']]),
     alarms: ['slot-empty'],
   };
   expect(observe(alone, 2000)).toEqual([
@@ -48,7 +48,7 @@ test('records the replacement of a voter and a leader change', () => {
   const filled: ClusterObservation = {
     ...joined,
     members: new Map([...alone.members, ['CCCC3333', { part: 'voter', address: 'c:1' }]]),
-    slots: new Map([...alone.slots, ['1', 'CCCC3333']]),
+    holderBySlot: new Map([...alone.holderBySlot, ['1', 'CCCC3333']]),
     alarms: [],
   };
   expect(observe(filled, 4000)).toEqual([
@@ -83,22 +83,22 @@ test('a sample has the write rate, the mean latency and a bound on the 99th perc
   const ring = new SampleRing();
   const commitSeconds = new Histogram([0.001, 0.01, 0.1]);
   commitSeconds.observe(5);
-  expect(ring.take({ revision: 100, commitSeconds, saveSeconds: null }, 0)).toBeNull();
+  expect(ring.takeSample({ revision: 100, commitSeconds, saveSeconds: null }, 0)).toBeNull();
   for (let i = 0; i < 98; i++) commitSeconds.observe(0.002);
   for (let i = 0; i < 2; i++) commitSeconds.observe(0.05);
-  expect(ring.take({ revision: 160, commitSeconds, saveSeconds: null }, 2000)).toEqual({
+  expect(ring.takeSample({ revision: 160, commitSeconds, saveSeconds: null }, 2000)).toEqual({
     writes: 30,
     commitMs: 2.96,
     commitP99Ms: 100,
     saveMs: null,
     saveP99Ms: null,
   });
-  expect(ring.take({ revision: 160, commitSeconds, saveSeconds: null }, 3000)).toMatchObject({
+  expect(ring.takeSample({ revision: 160, commitSeconds, saveSeconds: null }, 3000)).toMatchObject({
     writes: 0,
     commitMs: null,
   });
   for (let i = 0; i < limits.webSamplesMax; i++) {
-    ring.take({ revision: 200, commitSeconds, saveSeconds: null }, 4000 + 1000 * i);
+    ring.takeSample({ revision: 200, commitSeconds, saveSeconds: null }, 4000 + 1000 * i);
   }
   expect(ring.all).toHaveLength(limits.webSamplesMax);
 });

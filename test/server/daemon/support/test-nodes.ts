@@ -29,7 +29,7 @@ export class TestNodes {
       attach: [],
       bootUri: null,
       web: null,
-      webExplicit: false,
+      isWebAddressExplicit: false,
       pulseMs: 1000,
       silenceMs: 60_000,
       promoteAfterMs: 50,

@@ -32,7 +32,7 @@ test('tries another address if one accepts connections but never responds', asyn
   const silent = createServer().listen(b.port, '127.0.0.3');
   await once(silent, 'listening');
   a.links.setPeers(new Map([[nodeB, `half:${b.port}`]]));
-  await until(() => a.links.linked().length === 1);
+  await until(() => a.links.connectedPeers().length === 1);
   silent.close();
 });
 

@@ -21,9 +21,11 @@ test.each(cases)('connects when %s', async (_, dialling, dialled, isOld) => {
   const a = await new TestPeer(nodeA, dialling).start();
   const b = await new TestPeer(nodeB, dialled).start();
   a.links.setPeers(peersOf(b));
-  await until(() => a.links.linked().includes(nodeB) && b.links.linked().includes(nodeA));
+  await until(
+    () => a.links.connectedPeers().includes(nodeB) && b.links.connectedPeers().includes(nodeA),
+  );
   // Only a node with both secrets can detect that its peer uses the old one.
-  const reported = [a, b].flatMap(({ links }) => links.oldSecretPeers().map(({ id }) => id));
+  const reported = [a, b].flatMap(({ links }) => links.listOldSecretPeers().map(({ id }) => id));
   expect(reported).toEqual(isOld ? [dialling === both ? nodeB : nodeA] : []);
   expect(a.log.filter((line) => line.includes('link down'))).toEqual([]);
 });
@@ -38,8 +40,10 @@ test('stops reporting a peer as using the old secret once it restarts with the n
   await b.stop();
   const again = await new TestPeer(nodeB, both).start(b.port);
   again.links.setPeers(peersOf(a));
-  await until(() => again.links.linked().includes(nodeA) && a.links.linked().includes(nodeB));
-  await until(() => [a, again].every(({ links }) => links.oldSecretPeers().length === 0));
+  await until(
+    () => again.links.connectedPeers().includes(nodeA) && a.links.connectedPeers().includes(nodeB),
+  );
+  await until(() => [a, again].every(({ links }) => links.listOldSecretPeers().length === 0));
 });
 
 test('rejects a node with neither secret, and sends it the reason', async () => {
@@ -47,6 +51,6 @@ test('rejects a node with neither secret, and sends it the reason', async () => 
   const b = await new TestPeer(nodeB, both).start();
   a.links.setPeers(peersOf(b));
   await until(() => a.log.some((line) => line.includes('secret: peer has a different secret')));
-  expect([...a.links.linked(), ...b.links.linked()]).toEqual([]);
+  expect([...a.links.connectedPeers(), ...b.links.connectedPeers()]).toEqual([]);
   expect(a.links.lastErrorFor(nodeB)).toContain('secret: peer has a different secret');
 });

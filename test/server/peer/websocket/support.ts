@@ -101,7 +101,7 @@ export class TestPeer {
       get address() {
         return address();
       },
-      elsewhere: () => [],
+      getExtraAddresses: () => [],
       clusterName: 'test',
       lineage: () => null,
       behaviourVersion: () => 0,
@@ -133,11 +133,11 @@ export class TestPeer {
   async start(port = 0): Promise<this> {
     onTestFinished(() => this.stop());
     this.links.start({
-      progress: () => {},
-      frame: (from, boot, frame) => this.heard.push({ from, boot, frame }),
-      closed: (peer) => this.closed.push(peer),
-      report: () => this.report,
-      reported: (peer, _, report) => this.reported(peer, report),
+      onFrameProgress: () => {},
+      onFrame: (from, boot, frame) => this.heard.push({ from, boot, frame }),
+      onLinkClosed: (peer) => this.closed.push(peer),
+      createHandshakeReport: () => this.report,
+      onHandshakeReport: (peer, _, report) => this.reported(peer, report),
     });
     await this.listen(port);
     return this;

@@ -3,7 +3,7 @@
 import { createServer as createTlsServer } from 'node:https';
 import { expect, test } from 'vitest';
 import { Alarms } from '../../../../src/core/health/index.ts';
-import { Certificates, clientTls } from '../../../../src/io/tls/index.ts';
+import { Certificates, createClientTlsLoader } from '../../../../src/io/tls/index.ts';
 import type { PeerTransportOptions } from '../../../../src/server/peer/websocket/index.ts';
 import { pemFiles } from '../../../support/certificates.ts';
 import { until } from '../../../support/until.ts';
@@ -34,8 +34,8 @@ function secured(
     logger: listLogger([]),
     alarms: new Alarms(),
   });
-  const { dialTexts, mutual } = certificates;
-  return new TestPeer(id, { ...options, tls: { dialTexts, mutual } }, (answer) =>
+  const { getDialCertificates, isMutual } = certificates;
+  return new TestPeer(id, { ...options, tls: { getDialCertificates, isMutual } }, (answer) =>
     createTlsServer(certificates.serverOptions(), answer),
   );
 }
@@ -44,7 +44,7 @@ test('nodes with certificates from the same CA connect in both directions and ex
   const a = await startTlsPeer(nodeA, 'node', 'ca', { secret: 's' });
   const b = await startTlsPeer(nodeB, 'node-b', 'ca', { secret: 's' });
   for (const each of [a, b]) each.links.setPeers(peersOf(a, b));
-  await until(() => a.links.linked().length === 1 && b.links.linked().length === 1);
+  await until(() => a.links.connectedPeers().length === 1 && b.links.connectedPeers().length === 1);
   a.links.send(nodeB, frameOf(7));
   await until(() => b.numbers.includes(7));
 });
@@ -53,7 +53,7 @@ test('without a CA, nodes trust only the certificate that they share', async () 
   const a = await startTlsPeer(nodeA, 'alone', undefined);
   const b = await startTlsPeer(nodeB, 'alone', undefined);
   a.links.setPeers(peersOf(b));
-  await until(() => a.links.linked().length === 1);
+  await until(() => a.links.connectedPeers().length === 1);
   const other = await startTlsPeer(nodeA, 'node', undefined);
   other.links.setPeers(peersOf(b));
   await until(() => other.closed.length > 0);
@@ -100,14 +100,14 @@ test.each<[string, string | null, string, string, string, RegExp, RegExp | null]
     await until(() => a.closed.length > 0 && (listenerLog === null || b.log.length > 0));
     expect(a.log[0]).toMatch(diallerLog);
     if (listenerLog !== null) expect(b.log[0]).toMatch(listenerLog);
-    expect([...a.links.linked(), ...b.links.linked()]).toEqual([]);
+    expect([...a.links.connectedPeers(), ...b.links.connectedPeers()]).toEqual([]);
   },
 );
 
 test('rejects a client certificate on a peer link, even from the right CA', async () => {
   const b = await startTlsPeer(nodeB, 'node', 'ca');
   const client = await startTlsPeer(nodeA, null, undefined, {
-    tls: { dialTexts: clientTls(pemFiles('client', 'ca')), mutual: false },
+    tls: { getDialCertificates: createClientTlsLoader(pemFiles('client', 'ca')), isMutual: false },
   });
   client.links.setPeers(peersOf(b));
   await until(() => b.log.length > 0 && client.closed.length > 0);

@@ -23,7 +23,7 @@ import {
 const startPeer = (id: TestPeer['id'], options: Partial<PeerTransportOptions> = {}, port = 0) =>
   new TestPeer(id, options).start(port);
 
-const linked = (from: TestPeer, to: TestPeer) => from.links.linked().includes(to.id);
+const linked = (from: TestPeer, to: TestPeer) => from.links.connectedPeers().includes(to.id);
 
 /** Starts two nodes that have dialled each other. */
 async function pair(
@@ -185,8 +185,8 @@ describe('links', () => {
 
   test('keeps one link to a peer that has two host names, while redialling another peer that is missing', async () => {
     const b = await startPeer(nodeB);
-    const elsewhere = () => [`localhost:${b.port}`];
-    const a = await startPeer(nodeA, { elsewhere, peerIdleMs: 20 });
+    const getExtraAddresses = () => [`localhost:${b.port}`];
+    const a = await startPeer(nodeA, { getExtraAddresses, peerIdleMs: 20 });
     const countLinkUps = () => b.log.filter((line) => line.startsWith('link up')).length;
     a.links.setPeers(new Map([...peersOf(b), [nodeC, '127.0.0.1:1']]));
     await until(() => countLinkUps() === 2 && linked(a, b));
@@ -199,7 +199,7 @@ describe('links', () => {
   test('a node does not dial itself', async () => {
     const a = await startPeer(nodeA);
     a.links.setPeers(peersOf(a));
-    expect(a.links.linked()).toEqual([]);
+    expect(a.links.connectedPeers()).toEqual([]);
     expect(a.connections).toBe(0);
   });
 
@@ -355,8 +355,8 @@ describe('hellos', () => {
       a.links.setPeers(peersOf(b));
       const tries = () => a.closed.length;
       await until(() => tries() >= 4);
-      expect(a.links.linked()).toEqual([]);
-      expect(b.links.linked()).toEqual([]);
+      expect(a.links.connectedPeers()).toEqual([]);
+      expect(b.links.connectedPeers()).toEqual([]);
       expect(b.closed).toEqual([]);
       expect(a.log).toEqual([expect.stringContaining(reason)]);
       expect(b.log).toEqual([expect.stringContaining(reason)]);
@@ -373,7 +373,7 @@ describe('hellos', () => {
       a.links.setPeers(peersOf(b));
       await until(() => a.closed.includes(nodeB) && b.log.length > 0);
       expect(b.log[0]).toContain(reason);
-      expect([...a.links.linked(), ...b.links.linked()]).toEqual([]);
+      expect([...a.links.connectedPeers(), ...b.links.connectedPeers()]).toEqual([]);
     },
   );
 
@@ -390,7 +390,7 @@ describe('hellos', () => {
     const { port } = tap.address() as AddressInfo;
     const c = await startPeer(nodeC, { secret: 's' });
     c.links.setPeers(new Map([[nodeB, `127.0.0.1:${port}`]]));
-    await until(() => c.links.linked().includes(nodeB));
+    await until(() => c.links.connectedPeers().includes(nodeB));
     expect(Buffer.concat(captured).includes(Buffer.from('dzq1'))).toBe(true);
 
     // Replay exactly the same bytes to the same node.
@@ -433,7 +433,7 @@ describe('hellos', () => {
     b.links.setPeers(new Map([[nodeA, a.address]]));
     await until(() => linked(b, a));
     expect(await Promise.all(guesses)).toEqual(Array(32).fill({ code: 4001, heard: 1 }));
-    expect(a.links.linked()).toEqual([nodeB]);
+    expect(a.links.connectedPeers()).toEqual([nodeB]);
   });
 
   test('with equal secrets and lineages are accepted, as is an unknown lineage', async () => {
@@ -454,7 +454,7 @@ describe('hellos', () => {
     a.links.setPeers(new Map([[nodeB, c.address]]));
     await until(() => a.closed.includes(nodeB));
     expect(a.log[0]).toContain(`node id: ${c.address} is ${nodeC}, not ${nodeB}`);
-    expect(a.links.linked()).toEqual([]);
+    expect(a.links.connectedPeers()).toEqual([]);
   });
 
   test('with the id of this node, from a copied data directory, are rejected', async () => {
@@ -507,7 +507,7 @@ describe('stop()', () => {
     a.links.send(nodeB, frameOf(1));
     await Promise.all([a.links.stop(), a.links.stop()]);
     await until(() => b.numbers.includes(1));
-    expect(a.links.linked()).toEqual([]);
+    expect(a.links.connectedPeers()).toEqual([]);
     expect(a.connections).toBe(0);
     a.links.send(nodeB, frameOf(2));
     a.links.setPeers(peersOf(b));

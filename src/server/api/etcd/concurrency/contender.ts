@@ -34,7 +34,7 @@ export const unknownError = (message: string): EtcdError => ({ code: grpcCodes.u
 /** Counts a waiting call as a watch. Returns false after failing the call if there are too many. */
 export function countAsWatch(call: EtcdCall<never>): boolean {
   const wait = { abandon: () => {} };
-  if (call.client.registerWait(wait)) call.onEnd(() => call.client.release(wait));
+  if (call.client.registerWait(wait)) call.onEnd(() => call.client.unregisterWait(wait));
   else call.fail(etcdErrors.tooManyRequests);
   return !call.isEnded;
 }
@@ -154,17 +154,17 @@ class Contender {
     applied: (reply: Reply) => void,
     failed: (error: ClusterError) => void,
   ): void {
-    const threw = (error: unknown) => this.#call.onException(error);
+    const onException = (error: unknown) => this.#call.onException(error);
     const guarded =
       <T>(callback: (value: T) => void) =>
       (value: T) => {
         try {
           callback(value);
         } catch (error) {
-          threw(error);
+          onException(error);
         }
       };
-    const waiter = { applied: guarded(applied), failed: guarded(failed), threw };
+    const waiter = { onApplied: guarded(applied), onFailed: guarded(failed), onException };
     submit(this.#call.client, { kind: 'etcd', action }, waiter);
   }
 }

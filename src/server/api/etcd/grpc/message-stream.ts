@@ -46,7 +46,7 @@ export class GrpcMessageStream implements StreamHandler, MessageStream {
     this.#call = dispatcher.openCall(this);
   }
 
-  message(bytes: Uint8Array): void {
+  onMessage(bytes: Uint8Array): void {
     const { request: type, streamsRequests } = this.method;
     if (this.#hasRequest && !streamsRequests) return;
     this.#hasRequest = true;
@@ -62,16 +62,16 @@ export class GrpcMessageStream implements StreamHandler, MessageStream {
     if (streamsRequests && !this.hasCapacity()) this.#stream.pause();
   }
 
-  halfClose(): void {
+  onHalfClose(): void {
     if (this.#hasRequest || this.method.streamsRequests) this.#call.halfClose();
     else this.#reject(missingRequestError);
   }
 
-  cancel(): void {
+  onCancel(): void {
     this.#call.cancel();
   }
 
-  drain(): void {
+  onDrain(): void {
     this.#stream.resume();
     this.#call.drain();
   }

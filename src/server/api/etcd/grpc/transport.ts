@@ -1,4 +1,4 @@
-import { type InternalErrors, limits, programName } from '../../../../base/index.ts';
+import { type InternalErrors, limits, sanitiseProgramName } from '../../../../base/index.ts';
 import type { Clock, Logger, Timer } from '../../../../io/interfaces/index.ts';
 import { type EtcdError, etcdErrors, findMethod } from '../../../../protocol/etcd/index.ts';
 import {
@@ -24,8 +24,8 @@ export type GrpcTransportDeps = {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly errors: InternalErrors;
-  readonly unsent: UnsentBudget;
-  readonly unfinished: PartialFrameBudget;
+  readonly unsentBudget: UnsentBudget;
+  readonly partialFrameBudget: PartialFrameBudget;
 };
 
 /** Serves gRPC on one socket, whose owner forwards its events to these methods. */
@@ -50,31 +50,40 @@ export class GrpcTransport implements Connection {
     dispatcher: CallDispatcher,
     refusal: EtcdError | null = null,
   ) {
-    const { clock, unfinished, unsent } = deps;
+    const { clock, partialFrameBudget, unsentBudget } = deps;
     this.#deps = deps;
     this.#wire = wire;
     this.#dispatcher = dispatcher;
     this.#refusal = refusal;
     const http2 = new GrpcConnection({
-      open: this.#openStream,
-      wake: () => this.#writer.scheduleWrite(),
+      onCall: this.#openStream,
+      scheduleFlush: () => this.#writer.scheduleWrite(),
     });
     this.#http2 = http2;
     this.#writer = new GrpcWriter({
       http2,
       wire,
       clock,
-      unsent,
+      unsent: unsentBudget,
       disconnect: this.#disconnect,
       onException: this.#onException,
     });
     // The queue only shares the event loop fairly. Backpressure on the whole connection would also
     // block the WINDOW_UPDATE frames that release its responses.
-    const { pause, resume } = wire;
+    const { pause: pauseReading, resume: resumeReading } = wire;
     const handle = this.#parseChunk;
-    this.#receivedChunks = new RequestQueue({ clock, handle, mayTake: () => true, pause, resume });
-    const paused = () => http2.hasPausedStream;
-    this.#partialFrame = new PartialFrame(unfinished, { paused, drop: this.#disconnect });
+    this.#receivedChunks = new RequestQueue({
+      clock,
+      handle,
+      canHandleRequest: () => true,
+      pauseReading,
+      resumeReading,
+    });
+    const isPaused = () => http2.hasPausedStream;
+    this.#partialFrame = new PartialFrame(partialFrameBudget, {
+      isPaused,
+      dropConnection: this.#disconnect,
+    });
     this.#closeTimer =
       refusal === null
         ? clock.after(limits.httpIdleTimeoutMs, () => {
@@ -84,26 +93,32 @@ export class GrpcTransport implements Connection {
         : clock.after(limits.closeGraceMs, () => this.#disconnect(refusal.message));
   }
 
-  get use(): ConnectionUsage {
+  get usage(): ConnectionUsage {
     const client = this.#dispatcher.latestClient;
-    const requests = this.#requestCount;
+    const pendingRequestCount = this.#requestCount;
     const { unsentBytes } = this.#writer;
-    return { protocol: 'etcd', client, program: this.#program ?? '', requests, unsentBytes };
+    return {
+      protocol: 'etcd',
+      client,
+      program: this.#program ?? '',
+      pendingRequestCount,
+      unsentBytes,
+    };
   }
 
-  get idle(): boolean {
+  get isIdle(): boolean {
     return this.#dispatcher.isIdle && this.#writer.unsentBytes === 0;
   }
 
-  received(bytes: Uint8Array): void {
-    this.#receivedChunks.offer([bytes]);
+  onData(bytes: Uint8Array): void {
+    this.#receivedChunks.enqueue([bytes]);
   }
 
-  drained(): void {
+  onDrained(): void {
     this.#writer.scheduleWrite();
   }
 
-  quiesce(): void {
+  stopReadingRequests(): void {
     this.#dispatcher.rejectNewCalls();
     this.#http2.shutdown();
   }
@@ -112,7 +127,7 @@ export class GrpcTransport implements Connection {
     this.#dispatcher.endAllCalls();
   }
 
-  closed(): void {
+  onClosed(): void {
     this.#closeTimer?.cancel();
     this.#receivedChunks.close();
     this.#writer.close();
@@ -123,14 +138,17 @@ export class GrpcTransport implements Connection {
 
   readonly #parseChunk = (chunk: Uint8Array): void => {
     const http2 = this.#http2;
-    const completedBefore = http2.completedCount;
+    const completedBefore = http2.completedInputCount;
     try {
       http2.receive(chunk);
     } catch (error) {
       return this.#onException(error);
     }
-    if (this.#receivedChunks.closed) return;
-    this.#partialFrame.update(http2.partialBytes, http2.completedCount !== completedBefore);
+    if (this.#receivedChunks.isClosed) return;
+    this.#partialFrame.setBufferedBytes(
+      http2.partialBytes,
+      http2.completedInputCount !== completedBefore,
+    );
     if (http2.hasOnlyPingAck) this.#writer.delayPingAck();
     const { error } = http2;
     if (error === null) return;
@@ -138,12 +156,12 @@ export class GrpcTransport implements Connection {
     this.#logClose(error);
     this.#receivedChunks.close();
     this.#closeTimer?.cancel();
-    this.#closeTimer = this.#deps.clock.after(limits.closeGraceMs, this.#wire.cut);
+    this.#closeTimer = this.#deps.clock.after(limits.closeGraceMs, this.#wire.destroy);
   };
 
   readonly #openStream = (stream: GrpcStream, head: CallHead): GrpcMessageStream | null => {
     this.#requestCount += 1;
-    this.#program ??= programName(head.header('user-agent') ?? '');
+    this.#program ??= sanitiseProgramName(head.header('user-agent') ?? '');
     const overload = this.#writer.isCongested ? etcdErrors.tooManyRequests : null;
     const methodOrError = this.#refusal ?? overload ?? findMethod(head.path);
     if (!('path' in methodOrError)) {
@@ -153,13 +171,13 @@ export class GrpcTransport implements Connection {
     return new GrpcMessageStream(methodOrError, head, stream, this.#writer, this.#dispatcher);
   };
 
-  /** Closes the socket. It may run inside a call, so the calls end only later, in `closed`. */
+  /** Closes the socket. It may run inside a call, so the calls end only later, in `isClosed`. */
   readonly #disconnect = (reason: string): void => {
     this.#logClose(reason);
     this.#receivedChunks.close();
     this.#writer.close();
     this.#partialFrame.close();
-    this.#wire.cut();
+    this.#wire.destroy();
   };
 
   readonly #onException = (error: unknown): void => {

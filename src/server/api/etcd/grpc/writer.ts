@@ -6,7 +6,7 @@ import type { UnsentBudget, Wire } from '../../rpc/index.ts';
 /** A TCP or TLS socket, or a simulated connection. */
 export type GrpcWire = Pick<
   Wire,
-  'address' | 'unsentBytes' | 'isFull' | 'pause' | 'resume' | 'cut'
+  'address' | 'unsentBytes' | 'isSendBufferFull' | 'pause' | 'resume' | 'destroy'
 > & {
   /** Sends the chunks in one write. */
   readonly write: (chunks: readonly Uint8Array[]) => void;
@@ -39,7 +39,7 @@ const pingAckDelayBytes = 32 * 1024;
 export class GrpcWriter {
   readonly onException: (error: unknown) => void;
   /** The streams that wait for the congestion to end. */
-  readonly blockedStreams = new Set<{ readonly drain: () => void }>();
+  readonly blockedStreams = new Set<{ readonly onDrain: () => void }>();
   readonly #deps: GrpcWriterDeps;
   /** This connection's share of the budget. It is 0 unless the client is behind. */
   #countedBytes = 0;
@@ -62,13 +62,13 @@ export class GrpcWriter {
   /** True if this client is behind, and the backlogs of all clients exceed the budget. */
   get isCongested(): boolean {
     const { unsent } = this.#deps;
-    return this.#countedBytes > 0 && unsent.bytes > unsent.bytesMax;
+    return this.#countedBytes > 0 && unsent.usedBytes > unsent.bytesMax;
   }
 
   /** Returns whether another message may be queued. Closes the connection at twice the budget. */
   mayQueueMessage(): boolean {
     const { unsent } = this.#deps;
-    if (this.#countedBytes > 0 && unsent.bytes > 2 * unsent.bytesMax) {
+    if (this.#countedBytes > 0 && unsent.usedBytes > 2 * unsent.bytesMax) {
       this.#deps.disconnect(`the client has not read ${this.#countedBytes} bytes of responses`);
     }
     return !this.#isClosed;
@@ -78,9 +78,11 @@ export class GrpcWriter {
   updateBudget(): void {
     const { http2, wire, unsent } = this.#deps;
     // No event reports when a transport that is not full has sent its last bytes.
-    const backlog = this.#isClosed ? 0 : http2.unsentBytes + (wire.isFull ? wire.unsentBytes : 0);
+    const backlog = this.#isClosed
+      ? 0
+      : http2.unsentBytes + (wire.isSendBufferFull ? wire.unsentBytes : 0);
     const bytes = backlog > limits.http2StreamUnsentBytes ? backlog : 0;
-    unsent.bytes += bytes - this.#countedBytes;
+    unsent.usedBytes += bytes - this.#countedBytes;
     this.#countedBytes = bytes;
   }
 
@@ -130,7 +132,7 @@ export class GrpcWriter {
 
   #write(): void {
     const { http2, wire } = this.#deps;
-    if (!wire.isFull) {
+    if (!wire.isSendBufferFull) {
       const chunks = http2.takeOutput(undefined, this.#holdsPingAck());
       if (this.#isClosed) return;
       if (chunks.length > 0) wire.write(chunks);
@@ -138,13 +140,13 @@ export class GrpcWriter {
         this.close();
         return wire.close();
       }
-      if (http2.hasOutput && !http2.hasOnlyPingAck && !wire.isFull) this.scheduleWrite();
+      if (http2.hasOutput && !http2.hasOnlyPingAck && !wire.isSendBufferFull) this.scheduleWrite();
     }
     this.updateBudget();
     for (const stream of this.blockedStreams) {
       if (this.isCongested) break;
       this.blockedStreams.delete(stream);
-      stream.drain();
+      stream.onDrain();
     }
   }
 }

@@ -41,7 +41,7 @@ export function toDeleteRangeResponse(
   { results: [result] }: EtcdTxnResult,
 ): Init<DeleteRangeResponse> {
   assert(result?.kind === 'deleteRange', 'a delete has the result of a delete');
-  return { header, deleted: result.deleted, prevKvs: result.previous };
+  return { header, deleted: result.deletedCount, prevKvs: result.previous };
 }
 
 export function toTxnResponse(
@@ -64,7 +64,9 @@ function toResponseOp(result: EtcdResult): Init<ResponseOp> {
     case 'put':
       return { responsePut: { header, prevKv: result.previous } };
     case 'deleteRange':
-      return { responseDeleteRange: { header, deleted: result.deleted, prevKvs: result.previous } };
+      return {
+        responseDeleteRange: { header, deleted: result.deletedCount, prevKvs: result.previous },
+      };
     default:
       return unreachable(result);
   }

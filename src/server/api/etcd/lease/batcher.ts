@@ -21,7 +21,7 @@ export class KeepAliveBatcher {
 
   /** Takes at most `limits.keepAliveLeasesMax` leases. The waiter must not throw. */
   add(leases: readonly LeaseId[], waiter: LeaseWaiter): void {
-    if (leases.length === 0) return waiter.left([]);
+    if (leases.length === 0) return waiter.onRemainingMs([]);
     if (this.#leaseCount + leases.length > limits.keepAliveLeasesMax) this.#flush();
     if (this.#leaseCount === 0) this.#context.clock.soon(() => this.#flush());
     this.#requests.push({ leases, waiter });
@@ -35,15 +35,15 @@ export class KeepAliveBatcher {
     this.#leaseCount = 0;
     const all = requests.flatMap(({ leases }) => leases);
     this.#context.node.keepAlive(all, this.#isRenewal, {
-      left: (leftMs) => {
+      onRemainingMs: (leftMs) => {
         let at = 0;
         for (const { leases, waiter } of requests) {
-          waiter.left(leftMs.slice(at, at + leases.length));
+          waiter.onRemainingMs(leftMs.slice(at, at + leases.length));
           at += leases.length;
         }
       },
-      failed: (error: ClusterError) => {
-        for (const { waiter } of requests) waiter.failed(error);
+      onFailed: (error: ClusterError) => {
+        for (const { waiter } of requests) waiter.onFailed(error);
       },
     });
   }

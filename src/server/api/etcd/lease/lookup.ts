@@ -13,7 +13,7 @@ export type ConfirmedLease = { readonly lease: Lease; readonly leftMs: number };
 
 /** Leases of other names appear not to exist. */
 export const maySeeLease = ({ client }: EtcdCall<never>, lease: Lease): boolean =>
-  lease.owner === importedLeaseOwner || client.scope?.seesLease(lease) !== false;
+  lease.owner === importedLeaseOwner || client.scope?.maySeeLease(lease) !== false;
 
 /** Returns the lease in this node's state, if the client may see it. */
 export function findLease(
@@ -49,7 +49,7 @@ export function confirmLeases(
     batcher.add(
       found.map(({ lease }) => lease.id),
       {
-        left: (times) =>
+        onRemainingMs: (times) =>
           call.runGuarded(() => {
             for (const [i, { index, lease }] of found.entries()) {
               const leftMs = times[i] ?? 0;
@@ -57,7 +57,7 @@ export function confirmLeases(
             }
             then();
           }),
-        failed: (error) => call.runGuarded(() => call.fail(error)),
+        onFailed: (error) => call.runGuarded(() => call.fail(error)),
       },
     );
   };

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { limits } from '../../../../base/index.ts';
 import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
-import { certifiedName } from '../../../../io/tls/index.ts';
+import { getVerifiedCommonName } from '../../../../io/tls/index.ts';
 import { type EtcdError, grpcCodes } from '../../../../protocol/etcd/index.ts';
 import type { BrowserRules, ConnectionRejection } from '../../http/index.ts';
 import {
@@ -33,10 +33,10 @@ export type EtcdListenerDeps = {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limiter: ConnectionLimiter;
-  readonly unsent: UnsentBudget;
-  readonly unfinished: PartialFrameBudget;
+  readonly unsentBudget: UnsentBudget;
+  readonly partialFrameBudget: PartialFrameBudget;
   readonly tls: ListenerTls | null;
-  readonly browsers: BrowserRules;
+  readonly browserRules: BrowserRules;
   readonly metrics: Metrics | null;
 };
 
@@ -49,13 +49,13 @@ function detectHttp2(first: Buffer): boolean | null {
   return start === prefaceStart ? true : null;
 }
 
-const toRefusal = ({ status, why }: ConnectionRejection): EtcdError =>
+const toRefusal = ({ status, reason }: ConnectionRejection): EtcdError =>
   status === 403
     ? {
         code: grpcCodes.permissionDenied,
         message: 'this node requires a client certificate that is signed by its CA',
       }
-    : { code: grpcCodes.unavailable, message: why };
+    : { code: grpcCodes.unavailable, message: reason };
 
 /** Serves the etcd API of one node instance. */
 export class EtcdListener {
@@ -68,38 +68,43 @@ export class EtcdListener {
 
   constructor(deps: EtcdListenerDeps) {
     this.#deps = deps;
-    const { browsers, clock, limiter, logger, metrics, server, tls, unsent } = deps;
+    const { browserRules, clock, limiter, logger, metrics, server, tls, unsentBudget } = deps;
     const { errors } = server;
     this.#etcd = new EtcdServer({
       server,
-      unsent,
+      unsent: unsentBudget,
       closeSlowestConnection: () => this.#closeSlowestConnection(),
     });
     const probes = createProbes(() => this.#etcd.obstacles());
-    const gateway = new JsonGateway({ server, browsers, admitSocket: this.#admitJson });
-    const http = createHttpServer({
-      errors,
-      upgrades: new Map(),
-      unready: () => explainUnready(this.#etcd.obstacles()),
-      metrics,
-      admit: (request, response, then) => authenticateRequest(deps, request, response, then),
-      api: (path) => (path.startsWith('/v3') ? gateway.onRequest : probes.get(path)),
-      page: null,
+    const gateway = new JsonGateway({
+      server,
+      browsers: browserRules,
+      admitSocket: this.#admitJson,
     });
-    // The body of a streaming request stays open. `unfinished` limits the time for each message.
-    http.requestTimeout = 0;
+    const httpServer = createHttpServer({
+      errors,
+      upgradeHandlerByPath: new Map(),
+      getNotReadyReason: () => explainUnready(this.#etcd.obstacles()),
+      metrics,
+      authenticateMetricsRequest: (request, response, then) =>
+        authenticateRequest(deps, request, response, then),
+      findApiHandler: (path) => (path.startsWith('/v3') ? gateway.onRequest : probes.get(path)),
+      pageHandler: null,
+    });
+    // The body of a streaming request stays open. `partialFrameBudget` limits the time for each message.
+    httpServer.requestTimeout = 0;
     this.#port = new ListenerPort({
-      ...{ clock, errors, http, limiter, logger, tls },
-      binary: {
+      ...{ clock, errors, httpServer, limiter, logger, tls },
+      binaryProtocol: {
         detect: detectHttp2,
         accept: this.#acceptGrpc,
-        allowsSilence: false,
+        allowsIdleAfterConnect: false,
         // gRPC clients offer only h2. All others get HTTP/1.1, which the JSON gateway needs.
         alpn: ['http/1.1', 'h2'],
       },
-      use: (socket) => this.#transports.get(socket)?.use ?? null,
+      getConnectionUsage: (socket) => this.#transports.get(socket)?.usage ?? null,
     });
-    server.ports.add(this.#port);
+    server.clientPorts.add(this.#port);
   }
 
   /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT. Both messages include the address. */
@@ -114,8 +119,10 @@ export class EtcdListener {
   }
 
   counts(): EtcdCounts {
-    const requests = [...this.#etcd.callCounts].map(([{ name }, count]) => [name, count] as const);
-    return { ...this.#port.stats(), requests };
+    const requestCountByMethod = [...this.#etcd.callCounts].map(
+      ([{ name }, count]) => [name, count] as const,
+    );
+    return { ...this.#port.stats(), requestCountByMethod };
   }
 
   /** Announces the shutdown, lets pending calls finish, ends all streams and closes. Idempotent. */
@@ -127,7 +134,7 @@ export class EtcdListener {
   async #stop(): Promise<void> {
     this.#port.close();
     for (const socket of this.#socketsAwaitingStartup) socket.destroy();
-    const isClosed = () => this.#port.connections === 0;
+    const isClosed = () => this.#port.connectionCount === 0;
     await drainAndClose(() => this.#transports.values(), this.#deps.clock, isClosed);
     this.#port.destroyAll();
     this.#etcd.close();
@@ -136,8 +143,8 @@ export class EtcdListener {
   #closeSlowestConnection(): void {
     let slowest: Socket | null = null;
     let unsentBytes: number = limits.http2StreamUnsentBytes;
-    for (const [socket, { use }] of this.#transports) {
-      if (use.unsentBytes > unsentBytes) [slowest, unsentBytes] = [socket, use.unsentBytes];
+    for (const [socket, { usage }] of this.#transports) {
+      if (usage.unsentBytes > unsentBytes) [slowest, unsentBytes] = [socket, usage.unsentBytes];
     }
     if (slowest === null) return;
     const fields = { from: slowest.remoteAddress ?? null, unsentBytes };
@@ -147,16 +154,17 @@ export class EtcdListener {
 
   #createDispatcher(socket: Socket): CallDispatcher {
     // Without --tls-client-auth, a certificate from the CA grants nothing.
-    const commonName = this.#deps.tls?.clientsCertified === true ? certifiedName(socket) : null;
+    const commonName =
+      this.#deps.tls?.clientsCertified === true ? getVerifiedCommonName(socket) : null;
     return this.#etcd.createDispatcher({ address: socket.remoteAddress ?? '', commonName });
   }
 
   #track(socket: Socket, transport: GrpcTransport | JsonTransport): void {
     this.#transports.set(socket, transport);
-    socket.on('drain', () => transport.drained());
+    socket.on('drain', () => transport.onDrained());
     socket.once('close', () => {
       this.#transports.delete(socket);
-      transport.closed();
+      transport.onClosed();
     });
   }
 
@@ -174,7 +182,7 @@ export class EtcdListener {
     const timeout = clock.after(limits.httpIdleTimeoutMs, destroy);
     const cancel = startupGate.onOpen(() => {
       release();
-      if (!socket.destroyed) server.errors.guard('etcd', 'connection', serve, destroy);
+      if (!socket.destroyed) server.errors.runCatching('etcd', 'connection', serve, destroy);
       socket.resume();
     });
     const release = () => {
@@ -195,8 +203,8 @@ export class EtcdListener {
       refusal,
     );
     this.#track(socket, transport);
-    socket.on('data', (chunk: Buffer) => transport.received(chunk));
-    transport.received(first);
+    socket.on('data', (chunk: Buffer) => transport.onData(chunk));
+    transport.onData(first);
   }
 
   readonly #admitJson = (socket: Socket): JsonTransport | EtcdError => {
@@ -224,7 +232,7 @@ class SocketWire implements GrpcWire {
     return this.#socket.writableLength;
   }
 
-  get isFull(): boolean {
+  get isSendBufferFull(): boolean {
     return this.#socket.writableNeedDrain;
   }
 
@@ -240,5 +248,5 @@ class SocketWire implements GrpcWire {
   readonly pause = (): void => void this.#socket.pause();
   readonly resume = (): void => void this.#socket.resume();
   readonly close = (): void => closeGracefully(this.#socket);
-  readonly cut = (): void => void this.#socket.destroy();
+  readonly destroy = (): void => void this.#socket.destroy();
 }

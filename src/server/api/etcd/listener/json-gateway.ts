@@ -11,7 +11,7 @@ import {
 import {
   type BrowserRules,
   checkOrigin,
-  hostRefusal,
+  getHostRefusal,
   Problem,
   parseTarget,
 } from '../../http/index.ts';
@@ -20,7 +20,7 @@ import { extractToken, sendError } from './json-message-stream.ts';
 import { JsonTransport } from './json-transport.ts';
 
 export type JsonGatewayDeps = {
-  readonly server: Pick<Server, 'guarded'>;
+  readonly server: Pick<Server, 'requiresSecret'>;
   readonly browsers: BrowserRules;
   /** Returns the transport of a socket, or the reason to reject the socket. */
   readonly admitSocket: (socket: Socket) => JsonTransport | EtcdError;
@@ -59,7 +59,7 @@ export class JsonGateway {
     if (request.method !== 'POST') return sendAllowed(request, response);
     const refusal = this.#hasCredentials(request, found)
       ? null
-      : hostRefusal(host, this.#deps.browsers.hosts);
+      : getHostRefusal(host, this.#deps.browsers.hosts);
     if (refusal !== null) return sendError(response, denied(refusal));
     const coding = request.headers['content-encoding'] ?? 'identity';
     if (coding.toLowerCase() === 'identity') return transport.enqueue(found, response);
@@ -69,7 +69,7 @@ export class JsonGateway {
 
   /** A page that reaches the node by DNS rebinding has no valid credentials, so these may use any host name. */
   #hasCredentials(request: IncomingMessage, method: Method): boolean {
-    if (!this.#deps.server.guarded) return false;
+    if (!this.#deps.server.requiresSecret) return false;
     return method === methods.authenticate || extractToken(request) !== '';
   }
 }

@@ -149,10 +149,10 @@ export class JsonMessageStream implements MessageStream {
       if (this.#bodyBytes > limits.etcdJsonBytesMax)
         return this.#reject(etcdErrors.requestTooLarge);
       this.#chunks.push(chunk);
-      return this.#deps.partialFrame.update(this.#bodyBytes, false);
+      return this.#deps.partialFrame.setBufferedBytes(this.#bodyBytes, false);
     }
     const objects = splitter.push(chunk);
-    this.#deps.partialFrame.update(splitter.pendingBytes, objects.length > 0);
+    this.#deps.partialFrame.setBufferedBytes(splitter.pendingBytes, objects.length > 0);
     for (const object of objects) this.#deliver(call, object);
     if (!this.#isEnded && !this.hasCapacity()) this.#response.req.pause();
   }
@@ -205,7 +205,7 @@ export class JsonMessageStream implements MessageStream {
 
   #releaseBody(): void {
     this.#chunks = [];
-    this.#deps.partialFrame.update(0, false);
+    this.#deps.partialFrame.setBufferedBytes(0, false);
   }
 
   #startStream(status: number): void {

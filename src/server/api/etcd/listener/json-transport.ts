@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { type InternalErrors, limits, programName } from '../../../../base/index.ts';
+import { type InternalErrors, limits, sanitiseProgramName } from '../../../../base/index.ts';
 import type { Method } from '../../../../protocol/etcd/index.ts';
 import {
   type ConnectionUsage,
@@ -13,8 +13,8 @@ import { JsonMessageStream, type JsonMessageStreamDeps } from './json-message-st
 
 export type JsonTransportDeps = {
   readonly errors: InternalErrors;
-  readonly unsent: UnsentBudget;
-  readonly unfinished: PartialFrameBudget;
+  readonly unsentBudget: UnsentBudget;
+  readonly partialFrameBudget: PartialFrameBudget;
 };
 
 /** Serves the JSON gateway on one socket. Pipelined requests run one at a time, in order. */
@@ -24,7 +24,7 @@ export class JsonTransport {
   readonly #streamDeps: JsonMessageStreamDeps;
   /** The call of the first stream is running. */
   readonly #queue: JsonMessageStream[] = [];
-  /** This connection's share of `unsent.bytes`. */
+  /** This connection's share of `unsentBudget.bytes`. */
   #unsentBytes = 0;
   #program = '';
   #requestCount = 0;
@@ -33,45 +33,55 @@ export class JsonTransport {
   constructor(deps: JsonTransportDeps, socket: Socket, dispatcher: CallDispatcher) {
     this.#deps = deps;
     this.#socket = socket;
-    const drop = () => void socket.destroy();
+    const dropConnection = () => void socket.destroy();
     this.#streamDeps = {
       dispatcher,
-      partialFrame: new PartialFrame(deps.unfinished, { paused: () => socket.isPaused(), drop }),
+      partialFrame: new PartialFrame(deps.partialFrameBudget, {
+        isPaused: () => socket.isPaused(),
+        dropConnection,
+      }),
       beforeWrite: () => {
-        const { unsent } = deps;
-        if (this.#unsentBytes > 0 && unsent.bytes > 2 * unsent.bytesMax) drop();
+        const { unsentBudget } = deps;
+        if (this.#unsentBytes > 0 && unsentBudget.usedBytes > 2 * unsentBudget.bytesMax)
+          dropConnection();
       },
       afterWrite: () => this.#countUnsent(),
-      runGuarded: (task) => deps.errors.guard('etcd', 'JSON gateway', task, drop),
+      runGuarded: (task) => deps.errors.runCatching('etcd', 'JSON gateway', task, dropConnection),
     };
   }
 
-  get use(): ConnectionUsage {
+  get usage(): ConnectionUsage {
     const client = this.#streamDeps.dispatcher.latestClient;
-    const requests = this.#requestCount;
+    const pendingRequestCount = this.#requestCount;
     const unsentBytes = this.#socket.writableLength;
-    return { protocol: 'etcd-json', client, program: this.#program, requests, unsentBytes };
+    return {
+      protocol: 'etcd-json',
+      client,
+      program: this.#program,
+      pendingRequestCount,
+      unsentBytes,
+    };
   }
 
-  get idle(): boolean {
+  get isIdle(): boolean {
     return this.#streamDeps.dispatcher.isIdle && this.#socket.writableLength === 0;
   }
 
   enqueue(method: Method, response: ServerResponse): void {
     if (this.#queue.length >= limits.httpPipelinedMax) return void this.#socket.destroy();
     this.#requestCount += 1;
-    this.#program ||= programName(response.req.headers['user-agent'] ?? '');
+    this.#program ||= sanitiseProgramName(response.req.headers['user-agent'] ?? '');
     const stream = new JsonMessageStream(this.#streamDeps, method, response);
     this.#queue.push(stream);
     response.once('finish', () => this.#startNext());
     if (this.#queue.length === 1) stream.start();
   }
 
-  drained(): void {
+  onDrained(): void {
     this.#countUnsent();
   }
 
-  quiesce(): void {
+  stopReadingRequests(): void {
     this.#streamDeps.dispatcher.rejectNewCalls();
   }
 
@@ -81,7 +91,7 @@ export class JsonTransport {
     if (this.#queue.length === 0) this.#socket.end();
   }
 
-  closed(): void {
+  onClosed(): void {
     this.#queue.length = 0;
     this.#streamDeps.dispatcher.close();
     this.#streamDeps.partialFrame.close();
@@ -99,7 +109,7 @@ export class JsonTransport {
   #countUnsent(): void {
     const { destroyed, writableLength, writableNeedDrain } = this.#socket;
     const bytes = writableNeedDrain && !destroyed ? writableLength : 0;
-    this.#deps.unsent.bytes += bytes - this.#unsentBytes;
+    this.#deps.unsentBudget.usedBytes += bytes - this.#unsentBytes;
     this.#unsentBytes = bytes;
   }
 }

@@ -17,8 +17,8 @@ const changeBytes = ({ kv, previous }: EtcdChange): number =>
  * split, so a batch exceeds its limits if its first revision does.
  */
 export function readBatch({ history }: EtcdState, from: number, to: number): ChangeBatch {
-  const start = history.positionOf(from);
-  const end = history.positionOf(to + 1);
+  const start = history.findPosition(from);
+  const end = history.findPosition(to + 1);
   const changes = history.slice(start, Math.min(end, start + limits.etcdWatchBatchEvents + 1));
   let bytes = 0;
   const excess = changes.find((change, i) => {
@@ -28,7 +28,10 @@ export function readBatch({ history }: EtcdState, from: number, to: number): Cha
   if (excess === undefined) return { changes: rewindDeletes(changes), through: to };
   const first = changes[0] ?? excess;
   const through = Math.max(first.kv.modRevision, excess.kv.modRevision - 1);
-  return { changes: rewindDeletes(history.slice(start, history.positionOf(through + 1))), through };
+  return {
+    changes: rewindDeletes(history.slice(start, history.findPosition(through + 1))),
+    through,
+  };
 }
 
 const followsPutInRevision = ({ kv, previous }: EtcdChange): boolean =>

@@ -49,7 +49,7 @@ export class EtcdWatchHub {
 
   constructor({ node, scheduler, environment }: Server) {
     this.#node = node;
-    this.#lane = scheduler.lane();
+    this.#lane = scheduler.createLane();
     const prng = createPrng(environment.random.seed());
     this.#index = new RangeIndex(() => prng.below(2 ** 30));
   }
@@ -108,8 +108,8 @@ export class EtcdWatchHub {
   }
 
   /** Runs rounds for one time slice of the scheduler. */
-  slice(slice: Slice): boolean {
-    while (!slice.isOver) {
+  runSlice(slice: Slice): boolean {
+    while (!slice.isExhausted) {
       this.#round ??= this.#startRound();
       if (this.#round === null) return false;
       if (slice.run(this.#round).done !== true) break;

@@ -66,7 +66,7 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
       for (const entry of this.#watchesById.values()) this.#cancelIfDenied(entry);
     };
     call.onEnd(() => {
-      for (const entry of this.#watchesById.values()) call.client.release(entry);
+      for (const entry of this.#watchesById.values()) call.client.unregisterWait(entry);
     });
   }
 
@@ -193,7 +193,7 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
     this.#watchesById.delete(entry.id);
     this.#watches.delete(entry.watch);
     this.#progress.delete(entry);
-    this.#call.client.release(entry);
+    this.#call.client.unregisterWait(entry);
     const header = this.#context.header(0);
     this.#responses.send({ header, watchId: entry.id, canceled: true, ...fields });
     this.#progress.sendDue();

@@ -94,7 +94,7 @@ export class WatchSet {
   };
 
   /** Lets the watches that are behind read the history in turn, for one time slice. */
-  slice(slice: Slice): boolean {
+  runSlice(slice: Slice): boolean {
     try {
       for (const watch of this.#watchesBehind) {
         if (!this.#deps.hasCapacity()) return false;
@@ -104,7 +104,7 @@ export class WatchSet {
           return false;
         }
         slice.spend(steps);
-        if (slice.isOver && this.#watchesBehind.size > 0) return true;
+        if (slice.isExhausted && this.#watchesBehind.size > 0) return true;
       }
       this.#deps.onCaughtUp?.();
     } catch (error) {

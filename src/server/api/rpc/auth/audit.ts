@@ -26,15 +26,15 @@ export function audit(logger: Logger, author: Author, what: string, outcome: str
 }
 
 /** Returns true if `command` may write below `/ctl`. */
-export const changesControl = (command: Command): boolean =>
+export const mayChangeControlFiles = (command: Command): boolean =>
   command.kind !== 'etcd' && writes(command, isInControl);
 
 /** Returns true if `command` may change client accounts or their last-seen records. */
-export const changesAccounts = (command: Command): boolean =>
+export const mayChangeAccounts = (command: Command): boolean =>
   writes(command, (path) => accountPrefixes.some((directory) => path.startsWith(directory)));
 
 /** Returns true if `command` may change a file that matches one of `globs`. */
-export const changesAny = (command: Command, globs: readonly Glob[]): boolean =>
+export const mayChangeMatchingFiles = (command: Command, globs: readonly Glob[]): boolean =>
   globs.length > 0 && writes(command, matchesAnyGlob(globs));
 
 /** If `isPrefix` is true, `path` is only the start of the file's path. */
@@ -76,7 +76,7 @@ function getWrittenPath(change: Change): string | null {
       return change.isCheck ? null : change.path.replace(/\/?$/, '/');
     case 'put':
     case 'deleteRange':
-      return change.paths.text;
+      return change.paths.pathOrPrefix;
     case 'takeKeys':
       // Taking keys is routine; only setting the counter is audited.
       return change.begin === null ? null : keySpaceFile(change.space);
@@ -96,25 +96,25 @@ export const withAudit = (
   waiter: ProposalWaiter & Required<ErrorBoundary>,
   globs: readonly Glob[],
 ): ProposalWaiter & ErrorBoundary => ({
-  applied: (reply) => {
+  onApplied: (reply) => {
     try {
       const what = formatChanges(getExecutedChanges(command, reply), globs);
       // The branch that the transaction took may not touch any audited path.
       if (what !== '') audit(logger, author, what, formatOutcome(reply));
     } catch (error) {
-      return waiter.threw(error);
+      return waiter.onException(error);
     }
-    waiter.applied(reply);
+    waiter.onApplied(reply);
   },
-  failed: (error) => {
+  onFailed: (error) => {
     try {
       audit(logger, author, formatChanges(getExecutedChanges(command, null), globs), error.code);
     } catch (thrown) {
-      return waiter.threw(thrown);
+      return waiter.onException(thrown);
     }
-    waiter.failed(error);
+    waiter.onFailed(error);
   },
-  threw: (error) => waiter.threw(error),
+  onException: (error) => waiter.onException(error),
 });
 
 function formatOutcome(reply: Reply): string {

@@ -36,23 +36,23 @@ export type Secrets = {
 
 /** The result of authenticating a secret. */
 export type AuthResult =
-  | { readonly kind: 'right'; readonly rights: ClientPermissions }
+  | { readonly kind: 'accepted'; readonly permissions: ClientPermissions }
   /**
-   * Delay the response by `afterMs`, and handle no other request from the connection until then.
+   * Delay the response by `delayMs`, and handle no other request from the connection until then.
    */
-  | { readonly kind: 'wrong'; readonly afterMs: number }
+  | { readonly kind: 'rejected'; readonly delayMs: number }
   /**
    * Too many responses to this address are already delayed. The secret was not checked; close the
    * connection.
    */
-  | { readonly kind: 'unheard' }
+  | { readonly kind: 'throttled' }
   /** This node cannot verify the secret, but another node may be able to. */
-  | { readonly kind: 'unknown'; readonly why: ClusterError };
+  | { readonly kind: 'unverifiable'; readonly error: ClusterError };
 
 /** The result of logging in with a user name and a secret. */
 type LoginResult =
-  | { readonly kind: 'right'; readonly token: string }
-  | Exclude<AuthResult, { kind: 'right' }>;
+  | { readonly kind: 'accepted'; readonly token: string }
+  | Exclude<AuthResult, { kind: 'accepted' }>;
 
 export type AuthenticatorDeps = ClientAccountsDeps & {
   readonly secrets: Secrets;
@@ -62,9 +62,9 @@ export type AuthenticatorDeps = ClientAccountsDeps & {
 
 /** A previous secret that is still accepted during a rotation. */
 type PreviousSecret = {
-  readonly secret: OldSecret['secret'];
+  readonly secretKind: OldSecret['secret'];
   readonly bytes: Uint8Array;
-  readonly rights: ClientPermissions;
+  readonly permissions: ClientPermissions;
   readonly users: OldSecretUsers;
 };
 
@@ -81,7 +81,7 @@ type PermissionsListener = (error: ClusterError | null) => void;
 type ListenerGroup = {
   scope: Scope | null;
   isRefused: boolean;
-  readonly followers: Set<PermissionsListener>;
+  readonly listeners: Set<PermissionsListener>;
 };
 
 /**
@@ -89,53 +89,58 @@ type ListenerGroup = {
  * this class.
  */
 export class Authenticator {
-  readonly #rw: Uint8Array;
-  readonly #ro: Uint8Array;
+  readonly #readWriteSecret: Uint8Array;
+  readonly #readOnlySecret: Uint8Array;
   readonly #secrets: Secrets;
   readonly #sha256: AuthenticatorDeps['sha256'];
   readonly #clock: Clock;
   readonly #errors: InternalErrors;
   readonly #throttle = new AuthThrottle();
   readonly #accounts: ClientAccounts;
-  readonly #operator: ClientPermissions;
-  readonly #reader: ClientPermissions;
-  readonly #old: readonly PreviousSecret[];
+  readonly #operatorPermissions: ClientPermissions;
+  readonly #readOnlyPermissions: ClientPermissions;
+  readonly #previousSecrets: readonly PreviousSecret[];
   /** The permissions of a client that presents no secret. */
-  readonly anonymous: ClientPermissions;
+  readonly anonymousPermissions: ClientPermissions;
   readonly #listenerGroups = new Map<ClientPermissions, ListenerGroup>();
-  #timer: Timer | null = null;
+  #pollTimer: Timer | null = null;
 
   constructor(deps: AuthenticatorDeps) {
     const { secrets, node, clock } = deps;
-    this.#rw = utf8(secrets.rw);
-    this.#ro = utf8(secrets.ro);
+    this.#readWriteSecret = utf8(secrets.rw);
+    this.#readOnlySecret = utf8(secrets.ro);
     this.#secrets = secrets;
     this.#sha256 = deps.sha256;
     this.#clock = clock;
     this.#errors = deps.errors;
     this.#accounts = new ClientAccounts(deps);
     const all = new Scope([must(compileGlob('/**'), '/** is a valid glob')], [], null);
-    this.#operator = createPermissions(node, operatorName, null, never);
-    this.#reader = createPermissions(node, '', all, never);
+    this.#operatorPermissions = createPermissions(node, operatorName, null, never);
+    this.#readOnlyPermissions = createPermissions(node, '', all, never);
     const { rw, ro, oldRw = '', oldRo = '' } = secrets;
     const old = (
-      secret: OldSecret['secret'],
+      secretKind: OldSecret['secret'],
       text: string,
       permissions: ClientPermissions,
     ): PreviousSecret => {
       const users = new OldSecretUsers(clock);
-      return { secret, bytes: utf8(text), rights: { ...permissions, oldUsers: users }, users };
+      return {
+        secretKind,
+        bytes: utf8(text),
+        permissions: { ...permissions, oldSecretUsers: users },
+        users,
+      };
     };
-    this.#old = [
-      ...(oldRw === '' || oldRw === rw ? [] : [old('rw', oldRw, this.#operator)]),
-      ...(oldRo === '' || oldRo === ro ? [] : [old('ro', oldRo, this.#reader)]),
+    this.#previousSecrets = [
+      ...(oldRw === '' || oldRw === rw ? [] : [old('rw', oldRw, this.#operatorPermissions)]),
+      ...(oldRo === '' || oldRo === ro ? [] : [old('ro', oldRo, this.#readOnlyPermissions)]),
     ];
     // Anonymous permissions depend on which secrets are set, and are revoked once the first client
     // account exists.
-    const reads = constantTimeEqual(this.#ro, noBytes) ? all : emptyScope;
-    const scope = constantTimeEqual(this.#rw, noBytes) ? null : reads;
-    let isLogged = this.#rw.length > 0;
-    this.anonymous = createPermissions(node, '', scope, () => {
+    const reads = constantTimeEqual(this.#readOnlySecret, noBytes) ? all : emptyScope;
+    const scope = constantTimeEqual(this.#readWriteSecret, noBytes) ? null : reads;
+    let isLogged = this.#readWriteSecret.length > 0;
+    this.anonymousPermissions = createPermissions(node, '', scope, () => {
       const isRevoked = this.#accounts.hasAccounts;
       if (isRevoked && !isLogged) {
         isLogged = true;
@@ -153,17 +158,18 @@ export class Authenticator {
    */
   authenticate(given: Uint8Array, address: string, program = ''): AuthResult {
     if (given.length === 0) {
-      const { anonymous: rights } = this;
-      const reads = rights.refusal() === null && rights.scope()?.canRead !== false;
-      return reads ? { kind: 'right', rights } : { kind: 'wrong', afterMs: 0 };
+      const { anonymousPermissions: permissions } = this;
+      const reads =
+        permissions.getAccessError() === null && permissions.scope()?.canReadAny !== false;
+      return reads ? { kind: 'accepted', permissions } : { kind: 'rejected', delayMs: 0 };
     }
-    return this.#attempt(address, program, () => this.#findPermissions(given));
+    return this.#authenticateWithThrottle(address, program, () => this.#findPermissions(given));
   }
 
   /** Returns a token for an account and its secret, or for `root` and the read-write secret. */
   login(user: string, secret: string, address: string, program: string): LoginResult {
     let token = '';
-    const result = this.#attempt(address, program, () => {
+    const result = this.#authenticateWithThrottle(address, program, () => {
       const sha256 = this.#sha256;
       if (secret === '' || sha256 === undefined) return null;
       const found = this.#findPermissions(utf8(secret));
@@ -171,12 +177,12 @@ export class Authenticator {
       const hash = found.secretHash?.sha256;
       if (hash !== undefined && user === found.name) {
         token = signToken(sha256, this.#secrets.rw, user, hash);
-      } else if (found.operator !== null && user === rootUser) {
+      } else if (found.operatorNode !== null && user === rootUser) {
         token = signToken(sha256, secret, user, '');
       } else return null;
       return found;
     });
-    return result.kind === 'right' ? { kind: 'right', token } : result;
+    return result.kind === 'accepted' ? { kind: 'accepted', token } : result;
   }
 
   /**
@@ -184,17 +190,17 @@ export class Authenticator {
    * token can be computed from a guessed secret.
    */
   authenticateToken(token: string, address: string, program: string): AuthResult {
-    return this.#attempt(address, program, () => {
+    return this.#authenticateWithThrottle(address, program, () => {
       const sha256 = this.#sha256;
-      const user = userInToken(token);
+      const user = parseTokenUser(token);
       if (user === null || sha256 === undefined) return null;
       const { rw, oldRw = '' } = this.#secrets;
       const isSigned = (secret: string, hash: string): boolean =>
         constantTimeEqual(utf8(signToken(sha256, secret, user, hash)), utf8(token));
       if (user === rootUser) {
-        if (rw !== '' && isSigned(rw, '')) return this.#operator;
-        const old = this.#old.find(({ secret }) => secret === 'rw');
-        if (old !== undefined && isSigned(oldRw, '')) return old.rights;
+        if (rw !== '' && isSigned(rw, '')) return this.#operatorPermissions;
+        const old = this.#previousSecrets.find(({ secretKind }) => secretKind === 'rw');
+        if (old !== undefined && isSigned(oldRw, '')) return old.permissions;
       }
       return this.#accounts.findByHash(
         user,
@@ -209,28 +215,31 @@ export class Authenticator {
   }
 
   /** Looks up a credential, subject to the throttle on wrong ones. */
-  #attempt(
+  #authenticateWithThrottle(
     address: string,
     program: string,
     find: () => ClientPermissions | ClusterError | null,
   ): AuthResult {
     const now = this.#clock.now();
-    const { guarded } = this;
-    if (guarded && !this.#throttle.mayTry(address, now)) return { kind: 'unheard' };
+    const { requiresSecret } = this;
+    if (requiresSecret && !this.#throttle.mayTry(address, now)) return { kind: 'throttled' };
     const permissions = find();
-    if (permissions instanceof ClusterError) return { kind: 'unknown', why: permissions };
+    if (permissions instanceof ClusterError) return { kind: 'unverifiable', error: permissions };
     if (permissions !== null) {
-      permissions.oldUsers?.shown(address, program);
-      return { kind: 'right', rights: permissions };
+      permissions.oldSecretUsers?.recordUse(address, program);
+      return { kind: 'accepted', permissions };
     }
-    return { kind: 'wrong', afterMs: guarded ? this.#throttle.recordFailure(address, now) : 0 };
+    return {
+      kind: 'rejected',
+      delayMs: requiresSecret ? this.#throttle.recordFailure(address, now) : 0,
+    };
   }
 
   /**
    * Authorises a command that a replica relays. Returns the error, or `null` if the command is
    * allowed. A `null` author is the replica itself.
    */
-  getRefusal(author: Author | null, command: Command): ClusterError | null {
+  checkRelayedCommand(author: Author | null, command: Command): ClusterError | null {
     if (!isClientCommand(command)) {
       return new ClusterError(
         'ERR_BAD_ARGUMENT',
@@ -238,14 +247,22 @@ export class Authenticator {
       );
     }
     if (author === null || author.name === operatorName) return null;
-    const { anonymous } = this;
+    const { anonymousPermissions } = this;
     if (author.name !== '') return this.#accounts.getScope(author.name).checkCommand(command);
-    return anonymous.refusal() ?? anonymous.scope()?.checkCommand(command) ?? null;
+    return (
+      anonymousPermissions.getAccessError() ??
+      anonymousPermissions.scope()?.checkCommand(command) ??
+      null
+    );
   }
 
   /** True if any secret is configured, so that anonymous clients have restricted access. */
-  get guarded(): boolean {
-    return this.#rw.length > 0 || this.#ro.length > 0 || this.#accounts.hasAccounts;
+  get requiresSecret(): boolean {
+    return (
+      this.#readWriteSecret.length > 0 ||
+      this.#readOnlySecret.length > 0 ||
+      this.#accounts.hasAccounts
+    );
   }
 
   /**
@@ -253,54 +270,58 @@ export class Authenticator {
    * Changes are detected by polling. Until the next poll, open requests continue, but are already
    * restricted to the new permissions.
    */
-  follow(
+  watchPermissions(
     permissions: ClientPermissions,
     address: string,
     listener: PermissionsListener,
     program = '',
   ): Cancel {
-    if (permissions.oldUsers) return permissions.oldUsers.connected(address, program);
-    if (permissions.isFixed) return () => {};
-    permissions.seen?.(address);
+    if (permissions.oldSecretUsers)
+      return permissions.oldSecretUsers.trackConnection(address, program);
+    if (permissions.isImmutable) return () => {};
+    permissions.recordSeen?.(address);
     let group = this.#listenerGroups.get(permissions);
     if (group === undefined) {
       group = {
         scope: permissions.scope(),
-        isRefused: permissions.refusal() !== null,
-        followers: new Set(),
+        isRefused: permissions.getAccessError() !== null,
+        listeners: new Set(),
       };
       this.#listenerGroups.set(permissions, group);
     }
-    const { followers } = group;
-    followers.add(listener);
-    this.#timer ??= this.#clock.after(limits.accessCheckMs, this.#poll);
+    const { listeners } = group;
+    listeners.add(listener);
+    this.#pollTimer ??= this.#clock.after(limits.accessCheckMs, this.#pollPermissions);
     return () => {
-      followers.delete(listener);
-      if (followers.size === 0) this.#listenerGroups.delete(permissions);
+      listeners.delete(listener);
+      if (listeners.size === 0) this.#listenerGroups.delete(permissions);
       if (this.#listenerGroups.size > 0) return;
-      this.#timer?.cancel();
-      this.#timer = null;
+      this.#pollTimer?.cancel();
+      this.#pollTimer = null;
     };
   }
 
   /** The previous secrets that are still accepted, and the clients that use them. */
   get oldSecrets(): readonly OldSecret[] {
-    return this.#old.map(({ secret, users }) => ({ secret, users: users.all() }));
+    return this.#previousSecrets.map(({ secretKind, users }) => ({
+      secret: secretKind,
+      users: users.all(),
+    }));
   }
 
-  readonly #poll = (): void => {
-    this.#timer = this.#clock.after(limits.accessCheckMs, this.#poll);
+  readonly #pollPermissions = (): void => {
+    this.#pollTimer = this.#clock.after(limits.accessCheckMs, this.#pollPermissions);
     for (const [rights, group] of [...this.#listenerGroups]) {
-      const [error, scope] = [rights.refusal(), rights.scope()];
+      const [error, scope] = [rights.getAccessError(), rights.scope()];
       const isRefused = error !== null;
       if (isRefused === group.isRefused && scope === group.scope) {
-        if (!isRefused) rights.seen?.();
+        if (!isRefused) rights.recordSeen?.();
         continue;
       }
       group.isRefused = isRefused;
       group.scope = scope;
-      for (const listener of [...group.followers]) {
-        this.#errors.guard(
+      for (const listener of [...group.listeners]) {
+        this.#errors.runCatching(
           'connection',
           'permissions changed',
           () => listener(error),
@@ -316,12 +337,12 @@ export class Authenticator {
    */
   #findPermissions(given: Uint8Array): ClientPermissions | ClusterError | null {
     // Always run every comparison, so that timing does not reveal which secret matched.
-    const writes = constantTimeEqual(this.#rw, given);
-    const reads = constantTimeEqual(this.#ro, given);
-    const [old] = this.#old.filter(({ bytes }) => constantTimeEqual(bytes, given));
-    if (writes) return this.#operator;
-    if (reads) return this.#reader;
-    return old?.rights ?? this.#accounts.findPermissions(given);
+    const writes = constantTimeEqual(this.#readWriteSecret, given);
+    const reads = constantTimeEqual(this.#readOnlySecret, given);
+    const [old] = this.#previousSecrets.filter(({ bytes }) => constantTimeEqual(bytes, given));
+    if (writes) return this.#operatorPermissions;
+    if (reads) return this.#readOnlyPermissions;
+    return old?.permissions ?? this.#accounts.findPermissions(given);
   }
 }
 
@@ -348,14 +369,14 @@ function createPermissions(
   scope: Scope | null,
   isRevoked: () => boolean,
 ): ClientPermissions {
-  const refusal = () => (isRevoked() ? permissionDenied('a secret') : null);
+  const getAccessError = () => (isRevoked() ? permissionDenied('a secret') : null);
   if (scope === null) {
-    return { name, operator: node, node, scope: () => null, refusal, isFixed: true };
+    return { name, operatorNode: node, node, scope: () => null, getAccessError, isImmutable: true };
   }
   const now = () => (isRevoked() ? emptyScope : scope);
-  const seen = new AuthorizedNode(node, { scope: now, refusal });
-  const isFixed = isRevoked === never || scope === emptyScope;
-  return { name, operator: null, node: seen, scope: now, refusal, isFixed };
+  const seen = new AuthorizedNode(node, { scope: now, getAccessError });
+  const isImmutable = isRevoked === never || scope === emptyScope;
+  return { name, operatorNode: null, node: seen, scope: now, getAccessError, isImmutable };
 }
 
 /**
@@ -393,7 +414,7 @@ function signToken(
 }
 
 /** Returns the user that a token claims, without verifying it, or `null` if it is malformed. */
-function userInToken(token: string): string | null {
+function parseTokenUser(token: string): string | null {
   const user = token.slice(0, Math.max(token.lastIndexOf('.'), 0));
   return isAccessName(user) ? user : null;
 }

@@ -4,7 +4,7 @@ import {
   type LeaseId,
   limits,
   parseRevisionMismatch,
-  passTo,
+  passToBoundary,
   type Revision,
   revision,
 } from '../../../../base/index.ts';
@@ -24,7 +24,7 @@ import type {
   EventWatcher,
   LeaseWaiter,
   NodeHandle,
-  PastEvent,
+  PastEventSearch,
   PinStep,
   ProposalWaiter,
   ViewWaiter,
@@ -39,7 +39,7 @@ export type CurrentPermissions = {
    * Returns the error that all requests currently fail with, or `null` if the permissions are
    * valid.
    */
-  readonly refusal: () => ClusterError | null;
+  readonly getAccessError: () => ClusterError | null;
 };
 
 /**
@@ -80,34 +80,35 @@ export class AuthorizedNode implements ClientNode {
     this.#node.read(this.#withFilteredView(waiter));
   }
 
-  whenRevision(at: Revision, waiter: ViewWaiter): Cancel {
-    return this.#node.whenRevision(at, this.#withFilteredView(waiter));
+  waitForRevision(at: Revision, waiter: ViewWaiter): Cancel {
+    return this.#node.waitForRevision(at, this.#withFilteredView(waiter));
   }
 
-  pastEvent(glob: Glob, from: Revision, revisionsMax: number): PastEvent {
+  findPastEvent(glob: Glob, from: Revision, revisionsMax: number): PastEventSearch {
     const scope = this.#permissions.scope();
     const end = from + revisionsMax;
-    for (let next = from, work = 0; ; ) {
-      const past = this.#node.pastEvent(glob, next, end - next);
+    for (let nextRevision = from, matchCost = 0; ; ) {
+      const past = this.#node.findPastEvent(glob, nextRevision, end - nextRevision);
       if (past.kind !== 'found') return past;
-      work += past.work;
-      if (scope.mayRead(past.event.path)) return { ...past, work };
-      next = revision(past.event.revision + 1);
-      if (next >= end || work >= limits.watchSearchWork) return { kind: 'none', next };
+      matchCost += past.matchCost;
+      if (scope.mayRead(past.event.path)) return { ...past, matchCost };
+      nextRevision = revision(past.event.revision + 1);
+      if (nextRevision >= end || matchCost >= limits.watchSearchWork)
+        return { kind: 'none', nextRevision };
     }
   }
 
   watch(glob: Glob, from: Revision, watcher: EventWatcher & ErrorBoundary): Cancel {
     return this.#node.watch(glob, from, {
-      event: (event) => {
+      onEvent: (event) => {
         try {
-          if (this.#permissions.scope().mayRead(event.path)) watcher.event(event);
+          if (this.#permissions.scope().mayRead(event.path)) watcher.onEvent(event);
         } catch (error) {
-          passTo(watcher, error);
+          passToBoundary(watcher, error);
         }
       },
-      compacted: (oldest) => watcher.compacted(oldest),
-      subscribed: (state) => watcher.subscribed?.(state),
+      onCompacted: (oldest) => watcher.onCompacted(oldest),
+      onSubscribed: (state) => watcher.onSubscribed?.(state),
     });
   }
 
@@ -117,17 +118,18 @@ export class AuthorizedNode implements ClientNode {
     inSession?: InSession,
     author?: Author,
   ): void {
-    const reason = this.#permissions.refusal() ?? this.#permissions.scope().checkCommand(command);
-    if (reason !== null) return waiter.failed(reason);
+    const reason =
+      this.#permissions.getAccessError() ?? this.#permissions.scope().checkCommand(command);
+    if (reason !== null) return waiter.onFailed(reason);
     const redactingWaiter: ProposalWaiter = {
-      applied: (reply) => {
+      onApplied: (reply) => {
         try {
-          waiter.applied(this.#redactReply(command, reply));
+          waiter.onApplied(this.#redactReply(command, reply));
         } catch (error) {
-          passTo(waiter, error);
+          passToBoundary(waiter, error);
         }
       },
-      failed: (error) => waiter.failed(error),
+      onFailed: (error) => waiter.onFailed(error),
     };
     this.#node.propose(command, redactingWaiter, inSession, author);
   }
@@ -140,55 +142,55 @@ export class AuthorizedNode implements ClientNode {
     }
     // This node may lag behind the one that granted the lease, so wait for a read barrier.
     this.#node.read({
-      ready: () => {
+      onReady: () => {
         try {
           this.#keepOwnLeasesAlive(leases, renew, waiter);
         } catch (error) {
-          passTo(waiter, error);
+          passToBoundary(waiter, error);
         }
       },
-      failed: (error) => waiter.failed(error),
+      onFailed: (error) => waiter.onFailed(error),
     });
   }
 
   #keepOwnLeasesAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
-    const reason = this.#permissions.refusal();
-    if (reason !== null) return waiter.failed(reason);
+    const reason = this.#permissions.getAccessError();
+    if (reason !== null) return waiter.onFailed(reason);
     const { leases: known } = this.#node.view();
     const scope = this.#permissions.scope();
     const isOwn = leases.map((id) => {
       const lease = known.get(leaseKey(id));
-      return lease !== undefined && scope.seesLease(lease);
+      return lease !== undefined && scope.maySeeLease(lease);
     });
     const own = leases.filter((_, i) => isOwn[i]);
-    if (own.length === 0) return waiter.left(leases.map(() => 0));
+    if (own.length === 0) return waiter.onRemainingMs(leases.map(() => 0));
     this.#node.keepAlive(own, renew, {
-      left: (leftMs) => {
+      onRemainingMs: (leftMs) => {
         let at = 0;
-        waiter.left(isOwn.map((isVisible) => (isVisible ? (leftMs[at++] ?? 0) : 0)));
+        waiter.onRemainingMs(isOwn.map((isVisible) => (isVisible ? (leftMs[at++] ?? 0) : 0)));
       },
-      failed: (error) => waiter.failed(error),
+      onFailed: (error) => waiter.onFailed(error),
     });
   }
 
-  ageMs(): number | null {
-    return this.#node.ageMs();
+  stateAgeMs(): number | null {
+    return this.#node.stateAgeMs();
   }
 
   oldestRevision(): Revision {
     return this.#node.oldestRevision();
   }
 
-  serves(): boolean {
-    return this.#node.serves();
+  isServing(): boolean {
+    return this.#node.isServing();
   }
 
   onDiverged(listener: () => void): Cancel {
     return this.#node.onDiverged(listener);
   }
 
-  onMembers(listener: () => void): Cancel {
-    return this.#node.onMembers(listener);
+  onMembershipChange(listener: () => void): Cancel {
+    return this.#node.onMembershipChange(listener);
   }
 
   status(): ReturnType<ClientNode['status']> {
@@ -203,14 +205,14 @@ export class AuthorizedNode implements ClientNode {
 
   #withFilteredView(waiter: ViewWaiter & ErrorBoundary): ViewWaiter {
     return {
-      ready: (view) => {
+      onReady: (view) => {
         try {
-          waiter.ready(this.#filterView(view));
+          waiter.onReady(this.#filterView(view));
         } catch (error) {
-          passTo(waiter, error);
+          passToBoundary(waiter, error);
         }
       },
-      failed: (error) => waiter.failed(error),
+      onFailed: (error) => waiter.onFailed(error),
     };
   }
 
@@ -259,7 +261,7 @@ function hasVisibleDirectory(view: View, paths: readonly Path[]): boolean {
 
 /** Returns true if a revision guard failed because the path is a directory (revision -2). */
 const isDirectoryMismatch = ({ code, detail }: { code: string; detail: string }): boolean =>
-  code === 'ERR_REV_MISMATCH' && parseRevisionMismatch(detail)?.current === -2;
+  code === 'ERR_REV_MISMATCH' && parseRevisionMismatch(detail)?.currentRevision === -2;
 
 function writtenPaths(command: Command): readonly Path[] {
   switch (command.kind) {

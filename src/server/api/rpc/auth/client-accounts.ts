@@ -52,10 +52,10 @@ export class ClientAccounts {
   readonly #deps: ClientAccountsDeps;
   /** Caches the permissions of each secret that was presented and may still be valid. */
   readonly #permissionsCache = new Map<string, AccountPermissions>();
-  #directories: View['directories'] | null = null;
+  #lastCheckedDirectories: View['directories'] | null = null;
   #hasAccessDirectory = false;
   /** The latest time at which this node is known to have had contact with a leader. */
-  #leaderContactMs = Number.NEGATIVE_INFINITY;
+  #leaderContactAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: ClientAccountsDeps) {
     this.#deps = deps;
@@ -66,8 +66,8 @@ export class ClientAccounts {
     const { behaviourVersion, directories } = this.#deps.node.view();
     // Cached because this runs on every anonymous request, and few writes create or remove a
     // directory.
-    if (directories !== this.#directories) {
-      this.#directories = directories;
+    if (directories !== this.#lastCheckedDirectories) {
+      this.#lastCheckedDirectories = directories;
       this.#hasAccessDirectory = directories.has(accessDirectory);
     }
     return this.#hasAccessDirectory && behaviourVersion >= authorsVersion;
@@ -79,9 +79,9 @@ export class ClientAccounts {
   get isStale(): boolean {
     const { clock, node } = this.#deps;
     const nowMs = clock.now();
-    const ageMs = node.ageMs();
-    if (ageMs !== null) this.#leaderContactMs = Math.max(this.#leaderContactMs, nowMs - ageMs);
-    return nowMs - this.#leaderContactMs > limits.accessLeaderlessMs;
+    const ageMs = node.stateAgeMs();
+    if (ageMs !== null) this.#leaderContactAtMs = Math.max(this.#leaderContactAtMs, nowMs - ageMs);
+    return nowMs - this.#leaderContactAtMs > limits.accessLeaderlessMs;
   }
 
   /**
@@ -154,19 +154,19 @@ export function getMissingAccountPrerequisite(node: NodeHandle, { name }: Author
  */
 class AccountPermissions implements ClientPermissions {
   readonly name: string;
-  readonly operator = null;
+  readonly operatorNode = null;
   readonly node: ClientNode;
-  readonly isFixed = false;
+  readonly isImmutable = false;
   readonly #deps: ClientAccountsDeps;
   /** `null` for a client that was identified by its certificate. */
   readonly secretHash: SecretHash | null;
   readonly #accounts: ClientAccounts;
-  #file: File | undefined;
+  #accountFile: File | undefined;
   #scope: Scope = emptyScope;
-  #address = '';
+  #lastSeenAddress = '';
   /** True if the account has a newer secret. */
-  #isOld = false;
-  #nextRecordMs = Number.NEGATIVE_INFINITY;
+  #isOldSecret = false;
+  #nextSeenRecordAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     name: string,
@@ -187,31 +187,35 @@ class AccountPermissions implements ClientPermissions {
 
   readonly scope = (): Scope => {
     const file = this.#deps.node.view().files.get(getAccountPath(this.name));
-    if (file !== this.#file) {
-      this.#file = file;
-      this.#scope = file === undefined ? emptyScope : this.#read(file);
+    if (file !== this.#accountFile) {
+      this.#accountFile = file;
+      this.#scope = file === undefined ? emptyScope : this.#parseScope(file);
     }
     return this.#scope;
   };
 
-  readonly refusal = (): ClusterError | null => {
+  readonly getAccessError = (): ClusterError | null => {
     if (this.isRevoked) return permissionDenied('a valid secret');
     return this.#accounts.isStale ? staleAccountsError() : null;
   };
 
-  readonly seen = (address = this.#address): void => {
-    this.#address = address;
+  readonly recordSeen = (address = this.#lastSeenAddress): void => {
+    this.#lastSeenAddress = address;
     this.scope();
     const { clock, node, wallMs } = this.#deps;
     const nowMs = clock.now();
-    if (wallMs === undefined || nowMs < this.#nextRecordMs) return;
-    this.#nextRecordMs = nowMs + limits.oldSecretLastSeenUpdateMs;
+    if (wallMs === undefined || nowMs < this.#nextSeenRecordAtMs) return;
+    this.#nextSeenRecordAtMs = nowMs + limits.oldSecretLastSeenUpdateMs;
     const note = () =>
-      recordLastSeen(node, { name: this.name, address, isOld: this.#isOld }, wallMs());
-    this.#deps.errors.guard('file', joinPath(seenDirectory, this.name), note, () => {});
+      recordLastSeen(
+        node,
+        { name: this.name, address, usedOldSecret: this.#isOldSecret },
+        wallMs(),
+      );
+    this.#deps.errors.runCatching('file', joinPath(seenDirectory, this.name), note, () => {});
   };
 
-  #read(file: File): Scope {
+  #parseScope(file: File): Scope {
     const entry = readAccessEntry(this.name, file, this.#deps);
     if (entry === null) return emptyScope;
     if (this.secretHash === null) return createAccountScope(this.name, entry);
@@ -220,8 +224,8 @@ class AccountPermissions implements ClientPermissions {
     const at = secrets.findIndex((hash) => hash.salt === salt && hash.sha256 === sha256);
     if (at === -1) return emptyScope;
     const isOld = at < secrets.length - 1;
-    if (isOld !== this.#isOld) this.#nextRecordMs = Number.NEGATIVE_INFINITY;
-    this.#isOld = isOld;
+    if (isOld !== this.#isOldSecret) this.#nextSeenRecordAtMs = Number.NEGATIVE_INFINITY;
+    this.#isOldSecret = isOld;
     return createAccountScope(this.name, entry);
   }
 }
@@ -235,7 +239,7 @@ const readAccessEntry = (
   { body }: File,
   { errors }: ClientAccountsDeps,
 ): AccessEntry | null =>
-  errors.guard(
+  errors.runCatching(
     'file',
     getAccountPath(name),
     () => parseAccess(body),
@@ -256,24 +260,24 @@ const staleAccountsError = (): ClusterError =>
   );
 
 /** A client that was just active. `isOld` is true if it used an older secret of its account. */
-type ClientSeen = {
+type ClientActivity = {
   readonly name: string;
   readonly address: string;
-  readonly isOld: boolean;
+  readonly usedOldSecret: boolean;
 };
 
 /** Records in the tree when a named client was last seen, unless any node has done so recently. */
 function recordLastSeen(
   node: NodeHandle,
-  { name, address, isOld }: ClientSeen,
+  { name, address, usedOldSecret }: ClientActivity,
   wallMs: number,
 ): void {
   const path = joinPath(seenDirectory, name);
   const before = node.view().files.get(path);
   const known = before === undefined ? null : parseSeen(before.body);
-  if (known !== null && isRecentlyRecorded(known, isOld, wallMs)) return;
+  if (known !== null && isRecentlyRecorded(known, usedOldSecret, wallMs)) return;
   const seen = { at: formatTimestamp(wallMs), address };
-  const body = formatSeen({ ...seen, old: isOld ? seen : (known?.old ?? null) });
+  const body = formatSeen({ ...seen, old: usedOldSecret ? seen : (known?.old ?? null) });
   node.propose(
     {
       kind: 'transaction',
@@ -286,7 +290,7 @@ function recordLastSeen(
       ifFalse: [],
     },
     // Failures are ignored, because the next poll retries.
-    { applied: () => {}, failed: () => {} },
+    { onApplied: () => {}, onFailed: () => {} },
   );
 }
 

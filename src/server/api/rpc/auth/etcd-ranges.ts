@@ -3,14 +3,14 @@ import type { EtcdKeyRange } from '../../../../core/tree/index.ts';
 
 /** The paths of a range of etcd keys: one path, or text with which all of them start. */
 export type RangePaths =
-  | { readonly isExact: true; readonly text: Path }
-  | { readonly isExact: false; readonly text: string };
+  | { readonly isExact: true; readonly pathOrPrefix: Path }
+  | { readonly isExact: false; readonly pathOrPrefix: string };
 
 export function toRangePaths({ key, rangeEnd }: EtcdKeyRange): RangePaths {
   if (rangeEnd === '' || (key !== '' && rangeEnd === `${key}\0`)) {
-    return { isExact: true, text: etcdKeyToPath(key) };
+    return { isExact: true, pathOrPrefix: etcdKeyToPath(key) };
   }
-  return { isExact: false, text: etcdPathPrefix(findCommonPrefix(key, rangeEnd)) };
+  return { isExact: false, pathOrPrefix: etcdPathPrefix(findCommonPrefix(key, rangeEnd)) };
 }
 
 /** Returns the longest prefix that all possible keys in the range share. */

@@ -1,9 +1,12 @@
-import { limits, plainAddress, programName } from '../../../../base/index.ts';
+import { limits, sanitiseProgramName, unmapIpv4Address } from '../../../../base/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import type { OldSecretUser } from '../../../../protocol/native/index.ts';
 import type { Cancel } from '../../../node/index.ts';
 
-type User = Pick<OldSecretUser, 'program' | 'address'> & { connections: number; lastMs: number };
+type User = Pick<OldSecretUser, 'program' | 'address'> & {
+  connections: number;
+  lastSeenAtMs: number;
+};
 
 /**
  * Tracks the clients that have presented one particular old secret to this node, up to
@@ -19,12 +22,17 @@ export class OldSecretUsers {
   }
 
   /** @param program The name that the client reports for itself, or an empty string. */
-  shown(from: string, program: string): User {
-    const address = plainAddress(from);
-    const name = programName(program);
+  recordUse(from: string, program: string): User {
+    const address = unmapIpv4Address(from);
+    const name = sanitiseProgramName(program);
     const key = `${address} ${name}`;
-    const user = this.#users.get(key) ?? { program: name, address, connections: 0, lastMs: 0 };
-    user.lastMs = this.#clock.now();
+    const user = this.#users.get(key) ?? {
+      program: name,
+      address,
+      connections: 0,
+      lastSeenAtMs: 0,
+    };
+    user.lastSeenAtMs = this.#clock.now();
     this.#users.delete(key);
     this.#users.set(key, user);
     if (this.#users.size > limits.oldSecretUsersMax) this.#evictOne();
@@ -32,19 +40,19 @@ export class OldSecretUsers {
   }
 
   /** Records an open connection. Call the returned function when it closes. */
-  connected(...client: Parameters<OldSecretUsers['shown']>): Cancel {
-    this.shown(...client).connections += 1;
+  trackConnection(...client: Parameters<OldSecretUsers['recordUse']>): Cancel {
+    this.recordUse(...client).connections += 1;
     return () => {
-      const user = this.shown(...client);
+      const user = this.recordUse(...client);
       user.connections = Math.max(0, user.connections - 1);
     };
   }
 
   all(): OldSecretUser[] {
     const nowMs = this.#clock.now();
-    return [...this.#users.values()].map(({ lastMs, ...user }) => ({
+    return [...this.#users.values()].map(({ lastSeenAtMs, ...user }) => ({
       ...user,
-      agoMs: user.connections > 0 ? 0 : Math.round(nowMs - lastMs),
+      agoMs: user.connections > 0 ? 0 : Math.round(nowMs - lastSeenAtMs),
     }));
   }
 

@@ -12,7 +12,7 @@ export type ClientPermissions = {
   /** The client name recorded in commands and leases. */
   readonly name: string;
   /** The unrestricted node for operators, otherwise `null`. */
-  readonly operator: NodeHandle | null;
+  readonly operatorNode: NodeHandle | null;
   /** The node, filtered by these permissions. */
   readonly node: ClientNode;
   /** Returns the paths that are currently accessible, or `null` if access is unrestricted. */
@@ -21,16 +21,16 @@ export type ClientPermissions = {
    * Returns the error that all requests currently fail with, or `null` if the permissions are
    * valid.
    */
-  readonly refusal: () => ClusterError | null;
+  readonly getAccessError: () => ClusterError | null;
   /**
    * Records that a client is connected from `address`, which defaults to the last one. Absent if
    * this is not tracked.
    */
-  readonly seen?: (address?: string) => void;
+  readonly recordSeen?: (address?: string) => void;
   /** Present only for an old secret during a rotation. Tracks the clients that still use it. */
-  readonly oldUsers?: OldSecretUsers;
+  readonly oldSecretUsers?: OldSecretUsers;
   /** The stored hash of the secret, if it belongs to an account. */
   readonly secretHash?: SecretHash | null;
   /** True if the permissions cannot change while this node runs. */
-  readonly isFixed: boolean;
+  readonly isImmutable: boolean;
 };

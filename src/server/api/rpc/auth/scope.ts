@@ -32,13 +32,13 @@ import { toRangePaths } from './etcd-ranges.ts';
 export const permissionDenied = (needed = ''): ClusterError =>
   new ClusterError('ERR_ACCESS_DENIED', `permission denied${needed && `: this needs ${needed}`}`);
 
-export const operatorNeeded = 'the read-write secret of the nodes';
+export const operatorRequirementText = 'the read-write secret of the nodes';
 
 /**
- * A range that may contain readable files: the path `head` if `isExact`, otherwise all paths that
- * start with `head`.
+ * A range that may contain readable files: the path `pathOrPrefix` if `isExact`, otherwise all paths that
+ * start with `pathOrPrefix`.
  */
-export type ReadableRange = { readonly head: Path; readonly isExact: boolean };
+export type ReadableRange = { readonly pathOrPrefix: Path; readonly isExact: boolean };
 
 const isAtOrBelow = (path: Path, directory: Path): boolean =>
   path === directory || isBelow(path, directory);
@@ -50,47 +50,49 @@ const isHidden = (path: Path): boolean =>
 
 /** Returns true if a pattern of the form `TEXT**` matches every path that starts with `prefix`. */
 const coversPrefix = (globs: readonly Glob[], prefix: string): boolean =>
-  globs.some(({ text, head }) => prefix.startsWith(head) && text === `${head}**`);
+  globs.some(
+    ({ text, literalPrefix }) => prefix.startsWith(literalPrefix) && text === `${literalPrefix}**`,
+  );
 
 /**
  * The paths that a client other than an operator may read and write. Write permission implies read
  * permission.
  */
 export class Scope {
-  readonly #readable: readonly Glob[];
-  readonly #writable: readonly Glob[];
+  readonly #readableGlobs: readonly Glob[];
+  readonly #writableGlobs: readonly Glob[];
   /** The account whose leases are visible, or `null` if all leases are. */
-  readonly owner: string | null;
+  readonly leaseOwner: string | null;
   /** The readable ranges in walk order. No range contains another. */
-  readonly ranges: readonly ReadableRange[];
+  readonly readableRanges: readonly ReadableRange[];
 
-  constructor(read: readonly Glob[], write: readonly Glob[], owner: string | null) {
-    this.#readable = [...read, ...write];
-    this.#writable = write;
-    this.owner = owner;
-    this.ranges = toReadableRanges(this.#readable);
+  constructor(read: readonly Glob[], write: readonly Glob[], leaseOwner: string | null) {
+    this.#readableGlobs = [...read, ...write];
+    this.#writableGlobs = write;
+    this.leaseOwner = leaseOwner;
+    this.readableRanges = toReadableRanges(this.#readableGlobs);
   }
 
-  get writable(): readonly Glob[] {
-    return this.#writable;
+  get writableGlobs(): readonly Glob[] {
+    return this.#writableGlobs;
   }
 
-  get canRead(): boolean {
-    return this.#readable.length > 0;
+  get canReadAny(): boolean {
+    return this.#readableGlobs.length > 0;
   }
 
-  get canWrite(): boolean {
-    return this.#writable.length > 0;
+  get canWriteAny(): boolean {
+    return this.#writableGlobs.length > 0;
   }
 
   mayRead(path: Path): boolean {
-    return this.#readable.some((glob) => glob.matches(path)) && !isHidden(path);
+    return this.#readableGlobs.some((glob) => glob.matches(path)) && !isHidden(path);
   }
 
   /** Returns true if a path below `directory` may be readable. */
   mayReadBelow(directory: Path): boolean {
     const text = directory === rootPath ? '/' : `${directory}/`;
-    return this.#readable.some((glob) => glob.mayStartWith(text)) && !isHidden(directory);
+    return this.#readableGlobs.some((glob) => glob.mayStartWith(text)) && !isHidden(directory);
   }
 
   /**
@@ -100,7 +102,7 @@ export class Scope {
   mayReadAllIn(directory: Path): boolean {
     if (directory === controlDirectory) return false;
     const text = directory === rootPath ? '/' : `${directory}/`;
-    return coversPrefix(this.#readable, text);
+    return coversPrefix(this.#readableGlobs, text);
   }
 
   /**
@@ -108,20 +110,22 @@ export class Scope {
    * never filtered, because its compares and counts would then be wrong.
    */
   mayAccessRange(access: 'read' | 'write', range: EtcdKeyRange): boolean {
-    const globs = access === 'read' ? this.#readable : this.#writable;
-    const { isExact, text } = toRangePaths(range);
-    return isExact ? globs.some((glob) => glob.matches(text)) : coversPrefix(globs, text);
+    const globs = access === 'read' ? this.#readableGlobs : this.#writableGlobs;
+    const { isExact, pathOrPrefix } = toRangePaths(range);
+    return isExact
+      ? globs.some((glob) => glob.matches(pathOrPrefix))
+      : coversPrefix(globs, pathOrPrefix);
   }
 
-  seesLease({ owner }: Pick<VisibleLease, 'owner'>): boolean {
-    return this.canRead && (this.owner === null || this.owner === owner);
+  maySeeLease({ owner }: Pick<VisibleLease, 'owner'>): boolean {
+    return this.canReadAny && (this.leaseOwner === null || this.leaseOwner === owner);
   }
 
   /**
    * Returns the highest directory above `path` with nothing readable below it, or `null` if there
    * is none.
    */
-  hiddenAbove(path: Path): Path | null {
+  findHiddenAncestor(path: Path): Path | null {
     const parent = parentPath(path);
     if (parent === null || this.mayReadBelow(parent)) return null;
     // If nothing below a directory is readable, the same holds for its subdirectories.
@@ -136,8 +140,8 @@ export class Scope {
    * they reveal nothing. A path also passes if it may be a directory with readable files; a get
    * that finds no such directory must then call `checkRead`.
    */
-  checkVisible(what: 'place' | 'matches', text: string): ClusterError | null {
-    if (what === 'matches') {
+  checkVisible(what: 'path' | 'glob', text: string): ClusterError | null {
+    if (what === 'glob') {
       const glob = compileGlob(text);
       return glob && this.#checkGlob(glob);
     }
@@ -151,7 +155,7 @@ export class Scope {
   checkRead(path: Path): ClusterError | null {
     if (this.mayRead(path)) return null;
     return permissionDenied(
-      isHidden(path) ? operatorNeeded : `permission to read "${truncateForMessage(path)}"`,
+      isHidden(path) ? operatorRequirementText : `permission to read "${truncateForMessage(path)}"`,
     );
   }
 
@@ -160,9 +164,10 @@ export class Scope {
    * match could be readable.
    */
   #checkGlob(glob: Glob): ClusterError | null {
-    if (glob.exact !== null) return this.checkRead(glob.exact);
-    if (isHidden(glob.prefix)) return permissionDenied(operatorNeeded);
-    if (this.#readable.some((readable) => readable.mayStartWith(glob.head))) return null;
+    if (glob.exactPath !== null) return this.checkRead(glob.exactPath);
+    if (isHidden(glob.baseDirectory)) return permissionDenied(operatorRequirementText);
+    if (this.#readableGlobs.some((readable) => readable.mayStartWith(glob.literalPrefix)))
+      return null;
     return permissionDenied(
       `permission to read a path that matches "${truncateForMessage(glob.text)}"`,
     );
@@ -200,7 +205,7 @@ export class Scope {
         return null;
       }
       default:
-        return permissionDenied(operatorNeeded);
+        return permissionDenied(operatorRequirementText);
     }
   }
 
@@ -209,17 +214,17 @@ export class Scope {
    * the command without knowing the client's permissions.
    */
   #checkDeleteTree(directory: Path): ClusterError | null {
-    if (isAtOrBelow(directory, controlDirectory)) return permissionDenied(operatorNeeded);
+    if (isAtOrBelow(directory, controlDirectory)) return permissionDenied(operatorRequirementText);
     const prefix = directory === rootPath ? '/' : `${directory}/`;
     const globs = mayContainWeights(directory)
-      ? this.#writable.filter(coversWeights)
-      : this.#writable;
+      ? this.#writableGlobs.filter(coversWeights)
+      : this.#writableGlobs;
     if (coversPrefix(globs, prefix)) return null;
     return permissionDenied(`permission to write all of "${truncateForMessage(prefix)}**"`);
   }
 
   #checkCanWrite(): ClusterError | null {
-    return this.canWrite ? null : permissionDenied('permission to write at least one path');
+    return this.canWriteAny ? null : permissionDenied('permission to write at least one path');
   }
 
   #checkEtcd(action: EtcdAction | EtcdOperation): ClusterError | null {
@@ -246,14 +251,14 @@ export class Scope {
       case 'revoke':
         return this.#checkCanWrite();
       default:
-        return permissionDenied(operatorNeeded);
+        return permissionDenied(operatorRequirementText);
     }
   }
 
   #checkRange(access: 'read' | 'write', range: EtcdKeyRange): ClusterError | null {
     if (this.mayAccessRange(access, range)) return null;
-    const { isExact, text } = toRangePaths(range);
-    const pattern = `${truncateForMessage(text)}${isExact ? '' : '**'}`;
+    const { isExact, pathOrPrefix } = toRangePaths(range);
+    const pattern = `${truncateForMessage(pathOrPrefix)}${isExact ? '' : '**'}`;
     return permissionDenied(`permission to ${access} "${pattern}"`);
   }
 
@@ -261,9 +266,9 @@ export class Scope {
    * Write permission on a key space's file allows taking keys from it, but no other change to it.
    */
   #checkTakeKeys({ begin, space }: Extract<Command, { kind: 'takeKeys' }>): ClusterError | null {
-    if (begin !== null) return permissionDenied(operatorNeeded);
+    if (begin !== null) return permissionDenied(operatorRequirementText);
     const file = keySpaceFile(space);
-    if (this.#writable.some((glob) => glob.matches(file))) return null;
+    if (this.#writableGlobs.some((glob) => glob.matches(file))) return null;
     return permissionDenied(`permission to write "${file}"`);
   }
 
@@ -274,8 +279,8 @@ export class Scope {
   }
 
   #checkWrite(path: Path, text: string): ClusterError | null {
-    if (isAtOrBelow(path, controlDirectory)) return permissionDenied(operatorNeeded);
-    const matching = this.#writable.filter((glob) => glob.matches(path));
+    if (isAtOrBelow(path, controlDirectory)) return permissionDenied(operatorRequirementText);
+    const matching = this.#writableGlobs.filter((glob) => glob.matches(path));
     if (matching.length === 0)
       return permissionDenied(`permission to write "${truncateForMessage(text)}"`);
     if (!isWeightPath(path) || matching.some(coversWeights)) return null;
@@ -307,13 +312,21 @@ export const emptyScope = new Scope([], [], null);
 
 function toReadableRanges(globs: readonly Glob[]): readonly ReadableRange[] {
   const all = globs
-    .map(({ head, exact }) => ({ head: head as Path, isExact: exact !== null }))
+    .map(({ literalPrefix, exactPath }) => ({
+      pathOrPrefix: literalPrefix as Path,
+      isExact: exactPath !== null,
+    }))
     // For equal heads, the prefix range comes first because it contains the exact one.
-    .sort((a, b) => comparePaths(a.head, b.head) || Number(a.isExact) - Number(b.isExact));
+    .sort(
+      (a, b) =>
+        comparePaths(a.pathOrPrefix, b.pathOrPrefix) || Number(a.isExact) - Number(b.isExact),
+    );
   const readableRanges: ReadableRange[] = [];
   for (const range of all) {
-    const isCovered = readableRanges.some(({ head, isExact }) =>
-      isExact ? range.isExact && range.head === head : range.head.startsWith(head),
+    const isCovered = readableRanges.some(({ pathOrPrefix, isExact }) =>
+      isExact
+        ? range.isExact && range.pathOrPrefix === pathOrPrefix
+        : range.pathOrPrefix.startsWith(pathOrPrefix),
     );
     if (!isCovered) readableRanges.push(range);
   }

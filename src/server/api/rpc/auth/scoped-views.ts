@@ -35,7 +35,7 @@ export class ScopedViews {
     }
     const { files, directories } = cached;
     const leases = {
-      get: (key: Path) => this.#lease(view.leases.get(key)),
+      get: (key: Path) => this.#filterLease(view.leases.get(key)),
       // Like a scan of the files, it also yields keys that `get` hides.
       scan: (from: Path, isAfter: boolean) => view.leases.scan(from, isAfter),
     };
@@ -44,8 +44,8 @@ export class ScopedViews {
   }
 
   /** Returns the lease with only its readable files, or `undefined` if it is not visible. */
-  #lease(lease: VisibleLease | undefined): VisibleLease | undefined {
-    if (lease === undefined || !this.#scope.seesLease(lease)) return undefined;
+  #filterLease(lease: VisibleLease | undefined): VisibleLease | undefined {
+    if (lease === undefined || !this.#scope.maySeeLease(lease)) return undefined;
     const files = [...lease.files.entries()].filter(([path]) => this.#scope.mayRead(path));
     return { ...lease, files: { size: files.length, entries: () => files.values() } };
   }
@@ -72,20 +72,20 @@ class FilesInScope implements VisibleFiles {
     return this.get(path) !== undefined;
   }
 
-  index(): Generator<void, void> {
-    return this.#files.index();
+  buildIndexes(): Generator<void, void> {
+    return this.#files.buildIndexes();
   }
 
   *scan(start: Path, isAfter: boolean, within: string): Generator<Path | null, void> {
-    for (const { head, isExact } of this.#scope.ranges) {
-      if (!head.startsWith(within) && !within.startsWith(head)) continue;
-      const order = comparePaths(head, start);
+    for (const { pathOrPrefix, isExact } of this.#scope.readableRanges) {
+      if (!pathOrPrefix.startsWith(within) && !within.startsWith(pathOrPrefix)) continue;
+      const order = comparePaths(pathOrPrefix, start);
       if (isExact) {
-        if (order > 0 || (order === 0 && !isAfter)) yield head;
+        if (order > 0 || (order === 0 && !isAfter)) yield pathOrPrefix;
       } else if (order > 0) {
-        yield* this.#scanRange(head, head, false, within);
-      } else if (start.startsWith(head)) {
-        yield* this.#scanRange(head, start, isAfter, within);
+        yield* this.#scanRange(pathOrPrefix, pathOrPrefix, false, within);
+      } else if (start.startsWith(pathOrPrefix)) {
+        yield* this.#scanRange(pathOrPrefix, start, isAfter, within);
       }
     }
   }
@@ -103,7 +103,7 @@ class FilesInScope implements VisibleFiles {
         if (path !== null && (!path.startsWith(head) || !path.startsWith(within))) return;
         yield path;
         if (path === null || isChildOf(mixed, path)) continue;
-        const hidden = this.#scope.hiddenAbove(path);
+        const hidden = this.#scope.findHiddenAncestor(path);
         if (hidden !== null) {
           next = endOfSubtree(hidden);
           break;
@@ -127,8 +127,8 @@ class DirectoriesInScope implements VisibleDirectories {
     this.#scope = scope;
   }
 
-  index(): Generator<void, void> {
-    return this.#view.directories.index();
+  buildIndexes(): Generator<void, void> {
+    return this.#view.directories.buildIndexes();
   }
 
   get(path: Path): number | 'unknown' | undefined {
@@ -136,14 +136,14 @@ class DirectoriesInScope implements VisibleDirectories {
     if (count === undefined || count === 'unknown') return count;
     if (!this.#scope.mayReadBelow(path)) return path === rootPath ? 0 : undefined;
     if (!this.#scope.mayReadAllIn(path)) return 'unknown';
-    return path === rootPath && this.#hidesControl() ? count - 1 : count;
+    return path === rootPath && this.#isControlDirectoryHidden() ? count - 1 : count;
   }
 
   /**
    * Returns true if `/ctl` exists and contains only the directories that are hidden from every
    * scope.
    */
-  #hidesControl(): boolean {
+  #isControlDirectoryHidden(): boolean {
     const { files, directories } = this.#view;
     const exists = (path: Path): boolean => directories.get(path) !== undefined || files.has(path);
     return directories.get(controlDirectory) === hiddenDirectories.filter(exists).length;

@@ -10,7 +10,7 @@ import { ServiceFileCounter } from './service-file-counter.ts';
 const memoryAlarmNames = ['memory-full', 'memory-low', 'memory-too-small'] as const;
 
 /** An alarm that is raised only after its condition has held for `waitMaxMs`. */
-type AlarmCondition = Alarm & { readonly waitMaxMs: number };
+type AlarmCondition = Alarm & { readonly raiseAfterMs: number };
 
 /**
  * The alarms that `AlarmMonitor` manages: those of the node and, on a leader, those of the cluster.
@@ -57,17 +57,17 @@ export type AlarmMonitorDeps = {
 /** Checks this node's health once a second and updates the host's alarms. */
 export class AlarmMonitor {
   readonly #deps: AlarmMonitorDeps;
-  readonly #since = new Map<string, number>();
-  readonly #serviceFiles = new ServiceFileCounter();
+  readonly #conditionStartMsByName = new Map<string, number>();
+  readonly #serviceFileCounter = new ServiceFileCounter();
   #timer: Timer | null = null;
-  #stopped = false;
+  #isStopped = false;
 
   constructor(deps: AlarmMonitorDeps) {
     this.#deps = deps;
   }
 
   start(): void {
-    if (this.#stopped) return;
+    if (this.#isStopped) return;
     this.#timer = this.#deps.clock.after(checkIntervalMs, () => {
       this.check();
       this.start();
@@ -81,11 +81,11 @@ export class AlarmMonitor {
     const state = node.view();
     const limitAlarms = [
       ...memoryAlarms(status),
-      ...checkCapacities(state, host, this.#serviceFiles.step(state)),
+      ...checkCapacities(state, host, this.#serviceFileCounter.continueCounting(state)),
     ];
     const conditions = [
       ...checkDigests(status),
-      ...limitAlarms.map((alarm): AlarmCondition => ({ ...alarm, waitMaxMs: 0 })),
+      ...limitAlarms.map((alarm): AlarmCondition => ({ ...alarm, raiseAfterMs: 0 })),
       ...checkKeyBackup(status),
       ...checkLocalNode(status, host),
       ...(evaluateClusterHealth(node, host)?.alarms ?? []).map(
@@ -93,23 +93,24 @@ export class AlarmMonitor {
           name,
           cause,
           next,
-          waitMaxMs: waitMaxMs[name] ?? 0,
+          raiseAfterMs: waitMaxMs[name] ?? 0,
         }),
       ),
     ];
     const names = new Set(conditions.map(({ name }) => name));
-    for (const name of this.#since.keys()) if (!names.has(name)) this.#since.delete(name);
-    const due = conditions.filter(({ name, waitMaxMs }) => {
-      const since = this.#since.get(name) ?? nowMs;
-      this.#since.set(name, since);
-      return nowMs - since >= waitMaxMs;
+    for (const name of this.#conditionStartMsByName.keys())
+      if (!names.has(name)) this.#conditionStartMsByName.delete(name);
+    const due = conditions.filter(({ name, raiseAfterMs }) => {
+      const since = this.#conditionStartMsByName.get(name) ?? nowMs;
+      this.#conditionStartMsByName.set(name, since);
+      return nowMs - since >= raiseAfterMs;
     });
     host.alarms.reconcile(nodeAlarmNames, due);
   }
 
   /** Stops checking and clears the alarms that this monitor raised. */
   stop(): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#timer?.cancel();
     this.#deps.host.alarms.reconcile(nodeAlarmNames, []);
   }
@@ -119,31 +120,31 @@ const createCondition = (
   name: NodeAlarmName,
   cause: string,
   next: string,
-  waitMaxMs = 0,
-): readonly AlarmCondition[] => [{ name, cause, next, waitMaxMs }];
+  raiseAfterMs = 0,
+): readonly AlarmCondition[] => [{ name, cause, next, raiseAfterMs }];
 
-function checkDigests({ digests }: NodeStatus): readonly AlarmCondition[] {
-  const { diverged, outvoted, dispute } = digests;
+function checkDigests({ digestComparison }: NodeStatus): readonly AlarmCondition[] {
+  const { ownDivergence, divergedPeers, dispute } = digestComparison;
   return [
-    ...(diverged === null
+    ...(ownDivergence === null
       ? []
       : createCondition(
           'condemned',
-          `this node's state at index ${diverged.index} differed from the majority's`,
+          `this node's state at index ${ownDivergence.index} differed from the majority's`,
           'no action is needed if this clears within a minute: the node fetches the correct state automatically. If it recurs, replace the machine',
         )),
-    ...(outvoted.length === 0
+    ...(divergedPeers.length === 0
       ? []
       : createCondition(
           'state-differs',
-          `the state of ${outvoted.join(', ')} differs from that of a majority`,
+          `the state of ${divergedPeers.join(', ')} differs from that of a majority`,
           'check the alarms on the affected node: it replaces its state automatically',
         )),
     ...(dispute === null
       ? []
       : createCondition(
           'state-dispute',
-          `voters differ at index ${dispute.index} and no majority agrees: ${[...dispute.groups].map(([digest, ids]) => `${ids.join(' ')} hold ${digest.slice(0, 8)}`).join(', ')}`,
+          `voters differ at index ${dispute.index} and no majority agrees: ${[...dispute.votersByDigest].map(([digest, ids]) => `${ids.join(' ')} hold ${digest.slice(0, 8)}`).join(', ')}`,
           'start the missing voters; otherwise see docs/operations/troubleshooting.md, "Nodes that differ"',
         )),
   ];
@@ -182,12 +183,12 @@ function movedAdvice({ peers }: NodeStatus): string {
 }
 
 function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition[] {
-  const { raft, diskFull, isOlderCopy, replica, waitsFor } = status;
+  const { raft, isDiskFull, isDataDirectoryOutdated, replica, awaitedConfirmers } = status;
   const { suspect, leader } = raft;
   const syncMs = host.sustainedSyncMs();
   const startVoters = `${movedAdvice(status)}start the missing voters: \`doozer status\` lists them`;
   return [
-    ...(diskFull
+    ...(isDiskFull
       ? createCondition(
           'disk-full',
           `less than ${limits.diskLowBytes} bytes are free, or there is no space for the next log segment`,
@@ -209,17 +210,17 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
           `acknowledged log data ${suspect.index === anyIndex ? '' : `up to index ${suspect.index} `}of term ${suspect.term} can no longer be read`,
           'start the other voters, which will bring this node up to date. Then check this disk: `doozerd check DIR`',
         )),
-    ...(isOlderCopy
+    ...(isDataDirectoryOutdated
       ? createCondition(
           'older-copy',
           "this node's data directory is an outdated copy: the node does not participate until it has a new id",
           'no action is needed if this clears within a minute; otherwise start the missing voters, and see docs/operations/troubleshooting.md, "An outdated data directory"',
         )
       : []),
-    ...(waitsFor !== null && !isOlderCopy
+    ...(awaitedConfirmers !== null && !isDataDirectoryOutdated
       ? createCondition(
           'start-unconfirmed',
-          `this node has just started and is waiting for a majority to confirm that its data directory is current; no response from: ${waitsFor.join(', ')}${formatPeerErrors(status)}`,
+          `this node has just started and is waiting for a majority to confirm that its data directory is current; no response from: ${awaitedConfirmers.join(', ')}${formatPeerErrors(status)}`,
           startVoters,
           leaderlessMs,
         )
@@ -227,10 +228,10 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
     ...(leader === null && replica !== null
       ? createCondition(
           'no-leader',
-          replica.source === null
+          replica.sourceAddress === null
             ? 'this replica cannot find a node to read from'
-            : `${replica.source}, the source of this replica, has no leader`,
-          replica.source === null
+            : `${replica.sourceAddress}, the source of this replica, has no leader`,
+          replica.sourceAddress === null
             ? 'restart it with --join and the address of a running member: `doozer status` lists them'
             : 'start the missing voters: `doozer status` lists them',
           leaderlessMs,
@@ -254,7 +255,7 @@ const enlarge =
  * Returns the memory alarms. Their `cause` texts omit the current usage, because every change of
  * that text is logged.
  */
-function memoryAlarms({ isSnapshotTooLarge, members, memory, replica }: NodeStatus): Alarm[] {
+function memoryAlarms({ isSnapshotTooLarge, membership, memory, replica }: NodeStatus): Alarm[] {
   const alarm = (name: (typeof memoryAlarmNames)[number], cause: string, next: string): Alarm[] => [
     { name, cause, next },
   ];
@@ -279,7 +280,7 @@ function memoryAlarms({ isSnapshotTooLarge, members, memory, replica }: NodeStat
           `${enlarge}, or delete files`,
         );
   }
-  const address = members.addresses.get(memory.limitedBy) ?? memory.limitedBy;
+  const address = membership.addresses.get(memory.limitedBy) ?? memory.limitedBy;
   const quota = `the memory quota of ${size}, set by the node at ${address}`;
   const next =
     'find what uses the memory: `doozer du /`; delete files: `doozer del -recursive PATH`; or restart each node with more memory or a larger --quota (docs/operations/memory.md)';

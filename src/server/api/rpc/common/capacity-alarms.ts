@@ -33,30 +33,41 @@ export const capacityAlarmNames = [
 type CapacityAlarmName = (typeof capacityAlarmNames)[number];
 
 type Capacity = {
-  readonly low: CapacityAlarmName;
+  readonly lowAlarm: CapacityAlarmName;
   /** Absent if another component reports that the limit is reached. */
-  readonly full?: CapacityAlarmName;
+  readonly fullAlarm?: CapacityAlarmName;
   readonly used: number;
   readonly max: number;
   readonly scope: 'the cluster' | 'this node';
-  readonly items: string;
+  readonly itemsLabel: string;
   /** The consequence of reaching the limit, as the alarm states it. */
-  readonly effect: string;
-  readonly next: string;
+  readonly effectAtLimit: string;
+  readonly advice: string;
 };
 
 /** The share from which a limit counts as reached. It is below 100, so that the alarm does not flap as usage varies. */
-export const fullPercent = 99;
+export const fullThresholdPercent = 99;
 
 /** The `cause` omits the current usage, because every change of that text is logged. */
-function toAlarms({ low, full, used, max, scope, items, effect, next }: Capacity): Alarm[] {
+function toAlarms({
+  lowAlarm,
+  fullAlarm,
+  used,
+  max,
+  scope,
+  itemsLabel,
+  effectAtLimit,
+  advice,
+}: Capacity): Alarm[] {
   if (100 * used < limits.capacityAlarmPercent * max) return [];
-  const limit = `its limit of ${max} ${items}`;
-  if (full !== undefined && 100 * used >= fullPercent * max) {
-    return [{ name: full, cause: `${scope} has reached ${limit}: ${effect}`, next }];
+  const limit = `its limit of ${max} ${itemsLabel}`;
+  if (fullAlarm !== undefined && 100 * used >= fullThresholdPercent * max) {
+    return [
+      { name: fullAlarm, cause: `${scope} has reached ${limit}: ${effectAtLimit}`, next: advice },
+    ];
   }
-  const cause = `${scope} uses over ${limits.capacityAlarmPercent} % of ${limit}, at which ${effect}`;
-  return [{ name: low, cause, next }];
+  const cause = `${scope} uses over ${limits.capacityAlarmPercent} % of ${limit}, at which ${effectAtLimit}`;
+  return [{ name: lowAlarm, cause, next: advice }];
 }
 
 const formatLeakAdvice = (options: string): string =>
@@ -64,24 +75,28 @@ const formatLeakAdvice = (options: string): string =>
 
 function listLeaseCapacities(state: TreeState): Capacity[] {
   const findLeak = formatLeakAdvice('--summary');
-  const common = { scope: 'the cluster', max: state.limits.leasesMax, next: findLeak } as const;
+  const common = { scope: 'the cluster', max: state.limits.leasesMax, advice: findLeak } as const;
   const used = countTowardsLimit(state, 'leases');
-  const leases = { ...common, low: 'leases-low', full: 'leases-full', used } as const;
+  const leases = { ...common, lowAlarm: 'leases-low', fullAlarm: 'leases-full', used } as const;
   if (state.behaviourVersion < leaseReserveVersion) {
-    const next = `${findLeak}; sessions get their own limit once the upgrade is finished`;
-    const effect = 'new clients can neither write nor lock';
-    return [{ ...leases, items: 'leases and sessions', effect, next }];
+    const advice = `${findLeak}; sessions get their own limit once the upgrade is finished`;
+    const effectAtLimit = 'new clients can neither write nor lock';
+    return [{ ...leases, itemsLabel: 'leases and sessions', effectAtLimit, advice }];
   }
   return [
-    { ...leases, items: 'leases', effect: 'only locks and clients with few leases get new ones' },
+    {
+      ...leases,
+      itemsLabel: 'leases',
+      effectAtLimit: 'only locks and clients with few leases get new ones',
+    },
     {
       ...common,
-      low: 'sessions-low',
-      full: 'sessions-full',
+      lowAlarm: 'sessions-low',
+      fullAlarm: 'sessions-full',
       used: countTowardsLimit(state, 'sessions'),
-      items: 'sessions',
-      effect: 'clients with many sessions cannot open another one to write',
-      next: formatLeakAdvice('--summary --kind session'),
+      itemsLabel: 'sessions',
+      effectAtLimit: 'clients with many sessions cannot open another one to write',
+      advice: formatLeakAdvice('--summary --kind session'),
     },
   ];
 }
@@ -93,78 +108,84 @@ function listTreeCapacities(state: TreeState, serviceFiles: number): Capacity[] 
   const routes = directories.has(servicesDirectory) ? (directories.get(routesDirectory) ?? 0) : 0;
   return [
     {
-      low: 'key-spaces-low',
-      full: 'key-spaces-full',
+      lowAlarm: 'key-spaces-low',
+      fullAlarm: 'key-spaces-full',
       used: directories.get(keysDirectory) ?? 0,
       max: limits.keySpacesMax,
       scope,
-      items: 'key spaces',
-      effect: 'new key spaces are rejected',
-      next: 'key spaces cannot be deleted, so find the program that creates them and make it reuse one: `doozer ls -l /ctl/keys`',
+      itemsLabel: 'key spaces',
+      effectAtLimit: 'new key spaces are rejected',
+      advice:
+        'key spaces cannot be deleted, so find the program that creates them and make it reuse one: `doozer ls -l /ctl/keys`',
     },
     {
-      low: 'members-low',
-      full: 'members-full',
+      lowAlarm: 'members-low',
+      fullAlarm: 'members-full',
       used: listMembers(membership).length,
       max: limits.membersMax,
       scope,
-      items: 'members',
-      effect: 'no node can join',
-      next: 'remove spares: `doozer kick NODE`; a node that only serves clients can run with --replica',
+      itemsLabel: 'members',
+      effectAtLimit: 'no node can join',
+      advice:
+        'remove spares: `doozer kick NODE`; a node that only serves clients can run with --replica',
     },
     {
-      low: 'slots-low',
-      full: 'slots-full',
+      lowAlarm: 'slots-low',
+      fullAlarm: 'slots-full',
       used: directories.get(slotsDirectory) ?? 0,
       max: limits.slotsMax,
       scope,
-      items: 'voter slots',
-      effect: 'further slots disable all changes through /ctl/cal',
-      next: 'list the slots: `doozer ls -l /ctl/cal`; delete the empty ones: `doozer del /ctl/cal/SLOT -1`',
+      itemsLabel: 'voter slots',
+      effectAtLimit: 'further slots disable all changes through /ctl/cal',
+      advice:
+        'list the slots: `doozer ls -l /ctl/cal`; delete the empty ones: `doozer del /ctl/cal/SLOT -1`',
     },
     {
-      low: 'instances-low',
-      full: 'instances-full',
+      lowAlarm: 'instances-low',
+      fullAlarm: 'instances-full',
       used: serviceFiles,
       max: limits.serviceFilesMax,
       scope,
-      items: 'service instances',
-      effect: 'gateways and clients ignore further ones',
-      next: 'find the service with the most files, and delete those that are unused: `doozer du /service`',
+      itemsLabel: 'service instances',
+      effectAtLimit: 'gateways and clients ignore further ones',
+      advice:
+        'find the service with the most files, and delete those that are unused: `doozer du /service`',
     },
     {
-      low: 'routes-low',
+      lowAlarm: 'routes-low',
       // Beyond the limit, `doozer status` reports the ignored hosts itself.
       used: routes > limits.routeHostsMax ? 0 : routes,
       max: limits.routeHostsMax,
       scope,
-      items: 'hosts with routes',
-      effect: 'gateways ignore further ones',
-      next: 'delete the routes of unused hosts: `doozer ls -l /route`',
+      itemsLabel: 'hosts with routes',
+      effectAtLimit: 'gateways ignore further ones',
+      advice: 'delete the routes of unused hosts: `doozer ls -l /route`',
     },
   ];
 }
 
 function listNodeCapacities(host: Host): Capacity[] {
-  const load = host.load?.() ?? null;
+  const load = host.clientLoad?.() ?? null;
   if (load === null) return [];
   const scope = 'this node';
   const watches: Capacity = {
-    low: 'watches-low',
-    full: 'watches-full',
+    lowAlarm: 'watches-low',
+    fullAlarm: 'watches-full',
     ...load.watches,
     scope,
-    items: 'watches',
-    effect: 'new watches are rejected',
-    next: 'find the client with the most WAITS: `doozer clients`; stop it if it leaks watches, or give this node more memory, or spread the clients over more nodes',
+    itemsLabel: 'watches',
+    effectAtLimit: 'new watches are rejected',
+    advice:
+      'find the client with the most WAITS: `doozer clients`; stop it if it leaks watches, or give this node more memory, or spread the clients over more nodes',
   };
   const connections: Capacity = {
-    low: 'connections-low',
+    lowAlarm: 'connections-low',
     ...load.connections,
     scope,
-    items: 'connections',
-    effect: 'new connections are rejected',
-    next: 'list the connections with `doozer clients`; stop programs that leak connections, or raise the limit (docs/operations/first-cluster.md, "Connections")',
+    itemsLabel: 'connections',
+    effectAtLimit: 'new connections are rejected',
+    advice:
+      'list the connections with `doozer clients`; stop programs that leak connections, or raise the limit (docs/operations/first-cluster.md, "Connections")',
   };
   return isActive(host, 'connections-full') ? [watches] : [watches, connections];
 }
@@ -173,7 +194,7 @@ const isActive = ({ alarms }: Host, name: string): boolean =>
   alarms.active.some((alarm) => alarm.name === name);
 
 function checkDiskSpace(host: Host): Alarm[] {
-  const { freeBytes, dataBytes } = host.disk();
+  const { freeBytes, dataBytes } = host.diskUsage();
   if (freeBytes === null || dataBytes === null || isActive(host, 'disk-full')) return [];
   const isLow =
     freeBytes < limits.diskAlarmBytes ||

@@ -12,7 +12,7 @@ import type { Logger } from '../../../../io/interfaces/index.ts';
 import type { Cancel, ClientNode, Lane, NodeHandle } from '../../../node/index.ts';
 import { audit } from '../auth/audit.ts';
 import type { ClientPermissions } from '../auth/permissions.ts';
-import { operatorNeeded, permissionDenied, type Scope } from '../auth/scope.ts';
+import { operatorRequirementText, permissionDenied, type Scope } from '../auth/scope.ts';
 
 /**
  * The limits that a server enforces on clients. The defaults come from `limits`; flags and tests
@@ -41,7 +41,7 @@ export const defaultServerLimits: ServerLimits = {
 };
 
 /** A wait that has no timeout and is abandoned when its connection closes. */
-export type Abandonable = { readonly abandon: () => void };
+export type AbandonableWait = { readonly abandon: () => void };
 
 /**
  * The callbacks that deliver a request's outcome to its session. `R` is the session's own request
@@ -57,32 +57,32 @@ export type Responder<R> = {
    * Called when a wait finds no match in the history and starts waiting for future events. It then
    * no longer counts as a request in flight, although it has no response yet.
    */
-  readonly waiting?: () => void;
+  readonly onWaitStarted?: () => void;
   /**
    * Fails the request after an unexpected exception. Every callback that runs on behalf of a request
    * must catch and call this, since its caller may be the apply loop or a timer.
    */
-  readonly threw: (request: R, error: unknown, effect: Effect) => void;
+  readonly onException: (request: R, error: unknown, effect: Effect) => void;
 };
 
 /** The total number of waits and watches across all clients of a server. */
-export type WaitCounter = { waits: number };
+export type WaitCounter = { waitCount: number };
 
 export type ClientConnectionDeps = {
-  readonly rights: ClientPermissions;
+  readonly permissions: ClientPermissions;
   /** The client's address without the port, or an empty string if it is unknown. */
   readonly address: string;
   readonly limits: ServerLimits;
-  /** Called when the connection is no longer `full`. It must only schedule work. */
+  /** Called when the connection is no longer `isAtCapacity`. It must only schedule work. */
   readonly onCapacity: () => void;
-  readonly waiting: WaitCounter;
+  readonly waitCounter: WaitCounter;
   readonly lane: Lane;
   readonly logger: Logger;
   readonly errors: InternalErrors;
   /** Changes to files that match these globs are audited, in addition to those below `/ctl`. */
-  readonly audited: readonly Glob[];
-  /** Subscribes to permission changes. See `Authenticator.follow`. */
-  readonly follow: (
+  readonly auditedGlobs: readonly Glob[];
+  /** Subscribes to permission changes. See `Authenticator.watchPermissions`. */
+  readonly watchPermissions: (
     permissions: ClientPermissions,
     address: string,
     listener: (error: ClusterError | null) => void,
@@ -95,26 +95,26 @@ export type ClientConnectionDeps = {
 export class ClientConnection {
   readonly limits: ServerLimits;
   readonly #deps: ClientConnectionDeps;
-  readonly #waiting = new Set<Abandonable>();
+  readonly #openWaits = new Set<AbandonableWait>();
   #permissions: ClientPermissions;
   #author: Author;
-  #unsubscribe: Cancel | null = null;
+  #unwatchPermissions: Cancel | null = null;
   /** Set by the session. Called when the client's permissions are revoked, to end its waits. */
   onRevoked: (error: ClusterError) => void = () => {};
   /** Set by the session. Called when the paths that the client may access have changed. */
   onScopeChanged: () => void = () => {};
   /** The number of requests received so far, excluding pings. */
   requestCount = 0;
-  #requests = 0;
-  #stalled = false;
-  #closed = false;
+  #pendingRequestCount = 0;
+  #isStalled = false;
+  #isClosed = false;
 
   constructor(deps: ClientConnectionDeps) {
     this.limits = deps.limits;
     this.#deps = deps;
-    this.#permissions = deps.rights;
-    this.#author = { name: deps.rights.name, address: deps.address };
-    this.#subscribe();
+    this.#permissions = deps.permissions;
+    this.#author = { name: deps.permissions.name, address: deps.address };
+    this.#watchPermissions();
   }
 
   /** The node, filtered by this client's permissions. */
@@ -124,7 +124,7 @@ export class ClientConnection {
 
   /** The unrestricted node, or `null` if the client is not an operator. */
   get operatorNode(): NodeHandle | null {
-    return this.#permissions.operator;
+    return this.#permissions.operatorNode;
   }
 
   /** The client's identity, as recorded in commands and leases. */
@@ -145,8 +145,8 @@ export class ClientConnection {
     return this.#deps.errors;
   }
 
-  get audited(): readonly Glob[] {
-    return this.#deps.audited;
+  get auditedGlobs(): readonly Glob[] {
+    return this.#deps.auditedGlobs;
   }
 
   /** Writes an action of this client to the audit log. */
@@ -159,26 +159,26 @@ export class ClientConnection {
     return this.#permissions.scope();
   }
 
-  get closed(): boolean {
-    return this.#closed;
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   /**
    * True while the server must not read more requests from this connection. Open waits do not count
    * towards this, because they have a separate limit.
    */
-  get full(): boolean {
-    return this.#stalled || this.#requests >= this.limits.requestsPerConnectionMax;
+  get isAtCapacity(): boolean {
+    return this.#isStalled || this.#pendingRequestCount >= this.limits.requestsPerConnectionMax;
   }
 
   /** The number of requests in flight. */
-  get requests(): number {
-    return this.#requests;
+  get pendingRequestCount(): number {
+    return this.#pendingRequestCount;
   }
 
   /** The number of open waits and watches. */
-  get waits(): number {
-    return this.#waiting.size;
+  get waitCount(): number {
+    return this.#openWaits.size;
   }
 
   /**
@@ -186,13 +186,13 @@ export class ClientConnection {
    * member list and node status, `read` and `write` need access to at least one path, and `operate`
    * is reserved for operators.
    */
-  getRefusal(what: 'know' | 'read' | 'write' | 'operate'): ClusterError | null {
-    const { name, refusal } = this.#permissions;
-    const error = refusal();
+  getRefusal(what: 'inspect' | 'read' | 'write' | 'operate'): ClusterError | null {
+    const { name, getAccessError } = this.#permissions;
+    const error = getAccessError();
     const { scope } = this;
-    if (error !== null || scope === null || what === 'know') return error;
-    if (what === 'operate') return permissionDenied(name && operatorNeeded);
-    if (what === 'read' ? scope.canRead : scope.canWrite) return null;
+    if (error !== null || scope === null || what === 'inspect') return error;
+    if (what === 'operate') return permissionDenied(name && operatorRequirementText);
+    if (what === 'read' ? scope.canReadAny : scope.canWriteAny) return null;
     return permissionDenied(name && `permission to ${what} at least one path`);
   }
 
@@ -213,8 +213,8 @@ export class ClientConnection {
    * checked when the command is proposed.
    */
   getTakeKeysRefusal(space: string): ClusterError | null {
-    const error = this.getRefusal('know');
-    if (error !== null || this.scope?.canWrite !== false) return error;
+    const error = this.getRefusal('inspect');
+    if (error !== null || this.scope?.canWriteAny !== false) return error;
     return permissionDenied(`permission to write "${keysDirectory}/${truncateForMessage(space)}"`);
   }
 
@@ -222,59 +222,63 @@ export class ClientConnection {
    * Replaces the client's permissions with those of its latest secret. An operator keeps its
    * permissions.
    */
-  grant(permissions: ClientPermissions): void {
+  setPermissions(permissions: ClientPermissions): void {
     if (this.operatorNode !== null) return;
     this.#permissions = permissions;
     this.#author = { name: permissions.name, address: this.#author.address };
-    this.#subscribe();
+    this.#watchPermissions();
   }
 
-  #subscribe(): void {
-    this.#unsubscribe?.();
-    this.#unsubscribe = this.#deps.follow(this.#permissions, this.#author.address, (error) => {
-      if (error === null) this.onScopeChanged();
-      else this.onRevoked(error);
-    });
+  #watchPermissions(): void {
+    this.#unwatchPermissions?.();
+    this.#unwatchPermissions = this.#deps.watchPermissions(
+      this.#permissions,
+      this.#author.address,
+      (error) => {
+        if (error === null) this.onScopeChanged();
+        else this.onRevoked(error);
+      },
+    );
   }
 
   /** Counts a request as in flight. The node guarantees that it completes or times out. */
   beginRequest(): void {
-    this.#requests += 1;
+    this.#pendingRequestCount += 1;
   }
 
   endRequest(): void {
-    assert(this.#requests > 0, 'endRequest must follow a matching beginRequest');
-    const wasFull = this.full;
-    this.#requests -= 1;
-    if (wasFull && !this.full && !this.#closed) this.#deps.onCapacity();
+    assert(this.#pendingRequestCount > 0, 'endRequest must follow a matching beginRequest');
+    const wasFull = this.isAtCapacity;
+    this.#pendingRequestCount -= 1;
+    if (wasFull && !this.isAtCapacity && !this.#isClosed) this.#deps.onCapacity();
   }
 
   /** Stops accepting requests until `unstall`, to throttle the client. */
   stall(): void {
-    assert(!this.#stalled, 'a stalled client cannot be stalled again');
-    this.#stalled = true;
+    assert(!this.#isStalled, 'a stalled client cannot be stalled again');
+    this.#isStalled = true;
   }
 
   unstall(): void {
-    this.#stalled = false;
-    if (!this.full && !this.#closed) this.#deps.onCapacity();
+    this.#isStalled = false;
+    if (!this.isAtCapacity && !this.#isClosed) this.#deps.onCapacity();
   }
 
-  /** Registers a wait until `release` is called. Returns false if a limit on waits is reached. */
-  registerWait(wait: Abandonable): boolean {
-    if (this.#waiting.size >= this.limits.watchersPerConnectionMax) return false;
-    if (this.#deps.waiting.waits >= this.limits.watchersMax) return false;
-    this.#waiting.add(wait);
-    this.#deps.waiting.waits += 1;
+  /** Registers a wait until `unregisterWait` is called. Returns false if a limit on waits is reached. */
+  registerWait(wait: AbandonableWait): boolean {
+    if (this.#openWaits.size >= this.limits.watchersPerConnectionMax) return false;
+    if (this.#deps.waitCounter.waitCount >= this.limits.watchersMax) return false;
+    this.#openWaits.add(wait);
+    this.#deps.waitCounter.waitCount += 1;
     assert(
-      this.#waiting.size <= this.limits.watchersPerConnectionMax,
+      this.#openWaits.size <= this.limits.watchersPerConnectionMax,
       'N3: the number of waits on a connection must not exceed its limit',
     );
     return true;
   }
 
-  release(wait: Abandonable): void {
-    if (this.#waiting.delete(wait)) this.#deps.waiting.waits -= 1;
+  unregisterWait(wait: AbandonableWait): void {
+    if (this.#openWaits.delete(wait)) this.#deps.waitCounter.waitCount -= 1;
   }
 
   /**
@@ -282,12 +286,12 @@ export class ClientConnection {
    * discarded.
    */
   close(): void {
-    if (this.#closed) return;
-    this.#closed = true;
-    this.#unsubscribe?.();
-    const waiting = [...this.#waiting];
-    this.#waiting.clear();
-    this.#deps.waiting.waits -= waiting.length;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#unwatchPermissions?.();
+    const waiting = [...this.#openWaits];
+    this.#openWaits.clear();
+    this.#deps.waitCounter.waitCount -= waiting.length;
     for (const wait of waiting) wait.abandon();
   }
 }

@@ -112,8 +112,8 @@ async function finishUpgrade(node: NodeHandle): Promise<void> {
   if (behind.length > 0) {
     const { addresses } = node.status().raft.membership;
     const reasons = behind.map(
-      ({ id, isThere }) =>
-        `${id} at ${addresses.get(id)} ${isThere ? 'runs an older release' : 'is not connected to this node'}`,
+      ({ id, isConnected }) =>
+        `${id} at ${addresses.get(id)} ${isConnected ? 'runs an older release' : 'is not connected to this node'}`,
     );
     throw new ClusterError(
       'ERR_MEMBERSHIP_REFUSED',
@@ -122,7 +122,7 @@ async function finishUpgrade(node: NodeHandle): Promise<void> {
   }
   await new Promise<void>((resolve, reject) => {
     const command = { kind: 'raiseVersion', behaviourVersion: newestVersion } as const;
-    node.propose(command, { applied: () => resolve(), failed: reject });
+    node.propose(command, { onApplied: () => resolve(), onFailed: reject });
   });
 }
 

@@ -7,82 +7,82 @@ import type {
 } from '../../../../protocol/native/index.ts';
 import type { Lane, NodeHandle } from '../../../node/index.ts';
 import { LogReader } from '../native/log-reader.ts';
-import { SnapshotStream } from '../native/snapshot-stream.ts';
-import type { Abandonable, ClientConnection } from './client-connection.ts';
+import { NativeSnapshotStream } from '../native/snapshot-stream.ts';
+import type { AbandonableWait, ClientConnection } from './client-connection.ts';
 
 type FeedRequest = Extract<NativeRequest, { readonly kind: 'entries' | 'state' }>;
 
 export type FeedReadersDeps = {
   readonly client: ClientConnection;
   /** The connection's native protocol version. */
-  readonly version: number;
-  readonly replicas: Replicas;
+  readonly protocolVersion: number;
+  readonly replicas: ReplicaByConnection;
   readonly clock: Clock;
   readonly lane: Lane;
   /** Returns false while the connection's send buffer is full. */
   readonly hasCapacity: () => boolean;
-  /** Registers the request so that it can be cancelled, until `over` is called. */
-  readonly keep: (request: NativeRequest, wait: Abandonable) => void;
-  readonly over: (request: NativeRequest) => void;
-  readonly answer: (reply: NativeReply, pinBytes: number) => void;
-  readonly refuse: (request: NativeRequest, error: ClusterError) => void;
-  readonly threw: (request: NativeRequest, error: unknown) => void;
+  /** Registers the request so that it can be cancelled, until `unregisterWait` is called. */
+  readonly registerWait: (request: NativeRequest, wait: AbandonableWait) => void;
+  readonly unregisterWait: (request: NativeRequest) => void;
+  readonly sendReply: (reply: NativeReply, pinBytes: number) => void;
+  readonly sendError: (request: NativeRequest, error: ClusterError) => void;
+  readonly onException: (request: NativeRequest, error: unknown) => void;
 };
 
 /**
  * The replicas that read from this node, by connection. An entry is removed when its connection
  * closes.
  */
-export type Replicas = Map<ClientConnection, ReplicaReader>;
+export type ReplicaByConnection = Map<ClientConnection, ReplicaReader>;
 
 /** Tracks one connection's open reads of this node's log and snapshots. */
 export class FeedReaders {
   readonly #deps: FeedReadersDeps;
-  readonly #readers = new Map<number, LogReader | SnapshotStream>();
+  readonly #readerByTag = new Map<number, LogReader | NativeSnapshotStream>();
 
   constructor(deps: FeedReadersDeps) {
     this.#deps = deps;
   }
 
   handle(request: FeedRequest, node: NodeHandle): void {
-    const { client, keep, over, refuse, replicas } = this.#deps;
+    const { client, registerWait, unregisterWait, sendError, replicas } = this.#deps;
     const { tag } = request;
     const { feedReadersMax: readersMax } = limits;
     const readerDeps = {
       ...this.#deps,
       node,
-      threw: (error: unknown) => this.#deps.threw(request, error),
-      ended: () => {
-        this.#readers.delete(tag);
-        client.release(reader);
-        over(request);
+      onException: (error: unknown) => this.#deps.onException(request, error),
+      onEnded: () => {
+        this.#readerByTag.delete(tag);
+        client.unregisterWait(reader);
+        unregisterWait(request);
       },
     };
-    const reader: LogReader | SnapshotStream =
+    const reader: LogReader | NativeSnapshotStream =
       request.kind === 'entries'
-        ? new LogReader({ ...readerDeps, request, refuse: (error) => refuse(request, error) })
-        : new SnapshotStream({
+        ? new LogReader({ ...readerDeps, request, sendError: (error) => sendError(request, error) })
+        : new NativeSnapshotStream({
             ...readerDeps,
             ...request,
-            refuse: (error) => refuse(request, error),
+            sendError: (error) => sendError(request, error),
           });
-    if (this.#readers.size >= readersMax || !client.registerWait(reader)) {
+    if (this.#readerByTag.size >= readersMax || !client.registerWait(reader)) {
       const message = `Cannot read the log: ${readersMax} such requests are open on this connection`;
-      return refuse(request, new ClusterError('ERR_OVERLOADED', message));
+      return sendError(request, new ClusterError('ERR_OVERLOADED', message));
     }
-    this.#readers.set(tag, reader);
+    this.#readerByTag.set(tag, reader);
     if (request.kind === 'entries' && request.replica !== null) {
       replicas.set(client, { address: request.replica, index: request.after.index });
     }
-    keep(request, reader);
+    registerWait(request, reader);
     if (reader instanceof LogReader) reader.start();
-    else reader.start().catch(readerDeps.threw);
+    else reader.start().catch(readerDeps.onException);
   }
 
   /** Allows the snapshot stream with this tag to send `more` further chunks. */
-  credit(tag: number, more: number): void {
-    const reader = this.#readers.get(tag);
-    if (reader instanceof SnapshotStream) reader.credit(more);
+  addCredits(tag: number, more: number): void {
+    const reader = this.#readerByTag.get(tag);
+    if (reader instanceof NativeSnapshotStream) reader.addCredits(more);
   }
 
   close(): void {
@@ -91,6 +91,6 @@ export class FeedReaders {
 
   /** Resumes all readers after the send buffer has drained. */
   resume(): void {
-    for (const reader of this.#readers.values()) reader.resume();
+    for (const reader of this.#readerByTag.values()) reader.resume();
   }
 }

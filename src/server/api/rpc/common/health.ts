@@ -18,7 +18,7 @@ import {
   nativeProtocol,
 } from '../../../../protocol/native/index.ts';
 import type { NodeHandle, NodeStatus, PeerStatus } from '../../../node/index.ts';
-import type { Replicas } from './feed-readers.ts';
+import type { ReplicaByConnection } from './feed-readers.ts';
 import { listObstacles } from './obstacles.ts';
 
 /**
@@ -28,29 +28,29 @@ import { listObstacles } from './obstacles.ts';
 export function getNodeHealth(
   node: NodeHandle,
   host: Host | null,
-  replicas: Replicas = new Map(),
+  replicas: ReplicaByConnection = new Map(),
 ): NodeHealth {
   const status = node.status();
   const slots = readSlots(node.view());
   const { etcd } = node.view();
-  const backup = host?.backup() ?? null;
-  const disk = host?.disk() ?? { freeBytes: null, dataBytes: null };
+  const backup = host?.backupStatus() ?? null;
+  const disk = host?.diskUsage() ?? { freeBytes: null, dataBytes: null };
   return {
     clusterName: status.clusterName,
     uptimeMs: Math.round(host?.uptimeMs() ?? 0),
     logLevel: host?.logLevel() ?? 'info',
     protocol: nativeProtocol.newest,
-    changePending: status.raft.changePending,
-    serves: node.serves(),
-    members: getMembersHealth(status, slots.holders),
-    emptySlots: slots.empty,
+    changePending: status.raft.isMembershipChanging,
+    serves: node.isServing(),
+    members: getMembersHealth(status, slots.holderBySlot),
+    emptySlots: slots.emptySlots,
     alarms: listAlarms(node, host, status).map(truncateAlarm),
     diskFreeBytes: disk.freeBytes,
     dataBytes: disk.dataBytes,
-    uncommittedMs: roundMs(status.commits?.waitingMs),
-    sinceCommitMs: roundMs(status.commits?.sinceMs),
-    syncMs: roundMs(host?.syncMs()),
-    clockMs: host?.clockMs() ?? null,
+    uncommittedMs: roundMs(status.commitLag?.waitingMs),
+    sinceCommitMs: roundMs(status.commitLag?.sinceCommitMs),
+    syncMs: roundMs(host?.meanSyncMs()),
+    clockMs: host?.wallClockMs() ?? null,
     backup: backup && {
       ...backup,
       trouble: backup.trouble?.slice(0, textLengthMax) ?? null,
@@ -58,7 +58,10 @@ export function getNodeHealth(
     },
     upgradeWaits:
       node.view().behaviourVersion < newestVersion && node.membersOnOlderRelease().length === 0,
-    replica: status.replica && { source: status.replica.source, ageMs: roundMs(node.ageMs()) },
+    replica: status.replica && {
+      source: status.replica.sourceAddress,
+      ageMs: roundMs(node.stateAgeMs()),
+    },
     replicas: [...replicas.values()].slice(0, limits.replicasShownMax),
     oldSecrets: null,
     memory: status.memory,
@@ -72,16 +75,16 @@ export function getNodeHealth(
 }
 
 /**
- * Returns the host's alarms, and an alarm for each obstacle that they and `life` do not report.
+ * Returns the host's alarms, and an alarm for each obstacle that they and `phase` do not report.
  * `doozer status` and clients of all releases then see what the probes see.
  */
-function listAlarms(node: NodeHandle, host: Host | null, { life, raft }: NodeStatus): Alarm[] {
+function listAlarms(node: NodeHandle, host: Host | null, { phase, raft }: NodeStatus): Alarm[] {
   // The monitor clears this alarm up to a second after an election.
   const raised = (host?.alarms.active ?? []).filter(
     ({ name }) => name !== 'no-leader' || raft.leader === null,
   );
   const obstacles = listObstacles(node, host).filter(
-    ({ name }) => name !== life && !raised.some((alarm) => alarm.name === name),
+    ({ name }) => name !== phase && !raised.some((alarm) => alarm.name === name),
   );
   return [...raised, ...obstacles];
 }
@@ -123,36 +126,36 @@ const truncateAlarm = ({ name, cause, next }: Alarm): Alarm => ({
   next: next.slice(0, textLengthMax),
 });
 
-export type Slots = {
-  readonly holders: ReadonlyMap<string, string>;
-  readonly empty: readonly string[];
+export type VoterSlots = {
+  readonly holderBySlot: ReadonlyMap<string, string>;
+  readonly emptySlots: readonly string[];
 };
 
 /**
  * Reads the slots from this node's tree. Stops at `limits.membersMax`, because clients can create
  * any number of slot files.
  */
-export function readSlots(view: UnfilteredView): Slots {
-  const holders = new Map<string, string>();
-  const empty: string[] = [];
+export function readSlots(view: UnfilteredView): VoterSlots {
+  const holderBySlot = new Map<string, string>();
+  const emptySlots: string[] = [];
   for (const name of children(view, slotsDirectory)) {
     const file = fileAt(view, slotPath(name));
     if (file === null) continue;
     const holder = decodeUtf8(file.body);
-    if (holder !== '') holders.set(holder, name);
-    else empty.push(name);
-    if (holders.size + empty.length >= limits.membersMax) break;
+    if (holder !== '') holderBySlot.set(holder, name);
+    else emptySlots.push(name);
+    if (holderBySlot.size + emptySlots.length >= limits.membersMax) break;
   }
-  return { holders, empty };
+  return { holderBySlot, emptySlots };
 }
 
 function getMembersHealth(
   status: NodeStatus,
   holders: ReadonlyMap<string, string>,
 ): readonly MemberHealth[] {
-  const { membership, progress } = status.raft;
+  const { membership, followerProgress } = status.raft;
   const peers = new Map(status.peers.map((peer) => [peer.id, peer]));
-  const followers = new Map(progress.map((follower) => [follower.id, follower]));
+  const followers = new Map(followerProgress.map((follower) => [follower.id, follower]));
   const getMemberRole = (id: NodeId): MemberHealth['part'] => {
     if (isVoter(membership, id)) return 'voter';
     return membership.parked.includes(id) ? 'parked' : 'spare';
@@ -166,7 +169,7 @@ function getMembersHealth(
       slot: holders.get(id) ?? null,
       silentMs: isSelf ? 0 : roundMs(peer?.silentMs),
       // 0 means that the follower has not responded in this term.
-      matchedIndex: isSelf ? status.raft.last.index : follower?.matched || null,
+      matchedIndex: isSelf ? status.raft.lastPosition.index : follower?.matched || null,
       behindMs: isSelf ? 0 : roundMs(peer?.behindMs),
       flow: follower?.mode ?? null,
     };

@@ -1,11 +1,11 @@
 import { evaluateNode, type Obstacle } from '../../../../core/health/index.ts';
 import type { Host } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
-import { fullPercent } from './capacity-alarms.ts';
+import { fullThresholdPercent } from './capacity-alarms.ts';
 
 /** Returns true if the data has reached the quota, so that writes that add data are rejected. */
 export const isMemoryFull = (memory: NonNullable<NodeStatus['memory']>): boolean =>
-  100 * memory.usedBytes >= fullPercent * memory.quotaBytes;
+  100 * memory.usedBytes >= fullThresholdPercent * memory.quotaBytes;
 
 /** Returns the memory quota that limits the writes of this node's clients. */
 export const getClusterMemory = ({ memory, replica }: NodeStatus): NodeStatus['memory'] =>
@@ -21,17 +21,17 @@ export function listObstacles(
   const memory = getClusterMemory(status);
   const alarms = host?.alarms.active ?? [];
   return evaluateNode({
-    life: status.life,
-    isDiverged: !node.serves(),
+    life: status.phase,
+    isDiverged: !node.isServing(),
     isSuperseded: status.isSuperseded,
     hasLeader: status.raft.leader !== null,
-    isAwaitingSeeds: status.missingVoters > 0,
-    ageMs: node.ageMs(),
+    isAwaitingSeeds: status.missingVoterCount > 0,
+    stalenessMs: node.stateAgeMs(),
     diskWaitMs: status.diskWaitMs,
     isCertificateExpired: alarms.some(({ name }) => name === 'certificate-expired'),
     isImporting: (node.view().etcd?.importId ?? 0) !== 0,
     isEtcdStarting,
-    isDiskFull: status.diskFull,
+    isDiskFull: status.isDiskFull,
     isQuotaFull: memory !== null && isMemoryFull(memory),
   });
 }

@@ -1,4 +1,4 @@
-import { plainAddress } from '../../../../base/index.ts';
+import { unmapIpv4Address } from '../../../../base/index.ts';
 import type { ConnectionReport } from '../../../../protocol/native/index.ts';
 import type { ClientConnection } from './client-connection.ts';
 
@@ -11,17 +11,19 @@ export type OpenConnection = {
    * Closes the connection immediately. No reason is sent, because a client that is not reading
    * would never receive it.
    */
-  readonly cut: () => void;
+  readonly destroy: () => void;
 };
 
 /** A listener that can enumerate its client connections. */
-export type ClientPort = { readonly open: () => Iterable<OpenConnection> };
+export type ClientPort = { readonly listOpenConnections: () => Iterable<OpenConnection> };
 
 const listOtherConnections = (
   requester: ClientConnection,
   ports: Iterable<ClientPort>,
 ): OpenConnection[] =>
-  [...ports].flatMap((port) => [...port.open()].filter(({ client }) => client !== requester));
+  [...ports].flatMap((port) =>
+    [...port.listOpenConnections()].filter(({ client }) => client !== requester),
+  );
 
 export const listConnectionReports = (
   requester: ClientConnection,
@@ -38,10 +40,10 @@ export function disconnect(
   address: string,
   port: number | null,
 ): ConnectionReport[] {
-  const from = plainAddress(address);
+  const from = unmapIpv4Address(address);
   const matching = listOtherConnections(requester, ports).filter(
     ({ report }) => report.address === from && (port === null || report.port === port),
   );
-  for (const { cut } of matching) cut();
+  for (const { destroy } of matching) destroy();
   return matching.map(({ report }) => report);
 }

@@ -5,7 +5,7 @@ export type PartialFrameBudgetDeps = {
   readonly clock: Clock;
   /** Overrides of the default limits, for tests. */
   readonly bytesMax?: number | undefined;
-  readonly lengthMs?: number | undefined;
+  readonly timeoutMs?: number | undefined;
 };
 
 export type PartialFrameDeps = {
@@ -13,28 +13,28 @@ export type PartialFrameDeps = {
    * The timeout is suspended while the server has paused the connection, since that is not the
    * client's fault.
    */
-  readonly paused: () => boolean;
+  readonly isPaused: () => boolean;
   /** Closes the connection. The partial request was not executed. */
-  readonly drop: (reason: string) => void;
+  readonly dropConnection: (reason: string) => void;
 };
 
 /**
  * The memory and time limits for partially received frames, shared by all connections.
  *
  * A client may be idle for days between frames, but not within one: the received bytes stay in
- * memory, possibly before the client has authenticated. A frame is allowed `lengthMs`, plus the
+ * memory, possibly before the client has authenticated. A frame is allowed `timeoutMs`, plus the
  * time that the bytes received so far take on the slowest supported link.
  */
 export class PartialFrameBudget {
   readonly clock: Clock;
   readonly bytesMax: number;
-  readonly lengthMs: number;
-  bytes = 0;
+  readonly timeoutMs: number;
+  bufferedBytes = 0;
 
-  constructor({ clock, bytesMax, lengthMs }: PartialFrameBudgetDeps) {
+  constructor({ clock, bytesMax, timeoutMs }: PartialFrameBudgetDeps) {
     this.clock = clock;
     this.bytesMax = bytesMax ?? limits.partialMessageBytesMax;
-    this.lengthMs = lengthMs ?? limits.partialMessageTimeoutMs;
+    this.timeoutMs = timeoutMs ?? limits.partialMessageTimeoutMs;
   }
 }
 
@@ -42,8 +42,8 @@ export class PartialFrameBudget {
 export class PartialFrame {
   readonly #budget: PartialFrameBudget;
   readonly #deps: PartialFrameDeps;
-  #bytes = 0;
-  #sinceMs = 0;
+  #bufferedBytes = 0;
+  #timeoutStartedAtMs = 0;
   /**
    * One timer spans many frames and checks the deadline when it fires, because a timer per frame
    * would be too costly.
@@ -59,40 +59,40 @@ export class PartialFrame {
    * Records that `bytes` of a partial frame are buffered. `begins` is true if the previous frame
    * has just completed.
    */
-  update(bytes: number, begins: boolean): void {
+  setBufferedBytes(bytes: number, begins: boolean): void {
     const budget = this.#budget;
-    const isNew = begins || this.#bytes === 0;
-    budget.bytes += bytes - this.#bytes;
-    this.#bytes = bytes;
-    assert(budget.bytes >= 0, 'N3: the total size of partial frames must not be negative');
+    const isNew = begins || this.#bufferedBytes === 0;
+    budget.bufferedBytes += bytes - this.#bufferedBytes;
+    this.#bufferedBytes = bytes;
+    assert(budget.bufferedBytes >= 0, 'N3: the total size of partial frames must not be negative');
     if (bytes === 0) return;
-    if (budget.bytes > budget.bytesMax) {
-      this.#deps.drop(`partial frames hold more than ${budget.bytesMax} bytes in total`);
+    if (budget.bufferedBytes > budget.bytesMax) {
+      this.#deps.dropConnection(`partial frames hold more than ${budget.bytesMax} bytes in total`);
       return;
     }
     if (isNew) this.restartTimeout();
-    this.#timer ??= budget.clock.after(budget.lengthMs, this.#checkDeadline);
+    this.#timer ??= budget.clock.after(budget.timeoutMs, this.#checkDeadline);
   }
 
   /** Restarts the frame's timeout. */
   restartTimeout(): void {
-    this.#sinceMs = this.#budget.clock.now();
+    this.#timeoutStartedAtMs = this.#budget.clock.now();
   }
 
   close(): void {
-    this.update(0, false);
+    this.setBufferedBytes(0, false);
     this.#timer?.cancel();
     this.#timer = null;
   }
 
   readonly #checkDeadline = (): void => {
     this.#timer = null;
-    if (this.#bytes === 0) return;
-    if (this.#deps.paused()) this.restartTimeout();
-    const { clock, lengthMs } = this.#budget;
-    const allowedMs = lengthMs + Math.floor(slowTransferMs(this.#bytes));
-    const leftMs = this.#sinceMs + allowedMs - clock.now();
+    if (this.#bufferedBytes === 0) return;
+    if (this.#deps.isPaused()) this.restartTimeout();
+    const { clock, timeoutMs } = this.#budget;
+    const allowedMs = timeoutMs + Math.floor(slowTransferMs(this.#bufferedBytes));
+    const leftMs = this.#timeoutStartedAtMs + allowedMs - clock.now();
     if (leftMs > 0) this.#timer = clock.after(Math.ceil(leftMs), this.#checkDeadline);
-    else this.#deps.drop(`a frame was not completed within ${allowedMs} ms`);
+    else this.#deps.dropConnection(`a frame was not completed within ${allowedMs} ms`);
   };
 }

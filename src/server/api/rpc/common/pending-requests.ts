@@ -13,15 +13,20 @@ import {
   type Cancel,
   type ClientNode,
   type EventWatcher,
-  type PastEvent,
+  type PastEventSearch,
   type ProposalWaiter,
   runScan,
   type ViewWaiter,
 } from '../../../node/index.ts';
-import { changesAccounts, changesAny, changesControl, withAudit } from '../auth/audit.ts';
+import {
+  mayChangeAccounts,
+  mayChangeControlFiles,
+  mayChangeMatchingFiles,
+  withAudit,
+} from '../auth/audit.ts';
 import { getMissingAccountPrerequisite } from '../auth/client-accounts.ts';
 import { permissionDenied } from '../auth/scope.ts';
-import type { Abandonable, ClientConnection, Responder } from './client-connection.ts';
+import type { AbandonableWait, ClientConnection, Responder } from './client-connection.ts';
 import { checkKeySpace } from './validation.ts';
 
 /**
@@ -38,20 +43,23 @@ export const compactedError = (requested: number, oldest: Revision): ClusterErro
   );
 
 /** Returns true if a read at `rev` reads the latest state. */
-export const isLatest = (node: ClientNode, rev: number | null): boolean =>
+export const readsLatestState = (node: ClientNode, rev: number | null): boolean =>
   rev === null || rev === node.view().revision;
 
 /**
  * The cost of examining a past revision and of sending an event, in scan steps (one step is about
  * one examined file).
  */
-export const revisionSteps = 2;
-export const eventSteps = 16;
+export const scanStepsPerRevision = 2;
+export const scanStepsPerEvent = 16;
 
-export const tooManyWaitsError = ({ limits, waits }: Responder<unknown>['client']): ClusterError =>
+export const tooManyWaitsError = ({
+  limits,
+  waitCount,
+}: Responder<unknown>['client']): ClusterError =>
   new ClusterError(
     'ERR_OVERLOADED',
-    waits >= limits.watchersPerConnectionMax
+    waitCount >= limits.watchersPerConnectionMax
       ? `Cannot wait: this connection has reached its limit of ${limits.watchersPerConnectionMax} waits`
       : `Cannot wait: this node has ${limits.watchersMax} watches, the most that its memory allows; use another node or fewer watches`,
   );
@@ -67,7 +75,7 @@ export function propose<R>(
   try {
     submit(responder.client, command, pending, inSession);
   } catch (error) {
-    pending.threw(error);
+    pending.onException(error);
   }
 }
 
@@ -80,18 +88,18 @@ export function submit(
 ): void {
   const { author, operatorNode } = client;
   const malformed = command.kind === 'takeKeys' ? checkKeySpace(command, client.node.view()) : null;
-  if (malformed !== null) return pending.failed(malformed);
-  if (operatorNode === null || !changesControl(command)) {
-    const waiter = changesAny(command, client.audited)
-      ? withAudit(client.logger, author, command, pending, client.audited)
+  if (malformed !== null) return pending.onFailed(malformed);
+  if (operatorNode === null || !mayChangeControlFiles(command)) {
+    const waiter = mayChangeMatchingFiles(command, client.auditedGlobs)
+      ? withAudit(client.logger, author, command, pending, client.auditedGlobs)
       : pending;
     return client.node.propose(command, waiter, inSession, author);
   }
-  const missing = changesAccounts(command)
+  const missing = mayChangeAccounts(command)
     ? getMissingAccountPrerequisite(operatorNode, author)
     : null;
-  if (missing !== null) return pending.failed(permissionDenied(missing));
-  const waiter = withAudit(client.logger, author, command, pending, client.audited);
+  if (missing !== null) return pending.onFailed(permissionDenied(missing));
+  const waiter = withAudit(client.logger, author, command, pending, client.auditedGlobs);
   operatorNode.propose(command, waiter, inSession, author);
 }
 
@@ -105,14 +113,14 @@ export function readAt<R>(
   responder: Responder<R>,
   request: R,
   rev: number | null,
-): Abandonable | null {
+): AbandonableWait | null {
   const { client } = responder;
   if (rev === null) {
     const pending = new PendingRequest(responder, request, 'none');
     try {
       client.node.read(pending);
     } catch (error) {
-      pending.threw(error);
+      pending.onException(error);
     }
     return null;
   }
@@ -122,7 +130,7 @@ export function readAt<R>(
     responder.onError(request, compactedError(requested, client.node.oldestRevision()));
   } else if (view === 'future') {
     return new WaitingRequest(responder, request).start((wait) =>
-      client.node.whenRevision(requested, wait),
+      client.node.waitForRevision(requested, wait),
     );
   } else {
     responder.onRead(request, view);
@@ -143,7 +151,7 @@ export function readAtLeast<R>(
   clock: Clock,
   request: R,
   minRevision: number,
-): Abandonable | null {
+): AbandonableWait | null {
   const { node } = responder.client;
   const view = node.view();
   if (view.revision >= minRevision) {
@@ -151,16 +159,16 @@ export function readAtLeast<R>(
     return null;
   }
   return new WaitingRequest(responder, request).start((wait) => {
-    const answer = () => wait.guard(() => wait.ready(node.view()));
+    const answer = () => wait.runGuarded(() => wait.onReady(node.view()));
     const waiter: ViewWaiter & ErrorBoundary = {
-      ready: answer,
+      onReady: answer,
       // A snapshot skipped over the revision, so the current state is newer.
-      failed: (error) => (error.code === 'ERR_COMPACTED' ? answer() : wait.failed(error)),
-      threw: (error) => wait.threw(error),
+      onFailed: (error) => (error.code === 'ERR_COMPACTED' ? answer() : wait.onFailed(error)),
+      onException: (error) => wait.threw(error),
     };
-    const cancel = node.whenRevision(clampRevision(minRevision), waiter);
-    const expire = () => wait.failed(catchUpTimeoutError(node, minRevision));
-    const timer = clock.after(limits.requestTimeoutMs, () => wait.guard(expire));
+    const cancel = node.waitForRevision(clampRevision(minRevision), waiter);
+    const expire = () => wait.onFailed(catchUpTimeoutError(node, minRevision));
+    const timer = clock.after(limits.requestTimeoutMs, () => wait.runGuarded(expire));
     return () => {
       cancel();
       timer.cancel();
@@ -185,7 +193,7 @@ export function awaitEvent<R>(
   request: R,
   glob: Glob,
   rev: number,
-): Abandonable | null {
+): AbandonableWait | null {
   const { client } = responder;
   const { lane, node } = client;
   const from = clampRevision(rev);
@@ -196,9 +204,9 @@ export function awaitEvent<R>(
   }
   return new WaitingRequest(responder, request).start((wait) => {
     const watcher: EventWatcher & ErrorBoundary = {
-      event: (event) => wait.event(event),
-      compacted: (now) => wait.failed(compactedError(from, now)),
-      threw: (error) => wait.threw(error),
+      onEvent: (event) => wait.event(event),
+      onCompacted: (now) => wait.onFailed(compactedError(from, now)),
+      onException: (error) => wait.threw(error),
     };
     if (from > node.view().revision) return node.watch(glob, from, watcher);
     // The search counts as a request, so that a half-closed connection still gets a past event.
@@ -209,13 +217,13 @@ export function awaitEvent<R>(
       if (isSearching) client.endRequest();
       isSearching = false;
     };
-    const onSearchDone = (past: PastEvent): void => {
+    const onSearchDone = (past: PastEventSearch): void => {
       endSearch();
-      if (past.kind === 'found') watcher.event(past.event);
-      else if (past.kind === 'compacted') watcher.compacted(past.oldest);
+      if (past.kind === 'found') watcher.onEvent(past.event);
+      else if (past.kind === 'compacted') watcher.onCompacted(past.oldestRevision);
       else {
-        cancelWatch = node.watch(glob, past.next, watcher);
-        responder.waiting?.();
+        cancelWatch = node.watch(glob, past.nextRevision, watcher);
+        responder.onWaitStarted?.();
       }
     };
     const cancelSearch = runScan(lane, scanHistory(node, glob, from), onSearchDone, (error) =>
@@ -233,14 +241,14 @@ export function awaitEvent<R>(
  * Searches the history for the first match. Returns `none` if there is no match up to the latest
  * revision.
  */
-function* scanHistory(node: ClientNode, glob: Glob, from: Revision): Scan<PastEvent> {
+function* scanHistory(node: ClientNode, glob: Glob, from: Revision): Scan<PastEventSearch> {
   for (let next = from; ; ) {
-    const past = node.pastEvent(glob, next, limits.catchUpRevisions);
-    if (past.kind !== 'none' || past.next > node.view().revision) {
+    const past = node.findPastEvent(glob, next, limits.catchUpRevisions);
+    if (past.kind !== 'none' || past.nextRevision > node.view().revision) {
       return past;
     }
-    yield (past.next - next) * revisionSteps;
-    next = past.next;
+    yield (past.nextRevision - next) * scanStepsPerRevision;
+    next = past.nextRevision;
   }
 }
 
@@ -262,23 +270,23 @@ export class PendingRequest<R> implements ProposalWaiter, ViewWaiter {
     responder.client.beginRequest();
   }
 
-  applied(reply: Reply): void {
+  onApplied(reply: Reply): void {
     try {
       if (this.#end()) this.#responder.onWrite(this.#request, reply);
     } catch (error) {
-      this.threw(error);
+      this.onException(error);
     }
   }
 
-  ready(view: View): void {
+  onReady(view: View): void {
     try {
       if (this.#end()) this.#responder.onRead(this.#request, view);
     } catch (error) {
-      this.threw(error);
+      this.onException(error);
     }
   }
 
-  failed(error: ClusterError): void {
+  onFailed(error: ClusterError): void {
     this.finish(() => this.#responder.onError(this.#request, error));
   }
 
@@ -290,13 +298,13 @@ export class PendingRequest<R> implements ProposalWaiter, ViewWaiter {
     try {
       if (this.#end()) respond();
     } catch (error) {
-      this.threw(error);
+      this.onException(error);
     }
   }
 
-  threw(error: unknown): void {
+  onException(error: unknown): void {
     this.#end();
-    this.#responder.threw(this.#request, error, this.#effect);
+    this.#responder.onException(this.#request, error, this.#effect);
   }
 
   /** Returns false if the request has already failed or the client is gone. */
@@ -304,12 +312,12 @@ export class PendingRequest<R> implements ProposalWaiter, ViewWaiter {
     if (this.#isDone) return false;
     this.#isDone = true;
     this.#responder.client.endRequest();
-    return !this.#responder.client.closed;
+    return !this.#responder.client.isClosed;
   }
 }
 
 /** A request that may wait indefinitely, and so counts towards the connection's limit on waits. */
-class WaitingRequest<R> implements ViewWaiter, Abandonable {
+class WaitingRequest<R> implements ViewWaiter, AbandonableWait {
   readonly #responder: Responder<R>;
   readonly #request: R;
   #cancel: Cancel | null = null;
@@ -324,13 +332,13 @@ class WaitingRequest<R> implements ViewWaiter, Abandonable {
    * @param begin Starts the wait and may respond before it returns. The function that it returns is
    * called when the wait ends.
    */
-  start(begin: (wait: this) => Cancel): Abandonable | null {
+  start(begin: (wait: this) => Cancel): AbandonableWait | null {
     const { client } = this.#responder;
     if (!client.registerWait(this)) {
       this.#responder.onError(this.#request, tooManyWaitsError(client));
       return null;
     }
-    this.guard(() => {
+    this.runGuarded(() => {
       const cancel = begin(this);
       if (this.#isDone) cancel();
       else this.#cancel = cancel;
@@ -338,19 +346,19 @@ class WaitingRequest<R> implements ViewWaiter, Abandonable {
     return this.#isDone ? null : this;
   }
 
-  ready(view: View): void {
-    if (this.#end()) this.guard(() => this.#responder.onRead(this.#request, view));
+  onReady(view: View): void {
+    if (this.#end()) this.runGuarded(() => this.#responder.onRead(this.#request, view));
   }
 
   event(event: Event): void {
-    if (this.#end()) this.guard(() => this.#responder.onEvent(this.#request, event));
+    if (this.#end()) this.runGuarded(() => this.#responder.onEvent(this.#request, event));
   }
 
-  failed(error: ClusterError): void {
-    if (this.#end()) this.guard(() => this.#responder.onError(this.#request, error));
+  onFailed(error: ClusterError): void {
+    if (this.#end()) this.runGuarded(() => this.#responder.onError(this.#request, error));
   }
 
-  guard(task: () => void): void {
+  runGuarded(task: () => void): void {
     try {
       task();
     } catch (error) {
@@ -360,7 +368,7 @@ class WaitingRequest<R> implements ViewWaiter, Abandonable {
 
   threw(error: unknown): void {
     this.#end();
-    this.#responder.threw(this.#request, error, 'none');
+    this.#responder.onException(this.#request, error, 'none');
   }
 
   abandon(): void {
@@ -371,7 +379,7 @@ class WaitingRequest<R> implements ViewWaiter, Abandonable {
   #end(): boolean {
     if (this.#isDone) return false;
     this.#isDone = true;
-    this.#responder.client.release(this);
+    this.#responder.client.unregisterWait(this);
     this.#cancel?.();
     return true;
   }

@@ -1,5 +1,10 @@
 import { ClusterError, type Revision } from '../../../../base/index.ts';
-import { type CursorCache, type Scan, scanIndex, type View } from '../../../../core/tree/index.ts';
+import {
+  type CursorCache,
+  type Scan,
+  scanBuildIndexes,
+  type View,
+} from '../../../../core/tree/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import type { Slice, Task } from '../../../node/index.ts';
 import type { Scope } from '../auth/scope.ts';
@@ -11,16 +16,16 @@ export type ReadContext = {
   readonly scope: Scope | null;
   readonly cursors: CursorCache;
   /** True once the request has taken so long that it should return what it has. */
-  readonly isLate: () => boolean;
+  readonly isPastDeadline: () => boolean;
 };
 
 /** The protocol-specific handling of a read request `R` with the outcome `A`. */
 export type ReadHandler<R, A> = {
   /** Returns why the client may not make this request now, or `null`. */
-  readonly check: (request: R) => ClusterError | null;
+  readonly checkPermission: (request: R) => ClusterError | null;
   readonly scan: (request: R, context: ReadContext) => Scan<A>;
   /** Returns `null` if the request is not a page of a listing. */
-  readonly pageOf: (request: R, outcome: A) => ListingPage | null;
+  readonly getListingPage: (request: R, outcome: A) => ListingPage | null;
   readonly respond: (request: R, outcome: A) => void;
 };
 
@@ -32,7 +37,7 @@ export type ListingPage = {
 };
 
 export type ReadQueueDeps<R, A> = {
-  readonly answerer: Responder<R>;
+  readonly responder: Responder<R>;
   readonly handler: ReadHandler<R, A>;
   readonly cursors: CursorCache;
   readonly clock: Clock;
@@ -77,13 +82,13 @@ export class ReadQueue<R, A> {
 
   #start(read: QueuedRead<R, A>): void {
     this.#running.add(read);
-    this.#deps.answerer.client.lane.start(read);
+    this.#deps.responder.client.lane.start(read);
   }
 
   #remove(read: QueuedRead<R, A>): void {
     if (this.#waiting.delete(read)) return;
     this.#running.delete(read);
-    const { lane } = this.#deps.answerer.client;
+    const { lane } = this.#deps.responder.client;
     lane.cancel(read);
     const [next] = this.#waiting;
     if (next === undefined) return;
@@ -98,30 +103,30 @@ export class ReadQueue<R, A> {
 class QueuedRead<R, A> implements Task {
   readonly request: R;
   readonly #deps: ReadQueueDeps<R, A>;
-  readonly #ended: (read: QueuedRead<R, A>) => void;
-  readonly #startMs: number;
+  readonly #onEnded: (read: QueuedRead<R, A>) => void;
+  readonly #startedAtMs: number;
   readonly #wantsLatest: boolean;
   /** `null` until a read of the latest state starts. */
   #revision: Revision | null;
   #scan: Scan<A> | null = null;
   #scope: Scope | null = null;
   #isPinned = false;
-  #isLate = false;
+  #isPastDeadline = false;
   #isDone = false;
 
   constructor(
     deps: ReadQueueDeps<R, A>,
     request: R,
     rev: number | null,
-    ended: (read: QueuedRead<R, A>) => void,
+    onEnded: (read: QueuedRead<R, A>) => void,
   ) {
     this.request = request;
     this.#deps = deps;
-    this.#ended = ended;
+    this.#onEnded = onEnded;
     this.#wantsLatest = rev === null;
     this.#revision = rev === null ? null : clampRevision(rev);
-    this.#startMs = deps.clock.now();
-    deps.answerer.client.beginRequest();
+    this.#startedAtMs = deps.clock.now();
+    deps.responder.client.beginRequest();
   }
 
   /**
@@ -130,27 +135,27 @@ class QueuedRead<R, A> implements Task {
    */
   pin(): void {
     if (this.#isDone || this.#revision === null) return;
-    this.#deps.answerer.client.node.pin(this.#revision, this.#isPinned ? 'continue' : 'begin');
+    this.#deps.responder.client.node.pin(this.#revision, this.#isPinned ? 'continue' : 'begin');
     this.#isPinned = true;
   }
 
   end(): void {
     if (this.#isDone) return;
     this.#isDone = true;
-    const { client } = this.#deps.answerer;
-    this.#ended(this);
+    const { client } = this.#deps.responder;
+    this.#onEnded(this);
     client.endRequest();
     this.#stopScan();
     if (this.#isPinned && this.#revision !== null) client.node.pin(this.#revision, 'end');
   }
 
-  slice(slice: Slice): boolean {
-    const { answerer, clock } = this.#deps;
+  runSlice(slice: Slice): boolean {
+    const { responder, clock } = this.#deps;
     try {
-      const scan = this.#resume();
+      const scan = this.#resumeScan();
       if (scan instanceof ClusterError) {
         this.end();
-        answerer.onError(this.request, scan);
+        responder.onError(this.request, scan);
         return false;
       }
       const step = slice.run(scan);
@@ -159,11 +164,11 @@ class QueuedRead<R, A> implements Task {
         return false;
       }
       this.pin();
-      this.#isLate = clock.now() - this.#startMs >= answerer.client.limits.pageMs;
+      this.#isPastDeadline = clock.now() - this.#startedAtMs >= responder.client.limits.pageMs;
       return true;
     } catch (error) {
       this.end();
-      answerer.threw(this.request, error, 'none');
+      responder.onException(this.request, error, 'none');
       return false;
     }
   }
@@ -172,10 +177,10 @@ class QueuedRead<R, A> implements Task {
    * Returns the scan to continue, or an error. The node's state and the client's permissions may
    * have changed since the previous time slice.
    */
-  #resume(): Scan<A> | ClusterError {
-    const { answerer, cursors, handler } = this.#deps;
-    const { node, scope } = answerer.client;
-    const error = handler.check(this.request);
+  #resumeScan(): Scan<A> | ClusterError {
+    const { responder, cursors, handler } = this.#deps;
+    const { node, scope } = responder.client;
+    const error = handler.checkPermission(this.request);
     if (error !== null) return error;
     const view = this.#revision === null ? node.view() : node.viewAt(this.#revision);
     if (typeof view === 'string' && this.#wantsLatest) {
@@ -184,7 +189,7 @@ class QueuedRead<R, A> implements Task {
       this.#stopScan();
       this.#revision = null;
       this.#isPinned = false;
-      return this.#resume();
+      return this.#resumeScan();
     }
     if (typeof view === 'string') return compactedError(this.#revision ?? 0, node.oldestRevision());
     // Before the first write there is no revision to pin.
@@ -192,15 +197,15 @@ class QueuedRead<R, A> implements Task {
     if (this.#scan !== null && scope === this.#scope) return this.#scan;
     this.#stopScan();
     this.#scope = scope;
-    const context = { view, scope, cursors, isLate: () => this.#isLate };
+    const context = { view, scope, cursors, isPastDeadline: () => this.#isPastDeadline };
     this.#scan = withIndex(view, handler.scan(this.request, context));
     return this.#scan;
   }
 
   #respond(outcome: A): void {
-    const { answerer, handler } = this.#deps;
-    const { node } = answerer.client;
-    const page = handler.pageOf(this.request, outcome);
+    const { responder, handler } = this.#deps;
+    const { node } = responder.client;
+    const page = handler.getListingPage(this.request, outcome);
     if (page?.isFirst === true && !page.isLast) node.pin(page.revision, 'begin');
     this.end();
     // This must come after `end`, which releases this read's pin on the revision. Otherwise, for a
@@ -217,6 +222,6 @@ class QueuedRead<R, A> implements Task {
 }
 
 function* withIndex<A>(view: View, scan: Scan<A>): Scan<A> {
-  yield* scanIndex(view);
+  yield* scanBuildIndexes(view);
   return yield* scan;
 }

@@ -17,18 +17,18 @@ type RelayRequest = Extract<NativeRequest, { readonly kind: 'relay' }>;
 
 export type RelayDeps = {
   /** See `Authenticator.getRefusal`. */
-  readonly getRefusal: (author: Author | null, command: Command) => ClusterError | null;
-  readonly sink: { readonly answer: (reply: NativeReply, pinBytes: number) => void };
+  readonly checkRelayedCommand: (author: Author | null, command: Command) => ClusterError | null;
+  readonly sink: { readonly sendReply: (reply: NativeReply, pinBytes: number) => void };
 };
 
 /**
  * Proposes a write that a replica relays for its client. The replica authenticated the client; this
  * node checks the account's permissions.
  */
-export function relay(
+export function proposeRelayedWrite(
   responder: Responder<NativeRequest>,
   request: RelayRequest,
-  { getRefusal, sink }: RelayDeps,
+  { checkRelayedCommand, sink }: RelayDeps,
 ): void {
   const { client } = responder;
   const { operatorNode: node } = client;
@@ -36,26 +36,27 @@ export function relay(
   if (denial !== null || node === null)
     return responder.onError(request, denial ?? permissionDenied());
   const { ackedBelow, by, command, seq, session } = decodeEnvelope(request.command);
-  const reason = checkRelayed(command, request.command.length) ?? getRefusal(by, command);
+  const reason =
+    validateRelayedCommand(command, request.command.length) ?? checkRelayedCommand(by, command);
   if (reason !== null) return responder.onError(request, reason);
   const pending = new PendingRequest<NativeRequest>(responder, request, 'unknown');
   const waiter: ProposalWaiter = {
-    applied: (answer) =>
+    onApplied: (answer) =>
       pending.finish(() => {
         const reply = encodeReply(answer);
-        sink.answer({ kind: 'relayed', tag: request.tag, reply }, reply.length);
+        sink.sendReply({ kind: 'relayed', tag: request.tag, reply }, reply.length);
       }),
-    failed: (error) => pending.failed(error),
+    onFailed: (error) => pending.onFailed(error),
   };
   try {
     node.propose(command, waiter, { session, seq, ackedBelow }, by ?? undefined);
   } catch (error) {
-    pending.threw(error);
+    pending.onException(error);
   }
 }
 
 /** Passes a read barrier for a replica, and responds with the log index that it must reach. */
-export function barrier(
+export function serveReadBarrier(
   responder: Responder<NativeRequest>,
   request: NativeRequest,
   node: NodeHandle,
@@ -63,11 +64,14 @@ export function barrier(
 ): void {
   const pending = new PendingRequest<NativeRequest>(responder, request, 'none');
   const respond = (): void =>
-    sink.answer({ kind: 'index', tag: request.tag, index: node.view().appliedIndex }, 0);
+    sink.sendReply({ kind: 'index', tag: request.tag, index: node.view().appliedIndex }, 0);
   try {
-    node.read({ ready: () => pending.finish(respond), failed: (error) => pending.failed(error) });
+    node.read({
+      onReady: () => pending.finish(respond),
+      onFailed: (error) => pending.onFailed(error),
+    });
   } catch (error) {
-    pending.threw(error);
+    pending.onException(error);
   }
 }
 
@@ -82,7 +86,7 @@ const commandBytesMax = limits.frameBytesMax / 2;
  * command decoder and the tree accept more characters in a path than the snapshot decoder, so such
  * a file would prevent every restart.
  */
-export function checkRelayed(command: Command, bytes: number): ClusterError | null {
+export function validateRelayedCommand(command: Command, bytes: number): ClusterError | null {
   if (bytes > commandBytesMax) {
     const message = `Cannot relay a command of ${bytes} bytes: the limit is ${commandBytesMax}`;
     return new ClusterError('ERR_TOO_LARGE', message);

@@ -6,21 +6,24 @@ export type LegacyVerbName = keyof typeof doozerVerbs | 'other';
 
 /** Counts a server's requests by protocol and verb. */
 export class RequestCounts {
-  readonly native: { [Verb in NativeVerb]?: number } = {};
-  readonly #legacy = new Map<number, number>();
+  readonly nativeCountByVerb: { [Verb in NativeVerb]?: number } = {};
+  readonly #legacyCountByVerb = new Map<number, number>();
 
   countNative(verb: NativeVerb): void {
-    this.native[verb] = (this.native[verb] ?? 0) + 1;
+    this.nativeCountByVerb[verb] = (this.nativeCountByVerb[verb] ?? 0) + 1;
   }
 
   /** All unknown verbs share one counter. */
   countLegacy(verb: number | null): void {
     const known = verb !== null && knownVerbs.has(verb) ? verb : -1;
-    this.#legacy.set(known, (this.#legacy.get(known) ?? 0) + 1);
+    this.#legacyCountByVerb.set(known, (this.#legacyCountByVerb.get(known) ?? 0) + 1);
   }
 
-  get doozer(): readonly (readonly [LegacyVerbName, number])[] {
-    return [...this.#legacy].map(([verb, count]) => [knownVerbs.get(verb) ?? 'other', count]);
+  get legacyCounts(): readonly (readonly [LegacyVerbName, number])[] {
+    return [...this.#legacyCountByVerb].map(([verb, count]) => [
+      knownVerbs.get(verb) ?? 'other',
+      count,
+    ]);
   }
 }
 

@@ -8,10 +8,10 @@ export type RequestQueueDeps<R> = {
    * Returns false while the session is at its request limit or the client is not reading its
    * responses.
    */
-  readonly mayTake: () => boolean;
-  /** Pauses reading from the connection. Calls to `pause` and `resume` alternate. */
-  readonly pause: () => void;
-  readonly resume: () => void;
+  readonly canHandleRequest: () => boolean;
+  /** Pauses reading from the connection. Calls to `pauseReading` and `resumeReading` alternate. */
+  readonly pauseReading: () => void;
+  readonly resumeReading: () => void;
 };
 
 /**
@@ -22,34 +22,36 @@ export type RequestQueueDeps<R> = {
  */
 export class RequestQueue<R> {
   readonly #deps: RequestQueueDeps<R>;
-  #waiting: readonly R[] = [];
-  #first = 0;
-  #paused = false;
-  #scheduled = false;
-  #closed = false;
+  #queuedRequests: readonly R[] = [];
+  #headIndex = 0;
+  #isPaused = false;
+  #isWakeScheduled = false;
+  #isClosed = false;
   /** Time spent handling requests since the queue last yielded. */
-  #spentMs = 0;
+  #busyMsSinceYield = 0;
   #isYielding = false;
 
   constructor(deps: RequestQueueDeps<R>) {
     this.#deps = deps;
   }
 
-  get closed(): boolean {
-    return this.#closed;
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   get isEmpty(): boolean {
-    return this.#first === this.#waiting.length;
+    return this.#headIndex === this.#queuedRequests.length;
   }
 
   /** Enqueues the requests from one read of the connection. */
-  offer(requests: readonly R[]): void {
-    if (this.#closed) return;
+  enqueue(requests: readonly R[]): void {
+    if (this.#isClosed) return;
     const { isEmpty } = this;
-    assert(isEmpty || this.#paused, 'the connection must be paused while requests are queued');
-    this.#waiting = isEmpty ? requests : [...this.#waiting.slice(this.#first), ...requests];
-    this.#first = 0;
+    assert(isEmpty || this.#isPaused, 'the connection must be paused while requests are queued');
+    this.#queuedRequests = isEmpty
+      ? requests
+      : [...this.#queuedRequests.slice(this.#headIndex), ...requests];
+    this.#headIndex = 0;
     this.#process();
   }
 
@@ -58,50 +60,51 @@ export class RequestQueue<R> {
    * middle of sending a response.
    */
   wake(): void {
-    if (!this.#paused || this.#scheduled || this.#closed) return;
-    this.#scheduled = true;
+    if (!this.#isPaused || this.#isWakeScheduled || this.#isClosed) return;
+    this.#isWakeScheduled = true;
     void Promise.resolve().then(() => {
-      this.#scheduled = false;
+      this.#isWakeScheduled = false;
       this.#process();
     });
   }
 
   /** Discards queued requests and ignores further ones. */
   close(): void {
-    this.#closed = true;
-    this.#waiting = [];
-    this.#first = 0;
+    this.#isClosed = true;
+    this.#queuedRequests = [];
+    this.#headIndex = 0;
   }
 
   #process(): void {
     const { clock } = this.#deps;
-    const startMs = clock.now() - this.#spentMs;
-    while (!this.#closed && this.#first < this.#waiting.length) {
-      if (this.#isYielding || !this.#deps.mayTake()) break;
-      if (this.#spentMs >= limits.requestSliceMs) {
+    const startMs = clock.now() - this.#busyMsSinceYield;
+    while (!this.#isClosed && this.#headIndex < this.#queuedRequests.length) {
+      if (this.#isYielding || !this.#deps.canHandleRequest()) break;
+      if (this.#busyMsSinceYield >= limits.requestSliceMs) {
         this.#yield();
         break;
       }
-      const request = this.#waiting[this.#first] as R;
-      this.#first += 1;
+      const request = this.#queuedRequests[this.#headIndex] as R;
+      this.#headIndex += 1;
       this.#deps.handle(request);
-      this.#spentMs = clock.now() - startMs;
+      this.#busyMsSinceYield = clock.now() - startMs;
     }
-    if (this.#closed) return;
+    if (this.#isClosed) return;
     // Pause even if the queue is empty, so that the next chunk stays in the kernel until there is
     // capacity.
-    const shouldPause = !this.#deps.mayTake() || this.#first < this.#waiting.length;
-    if (shouldPause === this.#paused) return;
-    this.#paused = shouldPause;
-    if (shouldPause) this.#deps.pause();
-    else this.#deps.resume();
+    const shouldPause =
+      !this.#deps.canHandleRequest() || this.#headIndex < this.#queuedRequests.length;
+    if (shouldPause === this.#isPaused) return;
+    this.#isPaused = shouldPause;
+    if (shouldPause) this.#deps.pauseReading();
+    else this.#deps.resumeReading();
   }
 
   #yield(): void {
     this.#isYielding = true;
     this.#deps.clock.soon(() => {
       this.#isYielding = false;
-      this.#spentMs = 0;
+      this.#busyMsSinceYield = 0;
       this.#process();
     });
   }

@@ -4,7 +4,7 @@ import type { Wire } from '../connections.ts';
 /** The shared limit on response bytes that clients have not read yet. */
 export class UnsentBudget {
   readonly bytesMax: number;
-  bytes = 0;
+  usedBytes = 0;
 
   constructor(bytesMax: number = limits.unsentTotalBytesMax) {
     this.bytesMax = bytesMax;
@@ -27,16 +27,16 @@ export type ResponseQueueDeps<A> = {
    */
   readonly unsentBytesMax: number;
   /** The budget shared by all connections. */
-  readonly all: UnsentBudget;
+  readonly sharedBudget: UnsentBudget;
   /** Called when the client has read enough for the queue to accept more. */
-  readonly drained: () => void;
+  readonly onDrained: () => void;
   /**
    * Called when the client is not reading and its backlog, or the total of all clients, exceeds
    * twice the limit.
    */
-  readonly overrun: () => void;
+  readonly onOverrun: () => void;
   /** Called if a write throws. Responses may have been lost, and the queue is closed. */
-  readonly threw: (error: unknown) => void;
+  readonly onException: (error: unknown) => void;
 };
 
 /**
@@ -50,39 +50,39 @@ export class ResponseQueue<A> {
   readonly #deps: ResponseQueueDeps<A>;
   #responses: A[] | null = null;
   /** For each queued response, the bytes that only it retains. */
-  #pins: number[] | null = null;
-  #pinned = 0;
-  #first = 0;
+  #pinnedBytesPerResponse: number[] | null = null;
+  #pinnedBytes = 0;
+  #headIndex = 0;
   /** This queue's current share of the shared budget. */
-  #counted = 0;
-  #scheduled = false;
+  #budgetShareBytes = 0;
+  #isFlushScheduled = false;
   #isBlocked = false;
-  #closed = false;
+  #isClosed = false;
 
   constructor(deps: ResponseQueueDeps<A>) {
     this.#deps = deps;
   }
 
   /** Call when the transport's buffer has drained. */
-  drained(): void {
+  onDrained(): void {
     this.#updateBudget();
     this.#flush();
-    if (!this.#closed && this.hasCapacity) this.#deps.drained();
+    if (!this.#isClosed && this.hasCapacity) this.#deps.onDrained();
   }
 
   /**
    * Queues a response. `pinBytes` is the memory that only this response may retain: the tree holds
    * a file's value anyway, but an event may be evicted from the history while it is queued.
    */
-  put(answer: A, pinBytes: number): void {
-    if (this.#closed) return;
+  enqueue(answer: A, pinBytes: number): void {
+    if (this.#isClosed) return;
     this.#responses = appended(this.#responses, answer);
-    this.#pins = appended(this.#pins, pinBytes);
-    this.#pinned += pinBytes;
+    this.#pinnedBytesPerResponse = appended(this.#pinnedBytesPerResponse, pinBytes);
+    this.#pinnedBytes += pinBytes;
     if (this.#isBlocked) {
       this.#checkOverrun();
-    } else if (!this.#scheduled) {
-      this.#scheduled = true;
+    } else if (!this.#isFlushScheduled) {
+      this.#isFlushScheduled = true;
       // A microtask runs after all responses of this iteration are queued, and before the event
       // loop serves another socket.
       void settled.then(this.#flushBatch);
@@ -98,39 +98,39 @@ export class ResponseQueue<A> {
   }
 
   /** The number of responses not yet passed to the transport. */
-  get waiting(): number {
-    return (this.#responses?.length ?? 0) - this.#first;
+  get queuedCount(): number {
+    return (this.#responses?.length ?? 0) - this.#headIndex;
   }
 
   /** True if neither this queue nor the transport has anything left to send. */
-  get empty(): boolean {
-    return this.waiting === 0 && this.#unsent === 0;
+  get isEmpty(): boolean {
+    return this.queuedCount === 0 && this.#wireUnsentBytes === 0;
   }
 
   /** The bytes retained for the client until it reads them. */
   get unsentBytes(): number {
-    return this.#pinned + this.#unsent;
+    return this.#pinnedBytes + this.#wireUnsentBytes;
   }
 
   /** Discards queued responses and ignores further ones. */
   close(): void {
-    this.#closed = true;
+    this.#isClosed = true;
     this.#clear();
-    this.#deps.all.bytes -= this.#counted;
-    this.#counted = 0;
+    this.#deps.sharedBudget.usedBytes -= this.#budgetShareBytes;
+    this.#budgetShareBytes = 0;
   }
 
-  get #unsent(): number {
+  get #wireUnsentBytes(): number {
     return this.#deps.wire.unsentBytes;
   }
 
   readonly #flushBatch = (): void => {
-    this.#scheduled = false;
+    this.#isFlushScheduled = false;
     const hadCapacity = this.hasCapacity;
     this.#flush();
     if (this.#isBlocked) this.#checkOverrun();
     // A transport that accepted everything at once emits no drain event.
-    else if (!hadCapacity && !this.#closed && this.hasCapacity) this.#deps.drained();
+    else if (!hadCapacity && !this.#isClosed && this.hasCapacity) this.#deps.onDrained();
   };
 
   #flush(): void {
@@ -138,24 +138,25 @@ export class ResponseQueue<A> {
       this.#write();
     } catch (error) {
       this.close();
-      this.#deps.threw(error);
+      this.#deps.onException(error);
     }
   }
 
   #write(): void {
     const { wire, write } = this.#deps;
-    if (this.#closed || wire.isClosed) return;
-    while (this.#responses !== null && this.waiting > 0) {
+    if (this.#isClosed || wire.isClosed) return;
+    while (this.#responses !== null && this.queuedCount > 0) {
       const bytesMax = this.#availableBytes();
       if (bytesMax <= 0) break;
-      const count = write(this.#responses, this.#first, bytesMax);
+      const count = write(this.#responses, this.#headIndex, bytesMax);
       assert(count > 0, 'every write must send at least one response');
-      for (let i = 0; i < count; i++) this.#pinned -= this.#pins?.[this.#first + i] ?? 0;
-      this.#first += count;
+      for (let i = 0; i < count; i++)
+        this.#pinnedBytes -= this.#pinnedBytesPerResponse?.[this.#headIndex + i] ?? 0;
+      this.#headIndex += count;
       this.#updateBudget();
     }
-    // Responses remain only if the transport is full, so a call to `drained` will follow.
-    this.#isBlocked = this.waiting > 0;
+    // Responses remain only if the transport is full, so a call to `onDrained` will follow.
+    this.#isBlocked = this.queuedCount > 0;
     if (!this.#isBlocked) this.#clear();
   }
 
@@ -164,9 +165,12 @@ export class ResponseQueue<A> {
    * is full, one response is always allowed, because no drain event would trigger a retry.
    */
   #availableBytes(): number {
-    const { all, wire, unsentBytesMax } = this.#deps;
-    const minBytes = wire.isFull ? 0 : 1;
-    return Math.min(unsentBytesMax - this.#unsent, Math.max(all.bytesMax - all.bytes, minBytes));
+    const { sharedBudget, wire, unsentBytesMax } = this.#deps;
+    const minBytes = wire.isSendBufferFull ? 0 : 1;
+    return Math.min(
+      unsentBytesMax - this.#wireUnsentBytes,
+      Math.max(sharedBudget.bytesMax - sharedBudget.usedBytes, minBytes),
+    );
   }
 
   /**
@@ -174,26 +178,26 @@ export class ResponseQueue<A> {
    * reports when its remaining bytes are sent.
    */
   #updateBudget(): void {
-    const { all, wire } = this.#deps;
-    const held = wire.isFull ? this.#pinned + this.#unsent : 0;
-    all.bytes += held - this.#counted;
-    this.#counted = held;
-    assert(all.bytes >= 0, 'N3: the total of unsent bytes must not be negative');
+    const { sharedBudget, wire } = this.#deps;
+    const held = wire.isSendBufferFull ? this.#pinnedBytes + this.#wireUnsentBytes : 0;
+    sharedBudget.usedBytes += held - this.#budgetShareBytes;
+    this.#budgetShareBytes = held;
+    assert(sharedBudget.usedBytes >= 0, 'N3: the total of unsent bytes must not be negative');
   }
 
   #checkOverrun(): void {
     this.#updateBudget();
-    const { all, unsentBytesMax } = this.#deps;
-    const isWithin = this.#pinned + this.#unsent <= 2 * unsentBytesMax;
-    if (isWithin && all.bytes <= 2 * all.bytesMax) return;
+    const { sharedBudget, unsentBytesMax } = this.#deps;
+    const isWithin = this.#pinnedBytes + this.#wireUnsentBytes <= 2 * unsentBytesMax;
+    if (isWithin && sharedBudget.usedBytes <= 2 * sharedBudget.bytesMax) return;
     this.close();
-    this.#deps.overrun();
+    this.#deps.onOverrun();
   }
 
   #clear(): void {
     this.#responses = null;
-    this.#pins = null;
-    this.#pinned = 0;
-    this.#first = 0;
+    this.#pinnedBytesPerResponse = null;
+    this.#pinnedBytes = 0;
+    this.#headIndex = 0;
   }
 }

@@ -6,23 +6,23 @@ const servicesPerStepMax = 500;
 
 /** Counts the files in the directories of /service. Each call examines a bounded number of services. */
 export class ServiceFileCounter {
-  #after: Path | null = null;
-  #sum = 0;
-  #total = 0;
+  #resumeAfterPath: Path | null = null;
+  #currentPassCount = 0;
+  #lastPassCount = 0;
 
   /** Continues the current pass, and returns the result of the last complete one. */
-  step(state: TreeState): number {
+  continueCounting(state: TreeState): number {
     let examined = 0;
-    for (const step of listNames(state, servicesDirectory).steps(this.#after)) {
+    for (const step of listNames(state, servicesDirectory).stepsAfter(this.#resumeAfterPath)) {
       if (step === null || step.item === null) continue;
       const service = joinPath(servicesDirectory, step.item);
-      this.#sum += state.directories.get(service) ?? 0;
-      this.#after = endOfSubtree(service);
-      if (++examined === servicesPerStepMax) return this.#total;
+      this.#currentPassCount += state.directories.get(service) ?? 0;
+      this.#resumeAfterPath = endOfSubtree(service);
+      if (++examined === servicesPerStepMax) return this.#lastPassCount;
     }
-    this.#total = this.#sum;
-    this.#sum = 0;
-    this.#after = null;
-    return this.#total;
+    this.#lastPassCount = this.#currentPassCount;
+    this.#currentPassCount = 0;
+    this.#resumeAfterPath = null;
+    return this.#lastPassCount;
   }
 }

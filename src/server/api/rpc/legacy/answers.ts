@@ -47,7 +47,7 @@ export function statResponse(tag: Tag, stat: Stat): DoozerResponse {
     case 'file':
       return { ...emptyDoozerResponse, tag, rev: stat.revision, len: stat.length };
     case 'directory':
-      return { ...emptyDoozerResponse, tag, rev: directoryRev, len: stat.count };
+      return { ...emptyDoozerResponse, tag, rev: directoryRev, len: stat.childCount };
     case 'missing':
       return { ...emptyDoozerResponse, tag, rev: 0, len: 0 };
   }

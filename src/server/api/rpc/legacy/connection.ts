@@ -15,7 +15,7 @@ import type { Server } from '../server.ts';
 import type { LegacySession } from './session.ts';
 
 export type LegacyConnectionDeps = {
-  readonly server: Pick<Server, 'openLegacy' | 'errors'>;
+  readonly server: Pick<Server, 'openLegacySession' | 'errors'>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Overrides the default limit in tests. */
@@ -24,8 +24,8 @@ export type LegacyConnectionDeps = {
    * The budget for unsent response bytes. Like the budget for partial frames, it is shared by all
    * connections.
    */
-  readonly unsent: UnsentBudget;
-  readonly unfinished: PartialFrameBudget;
+  readonly unsentBudget: UnsentBudget;
+  readonly partialFrameBudget: PartialFrameBudget;
 };
 
 /** Handles framing and flow control for a legacy client's connection. */
@@ -44,14 +44,14 @@ export class LegacyConnection implements Connection {
     this.#wire = wire;
     this.#logger = deps.logger;
     this.#errors = deps.server.errors;
-    this.#session = deps.server.openLegacy(
+    this.#session = deps.server.openLegacySession(
       {
-        answer: (response, pinBytes) => {
-          this.#responses.put(response, pinBytes);
+        sendResponse: (response, pinBytes) => {
+          this.#responses.enqueue(response, pinBytes);
           if (this.#isHalfClosed) this.#endSoon();
         },
-        drop: (reason) => this.#drop(reason),
-        waiting: () => {
+        dropConnection: (reason) => this.#drop(reason),
+        onWaitStarted: () => {
           if (this.#isHalfClosed) this.#endSoon();
         },
       },
@@ -62,40 +62,46 @@ export class LegacyConnection implements Connection {
       wire,
       write: (responses, first, bytesMax) => writeFrames(wire, responses, first, bytesMax),
       unsentBytesMax: deps.unsentBytesMax ?? limits.unsentBytesMax,
-      all: deps.unsent,
-      drained: () => this.#requests.wake(),
-      overrun: () => this.#drop('the client is not reading its responses'),
-      threw: (error) => this.#onException(error),
+      sharedBudget: deps.unsentBudget,
+      onDrained: () => this.#requests.wake(),
+      onOverrun: () => this.#drop('the client is not reading its responses'),
+      onException: (error) => this.#onException(error),
     });
     this.#requests = new RequestQueue<Uint8Array>({
       clock: deps.clock,
       handle: (frame) => this.#handle(frame),
-      mayTake: () => !this.#session.client.full && this.#responses.hasCapacity,
-      pause: () => wire.pause(),
-      resume: () => {
+      canHandleRequest: () => !this.#session.client.isAtCapacity && this.#responses.hasCapacity,
+      pauseReading: () => wire.pause(),
+      resumeReading: () => {
         this.#partialFrame.restartTimeout();
         wire.resume();
       },
     });
-    this.#partialFrame = new PartialFrame(deps.unfinished, {
-      paused: wire.isPaused,
-      drop: (reason) => this.#drop(reason),
+    this.#partialFrame = new PartialFrame(deps.partialFrameBudget, {
+      isPaused: wire.isPaused,
+      dropConnection: (reason) => this.#drop(reason),
     });
   }
 
-  get use(): ConnectionUsage {
+  get usage(): ConnectionUsage {
     const { client } = this.#session;
     const { unsentBytes } = this.#responses;
-    return { protocol: 'doozer', client, program: '', requests: client.requestCount, unsentBytes };
+    return {
+      protocol: 'doozer',
+      client,
+      program: '',
+      pendingRequestCount: client.requestCount,
+      unsentBytes,
+    };
   }
 
-  received(chunk: Uint8Array): void {
-    if (this.#requests.closed) return;
+  onData(chunk: Uint8Array): void {
+    if (this.#requests.isClosed) return;
     try {
       const frames = this.#framer.push(chunk);
-      this.#partialFrame.update(this.#framer.held, frames.length > 0);
-      this.#requests.offer(frames);
-      if (this.#framer.broken !== null) this.#drop(this.#framer.broken);
+      this.#partialFrame.setBufferedBytes(this.#framer.allocatedBytes, frames.length > 0);
+      this.#requests.enqueue(frames);
+      if (this.#framer.error !== null) this.#drop(this.#framer.error);
     } catch (error) {
       this.#onException(error);
     }
@@ -105,7 +111,7 @@ export class LegacyConnection implements Connection {
    * Handles a half-close, which some clients send after their last request. Pending responses are
    * still sent, but an open WAIT does not keep the connection alive.
    */
-  finished(): void {
+  onHalfClosed(): void {
     this.#isHalfClosed = true;
     this.#endSoon();
   }
@@ -113,35 +119,36 @@ export class LegacyConnection implements Connection {
   /** Uses a microtask so that the responses of the current iteration are written first. */
   #endSoon(): void {
     void Promise.resolve().then(() => {
-      const isAnswered = this.#session.client.requests === 0 && this.#responses.waiting === 0;
+      const isAnswered =
+        this.#session.client.pendingRequestCount === 0 && this.#responses.queuedCount === 0;
       const isDone = isAnswered && this.#requests.isEmpty;
-      if (isDone && !this.#requests.closed) this.end();
+      if (isDone && !this.#requests.isClosed) this.end();
     });
   }
 
-  get idle(): boolean {
-    return this.#session.client.requests === 0 && this.#responses.empty;
+  get isIdle(): boolean {
+    return this.#session.client.pendingRequestCount === 0 && this.#responses.isEmpty;
   }
 
-  quiesce(): void {
+  stopReadingRequests(): void {
     this.#requests.close();
     this.#wire.pause();
   }
 
   /** Ends all waits and closes after flushing buffered output. */
   end(): void {
-    this.closed();
+    this.onClosed();
     // Read and discard further input; otherwise the client's close would go unnoticed.
     this.#wire.resume();
     this.#wire.close(closeCodes.goingAway, 'the node is shutting down');
   }
 
-  drained(): void {
-    this.#responses.drained();
+  onDrained(): void {
+    this.#responses.onDrained();
     if (this.#isHalfClosed) this.#endSoon();
   }
 
-  closed(): void {
+  onClosed(): void {
     this.#partialFrame.close();
     this.#requests.close();
     this.#responses.close();
@@ -175,7 +182,7 @@ export class LegacyConnection implements Connection {
     this.#partialFrame.close();
     this.#requests.close();
     this.#responses.close();
-    this.#wire.cut();
+    this.#wire.destroy();
   }
 }
 

@@ -19,7 +19,7 @@ import type { Cancel, ViewWaiter } from '../../../node/index.ts';
 import type { Authenticator } from '../auth/authenticator.ts';
 import { permissionDenied } from '../auth/scope.ts';
 import type { ClientConnection, Responder } from '../common/client-connection.ts';
-import { awaitEvent, isLatest, propose, readAt } from '../common/pending-requests.ts';
+import { awaitEvent, propose, readAt, readsLatestState } from '../common/pending-requests.ts';
 import { ReadQueue } from '../common/read-queue.ts';
 import type { RequestCounts } from '../common/request-counts.ts';
 import { checkBody, checkGlob, checkPath } from '../common/validation.ts';
@@ -40,20 +40,20 @@ import { getLegacyPage, scanLegacyRead } from './reads.ts';
 /** Receives a session's responses. Its callbacks must not re-enter the session. */
 export type LegacySink = {
   /** `pinBytes` is the memory that only this response retains; see `ResponseQueue`. */
-  readonly answer: (response: DoozerResponse, pinBytes: number) => void;
+  readonly sendResponse: (response: DoozerResponse, pinBytes: number) => void;
   /**
    * Closes the connection so that the client tries another node. Pending requests get no response.
    */
-  readonly drop: (reason: string) => void;
-  /** See `Responder.waiting`. */
-  readonly waiting?: () => void;
+  readonly dropConnection: (reason: string) => void;
+  /** See `Responder.onWaitStarted`. */
+  readonly onWaitStarted?: () => void;
 };
 
 export type LegacySessionDeps = {
   readonly client: ClientConnection;
-  readonly access: Authenticator;
+  readonly authenticator: Authenticator;
   readonly cursors: CursorCache;
-  readonly requests: RequestCounts;
+  readonly requestCounts: RequestCounts;
   readonly clock: Clock;
   /** The client's address, used to throttle failed authentication attempts. */
   readonly address: string;
@@ -73,41 +73,41 @@ export class LegacySession implements Responder<DoozerRequest> {
   readonly #authenticator: Authenticator;
   readonly #clock: Clock;
   readonly #address: string;
-  readonly #reads: ReadQueue<DoozerRequest, DoozerResponse>;
+  readonly #readQueue: ReadQueue<DoozerRequest, DoozerResponse>;
   readonly #sink: LegacySink;
-  readonly #requests: RequestCounts;
+  readonly #requestCounts: RequestCounts;
   readonly #sequencer: ReplySequencer<DoozerResponse>;
-  readonly #cancelDiverged: Cancel;
+  readonly #unsubscribeDiverged: Cancel;
   /** The timer that delays the response to a wrong secret. */
   #rejectionTimer: Timer | null = null;
 
   constructor(deps: LegacySessionDeps) {
     this.client = deps.client;
-    this.#authenticator = deps.access;
+    this.#authenticator = deps.authenticator;
     this.#clock = deps.clock;
     this.#address = deps.address;
-    this.#reads = new ReadQueue<DoozerRequest, DoozerResponse>({
-      answerer: this,
+    this.#readQueue = new ReadQueue<DoozerRequest, DoozerResponse>({
+      responder: this,
       cursors: deps.cursors,
       clock: deps.clock,
       // Run one read at a time, because clients pipeline reads of consecutive offsets, and each
       // read continues the scan of the previous one.
       concurrency: 1,
       handler: {
-        check: (request) =>
-          this.client.node.serves()
+        checkPermission: (request) =>
+          this.client.node.isServing()
             ? (this.client.getRefusal('read') ?? this.#checkReadable(request))
             : divergedError(),
         scan: scanLegacyRead,
-        pageOf: getLegacyPage,
-        respond: (_, response) => this.#sink.answer(response, 0),
+        getListingPage: getLegacyPage,
+        respond: (_, response) => this.#sink.sendResponse(response, 0),
       },
     });
     this.#sink = deps.sink;
-    this.#requests = deps.requests;
-    this.#sequencer = new ReplySequencer((response) => this.#release(response));
-    this.#cancelDiverged = this.client.node.onDiverged(() => this.#drop());
-    this.client.onRevoked = (error) => this.#sink.drop(error.message);
+    this.#requestCounts = deps.requestCounts;
+    this.#sequencer = new ReplySequencer((response) => this.#sendResponse(response));
+    this.#unsubscribeDiverged = this.client.node.onDiverged(() => this.#dropConnection());
+    this.client.onRevoked = (error) => this.#sink.dropConnection(error.message);
   }
 
   handle(request: DoozerRequest): void {
@@ -116,37 +116,37 @@ export class LegacySession implements Responder<DoozerRequest> {
     } catch (error) {
       // The request has had no effect at this point, because a write that was already proposed
       // reports its own exceptions.
-      this.threw(request, error, 'none');
+      this.onException(request, error, 'none');
     }
   }
 
   #dispatch(request: DoozerRequest): void {
-    this.#requests.countLegacy(request.verb);
+    this.#requestCounts.countLegacy(request.verb);
     this.client.requestCount += 1;
-    if (!this.client.node.serves()) return this.#drop();
+    if (!this.client.node.isServing()) return this.#dropConnection();
     switch (request.verb) {
       case doozerVerbs.GET:
-        return this.#get(request);
+        return this.#handleGet(request);
       case doozerVerbs.SET:
-        return this.#set(request);
+        return this.#handleSet(request);
       case doozerVerbs.DEL:
-        return this.#delete(request);
+        return this.#handleDelete(request);
       case doozerVerbs.NOP:
-        return this.#nop(request);
+        return this.#handleNop(request);
       case doozerVerbs.REV:
-        return this.#rev(request);
+        return this.#handleRev(request);
       case doozerVerbs.WAIT:
-        return this.#wait(request);
+        return this.#handleWait(request);
       case doozerVerbs.WALK:
-        return this.#walk(request);
+        return this.#handleWalk(request);
       case doozerVerbs.GETDIR:
-        return this.#getdir(request);
+        return this.#handleGetdir(request);
       case doozerVerbs.STAT:
-        return this.#stat(request);
+        return this.#handleStat(request);
       case doozerVerbs.SELF:
         return this.#respondInOrder(valueResponse(request.tag, utf8(this.client.node.id)));
       case doozerVerbs.ACCESS:
-        return this.#accessVerb(request);
+        return this.#handleAccess(request);
       default:
         return this.#respondInOrder(errorCodeResponse(request.tag, 'UNKNOWN_VERB'));
     }
@@ -154,40 +154,40 @@ export class LegacySession implements Responder<DoozerRequest> {
 
   /** Releases the session and its waits after the connection has closed. */
   close(): void {
-    this.#cancelDiverged();
+    this.#unsubscribeDiverged();
     this.#rejectionTimer?.cancel();
     this.client.close();
-    this.#reads.cancel();
+    this.#readQueue.cancel();
   }
 
   /**
    * Closes the connection instead of sending an error. A legacy client treats any error as final,
    * whereas a closed connection makes it try another node.
    */
-  #drop(): void {
-    if (!this.client.closed) this.#sink.drop('the state of this node is condemned');
+  #dropConnection(): void {
+    if (!this.client.isClosed) this.#sink.dropConnection('the state of this node is condemned');
   }
 
   // Requests
 
-  #get(request: DoozerRequest): void {
+  #handleGet(request: DoozerRequest): void {
     if (!this.#authorize(request, 'read')) return;
     if (request.path === null) return this.#rejectMissingArgument(request);
     this.#read(request);
   }
 
-  #stat(request: DoozerRequest): void {
+  #handleStat(request: DoozerRequest): void {
     if (this.#authorize(request, 'read')) this.#read(request);
   }
 
-  #getdir(request: DoozerRequest): void {
+  #handleGetdir(request: DoozerRequest): void {
     if (!this.#authorize(request, 'read')) return;
     if (request.path === null || request.offset === null)
       return this.#rejectMissingArgument(request);
     this.#read(request);
   }
 
-  #walk(request: DoozerRequest): void {
+  #handleWalk(request: DoozerRequest): void {
     if (!this.#authorize(request, 'read')) return;
     if (request.path === null || request.offset === null)
       return this.#rejectMissingArgument(request);
@@ -197,7 +197,7 @@ export class LegacySession implements Responder<DoozerRequest> {
     this.#read(request);
   }
 
-  #wait(request: DoozerRequest): void {
+  #handleWait(request: DoozerRequest): void {
     if (!this.#authorize(request, 'read')) return;
     if (request.path === null || request.rev === null) return this.#rejectMissingArgument(request);
     const glob = checkGlob(request.path, this.client.limits);
@@ -216,10 +216,10 @@ export class LegacySession implements Responder<DoozerRequest> {
   /** Returns the error if the client may not read the requested path or glob, otherwise `null`. */
   #checkReadable({ verb, path }: DoozerRequest): ClusterError | null {
     const isGlob = verb === doozerVerbs.WALK || verb === doozerVerbs.WAIT;
-    return this.client.scope?.checkVisible(isGlob ? 'matches' : 'place', path ?? '') ?? null;
+    return this.client.scope?.checkVisible(isGlob ? 'glob' : 'path', path ?? '') ?? null;
   }
 
-  #set(request: DoozerRequest): void {
+  #handleSet(request: DoozerRequest): void {
     if (!this.#authorize(request, 'write')) return;
     if (request.path === null || request.rev === null) return this.#rejectMissingArgument(request);
     const path = checkPath(request.path, this.client.limits);
@@ -230,7 +230,7 @@ export class LegacySession implements Responder<DoozerRequest> {
     propose(this, request, { kind: 'set', path, body, guard: request.rev });
   }
 
-  #delete(request: DoozerRequest): void {
+  #handleDelete(request: DoozerRequest): void {
     if (!this.#authorize(request, 'write')) return;
     if (request.path === null || request.rev === null) return this.#rejectMissingArgument(request);
     const path = checkPath(request.path, this.client.limits);
@@ -238,11 +238,11 @@ export class LegacySession implements Responder<DoozerRequest> {
     propose(this, request, { kind: 'delete', path, guard: request.rev });
   }
 
-  #nop(request: DoozerRequest): void {
+  #handleNop(request: DoozerRequest): void {
     if (this.#authorize(request, 'write')) propose(this, request, { kind: 'nop' });
   }
 
-  #rev(request: DoozerRequest): void {
+  #handleRev(request: DoozerRequest): void {
     this.client.beginRequest();
     const pending = new PendingRev(this.client, this.#sequencer, request);
     try {
@@ -252,19 +252,19 @@ export class LegacySession implements Responder<DoozerRequest> {
     }
   }
 
-  #accessVerb(request: DoozerRequest): void {
+  #handleAccess(request: DoozerRequest): void {
     const given = request.value ?? noBytes;
     const result = this.#authenticator.authenticate(given, this.#address);
     switch (result.kind) {
-      case 'unheard':
-        return this.#sink.drop('too many wrong secrets');
-      case 'unknown':
-        return this.#sink.drop(result.why.message);
-      case 'wrong':
-        return this.#rejectAfterDelay(request, result.afterMs);
-      case 'right':
+      case 'throttled':
+        return this.#sink.dropConnection('too many wrong secrets');
+      case 'unverifiable':
+        return this.#sink.dropConnection(result.error.message);
+      case 'rejected':
+        return this.#rejectAfterDelay(request, result.delayMs);
+      case 'accepted':
         // An empty secret grants nothing beyond what the client already has.
-        if (given.length > 0) this.client.grant(result.rights);
+        if (given.length > 0) this.client.setPermissions(result.permissions);
         return this.#respondInOrder(okResponse(request.tag));
     }
   }
@@ -280,7 +280,8 @@ export class LegacySession implements Responder<DoozerRequest> {
     this.#rejectionTimer = this.#clock.after(afterMs, () => {
       this.#rejectionTimer = null;
       this.client.endRequest();
-      if (!this.client.closed) this.#respondInOrder(errorResponse(request.tag, permissionDenied()));
+      if (!this.client.isClosed)
+        this.#respondInOrder(errorResponse(request.tag, permissionDenied()));
       this.client.unstall();
     });
   }
@@ -289,7 +290,7 @@ export class LegacySession implements Responder<DoozerRequest> {
     const error = this.client.getRefusal(what);
     if (error === null) return true;
     // The error is specific to this node, so make the client try another.
-    if (error.retry === 'same') this.#sink.drop(error.message);
+    if (error.retry === 'same') this.#sink.dropConnection(error.message);
     else this.#respondInOrder(errorResponse(request.tag, error));
     return false;
   }
@@ -301,39 +302,43 @@ export class LegacySession implements Responder<DoozerRequest> {
   // Responses
 
   onWrite(request: DoozerRequest, reply: Reply): void {
-    this.#sink.answer(toWriteResponse(request, reply), 0);
+    this.#sink.sendResponse(toWriteResponse(request, reply), 0);
   }
 
   onRead(request: DoozerRequest, view: View): void {
     const { rev, tag, verb } = request;
     // The common case needs no scan: a GET of the latest state while no earlier read is queued.
-    if (verb === doozerVerbs.GET && this.#reads.isEmpty && isLatest(this.client.node, rev)) {
+    if (
+      verb === doozerVerbs.GET &&
+      this.#readQueue.isEmpty &&
+      readsLatestState(this.client.node, rev)
+    ) {
       const path = parsePath(request.path ?? '');
       const file = path === null ? undefined : view.files.get(path);
-      if (file !== undefined) return this.#sink.answer(fileResponse(tag, file), 0);
+      if (file !== undefined) return this.#sink.sendResponse(fileResponse(tag, file), 0);
     }
-    this.#reads.add(request, rev);
+    this.#readQueue.add(request, rev);
   }
 
   onEvent(request: DoozerRequest, event: Event): void {
-    this.#sink.answer(eventResponse(request.tag, event), event.body.length);
+    this.#sink.sendResponse(eventResponse(request.tag, event), event.body.length);
   }
 
-  waiting(): void {
-    this.#sink.waiting?.();
+  onWaitStarted(): void {
+    this.#sink.onWaitStarted?.();
   }
 
   onError(request: DoozerRequest, error: ClusterError): void {
-    this.#sink.answer(errorResponse(request.tag, error), 0);
+    this.#sink.sendResponse(errorResponse(request.tag, error), 0);
   }
 
-  threw(request: DoozerRequest, error: unknown, effect: Effect): void {
-    const { errors, closed } = this.client;
+  onException(request: DoozerRequest, error: unknown, effect: Effect): void {
+    const { errors, isClosed } = this.client;
     const what = `verb ${request.verb}`;
     errors.report('doozer', error, what);
-    if (closed) return;
+    if (isClosed) return;
     const respond = () => this.onError(request, internalError(effect));
-    errors.guard('doozer', what, respond, () => this.#sink.drop('internal error'));
+    errors.runCatching('doozer', what, respond, () => this.#sink.dropConnection('internal error'));
   }
 
   /**
@@ -341,8 +346,8 @@ export class LegacySession implements Responder<DoozerRequest> {
    * barrier.
    */
   #respondInOrder(response: DoozerResponse): void {
-    if (this.#sequencer.empty) {
-      this.#sink.answer(response, 0);
+    if (this.#sequencer.isEmpty) {
+      this.#sink.sendResponse(response, 0);
       return;
     }
     // A queued response counts as in flight, which bounds the queue.
@@ -350,9 +355,9 @@ export class LegacySession implements Responder<DoozerRequest> {
     this.#sequencer.reserve(response);
   }
 
-  #release(response: DoozerResponse): void {
+  #sendResponse(response: DoozerResponse): void {
     this.client.endRequest();
-    if (!this.client.closed) this.#sink.answer(response, 0);
+    if (!this.client.isClosed) this.#sink.sendResponse(response, 0);
   }
 }
 
@@ -389,13 +394,13 @@ class PendingRev implements ViewWaiter {
     this.#tag = request.tag;
   }
 
-  ready(view: View): void {
-    this.#fill(() => revResponse(this.#tag, view.revision));
+  onReady(view: View): void {
+    this.#fillSlot(() => revResponse(this.#tag, view.revision));
   }
 
-  failed(error: ClusterError): void {
-    const local = noQuorumCodes.includes(error.code) && !this.#client.closed;
-    this.#fill(() =>
+  onFailed(error: ClusterError): void {
+    const local = noQuorumCodes.includes(error.code) && !this.#client.isClosed;
+    this.#fillSlot(() =>
       local
         ? revResponse(this.#tag, this.#client.node.view().revision)
         : errorResponse(this.#tag, error),
@@ -404,11 +409,11 @@ class PendingRev implements ViewWaiter {
 
   threw(error: unknown): void {
     this.#client.errors.report('doozer', error, 'REV');
-    if (this.#slot.answer !== null) return;
+    if (this.#slot.response !== null) return;
     this.#sequencer.fill(this.#slot, errorResponse(this.#tag, internalError('none')));
   }
 
-  #fill(response: () => DoozerResponse): void {
+  #fillSlot(response: () => DoozerResponse): void {
     try {
       this.#sequencer.fill(this.#slot, response());
     } catch (error) {
@@ -418,7 +423,7 @@ class PendingRev implements ViewWaiter {
 }
 
 /** A request's position in the response order. `answer` is `null` until the response is ready. */
-export type ReplySlot<A> = { answer: A | null };
+export type ReplySlot<A> = { response: A | null };
 
 /**
  * Releases responses in request order. The original doozerd responds to REV, SELF, ACCESS and
@@ -428,39 +433,39 @@ export type ReplySlot<A> = { answer: A | null };
  * The owner bounds the queue by counting each slot as a request in flight.
  */
 class ReplySequencer<A> {
-  readonly #release: (answer: A) => void;
+  readonly #sendResponse: (answer: A) => void;
   #slots: ReplySlot<A>[] = [];
-  #first = 0;
+  #headIndex = 0;
 
-  constructor(release: (answer: A) => void) {
-    this.#release = release;
+  constructor(sendResponse: (answer: A) => void) {
+    this.#sendResponse = sendResponse;
   }
 
   /** True if nothing is queued, so a new response can be sent immediately. */
-  get empty(): boolean {
-    return this.#first === this.#slots.length;
+  get isEmpty(): boolean {
+    return this.#headIndex === this.#slots.length;
   }
 
   /** Reserves the next slot. Pass the response if it is already known. */
-  reserve(answer: A | null): ReplySlot<A> {
-    const slot = { answer };
+  reserve(response: A | null): ReplySlot<A> {
+    const slot = { response };
     this.#slots.push(slot);
     return slot;
   }
 
   /** Fills a slot and releases all responses up to the next unfilled one. */
   fill(slot: ReplySlot<A>, answer: A): void {
-    assert(slot.answer === null, 'a reply slot must be filled only once');
-    slot.answer = answer;
-    while (this.#first < this.#slots.length) {
-      const next = this.#slots[this.#first]?.answer ?? null;
+    assert(slot.response === null, 'a reply slot must be filled only once');
+    slot.response = answer;
+    while (this.#headIndex < this.#slots.length) {
+      const next = this.#slots[this.#headIndex]?.response ?? null;
       if (next === null) break;
-      this.#first += 1;
-      this.#release(next);
+      this.#headIndex += 1;
+      this.#sendResponse(next);
     }
-    if (this.empty) {
+    if (this.isEmpty) {
       this.#slots = [];
-      this.#first = 0;
+      this.#headIndex = 0;
     }
   }
 }

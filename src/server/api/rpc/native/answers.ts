@@ -31,7 +31,10 @@ export type NodeInfo = {
    * Returns whether the node belongs to a cluster, and the seeds with which it would bootstrap one.
    * If absent, the node belongs to a cluster.
    */
-  readonly home?: () => { readonly belongs: boolean; readonly seeds: readonly string[] };
+  readonly getBootstrapState?: () => {
+    readonly belongs: boolean;
+    readonly seeds: readonly string[];
+  };
 };
 
 /** The tag of unsolicited messages. */
@@ -155,8 +158,8 @@ export const membersReply = (tag: number, status: NodeStatus): NativeReply => ({
   tag,
   clusterName: status.clusterName,
   lineage: status.lineage,
-  membership: status.members,
-  membershipAt: status.membersAt,
+  membership: status.membership,
+  membershipAt: status.membershipAt,
 });
 
 /** Converts an event for the wire. The previous value is included only if `previous` is true. */
@@ -193,11 +196,15 @@ export const dependsOnTree = ({ kind }: NativeRequest): boolean => !treeIndepend
 export const divergedError = (): ClusterError =>
   new ClusterError('ERR_CONDEMNED', 'The state of this node is condemned; use another node');
 
-export const homeReply = (tag: number, node: ClientNode, { home }: NodeInfo): NativeReply => ({
+export const homeReply = (
+  tag: number,
+  node: ClientNode,
+  { getBootstrapState }: NodeInfo,
+): NativeReply => ({
   kind: 'home',
   tag,
   nodeId: node.id,
-  ...(home?.() ?? { belongs: true, seeds: [] }),
+  ...(getBootstrapState?.() ?? { belongs: true, seeds: [] }),
 });
 
 export const createNodeReport = (status: NodeStatus, about: NodeInfo): NodeReport => ({
@@ -205,7 +212,7 @@ export const createNodeReport = (status: NodeStatus, about: NodeInfo): NodeRepor
   boot: status.boot,
   address: about.address(),
   version: about.version,
-  life: status.life,
+  life: status.phase,
   role: status.raft.role,
   leader: status.raft.leader,
   term: status.raft.term,

@@ -1,4 +1,9 @@
-import { ClusterError, internalError, limits, programName } from '../../../../base/index.ts';
+import {
+  ClusterError,
+  internalError,
+  limits,
+  sanitiseProgramName,
+} from '../../../../base/index.ts';
 import type { Clock, Logger, Timer } from '../../../../io/interfaces/index.ts';
 import {
   decodeClientHello,
@@ -19,13 +24,13 @@ import type { Server } from '../server.ts';
 import type { NativeSession } from './session.ts';
 
 export type NativeConnectionDeps = {
-  readonly server: Pick<Server, 'openNative' | 'errors'>;
+  readonly server: Pick<Server, 'openNativeSession' | 'errors'>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Overrides the default limit in tests. */
   readonly unsentBytesMax?: number | undefined;
   /** The budget for unsent response bytes, shared with all other connections. */
-  readonly unsent: UnsentBudget;
+  readonly unsentBudget: UnsentBudget;
 };
 
 /** WebSocket close codes from RFC 6455. */
@@ -54,47 +59,54 @@ export class NativeConnection implements Connection {
   /** `null` until the handshake has succeeded. */
   #session: NativeSession | null = null;
   /** The protocol version negotiated in the handshake. */
-  #version: number = nativeProtocol.oldest;
-  #program = '';
+  #protocolVersion: number = nativeProtocol.oldest;
+  #programName = '';
 
   constructor(deps: NativeConnectionDeps, wire: Wire) {
     this.#deps = deps;
     this.#wire = wire;
-    this.#handshakeTimer = deps.clock.after(limits.requestTimeoutMs, () => wire.cut());
+    this.#handshakeTimer = deps.clock.after(limits.requestTimeoutMs, () => wire.destroy());
     this.#responses = new ResponseQueue<NativeReply>({
       wire,
       write: (replies, first, availableBytes) =>
         writeMessage(wire, this.#encode, replies, first, availableBytes),
       unsentBytesMax: deps.unsentBytesMax ?? limits.unsentBytesMax,
-      all: deps.unsent,
-      drained: () => {
+      sharedBudget: deps.unsentBudget,
+      onDrained: () => {
         this.#requests.wake();
         this.#session?.onDrained();
       },
-      overrun: () => this.drop(closeCodes.refused, 'the client is not reading its responses'),
-      threw: (error) => this.#onException(error),
+      onOverrun: () => this.drop(closeCodes.refused, 'the client is not reading its responses'),
+      onException: (error) => this.#onException(error),
     });
     this.#requests = new RequestQueue<ReceivedRequest>({
       clock: deps.clock,
       handle: (request) => this.#handle(request),
-      mayTake: () => this.#session?.client.full !== true && this.#responses.hasCapacity,
-      pause: () => wire.pause(),
-      resume: () => wire.resume(),
+      canHandleRequest: () =>
+        this.#session?.client.isAtCapacity !== true && this.#responses.hasCapacity,
+      pauseReading: () => wire.pause(),
+      resumeReading: () => wire.resume(),
     });
   }
 
-  get use(): ConnectionUsage {
+  get usage(): ConnectionUsage {
     const client = this.#session?.client ?? null;
     const { unsentBytes } = this.#responses;
-    const requests = client?.requestCount ?? 0;
-    return { protocol: 'native', client, program: this.#program, requests, unsentBytes };
+    const pendingRequestCount = client?.requestCount ?? 0;
+    return {
+      protocol: 'native',
+      client,
+      program: this.#programName,
+      pendingRequestCount,
+      unsentBytes,
+    };
   }
 
-  get idle(): boolean {
-    return (this.#session?.client.requests ?? 0) === 0 && this.#responses.empty;
+  get isIdle(): boolean {
+    return (this.#session?.client.pendingRequestCount ?? 0) === 0 && this.#responses.isEmpty;
   }
 
-  quiesce(): void {
+  stopReadingRequests(): void {
     this.#requests.close();
     this.#wire.pause();
   }
@@ -103,31 +115,31 @@ export class NativeConnection implements Connection {
   end(): void {
     // Every accepted request has its response, so the client can safely retry the rest on another
     // node.
-    if (this.#session !== null && this.idle)
-      this.#wire.send(encodeReplies([shutdownReply], this.#version));
-    this.closed();
+    if (this.#session !== null && this.isIdle)
+      this.#wire.send(encodeReplies([shutdownReply], this.#protocolVersion));
+    this.onClosed();
     // A paused transport would never read the client's half of the closing handshake.
     this.#wire.resume();
     this.#wire.close(closeCodes.goingAway, 'the node is shutting down');
   }
 
-  drained(): void {
-    this.#responses.drained();
+  onDrained(): void {
+    this.#responses.onDrained();
   }
 
-  closed(): void {
+  onClosed(): void {
     this.#handshakeTimer.cancel();
     this.#requests.close();
     this.#responses.close();
     this.#session?.close();
   }
 
-  received(bytes: Uint8Array): void {
+  onData(bytes: Uint8Array): void {
     try {
-      if (this.#requests.closed) return;
+      if (this.#requests.isClosed) return;
       if (this.#session === null) this.#handleHello(bytes);
-      else if (bytes.length <= limits.batchBytesMax) this.#requests.offer(decodeRequests(bytes));
-      else this.#requests.offer(decodeRequestsLazily(bytes));
+      else if (bytes.length <= limits.batchBytesMax) this.#requests.enqueue(decodeRequests(bytes));
+      else this.#requests.enqueue(decodeRequestsLazily(bytes));
     } catch (error) {
       this.#onError(error);
     }
@@ -158,15 +170,15 @@ export class NativeConnection implements Connection {
   /** A reply that cannot be encoded fails its own request, not the others of its batch. */
   readonly #encode = (replies: readonly NativeReply[]): Uint8Array => {
     try {
-      return encodeReplies(replies, this.#version);
+      return encodeReplies(replies, this.#protocolVersion);
     } catch {
-      return encodeReplies(replies.map(this.#toEncodable), this.#version);
+      return encodeReplies(replies.map(this.#toEncodable), this.#protocolVersion);
     }
   };
 
   readonly #toEncodable = (reply: NativeReply): NativeReply => {
     try {
-      encodeReplies([reply], this.#version);
+      encodeReplies([reply], this.#protocolVersion);
       return reply;
     } catch (error) {
       this.#deps.server.errors.report('native', error, `${reply.kind} reply`);
@@ -180,11 +192,11 @@ export class NativeConnection implements Connection {
 
   #handleHello(bytes: Uint8Array): void {
     const hello = decodeClientHello(bytes);
-    this.#program = programName(hello.client);
-    const opened = this.#deps.server.openNative(
+    this.#programName = sanitiseProgramName(hello.client);
+    const opened = this.#deps.server.openNativeSession(
       hello,
       {
-        answer: (reply, pinBytes) => this.#responses.put(reply, pinBytes),
+        sendReply: (reply, pinBytes) => this.#responses.enqueue(reply, pinBytes),
         hasCapacity: () => this.#responses.hasCapacity,
       },
       () => this.#requests.wake(),
@@ -192,12 +204,12 @@ export class NativeConnection implements Connection {
     );
     this.#handshakeTimer.cancel();
     if (opened.session === null) {
-      this.#rejectHello(opened.hello, opened.afterMs);
+      this.#rejectHello(opened.hello, opened.delayMs);
       return;
     }
     this.#wire.send(encodeServerHello(opened.hello));
     this.#session = opened.session;
-    this.#version = opened.hello.version;
+    this.#protocolVersion = opened.hello.version;
   }
 
   /** Stops reading and sends the rejection after `afterMs`, unless the client disconnects first. */

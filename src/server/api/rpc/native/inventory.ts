@@ -16,29 +16,35 @@ import { checkPath } from '../common/validation.ts';
 type OfKind<Kind extends NativeRequest['kind']> = Extract<NativeRequest, { readonly kind: Kind }>;
 
 type InventoryContext = {
-  readonly latest: () => View;
-  readonly bounds: ServerLimits;
-  readonly isLate: () => boolean;
+  readonly getLatestView: () => View;
+  readonly serverLimits: ServerLimits;
+  readonly isPastDeadline: () => boolean;
 };
 
 export function* scanUsagePage(
   { tag, depth, ...request }: OfKind<'usage'>,
-  { bounds, isLate, latest }: InventoryContext,
+  { serverLimits, isPastDeadline, getLatestView }: InventoryContext,
 ): Scan<NativeReply | ClusterError> {
-  const path = checkPath(request.path, bounds, 'measure');
+  const path = checkPath(request.path, serverLimits, 'measure');
   if (path instanceof ClusterError) return path;
-  const after = request.after === null ? null : checkPath(request.after, bounds, 'measure');
+  const after = request.after === null ? null : checkPath(request.after, serverLimits, 'measure');
   if (after instanceof ClusterError) return after;
-  const entriesMax = bounds.pageEntriesMax;
-  const page = yield* scanUsage(latest(), { path, depth, after, entriesMax, isLate });
+  const entriesMax = serverLimits.pageEntriesMax;
+  const page = yield* scanUsage(getLatestView(), {
+    path,
+    depth,
+    after,
+    entriesMax,
+    shouldEndPage: isPastDeadline,
+  });
   return { kind: 'usage', tag, ...page };
 }
 
 export function* scanLeasePage(
   { tag, after }: OfKind<'leaseList'>,
-  { bounds, isLate, latest }: InventoryContext,
+  { serverLimits, isPastDeadline, getLatestView }: InventoryContext,
 ): Scan<NativeReply> {
-  const view = latest();
+  const view = getLatestView();
   const leases: LeaseEntry[] = [];
   let bytes = 0;
   for (const key of view.leases.scan(after === null ? rootPath : leaseKey(after), true)) {
@@ -48,7 +54,11 @@ export function* scanLeasePage(
     if (lease === undefined) continue;
     const entry = toLeaseEntry(view, lease);
     bytes += entry.firstPath?.length ?? 0;
-    if (leases.push(entry) >= bounds.pageEntriesMax || bytes >= limits.batchBytesMax || isLate()) {
+    if (
+      leases.push(entry) >= serverLimits.pageEntriesMax ||
+      bytes >= limits.batchBytesMax ||
+      isPastDeadline()
+    ) {
       return { kind: 'leaseList', tag, leases, next: lease.id };
     }
   }

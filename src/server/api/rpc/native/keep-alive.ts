@@ -8,7 +8,7 @@ import { PendingRequest } from '../common/pending-requests.ts';
 export function keepAlive(
   responder: Responder<NativeRequest>,
   request: Extract<NativeRequest, { readonly kind: 'keepAlive' }>,
-  sink: { readonly answer: (reply: NativeReply, pinBytes: number) => void },
+  sink: { readonly sendReply: (reply: NativeReply, pinBytes: number) => void },
 ): void {
   const { tag, leases, renew } = request;
   const { keepAliveLeasesMax: leasesMax } = limits;
@@ -16,21 +16,21 @@ export function keepAlive(
     const message = `Cannot keep ${leases.length} leases alive at once: the limit is ${leasesMax}`;
     return responder.onError(request, new ClusterError('ERR_TOO_LARGE', message));
   }
-  if (leases.length === 0) return sink.answer({ kind: 'leases', tag, leftMs: [] }, 0);
+  if (leases.length === 0) return sink.sendReply({ kind: 'leases', tag, leftMs: [] }, 0);
   const pending = new PendingRequest<NativeRequest>(responder, request, 'none');
   const waiter: LeaseWaiter & ErrorBoundary = {
-    left: (leftMs) =>
+    onRemainingMs: (leftMs) =>
       pending.finish(() => {
         // Round down, so that the remaining time is never overstated.
         const whole = leftMs.map((left) => Math.max(0, Math.floor(left)));
-        sink.answer({ kind: 'leases', tag, leftMs: whole }, 0);
+        sink.sendReply({ kind: 'leases', tag, leftMs: whole }, 0);
       }),
-    failed: (error) => pending.failed(error),
-    threw: (error) => pending.threw(error),
+    onFailed: (error) => pending.onFailed(error),
+    onException: (error) => pending.onException(error),
   };
   try {
     responder.client.node.keepAlive(leases, renew, waiter);
   } catch (error) {
-    pending.threw(error);
+    pending.onException(error);
   }
 }

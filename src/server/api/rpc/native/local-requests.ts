@@ -11,15 +11,15 @@ export type LocalRequest = Extract<
 >;
 
 export type LocalRequestDeps = {
-  readonly about: NodeInfo;
+  readonly nodeInfo: NodeInfo;
   readonly health: () => NodeHealth;
   /** The listeners that accept clients. */
-  readonly ports: Iterable<ClientPort>;
+  readonly clientPorts: Iterable<ClientPort>;
 };
 
 /** Returns the permission that the request needs. */
-export function getRequiredPermission(request: LocalRequest): 'know' | 'read' | 'operate' {
-  if (request.kind === 'status') return 'know';
+export function getRequiredPermission(request: LocalRequest): 'inspect' | 'read' | 'operate' {
+  if (request.kind === 'status') return 'inspect';
   const onlyReads =
     request.kind === 'health' || (request.kind === 'logLevel' && request.level === null);
   return onlyReads ? 'read' : 'operate';
@@ -28,30 +28,30 @@ export function getRequiredPermission(request: LocalRequest): 'know' | 'read' | 
 export function handleLocalRequest(
   request: LocalRequest,
   client: ClientConnection,
-  { about, health, ports }: LocalRequestDeps,
+  { nodeInfo, health, clientPorts }: LocalRequestDeps,
 ): NativeReply {
   const { kind, tag } = request;
   const { node } = client;
   switch (kind) {
     case 'status':
-      return { kind, tag, report: createNodeReport(node.status(), about) };
+      return { kind, tag, report: createNodeReport(node.status(), nodeInfo) };
     case 'health':
-      return { kind, tag, report: createNodeReport(node.status(), about), health: health() };
+      return { kind, tag, report: createNodeReport(node.status(), nodeInfo), health: health() };
     case 'logLevel': {
       const { level } = request;
       if (level !== null) {
-        about.host?.setLogLevel(level);
+        nodeInfo.host?.setLogLevel(level);
         client.audit(`log level ${level}`);
       }
-      return { kind, tag, level: about.host?.logLevel() ?? 'info' };
+      return { kind, tag, level: nodeInfo.host?.logLevel() ?? 'info' };
     }
     case 'home':
-      return homeReply(tag, node, about);
+      return homeReply(tag, node, nodeInfo);
     case 'connections':
-      return { kind, tag, connections: listConnectionReports(client, ports) };
+      return { kind, tag, connections: listConnectionReports(client, clientPorts) };
     case 'disconnect': {
       const { address, port } = request;
-      const connections = disconnect(client, ports, address, port);
+      const connections = disconnect(client, clientPorts, address, port);
       const where =
         port === null
           ? truncateForMessage(address)

@@ -2,25 +2,25 @@ import { ClusterError, limits } from '../../../../base/index.ts';
 import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
 import type { Cancel, FeedChunk, Lane, NodeHandle, Slice, Task } from '../../../node/index.ts';
-import type { Abandonable } from '../common/client-connection.ts';
+import type { AbandonableWait } from '../common/client-connection.ts';
 import { supportsBehaviourVersion } from '../common/releases.ts';
 
 export type LogReaderDeps = {
   readonly node: NodeHandle;
   /** The connection's native protocol version. */
-  readonly version: number;
+  readonly protocolVersion: number;
   readonly clock: Clock;
   readonly lane: Lane;
   readonly request: Extract<NativeRequest, { readonly kind: 'entries' }>;
   /** `pinBytes` is the memory that only this reply retains. */
-  readonly answer: (reply: NativeReply, pinBytes: number) => void;
-  readonly refuse: (error: ClusterError) => void;
+  readonly sendReply: (reply: NativeReply, pinBytes: number) => void;
+  readonly sendError: (error: ClusterError) => void;
   /** Fails the request after an unexpected exception. */
-  readonly threw: (error: unknown) => void;
+  readonly onException: (error: unknown) => void;
   /** Returns false while the connection's send buffer is full. */
   readonly hasCapacity: () => boolean;
   /** Called exactly once when the request ends, before any response is sent. */
-  readonly ended: () => void;
+  readonly onEnded: () => void;
 };
 
 /**
@@ -28,7 +28,7 @@ export type LogReaderDeps = {
  * some exist and the send buffer has space, or with none on timeout. Entries are read only when
  * they can be sent.
  */
-export class LogReader implements Abandonable, Task {
+export class LogReader implements AbandonableWait, Task {
   readonly #deps: LogReaderDeps;
   #timer: Timer | null = null;
   /**
@@ -47,7 +47,7 @@ export class LogReader implements Abandonable, Task {
     const { clock, request, lane } = this.#deps;
     this.#timer = clock.after(Math.min(request.waitMs, limits.feedWaitMsMax), () => {
       this.#isTimedOut = true;
-      if (this.#waitsFor === 'entries') this.#guard(() => this.#respond(emptyChunk));
+      if (this.#waitsFor === 'entries') this.#runGuarded(() => this.#respond(emptyChunk));
     });
     lane.start(this);
   }
@@ -65,21 +65,21 @@ export class LogReader implements Abandonable, Task {
     this.#timer?.cancel();
     this.#deps.lane.cancel(this);
     this.#cancelEntryWait?.();
-    this.#deps.ended();
+    this.#deps.onEnded();
   }
 
   /** Called only by the scheduler. One read of the log uses up a whole time slice. */
-  slice(slice: Slice): boolean {
-    this.#guard(() => this.#read());
+  runSlice(slice: Slice): boolean {
+    this.#runGuarded(() => this.#read());
     slice.spend(limits.scanSliceSteps);
     return false;
   }
 
-  #guard(task: () => void): void {
+  #runGuarded(task: () => void): void {
     try {
       task();
     } catch (error) {
-      this.#deps.threw(error);
+      this.#deps.onException(error);
     }
   }
 
@@ -90,11 +90,12 @@ export class LogReader implements Abandonable, Task {
       return;
     }
     const { after, epochId, bytesMax } = request;
-    const chunk = node.feed.after({ ...after, epochId }, bytesMax, () => !this.#isDone);
-    if (chunk instanceof Promise) return void this.#respondLater(chunk).catch(this.#deps.threw);
+    const chunk = node.feed.readAfter({ ...after, epochId }, bytesMax, () => !this.#isDone);
+    if (chunk instanceof Promise)
+      return void this.#respondLater(chunk).catch(this.#deps.onException);
     if (chunk !== null || this.#isTimedOut) return this.#respond(chunk ?? emptyChunk);
     this.#waitsFor = 'entries';
-    this.#cancelEntryWait = node.feed.whenAfter(after.index, () => {
+    this.#cancelEntryWait = node.feed.waitForEntryAfter(after.index, () => {
       this.#waitsFor = null;
       lane.start(this);
     });
@@ -107,31 +108,31 @@ export class LogReader implements Abandonable, Task {
       if (!(error instanceof ClusterError)) throw error;
       if (this.#isDone) return;
       this.abandon();
-      this.#deps.refuse(error);
+      this.#deps.sendError(error);
     }
   }
 
   #respond({ outcome, entries, clock }: FeedChunk): void {
     if (this.#isDone) return;
-    const { node, request, answer, refuse, version } = this.#deps;
+    const { node, request, sendReply, sendError, protocolVersion } = this.#deps;
     this.abandon();
     // Check the reader's version only now, because `finish-upgrade` may have raised the behaviour
     // version while the request was waiting.
     if (
       request.replica !== null &&
-      !supportsBehaviourVersion(version, node.view().behaviourVersion)
+      !supportsBehaviourVersion(protocolVersion, node.view().behaviourVersion)
     ) {
-      return refuse(replicaTooOld());
+      return sendError(replicaTooOld());
     }
-    const { committed, digests } = node.feed;
-    const ageMs = node.ageMs();
+    const { committed, agreedDigests } = node.feed;
+    const ageMs = node.stateAgeMs();
     const age = ageMs === null ? null : Math.ceil(ageMs);
     const { clusterName, id, lineage, raft, replica } = node.status();
-    const via = replica === null ? [] : [id, ...replica.via];
-    const cluster = { clusterName, lineage, leads: node.leads(), leader: raft.leader, via };
-    const state = { committed, digests, clock, ageMs: age, ...cluster };
+    const via = replica === null ? [] : [id, ...replica.relayChain];
+    const cluster = { clusterName, lineage, leads: node.isLeader(), leader: raft.leader, via };
+    const state = { committed, digests: agreedDigests, clock, ageMs: age, ...cluster };
     const bytes = entries.reduce((sum, entry) => sum + entry.length, 0);
-    answer({ kind: 'entries', tag: request.tag, outcome, entries, ...state }, bytes);
+    sendReply({ kind: 'entries', tag: request.tag, outcome, entries, ...state }, bytes);
   }
 }
 

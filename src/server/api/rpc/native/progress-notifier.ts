@@ -1,7 +1,7 @@
 import { limits, type Revision } from '../../../../base/index.ts';
 import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
 import type { ClientNode } from '../../../node/index.ts';
-import type { WatchStream } from './watch-stream.ts';
+import type { NativeWatchStream } from './watch-stream.ts';
 
 /**
  * Sends progress notifications to idle watches. A client can then resume from a recent revision
@@ -12,14 +12,14 @@ export class ProgressNotifier {
   readonly #clock: Clock;
   readonly #node: ClientNode;
   /** The session's watches, by tag. */
-  readonly #watches: ReadonlyMap<number, WatchStream>;
+  readonly #watchByTag: ReadonlyMap<number, NativeWatchStream>;
   #timer: Timer | null = null;
-  #ticks = 0;
+  #tickCount = 0;
 
-  constructor(clock: Clock, node: ClientNode, watches: ReadonlyMap<number, WatchStream>) {
+  constructor(clock: Clock, node: ClientNode, watchByTag: ReadonlyMap<number, NativeWatchStream>) {
     this.#clock = clock;
     this.#node = node;
-    this.#watches = watches;
+    this.#watchByTag = watchByTag;
   }
 
   /** Starts the timer unless it is running. Call this after adding a watch. */
@@ -34,12 +34,12 @@ export class ProgressNotifier {
 
   #tick(): void {
     this.#timer = null;
-    if (this.#watches.size === 0) return;
+    if (this.#watchByTag.size === 0) return;
     const { watchProgressChecks, watchProgressRevisions } = limits;
-    this.#ticks += 1;
-    const revisionsMin = this.#ticks % watchProgressChecks === 0 ? 1 : watchProgressRevisions;
+    this.#tickCount += 1;
+    const revisionsMin = this.#tickCount % watchProgressChecks === 0 ? 1 : watchProgressRevisions;
     let latest: Revision | null = null;
-    for (const watch of this.#watches.values()) {
+    for (const watch of this.#watchByTag.values()) {
       try {
         latest ??= this.#node.view().revision;
         watch.notifyProgress(latest, revisionsMin);

@@ -38,7 +38,7 @@ import type { NativeFile, NativeReply, NativeRequest } from '../../../../protoco
 import { resumablePagesVersion } from '../../../../protocol/native/index.ts';
 import type { Scope } from '../auth/scope.ts';
 import type { Responder, ServerLimits } from '../common/client-connection.ts';
-import { isLatest } from '../common/pending-requests.ts';
+import { readsLatestState } from '../common/pending-requests.ts';
 import type { ListingPage, ReadContext } from '../common/read-queue.ts';
 import { ReadQueue } from '../common/read-queue.ts';
 import { divergedError, writtenBy } from './answers.ts';
@@ -49,10 +49,10 @@ type Outcome = NativeReply | ClusterError;
 
 export type NativeReadContext = ReadContext & {
   /** Returns how old the view may be, for a read that accepts a stale one. */
-  readonly ageMs: () => number | null;
+  readonly getViewAgeMs: () => number | null;
   /** Returns the latest state, which may be newer than `view`. */
-  readonly latest: () => View;
-  readonly bounds: ServerLimits;
+  readonly getLatestView: () => View;
+  readonly serverLimits: ServerLimits;
   readonly entriesMax: number;
   /** Older clients treat an empty page as the end of the listing. */
   readonly acceptsEmptyPages: boolean;
@@ -73,11 +73,11 @@ export function checkReadable(scope: Scope | null, request: NativeRequest): Clus
     case 'stat':
     case 'list':
     case 'usage':
-      return scope?.checkVisible('place', request.path) ?? null;
+      return scope?.checkVisible('path', request.path) ?? null;
     case 'walk':
     case 'wait':
     case 'watch':
-      return scope?.checkVisible('matches', request.glob) ?? null;
+      return scope?.checkVisible('glob', request.glob) ?? null;
     default:
       return null;
   }
@@ -139,20 +139,20 @@ export const valueReply = (
 
 function* scanGet(
   request: OfKind<'get'>,
-  { ageMs, scope, view }: NativeReadContext,
+  { getViewAgeMs, scope, view }: NativeReadContext,
 ): Scan<Outcome> {
   const path = parsePath(request.path);
   const file = path === null ? null : fileAt(view, path);
-  if (path === null || file !== null) return valueReply(request.tag, view, file, ageMs());
+  if (path === null || file !== null) return valueReply(request.tag, view, file, getViewAgeMs());
   if (yield* scanIsDirectory(view, path)) {
     return new ClusterError('ERR_IS_DIRECTORY', `Cannot get "${path}": it is a directory`);
   }
-  return scope?.checkRead(path) ?? valueReply(request.tag, view, null, ageMs());
+  return scope?.checkRead(path) ?? valueReply(request.tag, view, null, getViewAgeMs());
 }
 
 function* statReply(
   request: OfKind<'stat'>,
-  { ageMs, cursors, view }: NativeReadContext,
+  { getViewAgeMs, cursors, view }: NativeReadContext,
 ): Scan<Outcome> {
   const path = parsePath(request.path);
   const stat: Stat = path === null ? { kind: 'missing' } : yield* scanStat(view, path, cursors);
@@ -166,7 +166,7 @@ function* statReply(
     count: getStatCount(stat),
     created: file?.created ?? noRevision,
     lease: file?.lease ?? noLease,
-    ageMs: ageMs(),
+    ageMs: getViewAgeMs(),
     by: file && writtenBy(file),
   };
 }
@@ -176,7 +176,7 @@ function getStatCount(stat: Stat): number {
     case 'file':
       return stat.length;
     case 'directory':
-      return stat.count;
+      return stat.childCount;
     case 'missing':
       return 0;
   }
@@ -208,7 +208,7 @@ function* scanList(request: OfKind<'list'>, read: NativeReadContext): Scan<Outco
     if (isEmpty) return noDirectoryError(request);
   }
   const { tag } = request;
-  return { kind: 'names', tag, at: view.revision, names: items, more, ageMs: read.ageMs() };
+  return { kind: 'names', tag, at: view.revision, names: items, more, ageMs: read.getViewAgeMs() };
 }
 
 function* scanWalk(request: OfKind<'walk'>, read: NativeReadContext): Scan<Outcome> {
@@ -223,7 +223,7 @@ function* scanWalk(request: OfKind<'walk'>, read: NativeReadContext): Scan<Outco
     return { path, body, revision: changed, created, lease, by: writtenBy(file) };
   });
   const { tag } = request;
-  return { kind: 'files', tag, at: view.revision, files: list, more, ageMs: read.ageMs() };
+  return { kind: 'files', tag, at: view.revision, files: list, more, ageMs: read.getViewAgeMs() };
 }
 
 /** Reads one page. A slow scan ends it early, so that the client's request does not time out. */
@@ -231,21 +231,21 @@ function* readPage<T>(
   source: ListingSource<T>,
   { offset, limit }: OfKind<'list' | 'walk'>,
   after: Path | null,
-  { acceptsEmptyPages, cursors, entriesMax, isLate }: NativeReadContext,
+  { acceptsEmptyPages, cursors, entriesMax, isPastDeadline }: NativeReadContext,
   sizeOf: (item: T) => number,
 ): Scan<{ readonly items: T[]; readonly more: boolean }> {
   const itemsMax = Math.min(limit, entriesMax);
   const items: T[] = [];
   let bytes = 0;
-  const take = (item: T): boolean => {
+  const tryAdd = (item: T): boolean => {
     // The first item always fits, however large: a frame has room for any value.
     if (items.length === itemsMax || bytes >= limits.batchBytesMax) return false;
     items.push(item);
     bytes += sizeOf(item);
     return true;
   };
-  const isComplete = (): boolean => isLate() && (acceptsEmptyPages || items.length > 0);
-  const more = yield* scanPage(source, { offset, after, take, isComplete }, cursors);
+  const isComplete = (): boolean => isPastDeadline() && (acceptsEmptyPages || items.length > 0);
+  const more = yield* scanPage(source, { offset, after, tryAdd, isComplete }, cursors);
   if (bytes >= bytesPerStep) yield bytes / bytesPerStep;
   return { items, more };
 }
@@ -305,7 +305,7 @@ function checkPage({ offset, limit }: { offset: number; limit: number }): Cluste
 
 type Deps = {
   /** The latest protocol version that the client supports. */
-  readonly version: number;
+  readonly protocolVersion: number;
   readonly cursors: CursorCache;
   readonly clock: Clock;
 };
@@ -317,38 +317,38 @@ export class NativeReadQueue {
   readonly #respond: (reply: NativeReply) => void;
   readonly #queue: ReadQueue<NativeRequest, NativeReply | ClusterError>;
 
-  readonly #latest = (): View => this.#session.client.node.view();
+  readonly #getLatestView = (): View => this.#session.client.node.view();
 
   constructor(
     session: Responder<NativeRequest>,
-    { clock, cursors, version }: Deps,
+    { clock, cursors, protocolVersion }: Deps,
     answer: (reply: NativeReply) => void,
   ) {
     this.#session = session;
     this.#clock = clock;
     this.#respond = answer;
     const { client } = session;
-    const acceptsEmptyPages = version >= resumablePagesVersion;
+    const acceptsEmptyPages = protocolVersion >= resumablePagesVersion;
     this.#queue = new ReadQueue<NativeRequest, NativeReply | ClusterError>({
-      answerer: session,
+      responder: session,
       cursors,
       clock,
       concurrency: limits.scansPerConnectionMax,
       handler: {
-        check: (request) =>
-          client.node.serves()
+        checkPermission: (request) =>
+          client.node.isServing()
             ? (client.getRefusal('read') ?? checkReadable(client.scope, request))
             : divergedError(),
         scan: (request, context) =>
           scanNativeRead(request, {
-            ageMs: this.#ageFrom(request),
-            latest: this.#latest,
+            getViewAgeMs: this.#createViewAgeGetter(request),
+            getLatestView: this.#getLatestView,
             acceptsEmptyPages,
-            bounds: client.limits,
+            serverLimits: client.limits,
             entriesMax: client.limits.pageEntriesMax,
             ...context,
           }),
-        pageOf: getNativePage,
+        getListingPage: getNativePage,
         respond: (request, outcome) =>
           outcome instanceof ClusterError ? session.onError(request, outcome) : answer(outcome),
       },
@@ -361,11 +361,11 @@ export class NativeReadQueue {
       return this.#respond({ kind: 'revision', tag, revision: view.revision });
     const { node } = this.#session.client;
     // The common case needs no scan: a file in the latest state.
-    if (request.kind === 'get' && isLatest(node, request.rev)) {
+    if (request.kind === 'get' && readsLatestState(node, request.rev)) {
       const path = parsePath(request.path);
       const file = path === null ? undefined : view.files.get(path);
       if (file !== undefined) {
-        const ageMs = request.least === null ? null : node.ageMs();
+        const ageMs = request.least === null ? null : node.stateAgeMs();
         return this.#respond(valueReply(tag, view, file, ageMs === null ? null : Math.ceil(ageMs)));
       }
     }
@@ -378,9 +378,9 @@ export class NativeReadQueue {
   }
 
   /** Returns a function for the age of the current state. It includes the time that the scan takes. */
-  #ageFrom(request: NativeRequest): () => number | null {
+  #createViewAgeGetter(request: NativeRequest): () => number | null {
     const isLocal = 'least' in request && request.least !== null;
-    const ageMs = isLocal ? this.#session.client.node.ageMs() : null;
+    const ageMs = isLocal ? this.#session.client.node.stateAgeMs() : null;
     if (ageMs === null) return () => null;
     const startMs = this.#clock.now();
     return () => Math.ceil(ageMs + this.#clock.now() - startMs);

@@ -10,13 +10,13 @@ import type { CursorCache, Event, Reply, View } from '../../../../core/tree/inde
 import type { Clock, Random } from '../../../../io/interfaces/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
 import type { Cancel, NodeHandle } from '../../../node/index.ts';
-import type { Abandonable, ClientConnection, Responder } from '../common/client-connection.ts';
+import type { AbandonableWait, ClientConnection, Responder } from '../common/client-connection.ts';
 import {
   type ChangeRequest,
   describeClusterChange,
   performClusterChange,
 } from '../common/cluster-changes.ts';
-import { FeedReaders, type Replicas } from '../common/feed-readers.ts';
+import { FeedReaders, type ReplicaByConnection } from '../common/feed-readers.ts';
 import {
   awaitEvent,
   clampRevision,
@@ -25,7 +25,7 @@ import {
   readAtLeast,
   tooManyWaitsError,
 } from '../common/pending-requests.ts';
-import { barrier, type RelayDeps, relay } from '../common/relay.ts';
+import { proposeRelayedWrite, type RelayDeps, serveReadBarrier } from '../common/relay.ts';
 import type { RequestCounts } from '../common/request-counts.ts';
 import { checkGlob } from '../common/validation.ts';
 import {
@@ -47,13 +47,13 @@ import {
 } from './local-requests.ts';
 import { ProgressNotifier } from './progress-notifier.ts';
 import { checkReadable, NativeReadQueue } from './reads.ts';
-import { WatchStream } from './watch-stream.ts';
+import { NativeWatchStream } from './watch-stream.ts';
 import { toCommand, type WriteRequest } from './writes.ts';
 
 /** Receives a session's replies. Its callbacks must not re-enter the session. */
 export type NativeSink = {
   /** `pinBytes` is the memory that only this reply retains; see `ResponseQueue`. */
-  readonly answer: (reply: NativeReply, pinBytes: number) => void;
+  readonly sendReply: (reply: NativeReply, pinBytes: number) => void;
   /** Returns false while the send buffer is full. Watches then pause until `onDrained`. */
   readonly hasCapacity: () => boolean;
 };
@@ -62,16 +62,16 @@ export type NativeSessionDeps = RelayDeps &
   LocalRequestDeps & {
     readonly client: ClientConnection;
     /** The latest protocol version that the client supports. */
-    readonly version: number;
+    readonly protocolVersion: number;
     readonly cursors: CursorCache;
-    readonly requests: RequestCounts;
-    readonly replicas: Replicas;
+    readonly requestCounts: RequestCounts;
+    readonly replicas: ReplicaByConnection;
     readonly clock: Clock;
     readonly random: Random;
     readonly sink: NativeSink;
   };
 
-type OpenWait = { readonly request: NativeRequest; readonly wait: Abandonable };
+type OpenWait = { readonly request: NativeRequest; readonly wait: AbandonableWait };
 type OfKind<Kind extends NativeRequest['kind']> = Extract<NativeRequest, { readonly kind: Kind }>;
 type ReadRequest = OfKind<'get' | 'stat' | 'list' | 'walk'>;
 
@@ -84,35 +84,35 @@ const quotaVersion = 11;
  */
 export class NativeSession implements Responder<NativeRequest> {
   readonly client: ClientConnection;
-  readonly #version: number;
-  readonly #reads: NativeReadQueue;
+  readonly #protocolVersion: number;
+  readonly #readQueue: NativeReadQueue;
   readonly #deps: NativeSessionDeps;
   /** The cancellable waits and watches, by tag. The client's limit on waits bounds this map. */
-  readonly #waits = new Map<number, OpenWait>();
-  readonly #watches = new Map<number, WatchStream>();
-  readonly #feed: FeedReaders;
-  readonly #progress: ProgressNotifier;
-  readonly #cancelDiverged: Cancel;
-  readonly #cancelMembers: Cancel;
+  readonly #waitByTag = new Map<number, OpenWait>();
+  readonly #watchByTag = new Map<number, NativeWatchStream>();
+  readonly #feedReaders: FeedReaders;
+  readonly #progressNotifier: ProgressNotifier;
+  readonly #unsubscribeDiverged: Cancel;
+  readonly #unsubscribeMembers: Cancel;
 
   constructor(deps: NativeSessionDeps) {
     this.client = deps.client;
-    this.#version = deps.version;
-    this.#reads = new NativeReadQueue(this, deps, (reply) => this.#respond(reply));
+    this.#protocolVersion = deps.protocolVersion;
+    this.#readQueue = new NativeReadQueue(this, deps, (reply) => this.#respond(reply));
     this.#deps = deps;
-    this.#progress = new ProgressNotifier(deps.clock, deps.client.node, this.#watches);
-    this.#feed = new FeedReaders({
+    this.#progressNotifier = new ProgressNotifier(deps.clock, deps.client.node, this.#watchByTag);
+    this.#feedReaders = new FeedReaders({
       ...deps,
       ...deps.sink,
       lane: deps.client.lane,
-      keep: (request, wait) => this.#registerWait(request, wait),
-      over: (request) => this.#unregisterWait(request),
-      refuse: (request, error) => this.onError(request, error),
-      threw: (request, error) => this.threw(request, error, 'none'),
+      registerWait: (request, wait) => this.#registerWait(request, wait),
+      unregisterWait: (request) => this.#unregisterWait(request),
+      sendError: (request, error) => this.onError(request, error),
+      onException: (request, error) => this.onException(request, error, 'none'),
     });
-    this.#cancelDiverged = this.client.node.onDiverged(() => this.#endWaits(divergedError()));
-    this.#cancelMembers = this.client.node.onMembers(() =>
-      this.#guard('members', () => this.#pushMembers()),
+    this.#unsubscribeDiverged = this.client.node.onDiverged(() => this.#endWaits(divergedError()));
+    this.#unsubscribeMembers = this.client.node.onMembershipChange(() =>
+      this.#runGuarded('members', () => this.#pushMembers()),
     );
     this.client.onRevoked = (reason) => this.#endWaits(reason);
   }
@@ -126,15 +126,15 @@ export class NativeSession implements Responder<NativeRequest> {
       // Only these two requests can have taken effect at this point. A write that was already
       // proposed reports its own exceptions.
       const hasEffect = request.kind === 'disconnect' || request.kind === 'logLevel';
-      this.threw(request, error, hasEffect ? 'unknown' : 'none');
+      this.onException(request, error, hasEffect ? 'unknown' : 'none');
     }
   }
 
   #dispatch(request: NativeRequest): void {
-    this.#deps.requests.countNative(request.kind);
+    this.#deps.requestCounts.countNative(request.kind);
     // Idle clients send a ping every few seconds.
     if (request.kind !== 'ping') this.client.requestCount += 1;
-    if (!this.client.node.serves() && dependsOnTree(request)) {
+    if (!this.client.node.isServing() && dependsOnTree(request)) {
       return this.onError(request, divergedError());
     }
     switch (request.kind) {
@@ -167,7 +167,7 @@ export class NativeSession implements Responder<NativeRequest> {
           keepAlive(this, request, this.#deps.sink);
         return;
       case 'members':
-        if (this.#authorize(request, 'know')) readAt(this, request, null);
+        if (this.#authorize(request, 'inspect')) readAt(this, request, null);
         return;
       case 'rev':
         readAt(this, request, null);
@@ -182,19 +182,19 @@ export class NativeSession implements Responder<NativeRequest> {
       case 'state': {
         // The log contains all data regardless of permissions, so only operators may read it.
         const node = this.#requireOperator(request);
-        if (node !== null && !this.#isTagTaken(request)) this.#feed.handle(request, node);
+        if (node !== null && !this.#isTagTaken(request)) this.#feedReaders.handle(request, node);
         return;
       }
       case 'relay':
-        return relay(this, request, this.#deps);
+        return proposeRelayedWrite(this, request, this.#deps);
       case 'barrier': {
         const node = this.#requireOperator(request);
-        if (node !== null) barrier(this, request, node, this.#deps);
+        if (node !== null) serveReadBarrier(this, request, node, this.#deps);
         return;
       }
       case 'credit':
-        this.#watches.get(request.tag)?.credit(request.more);
-        this.#feed.credit(request.tag, request.more);
+        this.#watchByTag.get(request.tag)?.addCredits(request.more);
+        this.#feedReaders.addCredits(request.tag, request.more);
         return;
       case 'cancel':
         return this.#cancel(request);
@@ -205,12 +205,12 @@ export class NativeSession implements Responder<NativeRequest> {
         return this.onError(request, new ClusterError('ERR_UNKNOWN_VERB', message));
       }
       default:
-        return this.#administer(request);
+        return this.#handleAdminRequest(request);
     }
   }
 
   /** Handles requests about this node itself and requests that change the cluster. */
-  #administer(request: ChangeRequest | LocalRequest): void {
+  #handleAdminRequest(request: ChangeRequest | LocalRequest): void {
     switch (request.kind) {
       case 'status':
       case 'health':
@@ -227,8 +227,8 @@ export class NativeSession implements Responder<NativeRequest> {
         if (operated === null) return;
         this.#respondAfterChange(
           request,
-          performClusterChange(operated, request, this.#version),
-        ).catch((error: unknown) => this.threw(request, error, 'unknown'));
+          performClusterChange(operated, request, this.#protocolVersion),
+        ).catch((error: unknown) => this.onException(request, error, 'unknown'));
       }
     }
   }
@@ -239,26 +239,26 @@ export class NativeSession implements Responder<NativeRequest> {
    */
   #pushMembers(): void {
     const { node } = this.client;
-    if (!node.serves() || this.client.getRefusal('know') !== null) return;
+    if (!node.isServing() || this.client.getRefusal('inspect') !== null) return;
     this.#respond(membersReply(unsolicitedTag, node.status()));
   }
 
   /** Resumes watches and log readers after the send buffer has drained. */
   onDrained(): void {
-    for (const watch of this.#watches.values()) watch.resume();
-    this.#feed.resume();
+    for (const watch of this.#watchByTag.values()) watch.resume();
+    this.#feedReaders.resume();
   }
 
   /** Releases the session, its waits and its watches after the connection has closed. */
   close(): void {
-    this.#cancelDiverged();
-    this.#cancelMembers();
-    this.#progress.stop();
-    this.#feed.close();
+    this.#unsubscribeDiverged();
+    this.#unsubscribeMembers();
+    this.#progressNotifier.stop();
+    this.#feedReaders.close();
     this.client.close();
-    this.#reads.cancel();
-    this.#waits.clear();
-    this.#watches.clear();
+    this.#readQueue.cancel();
+    this.#waitByTag.clear();
+    this.#watchByTag.clear();
   }
 
   // Requests
@@ -297,42 +297,42 @@ export class NativeSession implements Responder<NativeRequest> {
   }
 
   #wait(request: OfKind<'wait'>): void {
-    const glob = this.#globToWaitFor(request);
+    const glob = this.#validateWaitGlob(request);
     if (glob !== null) this.#registerWait(request, awaitEvent(this, request, glob, request.rev));
   }
 
   #watch(request: OfKind<'watch'>): void {
-    const glob = this.#globToWaitFor(request);
+    const glob = this.#validateWaitGlob(request);
     if (glob === null) return;
     const { client } = this;
-    const { tag, previous } = request;
-    const stream = new WatchStream({
+    const { tag, previous: includesPrevious } = request;
+    const stream = new NativeWatchStream({
       node: client.node,
       lane: client.lane,
       glob,
-      from: clampRevision(request.from),
-      previous,
-      to: {
-        events: (events, progress) => this.#sendEvents(tag, events, progress, previous),
-        compacted: (next, oldest) => {
-          client.release(stream);
+      fromRevision: clampRevision(request.from),
+      includesPrevious,
+      sink: {
+        onEvents: (events, progress) => this.#sendEvents(tag, events, progress, includesPrevious),
+        onCompacted: (next, oldest) => {
+          client.unregisterWait(stream);
           this.#unregisterWait(request);
           this.#respond(compactedReply(tag, next, oldest));
         },
         hasCapacity: this.#deps.sink.hasCapacity,
-        threw: (error) => this.threw(request, error, 'none'),
+        onException: (error) => this.onException(request, error, 'none'),
       },
     });
     if (!client.registerWait(stream)) {
       return this.onError(request, tooManyWaitsError(client));
     }
     this.#registerWait(request, stream);
-    this.#watches.set(tag, stream);
-    this.#progress.start();
-    stream.credit(request.credits);
+    this.#watchByTag.set(tag, stream);
+    this.#progressNotifier.start();
+    stream.addCredits(request.credits);
   }
 
-  #globToWaitFor(request: OfKind<'wait'> | OfKind<'watch'>): Glob | null {
+  #validateWaitGlob(request: OfKind<'wait'> | OfKind<'watch'>): Glob | null {
     if (!this.#authorize(request, 'read')) return null;
     if (this.#isTagTaken(request)) return null;
     const glob = checkGlob(request.glob, this.client.limits);
@@ -342,15 +342,15 @@ export class NativeSession implements Responder<NativeRequest> {
   }
 
   #isTagTaken(request: NativeRequest): boolean {
-    if (!this.#waits.has(request.tag)) return false;
+    if (!this.#waitByTag.has(request.tag)) return false;
     const message = `Cannot wait: tag ${request.tag} is in use by another wait`;
     this.onError(request, new ClusterError('ERR_BAD_ARGUMENT', message));
     return true;
   }
 
   #cancel({ tag, isQuiet }: OfKind<'cancel'>): void {
-    const isRead = this.#reads.cancel((request) => request.tag === tag).length > 0;
-    if (!isRead && !this.#waits.has(tag)) return;
+    const isRead = this.#readQueue.cancel((request) => request.tag === tag).length > 0;
+    if (!isRead && !this.#waitByTag.has(tag)) return;
     this.abandon(tag);
     if (isQuiet) return;
     const error = new ClusterError('ERR_CANCELLED', 'The wait was cancelled by the client');
@@ -363,13 +363,13 @@ export class NativeSession implements Responder<NativeRequest> {
    * revoked.
    */
   #endWaits(reason: ClusterError): void {
-    for (const { request, wait } of [...this.#waits.values()]) {
+    for (const { request, wait } of [...this.#waitByTag.values()]) {
       try {
         wait.abandon();
-        this.client.release(wait);
+        this.client.unregisterWait(wait);
         this.onError(request, reason);
       } catch (error) {
-        this.threw(request, error, 'none');
+        this.onException(request, error, 'none');
       }
     }
   }
@@ -386,7 +386,7 @@ export class NativeSession implements Responder<NativeRequest> {
       this.client.endRequest();
     }
     this.client.audit(describeClusterChange(request), error?.code);
-    if (this.client.closed) return;
+    if (this.client.isClosed) return;
     if (error !== null) this.onError(request, error);
     else this.#respond(membersReply(request.tag, this.client.node.status()));
   }
@@ -406,8 +406,8 @@ export class NativeSession implements Responder<NativeRequest> {
   }
 
   /** Registers a wait that is still open, so that it can be cancelled. */
-  #registerWait(request: NativeRequest, wait: Abandonable | null): void {
-    if (wait !== null) this.#waits.set(request.tag, { request, wait });
+  #registerWait(request: NativeRequest, wait: AbandonableWait | null): void {
+    if (wait !== null) this.#waitByTag.set(request.tag, { request, wait });
   }
 
   /**
@@ -415,9 +415,9 @@ export class NativeSession implements Responder<NativeRequest> {
    * left alone.
    */
   #unregisterWait(request: NativeRequest): void {
-    if (this.#waits.size === 0 || this.#waits.get(request.tag)?.request !== request) return;
-    this.#waits.delete(request.tag);
-    this.#watches.delete(request.tag);
+    if (this.#waitByTag.size === 0 || this.#waitByTag.get(request.tag)?.request !== request) return;
+    this.#waitByTag.delete(request.tag);
+    this.#watchByTag.delete(request.tag);
   }
 
   // Responses
@@ -435,13 +435,13 @@ export class NativeSession implements Responder<NativeRequest> {
     if (request.kind === 'members') {
       return this.#respond(membersReply(request.tag, this.client.node.status()));
     }
-    this.#reads.add(request, view);
+    this.#readQueue.add(request, view);
   }
 
   onEvent(request: NativeRequest, event: Event): void {
     this.#unregisterWait(request);
     const { body } = event;
-    this.#deps.sink.answer(
+    this.#deps.sink.sendReply(
       { kind: 'event', tag: request.tag, event: toNativeEvent(event, false) },
       body.length,
     );
@@ -452,35 +452,35 @@ export class NativeSession implements Responder<NativeRequest> {
     const reply = errorReply(this.client.node, request.tag, error);
     // Older clients treat an unknown code as ERR_BAD_ARGUMENT, which permanently ends their service
     // registrations.
-    const isUnknown = error.code === 'ERR_QUOTA_EXCEEDED' && this.#version < quotaVersion;
+    const isUnknown = error.code === 'ERR_QUOTA_EXCEEDED' && this.#protocolVersion < quotaVersion;
     this.#respond(isUnknown ? { ...reply, code: 'ERR_DISK_FULL' } : reply);
   }
 
-  threw(request: NativeRequest, error: unknown, effect: Effect): void {
+  onException(request: NativeRequest, error: unknown, effect: Effect): void {
     this.client.errors.report('native', error, request.kind);
-    this.#guard(request.kind, () => {
-      // A `credit` request carries the tag of the watch that it resumes, so its failure also
+    this.#runGuarded(request.kind, () => {
+      // A `addCredits` request carries the tag of the watch that it resumes, so its failure also
       // ends that watch.
-      const isOwn = this.#waits.get(request.tag)?.request === request;
+      const isOwn = this.#waitByTag.get(request.tag)?.request === request;
       if (isOwn || request.kind === 'credit') this.abandon(request.tag);
-      if (!this.client.closed) this.onError(request, internalError(effect));
+      if (!this.client.isClosed) this.onError(request, internalError(effect));
     });
   }
 
   /** Ends the wait or watch with this tag, if there is one, without a response. */
   abandon(tag: number): void {
-    const open = this.#waits.get(tag);
+    const open = this.#waitByTag.get(tag);
     if (open === undefined) return;
     this.#unregisterWait(open.request);
-    this.client.release(open.wait);
+    this.client.unregisterWait(open.wait);
     open.wait.abandon();
   }
 
   /**
    * Runs a task and reports any exception. Use it for work that does not belong to an open request.
    */
-  #guard(what: string, task: () => void): void {
-    this.client.errors.guard('native', what, task, () => {});
+  #runGuarded(what: string, task: () => void): void {
+    this.client.errors.runCatching('native', what, task, () => {});
   }
 
   #sendEvents(tag: number, events: readonly Event[], progress: Revision, previous: boolean): void {
@@ -489,10 +489,10 @@ export class NativeSession implements Responder<NativeRequest> {
       (sum, event) => sum + event.body.length + (event.previous?.length ?? 0),
       0,
     );
-    this.#deps.sink.answer({ kind: 'events', tag, progress, events: all }, bytes);
+    this.#deps.sink.sendReply({ kind: 'events', tag, progress, events: all }, bytes);
   }
 
   #respond(reply: NativeReply): void {
-    this.#deps.sink.answer(reply, 0);
+    this.#deps.sink.sendReply(reply, 0);
   }
 }

@@ -3,21 +3,21 @@ import type { Clock, SnapshotSource } from '../../../../io/interfaces/index.ts';
 import { encodeSnapshotMeta } from '../../../../protocol/index.ts';
 import type { NativeReply } from '../../../../protocol/native/index.ts';
 import type { NodeHandle } from '../../../node/index.ts';
-import type { Abandonable } from '../common/client-connection.ts';
+import type { AbandonableWait } from '../common/client-connection.ts';
 
-export type SnapshotStreamDeps = {
+export type NativeSnapshotStreamDeps = {
   readonly node: NodeHandle;
   readonly clock: Clock;
   readonly tag: number;
   /** The number of chunks that may be sent before the reader grants more credits. */
   readonly credits: number;
-  readonly answer: (reply: NativeReply, pinBytes: number) => void;
+  readonly sendReply: (reply: NativeReply, pinBytes: number) => void;
   /** Ends the stream with an error. */
-  readonly refuse: (error: ClusterError) => void;
+  readonly sendError: (error: ClusterError) => void;
   /** Returns false while the connection's send buffer is full. */
   readonly hasCapacity: () => boolean;
   /** Called exactly once when the stream ends, before the final response. */
-  readonly ended: () => void;
+  readonly onEnded: () => void;
 };
 
 /**
@@ -25,62 +25,62 @@ export type SnapshotStreamDeps = {
  * disconnects, or it times out. At most one chunk is read per event loop iteration, and only if
  * there is a credit and buffer space for it.
  */
-export class SnapshotStream implements Abandonable {
-  readonly #deps: SnapshotStreamDeps;
-  #credits: number;
+export class NativeSnapshotStream implements AbandonableWait {
+  readonly #deps: NativeSnapshotStreamDeps;
+  #chunkCredits: number;
   #isDone = false;
   /** Rechecks whether a chunk can be sent. */
-  #recheck: (() => void) | null = null;
+  #recheckCanSend: (() => void) | null = null;
 
-  constructor(deps: SnapshotStreamDeps) {
+  constructor(deps: NativeSnapshotStreamDeps) {
     this.#deps = deps;
-    this.#credits = deps.credits;
+    this.#chunkCredits = deps.credits;
   }
 
   async start(): Promise<void> {
-    const { node, refuse } = this.#deps;
+    const { node, sendError } = this.#deps;
     let source: SnapshotSource | null = null;
     try {
-      source = await node.openStates.open(() => !this.#isDone);
+      source = await node.snapshotReaders.open(() => !this.#isDone);
       await this.#send(source);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       if (this.#isDone) return;
       this.abandon();
-      refuse(error);
+      sendError(error);
     } finally {
       await source?.close();
     }
   }
 
-  credit(more: number): void {
-    this.#credits = Math.min(this.#credits + more, Number.MAX_SAFE_INTEGER);
+  addCredits(more: number): void {
+    this.#chunkCredits = Math.min(this.#chunkCredits + more, Number.MAX_SAFE_INTEGER);
     this.resume();
   }
 
   /** Called when the send buffer may have space again. */
   resume(): void {
-    this.#recheck?.();
+    this.#recheckCanSend?.();
   }
 
   abandon(): void {
     if (this.#isDone) return;
     this.#isDone = true;
-    this.#recheck?.();
-    this.#deps.ended();
+    this.#recheckCanSend?.();
+    this.#deps.onEnded();
   }
 
-  async #send({ meta, bytes: size, read }: SnapshotSource): Promise<void> {
-    const { answer, clock, tag } = this.#deps;
+  async #send({ meta, sizeBytes: size, read }: SnapshotSource): Promise<void> {
+    const { sendReply, clock, tag } = this.#deps;
     for (let position = 0; position < size; ) {
       await this.#waitForReader();
       if (this.#isDone) return;
       const bytes = await read(position, limits.snapshotChunkBytesMax);
       if (this.#isDone) return;
-      this.#credits -= 1;
+      this.#chunkCredits -= 1;
       const encodedMeta = position === 0 ? encodeSnapshotMeta(meta) : null;
       if (position + bytes.length >= size) this.abandon();
-      answer({ kind: 'piece', tag, position, size, meta: encodedMeta, bytes }, bytes.length);
+      sendReply({ kind: 'piece', tag, position, size, meta: encodedMeta, bytes }, bytes.length);
       position += bytes.length;
       await new Promise<void>((resolve) => clock.soon(resolve));
     }
@@ -103,13 +103,13 @@ export class SnapshotStream implements Abandonable {
           ),
         );
       });
-      this.#recheck = () => {
-        if (!this.#isDone && (this.#credits === 0 || !hasCapacity())) return;
-        this.#recheck = null;
+      this.#recheckCanSend = () => {
+        if (!this.#isDone && (this.#chunkCredits === 0 || !hasCapacity())) return;
+        this.#recheckCanSend = null;
         timer.cancel();
         resolve();
       };
-      this.#recheck();
+      this.#recheckCanSend();
     });
   }
 }

@@ -2,8 +2,8 @@ import { assert, limits, type Revision, revision } from '../../../../base/index.
 import type { Glob } from '../../../../core/paths/index.ts';
 import type { Event } from '../../../../core/tree/index.ts';
 import type { Cancel, ClientNode, EventWatcher, Lane, Slice, Task } from '../../../node/index.ts';
-import type { Abandonable } from '../common/client-connection.ts';
-import { eventSteps, revisionSteps } from '../common/pending-requests.ts';
+import type { AbandonableWait } from '../common/client-connection.ts';
+import { scanStepsPerEvent, scanStepsPerRevision } from '../common/pending-requests.ts';
 
 /** Receives the output of a watch stream. */
 export type WatchStreamSink = {
@@ -11,61 +11,61 @@ export type WatchStreamSink = {
    * Delivers the remaining events up to revision `progress`. An empty list is a progress
    * notification.
    */
-  readonly events: (events: readonly Event[], progress: Revision) => void;
+  readonly onEvents: (events: readonly Event[], progress: Revision) => void;
   /** Ends the stream: it needed revision `next`, but the history before `oldest` was compacted. */
-  readonly compacted: (next: Revision, oldest: Revision) => void;
+  readonly onCompacted: (next: Revision, oldest: Revision) => void;
   /** Returns false while the connection's send buffer is full. */
   readonly hasCapacity: () => boolean;
   /** Ends the stream after an unexpected exception. */
-  readonly threw: (error: unknown) => void;
+  readonly onException: (error: unknown) => void;
 };
 
-export type WatchStreamDeps = {
+export type NativeWatchStreamDeps = {
   readonly node: ClientNode;
   readonly lane: Lane;
   readonly glob: Glob;
-  readonly from: Revision;
+  readonly fromRevision: Revision;
   /** If true, each event includes the previous value, which counts towards its size. */
-  readonly previous: boolean;
-  readonly to: WatchStreamSink;
+  readonly includesPrevious: boolean;
+  readonly sink: WatchStreamSink;
 };
 
 /**
  * A continuous watch with flow control. It delivers every matching event from revision `from` on,
- * exactly once and in order, or ends with `compacted`, which says where to resume (invariant W1).
+ * exactly once and in order, or ends with `onCompacted`, which says where to resume (invariant W1).
  *
  * The client grants one credit per event. The stream is live until an event arrives without a
  * credit or buffer space. It then unsubscribes from the node and keeps only the next revision. When
  * resumed, it reads the history in slices until it has caught up. A slow client therefore costs
  * almost no memory, and an idle watch never falls behind.
  */
-export class WatchStream implements Abandonable, Task {
-  readonly #deps: WatchStreamDeps;
-  #next: Revision;
+export class NativeWatchStream implements AbandonableWait, Task {
+  readonly #deps: NativeWatchStreamDeps;
+  #nextRevision: Revision;
   /** The last revision reported to the client as complete. */
   #reportedRevision: number;
-  #credits = 0;
-  #live: LiveSubscription | null = null;
+  #eventCredits = 0;
+  #liveSubscription: LiveSubscription | null = null;
   /** True while the stream is scheduled to read a slice of history. */
-  #reading = false;
+  #isReadingHistory = false;
   #isDone = false;
 
-  constructor(deps: WatchStreamDeps) {
+  constructor(deps: NativeWatchStreamDeps) {
     this.#deps = deps;
-    this.#next = deps.from;
-    this.#reportedRevision = deps.from - 1;
+    this.#nextRevision = deps.fromRevision;
+    this.#reportedRevision = deps.fromRevision - 1;
   }
 
   /** Grants credits for `count` more events. */
-  credit(count: number): void {
-    this.#credits = Math.min(this.#credits + count, Number.MAX_SAFE_INTEGER);
+  addCredits(count: number): void {
+    this.#eventCredits = Math.min(this.#eventCredits + count, Number.MAX_SAFE_INTEGER);
     this.resume();
   }
 
   /** Continues if the stream was paused for lack of credits or buffer space. */
   resume(): void {
-    if (this.#isDone || this.#live !== null || this.#reading) return;
-    this.#reading = true;
+    if (this.#isDone || this.#liveSubscription !== null || this.#isReadingHistory) return;
+    this.#isReadingHistory = true;
     this.#deps.lane.start(this);
   }
 
@@ -73,14 +73,14 @@ export class WatchStream implements Abandonable, Task {
   abandon(): void {
     this.#isDone = true;
     this.#deps.lane.cancel(this);
-    this.#live?.stop();
-    this.#live = null;
+    this.#liveSubscription?.stop();
+    this.#liveSubscription = null;
   }
 
   /** Ends the stream, since events may be missing from here on. */
   threw(error: unknown): void {
     this.abandon();
-    this.#deps.to.threw(error);
+    this.#deps.sink.onException(error);
   }
 
   /**
@@ -89,70 +89,73 @@ export class WatchStream implements Abandonable, Task {
    * delivery.
    */
   notifyProgress(latest: Revision, revisionsMin: number): void {
-    if (this.#live?.isDelayed === false) this.#sendProgress(latest, revisionsMin);
+    if (this.#liveSubscription?.isDelayed === false) this.#sendProgress(latest, revisionsMin);
   }
 
   #sendProgress(latest: Revision, revisionsMin: number): void {
-    if (this.#live === null || latest - this.#reportedRevision < revisionsMin) return;
-    if (!this.#deps.to.hasCapacity()) return;
+    if (this.#liveSubscription === null || latest - this.#reportedRevision < revisionsMin) return;
+    if (!this.#deps.sink.hasCapacity()) return;
     assert(latest >= this.#reportedRevision, 'W2: the progress revision must not decrease');
-    this.#next = revision(latest + 1);
+    this.#nextRevision = revision(latest + 1);
     this.#reportedRevision = latest;
-    this.#deps.to.events([], latest);
+    this.#deps.sink.onEvents([], latest);
   }
 
   /**
    * Called only by the scheduler. Reads history for one time slice, and then continues later,
    * switches to live events, or pauses.
    */
-  slice(slice: Slice): boolean {
-    const [from, credits] = [this.#next, this.#credits];
+  runSlice(slice: Slice): boolean {
+    const [from, credits] = [this.#nextRevision, this.#eventCredits];
     try {
       this.#readSlice();
     } catch (error) {
       this.threw(error);
     }
-    const revisions = Math.min(Math.max(this.#next - from, 0), limits.catchUpRevisions);
-    slice.spend(revisions * revisionSteps + (credits - this.#credits) * eventSteps);
-    return this.#reading && !this.#isDone;
+    const revisions = Math.min(Math.max(this.#nextRevision - from, 0), limits.catchUpRevisions);
+    slice.spend(
+      revisions * scanStepsPerRevision + (credits - this.#eventCredits) * scanStepsPerEvent,
+    );
+    return this.#isReadingHistory && !this.#isDone;
   }
 
   #readSlice(): void {
-    this.#reading = false;
+    this.#isReadingHistory = false;
     if (this.#isDone) return;
-    const { node, glob, previous } = this.#deps;
+    const { node, glob, includesPrevious } = this.#deps;
     const events: Event[] = [];
     let [bytes, work, left] = [0, 0, limits.catchUpRevisions as number];
     while (left > 0 && events.length < limits.catchUpEvents && bytes < limits.batchBytesMax) {
-      const past = node.pastEvent(glob, this.#next, left);
-      if (past.kind === 'compacted') return this.#endCompacted(events, past.oldest);
+      const past = node.findPastEvent(glob, this.#nextRevision, left);
+      if (past.kind === 'compacted') return this.#endCompacted(events, past.oldestRevision);
       if (past.kind === 'none') {
-        this.#next = past.next;
-        if (past.next > node.view().revision) return this.#goLive(events);
+        this.#nextRevision = past.nextRevision;
+        if (past.nextRevision > node.view().revision) return this.#goLive(events);
         break;
       }
       const { event } = past;
-      left -= event.revision - this.#next + 1;
-      this.#next = event.revision;
+      left -= event.revision - this.#nextRevision + 1;
+      this.#nextRevision = event.revision;
       // Pause until there are credits and buffer space.
-      if (events.length >= this.#credits || !this.#deps.to.hasCapacity()) return this.#send(events);
+      if (events.length >= this.#eventCredits || !this.#deps.sink.hasCapacity())
+        return this.#send(events);
       events.push(event);
-      bytes += event.body.length + (previous ? (event.previous?.length ?? 0) : 0);
-      this.#next = revisionAfter(event);
-      work += past.work;
+      bytes += event.body.length + (includesPrevious ? (event.previous?.length ?? 0) : 0);
+      this.#nextRevision = revisionAfter(event);
+      work += past.matchCost;
       if (work >= limits.watchSearchWork) break;
     }
     this.#send(events);
     if (this.#isDone) return;
-    this.#reading = true;
+    this.#isReadingHistory = true;
   }
 
   #goLive(events: readonly Event[]): void {
     this.#send(events);
     if (this.#isDone) return;
     // This runs synchronously after the last history read, so no event can be missed.
-    this.#live = new LiveSubscription(this);
-    this.#live.start(this.#deps.node, this.#deps.glob, this.#next);
+    this.#liveSubscription = new LiveSubscription(this);
+    this.#liveSubscription.start(this.#deps.node, this.#deps.glob, this.#nextRevision);
     // Tell a client that was reading history that it has caught up.
     this.#sendProgress(this.#deps.node.view().revision, 1);
   }
@@ -161,38 +164,41 @@ export class WatchStream implements Abandonable, Task {
    * Called only by `LiveSubscription`. Returns false if the event was not sent and the stream has
    * paused.
    */
-  offer(event: Event): boolean {
-    assert(event.revision >= this.#next, 'W2: a watch must not receive a duplicate or older event');
-    this.#next = event.revision;
-    if (this.#credits === 0 || !this.#deps.to.hasCapacity()) {
-      this.#live = null;
+  trySendEvent(event: Event): boolean {
+    assert(
+      event.revision >= this.#nextRevision,
+      'W2: a watch must not receive a duplicate or older event',
+    );
+    this.#nextRevision = event.revision;
+    if (this.#eventCredits === 0 || !this.#deps.sink.hasCapacity()) {
+      this.#liveSubscription = null;
       return false;
     }
     this.#send([event]);
-    this.#next = revisionAfter(event);
+    this.#nextRevision = revisionAfter(event);
     return true;
   }
 
   /** Called only by `LiveSubscription`. */
   onCompacted(oldest: Revision): void {
-    this.#live = null;
+    this.#liveSubscription = null;
     this.#endCompacted([], oldest);
   }
 
   #send(events: readonly Event[]): void {
     const last = events.at(-1);
     if (last === undefined) return;
-    this.#credits -= events.length;
-    assert(this.#credits >= 0, 'a watch must not send more events than it has credits for');
+    this.#eventCredits -= events.length;
+    assert(this.#eventCredits >= 0, 'a watch must not send more events than it has credits for');
     this.#reportedRevision = last.revision;
-    this.#deps.to.events(events, last.revision);
+    this.#deps.sink.onEvents(events, last.revision);
   }
 
   #endCompacted(events: readonly Event[], oldest: Revision): void {
     this.#send(events);
     if (this.#isDone) return;
     this.abandon();
-    this.#deps.to.compacted(this.#next, oldest);
+    this.#deps.sink.onCompacted(this.#nextRevision, oldest);
   }
 }
 
@@ -203,46 +209,46 @@ const revisionAfter = (event: Event): Revision => revision(event.revision + 1);
  * them once stopped.
  */
 class LiveSubscription implements EventWatcher {
-  readonly #stream: WatchStream;
+  readonly #stream: NativeWatchStream;
   #cancel: Cancel | null = null;
-  #stopped = false;
-  #state = { isDelayed: false };
+  #isStopped = false;
+  #deliveryState = { isDelayed: false };
 
-  constructor(stream: WatchStream) {
+  constructor(stream: NativeWatchStream) {
     this.#stream = stream;
   }
 
   start(node: ClientNode, glob: Glob, from: Revision): void {
     const cancel = node.watch(glob, from, this);
-    if (this.#stopped) cancel();
+    if (this.#isStopped) cancel();
     else this.#cancel = cancel;
   }
 
   /** True while the node may have applied events that it has not yet delivered to this watch. */
   get isDelayed(): boolean {
-    return this.#state.isDelayed;
+    return this.#deliveryState.isDelayed;
   }
 
-  subscribed(state: { readonly isDelayed: boolean }): void {
-    this.#state = state;
+  onSubscribed(state: { readonly isDelayed: boolean }): void {
+    this.#deliveryState = state;
   }
 
   stop(): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#cancel?.();
     this.#cancel = null;
   }
 
-  event(event: Event): void {
+  onEvent(event: Event): void {
     try {
-      if (!this.#stopped && !this.#stream.offer(event)) this.stop();
+      if (!this.#isStopped && !this.#stream.trySendEvent(event)) this.stop();
     } catch (error) {
       this.threw(error);
     }
   }
 
-  compacted(oldest: Revision): void {
-    if (this.#stopped) return;
+  onCompacted(oldest: Revision): void {
+    if (this.#isStopped) return;
     this.stop();
     try {
       this.#stream.onCompacted(oldest);

@@ -11,9 +11,9 @@ import { uiDirectory } from '../index.ts';
 
 /** A static file of the web view, ready to send. */
 export type Asset = {
-  readonly type: string;
-  readonly text: Buffer;
-  readonly gzip: Buffer;
+  readonly contentType: string;
+  readonly body: Buffer;
+  readonly gzippedBody: Buffer;
   readonly etag: string;
 };
 
@@ -73,12 +73,12 @@ export class Assets {
     if (!this.names.includes(name)) return null;
     const cached = this.#cache.get(name);
     if (cached !== undefined) return cached;
-    const text = readFileSync(packages[name]?.() ?? join(directory, name));
+    const body = readFileSync(packages[name]?.() ?? join(directory, name));
     const asset = {
-      type: types[extname(name)] ?? 'application/octet-stream',
-      text,
-      gzip: gzipSync(text, { level: 9 }),
-      etag: `"${createHash('sha256').update(text).digest('base64url').slice(0, 22)}"`,
+      contentType: types[extname(name)] ?? 'application/octet-stream',
+      body,
+      gzippedBody: gzipSync(body, { level: 9 }),
+      etag: `"${createHash('sha256').update(body).digest('base64url').slice(0, 22)}"`,
     };
     this.#cache.set(name, asset);
     return asset;
@@ -95,7 +95,7 @@ export class Assets {
       return sendText(response, 503, `${errorMessage(error)}\n`);
     }
     if (asset === null) return sendText(response, 404, '');
-    const { type, etag } = asset;
+    const { contentType, etag } = asset;
     const headers = {
       etag,
       'cache-control': 'no-cache',
@@ -108,10 +108,10 @@ export class Assets {
       return;
     }
     const acceptsGzip = /\bgzip\b/.test(String(request.headers['accept-encoding'] ?? ''));
-    const body = acceptsGzip ? asset.gzip : asset.text;
+    const body = acceptsGzip ? asset.gzippedBody : asset.body;
     response.writeHead(200, {
       ...headers,
-      'content-type': type,
+      'content-type': contentType,
       'content-length': body.length,
       ...(acceptsGzip && { 'content-encoding': 'gzip' }),
     });

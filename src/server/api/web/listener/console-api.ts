@@ -10,13 +10,13 @@ import type { Server } from '../../rpc/index.ts';
 /** The prefix of the HTTP API on the web port, where `/v1/` is the URL of a directory in the tree. */
 export const consoleApiPath = '/$api';
 
-export type ClientBudgets = Pick<ClientConnections, 'unfinished' | 'unsent'>;
+export type ClientBudgets = Pick<ClientConnections, 'partialFrameBudget' | 'unsentBudget'>;
 
 export type ConsoleApiDeps = {
   readonly server: Server;
   readonly clock: Clock;
-  readonly hosts: readonly string[];
-  readonly budgets: ClientBudgets;
+  readonly allowedHosts: readonly string[];
+  readonly bufferBudgets: ClientBudgets;
   readonly admitClient: (socket: Socket) => ConnectionRejection | null;
 };
 
@@ -38,15 +38,15 @@ export class ConsoleApi {
 
   constructor(deps: ConsoleApiDeps) {
     this.#deps = deps;
-    const { server, clock, hosts, budgets, admitClient } = deps;
+    const { server, clock, allowedHosts, bufferBudgets, admitClient } = deps;
     this.#api = new HttpApi({
       server,
       clock,
-      unfinished: budgets.unfinished,
-      unsent: budgets.unsent,
-      secretIn: extractSecret,
-      browsers: { origins: [], hosts, webPort: () => null },
-      welcome: admitClient,
+      partialFrameBudget: bufferBudgets.partialFrameBudget,
+      unsentBudget: bufferBudgets.unsentBudget,
+      extractSecret,
+      browserRules: { origins: [], hosts: allowedHosts, webPort: () => null },
+      admitClient,
     });
   }
 

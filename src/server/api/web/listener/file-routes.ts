@@ -91,13 +91,13 @@ export function serveFileRoute(
       serveFileRoute(server, node, route, request, response),
     );
   const { errors, scheduler } = server;
-  if (!node.serves())
+  if (!node.isServing())
     return sendText(response, 503, 'The state of this node is condemned: use another node.\n');
   function* scan(): Scan<object> {
     return yield* route(node, new URLSearchParams(parseTarget(request).query));
   }
   const cancel = runScan(
-    scheduler.lane(),
+    scheduler.createLane(),
     scan(),
     (result) => sendText(response, 200, `${JSON.stringify(result)}\n`, 'application/json'),
     (error) => {

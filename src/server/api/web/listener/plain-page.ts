@@ -6,13 +6,13 @@ export type PlainPageData = {
   readonly clusterName: string;
   /** Ends in `/`. */
   readonly path: string;
-  readonly names: readonly PageEntry[];
+  readonly entries: readonly PageEntry[];
   /** True if the list of names is truncated. */
-  readonly cut: boolean;
-  readonly node: string;
+  readonly isTruncated: boolean;
+  readonly nodeId: string;
   readonly address: string;
   readonly role: string;
-  readonly life: string;
+  readonly lifecycleState: string;
   readonly leader: string | null;
   readonly revision: number;
   readonly members: readonly PageMember[];
@@ -21,7 +21,7 @@ export type PlainPageData = {
 };
 
 export type PageEntry =
-  | { readonly kind: 'directory'; readonly name: string; readonly entries: number }
+  | { readonly kind: 'directory'; readonly name: string; readonly entryCount: number }
   | {
       readonly kind: 'file';
       readonly name: string;
@@ -29,7 +29,7 @@ export type PageEntry =
       readonly revision: number;
     };
 
-export type PageMember = { readonly id: string; readonly address: string; readonly part: string };
+export type PageMember = { readonly id: string; readonly address: string; readonly role: string };
 
 const style = `body{font:15px/1.5 system-ui,sans-serif;margin:2rem auto;max-width:60rem;padding:0 1rem;color:#222}
 h1{font-size:1.3rem}table{border-collapse:collapse;width:100%}
@@ -81,7 +81,7 @@ ${renderAlarms(data)}${renderEntries(data)}
 <tr><th>id</th><th>address</th><th></th></tr>
 ${data.members.map((member) => renderMemberRow(member, data)).join('\n')}
 </table>
-<p>This node: <code>${escapeHtml(data.node)}</code> at ${escapeHtml(data.address)}, ${escapeHtml(data.life)}, ${escapeHtml(data.role)}.
+<p>This node: <code>${escapeHtml(data.nodeId)}</code> at ${escapeHtml(data.address)}, ${escapeHtml(data.lifecycleState)}, ${escapeHtml(data.role)}.
 Leader: ${data.leader === null ? 'none known' : `<code>${escapeHtml(data.leader)}</code>`}.</p>
 <p><a href="?">Open the live view</a></p>
 </body>
@@ -117,9 +117,11 @@ ${rows.join('\n')}
 }
 
 function renderEntries(data: PlainPageData): string {
-  if (data.names.length === 0) return '<p>No entries.</p>';
-  const rows = data.names.map((name) => renderEntryRow(name)).join('\n');
-  const more = data.cut ? `\n<p>Only the first ${data.names.length} names are listed.</p>` : '';
+  if (data.entries.length === 0) return '<p>No entries.</p>';
+  const rows = data.entries.map((name) => renderEntryRow(name)).join('\n');
+  const more = data.isTruncated
+    ? `\n<p>Only the first ${data.entries.length} names are listed.</p>`
+    : '';
   return `<table>
 <tr><th>name</th><th>size</th><th>revision</th></tr>
 ${rows}
@@ -130,12 +132,12 @@ function renderEntryRow(name: PageEntry): string {
   const text = escapeHtml(name.name);
   if (name.kind === 'directory') {
     const target = escapeHtml(`${encodeURIComponent(name.name)}/`);
-    return `<tr><td><a href="./${target}?plain">${text}/</a></td><td class="n">${name.entries} names</td><td></td></tr>`;
+    return `<tr><td><a href="./${target}?plain">${text}/</a></td><td class="n">${name.entryCount} names</td><td></td></tr>`;
   }
   return `<tr><td>${text}</td><td class="n">${name.bytes} bytes</td><td class="n">${name.revision}</td></tr>`;
 }
 
 function renderMemberRow(member: PageMember, data: PlainPageData): string {
-  const role = member.id === data.leader ? `${member.part}, leader` : member.part;
+  const role = member.id === data.leader ? `${member.role}, leader` : member.role;
   return `<tr><td><code>${escapeHtml(member.id)}</code></td><td>${escapeHtml(member.address)}</td><td>${escapeHtml(role)}</td></tr>`;
 }

@@ -12,9 +12,9 @@ const ticketBytes = 16;
 export class TicketStore {
   readonly #clock: Clock;
   /** The permissions and expiry of each ticket, oldest first. */
-  readonly #issued = new Map<
+  readonly #issuedTickets = new Map<
     string,
-    { readonly rights: ClientPermissions; readonly untilMs: number }
+    { readonly permissions: ClientPermissions; readonly expiresAtMs: number }
   >();
 
   constructor(clock: Clock) {
@@ -23,13 +23,13 @@ export class TicketStore {
 
   issue(permissions: ClientPermissions): string {
     const ticket = randomBytes(ticketBytes).toString('base64url');
-    this.#issued.set(ticket, {
-      rights: permissions,
-      untilMs: this.#clock.now() + limits.webTicketMs,
+    this.#issuedTickets.set(ticket, {
+      permissions,
+      expiresAtMs: this.#clock.now() + limits.webTicketMs,
     });
-    if (this.#issued.size > limits.webTicketsMax) {
-      for (const oldest of this.#issued.keys()) {
-        this.#issued.delete(oldest);
+    if (this.#issuedTickets.size > limits.webTicketsMax) {
+      for (const oldest of this.#issuedTickets.keys()) {
+        this.#issuedTickets.delete(oldest);
         break;
       }
     }
@@ -38,8 +38,10 @@ export class TicketStore {
 
   /** Consumes a ticket and returns its permissions, or `null` if it is unknown or expired. */
   redeem(ticket: string): ClientPermissions | null {
-    const issued = this.#issued.get(ticket);
-    this.#issued.delete(ticket);
-    return issued !== undefined && this.#clock.now() <= issued.untilMs ? issued.rights : null;
+    const issued = this.#issuedTickets.get(ticket);
+    this.#issuedTickets.delete(ticket);
+    return issued !== undefined && this.#clock.now() <= issued.expiresAtMs
+      ? issued.permissions
+      : null;
   }
 }

@@ -17,9 +17,9 @@ import {
 } from '../../../../core/tree/index.ts';
 import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
-import { isCertified } from '../../../../io/tls/index.ts';
+import { hasVerifiedCertificate } from '../../../../io/tls/index.ts';
 import { type ClientNode, type NodeStatus, runScan } from '../../../node/index.ts';
-import { hostRefusal, parseTarget } from '../../http/index.ts';
+import { getHostRefusal, parseTarget } from '../../http/index.ts';
 import type { Metrics } from '../../listeners/index.ts';
 import {
   authenticateRequest,
@@ -54,9 +54,9 @@ export type WebListenerDeps = {
   /** The time taken to make a log batch durable, for a chart. Omitted if it is not measured. */
   readonly saveSeconds?: HistogramView | null;
   /** The names given with `--allow-host`, under which a node without secrets may also be accessed. */
-  readonly hosts?: readonly string[];
+  readonly allowedHosts?: readonly string[];
   /** Enables editing. Requests then share these budgets with the node's main port. */
-  readonly editing?: ClientBudgets | null;
+  readonly editingBudgets?: ClientBudgets | null;
   /** The connection limiter, shared with the node's main port. */
   readonly limiter?: ConnectionLimiter;
   /** Defaults to plain TCP. */
@@ -73,7 +73,7 @@ const ticketPath = '/$ticket';
 
 /**
  * Serves the web view: a live view of the tree and the cluster as this node sees them. The port is
- * read-only unless `editing` is set.
+ * read-only unless `editingBudgets` is set.
  * With `?plain`, each directory is a page without scripts. See docs/operations/web-view.md.
  *
  * Unlike the original doozerd, it serves all resources itself and escapes every name. If a secret
@@ -85,7 +85,7 @@ export class WebListener {
   readonly #port: ListenerPort;
   readonly #assets = new Assets();
   readonly #tickets: TicketStore;
-  readonly #live: LiveView;
+  readonly #liveView: LiveView;
   readonly #sockets: WebViewSockets;
   readonly #api: ConsoleApi | null;
 
@@ -94,7 +94,7 @@ export class WebListener {
     const { server, clock, logger, limiter = new ConnectionLimiter(), tls = null } = deps;
     const { errors } = server;
     this.#tickets = new TicketStore(clock);
-    this.#live = new LiveView({
+    this.#liveView = new LiveView({
       scheduler: server.scheduler,
       node: server.node,
       clock,
@@ -108,42 +108,45 @@ export class WebListener {
     this.#sockets = new WebViewSockets({
       server,
       clock,
-      live: this.#live,
+      liveView: this.#liveView,
       tickets: this.#tickets,
-      isHostAllowed: (request) => this.#hostRefusal(request) === null,
+      isHostAllowed: (request) => this.#getHostRefusal(request) === null,
       limiter,
       tls,
     });
-    const { editing: budgets = null, hosts = [] } = deps;
+    const { editingBudgets: bufferBudgets = null, allowedHosts = [] } = deps;
     const admitClient = (socket: Socket) => this.#port.admitClient(socket);
-    this.#api = budgets && new ConsoleApi({ server, clock, hosts, budgets, admitClient });
-    const http = createHttpServer({
+    this.#api =
+      bufferBudgets && new ConsoleApi({ server, clock, allowedHosts, bufferBudgets, admitClient });
+    const httpServer = createHttpServer({
       errors,
-      api: (path) => (path.startsWith(`${consoleApiPath}/v1/`) ? this.#api?.onRequest : undefined),
-      upgrades: new Map(),
-      pageUpgrades: this.#sockets.findUpgradeHandler,
-      unready: () => deps.server.notReadyReason(),
+      findApiHandler: (path) =>
+        path.startsWith(`${consoleApiPath}/v1/`) ? this.#api?.onRequest : undefined,
+      upgradeHandlerByPath: new Map(),
+      findPageUpgradeHandler: this.#sockets.findUpgradeHandler,
+      getNotReadyReason: () => deps.server.notReadyReason(),
       metrics: deps.metrics,
-      admit: (request, response, then) => authenticateRequest(deps, request, response, then),
-      page: (request, response) => this.#handlePage(request, response),
+      authenticateMetricsRequest: (request, response, then) =>
+        authenticateRequest(deps, request, response, then),
+      pageHandler: (request, response) => this.#handlePage(request, response),
     });
     this.#port = new ListenerPort({
       clock,
       logger,
       errors,
-      binary: null,
-      http,
+      binaryProtocol: null,
+      httpServer,
       limiter,
       tls,
-      use: null,
+      getConnectionUsage: null,
     });
   }
 
   /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT. Both messages include the address. */
   async start(): Promise<void> {
     await this.#port.listen(this.#deps.address);
-    this.#deps.server.ports.add(this.#port);
-    this.#live.start();
+    this.#deps.server.clientPorts.add(this.#port);
+    this.#liveView.start();
   }
 
   address(): string {
@@ -152,7 +155,7 @@ export class WebListener {
 
   /** Closes immediately, since a page can simply be reloaded. Idempotent. */
   stop(): void {
-    this.#live.stop();
+    this.#liveView.stop();
     this.#sockets.stop();
     this.#port.close();
     this.#port.destroyAll();
@@ -163,13 +166,13 @@ export class WebListener {
    * Returns why the request's host name is not allowed, or `null`. Only a node without a secret
    * needs this check against DNS rebinding, because an attacker's page does not know the secret.
    */
-  #hostRefusal(request: IncomingMessage): string | null {
-    const { hosts = [], server } = this.#deps;
-    return server.guarded ? null : hostRefusal(parseTarget(request).host, hosts);
+  #getHostRefusal(request: IncomingMessage): string | null {
+    const { allowedHosts = [], server } = this.#deps;
+    return server.requiresSecret ? null : getHostRefusal(parseTarget(request).host, allowedHosts);
   }
 
   #handlePage(request: IncomingMessage, response: ServerResponse): void {
-    const refusal = this.#hostRefusal(request);
+    const refusal = this.#getHostRefusal(request);
     if (refusal !== null) return sendText(response, 403, `${refusal}\n`);
     const path = getRequestPath(request);
     const handler = this.#findHandler(path, (request.url ?? '').endsWith('?plain'));
@@ -181,7 +184,10 @@ export class WebListener {
       sendText(response, 400, '');
     } else if (handler === null) {
       sendText(response, 404, '');
-    } else if (this.#deps.tls?.clientsCertified === true && !isCertified(request.socket)) {
+    } else if (
+      this.#deps.tls?.clientsCertified === true &&
+      !hasVerifiedCertificate(request.socket)
+    ) {
       sendText(response, 403, `${certificateRequiredMessage}\n`);
     } else {
       handler(request, response);
@@ -189,7 +195,7 @@ export class WebListener {
   }
 
   /** Wraps a handler so that it runs only for an authenticated request. */
-  #authenticated(handler: PageHandler): RequestHandler {
+  #withAuthentication(handler: PageHandler): RequestHandler {
     return (request, response) => {
       const isSignedIn = this.#api !== null && 'doozer-console' in request.headers;
       const then = (permissions: ClientPermissions) => handler(request, response, permissions);
@@ -199,7 +205,7 @@ export class WebListener {
 
   /** Wraps the handler of a file that the sign-in form needs, and that contains no data. */
   #publicIfEditing(handler: RequestHandler): RequestHandler {
-    return this.#api === null ? this.#authenticated(handler) : handler;
+    return this.#api === null ? this.#withAuthentication(handler) : handler;
   }
 
   /** Returns the handler for a path, or `null` if there is none. */
@@ -211,19 +217,19 @@ export class WebListener {
       );
     }
     if (path === ticketPath)
-      return this.#authenticated((_, response, permissions) =>
+      return this.#withAuthentication((_, response, permissions) =>
         this.#sendTicket(response, permissions),
       );
     const route = fileRoutes.get(path);
     if (route !== undefined) {
-      return this.#authenticated((request, response, { node }) =>
+      return this.#withAuthentication((request, response, { node }) =>
         serveFileRoute(this.#deps.server, node, route, request, response),
       );
     }
     const isView = viewPattern.test(path);
     if (!isView && !path.endsWith('/')) return null;
     if (wantsPlain && !isView) {
-      return this.#authenticated((request, response, { node }) =>
+      return this.#withAuthentication((request, response, { node }) =>
         this.#sendPlainPage(request, response, path, node),
       );
     }
@@ -231,7 +237,7 @@ export class WebListener {
   }
 
   #sendTicket(response: ServerResponse, permissions: ClientPermissions): void {
-    const writable = permissions.scope()?.writable ?? null;
+    const writable = permissions.scope()?.writableGlobs ?? null;
     const session = toSessionFacts(this.#api !== null, permissions.name, writable);
     const text = `${JSON.stringify({ ticket: this.#tickets.issue(permissions), session })}\n`;
     sendText(response, 200, text, 'application/json');
@@ -243,7 +249,7 @@ export class WebListener {
    */
   #sendShell(request: IncomingMessage, response: ServerResponse, path: string): void {
     const { server } = this.#deps;
-    const isPublic = this.#api !== null && server.guarded;
+    const isPublic = this.#api !== null && server.requiresSecret;
     const clusterName = isPublic ? '' : server.node.status().clusterName;
     const subject = viewPattern.exec(path)?.[0].slice(2) ?? decodeOrKeep(path);
     send(
@@ -260,14 +266,14 @@ export class WebListener {
     path: string,
     node: ClientNode,
   ): void {
-    if (!node.serves()) {
+    if (!node.isServing()) {
       sendText(response, 503, 'The state of this node is condemned: use another node.\n');
     } else {
       const { errors, scheduler } = this.#deps.server;
       const view = node.view();
       const directory = decodeOrKeep(path);
       const cancel = runScan(
-        scheduler.lane(),
+        scheduler.createLane(),
         scanEntries(view, directory),
         (names) => send(request, response, pageHeaders, this.#renderHtml(directory, view, names)),
         (error) => {
@@ -286,12 +292,12 @@ export class WebListener {
     return renderPlainPage({
       clusterName: status.clusterName,
       path,
-      names: names.slice(0, namesMax),
-      cut: names.length > namesMax,
-      node: status.id,
+      entries: names.slice(0, namesMax),
+      isTruncated: names.length > namesMax,
+      nodeId: status.id,
       address: nodeAddress(),
       role: status.raft.role,
-      life: status.life,
+      lifecycleState: status.phase,
       leader: status.raft.leader,
       revision: view.revision,
       members: toPageMembers(status),
@@ -337,7 +343,8 @@ function* scanEntries(view: View, text: string): Scan<PageEntry[]> {
     yield* scanEach(listNames(view, path), null, (name) => listed.push(name) <= namesMax);
   for (const name of listed) {
     const stat = yield* scanStat(view, joinPath(directory, name), null);
-    if (stat.kind === 'directory') names.push({ kind: 'directory', name, entries: stat.count });
+    if (stat.kind === 'directory')
+      names.push({ kind: 'directory', name, entryCount: stat.childCount });
     if (stat.kind === 'file') {
       names.push({ kind: 'file', name, bytes: stat.length, revision: stat.revision });
     }
@@ -351,6 +358,6 @@ function toPageMembers(status: NodeStatus): PageMember[] {
   return [...membership.addresses].map(([id, address]) => ({
     id,
     address,
-    part: isVoter(membership, id) ? 'voter' : 'spare',
+    role: isVoter(membership, id) ? 'voter' : 'spare',
   }));
 }

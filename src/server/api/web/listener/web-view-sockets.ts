@@ -1,9 +1,9 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type RawData, type WebSocket, WebSocketServer } from 'ws';
-import { limits, plainAddress } from '../../../../base/index.ts';
+import { limits, unmapIpv4Address } from '../../../../base/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
-import { isCertified } from '../../../../io/tls/index.ts';
+import { hasVerifiedCertificate } from '../../../../io/tls/index.ts';
 import type { ConnectionLimiter } from '../../listeners/index.ts';
 import {
   certificateRequiredMessage,
@@ -19,7 +19,7 @@ import type { TicketStore } from './ticket-store.ts';
 export type WebViewSocketsDeps = {
   readonly server: Server;
   readonly clock: Clock;
-  readonly live: LiveView;
+  readonly liveView: LiveView;
   readonly tickets: TicketStore;
   readonly isHostAllowed: (request: IncomingMessage) => boolean;
   readonly limiter: ConnectionLimiter;
@@ -40,9 +40,9 @@ const requestBytesMax = limits.pathBytesMax + 1024;
 /** The WebSocket streams of live pages and legacy dashboards. */
 export class WebViewSockets {
   readonly #deps: WebViewSocketsDeps;
-  readonly #open = new Set<WebSocket>();
-  #legacyCount = 0;
-  readonly #sockets = new WebSocketServer({
+  readonly #openSockets = new Set<WebSocket>();
+  #legacyStreamCount = 0;
+  readonly #webSocketServer = new WebSocketServer({
     noServer: true,
     // A message for many pages is encoded once, whereas compression would run once per page.
     perMessageDeflate: false,
@@ -54,8 +54,8 @@ export class WebViewSockets {
     this.#deps = deps;
   }
 
-  get open(): number {
-    return this.#open.size;
+  get openCount(): number {
+    return this.#openSockets.size;
   }
 
   /** Returns the upgrade handler for `path`, if there is one. */
@@ -68,7 +68,7 @@ export class WebViewSockets {
     if (!path.startsWith(legacyPathPrefix)) return undefined;
     const directory = tryDecode(path.slice(legacyPathPrefix.length - 1));
     return this.#createUpgradeHandler(
-      this.#legacyCount - limits.webLegacyViewsMax + 1,
+      this.#legacyStreamCount - limits.webLegacyViewsMax + 1,
       (socket, permissions) => this.#serveLegacy(socket, permissions, directory ?? ''),
       () => directory !== null && compileLegacyGlob(directory) !== null,
     );
@@ -76,7 +76,7 @@ export class WebViewSockets {
 
   /** Closes all streams. */
   stop(): void {
-    for (const socket of this.#open) {
+    for (const socket of this.#openSockets) {
       socket.close(goingAway, 'this node is shutting down');
       socket.terminate();
     }
@@ -93,8 +93,8 @@ export class WebViewSockets {
   ): UpgradeHandler {
     return (request, socket, head) => {
       const { limiter, tls } = this.#deps;
-      const isFull = excess > 0 || this.#open.size >= limits.webViewsMax;
-      if (tls?.clientsCertified === true && !isCertified(request.socket)) {
+      const isFull = excess > 0 || this.#openSockets.size >= limits.webViewsMax;
+      if (tls?.clientsCertified === true && !hasVerifiedCertificate(request.socket)) {
         rejectSocket(socket, `403 ${certificateRequiredMessage}`);
       } else if (!this.#deps.isHostAllowed(request)) {
         rejectSocket(socket, '403 Forbidden');
@@ -125,16 +125,16 @@ export class WebViewSockets {
     const query = new URLSearchParams((request.url ?? '').split('?', 2)[1] ?? '');
     const ticket = query.get('ticket');
     const holder = ticket === null ? null : tickets.redeem(ticket);
-    if (holder !== null && holder.refusal() === null) return onAuthenticated(holder);
-    if (!server.guarded) return onAuthenticated(server.anonymous);
+    if (holder !== null && holder.getAccessError() === null) return onAuthenticated(holder);
+    if (!server.requiresSecret) return onAuthenticated(server.anonymousPermissions);
     const secret = extractSecret(request);
     if (secret === '') return rejectSocket(socket, '401 Unauthorized');
     const { remoteAddress = '' } = request.socket;
     const result = server.authenticate(secret, remoteAddress, request.headers['user-agent']);
-    if (result.kind === 'right') return onAuthenticated(result.rights);
-    if (result.kind === 'unheard') return rejectSocket(socket, '429 Too Many Requests');
-    if (result.kind === 'unknown') return rejectSocket(socket, '503 Service Unavailable');
-    const timer = clock.after(result.afterMs, () => rejectSocket(socket, '401 Unauthorized'));
+    if (result.kind === 'accepted') return onAuthenticated(result.permissions);
+    if (result.kind === 'throttled') return rejectSocket(socket, '429 Too Many Requests');
+    if (result.kind === 'unverifiable') return rejectSocket(socket, '503 Service Unavailable');
+    const timer = clock.after(result.delayMs, () => rejectSocket(socket, '401 Unauthorized'));
     socket.once('close', () => timer.cancel());
   }
 
@@ -144,9 +144,9 @@ export class WebViewSockets {
     head: Buffer,
     onAuthenticated: (socket: WebSocket) => void,
   ): void {
-    this.#sockets.handleUpgrade(request, socket, head, (webSocket) => {
-      this.#open.add(webSocket);
-      webSocket.once('close', () => this.#open.delete(webSocket));
+    this.#webSocketServer.handleUpgrade(request, socket, head, (webSocket) => {
+      this.#openSockets.add(webSocket);
+      webSocket.once('close', () => this.#openSockets.delete(webSocket));
       webSocket.on('error', () => webSocket.terminate());
       onAuthenticated(webSocket);
     });
@@ -162,22 +162,28 @@ export class WebViewSockets {
     { headers, socket }: IncomingMessage,
   ): void {
     const end = () => webSocket.close(policyViolation, 'permissions changed');
-    const address = plainAddress(socket.remoteAddress ?? '');
-    const cancel = this.#deps.server.subscribe(permissions, address, end, headers['user-agent']);
+    const address = unmapIpv4Address(socket.remoteAddress ?? '');
+    const cancel = this.#deps.server.watchPermissions(
+      permissions,
+      address,
+      end,
+      headers['user-agent'],
+    );
     webSocket.once('close', cancel);
   }
 
   #serveLive(webSocket: WebSocket, { node, scope }: ClientPermissions): void {
-    const { live, server } = this.#deps;
+    const { liveView, server } = this.#deps;
     const connections = function* () {
-      for (const port of server.ports) for (const { report } of port.open()) yield report;
+      for (const port of server.clientPorts)
+        for (const { report } of port.listOpenConnections()) yield report;
     };
-    const stream = live.open(createSink(webSocket), { node, scope, connections });
-    webSocket.once('close', () => stream.closed());
+    const stream = liveView.open(createSink(webSocket), { node, scope, connections });
+    webSocket.once('close', () => stream.onClosed());
     webSocket.on('message', (data: RawData, isBinary) => {
       if (isBinary || !(data instanceof Buffer))
         webSocket.close(policyViolation, 'only text messages are supported');
-      else stream.receive(data.toString('utf8'));
+      else stream.onMessage(data.toString('utf8'));
     });
   }
 
@@ -189,9 +195,9 @@ export class WebViewSockets {
       sink: createSink(webSocket),
       directory,
     });
-    this.#legacyCount += 1;
+    this.#legacyStreamCount += 1;
     webSocket.once('close', () => {
-      this.#legacyCount -= 1;
+      this.#legacyStreamCount -= 1;
       stream.stop();
     });
     stream.start();

@@ -6,7 +6,7 @@ import {
   weightFile,
 } from '../../../../core/services/index.ts';
 import type { Scan } from '../../../../core/tree/index.ts';
-import { clip, type ReportContext } from './context.ts';
+import { type ReportContext, truncateText } from './context.ts';
 import { type LockQueue, scanLocksBelow, toLockRow } from './lock-queues.ts';
 import { Pager, toSortKey } from './pager.ts';
 import type { ClientRow, ProgramRow, Report, ReportQuery, RowPage } from './types.ts';
@@ -45,7 +45,7 @@ function readInstance(
   const weight = view.files.get(weightFile(name, singletonId));
   const isOut = weight !== undefined && parseWeight(weight.body) === 0;
   const { address, reason, state } = instance;
-  return { address, reason: clip(reason), status: isOut ? 'out' : state };
+  return { address, reason: truncateText(reason), status: isOut ? 'out' : state };
 }
 
 /** Groups this node's connections. The groups with the most connections come first. */
@@ -68,7 +68,7 @@ function* listClients(
   }
   const pager = new Pager<ClientRow>(query);
   for (const [key, row] of groups) {
-    if (pager.matches(() => [row.address, row.protocol, row.program, row.name])) {
+    if (pager.matchesSearch(() => [row.address, row.protocol, row.program, row.name])) {
       pager.add(toSortKey(Number.MAX_SAFE_INTEGER - row.connections) + key, row);
     }
     yield 2;

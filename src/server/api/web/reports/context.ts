@@ -7,7 +7,7 @@ import type { ClientNode } from '../../../node/index.ts';
 /** The permissions of a viewer that is not an operator. */
 type ViewerScope = {
   readonly mayRead: (path: Path) => boolean;
-  readonly seesLease: (lease: Pick<Lease, 'owner'>) => boolean;
+  readonly maySeeLease: (lease: Pick<Lease, 'owner'>) => boolean;
 };
 
 /** The access of the pages that use one secret. */
@@ -29,5 +29,5 @@ export type ReportContext = {
 };
 
 /** Shortens text that a client supplied, to bound the size of a row. */
-export const clip = (text: string): string =>
+export const truncateText = (text: string): string =>
   text.length > limits.webReportTextMax ? `${text.slice(0, limits.webReportTextMax)}…` : text;

@@ -23,7 +23,7 @@ function* toLeaseRow(
   lease: Lease,
   words: readonly string[],
 ): Scan<LeaseRow | null> {
-  if (scope?.seesLease(lease) === false) return null;
+  if (scope?.maySeeLease(lease) === false) return null;
   const { id, owner, lengthMs } = lease;
   const etcdId = state.etcd?.leasesByTreeId.get(String(id))?.id.toString(16) ?? null;
   const texts = [String(id), owner, etcdId ?? ''];
@@ -46,7 +46,7 @@ function* toLeaseRow(
 export function* reportLeases(context: ReportContext, query: ReportQuery): Scan<Report> {
   const pager = new Pager<LeaseRow>(query);
   yield* scanLeases(context, function* (lease) {
-    const row = yield* toLeaseRow(context, lease, pager.words);
+    const row = yield* toLeaseRow(context, lease, pager.searchWords);
     if (row !== null) pager.add(toSortKey(row.id), row, row.kind);
   });
   return { name: 'leases', page: pager.toPage((row) => row) };
@@ -57,7 +57,7 @@ export function* reportLease(context: ReportContext, query: ReportQuery): Scan<R
   const lease = found === undefined ? null : yield* toLeaseRow(context, found, []);
   const pager = new Pager<string>(query);
   for (const [path] of lease === null ? [] : (found?.files.entries() ?? [])) {
-    if (context.scope?.mayRead(path) !== false && pager.matches(() => [path]))
+    if (context.scope?.mayRead(path) !== false && pager.matchesSearch(() => [path]))
       pager.add(path, path);
     yield 2;
   }

@@ -8,7 +8,7 @@ import {
   sequencePath,
 } from '../../../../core/paths/index.ts';
 import { type File, type Lease, leaseKey, type Scan } from '../../../../core/tree/index.ts';
-import { clip, type ReportContext } from './context.ts';
+import { type ReportContext, truncateText } from './context.ts';
 import { scanLeases } from './leases.ts';
 import type { LockEntry, LockKind, LockRow } from './types.ts';
 
@@ -114,7 +114,7 @@ function toPlainKind(directory: string): LockKind {
 }
 
 export const formatValue = ({ body }: File): string =>
-  clip(decodeUtf8(body.subarray(0, 4 * limits.webReportTextMax + 1)));
+  truncateText(decodeUtf8(body.subarray(0, 4 * limits.webReportTextMax + 1)));
 
 export const formatAuthor = ({ by }: File): string =>
   [by?.name, by?.address].filter(Boolean).join(' at ');
@@ -138,7 +138,7 @@ export function toLockEntry(
     value: formatValue(file),
     by: formatAuthor(file),
     sinceMs: file.by === null ? null : file.wallSeconds * 1000,
-    lease: scope?.seesLease(lease) === false ? null : lease.id,
+    lease: scope?.maySeeLease(lease) === false ? null : lease.id,
   };
 }
 

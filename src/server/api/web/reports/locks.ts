@@ -21,7 +21,7 @@ const toSearchTexts = ({ path, file, token }: QueueEntry): string[] => [
 
 function* hasMatch(pager: Pager<LockRow>, { entries }: LockQueue): Scan<boolean> {
   for (const entry of entries) {
-    if (pager.matches(() => toSearchTexts(entry))) return true;
+    if (pager.matchesSearch(() => toSearchTexts(entry))) return true;
     yield 2;
   }
   return false;
@@ -41,7 +41,7 @@ export function* reportLock(context: ReportContext, query: ReportQuery): Scan<Re
   const pager = new Pager<LockEntry>(query);
   if (queue === undefined) return { name: 'lock', lock: null, page: pager.toPage((row) => row) };
   for (const entry of queue.entries) {
-    if (pager.matches(() => toSearchTexts(entry))) {
+    if (pager.matchesSearch(() => toSearchTexts(entry))) {
       const row = toLockEntry(context, queue, entry);
       // Keys that one etcd transaction created have the same token.
       pager.add(toSortKey(entry.token) + toSortKey(entry.file.created), row, row.status);

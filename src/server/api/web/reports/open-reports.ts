@@ -24,11 +24,11 @@ export type OpenReportsDeps = {
 type SharedReport = {
   readonly query: ReportQuery;
   /** Each page, with the last message that it was sent. */
-  readonly viewers: Map<Viewer, string | null>;
+  readonly lastMessageByViewer: Map<Viewer, string | null>;
   /** The start time and the revision of the last scan. */
-  atMs: number;
-  revision: number;
-  isTimingLeases: boolean;
+  scannedAtMs: number;
+  scannedRevision: number;
+  isFetchingLeaseTimes: boolean;
 };
 
 const never = Number.NEGATIVE_INFINITY;
@@ -49,9 +49,9 @@ const usesServices = (name: string): name is keyof typeof serviceReports => name
 export class OpenReports {
   readonly #deps: OpenReportsDeps;
   /** Keyed by the query as JSON. */
-  readonly #reports = new Map<string, SharedReport>();
-  #services: ServiceCache | null = null;
-  #running: { cancel: Cancel | null } | null = null;
+  readonly #reportByQuery = new Map<string, SharedReport>();
+  #serviceCache: ServiceCache | null = null;
+  #runningScan: { cancel: Cancel | null } | null = null;
   #pausedUntilMs = 0;
 
   constructor(deps: OpenReportsDeps) {
@@ -60,57 +60,67 @@ export class OpenReports {
 
   /** Replaces the page's report, or closes it if `query` is `null`. */
   subscribe(viewer: Viewer, query: ReportQuery | null): void {
-    for (const [key, { viewers }] of this.#reports) {
-      if (viewers.delete(viewer) && viewers.size === 0) this.#reports.delete(key);
+    for (const [key, { lastMessageByViewer }] of this.#reportByQuery) {
+      if (lastMessageByViewer.delete(viewer) && lastMessageByViewer.size === 0)
+        this.#reportByQuery.delete(key);
     }
     if (query !== null) {
       const key = JSON.stringify(query);
-      const initial = { query, viewers: new Map(), atMs: 0, revision: 0, isTimingLeases: false };
-      const report: SharedReport = this.#reports.get(key) ?? initial;
-      report.atMs = never;
-      report.viewers.set(viewer, null);
-      this.#reports.set(key, report);
+      const initial = {
+        query,
+        lastMessageByViewer: new Map(),
+        scannedAtMs: 0,
+        scannedRevision: 0,
+        isFetchingLeaseTimes: false,
+      };
+      const report: SharedReport = this.#reportByQuery.get(key) ?? initial;
+      report.scannedAtMs = never;
+      report.lastMessageByViewer.set(viewer, null);
+      this.#reportByQuery.set(key, report);
     }
-    const all = [...this.#reports.values()];
-    if (!all.some((report) => usesServices(report.query.name))) this.#services = null;
+    const all = [...this.#reportByQuery.values()];
+    if (!all.some((report) => usesServices(report.query.name))) this.#serviceCache = null;
     if (all.length === 0) this.#cancel();
   }
 
   recordChange(event: Event): void {
-    if (this.#services?.recordChange(event) === false) this.#services = null;
+    if (this.#serviceCache?.recordChange(event) === false) this.#serviceCache = null;
   }
 
   /** Discards all cached state after changes were missed. */
   invalidate(): void {
     this.#cancel();
-    this.#services = null;
+    this.#serviceCache = null;
   }
 
   /** Starts computing the report that is most overdue. The caller must be recording changes. */
   refresh(): void {
-    if (this.#running !== null || this.#reports.size === 0) return;
+    if (this.#runningScan !== null || this.#reportByQuery.size === 0) return;
     const { clock, errors, lane, node } = this.#deps;
     const startMs = clock.now();
-    const report = [...this.#reports.values()].reduce((a, b) => (b.atMs < a.atMs ? b : a));
+    const report = [...this.#reportByQuery.values()].reduce((a, b) =>
+      b.scannedAtMs < a.scannedAtMs ? b : a,
+    );
     const { revision } = node.view();
     // Clients, empty leases and lapsing instances change without a new revision.
-    const intervalMs = revision === report.revision ? limits.webReportIdleMs : limits.webReportMs;
-    const isNew = report.atMs === never;
-    if (!isNew && startMs < Math.max(this.#pausedUntilMs, report.atMs + intervalMs)) return;
-    report.atMs = startMs;
+    const intervalMs =
+      revision === report.scannedRevision ? limits.webReportIdleMs : limits.webReportMs;
+    const isNew = report.scannedAtMs === never;
+    if (!isNew && startMs < Math.max(this.#pausedUntilMs, report.scannedAtMs + intervalMs)) return;
+    report.scannedAtMs = startMs;
     const running: { cancel: Cancel | null } = { cancel: null };
-    this.#running = running;
+    this.#runningScan = running;
     const done = (result: Report): void => {
-      this.#running = null;
+      this.#runningScan = null;
       this.#pausedUntilMs = startMs + (clock.now() - startMs) * limits.webTickShare;
-      if (!node.serves()) return;
+      if (!node.isServing()) return;
       this.#send(report, result);
       this.#sendLeaseTimes(report, listLeases(result));
     };
     running.cancel = runScan(lane, this.#compute(report), done, (error) => {
       errors.report('web', error, 'report');
       this.invalidate();
-      for (const viewer of [...report.viewers.keys()]) {
+      for (const viewer of [...report.lastMessageByViewer.keys()]) {
         this.subscribe(viewer, null);
         viewer.refuse("Internal error: cannot show this page; see the node's log");
       }
@@ -118,29 +128,30 @@ export class OpenReports {
   }
 
   #cancel(): void {
-    this.#running?.cancel?.();
-    this.#running = null;
+    this.#runningScan?.cancel?.();
+    this.#runningScan = null;
   }
 
   *#compute(report: SharedReport): Scan<Report> {
     const { clock, createContext, errors } = this.#deps;
     const { query } = report;
     const context = createContext();
-    report.revision = context.view.revision;
+    report.scannedRevision = context.view.revision;
     if (!usesServices(query.name)) return yield* otherReports[query.name](context, query);
     const nowMs = clock.now();
-    const cache = this.#services ?? new ServiceCache(errors);
+    const cache = this.#serviceCache ?? new ServiceCache(errors);
     // The page may have closed while this scan was queued.
-    if (report.viewers.size > 0) this.#services = cache;
+    if (report.lastMessageByViewer.size > 0) this.#serviceCache = cache;
     const table = yield* cache.update(context.view, nowMs);
     return yield* serviceReports[query.name]({ ...context, table, nowMs }, query);
   }
 
-  #send({ query, revision, viewers }: SharedReport, report: Report): void {
+  #send({ query, scannedRevision, lastMessageByViewer }: SharedReport, report: Report): void {
     const message = encodeWebMessage({ kind: 'report', query, report });
-    for (const [viewer, last] of viewers) {
-      if (last === message || viewer.from > revision || !viewer.hasCapacity) continue;
-      viewers.set(viewer, message);
+    for (const [viewer, last] of lastMessageByViewer) {
+      if (last === message || viewer.seenRevision > scannedRevision || !viewer.hasCapacity)
+        continue;
+      lastMessageByViewer.set(viewer, message);
       viewer.send(message);
       viewer.flush();
     }
@@ -148,17 +159,18 @@ export class OpenReports {
 
   /** Only the leader knows when a lease expires. The request does not renew the leases. */
   #sendLeaseTimes(report: SharedReport, leases: readonly LeaseId[]): void {
-    if (leases.length === 0 || report.isTimingLeases) return;
-    report.isTimingLeases = true;
+    if (leases.length === 0 || report.isFetchingLeaseTimes) return;
+    report.isFetchingLeaseTimes = true;
     const send = (leftMs: LeaseTimesMessage['leftMs']): void => {
-      report.isTimingLeases = false;
+      report.isFetchingLeaseTimes = false;
       const message = encodeWebMessage({ kind: 'leaseTimes', leftMs });
-      for (const viewer of report.viewers.keys()) if (viewer.hasCapacity) viewer.send(message);
+      for (const viewer of report.lastMessageByViewer.keys())
+        if (viewer.hasCapacity) viewer.send(message);
     };
     const waiter = {
-      left: (times: readonly number[]) =>
+      onRemainingMs: (times: readonly number[]) =>
         send(Object.fromEntries(leases.map((id, i) => [id, Math.floor(times[i] ?? 0)]))),
-      failed: () => send({}),
+      onFailed: () => send({}),
       threw: (error: unknown) => {
         this.#deps.errors.report('web', error, 'lease times');
         send({});

@@ -14,50 +14,54 @@ export function containsWords(words: readonly string[], texts: readonly string[]
 
 /** Selects one page from items that arrive in any order, without retaining or sorting the rest. */
 export class Pager<Item> {
-  readonly words: readonly string[];
-  readonly #status: string;
-  readonly #after: string;
-  readonly #first: { readonly key: string; readonly item: Item }[] = [];
-  readonly #statuses: Record<string, number> = {};
-  #total = 0;
-  #offset = 0;
+  readonly searchWords: readonly string[];
+  readonly #statusFilter: string;
+  readonly #afterKey: string;
+  readonly #pageItems: { readonly key: string; readonly item: Item }[] = [];
+  readonly #countByStatus: Record<string, number> = {};
+  #matchCount = 0;
+  #earlierMatchCount = 0;
 
-  constructor({ search = '', status = '', after = '' }: Partial<ReportQuery> = {}) {
-    this.words = toSearchWords(search);
-    this.#status = status;
-    this.#after = after;
+  constructor({
+    search = '',
+    status: statusFilter = '',
+    after: afterKey = '',
+  }: Partial<ReportQuery> = {}) {
+    this.searchWords = toSearchWords(search);
+    this.#statusFilter = statusFilter;
+    this.#afterKey = afterKey;
   }
 
   /** Returns true if the texts together contain every word of the search. */
-  matches(texts: () => readonly string[]): boolean {
-    return this.words.length === 0 || containsWords(this.words, texts());
+  matchesSearch(texts: () => readonly string[]): boolean {
+    return this.searchWords.length === 0 || containsWords(this.searchWords, texts());
   }
 
   /** Adds an item that matches the search. Keys must be unique and not empty. */
   add(key: string, item: Item, status = ''): void {
-    if (status !== '') this.#statuses[status] = (this.#statuses[status] ?? 0) + 1;
-    if (this.#status !== '' && status !== this.#status) return;
-    this.#total += 1;
-    if (key <= this.#after) this.#offset += 1;
+    if (status !== '') this.#countByStatus[status] = (this.#countByStatus[status] ?? 0) + 1;
+    if (this.#statusFilter !== '' && status !== this.#statusFilter) return;
+    this.#matchCount += 1;
+    if (key <= this.#afterKey) this.#earlierMatchCount += 1;
     else this.#insert(key, item);
   }
 
   toPage<Row>(toRow: (item: Item) => Row): RowPage<Row> {
-    const hasMore = this.#offset + this.#first.length < this.#total;
+    const hasMore = this.#earlierMatchCount + this.#pageItems.length < this.#matchCount;
     return {
-      rows: this.#first.map(({ item }) => toRow(item)),
-      total: this.#total,
-      offset: this.#offset,
-      next: hasMore ? (this.#first.at(-1)?.key ?? null) : null,
-      statuses: this.#statuses,
+      rows: this.#pageItems.map(({ item }) => toRow(item)),
+      total: this.#matchCount,
+      offset: this.#earlierMatchCount,
+      next: hasMore ? (this.#pageItems.at(-1)?.key ?? null) : null,
+      statuses: this.#countByStatus,
     };
   }
 
   #insert(key: string, item: Item): void {
-    const last = this.#first[limits.webReportRows - 1];
+    const last = this.#pageItems[limits.webReportRows - 1];
     if (last !== undefined && last.key < key) return;
-    const index = this.#first.findLastIndex((other) => other.key < key) + 1;
-    this.#first.splice(index, 0, { key, item });
-    if (this.#first.length > limits.webReportRows) this.#first.pop();
+    const index = this.#pageItems.findLastIndex((other) => other.key < key) + 1;
+    this.#pageItems.splice(index, 0, { key, item });
+    if (this.#pageItems.length > limits.webReportRows) this.#pageItems.pop();
   }
 }

@@ -7,10 +7,10 @@ import {
   wildcardLabel,
 } from '../../../../core/services/index.ts';
 import type { Scan } from '../../../../core/tree/index.ts';
-import { clip } from './context.ts';
+import { truncateText } from './context.ts';
 import { Pager } from './pager.ts';
-import { parseSteps } from './service-cache.ts';
-import { type ServicesContext, seesService, summariseService } from './services.ts';
+import { scanStepsPerParse } from './service-cache.ts';
+import { maySeeService, type ServicesContext, summariseService } from './services.ts';
 import type { Report, ReportQuery, RouteRow } from './types.ts';
 
 type Target = Pick<RouteRow, 'status' | 'reason'>;
@@ -20,7 +20,7 @@ export function* reportRoutes(context: ServicesContext, query: ReportQuery): Sca
   const targets = new Map<string, Target>();
   const within = `${routesDirectory}/`;
   for (const path of context.view.files.scan(routesDirectory, true, within)) {
-    yield parseSteps;
+    yield scanStepsPerParse;
     if (path === null) continue;
     if (!path.startsWith(within)) break;
     if (parentPath(path) === routesDirectory) yield* addHost(context, path, pager, targets);
@@ -41,25 +41,33 @@ function* addHost(
   const routes = parseRouteFile(name, file.body);
   if (typeof routes === 'string') {
     const row = { path, host, prefix: '', service: '', tag: null, options: [], reason: routes };
-    if (pager.matches(() => [host])) pager.add(name, { ...row, status: 'invalid' }, 'invalid');
+    if (pager.matchesSearch(() => [host]))
+      pager.add(name, { ...row, status: 'invalid' }, 'invalid');
     return;
   }
   // The position identifies a route, because its prefix may be too long for a page's request.
   for (const [index, [prefix, route]] of [...routes].entries()) {
     yield 2;
     const { service, tag } = route;
-    if (!pager.matches(() => [host + prefix, service, tag ?? ''])) continue;
+    if (!pager.matchesSearch(() => [host + prefix, service, tag ?? ''])) continue;
     const key = JSON.stringify([service, tag]);
     const target = targets.get(key) ?? (yield* evaluateTarget(context, route));
     targets.set(key, target);
     const options = enabledRouteOptions(route);
-    const row = { path, host, prefix: clip(prefix), service, tag: tag && clip(tag), options };
+    const row = {
+      path,
+      host,
+      prefix: truncateText(prefix),
+      service,
+      tag: tag && truncateText(tag),
+      options,
+    };
     pager.add(`${name} ${String(index).padStart(5)}`, { ...row, ...target }, target.status);
   }
 }
 
 function* evaluateTarget(context: ServicesContext, { service, tag }: Route): Scan<Target> {
-  if (!seesService(context, service)) {
+  if (!maySeeService(context, service)) {
     return { status: 'unknown', reason: 'your secret may not read this service' };
   }
   const summary = yield* summariseService(context, service, { tag });

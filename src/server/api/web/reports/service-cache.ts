@@ -4,14 +4,14 @@ import { ServiceTable, servicesDirectory } from '../../../../core/services/index
 import type { Event, Scan, View } from '../../../../core/tree/index.ts';
 
 /** The cost of parsing one file, in scan steps (one step is about one examined file). */
-export const parseSteps = 8;
+export const scanStepsPerParse = 8;
 const prefix = `${servicesDirectory}/`;
 
 /** The parsed services that a group of pages may read. It exists only while one of them needs it. */
 export class ServiceCache {
   readonly #table: ServiceTable;
   /** The changed files, each with the body that was last written to it, if that is small. */
-  #changed = new Map<Path, Uint8Array | null>();
+  #changedBodyByPath = new Map<Path, Uint8Array | null>();
   #isLoaded = false;
 
   constructor(errors: InternalErrors) {
@@ -22,15 +22,15 @@ export class ServiceCache {
   recordChange({ kind, path, body }: Event): boolean {
     if (!path.startsWith(prefix)) return true;
     const isSmall = kind === 'set' && body.length <= limits.serviceFileBytesMax;
-    this.#changed.set(path, isSmall ? body : (this.#changed.get(path) ?? null));
-    return this.#changed.size <= limits.webServiceChangesMax;
+    this.#changedBodyByPath.set(path, isSmall ? body : (this.#changedBodyByPath.get(path) ?? null));
+    return this.#changedBodyByPath.size <= limits.webServiceChangesMax;
   }
 
   /** Brings the table up to date with `view`, which must be the latest when the scan starts. */
   *update(view: View, nowMs: number): Scan<ServiceTable> {
     const table = this.#table;
-    const changed = this.#changed;
-    this.#changed = new Map();
+    const changed = this.#changedBodyByPath;
+    this.#changedBodyByPath = new Map();
     if (!this.#isLoaded) yield* this.#load(view);
     for (const [path, body] of changed) {
       if (!this.#read(view, path)) {
@@ -38,7 +38,7 @@ export class ServiceCache {
         if (body !== null) table.set({ path, body, lease: null, atMs: null });
         table.delete(path, nowMs);
       }
-      yield parseSteps;
+      yield scanStepsPerParse;
     }
     return table;
   }
@@ -47,7 +47,7 @@ export class ServiceCache {
     for (const path of view.files.scan(servicesDirectory, true, prefix)) {
       if (path !== null && !path.startsWith(prefix)) break;
       if (path !== null) this.#read(view, path);
-      yield parseSteps;
+      yield scanStepsPerParse;
     }
     this.#isLoaded = true;
   }

@@ -8,7 +8,7 @@ import {
   weightFile,
 } from '../../../../core/services/index.ts';
 import type { Scan } from '../../../../core/tree/index.ts';
-import { clip, type ReportContext } from './context.ts';
+import { type ReportContext, truncateText } from './context.ts';
 import { containsWords, Pager } from './pager.ts';
 import type { InstanceRow, Report, ReportQuery, ServiceRow, ServiceStatus } from './types.ts';
 
@@ -20,9 +20,9 @@ export type ServicesContext = ReportContext & {
 type ServiceSummary = {
   readonly row: ServiceRow;
   /** The addresses that get no requests, because one of their instances is draining or out. */
-  readonly excluded: ReadonlySet<string>;
+  readonly excludedAddresses: ReadonlySet<string>;
   /** True if the service's name and one of its instances contain the search words. */
-  readonly isMatch: boolean;
+  readonly matchesSearch: boolean;
 };
 
 const toSearchTexts = (service: string, listed: ListedInstance): string[] => {
@@ -31,7 +31,7 @@ const toSearchTexts = (service: string, listed: ListedInstance): string[] => {
 };
 
 /** Returns true if the viewer may read any instance of the service, and its weight. */
-export const seesService = ({ scope }: ReportContext, name: string): boolean =>
+export const maySeeService = ({ scope }: ReportContext, name: string): boolean =>
   scope === null || [instanceFile, weightFile].every((file) => scope.mayRead(file(name, '_')));
 
 /**
@@ -45,28 +45,32 @@ export function* summariseService(
 ): Scan<ServiceSummary | null> {
   const states: Partial<Record<ListedState, number>> = {};
   const tags = new Set<string>();
-  const excluded = new Set<string>();
+  const excludedAddresses = new Set<string>();
   const candidates: { readonly address: string; readonly state: ListedState }[] = [];
-  let isMatch = words.length === 0;
+  let matchesSearch = words.length === 0;
   for (const listed of context.table.eachInstance(name, context.nowMs)) {
     const { address = '', tags: own = [] } = listed.instance ?? {};
     yield 1 + own.length;
     const state = listedState(listed);
-    if (state === 'out' || state === 'draining') excluded.add(address);
+    if (state === 'out' || state === 'draining') excludedAddresses.add(address);
     if (tag !== null && !own.includes(tag)) continue;
     states[state] = (states[state] ?? 0) + 1;
     if (state !== 'ignored' && listed.weight > 0) candidates.push({ address, state });
-    for (const each of own) if (tags.size < limits.webReportItems) tags.add(clip(each));
-    isMatch ||= containsWords(words, toSearchTexts(name, listed));
+    for (const each of own) if (tags.size < limits.webReportItems) tags.add(truncateText(each));
+    matchesSearch ||= containsWords(words, toSearchTexts(name, listed));
   }
   if (Object.keys(states).length === 0) return null;
   const inRotation = new Set<ListedState>();
   for (const { address, state } of candidates) {
-    if (!excluded.has(address)) inRotation.add(state);
+    if (!excludedAddresses.has(address)) inRotation.add(state);
     yield 1;
   }
-  const status = seesService(context, name) ? toStatus(states, inRotation) : 'unknown';
-  return { row: { name, status, states, tags: [...tags].sort() }, excluded, isMatch };
+  const status = maySeeService(context, name) ? toStatus(states, inRotation) : 'unknown';
+  return {
+    row: { name, status, states, tags: [...tags].sort() },
+    excludedAddresses,
+    matchesSearch,
+  };
 }
 
 function toStatus(states: ServiceRow['states'], used: ReadonlySet<ListedState>): ServiceStatus {
@@ -76,9 +80,9 @@ function toStatus(states: ServiceRow['states'], used: ReadonlySet<ListedState>):
 
 export function* reportServices(context: ServicesContext, query: ReportQuery): Scan<Report> {
   const pager = new Pager<ServiceRow>(query);
-  for (const name of context.table.names()) {
-    const summary = yield* summariseService(context, name, { words: pager.words });
-    if (summary?.isMatch === true) pager.add(name, summary.row, summary.row.status);
+  for (const name of context.table.serviceNames()) {
+    const summary = yield* summariseService(context, name, { words: pager.searchWords });
+    if (summary?.matchesSearch === true) pager.add(name, summary.row, summary.row.status);
   }
   return { name: 'services', page: pager.toPage((row) => row) };
 }
@@ -88,7 +92,7 @@ export function* reportService(context: ServicesContext, query: ReportQuery): Sc
   const summary = yield* summariseService(context, name);
   const pager = new Pager<ListedInstance>(query);
   for (const listed of context.table.eachInstance(name, context.nowMs)) {
-    if (pager.matches(() => toSearchTexts(name, listed))) {
+    if (pager.matchesSearch(() => toSearchTexts(name, listed))) {
       pager.add(listed.id, listed, listedState(listed));
     }
     yield 2;
@@ -106,15 +110,16 @@ function toInstanceRow(
   const { id, instance, sinceMs, trouble, weight, weightError } = listed;
   const { address = '', reason = '', tags = [], version = '' } = instance ?? {};
   const status = listedState(listed);
-  const isShadowed = ['passing', 'failing'].includes(status) && summary?.excluded.has(address);
+  const isShadowed =
+    ['passing', 'failing'].includes(status) && summary?.excludedAddresses.has(address);
   const shadow = isShadowed && 'gets no requests: another instance drains this address';
   return {
     id,
     status,
     address,
-    version: clip(version),
-    tags: tags.slice(0, limits.webReportItems).map(clip),
-    reason: clip(trouble ?? [shadow, reason, weightError].filter(Boolean).join('; ')),
+    version: truncateText(version),
+    tags: tags.slice(0, limits.webReportItems).map(truncateText),
+    reason: truncateText(trouble ?? [shadow, reason, weightError].filter(Boolean).join('; ')),
     weight,
     weightRevision: view.files.get(weightFile(service, id))?.changed ?? 0,
     sinceMs,

@@ -3,31 +3,31 @@ import {
   anyHost,
   type Endpoint,
   type HostRoutes,
+  inferServiceFromHost,
   matchRoute,
   parseRoutes,
-  serviceOfHost,
 } from '../../../../../src/core/services/index.ts';
 
 /** Services and routes that a test controls. */
 export class FakeServiceDirectory implements ServiceDirectory {
-  isKnown = true;
+  isLoaded = true;
   readonly #services = new Map<string, readonly Endpoint[]>();
   readonly #routes = new Map<string, HostRoutes>();
   readonly #calls = new Set<() => void>();
 
-  readonly endpoints = (service: string) => this.usable(service, null);
+  readonly endpoints = (service: string) => this.usableEndpoints(service, null);
 
-  readonly usable = (service: string, tag: string | null): readonly Endpoint[] | null => {
+  readonly usableEndpoints = (service: string, tag: string | null): readonly Endpoint[] | null => {
     const all = this.#services.get(service) ?? null;
     return tag === null ? all : (all?.filter(({ tags }) => tags.includes(tag)) ?? null);
   };
 
-  readonly address = () => null;
+  readonly instanceAddress = () => null;
 
-  readonly route = (host: string, path: string, allowsImplicit: () => boolean) => {
+  readonly findRoute = (host: string, path: string, allowsImplicit: () => boolean) => {
     const routes = this.#routes.get(host);
     if (routes !== undefined) return matchRoute(routes, path);
-    const service = serviceOfHost(host, 'doozer');
+    const service = inferServiceFromHost(host, 'doozer');
     if (service !== null) return allowsImplicit() ? { service, tag: null } : null;
     const others = this.#routes.get(anyHost);
     return others === undefined ? null : matchRoute(others, path);

@@ -35,8 +35,8 @@ export async function startProxy(parts: Partial<ProxyDeps> = {}): Promise<Proxie
   const directory = new FakeServiceDirectory();
   const defaults = { clock: systemClock(), logger: silentLogger };
   // Tests of reused connections must not depend on the speed of the machine.
-  const times = { idleMs: 600_000, ...parts.times };
-  const proxy = new HttpProxy({ directory, ...defaults, ...parts, times });
+  const timeouts = { idleMs: 600_000, ...parts.timeouts };
+  const proxy = new HttpProxy({ directory, ...defaults, ...parts, timeouts });
   onTestFinished(() => proxy.stop());
   const address = await proxy.listen('127.0.0.1:0');
   return { proxy, directory, port: Number(address.split(':')[1]) };

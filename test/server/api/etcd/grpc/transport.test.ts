@@ -29,23 +29,27 @@ const request = (id, flags = END) =>
 const large = { kvs: [{ key: 'a', value: new Uint8Array(mib) }] };
 
 /** A transport between a recording socket and calls that the test answers itself. */
-function connect({ first = handshake, unsent = new UnsentBudget(), refusal = null } = {}) {
+function connect({
+  first = handshake,
+  unsent: unsentBudget = new UnsentBudget(),
+  getAccessError = null,
+} = {}) {
   const clock = new FakeClock();
   const logger = { debug: () => {}, error: () => {} };
   const errors = new InternalErrors({ clock, logger });
-  const unfinished = new PartialFrameBudget({ clock });
+  const partialFrameBudget = new PartialFrameBudget({ clock });
   const writes = [];
   const calls = [];
   const wire = {
     address: '127.0.0.1',
     unsentBytes: 0,
-    isFull: false,
+    isSendBufferFull: false,
     isCut: false,
     write: (chunks) => writes.push(Buffer.concat(chunks).toString('latin1')),
     pause: () => {},
     resume: () => {},
     close: () => {},
-    cut: () => {
+    destroy: () => {
       wire.isCut = true;
     },
   };
@@ -60,17 +64,17 @@ function connect({ first = handshake, unsent = new UnsentBudget(), refusal = nul
     },
   };
   const transport = new GrpcTransport(
-    { clock, logger, errors, unsent, unfinished },
+    { clock, logger, errors, unsentBudget, partialFrameBudget },
     wire,
     dispatcher,
-    refusal,
+    getAccessError,
   );
   const send = async (...parts) => {
-    transport.received(join(...parts));
+    transport.onData(join(...parts));
     await clock.quiet();
   };
-  transport.received(first);
-  return { transport, calls, clock, errors, send, unfinished, wire, writes };
+  transport.onData(first);
+  return { transport, calls, clock, errors, send, unfinished: partialFrameBudget, wire, writes };
 }
 
 describe('the acknowledgement of a ping', () => {
@@ -117,7 +121,7 @@ test('passes the token, the leader requirement and the timeout to the call', asy
     { method: methods.range, token: 'u', requiresLeader: false, timeoutMs: null },
   ]);
   await send(reset(1));
-  expect(calls.map(({ events }) => events)).toEqual([['cancel'], ['message', 'halfClose']]);
+  expect(calls.map(({ onEvents }) => onEvents)).toEqual([['cancel'], ['message', 'halfClose']]);
 });
 
 test('sends the responses of one task in one write', async () => {
@@ -135,19 +139,19 @@ test('sends the responses of one task in one write', async () => {
 test('runs a unary call once, and fails it if it has no request', async () => {
   const { calls, send, writes } = connect();
   await send(open(1), request(1, 0), request(1), open(3), frame(0, END, 3));
-  expect(calls.map(({ events }) => events)).toEqual([['message', 'halfClose'], ['cancel']]);
+  expect(calls.map(({ onEvents }) => onEvents)).toEqual([['message', 'halfClose'], ['cancel']]);
   expect(writes.join()).toContain('without a request message');
 });
 
 test('stops reading a stream whose responses are not read, and resumes it later', async () => {
   const { calls, send } = connect();
   await send(open(1, 'watch'));
-  const [{ events, stream }] = calls;
+  const [{ onEvents, stream }] = calls;
   stream.send({ events: [{ kv: large.kvs[0] }] });
   await send(repeat(3, () => data(1, message(new Uint8Array(0)))));
-  expect(events).toEqual(['message']);
+  expect(onEvents).toEqual(['message']);
   await send(openWindows);
-  expect(events).toEqual(['message', 'message', 'message', 'drain']);
+  expect(onEvents).toEqual(['message', 'message', 'message', 'drain']);
 });
 
 test('refuses calls above the unsent budget, and closes the connection at twice the budget', async () => {
@@ -165,8 +169,8 @@ test('refuses calls above the unsent budget, and closes the connection at twice 
 
   for (const { stream } of calls.slice(2)) stream.send(large);
   expect(wire.isCut).toBe(true);
-  transport.closed();
-  expect(unsent.bytes).toBe(0);
+  transport.onClosed();
+  expect(unsent.usedBytes).toBe(0);
 });
 
 test('wakes the calls that waited for the unsent budget', async () => {
@@ -175,16 +179,16 @@ test('wakes the calls that waited for the unsent budget', async () => {
   calls[0].stream.send(large);
   expect(calls[1].stream.hasCapacity()).toBe(false);
   await send(openWindows);
-  expect(calls[1].events).toEqual(['drain']);
+  expect(calls[1].onEvents).toEqual(['drain']);
 });
 
 test('times out an incomplete handshake or message, but not an idle connection', async () => {
   const [silent, stalled, idle] = [connect({ first: preface }), connect(), connect()];
   await stalled.send(open(1), data(1, message(new Uint8Array(100)).subarray(0, 50)));
-  expect(stalled.unfinished.bytes).toBeGreaterThan(0);
+  expect(stalled.unfinished.bufferedBytes).toBeGreaterThan(0);
   for (const { clock } of [silent, stalled, idle]) clock.pass(2 * limits.partialMessageTimeoutMs);
   expect([silent, stalled, idle].map(({ wire }) => wire.isCut)).toEqual([true, true, false]);
-  expect(stalled.unfinished.bytes).toBe(0);
+  expect(stalled.unfinished.bufferedBytes).toBe(0);
 });
 
 test('tells a rejected client the reason, and then closes', async () => {

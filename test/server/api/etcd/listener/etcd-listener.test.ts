@@ -159,7 +159,7 @@ test('with TLS, it negotiates both protocols, requires a certificate and reloads
   };
   expect(await handshake('h2', 'http/1.1')).toEqual(['http/1.1', 'doozer test node']);
   install('node-b');
-  node.daemon.reload();
+  node.daemon.reloadCertificates();
   expect(await handshake('h2')).toEqual(['h2', 'doozer test node-b']);
 
   expect(await node.grpc(pemFiles('client', 'ca') as never).get('a')).toBeNull();

@@ -80,7 +80,7 @@ describe('creating and cancelling', () => {
     etcd.write({ a: '1' });
     expect(take()).toEqual(['0 created at 1', '0 a=1@2']);
     call.input.cancel();
-    expect([etcd.server.waiting.waits, etcd.node.etcdListeners.size]).toEqual([0, 0]);
+    expect([etcd.server.waitCounter.waitCount, etcd.node.etcdListeners.size]).toEqual([0, 0]);
   });
 });
 
@@ -328,12 +328,12 @@ test('delays large events while the node has too many unsent bytes', () => {
   };
   create(all);
   take();
-  etcd.unsent.bytes = etcd.unsent.bytesMax + 1;
+  etcd.unsent.usedBytes = etcd.unsent.bytesMax + 1;
   etcd.write({ a: 'small' });
   expect(revisions()).toEqual([2]);
   etcd.write({ a: 'x'.repeat(2 ** 20) });
   etcd.write({ a: 'small' });
   expect(revisions()).toEqual([2]);
-  etcd.unsent.bytes = 0;
+  etcd.unsent.usedBytes = 0;
   expect(revisions()).toEqual([2, 3, 4]);
 });

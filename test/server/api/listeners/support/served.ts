@@ -31,16 +31,16 @@ export const realClock: Clock = {
 export type ServedNodeOptions = Partial<
   Pick<
     ClientListenerDeps,
-    | 'browsers'
-    | 'peers'
+    | 'browserRules'
+    | 'handlePeerUpgrade'
     | 'places'
     | 'unsentBytesMax'
     | 'partialMessageBytesMax'
     | 'partialMessageTimeoutMs'
-    | 'meters'
+    | 'metricSources'
   >
 > &
-  Partial<Pick<ServerDeps, 'secrets' | 'limits' | 'rethrows'>> & {
+  Partial<Pick<ServerDeps, 'secrets' | 'limits' | 'shouldRethrow'>> & {
     readonly host?: Host;
     readonly clock?: Clock;
   };
@@ -60,8 +60,8 @@ export class ServedNode {
       logger: silentLogger,
       secrets: options.secrets ?? { rw: '', ro: '' },
       sha256,
-      rethrows: options.rethrows ?? true,
-      about: {
+      shouldRethrow: options.shouldRethrow ?? true,
+      nodeInfo: {
         address: () => this.listener.address(),
         version: 'test',
         ...(options.host && { host: options.host }),
@@ -73,9 +73,9 @@ export class ServedNode {
       server: this.server,
       clock,
       logger: silentLogger,
-      peers: options.peers ?? (() => '404 Not Found'),
-      ...(options.meters && { meters: options.meters }),
-      ...(options.browsers && { browsers: options.browsers }),
+      handlePeerUpgrade: options.handlePeerUpgrade ?? (() => '404 Not Found'),
+      ...(options.metricSources && { metricSources: options.metricSources }),
+      ...(options.browserRules && { browserRules: options.browserRules }),
       ...(options.limiter && { limiter: options.limiter }),
       ...(options.unsentBytesMax !== undefined && { unsentBytesMax: options.unsentBytesMax }),
       ...(options.partialMessageBytesMax !== undefined && {

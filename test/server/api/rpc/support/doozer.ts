@@ -72,13 +72,13 @@ export class LegacyConversation {
       logger: silentLogger,
       secrets: { rw: options.rw ?? '', ro: options.ro ?? '' },
       sha256,
-      about: { address: () => '127.0.0.1:8046', version: 'test' },
+      nodeInfo: { address: () => '127.0.0.1:8046', version: 'test' },
       limits: options.limits ?? {},
     });
-    this.session = this.server.openLegacy(
+    this.session = this.server.openLegacySession(
       {
-        answer: (response) => this.answers.push(describe(response)),
-        drop: (reason) => this.answers.push(`dropped: ${reason}`),
+        sendResponse: (response) => this.answers.push(describe(response)),
+        dropConnection: (reason) => this.answers.push(`dropped: ${reason}`),
       },
       () => {
         this.capacityEvents += 1;

@@ -41,7 +41,7 @@ import type {
   LogFeed,
   NodeHandle,
   NodeStatus,
-  PastEvent,
+  PastEventSearch,
   ProposalWaiter,
   ViewWaiter,
 } from '../../../../../src/server/node/index.ts';
@@ -96,17 +96,17 @@ export class FakeNode implements NodeHandle {
   logMembers: readonly string[] | null = null;
 
   /** A stub: the log feed tests use real nodes. */
-  readonly openStates = {
+  readonly snapshotReaders = {
     open: () => Promise.reject(new ClusterError('ERR_TIMEOUT', 'the fake node has no snapshot')),
   };
   readonly feed: LogFeed = {
     committed: { index: logIndex(0), term: term(0) },
-    digests: [],
-    after: () => null,
-    whenAfter: () => () => {},
+    agreedDigests: [],
+    readAfter: () => null,
+    waitForEntryAfter: () => () => {},
   };
 
-  /** The `revisionsMax` of each call to `pastEvent`. */
+  /** The `revisionsMax` of each call to `findPastEvent`. */
   readonly looks: number[] = [];
   /** Leases that were kept alive. */
   readonly kept: LeaseId[] = [];
@@ -120,50 +120,50 @@ export class FakeNode implements NodeHandle {
   ): void {
     this.proposed.push(command);
     const error = this.failsWith ?? checkVersion(command, this.state.behaviourVersion);
-    if (error !== null) waiter.failed(error);
+    if (error !== null) waiter.onFailed(error);
     else if (this.holdsWrites) this.heldWrites.push([command, waiter, inSession, author]);
-    else waiter.applied(this.apply(command, inSession, author));
+    else waiter.onApplied(this.apply(command, inSession, author));
   }
 
   /** Returns a lease's remaining time after a keep-alive. By default this is its full length. */
   leftMs = (lengthMs: number): number => lengthMs;
 
   keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
-    if (this.failsWith !== null) return waiter.failed(this.failsWith);
+    if (this.failsWith !== null) return waiter.onFailed(this.failsWith);
     if (renew) this.kept.push(...leases);
     const lengthOf = (id: LeaseId) => this.state.leases.get(leaseKey(id))?.lengthMs ?? 0;
-    waiter.left(leases.map((id) => this.leftMs(lengthOf(id))));
+    waiter.onRemainingMs(leases.map((id) => this.leftMs(lengthOf(id))));
   }
 
   /** The members that run an older release or are unreachable. */
-  behind: { id: NodeId; isThere: boolean }[] = [];
+  behind: { id: NodeId; isConnected: boolean }[] = [];
 
   membersOnOlderRelease() {
     return this.behind;
   }
 
-  ageMs(): number | null {
+  stateAgeMs(): number | null {
     return this.age;
   }
 
   read(waiter: ViewWaiter): void {
-    if (this.failsWith !== null) waiter.failed(this.failsWith);
+    if (this.failsWith !== null) waiter.onFailed(this.failsWith);
     else if (this.holdsReads) this.heldReads.push(waiter);
-    else waiter.ready(this.state);
+    else waiter.onReady(this.state);
   }
 
   releaseWrites(): void {
     for (const [command, waiter, inSession, author] of this.heldWrites.splice(0)) {
-      waiter.applied(this.apply(command, inSession, author));
+      waiter.onApplied(this.apply(command, inSession, author));
     }
   }
 
   releaseReads(): void {
-    for (const waiter of this.heldReads.splice(0)) waiter.ready(this.state);
+    for (const waiter of this.heldReads.splice(0)) waiter.onReady(this.state);
   }
 
   failReads(error: ClusterError): void {
-    for (const waiter of this.heldReads.splice(0)) waiter.failed(error);
+    for (const waiter of this.heldReads.splice(0)) waiter.onFailed(error);
   }
 
   view(): TreeState {
@@ -181,9 +181,9 @@ export class FakeNode implements NodeHandle {
     return this.oldest;
   }
 
-  whenRevision(at: Revision, waiter: ViewWaiter): Cancel {
+  waitForRevision(at: Revision, waiter: ViewWaiter): Cancel {
     if (at <= this.state.revision) {
-      waiter.ready(this.states[at] as TreeState);
+      waiter.onReady(this.states[at] as TreeState);
       return () => {};
     }
     const future = { at, waiter };
@@ -191,26 +191,26 @@ export class FakeNode implements NodeHandle {
     return () => this.futures.delete(future);
   }
 
-  pastEvent(glob: Glob, from: Revision, revisionsMax: number): PastEvent {
+  findPastEvent(glob: Glob, from: Revision, revisionsMax: number): PastEventSearch {
     this.looks.push(revisionsMax);
-    if (from < this.oldest) return { kind: 'compacted', oldest: this.oldest };
+    if (from < this.oldest) return { kind: 'compacted', oldestRevision: this.oldest };
     const end = Math.min(from + revisionsMax, this.state.revision + 1);
     for (let r: number = from; r < end; r++) {
       const event = this.events[r];
-      if (event && glob.matches(event.path)) return { kind: 'found', event, work: 1 };
+      if (event && glob.matches(event.path)) return { kind: 'found', event, matchCost: 1 };
     }
-    return { kind: 'none', next: revision(Math.max(from, end)) };
+    return { kind: 'none', nextRevision: revision(Math.max(from, end)) };
   }
 
   watch(glob: Glob, from: Revision, watcher: EventWatcher): Cancel {
     if (from < this.oldest) {
-      watcher.compacted(this.oldest);
+      watcher.onCompacted(this.oldest);
       return () => {};
     }
     const cancel = this.#add({ glob, from, watcher });
     for (let r: number = from; r <= this.state.revision; r++) {
       const event = this.events[r];
-      if (event && glob.matches(event.path)) watcher.event(event);
+      if (event && glob.matches(event.path)) watcher.onEvent(event);
     }
     return cancel;
   }
@@ -222,11 +222,11 @@ export class FakeNode implements NodeHandle {
 
   async transferLeadership(): Promise<void> {}
 
-  leads(): boolean {
+  isLeader(): boolean {
     return this.isLeading;
   }
 
-  serves(): boolean {
+  isServing(): boolean {
     return !this.isDiverged;
   }
 
@@ -240,7 +240,7 @@ export class FakeNode implements NodeHandle {
     return () => this.etcdListeners.delete(listener);
   }
 
-  onMembers(listener: () => void): Cancel {
+  onMembershipChange(listener: () => void): Cancel {
     this.membersListeners.add(listener);
     return () => this.membersListeners.delete(listener);
   }
@@ -259,7 +259,7 @@ export class FakeNode implements NodeHandle {
   counts(): NodeCounts {
     return {
       ...new Counters(),
-      proposals: this.proposed.length,
+      proposalCount: this.proposed.length,
       proposalsWaiting: 0,
       readsWaiting: 0,
       logTailBytes: 0,
@@ -275,7 +275,7 @@ export class FakeNode implements NodeHandle {
     return {
       id: fakeId,
       boot: bootNumber(1),
-      life: 'ready',
+      phase: 'ready',
       clusterName: 'test',
       lineage: { clusterId: clusterId('CCCCDDDDEEEEFFFF'), epoch: 1, epochId: '' },
       raft: {
@@ -283,36 +283,36 @@ export class FakeNode implements NodeHandle {
         term: term(1),
         leader: this.leader,
         commitIndex: this.state.appliedIndex,
-        last: at,
+        lastPosition: at,
         firstIndex: logIndex(1),
         membership: inLog === undefined ? applied : { ...membership, addresses: new Map(inLog) },
         membershipAt: at,
-        changePending: false,
-        established: this.isLeading,
-        transferring: false,
+        isMembershipChanging: false,
+        isEstablishedLeader: this.isLeading,
+        isTransferringLeadership: false,
         suspect: null,
-        progress: [],
+        followerProgress: [],
       },
       appliedIndex: this.state.appliedIndex,
-      newestCommit: this.state.appliedIndex,
-      commits: this.isLeading ? { waitingMs: 0, sinceMs: 300 } : null,
-      members: applied,
-      membersAt: at,
+      highestKnownCommit: this.state.appliedIndex,
+      commitLag: this.isLeading ? { waitingMs: 0, sinceCommitMs: 300 } : null,
+      membership: applied,
+      membershipAt: at,
       revision: this.state.revision,
       workRevision: this.state.revision,
       peers: this.peers,
       leadingForMs: this.isLeading ? 1000 : null,
-      sinceChangeMs: 1000,
-      diskFull: false,
+      sinceVoterChangeMs: 1000,
+      isDiskFull: false,
       diskWaitMs: 0,
       isSuperseded: false,
-      waitsFor: null,
-      isOlderCopy: false,
+      awaitedConfirmers: null,
+      isDataDirectoryOutdated: false,
       replica: null,
       keysAtRisk: null,
       hasBackup: false,
       memory: { usedBytes: 2048, quotaBytes: 1024 * 1024, limitedBy: this.id },
-      digests: { diverged: null, outvoted: [], dispute: null },
+      digestComparison: { ownDivergence: null, divergedPeers: [], dispute: null },
     };
   }
 
@@ -373,12 +373,12 @@ export class FakeNode implements NodeHandle {
     for (const watch of [...this.watches]) {
       if (!this.watches.has(watch)) continue;
       if (event.revision < watch.from || !watch.glob.matches(event.path)) continue;
-      watch.watcher.event(event);
+      watch.watcher.onEvent(event);
     }
     for (const future of [...this.futures]) {
       if (future.at > event.revision) continue;
       this.futures.delete(future);
-      future.waiter.ready(this.state);
+      future.waiter.onReady(this.state);
     }
   }
 

@@ -178,18 +178,18 @@ export class NativeConversation {
       logger: options.logger ?? silentLogger,
       secrets: { rw: '', ro: '', ...options },
       sha256,
-      audit: options.audit,
-      rethrows: options.rethrows ?? true,
-      about: {
+      auditedGlobs: options.audit,
+      shouldRethrow: options.rethrows ?? true,
+      nodeInfo: {
         address: () => '127.0.0.1:8046',
         version: 'test',
         ...(options.host && { host: options.host }),
       },
       limits: options.limits ?? {},
     });
-    const opened = this.server.openNative(
+    const opened = this.server.openNativeSession(
       { version: 6, clusterName: 'test', secret: options.secret ?? '', client: 'test' },
-      { answer: (reply) => this.replies.push(reply), hasCapacity: () => this.hasCapacity },
+      { sendReply: (reply) => this.replies.push(reply), hasCapacity: () => this.hasCapacity },
       () => {},
       options.address,
     );

@@ -31,7 +31,7 @@ export class MemoryConnection {
       if (line.#isClosed) return;
       line.#isClosed = true;
       clock.soon(() => {
-        line.#connection.closed();
+        line.#connection.onClosed();
         line.#closed(reason);
       });
     };
@@ -40,7 +40,7 @@ export class MemoryConnection {
       get unsentBytes() {
         return line.#held.reduce((sum, { length }) => sum + length, 0);
       },
-      get isFull() {
+      get isSendBufferFull() {
         return line.isFull;
       },
       get isClosed() {
@@ -54,19 +54,19 @@ export class MemoryConnection {
       pause: () => {},
       resume: () => {},
       close: (_, reason) => over(reason),
-      cut: () => over('cut'),
+      destroy: () => over('cut'),
     };
     const parts = {
       server,
       clock,
       logger: silentLogger,
-      unsent: new UnsentBudget(),
+      unsentBudget: new UnsentBudget(),
       unsentBytesMax,
     };
     this.#connection = new NativeConnection(parts, wire);
     this.socket = {
       send: (bytes) =>
-        clock.soon(() => line.#isClosed || line.#connection.received(Uint8Array.from(bytes))),
+        clock.soon(() => line.#isClosed || line.#connection.onData(Uint8Array.from(bytes))),
       onMessage: (handler) => {
         line.#message = handler;
       },
@@ -81,7 +81,7 @@ export class MemoryConnection {
   drain(): void {
     this.isFull = false;
     for (const bytes of this.#held.splice(0)) this.#message(Uint8Array.from(bytes));
-    this.#connection.drained();
+    this.#connection.onDrained();
   }
 }
 
@@ -102,7 +102,7 @@ export class ServedNode {
       random: systemRandom(),
       logger: silentLogger,
       secrets,
-      about: { address: () => 'a:1', version: 'test' },
+      nodeInfo: { address: () => 'a:1', version: 'test' },
     });
   }
 

@@ -16,7 +16,11 @@ const secrets = { rw: 'the-secret', ro: 'read-only' };
 const bearer = (secret: string) => ({ ...fromConsole, authorization: `Bearer ${secret}` });
 
 async function start(options = {}) {
-  const node = await testNodes.start('0', { web: '127.0.0.1:0', webExplicit: true, ...options });
+  const node = await testNodes.start('0', {
+    web: '127.0.0.1:0',
+    isWebAddressExplicit: true,
+    ...options,
+  });
   const client = await testNodes.clientWith({
     addresses: [node.address],
     secret: options.secrets?.rw ?? '',

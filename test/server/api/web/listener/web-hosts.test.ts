@@ -13,7 +13,7 @@ async function start(options = {}) {
   const browsers = { origins: [], hosts: ['doozer.example'] };
   const node = await testNodes.start('0', {
     web: '127.0.0.1:0',
-    webExplicit: true,
+    isWebAddressExplicit: true,
     browsers,
     ...options,
   });

@@ -72,15 +72,15 @@ test('the whole page is under 130 KB compressed, and its assets are cacheable', 
   for (const name of assets.names) {
     const asset = assets.get(name);
     if (asset === null) throw new Error(`missing asset ${name}`);
-    expect(gunzipSync(asset.gzip)).toEqual(asset.text);
-    bytes += asset.gzip.length + 400;
+    expect(gunzipSync(asset.gzippedBody)).toEqual(asset.body);
+    bytes += asset.gzippedBody.length + 400;
     const again = await fetch(`${at}/$web/${name}`, { headers: { 'if-none-match': asset.etag } });
     expect(again.status).toBe(304);
   }
   expect(bytes).toBeLessThan(130_000);
   const packed = await fetch(`${at}/$web/main.js`);
   expect(packed.headers.get('content-encoding')).toBe('gzip');
-  expect(await packed.text()).toBe(assets.get('main.js')?.text.toString('utf8'));
+  expect(await packed.text()).toBe(assets.get('main.js')?.body.toString('utf8'));
 });
 
 test('only same-origin pages may open a stream', async () => {
@@ -173,7 +173,7 @@ test('shows only the services that the secret may read', async () => {
 test('expires tickets after ten seconds, and evicts the oldest at the limit', async () => {
   const clock = new FakeClock();
   const tickets = new TicketStore(clock);
-  const rights = new ServedNode().server.anonymous;
+  const rights = new ServedNode().server.anonymousPermissions;
   const [first, second] = [tickets.issue(rights), tickets.issue(rights)];
   for (let i = 1; i < limits.webTicketsMax; i++) tickets.issue(rights);
   expect([tickets.redeem(first), tickets.redeem(second)]).toEqual([null, rights]);

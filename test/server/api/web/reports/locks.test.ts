@@ -16,7 +16,11 @@ const toHeaders = (secret: string) => (secret === '' ? {} : { authorization: `Be
 
 async function startNode(options: Partial<DaemonOptions>) {
   const usual = options.secrets?.rw ?? '';
-  const node = await nodes.start('0', { web: '127.0.0.1:0', webExplicit: true, ...options });
+  const node = await nodes.start('0', {
+    web: '127.0.0.1:0',
+    isWebAddressExplicit: true,
+    ...options,
+  });
   const connect = (secret: string) => nodes.clientWith({ addresses: [node.address], secret });
   const call = async (method: string, url: string, secret = usual, body?: string) => {
     const headers = toHeaders(secret);

@@ -134,7 +134,7 @@ test('reloads the services after missing changes', async () => {
   const served = serve({ '/service/web/a': instance(1) });
   const { node } = served;
   const report = await openReport(served, { name: 'services' });
-  for (const { watcher } of node.watches) watcher.compacted(node.oldestRevision());
+  for (const { watcher } of node.watches) watcher.onCompacted(node.oldestRevision());
   node.watches.clear();
   remove(served, '/service/web/a');
   node.set('/service/db/a', instance(1));

@@ -38,7 +38,7 @@ export class FakePage {
   }
 
   ask(request: object): void {
-    this.stream.receive(JSON.stringify(request));
+    this.stream.onMessage(JSON.stringify(request));
   }
 
   hello(from: number | null = null, cluster: string | null = null): void {
