@@ -23,6 +23,8 @@ export { ResponseQueue, UnsentBudget } from './common/response-queue.ts';
 export { type Connection, type ConnectionUsage, drainAndClose, type Wire } from './connections.ts';
 export { LegacyConnection } from './legacy/connection.ts';
 export type { LegacySession, LegacySink } from './legacy/session.ts';
+export type { ClientMemory, MemoryAccount, MemoryOwner } from './memory/account.ts';
+export type { MemoryShare, MemoryWait } from './memory/pool.ts';
 export type { NodeInfo } from './native/answers.ts';
 export { closeCodes, NativeConnection } from './native/connection.ts';
 export type { NativeSession, NativeSink } from './native/session.ts';
