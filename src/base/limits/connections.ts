@@ -144,6 +144,8 @@ export const connectionsLimits = {
    * connections.
    */
   httpKeepAliveMs: 75_000,
+  /** How long an HTTP request waits for memory. It must end before the idle timeout. */
+  httpMemoryWaitMs: 20_000,
   /** Pipelined requests on one HTTP connection. More close the connection. */
   httpPipelinedMax: 64,
   /**

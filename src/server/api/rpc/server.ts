@@ -40,7 +40,7 @@ import { listObstacles } from './common/obstacles.ts';
 import type { ClientPort } from './common/open-connections.ts';
 import { RequestCounts } from './common/request-counts.ts';
 import { LegacySession, type LegacySink } from './legacy/session.ts';
-import { MemoryAccount } from './memory/account.ts';
+import { type ClientMemory, MemoryAccount } from './memory/account.ts';
 import { getLeaderAddress, type NodeInfo } from './native/answers.ts';
 import { NativeSession, type NativeSink } from './native/session.ts';
 
@@ -311,6 +311,7 @@ export class Server {
     onCapacity: () => void,
     from: string,
     program = '',
+    memory: ClientMemory = this.memory.open(null),
   ): ClientConnection {
     const address = unmapIpv4Address(from);
     const { waitCounter } = this;
@@ -322,6 +323,7 @@ export class Server {
       onCapacity,
       address,
       waitCounter,
+      memory,
       lane: this.scheduler.createLane(),
       watchPermissions,
       logger,

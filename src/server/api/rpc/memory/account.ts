@@ -6,7 +6,9 @@ type Stage = keyof ClientBudget;
 
 const stages: readonly Stage[] = ['input', 'requests', 'results', 'responses', 'streams'];
 
-/** The connection that a `ClientMemory` belongs to. The account polls it only while others wait. */
+const unreadReason = 'the client is not reading its responses';
+
+/** The connection that a `ClientMemory` belongs to. The account polls it while a pool is full. */
 export type MemoryOwner = {
   readonly address: string | undefined;
   /**
@@ -50,6 +52,7 @@ export class MemoryAccount {
     const createPool = (stage: Stage): MemoryPool =>
       new MemoryPool({
         bytesMax: deps.budget[stage],
+        shareBytesMax: stage === 'responses' ? limits.unsentBytesMax : Number.POSITIVE_INFINITY,
         clock: deps.clock,
         onContended: () => this.#scheduleCheck(),
         onException: (error) => deps.errors.report('connection', error, stage),
@@ -74,15 +77,20 @@ export class MemoryAccount {
     return client;
   }
 
+  logStalled(address: string | undefined, heldBytes: number, reason = unreadReason): void {
+    const fields = { from: address ?? null, heldBytes, reason };
+    this.#deps.logger.info(fields, 'disconnecting a stalled client');
+  }
+
   #scheduleCheck(): void {
     this.#timer ??= this.#deps.clock.after(limits.stallCheckMs, () => this.#check());
   }
 
-  /** Disconnects the clients that have stalled with memory that others are waiting for. */
+  /** Disconnects the clients that have stalled with memory of a pool that is full. */
   #check(): void {
     this.#timer = null;
     this.#checkNumber += 1;
-    const contended = stages.filter((stage) => this.pools[stage].waitingCount > 0);
+    const contended = stages.filter((stage) => stage !== 'streams' && this.pools[stage].isFull);
     if (contended.length === 0) return;
     this.#scheduleCheck();
     for (const [client, stall] of this.#stallByClient) {
@@ -91,8 +99,7 @@ export class MemoryAccount {
       const disconnect = (): void => {
         const reason = stall.check(this.#checkNumber);
         if (reason === null) return;
-        const fields = { from: stall.owner.address ?? null, heldBytes, reason };
-        this.#deps.logger.info(fields, 'disconnecting a client whose memory others need');
+        this.logStalled(stall.owner.address, heldBytes, reason);
         stall.owner.onStalled(reason);
       };
       this.#deps.errors.runCatching('connection', 'stall', disconnect, () => {});
@@ -154,7 +161,7 @@ class StallDetector {
     this.#readProgress = read;
     this.#sendProgress = sent;
     const stallsMax = limits.stallMs / limits.stallCheckMs;
-    if (this.#readStalls >= stallsMax) return 'the client is not reading its responses';
+    if (this.#readStalls >= stallsMax) return unreadReason;
     return this.#sendStalls >= stallsMax
       ? 'the client has stopped in the middle of a request'
       : null;

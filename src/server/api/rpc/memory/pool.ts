@@ -6,8 +6,10 @@ export type MemoryWait = { readonly cancel: () => void };
 
 export type MemoryPoolDeps = {
   readonly bytesMax: number;
+  /** A share stops growing at this size, or at half of the pool if that is less. */
+  readonly shareBytesMax: number;
   readonly clock: Pick<Clock, 'now' | 'soon'>;
-  /** Called whenever a connection starts to wait for memory that other connections hold. */
+  /** Called when a connection starts to wait, or fills the pool without having waited. */
   readonly onContended: () => void;
   readonly onException: (error: unknown) => void;
 };
@@ -25,6 +27,7 @@ const countIfLight = (bytes: number): number => (bytes <= limits.lightClientByte
  */
 export class MemoryPool {
   readonly bytesMax: number;
+  readonly shareBytesMax: number;
   usedBytes = 0;
   /** The part of `usedBytes` that belongs to connections within `limits.lightClientBytes`. */
   lightBytes = 0;
@@ -40,6 +43,7 @@ export class MemoryPool {
 
   constructor(deps: MemoryPoolDeps) {
     this.bytesMax = deps.bytesMax;
+    this.shareBytesMax = Math.min(deps.shareBytesMax, deps.bytesMax / 2);
     this.#deps = deps;
   }
 
@@ -49,6 +53,10 @@ export class MemoryPool {
 
   get isFull(): boolean {
     return this.usedBytes >= this.bytesMax;
+  }
+
+  onCharged(): void {
+    if (this.isFull) this.#deps.onContended();
   }
 
   enqueue(share: MemoryShare, bytes: number): void {
@@ -103,7 +111,7 @@ export class MemoryPool {
   };
 }
 
-/** One connection's part of a pool. It stops growing at half of the pool. */
+/** One connection's part of a pool. */
 export class MemoryShare {
   /** The position in the pool's queue. Only the pool uses it. */
   turn = 0;
@@ -123,6 +131,11 @@ export class MemoryShare {
 
   get isWaiting(): boolean {
     return this.#waiters !== null;
+  }
+
+  /** True if this share or its pool is at its limit. */
+  get isFull(): boolean {
+    return this.#isAtLimit || this.#pool.isFull;
   }
 
   /** Returns true if `tryReserve` would succeed. */
@@ -159,6 +172,7 @@ export class MemoryShare {
   /** Counts memory that is already allocated, or that must not wait. */
   charge(bytes: number): void {
     this.#add(bytes);
+    this.#pool.onCharged();
   }
 
   release(bytes: number): void {
@@ -187,7 +201,7 @@ export class MemoryShare {
   }
 
   get #isAtLimit(): boolean {
-    return this.#usedBytes >= this.#pool.bytesMax / 2;
+    return this.#usedBytes >= this.#pool.shareBytesMax;
   }
 
   get #firstWaiter(): Waiter | undefined {
