@@ -352,9 +352,15 @@ export class Cluster {
   }
 
   /** Sends a lease keep-alive through a node. */
-  keepAlive(letter: string, leases: readonly number[], renew = true): Outcome<readonly number[]> {
+  keepAlive(
+    letter: string,
+    leases: readonly number[],
+    renew = true,
+    waitsForLeader = false,
+  ): Outcome<readonly number[]> {
     const outcome: Outcome<readonly number[]> = { value: null, error: null, calls: 0 };
     this.node(letter).keepAlive(leases.map(leaseId), renew, {
+      waitsForLeader,
       onRemainingMs: (leftMs) => {
         outcome.value = leftMs;
         outcome.calls++;

@@ -84,7 +84,7 @@ export class Node {
     this.#events = deps.events;
     this.#components = new Components(options, deps, {
       propose: (command, waiter) => this.propose(command, waiter),
-      read: (waiter) => this.read(waiter),
+      read: (waiter) => this.read(waiter, true),
       transferLeadership: (to) => this.transferLeadership(to),
       queueRaftInput: (input) => this.#loop.queueRaftInput(input),
       wakeLoop: () => this.#loop.wake(),
@@ -166,7 +166,8 @@ export class Node {
 
   /**
    * Appends `command` to the log through the current leader, and replies once it is applied on this
-   * node. Fails with ERR_OVERLOADED or ERR_NO_LEADER, which have no effect. After
+   * node. On a busy node it first waits behind earlier writes, so the caller must not reuse the
+   * command's buffers. Fails with ERR_OVERLOADED or ERR_NO_LEADER, which have no effect. After
    * `limits.requestTimeoutMs` it fails with ERR_OUTCOME_UNKNOWN, or with ERR_NO_LEADER if the
    * command was certainly not appended.
    *
@@ -191,14 +192,16 @@ export class Node {
   /**
    * Reads the latest state after a read barrier (linearizable). Fails like `propose`, but never has
    * an effect.
+   *
+   * @param isUrgent  the read confirms a keep-alive, and may exceed the limit on clients' reads.
    */
-  read(waiter: ViewWaiter): void {
+  read(waiter: ViewWaiter, isUrgent = false): void {
     const refusal = this.#unavailabilityError();
     if (refusal !== null) return waiter.onFailed(refusal);
     const { reads } = this.#components;
-    if (reads.isFull)
+    if (isUrgent ? reads.isFullForUrgent : reads.isFull)
       return waiter.onFailed(overloadedError('reads', this.#components.memory.pendingRequestsMax));
-    reads.add(waiter, this.#requestDeadlineMs());
+    reads.add(waiter, this.#requestDeadlineMs(), isUrgent);
     this.#loop.wake();
   }
 

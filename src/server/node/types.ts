@@ -34,6 +34,11 @@ export type LeaseWaiter = {
   readonly onRemainingMs: (leftMs: readonly number[]) => void;
   /** The caller must not assume that any lease was renewed. */
   readonly onFailed: (error: ClusterError) => void;
+  /**
+   * True to wait for an election until the request times out. By default a node without a leader
+   * fails early, so that the client tries another node. etcd's clients give up their locks instead.
+   */
+  readonly waitsForLeader?: boolean;
 };
 
 /** Cancels a wait. Can be called at any time, and more than once. */

@@ -1,9 +1,9 @@
 // Tests lease expiry across elections, stalls and partitions.
 import { describe, expect, test } from 'vitest';
-import { fileLeaseWindow, leaseId, term, utf8 } from '../../../src/base/index.ts';
+import { fileLeaseWindow, leaseId, term, unlimitedBudget, utf8 } from '../../../src/base/index.ts';
 import { fileAt } from '../../../src/core/tree/index.ts';
 import { LeaderLeases, LeaseQueue } from '../../../src/server/node/leases/leases.ts';
-import { Cluster, pathOf } from '../../support/cluster.ts';
+import { Cluster, idOf, pathOf } from '../../support/cluster.ts';
 import { componentsWith } from './support.ts';
 
 const lengthMs = 3000;
@@ -156,6 +156,27 @@ test('a keep-alive fails early if there is no leader', async () => {
   expect(renewal.error?.code).toBe('ERR_NO_LEADER');
 });
 
+test('a keep-alive that waits for a leader survives 3 s without one', async () => {
+  const cluster = await Cluster.of('ABC');
+  const lease = await grant(cluster, 'B');
+  await cluster.kill('A');
+  await cluster.kill('C');
+  const renewal = cluster.keepAlive('B', [lease], true, true);
+  await cluster.run(3100);
+  expect(renewal.calls).toBe(0);
+  cluster.start('C');
+  await cluster.until(() => renewal.calls > 0, 'the keep-alive is answered');
+  expect(renewal.value?.[0]).toBeGreaterThan(lengthMs - 200);
+});
+
+test('a keep-alive is served while the reads of clients are at their limit', async () => {
+  const memory = { ...unlimitedBudget, pendingRequestsMax: 1 };
+  const cluster = await Cluster.of('A', { node: { memory } });
+  const lease = await grant(cluster, 'A');
+  cluster.read('A');
+  expect(await keepAlive(cluster, 'A', lease)).toBeGreaterThan(lengthMs - 200);
+});
+
 describe('with a slow read barrier on the leader', () => {
   /** Delays each read barrier of the node by `ms`, as a slow disk does. */
   function slowDown(cluster: Cluster, letter: string, ms: number): void {
@@ -169,6 +190,15 @@ describe('with a slow read barrier on the leader', () => {
     const lease = await grant(cluster, 'B');
     slowDown(cluster, 'A', 1500);
     expect(await keepAlive(cluster, 'B', lease)).toBeGreaterThan(lengthMs - 2);
+  });
+
+  test('a leader that hands over meanwhile forwards the keep-alive to its successor', async () => {
+    const cluster = await Cluster.of('ABC');
+    const lease = await grant(cluster, 'A');
+    slowDown(cluster, 'A', 300);
+    void cluster.node('A').transferLeadership(idOf('B'));
+    expect(await keepAlive(cluster, 'A', lease)).toBeGreaterThan(lengthMs - 200);
+    expect(cluster.leader()).toBe('B');
   });
 
   test('a keep-alive that arrived in time prevents its lease from expiring', async () => {

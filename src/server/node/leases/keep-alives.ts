@@ -1,4 +1,4 @@
-import { type LeaseId, limits, type NodeId } from '../../../base/index.ts';
+import { ClusterError, type LeaseId, limits, type NodeId } from '../../../base/index.ts';
 import { leaseKey, type TreeState } from '../../../core/tree/index.ts';
 import type { NodeMessage } from '../../../protocol/index.ts';
 import type { CommonDeps } from '../common.ts';
@@ -11,7 +11,7 @@ type PendingKeepAlive = {
   readonly renew: boolean;
   readonly waiter: LeaseWaiter;
   readonly requestedAtMs: number;
-  readonly deadlineMs: number;
+  deadlineMs: number;
   sentTo: NodeId | null;
   sentAtMs: number;
 };
@@ -35,6 +35,9 @@ const leaderlessMsMax = 1000;
 /** The range of request numbers for one boot. */
 const requestsPerBoot = 2 ** 32;
 
+const slowLeaderError = (): ClusterError =>
+  new ClusterError('ERR_TIMEOUT', 'The leader did not confirm the keep-alive in time; retry');
+
 /**
  * Forwards this node's keep-alives to the leader and, on the leader, handles those that other nodes
  * forward.
@@ -55,26 +58,49 @@ export class KeepAliveForwarder {
     nowMs: number,
     deadlineMs: number,
   ): void {
-    const { raft, boot, outbox } = this.#deps;
-    if (raft.role === 'leader') return this.#deps.leases.keepAlive(leases, renew, waiter);
-    if (this.#pending.size >= limits.keepAlivesMax) {
-      return waiter.onFailed(overloadedError('keep-alives', limits.keepAlivesMax));
-    }
-    this.#lastRequestNumber = (this.#lastRequestNumber + 1) % requestsPerBoot;
-    const n = boot * requestsPerBoot + this.#lastRequestNumber;
-    const endMs = Math.min(deadlineMs, nowMs + this.#longestLeaseMs(leases));
     const pending = {
       leases,
       renew,
       waiter,
       requestedAtMs: nowMs,
-      deadlineMs: endMs,
+      deadlineMs,
       sentTo: null,
       sentAtMs: nowMs,
     };
-    this.#pending.set(n, pending);
+    if (this.#deps.raft.role === 'leader') return this.#serveLocally(pending);
+    const n = this.#enqueue(pending);
+    if (n === null) return;
     this.#send(n, pending, nowMs);
-    outbox.flush();
+    this.#deps.outbox.flush();
+  }
+
+  /** Returns the request's number, or `null` if it was rejected. */
+  #enqueue(pending: PendingKeepAlive): number | null {
+    const { leases, waiter, requestedAtMs } = pending;
+    if (this.#pending.size >= limits.keepAlivesMax) {
+      waiter.onFailed(overloadedError('keep-alives', limits.keepAlivesMax));
+      return null;
+    }
+    if (!waiter.waitsForLeader) {
+      const endMs = requestedAtMs + this.#longestLeaseMs(leases);
+      pending.deadlineMs = Math.min(pending.deadlineMs, endMs);
+    }
+    this.#lastRequestNumber = (this.#lastRequestNumber + 1) % requestsPerBoot;
+    const n = this.#deps.boot * requestsPerBoot + this.#lastRequestNumber;
+    this.#pending.set(n, pending);
+    return n;
+  }
+
+  /** If this node loses its leadership meanwhile, `expire` forwards the request to its successor. */
+  #serveLocally(pending: PendingKeepAlive): void {
+    const { leases, renew, waiter } = pending;
+    this.#deps.leases.keepAlive(leases, renew, {
+      onRemainingMs: (leftMs) => waiter.onRemainingMs(leftMs),
+      onFailed: (error) => {
+        if (error.code === 'ERR_NO_LEADER') this.#enqueue(pending);
+        else waiter.onFailed(error);
+      },
+    });
   }
 
   /**
@@ -104,11 +130,14 @@ export class KeepAliveForwarder {
   expire(nowMs: number): void {
     if (this.#pending.size === 0) return;
     const { leader } = this.#deps.raft;
-    for (const [n, pending] of this.#pending) {
-      const isLeaderless = leader === null && nowMs - pending.requestedAtMs >= leaderlessMsMax;
-      if (pending.deadlineMs <= nowMs || isLeaderless) {
+    for (const [n, pending] of [...this.#pending]) {
+      const { waiter, requestedAtMs, deadlineMs } = pending;
+      const { waitsForLeader = false } = waiter;
+      const isLeaderless = leader === null && nowMs - requestedAtMs >= leaderlessMsMax;
+      if (deadlineMs <= nowMs || (isLeaderless && !waitsForLeader)) {
         this.#pending.delete(n);
-        pending.waiter.onFailed(unavailableError('quorum'));
+        const isSlow = waitsForLeader && leader !== null;
+        waiter.onFailed(isSlow ? slowLeaderError() : unavailableError('quorum'));
       } else {
         this.#send(n, pending, nowMs);
       }
@@ -141,7 +170,7 @@ export class KeepAliveForwarder {
     if (role === 'leader') {
       // This node was elected while the request was pending.
       this.#pending.delete(n);
-      return this.#deps.leases.keepAlive(leases, renew, pending.waiter);
+      return this.#serveLocally(pending);
     }
     if (leader === null || (leader === pending.sentTo && nowMs - pending.sentAtMs < resendMs))
       return;

@@ -40,12 +40,17 @@ export class Reads {
     return this.#pendingCount >= this.#pendingMax;
   }
 
+  get isFullForUrgent(): boolean {
+    return this.#pendingCount >= 2 * this.#pendingMax;
+  }
+
   get hasWaiting(): boolean {
     return this.#waiting.length > 0;
   }
 
-  add(waiter: ViewWaiter, deadlineMs: number): void {
-    assert(!this.isFull, 'N3: pending reads must not exceed their limit');
+  add(waiter: ViewWaiter, deadlineMs: number, isUrgent = false): void {
+    const isFull = isUrgent ? this.isFullForUrgent : this.isFull;
+    assert(!isFull, 'N3: pending reads must not exceed their limit');
     this.#pendingCount++;
     this.#waiting.push({ waiter, deadlineMs });
   }

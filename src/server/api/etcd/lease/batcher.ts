@@ -35,6 +35,7 @@ export class KeepAliveBatcher {
     this.#leaseCount = 0;
     const all = requests.flatMap(({ leases }) => leases);
     this.#context.node.keepAlive(all, this.#isRenewal, {
+      waitsForLeader: true,
       onRemainingMs: (leftMs) => {
         let at = 0;
         for (const { leases, waiter } of requests) {
