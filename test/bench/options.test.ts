@@ -20,12 +20,8 @@ describe('benchmark options', () => {
       '0.5',
       '--node-args=--cpu-prof  -i',
     ];
-    const { cases, pendingRounds, secs, builds } = parseOptions(args, names);
-    expect({ cases, rounds: pendingRounds, secs }).toEqual({
-      cases: ['get-1'],
-      rounds: 3,
-      secs: 0.5,
-    });
+    const { cases, rounds, secs, builds } = parseOptions(args, names);
+    expect({ cases, rounds, secs }).toEqual({ cases: ['get-1'], rounds: 3, secs: 0.5 });
     expect(builds[0]?.nodeArgs).toEqual(['--cpu-prof', '-i']);
   });
 

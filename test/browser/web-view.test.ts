@@ -291,7 +291,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     const alarms = new Alarms();
     const backup = { state: 'copying', store: 's3://b/p', newestMs: 1000, behindMs: 0 };
     const unset = { trouble: null, proofTrouble: null, provedMs: null, keyFingerprint: null };
-    const host = { ...quietHost(), alarms, backup: () => ({ ...backup, ...unset }) };
+    const host = { ...quietHost(), alarms, backupStatus: () => ({ ...backup, ...unset }) };
     const { served, at } = await openWeb({ host });
     const { node } = served;
     withMembers(node);

@@ -100,7 +100,7 @@ describe('the sources of options', () => {
       secrets: { rw: 'old' },
     });
     const newer = await run([], { ...env, DOOZERD_SECRET_FILE: file('s', 'new\n') });
-    expect(newer.options.secretCount.rw).toBe('new');
+    expect(newer.options.secrets.rw).toBe('new');
   });
 
   it('are printed by --print-config, without secrets', async () => {
@@ -291,7 +291,7 @@ it('warns if a repeated flag drops a value', async () => {
 describe('secrets', () => {
   it('are read from a file that a Windows shell wrote', async () => {
     const path = file('s', Buffer.from('\ufeffa b \r\n', 'utf16le'));
-    expect((await run(['--secret-file', path])).options.secretCount.rw).toBe('a b');
+    expect((await run(['--secret-file', path])).options.secrets.rw).toBe('a b');
   });
 
   it.each([

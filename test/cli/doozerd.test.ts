@@ -66,7 +66,7 @@ describe('doozerd', () => {
       attach: [],
       bootUri: null,
       web: 'default',
-      webExplicit: false,
+      isWebAddressExplicit: false,
       browsers: { origins: [], hosts: [] },
       pulseMs: 1000,
       silenceMs: 60_000,
@@ -284,8 +284,8 @@ describe('doozerd', () => {
       DOOZER_ROSECRET_OLD: 'r',
     };
     const secrets = { rw: 'new, "w" ', ro: 'r', oldRw: 'a,b ', oldRo: 'r' };
-    expect((await run([], env)).options?.secretCount).toEqual(secrets);
-    expect((await run([], { DOOZER_RWSECRET_OLD: '' })).options?.secretCount).toEqual({
+    expect((await run([], env)).options?.secrets).toEqual(secrets);
+    expect((await run([], { DOOZER_RWSECRET_OLD: '' })).options?.secrets).toEqual({
       rw: '',
       ro: '',
     });

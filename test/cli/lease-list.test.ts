@@ -35,7 +35,7 @@ describe('on a real node', () => {
     );
     const [, command = ''] = /doozer (lease revoke .*)/.exec(output) ?? [];
     expect((await run(command)).errors).toContain(`${count} leases with 0 files would be revoked`);
-    const declining = Object.assign(terminal(), { ask: async () => 'n' });
+    const declining = Object.assign(terminal(), { prompt: async () => 'n' });
     expect(await run(command, declining)).toMatchObject({ status: 2, output: '' });
     expect((await run(`${command} --yes`)).output).toBe(`revoked ${count} leases\n`);
     expect(parseLines((await run('lease list --json --kind lease')).output)).toMatchObject([

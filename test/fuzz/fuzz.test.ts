@@ -12,14 +12,9 @@ describe('the fuzz target', () => {
     '%s finds no bug, and its parsers accept some of the inputs',
     async (name) => {
       const cases = casesOf[name] ?? 3000;
-      const { counts, findings, sourceEntries } = await fuzz({
-        name,
-        url: targetUrl(name),
-        seed,
-        cases,
-      });
+      const { counts, findings, inputs } = await fuzz({ name, url: targetUrl(name), seed, cases });
       expect(findings).toEqual([]);
-      expect(sourceEntries).toBe(cases);
+      expect(inputs).toBe(cases);
       // A target whose seeds or checksums are outdated rejects everything.
       const accepted = Object.values(counts).reduce((sum, it) => sum + it.accepted, 0);
       expect(accepted).toBeGreaterThan(cases / 20);

@@ -17,9 +17,9 @@ const machine = (
   committed = members('ABE', { learners: 'C' }),
   suspect = null,
 ): Machine => {
-  const raft = { last: { index: last[0], term: last[1] }, membership, suspect };
-  const node = { status: () => ({ raft, members: committed }) };
-  return { id: id(letter), isUp: true, node } as unknown as Machine;
+  const raft = { lastPosition: { index: last[0], term: last[1] }, membership, suspect };
+  const node = { status: () => ({ raft, membership: committed }) };
+  return { nodeId: id(letter), isUp: true, node } as unknown as Machine;
 };
 
 const before = members('ABE', { learners: 'C' });

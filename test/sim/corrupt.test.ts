@@ -39,5 +39,5 @@ test('can corrupt entries of an earlier term that replaced those of a later term
   const script = await ScriptedCluster.of(3, { bad: 2 });
   const step = { kind: 'overrule', atMs: 0, who: 0, choice: 7919, forMs: 0 } as const;
   overrule(script.cluster, script.machine('C'), step);
-  await script.until(() => script.cluster.coverageCounts.onOverruled === 1);
+  await script.until(() => script.cluster.coverageCounts.overruled === 1);
 });

@@ -338,6 +338,6 @@ describe('a full disk', () => {
     expect(
       await bench.done(must(bench.disk.getFreeBytes, 'the disk reports its free space')()),
     ).toBe(null);
-    expect(bench.sim.counts.createDiskFullError).toBe(2);
+    expect(bench.sim.counts.full).toBe(2);
   });
 });

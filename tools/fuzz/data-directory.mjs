@@ -2,8 +2,8 @@
 import { crc32 } from 'node:zlib';
 import { load } from './load.mjs';
 
-const { headerBytes, recordsOffset, ringSlotBytes } = await load('server/wal/layout');
-const { recordBytes, recordHeaderBytes } = await load('server/wal/record');
+const { headerBytes, recordsOffset, ringSlotBytes } = await load('server/wal/format/layout');
+const { recordBytes, recordHeaderBytes } = await load('server/wal/format/record');
 
 const envelopeBytes = 24;
 const bufferOf = (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);

@@ -47,7 +47,7 @@ function recordingWire() {
   const wire = {
     address: '10.0.0.7',
     unsentBytes: 0,
-    isFull: false,
+    isSendBufferFull: false,
     isClosed: false,
     sent: [],
     isPaused: () => false,
@@ -55,7 +55,7 @@ function recordingWire() {
     pause: ignore,
     resume: ignore,
     close,
-    cut: close,
+    destroy: close,
   };
   return wire;
 }
@@ -77,7 +77,7 @@ const noLinks = {
   start: ignore,
   setPeers: ignore,
   send: ignore,
-  versionOf: () => null,
+  getProtocolVersion: () => null,
   unsentBytes: () => 0,
   stop: async () => {},
 };
@@ -96,35 +96,54 @@ export async function serve(Connection, messages) {
   const node = new Node(
     { ...defaultNodeOptions, id: nodeId, clusterName: 'test', historyRevisions: 100 },
     {
-      ...{ clock, random, logger, log, snapshots, state, links: noLinks },
+      ...{
+        clock,
+        random,
+        logger,
+        log,
+        snapshotStore: snapshots,
+        recoveredState: state,
+        links: noLinks,
+      },
       recovered: {
         ...recovered,
         hardState: { term: 1, votedFor: nodeId },
         snapshot: metaOf(state),
       },
       events: {
-        fatal: (error) => errors.push(error),
+        onFatalError: (error) => errors.push(error),
         onRemovalNotice: ignore,
-        lineageKnown: ignore,
+        onLineageChange: ignore,
       },
     },
   );
-  const about = { address: () => '10.0.0.1:8046', version: 'fuzz' };
+  const nodeInfo = { address: () => '10.0.0.1:8046', version: 'fuzz' };
   const secrets = { rw: '', ro: '' };
-  const server = new Server({ node, clock, random, logger, about, secrets, rethrows: true });
+  const server = new Server({
+    node,
+    clock,
+    random,
+    logger,
+    nodeInfo,
+    secrets,
+    shouldRethrow: true,
+  });
   node.start();
-  while (!server.ready()) await clock.advance(10);
+  while (!server.isReady()) await clock.advance(10);
 
   const wire = recordingWire();
-  const shared = { unsent: new UnsentBudget(), unfinished: new PartialFrameBudget({ clock }) };
+  const shared = {
+    unsentBudget: new UnsentBudget(),
+    partialFrameBudget: new PartialFrameBudget({ clock }),
+  };
   const connection = new Connection({ server, clock, logger, ...shared }, wire);
   for (const bytes of messages) {
     if (wire.isClosed) break;
-    connection.received(bytes);
+    connection.onData(bytes);
     await clock.advance(10);
   }
   await clock.advance(1000);
-  connection.closed();
+  connection.onClosed();
   const view = node.view();
   await Promise.all([node.stop(), clock.advance(10)]);
   if (errors.length > 0) throw errors[0];

@@ -3,7 +3,7 @@ import { applyAll, entriesOf, snapshotOf } from './history.mjs';
 import { load } from './load.mjs';
 import { concat, mutateBytes, valueMutator } from './mutate.mjs';
 
-const { DigestSum, zeroDigest } = await load('core/tree/digest');
+const { DigestSum, zeroDigest } = await load('core/tree/snapshot/digest');
 const { emptyTree, newestVersion } = await load('core/tree/index');
 const { leaseDigest, createSavedReply } = await load('core/tree/lease');
 

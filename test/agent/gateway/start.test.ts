@@ -102,12 +102,12 @@ test('the admin port rejects requests through the gateway, and -implicit none hi
   const node = await testNodes.start('1');
   const client = await testNodes.client(node);
   const usual = await started(node.address);
-  const strict = await started(node.address, { implicit: ['none'] });
+  const strict = await started(node.address, { implicitRouteClients: ['none'] });
   await client.set('/service/spy/a', JSON.stringify({ address: usual.admin, static: true }));
   await client.set('/route/spy.local', '{"/":"spy"}');
   const rejected = /^403 .* through a gateway/;
   const poll = (gateway, host) =>
-    expect.poll(() => get(gateway.httpAddresses, '/services', host), { timeout: 30_000 });
+    expect.poll(() => get(gateway.http, '/services', host), { timeout: 30_000 });
   await poll(usual, 'spy.localhost').toMatch(rejected);
   await poll(strict, 'spy.local').toMatch(rejected);
   expect(await get(strict.http, '/services', 'spy.localhost')).toMatch(/^404 /);
@@ -116,8 +116,13 @@ test('the admin port rejects requests through the gateway, and -implicit none hi
 
 test('falls back to a free admin port only if the port is the default', async () => {
   const { address } = await testNodes.start('2');
-  await expect(started(address, { admin: address })).rejects.toThrow('the address is in use');
-  const { admin, lines } = await started(address, { admin: address, adminFallback: true });
+  await expect(started(address, { adminAddress: address })).rejects.toThrow(
+    'the address is in use',
+  );
+  const { admin, lines } = await started(address, {
+    adminAddress: address,
+    allowsAdminPortFallback: true,
+  });
   expect(admin).toMatch(/^127\.0\.0\.1:/);
   expect(await get(admin, '/livez')).toBe('200 live\n');
   expect(lines.join('\n')).toContain('the default admin port is in use');

@@ -77,7 +77,7 @@ describe("the reported cause of a program's exit", () => {
     const script = 'const all = []; for (;;) all.push(new Array(1e5).fill(1));';
     const node = [process.execPath, '--max-old-space-size=16', '-e', script];
     const { lines } = await firstDeath(['sh', '-c', 'ulimit -c 0; exec "$@"', 'sh', ...node]);
-    expect(lines.connectToCluster('\n')).toMatch(/^FATAL ERROR: .*heap out of memory$/m);
+    expect(lines.join('\n')).toMatch(/^FATAL ERROR: .*heap out of memory$/m);
   });
 
   const linesOf = (text) => {

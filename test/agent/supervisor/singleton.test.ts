@@ -40,22 +40,18 @@ describe('a program that one of several machines runs', () => {
     start(other, program, '-one', ...service);
     await until(() => other.now()?.record?.state === 'standby', 'the standby');
     const pid = one.pid();
-    const { fencingToken } = readStoredLock(one);
+    const { token } = readStoredLock(one);
     const [supervisor = 0] = one.now()?.keepers ?? [];
     process.kill(supervisor, 'SIGKILL');
     const isReplaced = () =>
       one.now()?.keepers.length === 2 && !one.now()?.keepers.includes(supervisor);
     await until(isReplaced, 'a new supervisor');
-    expect([one.pid(), readStoredLock(one).fencingToken, other.pid()]).toEqual([
-      pid,
-      fencingToken,
-      0,
-    ]);
+    expect([one.pid(), readStoredLock(one).token, other.pid()]).toEqual([pid, token, 0]);
     destroy(one);
     const client = await connected({ addresses: [server.address] });
     await client.revoke(readStoredLock(one).lease);
     await until(() => other.pid() > 0 && instance('one') !== null, 'the failover');
-    expect(readStoredLock(other).fencingToken).toBeGreaterThan(fencingToken);
+    expect(readStoredLock(other).token).toBeGreaterThan(token);
   });
 
   it('does not count an earlier stop as a crash when a standby supervisor is replaced', async () => {
@@ -91,7 +87,7 @@ describe('a program that one of several machines runs', () => {
     start(one, program, '-one', '-length', '1s');
     await until(() => one.pid() > 0, 'the program');
     const pid = one.pid();
-    const { path, fencingToken } = readStoredLock(one);
+    const { path, token } = readStoredLock(one);
     server.node.die();
     await until(
       () => !isRunning(pid) && one.now()?.record?.state === 'standby',
@@ -100,7 +96,7 @@ describe('a program that one of several machines runs', () => {
     expect((await one.doozer('shop').exit).code).toBe(1);
     server.node.mood = 'up';
     await until(() => one.pid() > 0, 'a restart');
-    expect(readStoredLock(one)).toMatchObject({ path, token: fencingToken });
+    expect(readStoredLock(one)).toMatchObject({ path, token });
   });
 
   it('is killed immediately when its lock is lost, and acquires it again', async () => {
@@ -111,13 +107,10 @@ describe('a program that one of several machines runs', () => {
     await until(() => starts() === 1, 'the program');
     const pid = one.pid();
     const client = await connected({ addresses: [server.address] });
-    const { path, fencingToken } = readStoredLock(one);
+    const { path, token } = readStoredLock(one);
     await client.delete(path, -1);
     await until(() => starts() === 2, 'a restart');
-    expect([isRunning(pid), readStoredLock(one).fencingToken > fencingToken]).toEqual([
-      false,
-      true,
-    ]);
+    expect([isRunning(pid), readStoredLock(one).token > token]).toEqual([false, true]);
     destroy(one);
   });
 });

@@ -117,7 +117,7 @@ describe('a command check', () => {
 });
 
 it('gives readiness and liveness checks separate schedules', async () => {
-  const { isAlive, check } = await parse({
+  const { alive, check } = await parse({
     ...{ 'check-interval': '10s', 'check-failures': '1', 'check-successes': '2' },
     ...{ alive: 'tcp', 'alive-failures': '9' },
   });
@@ -127,7 +127,7 @@ it('gives readiness and liveness checks separate schedules', async () => {
     failureThreshold: 1,
     successThreshold: 2,
   });
-  expect(isAlive?.schedule).toEqual({
+  expect(alive?.schedule).toEqual({
     intervalMs: 2000,
     retryMs: 1000,
     failureThreshold: 9,

@@ -157,11 +157,11 @@ describe('a failed command in place of the input', () => {
 describe('on a terminal', () => {
   async function answer(line: string, input: string, typed: string): Promise<string[]> {
     const questions: string[] = [];
-    async function ask(question: string) {
+    async function prompt(question: string) {
       questions.push(question);
       return typed;
     }
-    await run(line, Object.assign(terminal(input), { ask }));
+    await run(line, Object.assign(terminal(input), { prompt }));
     return questions;
   }
 

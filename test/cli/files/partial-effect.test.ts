@@ -16,12 +16,12 @@ it('reports an unknown effect if rm fails after it has deleted a path', async ()
 
 it('reports an unknown effect if a later batch of rm -r fails', async () => {
   await fill('/tree', { ...numbered(batch), last: '' });
-  async function ask() {
+  async function prompt() {
     await client().delete('/tree/last');
     await client().set('/tree/last/a', '');
     return 'y';
   }
-  const result = await run('rm -r --json /tree', Object.assign(terminal(), { ask }));
+  const result = await run('rm -r --json /tree', Object.assign(terminal(), { prompt }));
   expect(await read('/tree')).toEqual({ 'last/a': '' });
   expect(lastError(result)).toMatchObject({ code: 'ERR_IS_DIRECTORY', effect: 'unknown' });
 });

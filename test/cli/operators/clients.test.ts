@@ -119,7 +119,7 @@ test('reports unresponsive and outdated nodes, and counts the others', async () 
       if (address !== 'n2:1') return client(Number(address[1]));
       throw new ClusterError('ERR_UNREACHABLE', 'Cannot reach n2:1: connection refused');
     },
-    note: (what: string) => void notes.push(what),
+    printNotice: (what: string) => void notes.push(what),
   } as unknown as CommandContext;
   const results = await runOnAllNodes(context, async (_, address) => {
     if (address === 'n0:1') return ['counted'];

@@ -14,8 +14,8 @@ beforeEach(async () => {
 });
 afterEach(() => testNodes.end());
 
-async function run(line, { unsubmittedInput = 'x', secret = 'w' } = {}) {
-  const terminal = new FakeTerminal(unsubmittedInput, { DOOZER_URI: uri + secret });
+async function run(line, { input = 'x', secret = 'w' } = {}) {
+  const terminal = new FakeTerminal(input, { DOOZER_URI: uri + secret });
   const status = await doozer(line.split(' '), terminal);
   return { status, output: terminal.output, errors: terminal.errors };
 }

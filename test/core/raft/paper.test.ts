@@ -768,7 +768,9 @@ describe('a suspect node, which may have lost entries', () => {
     core.receive(2, { kind: 'voteReply', term: term(3), granted: true, doubt: suspect });
     core.receive(2, { kind: 'voteReply', term: term(3), granted: false, doubt: null });
     core.receive(3, { kind: 'voteReply', term: term(3), ...granted });
-    expect(core.iterate().notices).toContainEqual(expect.objectContaining({ neverHeld: true }));
+    expect(core.iterate().notices).toContainEqual(
+      expect.objectContaining({ neverReachedQuorum: true }),
+    );
   });
 
   test('is suspect again after a restart, until an entry of a later term is durable', () => {

@@ -90,7 +90,7 @@ async function collectChanges(status: NodeStatus, answer: () => Promise<void>): 
   const clock = new FakeClock();
   const view = tree();
   const node = {
-    leads: () => status.raft.role === 'leader',
+    isLeader: () => status.raft.role === 'leader',
     status: () => status,
     view: () => view,
     changeMembership: (change: unknown, ifAt: unknown) => {
@@ -165,7 +165,7 @@ async function recordTransfers(answer: () => Promise<void>) {
   const collectChanges: { to: unknown; atMs: number }[] = [];
   const view = tree({ '/ctl/cal/0': b, '/ctl/cal/1': c });
   const node = {
-    leads: () => true,
+    isLeader: () => true,
     status: () => status,
     view: () => view,
     transferLeadership: (to: unknown) => {

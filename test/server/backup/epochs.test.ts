@@ -74,7 +74,7 @@ test('a copier rejects a claim to the next epoch in time right after it starts w
     if (call === 'read') await new Promise((resolve) => clock.after(20, resolve));
     return null;
   };
-  copier(undefined, { everyMs: 600_000 });
+  copier(undefined, { uploadIntervalMs: 600_000 });
   for (const epochId of ['F', 'G']) {
     const cluster = await findCluster(backupStore, 'prod');
     store.chooseFault = slow;

@@ -115,7 +115,7 @@ export class FakeLogCluster {
     return new Promise((resolve) => {
       const poll = () => {
         if (signal.aborted || this.index > from || this.#clock.now() >= untilMs) resolve();
-        else this.#clock.readEntriesAfter(idleMs, poll);
+        else this.#clock.after(idleMs, poll);
       };
       signal.addEventListener('abort', resolve);
       poll();

@@ -123,6 +123,6 @@ export const firstFrom =
     });
 
 export const incrementNames = ({ objects }) =>
-  [...objects.keySpaces()].filter((name) => name.includes('/log/')).sort();
+  [...objects.keys()].filter((name) => name.includes('/log/')).sort();
 export const fullCopyNames = ({ objects }) =>
-  [...objects.keySpaces()].filter((name) => name.endsWith('/end')).sort();
+  [...objects.keys()].filter((name) => name.endsWith('/end')).sort();

@@ -10,7 +10,14 @@ const dayMs = 86_400_000;
 test('B1: retention does not select the full copy that the retained log starts from', () => {
   // NaN cannot come from a real object name. It breaks the comparison of indexes here, to simulate
   // a bug.
-  const full = { full: 'a', names: ['a'], index: NaN, isWhole: true, wallMs: 0, storedMs: 0 };
+  const full = {
+    prefix: 'a',
+    objectNames: ['a'],
+    index: NaN,
+    isComplete: true,
+    wallMs: 0,
+    storedAtMs: 0,
+  };
   const keep = { everyMs: dayMs, dailyMs: 0 };
   const when = { nowMs: 9 * dayMs, epochEndedAtMs: null };
   expect(() =>
@@ -23,7 +30,7 @@ test.each([5, 7])(
   async (index) => {
     const membership = soleMembership(nodeId('A'.repeat(16)), 'a:1');
     const entry = encodeEntry({ index, term: 1, time: 0, kind: 'membership', membership } as never);
-    const end = { place: { index: 5, term: 1, hash: noHash } };
+    const end = { lastEntry: { index: 5, term: 1, hash: noHash } };
     const upload = storeIncrement({} as never, end as never, { entries: [entry] } as never, []);
     await expect(upload).rejects.toThrow('B2: ');
   },

@@ -45,7 +45,7 @@ async function backedUp(options = {}) {
     const from = found ?? (await newest());
     let keys = null;
     const first = (succession) => {
-      ({ keys } = succession);
+      keys = succession.keySpaces;
       return firstFrom(from.state)(succession);
     };
     const cluster = await findCluster(backupStore, 'prod');

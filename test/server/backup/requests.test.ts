@@ -31,7 +31,7 @@ async function threeCopiers({ everyMs = 1000, storeOf = (_i, shared) => shared }
         if (other !== member && progress !== null) other.one.onPeerProgress(progress);
       }
     };
-    const parts = { store: metered, everyMs, address: `n${i}:1`, onReport };
+    const parts = { store: metered, uploadIntervalMs: everyMs, address: `n${i}:1`, onReport };
     member.one = copier({ ...node, entries }, parts).one;
     return member;
   });

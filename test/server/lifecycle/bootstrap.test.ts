@@ -12,9 +12,9 @@ test('retries a synchronously rejected bootstrap after a delay, until the instan
   const node = {
     id: nodeId('AAAAAAAAAAAAAAAA'),
     view: emptyTree,
-    propose: (_, { failed }) => {
+    propose: (_, { onFailed }) => {
       proposals++;
-      failed(new ClusterError('ERR_STOPPED', 'its disk failed'));
+      onFailed(new ClusterError('ERR_STOPPED', 'its disk failed'));
     },
   };
   const env = { clock, random: systemRandom(), hostname: 'a' };

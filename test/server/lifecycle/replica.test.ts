@@ -310,7 +310,7 @@ describe('a replica', () => {
     });
     // Disable the checkers, which would correctly report the corruption.
     const { replicaChecker } = scripted.cluster.checkers;
-    const silenced = (['applied', 'event'] as const).map((name) =>
+    const silenced = (['onApplied', 'onEvent'] as const).map((name) =>
       vi.spyOn(replicaChecker, name).mockImplementation(() => {}),
     );
     await scripted.done(scripted.client.set('/x', 'right', 0));

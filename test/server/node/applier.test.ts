@@ -39,10 +39,10 @@ const entries = (from: number, to: number): Entry[] =>
 function createApplier(commitIndex: LogIndex): Applier {
   const parts = componentsWith({
     options: { historyRevisions: kept, eventSeconds: 0 },
-    core: { commitIndex },
-    writes: { applied: () => {} },
-    digests: { passed: () => {} },
-    owner: { termApplied: () => {} },
+    raft: { commitIndex },
+    writes: { onApplied: () => {} },
+    digestExchange: { recordCheckpoint: () => {} },
+    owner: { onTermApplied: () => {} },
     keyGuard: { load: () => {} },
   });
   const meta = { ...origin, time: noTime, membership: emptyMembership, membershipAt: origin };

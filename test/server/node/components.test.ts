@@ -72,7 +72,7 @@ test('a heartbeat from a new leader does not refresh the state until the node ha
   expect(age.followerAgeMs(term(2), at(5, 2), 200)).toBe(100);
   // A heartbeat for term 3 arrives while the node is still in term 2. The old leader may have
   // committed further entries, so the age of the state is unknown.
-  age.onMessage(b, { kind: 'heartbeat', term: term(3), highestKnownCommit: 5 } as never, 300, 300);
+  age.onMessage(b, { kind: 'heartbeat', term: term(3), newest: 5 } as never, 300, 300);
   expect(age.followerAgeMs(term(2), at(5, 2), 310)).toBe(null);
   expect(age.followerAgeMs(term(3), at(7, 3), 310)).toBe(null);
   age.onMessage(b, append(3, 7), 400, 400);

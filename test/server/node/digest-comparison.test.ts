@@ -176,7 +176,7 @@ function digestsOfB() {
   const membership = { ...view.membership, addresses };
   const state = { ...emptyTree(), appliedIndex: logIndex(64) };
   const digests = new DigestExchange(
-    componentsWith({ id: idOf('B'), core: { ...view, membership } }),
+    componentsWith({ id: idOf('B'), raft: { ...view, membership } }),
   );
   const beat = (nowMs: number): boolean => digests.runRoundIfDue(nowMs, state);
   beat(0);

@@ -9,7 +9,7 @@ import { lineLogger } from '../../support/line-logger.ts';
 
 async function run(cluster, letter, command) {
   const outcome = cluster.propose(letter, command);
-  await cluster.until(() => outcome.callbacks > 0, 'an outcome');
+  await cluster.until(() => outcome.calls > 0, 'an outcome');
   return outcome.error?.code ?? outcome.value.outcome?.kind;
 }
 

@@ -21,7 +21,10 @@ test('detecting an outdated data directory a second time does not reset the isUn
 test('N6: the boot history refuses to save a heartbeat count lower than the saved one', async () => {
   const start = { boot: 1, nonce: 'N'.repeat(16), beats: 0 };
   const errors: unknown[] = [];
-  const store = { found: { own: [start], peers: new Map() }, save: expect.unreachable };
+  const store = {
+    loadedHistory: { ownStarts: [start], latestStartByPeer: new Map() },
+    save: expect.unreachable,
+  };
   const history = new BootHistory(store as never, (error) => errors.push(error));
   history.tick(0, true, () => {});
   history.tick(limits.startHeartbeatMs, true, () => {});

@@ -12,7 +12,7 @@ const slackMs = 500;
 const timing = { ...defaultTiming, longLeaseMsMin: lengthMs };
 
 async function outcomeOf(cluster: Cluster, asked) {
-  await cluster.until(() => asked.callbacks > 0, 'the request is answered');
+  await cluster.until(() => asked.calls > 0, 'the request is answered');
   return asked.value;
 }
 

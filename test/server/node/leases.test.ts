@@ -221,7 +221,7 @@ test('thousands of leases that expire together are not checked repeatedly', () =
   const later = [];
   const get = (key) => {
     lookups++;
-    return all[Number(key.runSlice(1)) - 1];
+    return all[Number(key.slice(1)) - 1];
   };
   const parts = {
     clock: { soon: (then) => later.push(then) },

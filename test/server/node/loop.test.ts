@@ -31,7 +31,7 @@ const outputWith = (overrides: Partial<Output>): Output => {
 class LoopHarness {
   readonly clock = new FakeClock();
   readonly journal: string[] = [];
-  /** The outputs that the next calls of `take` return. */
+  /** The outputs that the next calls of `takeOutput` return. */
   readonly outputs: Output[] = [];
   readonly failures: unknown[] = [];
   readonly saves: { resolve: () => void; reject: (error: Error) => void }[] = [];
@@ -49,10 +49,10 @@ class LoopHarness {
       clock: this.clock,
       liveness: { awakeMs: (nowMs: number) => nowMs },
       reads: this.reads,
-      core: {
+      raft: {
         role: 'leader',
         step: (input: Input) => note(`step ${nameOf(input)}`),
-        take: () => this.outputs.shift() ?? null,
+        takeOutput: () => this.outputs.shift() ?? null,
       },
       log: {
         save: (batch: PersistRequest) => {
@@ -61,7 +61,7 @@ class LoopHarness {
         },
       },
       outbox: {
-        addCore: (_: unknown, { kind }: { kind: string }) => unsent.push(kind),
+        addRaftMessage: (_: unknown, { kind }: { kind: string }) => unsent.push(kind),
         flush: () => this.journal.push(...unsent.splice(0)),
       },
       applier: {
@@ -70,33 +70,33 @@ class LoopHarness {
           return harness.applied;
         },
         pendingCount: 1,
-        push: (entries: readonly Entry[]) => {
+        enqueue: (entries: readonly Entry[]) => {
           if (entries.length > 0) note(`push ${entries.length}`);
         },
-        run: () => {
+        applyQueued: () => {
           note('apply');
           this.applies?.();
           if (this.slices > 0) this.slices--;
           return this.slices === 0;
         },
-        install: () => {
+        installSnapshot: () => {
           this.applied = { index: logIndex(10), term: term(1) };
           note('install');
         },
       },
-      writes: { submit: () => note('submit'), jumped: () => note('jumped') },
+      writes: { submit: () => note('submit'), onSnapshotInstalled: () => note('jumped') },
       snapshotReceiver: {
-        settle: () => note('begin'),
-        take: () => null,
+        discardPassedSnapshot: () => note('begin'),
+        takeRaftInput: () => null,
         install: () => ({ state: emptyTree(), meta: metaAt(10, 1) }),
       },
-      snapshotWriter: { due: false, applied: () => {}, committed: () => {} },
-      revisions: { reached: () => {} },
-      feed: { recordCommitted: () => {}, progressed: () => {} },
-      owner: { failed: (error: unknown) => this.failures.push(error) },
-      quarantine: { settle: () => false, installed: () => {} },
-      changes: { take: () => [] },
-      age: { caughtUp: { committed: () => {} } },
+      snapshotWriter: { isDue: false, onApplied: () => {}, onCommitted: () => {} },
+      revisionWaiters: { onRevisionReached: () => {} },
+      feed: { recordCommitted: () => {}, notifyWaiters: () => {} },
+      owner: { onFatalError: (error: unknown) => this.failures.push(error) },
+      quarantine: { tryReplaceState: () => false, onStateReplaced: () => {} },
+      membershipChanges: { takeInputs: () => [] },
+      stateAge: { commitTracker: { onCommitted: () => {} } },
     };
     this.loop = new Loop(parts as never, { onStateChanged: () => {} } as never);
   }

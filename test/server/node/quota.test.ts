@@ -19,7 +19,7 @@ const set = (at, length) => ({
 
 async function outcomeOf(cluster, letter, command) {
   const outcome = cluster.propose(letter, command);
-  await cluster.until(() => outcome.callbacks > 0, 'an outcome');
+  await cluster.until(() => outcome.calls > 0, 'an outcome');
   return outcome.error?.code ?? outcome.value.kind;
 }
 

@@ -16,11 +16,11 @@ const saved = () => new Promise((resolve) => setImmediate(resolve));
 
 /** Creates the detector of a started node, with a disk that can be made full. */
 function started(
-  olderCopy = () => expect.unreachable(),
+  onOutdatedDataDirectory = () => expect.unreachable(),
   membership = emptyMembership,
   now = () => 0,
   term = 1,
-  offer = () => {},
+  queueRaftInput = () => {},
 ) {
   const disk = { isFull: false, saves: 0 };
   const ownStarts = [{ boot: bootNumber(1), nonce: 'N'.repeat(16), beats: 0 }];
@@ -32,8 +32,13 @@ function started(
   const at = { index: 0, term: 0 };
   const view = { term, suspect: null, membership, membershipAt: at };
   const outbox = { add: () => {} };
-  const core = { ...view, last: at, view: () => view };
-  const parts = componentsWith({ core, outbox, owner: { olderCopy, offer }, awakeMs: now });
+  const raft = { ...view, lastPosition: at, view: () => view };
+  const parts = componentsWith({
+    raft,
+    outbox,
+    owner: { onOutdatedDataDirectory, queueRaftInput },
+    awakeMs: now,
+  });
   const store = { loadedHistory: { ownStarts, latestStartByPeer: new Map() }, save };
   const starts = new RollbackDetector(parts, store, membership !== emptyMembership);
   return { disk, starts };

@@ -43,7 +43,7 @@ class TransferHarness {
       applier: { isFrozen: false },
       snapshotStore: this.source.snapshots,
       owner: {
-        offer: ({ to, isDelivered }) =>
+        queueRaftInput: ({ to, isDelivered }) =>
           this.ended.push(`${letterOf(to)} ${isDelivered ? 'delivered' : 'given up'}`),
       },
     }),
@@ -71,7 +71,7 @@ class TransferHarness {
     const receiver = new SnapshotReceiver(
       componentsWith({
         clock: this.clock,
-        core: {
+        raft: {
           get commitIndex() {
             return harness.commitIndex;
           },
@@ -79,13 +79,13 @@ class TransferHarness {
         applier: { isFrozen: false, applied: { index: 0 }, state: treeOf(0) },
         snapshotStore: store.snapshots,
         snapshotWriter: {
-          installed: () => {},
-          get busy() {
+          onSnapshotInstalled: () => {},
+          get isBusy() {
             return harness.isWriting;
           },
         },
         outbox: { add: acked, flush: () => {} },
-        owner: { wake: () => this.arrived.push(letter) },
+        owner: { wakeLoop: () => this.arrived.push(letter) },
       }),
     );
     this.receivers.set(letter, receiver);

@@ -29,7 +29,7 @@ function createWriter({
   const store = new FakeNodeStore(clock);
   const lines: string[] = [];
   const compacted: number[] = [];
-  const snapshotReceiver = { active: false };
+  const snapshotReceiver = { isActive: false };
   let left = failures;
   const begin = async (meta) => {
     if (stalls) await new Promise(() => {});
@@ -46,19 +46,24 @@ function createWriter({
     componentsWith({
       clock,
       logger: lineLogger(lines),
-      core: { progress: [] },
-      log: { compact: async () => {}, upkeep: { spendReserve: async () => reserve-- > 0 } },
+      raft: { followerProgress: [] },
+      log: {
+        compact: async () => {},
+        diskMaintenance: { releaseReservedSpace: async () => reserve-- > 0 },
+      },
       applier: {
         state,
-        meta: () => metaAt(100, 2),
+        snapshotMeta: () => metaAt(100, 2),
         applied: { index: 100 },
         isFrozen: false,
       },
       snapshotStore: { begin },
-      snapshotSender: { pin: () => pin && { index: pin, bytes: fedEntries * bytesEach } },
+      snapshotSender: {
+        oldestNeededSnapshot: () => pin && { index: pin, bytes: fedEntries * bytesEach },
+      },
       snapshotReceiver,
       options: { snapshotEveryBytes: 26 * bytesEach, logKeptBytes: entriesKept * bytesEach },
-      owner: { offer: ({ compactThrough }) => compacted.push(compactThrough) },
+      owner: { queueRaftInput: ({ compactThrough }) => compacted.push(compactThrough) },
     }),
   );
   writer.onCommitted(Array.from({ length: 200 }, (_, i) => entry(i + 1, 1)));
@@ -85,7 +90,7 @@ test('unapplied entries do not make a snapshot due', async () => {
 
 test('no snapshot is due while one from the leader is arriving or waiting to be installed', () => {
   const { writer, snapshotReceiver } = createWriter();
-  snapshotReceiver.active = true;
+  snapshotReceiver.isActive = true;
   expect(writer.isDue).toBe(false);
 });
 

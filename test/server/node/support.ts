@@ -14,8 +14,8 @@ export const componentsWith = ({ owner = {}, options = {}, ...more }: Record<str
     options: { snapshotEveryBytes: 256, logKeptBytes: 0, requestTimeoutMs: 5000, ...options },
     owner: {
       queueRaftInput: () => {},
-      wake: () => {},
-      failed: (error) => {
+      wakeLoop: () => {},
+      onFatalError: (error) => {
         throw error;
       },
       ...owner,

@@ -28,7 +28,7 @@ class WritesHarness {
   readonly sent: NodeMessage[] = [];
   readonly proposed: Propose[] = [];
   readonly outcomes: string[] = [];
-  readonly core = {
+  readonly raft = {
     term: inTerm,
     leader,
     membership: { addresses: new Map([leader, follower].map((id) => [id, 'x:1'])) },
@@ -48,7 +48,7 @@ class WritesHarness {
       clusterTime: () => noTime,
       clock: { now: () => 0, after: () => {} },
       prng: { below: () => 0 },
-      core: this.core,
+      raft: this.raft,
       diskSpace: { isFull: false, refusesGrowth: false },
       applier: { state: emptyTree() },
       wallMs: null,
@@ -60,7 +60,7 @@ class WritesHarness {
 
   /** `inFlight` is the number of appended but uncommitted entries. */
   submit(role: RaftView['role'], inFlight = 0, nowMs = 0): void {
-    Object.assign(this.core, { role, last: { index: inFlight, term: inTerm } });
+    Object.assign(this.raft, { role, lastPosition: { index: inFlight, term: inTerm } });
     this.writes.submit(nowMs);
   }
 

@@ -27,16 +27,16 @@ describe.each([
     await log.save(persist({ hardState: makeHardState(1), entries }));
   });
 
-  const newest = async () => must(await snapshots.latestSlot(), 'a snapshot exists');
+  const newest = async () => must(await snapshots.openLatest(), 'a snapshot exists');
 
   test('has no snapshot until one is finished', async () => {
-    expect(await snapshots.latestSlot()).toBeNull();
+    expect(await snapshots.openLatest()).toBeNull();
     const sink = await snapshots.begin(metaAt(5, 1));
     await sink.write(utf8('half'));
-    expect(await snapshots.latestSlot()).toBeNull();
+    expect(await snapshots.openLatest()).toBeNull();
     await sink.abort();
     await sink.abort();
-    expect(await snapshots.latestSlot()).toBeNull();
+    expect(await snapshots.openLatest()).toBeNull();
     await writeSnapshot(snapshots, metaAt(6, 1), utf8('whole'));
     const source = await newest();
     expect(source).toMatchObject({ meta: metaAt(6, 1), bytes: 5 });

@@ -27,3 +27,6 @@ export function envelopeOf(n, command) {
   const origin = { node, boot: 1, n };
   return { origin, session: 0, seq: 0, ackedBelow: 0, by: null, wallSeconds: 0, command };
 }
+
+/** Returns the last position of a log write under both its names: older builds read `through`. */
+export const endingAt = (position) => ({ lastPosition: position, through: position });

@@ -3,7 +3,7 @@
 // calls the storage code of the build under test (BENCH_DIST) directly, without running a node.
 import { loadModule } from '../dist.mjs';
 import { benchFileBody, benchFilePath } from '../folder.mjs';
-import { entryOf, node } from './entries.mjs';
+import { endingAt, entryOf, node } from './entries.mjs';
 
 // Older builds require a checksum function.
 const { checksum, openDisk } = await loadModule('io/system');
@@ -58,13 +58,13 @@ async function makeFolder(plan) {
   let state = emptyTree();
   let waiting = [];
   const save = async (snapshot) => {
-    const through = waiting.at(-1) ?? snapshot;
+    const last = waiting.at(-1) ?? snapshot;
     await log.save({
       snapshot,
       hardState: { term: 1, votedFor: node },
       truncateFrom: null,
       entries: waiting,
-      through: { index: through.index, term: 1 },
+      ...endingAt({ index: last.index, term: 1 }),
     });
     waiting = [];
   };

@@ -11,7 +11,7 @@ const backup = await load('server/backup/index');
 const { hashEntry } = await load('server/backup/entries');
 const names = await load('server/backup/names');
 const protocol = await load('protocol/index');
-const { memoryStore } = await load('sim/memory-store');
+const { createMemoryObjectStore } = await load('sim/memory-store');
 const { formatStateDigest } = await load('core/tree/index');
 
 const key = backup.parseBackupKey(encodeText('k'.repeat(32)), 'key');
@@ -35,7 +35,7 @@ function increment(first, last) {
   const { behaviourVersion: version } = stateAt(last);
   const name = names.formatIncrementName(
     lineage,
-    { first, last, wallMs: wallMs + last * 10, isFinal: false },
+    { firstIndex: first, lastIndex: last, wallMs: wallMs + last * 10, isFinal: false },
     key.bytes,
   );
   return objectOf(name, 'Increment', {
@@ -65,7 +65,7 @@ const objects = [
   increment(5, 9),
   increment(10, entries.length),
   { name: names.chunkName(full, 0), body: snapshotOf(state), generate: generateSnapshot },
-  objectOf(names.endName(full), 'FullCopy', {
+  objectOf(names.fullCopyEndName(full), 'FullCopy', {
     ...{ meta: metaOf(state), entryHash: hashEntry(encoded[5]), revision: state.revision },
     ...{ wallMs: wallMs + 60, digest, pieces: 1, isRestored: false },
   }),
@@ -96,7 +96,7 @@ function generateStore(random) {
 }
 
 async function restore({ stored, vaultKey }, random) {
-  const store = memoryStore(() => wallMs);
+  const store = createMemoryObjectStore(() => wallMs);
   for (const [name, bytes] of stored) store.objects.set(name, { bytes, storedMs: wallMs });
   const parts = { store, key: vaultKey, clock: { soon: queueMicrotask } };
   const wanted = random.pick([

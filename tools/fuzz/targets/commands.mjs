@@ -6,7 +6,7 @@ import { load } from '../load.mjs';
 import { generateCommand as generate } from '../requests.mjs';
 
 const { decodeEnvelope, encodeEnvelope } = await load('protocol/index');
-const { checkRelayed } = await load('server/api/rpc/common/relay');
+const { validateRelayedCommand } = await load('server/api/rpc/common/relay');
 const tree = await load('core/tree/index');
 
 const states = [];
@@ -51,7 +51,7 @@ export const parsers = [
       for (const bytes of commands) {
         const { command } = decodeEnvelope(bytes);
         const isInternal = internalKinds.includes(command.kind);
-        if (!isInternal && checkRelayed(command, bytes.length) !== null) continue;
+        if (!isInternal && validateRelayedCommand(command, bytes.length) !== null) continue;
         const index = state.appliedIndex + 1;
         state = applyAll([{ index, term: 1, time: index, kind: 'command', bytes }], state);
       }

@@ -24,10 +24,11 @@ const services = new Map([
   ['off', []],
 ]);
 const directory = {
-  isKnown: true,
+  isLoaded: true,
   endpoints: (service) => services.get(service) ?? null,
-  usable: (service) => services.get(service) ?? null,
-  address: (service, id) => services.get(service)?.find((it) => it.id === id)?.address ?? null,
+  usableEndpoints: (service) => services.get(service) ?? null,
+  instanceAddress: (service, id) =>
+    services.get(service)?.find((it) => it.id === id)?.address ?? null,
 };
 
 const names = ['doozer', 'ns.doozer', 'service.doozer', 'example.com'].concat(
@@ -72,7 +73,7 @@ export const parsers = [
       const zone = new Zone({
         directory,
         domain: 'doozer',
-        servers: () => ['10.0.0.1'],
+        nameServerAddresses: () => ['10.0.0.1'],
         random: draw,
       });
       const query = readQuery(message);
@@ -97,7 +98,7 @@ export const parsers = [
           'the header must mark a response and repeat the query id',
         );
       }
-      return query.fault === 0;
+      return query.errorCode === 0;
     },
   },
 ];

@@ -5,7 +5,7 @@ import { load } from '../load.mjs';
 import { encodeText, textGenerator } from '../mutate.mjs';
 
 const { parseExportedFiles } = await load('cli/backup/exported-files');
-const { Collector } = await load('cli/formats/collector');
+const { DocumentCollector } = await load('cli/formats/collector');
 const { parsers: formats } = await load('cli/formats/document');
 const { InputError } = await load('cli/formats/format');
 
@@ -30,7 +30,7 @@ async function documentParser([name, documents]) {
       try {
         // The yaml package is linear, but can exceed the time budget per byte.
         const input = name === 'yaml' ? text.slice(0, 4096) : text;
-        parse(input, new Collector(input, { prefix: '/' }));
+        parse(input, new DocumentCollector(input, { pathPrefix: '/' }));
         return true;
       } catch (error) {
         if (error instanceof InputError) return false;

@@ -69,14 +69,14 @@ export const parsers = [
       const bytesMax = random.pick([16, 2000, 2 ** 23]);
       const framer = new doozer.DoozerFramer(bytesMax);
       const found = chunksOf(stream, random).flatMap((chunk) => framer.push(chunk));
-      const isBroken = framer.broken !== null;
+      const isBroken = framer.error !== null;
       ensureEqual(
         { frames: found, isBroken },
         split(stream, bytesMax),
         'a chunked stream must yield the same frames as the whole stream',
       );
       ensure(
-        framer.held <= Math.max(1024, 2 * stream.length),
+        framer.allocatedBytes <= Math.max(1024, 2 * stream.length),
         'a length prefix alone must not allocate memory',
       );
       return !isBroken;

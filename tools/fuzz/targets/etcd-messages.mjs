@@ -19,7 +19,7 @@ const scalars = {
 
 function generateMessage(type, random, depth = 0) {
   const value = (field) => {
-    if (field.kind === 'enum') return random.pick(field.words);
+    if (field.kind === 'enum') return random.pick(field.enumNames);
     return scalars[field.kind] ?? generateMessage(field.type(), random, depth + 1);
   };
   const fields = type.fields.filter(() => depth < 5 && !random.oneIn(3));
@@ -82,7 +82,7 @@ export const parsers = [
         return bytes.subarray(at, at + length);
       };
       const readAll = () => [
-        ...new etcd.SnapshotReader({ size: bytes.length, read }).scan().keys(),
+        ...new etcd.EtcdSnapshotReader({ size: bytes.length, read }).scan().keys(),
       ];
       return unlessRejected(['SnapshotFileError'], readAll) !== null;
     },

@@ -5,7 +5,7 @@ import { load } from '../load.mjs';
 import { encodeText, mutateText, textGenerator, valueMutator } from '../mutate.mjs';
 
 const { parseTable, formatTable } = await load('agent/gateway/table-format');
-const { decodeList, encodeList } = await load('agent/supervisor/keep/save-list');
+const { decodeManifest, encodeManifest } = await load('agent/supervisor/keep/save-list');
 const { parseIni } = await load('io/object-store/shared-files');
 
 const jsonWords = [...'{}[]",:', 'null', '[]', '{}', '{"toString":1}', '-1', '"x"', '../'];
@@ -42,7 +42,7 @@ const entry = (path, kind, more) => ({
   parts: [],
   ...more,
 });
-const list = await encodeList({
+const list = await encodeManifest({
   format: 1,
   savedAt: '2024-01-01T00:00:00.000Z',
   isConsistent: true,
@@ -99,7 +99,7 @@ export const parsers = [
     generate: jsonGenerator(Buffer.from(list).toString()),
     run(text) {
       const errors = ['ERR_BACKUP_CORRUPT', 'ERR_STORE_REFUSED'];
-      const decoded = unlessRejected(errors, () => decodeList('list', encodeText(text)));
+      const decoded = unlessRejected(errors, () => decodeManifest('list', encodeText(text)));
       for (const { parts, path } of decoded?.entries ?? []) {
         // Names are written as Latin-1, which keeps the low byte of each character.
         const segments = Buffer.from(path, 'latin1').toString('latin1').split('/');

@@ -118,10 +118,10 @@ function serve(chunks, random) {
   let isAwake = false;
   const connection = new GrpcConnection({
     streamsMax: 4,
-    wake() {
+    scheduleFlush() {
       isAwake = true;
     },
-    open(stream) {
+    onCall(stream) {
       const call = { stream, messages: [], isOver: false };
       calls.push(call);
       const check = () => ensure(!call.isOver, 'a call must get no events after it has ended');
@@ -131,15 +131,15 @@ function serve(chunks, random) {
         stream.end(0);
       };
       return {
-        message(bytes) {
+        onMessage(bytes) {
           check();
           call.messages.push(Uint8Array.of(0, ...u32(bytes.length)), bytes.slice());
           stream.send(bytes);
           if (random?.oneIn(4)) stream.pause();
         },
-        halfClose: end,
-        cancel: end,
-        drain: check,
+        onHalfClose: end,
+        onCancel: end,
+        onDrain: check,
       };
     },
   });

@@ -56,18 +56,18 @@ function formatFields(fields) {
 
 function checkComplete({ body, head, trailers }, isHead) {
   const hasBody = !isHead && ![101, 204, 304].includes(head.status);
-  const isChunked = hasBody && head.codings.length > 0;
+  const isChunked = hasBody && head.transferCodings.length > 0;
   if (!isChunked)
     ensureEqual(body.length, hasBody ? head.length : 0, 'the body must have its length');
   const chunk = body === '' ? '' : `${body.length.toString(16)}\r\n${body}\r\n`;
   const framed = isChunked ? `${chunk}0\r\n${formatFields(trailers)}` : body;
-  const text = `HTTP/1.1 ${head.status} ${head.reason}\r\n${formatFields(head.fields)}${framed}`;
+  const text = `HTTP/1.1 ${head.status} ${head.reasonPhrase}\r\n${formatFields(head.rawHeaders)}${framed}`;
   // The added spaces may push a head over the size limit.
   if (text.length > 30_000) return;
   const again = parse([Buffer.from(text, 'latin1'), seeds[0]], isHead);
   ensureEqual(
-    [again?.head.fields, again?.body, again?.trailers, again?.used],
-    [head.fields, body, trailers, text.length],
+    [again?.head.rawHeaders, again?.body, again?.trailers, again?.used],
+    [head.rawHeaders, body, trailers, text.length],
     'a response must survive a round trip, and end before the next one',
   );
 }

@@ -32,11 +32,11 @@ async function writeSeeds() {
   const seeds = [];
   const wal = await open(disk);
   await wal.createIdentity({ nodeId, lineage, clusterName: 'test', behaviourVersion: 3 });
-  await wal.begin((await wal.recover()).boot, 'AAAAAAAAAAAAAAAA');
+  await wal.recordBoot((await wal.recover()).bootNumber, 'AAAAAAAAAAAAAAAA');
   const save = (entries, more) => {
     const { index, term } = entries.at(-1) ?? more.snapshot;
     const nothing = { snapshot: null, hardState: null, truncateFrom: null };
-    return wal.log.save({ ...nothing, entries, through: { index, term }, ...more });
+    return wal.log.save({ ...nothing, entries, lastPosition: { index, term }, ...more });
   };
   const entries = entriesOf();
   const writeSnapshot = async (meta) => {
@@ -120,10 +120,10 @@ async function start(disk) {
   try {
     await wal.readRejoinNote();
     if (wal.identity === null) return null;
-    const { boot, entries, snapshot } = await wal.recover();
-    await wal.begin(boot, 'BBBBBBBBBBBBBBBB');
-    const source = await wal.snapshots.newest();
-    await source?.read(0, source.bytes);
+    const { bootNumber, entries, snapshot } = await wal.recover();
+    await wal.recordBoot(bootNumber, 'BBBBBBBBBBBBBBBB');
+    const source = await wal.snapshots.openLatest();
+    await source?.read(0, source.sizeBytes);
     await wal.log.read({ index: 0, term: 0 }, (entries.at(-1) ?? snapshot).index, 1e6);
     return { entries, snapshot };
   } finally {

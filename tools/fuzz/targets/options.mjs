@@ -5,9 +5,9 @@ import { load } from '../load.mjs';
 import { textGenerator } from '../mutate.mjs';
 
 const { parseDuration } = await load('base/index');
-const { parseSpan } = await load('cli/durations');
+const { parseLongDuration } = await load('cli/arguments/durations');
 const { parseConfigFile } = await load('cli/doozerd/config-file');
-const { parseGnuFlags } = await load('cli/gnu-flags');
+const { parseGnuFlags } = await load('cli/arguments/parse');
 const { parseAddress, parseListenAddress } = await load('client/discovery/address');
 const { parseUri, uriWithAddress } = await load('client/discovery/uri');
 const { parseIp, formatIp } = await load('core/services/index');
@@ -23,7 +23,7 @@ const addresses = [
 const kinds = { a: 'value', timeout: 'value', json: 'switch', h: 'switch' };
 const table = Object.entries(kinds).map(([name, kind]) => ({
   name,
-  value: kind === 'switch' ? null : kind,
+  valuePlaceholder: kind === 'switch' ? null : kind,
 }));
 
 export const parsers = [
@@ -90,7 +90,7 @@ export const parsers = [
       [...'wdhms.+-019', 'ns', 'us'],
     ),
     run(text) {
-      const [duration, span] = [parseDuration(text), parseSpan(text)];
+      const [duration, span] = [parseDuration(text), parseLongDuration(text)];
       ensure(duration === null || Number.isFinite(duration), 'a duration must be finite');
       ensure(
         span === null || (Number.isFinite(span) && span >= 0),
@@ -117,7 +117,7 @@ export const parsers = [
       const canonical = [
         ...parsed.given.map(([name, value]) => `-${name}=${value}`),
         '--',
-        ...parsed.rest,
+        ...parsed.positionals,
       ];
       ensureEqual(parseGnuFlags(canonical, table, 'leading'), parsed, 'round trip');
       return true;

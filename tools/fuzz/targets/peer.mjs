@@ -5,7 +5,7 @@ import { load } from '../load.mjs';
 
 const { firstMembership, createPrng } = await load('base/index');
 const { defaultTiming } = await load('server/node/index');
-const { createRaftOptions } = await load('server/node/raft-options');
+const { createRaftOptions } = await load('server/node/components');
 const protocol = await load('protocol/index');
 const { Raft } = await load('core/raft/index');
 
@@ -13,7 +13,7 @@ const [self, ...peers] = ['A', 'B', 'C'].map((letter) => `NODE${letter.repeat(12
 const origin = { index: 0, term: 0 };
 const recovered = {
   hardState: { term: 1, votedFor: null },
-  boot: 1,
+  bootNumber: 1,
   snapshot: {
     ...origin,
     time: 0,
@@ -33,8 +33,8 @@ function step({ messages }, random) {
   unlessRejected(['AssertionError'], () => {
     for (const message of messages) {
       raft.step({ kind: 'message', from: random.pick(peers), boot: 1, message });
-      const persist = raft.take()?.persist;
-      if (persist) raft.step({ kind: 'persisted', through: persist.through });
+      const persist = raft.takeOutput()?.persist;
+      if (persist) raft.step({ kind: 'persisted', through: persist.lastPosition });
     }
   });
 }

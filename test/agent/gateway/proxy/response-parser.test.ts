@@ -31,7 +31,10 @@ const long = 'x'.repeat(limits.proxyHeadBytesMax);
 it.each([
   [`${ok}Content-Length: 2\r\n\r\nhi`, { body: 'hi', isPersistent: true }],
   [`${chunked}1;a=b\r\nh\r\n01\r\ni\r\n0\r\nA: b\r\n\r\n`, { body: 'hi', trailers: ['A', 'b'] }],
-  ['\r\nHTTP/1.1 204\r\nA:\t\xc3\xa0 \r\n\r\n', { fields: ['A', '\xc3\xa0'], isPersistent: true }],
+  [
+    '\r\nHTTP/1.1 204\r\nA:\t\xc3\xa0 \r\n\r\n',
+    { rawHeaders: ['A', '\xc3\xa0'], isPersistent: true },
+  ],
   ['HTTP/1.1 304 x\r\nContent-Length: 4\r\n\r\n', { body: '', isPersistent: false }],
   ['HTTP/1.0 200 OK\r\nContent-Length: 0\r\n\r\n', { isPersistent: false }],
   [`${ok}Connection: a, Close\r\nContent-Length: 0\r\n\r\n`, { isPersistent: false }],

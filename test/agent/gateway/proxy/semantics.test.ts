@@ -84,7 +84,7 @@ it.each([
   const client = openClient(port, get);
   await until(() => expect(upstream.text).not.toBe(''));
   client.socket.destroy();
-  await until(() => expect(upstream.socket.machinesThatLostData).toBe(true));
+  await until(() => expect(upstream.socket.destroyed).toBe(true));
 });
 
 it('responds 502 to an unsolicited 101', async () => {

@@ -49,7 +49,7 @@ it('moves read-only directories and ignores lost+found without root', async () =
     for (const name of ['a', 'b', 'a', 'b', 'a']) {
       const kept = new KeptDirectory({ root: process.cwd() + '/' + name, store, sealing }, 'shop');
       await kept.prepare(new AbortController().signal, false);
-      await kept.start(null);
+      await kept.recordStart(null);
       await kept.save(null);
     }
   `;
@@ -63,7 +63,7 @@ it('moves read-only directories and ignores lost+found without root', async () =
 });
 
 it('saves an ordinary directory named lost+found, but no excluded path', async () => {
-  const { folder } = machines(undefined, { excluded: ['live'] });
+  const { folder } = machines(undefined, { excludedPaths: ['live'] });
   const [here, there] = [folder('here'), folder('there')];
   for (const name of ['live', 'lost+found']) mkdirSync(join(here.root, name), { recursive: true });
   mkdirSync(join(there.root, 'live'), { recursive: true });

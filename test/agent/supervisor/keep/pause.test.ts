@@ -42,7 +42,7 @@ it('resumes the program if the supervisor is killed during the pause', async () 
   const built = (file: string) =>
     new URL(`../../../../dist/src/agent/supervisor/${file}`, import.meta.url);
   const script = `
-    import { whilePaused } from '${built('keep/pause.js')}';
+    import { whilePaused } from '${built('keep/copy.js')}';
     import { readProcess } from '${built('processes.js')}';
     whilePaused(() => [readProcess(${pid})], () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0));
   `;

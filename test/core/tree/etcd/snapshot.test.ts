@@ -42,15 +42,14 @@ function createSample() {
   return driver;
 }
 
-function drawAction({ repliesBelow }, etcd) {
-  const key = () => ['/a', '/a/b', 'b', '/c//', '\xe9'][repliesBelow(5)];
-  const id = BigInt(1 + repliesBelow(3));
-  const value = 'v'.repeat(repliesBelow(4) === 0 ? repliesBelow(6000) : repliesBelow(9));
-  const choice = repliesBelow(12);
-  if (choice < 6)
-    return txn(put(key(), value, { lease: repliesBelow(3) === 0 ? id : 0n }), put('/z'));
-  if (choice < 8) return txn(del(key(), repliesBelow(2) === 0 ? '' : '\0'));
-  if (choice < 9) return { kind: 'compact', revision: etcd.revision - repliesBelow(4) };
+function drawAction({ below }, etcd) {
+  const key = () => ['/a', '/a/b', 'b', '/c//', '\xe9'][below(5)];
+  const id = BigInt(1 + below(3));
+  const value = 'v'.repeat(below(4) === 0 ? below(6000) : below(9));
+  const choice = below(12);
+  if (choice < 6) return txn(put(key(), value, { lease: below(3) === 0 ? id : 0n }), put('/z'));
+  if (choice < 8) return txn(del(key(), below(2) === 0 ? '' : '\0'));
+  if (choice < 9) return { kind: 'compact', revision: etcd.revision - below(4) };
   return choice < 11 ? { kind: 'grant', id, ttlSeconds: 5 } : { kind: 'revoke', id };
 }
 

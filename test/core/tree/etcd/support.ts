@@ -53,8 +53,8 @@ export const plainKv = (kv: EtcdKeyValue) => ({
 
 /** A tree with the etcd API enabled. Every command passes through its log encoding. */
 export class EtcdDriver extends Driver {
-  constructor({ historyBytesMax = 2 ** 30, onChecked = true, enabled = true } = {}) {
-    super(emptyTree(), onChecked);
+  constructor({ historyBytesMax = 2 ** 30, checked = true, enabled = true } = {}) {
+    super(emptyTree(), checked);
     this.found({}, defaultTreeLimits, etcdVersion);
     if (enabled) this.act({ kind: 'enable', historyBytesMax });
   }

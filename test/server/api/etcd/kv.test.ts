@@ -50,7 +50,7 @@ test('reports an applied write as unknown if its results were compacted before t
   const reply = node.apply(command);
   node.apply(command);
   node.apply({ kind: 'etcd', action: { kind: 'compact', revision: 3 } });
-  waiter.applied(reply);
+  waiter.onApplied(reply);
   expect(call.status).toBe('request timed out');
 });
 
@@ -119,7 +119,7 @@ describe('long reads', () => {
     for (const [i, value] of [...values, '', 'x'].entries()) await client.put(`/${i}`, value);
     const summarise = (response) =>
       JSON.stringify(response, (name, it) => {
-        if (name === 'value') return `${it.length} ${it[0]} ${it.findOldest(-1)}`;
+        if (name === 'value') return `${it.length} ${it[0]} ${it.at(-1)}`;
         return typeof it === 'bigint' ? `${it}` : it;
       });
     const kvs = [];

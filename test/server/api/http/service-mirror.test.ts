@@ -22,8 +22,8 @@ test('forgets expired instances of services that no client queries', async () =>
   const body = utf8('{"address":"10.0.0.1:80"}');
   for (const name of ['old', 'recent']) {
     await clock.advance(2 * limits.serviceLengthMs);
-    watcher.event({ kind: 'set', path: `/service/${name}/a`, body, lease: 7 });
-    watcher.event({ kind: 'delete', path: `/service/${name}/a` });
+    watcher.onEvent({ kind: 'set', path: `/service/${name}/a`, body, lease: 7 });
+    watcher.onEvent({ kind: 'delete', path: `/service/${name}/a` });
   }
   expect([...mirror.serviceNames()]).toEqual(['recent']);
 });

@@ -245,7 +245,7 @@ test('records the use of an old secret immediately, and then at most every minut
   clock.pass(limits.oldSecretLastSeenUpdateMs / 2);
   expect(node.state.revision).toBe(revision);
   clock.pass(limits.oldSecretLastSeenUpdateMs);
-  expect(seen().old.findOldest).toMatch(/^2026-12-23T14:06/);
+  expect(seen().old.at).toMatch(/^2026-12-23T14:06/);
   longLived.session.close();
 });
 

@@ -20,8 +20,8 @@ describe('the native protocol', () => {
     ['read', get('/a'), '9 ERR_INTERNAL'],
     ['propose', set(1, '/a', 'x'), '1 ERR_OUTCOME_UNKNOWN effect=unknown'],
     ['keepAlive', request('keepAlive', { leases: [1] }), '1 ERR_INTERNAL'],
-    ['whenRevision', request('get', { path: '/a', rev: 99 }), '1 ERR_INTERNAL'],
-    ['pastEvent', request('watch', { glob: '/**' }), '1 ERR_INTERNAL'],
+    ['waitForRevision', request('get', { path: '/a', rev: 99 }), '1 ERR_INTERNAL'],
+    ['findPastEvent', request('watch', { glob: '/**' }), '1 ERR_INTERNAL'],
     ['watch', request('wait', { glob: '/**', rev: 99 }), '1 ERR_INTERNAL'],
     ['status', request('status'), '1 ERR_INTERNAL'],
     [

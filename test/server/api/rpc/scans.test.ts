@@ -159,7 +159,7 @@ describe('a page that takes too long', () => {
       expect(pages).toBeLessThan(files / 5);
       paths.push(...page.files.map(({ path }) => path));
       if (!page.more) break;
-      page = ask('walk', { glob: '/**/1?00/x', rev: page.findOldest, after: paths.at(-1) ?? null });
+      page = ask('walk', { glob: '/**/1?00/x', rev: page.at, after: paths.at(-1) ?? null });
     }
     expect(paths).toEqual(['/app/1000/x', '/app/1100/x', '/app/1200/x', '/app/1300/x']);
   });
@@ -219,10 +219,9 @@ test('a listing pins its revision from its first page to its last', () => {
   // Neither a complete listing nor a request for the first few entries needs a pin.
   ask('list', { path: '/z', limit: 1000 });
   ask('list', { path: '/app', limit: 10 });
-  const { findOldest } = ask('list', { path: '/app', limit: 1000 });
-  for (const offset of [150, 300])
-    ask('list', { path: '/app', limit: 1000, offset, rev: findOldest });
-  expect(steps).toEqual([`begin ${findOldest}`, `continue ${findOldest}`, `end ${findOldest}`]);
+  const { at } = ask('list', { path: '/app', limit: 1000 });
+  for (const offset of [150, 300]) ask('list', { path: '/app', limit: 1000, offset, rev: at });
+  expect(steps).toEqual([`begin ${at}`, `continue ${at}`, `end ${at}`]);
 });
 
 describe('in the legacy protocol', () => {

@@ -10,7 +10,7 @@ const rows = limits.webRows;
 
 /** Applies the page's new messages to its model. */
 function read(page: FakePage, model: PageModel): void {
-  for (const message of page.told.splice(0)) model.takeSample(message, 0);
+  for (const message of page.told.splice(0)) model.take(message, 0);
 }
 
 test('sends an open directory in full, and then only its changes, once per tick', async () => {
@@ -144,7 +144,7 @@ test('a page converges to the tree after random changes and read stalls', async 
     expect(namesShown(model, 'd/')).toEqual(names('/'));
     expect(namesShown(model, 'd/m')).toEqual(names('/m'));
     for (const [name, line] of model.open.get('d/m')?.lines ?? []) {
-      if (line.deletedAtMs !== null) continue;
+      if (line.goneAtMs !== null) continue;
       const found = stat(view, path(`/m/${name}`));
       if (found.kind === 'file') expect(line.row).toMatchObject({ revision: found.revision });
       else

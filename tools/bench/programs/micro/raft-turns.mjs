@@ -4,6 +4,9 @@ import { loadModule } from '../../dist.mjs';
 
 const { limits, createPrng } = await loadModule('base');
 const { Raft } = await loadModule('core/raft');
+// Older builds say `take`, `ref`, `through` and `boot` for `takeOutput`, `requestId`, `lastPosition`
+// and `bootNumber`. This file supports both sets of names.
+Raft.prototype.takeOutput ??= Raft.prototype.take;
 
 const ids = ['1', '2', '3'];
 const membership = {
@@ -33,7 +36,7 @@ class InMemoryCluster {
   #inboxes = new Map(ids.map((id) => [id, []]));
   #committed = 1;
   #compacted = 1;
-  #ref = 0;
+  #requestId = 0;
   #leader = null;
 
   elect() {
@@ -49,8 +52,15 @@ class InMemoryCluster {
   propose(batchSize) {
     const target = this.#committed + batchSize;
     const commands = Array.from({ length: batchSize }, () => command);
-    const ref = ++this.#ref;
-    this.#leader.step({ kind: 'propose', ref, commands, time: 0, onlyInTerm: null });
+    const requestId = ++this.#requestId;
+    this.#leader.step({
+      kind: 'propose',
+      requestId,
+      ref: requestId,
+      commands,
+      time: 0,
+      onlyInTerm: null,
+    });
     this.#settle();
     if (this.#committed < target)
       throw new Error(`only ${this.#committed} of ${target} entries are committed`);
@@ -69,10 +79,12 @@ class InMemoryCluster {
   #runIteration(id, core) {
     const inbox = this.#inboxes.get(id);
     for (const input of inbox.splice(0)) core.step(input);
-    const output = core.take();
+    const output = core.takeOutput();
     if (output === null) return false;
     this.#send(id, output.sendNow);
-    if (output.persist !== null) core.step({ kind: 'persisted', through: output.persist.through });
+    const { persist } = output;
+    if (persist !== null)
+      core.step({ kind: 'persisted', through: persist.lastPosition ?? persist.through });
     this.#send(id, output.sendAfterPersist);
     const last = output.committed.at(-1);
     if (last !== undefined) {
@@ -102,7 +114,13 @@ class InMemoryCluster {
 function createRaftOptions(id, seed) {
   return {
     ...limits,
-    ...{ id, boot: 1, prng: createPrng(seed), hardState: { term: 1, votedFor: null } },
+    ...{
+      id,
+      bootNumber: 1,
+      boot: 1,
+      prng: createPrng(seed),
+      hardState: { term: 1, votedFor: null },
+    },
     ...{ snapshot: meta, entries: [], suspect: null },
   };
 }

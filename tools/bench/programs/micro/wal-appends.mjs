@@ -2,7 +2,7 @@
 // of 1 and 64.
 import { join } from 'node:path';
 import { loadModule } from '../../dist.mjs';
-import { entryOf, node } from '../entries.mjs';
+import { endingAt, entryOf, node } from '../entries.mjs';
 
 // Older builds require a checksum function.
 const { checksum, openDisk } = await loadModule('io/system');
@@ -26,13 +26,13 @@ export async function walAppends(folder, measure) {
       });
       await wal.log.save({
         ...{ snapshot: null, hardState: null, truncateFrom: null, entries },
-        through: { index: index - 1, term: 1 },
+        ...endingAt({ index: index - 1, term: 1 }),
       });
     };
     // The term must be saved before any entry of that term.
     await wal.log.save({
       ...{ snapshot: null, hardState: { term: 1, votedFor: node }, truncateFrom: null },
-      ...{ entries: [], through: { index: 0, term: 0 } },
+      ...{ entries: [], ...endingAt({ index: 0, term: 0 }) },
     });
     await measure(`walAppendOf${batchSize}`, 1, append);
     await wal.stop();

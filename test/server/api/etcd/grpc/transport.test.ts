@@ -29,11 +29,7 @@ const request = (id, flags = END) =>
 const large = { kvs: [{ key: 'a', value: new Uint8Array(mib) }] };
 
 /** A transport between a recording socket and calls that the test answers itself. */
-function connect({
-  first = handshake,
-  unsent: unsentBudget = new UnsentBudget(),
-  getAccessError = null,
-} = {}) {
+function connect({ first = handshake, unsentBudget = new UnsentBudget(), refusal = null } = {}) {
   const clock = new FakeClock();
   const logger = { debug: () => {}, error: () => {} };
   const errors = new InternalErrors({ clock, logger });
@@ -67,14 +63,14 @@ function connect({
     { clock, logger, errors, unsentBudget, partialFrameBudget },
     wire,
     dispatcher,
-    getAccessError,
+    refusal,
   );
   const send = async (...parts) => {
     transport.onData(join(...parts));
     await clock.quiet();
   };
   transport.onData(first);
-  return { transport, calls, clock, errors, send, unfinished: partialFrameBudget, wire, writes };
+  return { transport, calls, clock, errors, send, partialFrameBudget, wire, writes };
 }
 
 describe('the acknowledgement of a ping', () => {
@@ -121,7 +117,7 @@ test('passes the token, the leader requirement and the timeout to the call', asy
     { method: methods.range, token: 'u', requiresLeader: false, timeoutMs: null },
   ]);
   await send(reset(1));
-  expect(calls.map(({ onEvents }) => onEvents)).toEqual([['cancel'], ['message', 'halfClose']]);
+  expect(calls.map(({ events }) => events)).toEqual([['cancel'], ['message', 'halfClose']]);
 });
 
 test('sends the responses of one task in one write', async () => {
@@ -139,31 +135,31 @@ test('sends the responses of one task in one write', async () => {
 test('runs a unary call once, and fails it if it has no request', async () => {
   const { calls, send, writes } = connect();
   await send(open(1), request(1, 0), request(1), open(3), frame(0, END, 3));
-  expect(calls.map(({ onEvents }) => onEvents)).toEqual([['message', 'halfClose'], ['cancel']]);
+  expect(calls.map(({ events }) => events)).toEqual([['message', 'halfClose'], ['cancel']]);
   expect(writes.join()).toContain('without a request message');
 });
 
 test('stops reading a stream whose responses are not read, and resumes it later', async () => {
   const { calls, send } = connect();
   await send(open(1, 'watch'));
-  const [{ onEvents, stream }] = calls;
+  const [{ events, stream }] = calls;
   stream.send({ events: [{ kv: large.kvs[0] }] });
   await send(repeat(3, () => data(1, message(new Uint8Array(0)))));
-  expect(onEvents).toEqual(['message']);
+  expect(events).toEqual(['message']);
   await send(openWindows);
-  expect(onEvents).toEqual(['message', 'message', 'message', 'drain']);
+  expect(events).toEqual(['message', 'message', 'message', 'drain']);
 });
 
 test('refuses calls above the unsent budget, and closes the connection at twice the budget', async () => {
   const unsent = new UnsentBudget(1.5 * mib);
-  const { transport, calls, send, wire, writes } = connect({ unsent });
+  const { transport, calls, send, wire, writes } = connect({ unsentBudget: unsent });
   await send(repeat(5, (i) => join(open(2 * i + 1), request(2 * i + 1))));
   for (const { stream } of calls.slice(0, 2)) stream.send(large);
   await send(open(11));
   expect(writes.join()).toContain('too many requests');
   expect([calls.length, calls[4].stream.hasCapacity(), wire.isCut]).toEqual([5, false, false]);
 
-  const other = connect({ unsent });
+  const other = connect({ unsentBudget: unsent });
   await other.send(openWindows, open(1), request(1));
   expect(other.calls[0].stream.hasCapacity()).toBe(true);
 
@@ -174,21 +170,21 @@ test('refuses calls above the unsent budget, and closes the connection at twice 
 });
 
 test('wakes the calls that waited for the unsent budget', async () => {
-  const { calls, send } = connect({ unsent: new UnsentBudget(mib / 2) });
+  const { calls, send } = connect({ unsentBudget: new UnsentBudget(mib / 2) });
   await send(open(1), request(1), open(3, 'watch'));
   calls[0].stream.send(large);
   expect(calls[1].stream.hasCapacity()).toBe(false);
   await send(openWindows);
-  expect(calls[1].onEvents).toEqual(['drain']);
+  expect(calls[1].events).toEqual(['drain']);
 });
 
 test('times out an incomplete handshake or message, but not an idle connection', async () => {
   const [silent, stalled, idle] = [connect({ first: preface }), connect(), connect()];
   await stalled.send(open(1), data(1, message(new Uint8Array(100)).subarray(0, 50)));
-  expect(stalled.unfinished.bufferedBytes).toBeGreaterThan(0);
+  expect(stalled.partialFrameBudget.bufferedBytes).toBeGreaterThan(0);
   for (const { clock } of [silent, stalled, idle]) clock.pass(2 * limits.partialMessageTimeoutMs);
   expect([silent, stalled, idle].map(({ wire }) => wire.isCut)).toEqual([true, true, false]);
-  expect(stalled.unfinished.bufferedBytes).toBe(0);
+  expect(stalled.partialFrameBudget.bufferedBytes).toBe(0);
 });
 
 test('tells a rejected client the reason, and then closes', async () => {

@@ -198,10 +198,10 @@ test('resets the page for a different cluster at the same address, but not for a
   const row = { name: 'a', revision: 40, bytes: 0, lease: 0 };
   const listing = { kind: 'listing', list: 'd/', revision: 50, rows: [row], more: 0 } as const;
   model.openList('d/');
-  model.takeSample(welcome, 0);
-  model.takeSample(listing, 0);
-  model.takeSample({ ...welcome, revision: 30 }, 0);
-  expect([model.recordSeen, model.wanted, model.open.get('d/')?.lines.size]).toEqual([50, 50, 1]);
-  model.takeSample({ ...welcome, cluster: 'two', revision: 3 }, 0);
-  expect([model.recordSeen, model.wanted, model.open.get('d/')?.lines.size]).toEqual([0, 0, 0]);
+  model.take(welcome, 0);
+  model.take(listing, 0);
+  model.take({ ...welcome, revision: 30 }, 0);
+  expect([model.seen, model.wanted, model.open.get('d/')?.lines.size]).toEqual([50, 50, 1]);
+  model.take({ ...welcome, cluster: 'two', revision: 3 }, 0);
+  expect([model.seen, model.wanted, model.open.get('d/')?.lines.size]).toEqual([0, 0, 0]);
 });

@@ -11,6 +11,6 @@ export type PageModel = Awaited<ReturnType<typeof newModel>>;
 /** Returns the sorted names in a list, excluding deleted ones that are still fading out. */
 export const namesShown = (model: PageModel, list: string): string[] =>
   [...(model.open.get(list)?.lines ?? [])]
-    .filter(([, { deletedAtMs }]) => deletedAtMs === null)
+    .filter(([, { goneAtMs }]) => goneAtMs === null)
     .map(([name]) => name)
     .sort();
