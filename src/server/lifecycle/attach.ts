@@ -49,7 +49,7 @@ const isFinal = (error: unknown): error is ClusterError =>
  * or `signal` aborts. The request is idempotent.
  *
  * @throws ERR_WRONG_CLUSTER with both cluster names; ERR_ACCESS_DENIED; ERR_UNREACHABLE with the
- * addresses tried and the last error.
+ * addresses tried and the last error; ERR_QUOTA_EXCEEDED if the data exceeds this node's quota.
  */
 export async function attach(
   deps: InstanceDeps,

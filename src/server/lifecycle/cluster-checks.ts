@@ -97,11 +97,11 @@ export async function checkForSuccessor(
 }
 
 /**
- * Objects to a restore in progress before the snapshot is loaded, which can take longer than the
+ * Vetoes a restore in progress before the snapshot is loaded, which can take longer than the
  * restoring node waits. The result is ignored, because the identity file may name an earlier epoch
  * than the snapshot. `checkForSuccessor` runs again once the state is known, and reports any error.
  */
-export function objectToRestoreEarly(deps: InstanceDeps, { lineage, recovered }: NodeStore): void {
+export function vetoRestoreEarly(deps: InstanceDeps, { lineage, recovered }: NodeStore): void {
   if (lineage === null || recovered.snapshot.index === 0) return;
   checkForSuccessor(deps, { setSuperseded: () => {} }, lineage).catch(() => {});
 }

@@ -19,6 +19,9 @@
 //    others use `startEmpty`, in which the `Joiner` attaches the node. If discovery finds no cluster,
 //    one node closes its empty instance, bootstraps or restores, and continues with `startFromLog`.
 //
+// The leader's side of a join is in api/rpc/common/cluster-changes.ts, which adds the node as a
+// learner. The autopilot's `MembershipController` promotes it to a voter.
+//
 // A cluster is bootstrapped only on an empty log (invariant E1), and an epoch starts with exactly
 // one voter (E3). A node that was removed or lost acknowledged data rejoins under a new id.
 

@@ -55,7 +55,7 @@ export class Joiner {
    * Joins an empty node to its cluster. Returns `null` once joined, or a permission to bootstrap.
    *
    * @throws ERR_UNREACHABLE if only attach addresses were given and none responded;
-   * ERR_WRONG_CLUSTER; ERR_ACCESS_DENIED; ERR_CANCELLED if the signal aborts.
+   * ERR_WRONG_CLUSTER; ERR_ACCESS_DENIED; ERR_QUOTA_EXCEEDED; ERR_CANCELLED if the signal aborts.
    */
   async join(plan: JoinPlan): Promise<BootstrapPermission | null> {
     const { store, signal } = this.#deps;

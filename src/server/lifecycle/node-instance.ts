@@ -173,7 +173,7 @@ export class NodeInstance {
     return this.#stopping;
   }
 
-  /** Stops everything except the store, in reverse order of startup. */
+  /** Stops everything except the store. */
   async closeAllButStore(): Promise<void> {
     this.#etcdEnabler?.stop();
     this.#publisher.stop();

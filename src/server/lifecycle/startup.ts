@@ -1,6 +1,6 @@
 // The start of a member, from opening its data directory to serving clients.
 import { bootstrapAlone, bootstrapIfPermitted, bootstrapWithFounders } from './bootstrap.ts';
-import { objectToRestoreEarly } from './cluster-checks.ts';
+import { vetoRestoreEarly } from './cluster-checks.ts';
 import type { BootstrapPermission } from './discovery.ts';
 import { NodeInstance } from './node-instance.ts';
 import { type NodeStore, openStore } from './node-store.ts';
@@ -17,7 +17,7 @@ import type { InstanceDeps } from './types.ts';
 export async function startNodeInstance(deps: InstanceDeps): Promise<NodeInstance> {
   const store = await openStore(deps);
   try {
-    objectToRestoreEarly(deps, store);
+    vetoRestoreEarly(deps, store);
     const plan = planStart(deps, store);
     switch (plan.kind) {
       case 'resume':

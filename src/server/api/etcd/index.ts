@@ -13,6 +13,9 @@
 //                           is applied, it reads the results and passes them to `EtcdCall.respond`.
 //   grpc/writer.ts          The message stream encodes the response, and `GrpcWriter` sends it.
 //
+// A read-only transaction is not proposed. `TxnExecution` decides it locally, after a read barrier
+// unless it is serializable.
+//
 // A call that may have taken effect fails only with `request timed out`. An unexpected exception
 // fails one call, never the node.
 export { etcdApiVersion } from './cluster.ts';

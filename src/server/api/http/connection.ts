@@ -70,7 +70,7 @@ export class HttpConnection {
       protocol: 'http',
       client: this.#session?.client ?? null,
       program: this.#programName,
-      pendingRequestCount: this.#requestCount,
+      requestCount: this.#requestCount,
       unsentBytes: this.#socket.writableLength,
     };
   }

@@ -157,7 +157,7 @@ export class ListenerPort {
     for (const [socket, sinceMs] of this.#acceptedAtMsBySocket) {
       if (socket.destroyed || socket.writableEnded) continue;
       const usage = getConnectionUsage?.(socket) ?? null;
-      const { client = null, program = '', pendingRequestCount = 0 } = usage ?? {};
+      const { client = null, program = '', requestCount = 0 } = usage ?? {};
       const defaultProtocol =
         socket.bytesRead === 0 ? '' : getConnectionUsage === null ? 'web' : 'http';
       const report = {
@@ -167,7 +167,7 @@ export class ListenerPort {
         program,
         name: client?.author.name ?? '',
         openMs: Math.round(nowMs - sinceMs),
-        requests: pendingRequestCount,
+        requests: requestCount,
         waits: client?.waitCount ?? 0,
         unsentBytes: usage?.unsentBytes ?? socket.writableLength,
       };

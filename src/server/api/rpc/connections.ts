@@ -34,7 +34,7 @@ export type ConnectionUsage = {
   readonly client: ClientConnection | null;
   /** The name that the client reports for itself, or an empty string. */
   readonly program: string;
-  readonly pendingRequestCount: number;
+  readonly requestCount: number;
   readonly unsentBytes: number;
 };
 

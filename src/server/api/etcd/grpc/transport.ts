@@ -95,13 +95,13 @@ export class GrpcTransport implements Connection {
 
   get usage(): ConnectionUsage {
     const client = this.#dispatcher.latestClient;
-    const pendingRequestCount = this.#requestCount;
+    const requestCount = this.#requestCount;
     const { unsentBytes } = this.#writer;
     return {
       protocol: 'etcd',
       client,
       program: this.#program ?? '',
-      pendingRequestCount,
+      requestCount,
       unsentBytes,
     };
   }
@@ -171,7 +171,7 @@ export class GrpcTransport implements Connection {
     return new GrpcMessageStream(methodOrError, head, stream, this.#writer, this.#dispatcher);
   };
 
-  /** Closes the socket. It may run inside a call, so the calls end only later, in `isClosed`. */
+  /** Closes the socket. It may run inside a call, so the calls end only later, in `onClosed`. */
   readonly #disconnect = (reason: string): void => {
     this.#logClose(reason);
     this.#receivedChunks.close();

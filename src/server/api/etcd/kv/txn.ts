@@ -19,9 +19,9 @@ import type { SizedResult } from './long-read-limiter.ts';
 import { scanResultBytes } from './responses.ts';
 
 /**
- * One transaction, from its validation to its response. The methods run in the order in which they
- * are written: the compares decide which operations run, and the results of those are then read
- * from the history.
+ * One transaction, from its validation to its response. The compares decide which operations run:
+ * in the state machine (`#onApplied`) or, if the transaction is read-only, in `#decideLocally`.
+ * Either way, the results are then read from the history.
  */
 export class TxnExecution<Response> {
   readonly #context: ServiceContext;

@@ -52,13 +52,13 @@ export class JsonTransport {
 
   get usage(): ConnectionUsage {
     const client = this.#streamDeps.dispatcher.latestClient;
-    const pendingRequestCount = this.#requestCount;
+    const requestCount = this.#requestCount;
     const unsentBytes = this.#socket.writableLength;
     return {
       protocol: 'etcd-json',
       client,
       program: this.#program,
-      pendingRequestCount,
+      requestCount,
       unsentBytes,
     };
   }

@@ -90,7 +90,7 @@ export class LegacyConnection implements Connection {
       protocol: 'doozer',
       client,
       program: '',
-      pendingRequestCount: client.requestCount,
+      requestCount: client.requestCount,
       unsentBytes,
     };
   }

@@ -92,12 +92,12 @@ export class NativeConnection implements Connection {
   get usage(): ConnectionUsage {
     const client = this.#session?.client ?? null;
     const { unsentBytes } = this.#responses;
-    const pendingRequestCount = client?.requestCount ?? 0;
+    const requestCount = client?.requestCount ?? 0;
     return {
       protocol: 'native',
       client,
       program: this.#programName,
-      pendingRequestCount,
+      requestCount,
       unsentBytes,
     };
   }
