@@ -164,7 +164,7 @@ export function readAtLeast<R>(
       onReady: answer,
       // A snapshot skipped over the revision, so the current state is newer.
       onFailed: (error) => (error.code === 'ERR_COMPACTED' ? answer() : wait.onFailed(error)),
-      onException: (error) => wait.threw(error),
+      onException: (error) => wait.onException(error),
     };
     const cancel = node.waitForRevision(clampRevision(minRevision), waiter);
     const expire = () => wait.onFailed(catchUpTimeoutError(node, minRevision));
@@ -206,7 +206,7 @@ export function awaitEvent<R>(
     const watcher: EventWatcher & ErrorBoundary = {
       onEvent: (event) => wait.event(event),
       onCompacted: (now) => wait.onFailed(compactedError(from, now)),
-      onException: (error) => wait.threw(error),
+      onException: (error) => wait.onException(error),
     };
     if (from > node.view().revision) return node.watch(glob, from, watcher);
     // The search counts as a request, so that a half-closed connection still gets a past event.
@@ -227,7 +227,7 @@ export function awaitEvent<R>(
       }
     };
     const cancelSearch = runScan(lane, scanHistory(node, glob, from), onSearchDone, (error) =>
-      wait.threw(error),
+      wait.onException(error),
     );
     return () => {
       endSearch();
@@ -256,7 +256,7 @@ function* scanHistory(node: ClientNode, glob: Glob, from: Revision): Scan<PastEv
  * A request that the node completes or fails within a bounded time: a proposal, or a read behind a
  * barrier.
  */
-export class PendingRequest<R> implements ProposalWaiter, ViewWaiter {
+export class PendingRequest<R> implements ProposalWaiter, ViewWaiter, ErrorBoundary {
   readonly #responder: Responder<R>;
   readonly #request: R;
   /** The effect to report after an exception. A proposal may already be in the log by then. */
@@ -317,7 +317,7 @@ export class PendingRequest<R> implements ProposalWaiter, ViewWaiter {
 }
 
 /** A request that may wait indefinitely, and so counts towards the connection's limit on waits. */
-class WaitingRequest<R> implements ViewWaiter, AbandonableWait {
+class WaitingRequest<R> implements ViewWaiter, AbandonableWait, ErrorBoundary {
   readonly #responder: Responder<R>;
   readonly #request: R;
   #cancel: Cancel | null = null;
@@ -362,11 +362,11 @@ class WaitingRequest<R> implements ViewWaiter, AbandonableWait {
     try {
       task();
     } catch (error) {
-      this.threw(error);
+      this.onException(error);
     }
   }
 
-  threw(error: unknown): void {
+  onException(error: unknown): void {
     this.#end();
     this.#responder.onException(this.#request, error, 'none');
   }

@@ -2,6 +2,7 @@ import {
   assert,
   ClusterError,
   type Effect,
+  type ErrorBoundary,
   type ErrorCode,
   internalError,
   noBytes,
@@ -248,7 +249,7 @@ export class LegacySession implements Responder<DoozerRequest> {
     try {
       this.client.node.read(pending);
     } catch (error) {
-      pending.threw(error);
+      pending.onException(error);
     }
   }
 
@@ -377,7 +378,7 @@ const noQuorumCodes: readonly ErrorCode[] = ['ERR_NO_LEADER', 'ERR_NOT_LEADER', 
  * responds with the local revision, because legacy clients start every read with REV and have no
  * fallback.
  */
-class PendingRev implements ViewWaiter {
+class PendingRev implements ViewWaiter, ErrorBoundary {
   readonly #client: ClientConnection;
   readonly #sequencer: ReplySequencer<DoozerResponse>;
   readonly #slot: ReplySlot<DoozerResponse>;
@@ -407,7 +408,7 @@ class PendingRev implements ViewWaiter {
     );
   }
 
-  threw(error: unknown): void {
+  onException(error: unknown): void {
     this.#client.errors.report('doozer', error, 'REV');
     if (this.#slot.response !== null) return;
     this.#sequencer.fill(this.#slot, errorResponse(this.#tag, internalError('none')));
@@ -417,7 +418,7 @@ class PendingRev implements ViewWaiter {
     try {
       this.#sequencer.fill(this.#slot, response());
     } catch (error) {
-      this.threw(error);
+      this.onException(error);
     }
   }
 }

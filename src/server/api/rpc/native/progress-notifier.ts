@@ -44,7 +44,7 @@ export class ProgressNotifier {
         latest ??= this.#node.view().revision;
         watch.notifyProgress(latest, revisionsMin);
       } catch (error) {
-        watch.threw(error);
+        watch.onException(error);
       }
     }
     this.start();

@@ -1,4 +1,10 @@
-import { assert, limits, type Revision, revision } from '../../../../base/index.ts';
+import {
+  assert,
+  type ErrorBoundary,
+  limits,
+  type Revision,
+  revision,
+} from '../../../../base/index.ts';
 import type { Glob } from '../../../../core/paths/index.ts';
 import type { Event } from '../../../../core/tree/index.ts';
 import type { Cancel, ClientNode, EventWatcher, Lane, Slice, Task } from '../../../node/index.ts';
@@ -78,7 +84,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
   }
 
   /** Ends the stream, since events may be missing from here on. */
-  threw(error: unknown): void {
+  onException(error: unknown): void {
     this.abandon();
     this.#deps.sink.onException(error);
   }
@@ -110,7 +116,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
     try {
       this.#readSlice();
     } catch (error) {
-      this.threw(error);
+      this.onException(error);
     }
     const revisions = Math.min(Math.max(this.#nextRevision - from, 0), limits.catchUpRevisions);
     slice.spend(
@@ -208,7 +214,7 @@ const revisionAfter = (event: Event): Revision => revision(event.revision + 1);
  * A subscription to the node's events. It may receive events before `start` returns, and ignores
  * them once stopped.
  */
-class LiveSubscription implements EventWatcher {
+class LiveSubscription implements EventWatcher, ErrorBoundary {
   readonly #stream: NativeWatchStream;
   #cancel: Cancel | null = null;
   #isStopped = false;
@@ -243,7 +249,7 @@ class LiveSubscription implements EventWatcher {
     try {
       if (!this.#isStopped && !this.#stream.trySendEvent(event)) this.stop();
     } catch (error) {
-      this.threw(error);
+      this.onException(error);
     }
   }
 
@@ -253,12 +259,12 @@ class LiveSubscription implements EventWatcher {
     try {
       this.#stream.onCompacted(oldest);
     } catch (error) {
-      this.threw(error);
+      this.onException(error);
     }
   }
 
-  threw(error: unknown): void {
+  onException(error: unknown): void {
     this.stop();
-    this.#stream.threw(error);
+    this.#stream.onException(error);
   }
 }

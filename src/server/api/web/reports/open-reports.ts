@@ -1,7 +1,18 @@
-import { type InternalErrors, type LeaseId, limits } from '../../../../base/index.ts';
+import {
+  type ErrorBoundary,
+  type InternalErrors,
+  type LeaseId,
+  limits,
+} from '../../../../base/index.ts';
 import type { Event, Scan } from '../../../../core/tree/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
-import { type Cancel, type ClientNode, type Lane, runScan } from '../../../node/index.ts';
+import {
+  type Cancel,
+  type ClientNode,
+  type Lane,
+  type LeaseWaiter,
+  runScan,
+} from '../../../node/index.ts';
 import { encodeWebMessage, type Viewer } from '../viewer.ts';
 import { reportCluster } from './cluster.ts';
 import type { ReportContext } from './context.ts';
@@ -167,11 +178,11 @@ export class OpenReports {
       for (const viewer of report.lastMessageByViewer.keys())
         if (viewer.hasCapacity) viewer.send(message);
     };
-    const waiter = {
+    const waiter: LeaseWaiter & ErrorBoundary = {
       onRemainingMs: (times: readonly number[]) =>
         send(Object.fromEntries(leases.map((id, i) => [id, Math.floor(times[i] ?? 0)]))),
       onFailed: () => send({}),
-      threw: (error: unknown) => {
+      onException: (error: unknown) => {
         this.#deps.errors.report('web', error, 'lease times');
         send({});
       },
