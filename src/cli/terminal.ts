@@ -40,8 +40,8 @@ export type Terminal = {
    */
   readonly prompt?: ((question: string) => Promise<string>) | undefined;
   /**
-   * Returns a function like `prompt` for a command whose standard input is data, or `undefined` if the
-   * process has no terminal.
+   * Returns a function like `prompt` for a command whose standard input is data, or `undefined` if
+   * the process has no terminal.
    */
   readonly findTtyPrompt?: () => Terminal['prompt'];
   /** Writes a line to standard error. */

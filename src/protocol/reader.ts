@@ -9,7 +9,7 @@ const slash = 0x2f;
  * Reads little-endian fields with bounds checks. Returned byte arrays are views of `bytes`, so they
  * keep the whole buffer alive.
  *
- * @throws ERR_BAD_FRAME from every method, with the description `what` and the byte offset.
+ * @throws ERR_BAD_FRAME from every method, with the description `inputName` and the byte offset.
  */
 export class Reader {
   /** The whole input, for callers that inspect a skipped range directly. */

@@ -17,8 +17,8 @@ export type MemoryStore = ObjectStore & {
   /** The total capacity in bytes. */
   capacityBytes: number;
   /**
-   * If true, `createIfAbsent` (create only if absent) overwrites an existing object, as it does on some
-   * servers.
+   * If true, `createIfAbsent` (create only if absent) overwrites an existing object, as it does on
+   * some servers.
    */
   doesClaimOverwrite: boolean;
 };

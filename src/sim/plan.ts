@@ -51,7 +51,7 @@ export type StepKind =
 export type PlanStep = {
   readonly kind: StepKind;
   readonly atMs: number;
-  /** Selects the affected machine: see `SimCluster.victim`. */
+  /** Selects the affected machine: see `SimCluster.pickVictim`. */
   readonly who: number;
   readonly choice: number;
   /** The duration, for steps that have one. */

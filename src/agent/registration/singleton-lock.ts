@@ -39,7 +39,7 @@ export type SingletonLockOptions = {
    * Called each time the lock is acquired or resumed. The signal aborts when the lock or the client
    * is lost.
    */
-  readonly onAcquired?: (client: Client, id: string, over: AbortSignal) => void;
+  readonly onAcquired?: (client: Client, id: string, signal: AbortSignal) => void;
   /** Logs a message for each state change. */
   readonly log: (line: string) => void;
 };
@@ -131,7 +131,7 @@ export class SingletonLock {
     this.#work = stayConnected(
       options.cluster,
       signal,
-      (client, over) => this.#acquireAndHold(client, over),
+      (client, signal) => this.#acquireAndHold(client, signal),
       (reason) => this.#onError(reason),
     ).catch((error: unknown) => {
       this.#fatalError = error;
@@ -258,22 +258,22 @@ export class SingletonLock {
     this.#isDisconnected = reason !== null;
   }
 
-  async #acquireAndHold(client: Client, over: AbortSignal): Promise<void> {
-    this.#clusterId = (await client.members({ signal: over })).lineage?.clusterId ?? '';
+  async #acquireAndHold(client: Client, signal: AbortSignal): Promise<void> {
+    this.#clusterId = (await client.members({ signal })).lineage?.clusterId ?? '';
     if ((this.#storedLock?.cluster ?? this.#clusterId) !== this.#clusterId) this.#clearLock();
-    while (!over.aborted) {
+    while (!signal.aborted) {
       const stored = this.#storedLock;
-      let lock = stored && (await client.resumeLock(stored, { signal: over }));
+      let lock = stored && (await client.resumeLock(stored, { signal }));
       if (stored !== null && lock === null) this.#clearLock();
-      lock ??= await this.#acquire(client, over);
+      lock ??= await this.#acquire(client, signal);
       if (lock === null) continue;
       this.#lock = lock;
       this.#storeLock(lock);
-      this.#options.onAcquired?.(client, singletonId, AbortSignal.any([over, lock.lost]));
-      await this.#publishWhileHeld(client, lock, over);
+      this.#options.onAcquired?.(client, singletonId, AbortSignal.any([signal, lock.lost]));
+      await this.#publishWhileHeld(client, lock, signal);
       // Keep the stored lock record if the lock may still exist in the cluster: after the client
       // was replaced, or after an outage longer than the lease.
-      if (over.aborted || this.#remainingLeaseMs() <= 2 * pollIntervalMs) this.#lock = null;
+      if (signal.aborted || this.#remainingLeaseMs() <= 2 * pollIntervalMs) this.#lock = null;
       else if (this.#lock === lock) this.#clearLock();
     }
   }
@@ -293,13 +293,13 @@ export class SingletonLock {
    * While the lock is held, publishes the program's health. If the program does not become healthy,
    * releases the lock to a waiting machine.
    */
-  async #publishWhileHeld(client: Client, lock: Lock, over: AbortSignal): Promise<void> {
+  async #publishWhileHeld(client: Client, lock: Lock, signal: AbortSignal): Promise<void> {
     const { log, service } = this.#options;
     let address: string | null = null;
     let published = '';
     let loggedError = '';
     let checkedAtMs = Number.NEGATIVE_INFINITY;
-    while (!over.aborted && this.#lock === lock && !lock.isLost) {
+    while (!signal.aborted && this.#lock === lock && !lock.isLost) {
       let pauseMs = pollIntervalMs;
       try {
         if (nowMs() - checkedAtMs > fileCheckIntervalMs) {
@@ -324,7 +324,7 @@ export class SingletonLock {
         checkedAtMs = Number.NEGATIVE_INFINITY;
         pauseMs = retryDelayMs;
       }
-      await sleep(pauseMs, null, { signal: over }).catch(() => null);
+      await sleep(pauseMs, null, { signal }).catch(() => null);
     }
   }
 

@@ -10,8 +10,9 @@ import {
 } from './processes.ts';
 
 /**
- * A program that was started with `mark` in its environment, and all processes that it started. A process that was found once
- * stays a member, even after its parent has exited. The program has either its own session or a mark file.
+ * A program that was started with `processMarker` in its environment, and all processes that it
+ * started. A process that was found once stays a member, even after its parent has exited. The
+ * program has either its own session or a mark file.
  */
 export class Descendants {
   readonly #leaderPid: number;

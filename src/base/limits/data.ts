@@ -47,9 +47,9 @@ export const dataLimits = {
    */
   refusalScanSteps: 256,
   /**
-   * The glob matching budget for publishing one change, in the units of `Glob.cost`: a base amount
-   * plus an amount per event. Remaining watches get their events in later iterations of the event
-   * loop.
+   * The glob matching budget for publishing one change, in the units of `Glob.matchCost`: a base
+   * amount plus an amount per event. Remaining watches get their events in later iterations of the
+   * event loop.
    */
   watchMatchWork: 30_000,
   watchMatchWorkPerEvent: 3000,

@@ -42,34 +42,32 @@ export function unquote(line: string, start: number): UnquoteResult {
   const bytes = Buffer.allocUnsafe(3 * (close - start));
   let length = 0;
   let plainFrom = start + 1;
-  let errorOffset = plainFrom;
-  while (errorOffset < line.length) {
-    const character = line.charAt(errorOffset);
+  let at = plainFrom;
+  while (at < line.length) {
+    const character = line.charAt(at);
     if (character === '"') {
-      length += bytes.write(line.slice(plainFrom, errorOffset), length);
+      length += bytes.write(line.slice(plainFrom, at), length);
       return {
         kind: 'bytes',
         bytes: Buffer.from(bytes.subarray(0, length)),
-        endOffset: errorOffset + 1,
+        endOffset: at + 1,
       };
     }
     if (character !== '\\') {
-      errorOffset += 1;
+      at += 1;
       continue;
     }
-    if (errorOffset > plainFrom) length += bytes.write(line.slice(plainFrom, errorOffset), length);
-    const escaped = /^(?:x([0-9a-fA-F]{2})|([nrt"\\]))/.exec(
-      line.slice(errorOffset + 1, errorOffset + 4),
-    );
+    if (at > plainFrom) length += bytes.write(line.slice(plainFrom, at), length);
+    const escaped = /^(?:x([0-9a-fA-F]{2})|([nrt"\\]))/.exec(line.slice(at + 1, at + 4));
     if (escaped === null) {
       const reason = 'a backslash must be followed by n, r, t, a quote, a backslash, or xNN';
-      return { kind: 'wrong', errorOffset, reason };
+      return { kind: 'wrong', errorOffset: at, reason };
     }
     const [text, hex, name = ''] = escaped;
     bytes[length++] =
       hex === undefined ? (unescapes[name] ?? '').charCodeAt(0) : Number.parseInt(hex, 16);
-    errorOffset += 1 + text.length;
-    plainFrom = errorOffset;
+    at += 1 + text.length;
+    plainFrom = at;
   }
   return { kind: 'wrong', errorOffset: line.length, reason: 'the closing quote is missing' };
 }

@@ -69,7 +69,7 @@ const usageError = (reason: string): CliError => commandUsageError(restoreComman
 export async function runRestore(words: readonly string[], terminal: Terminal): Promise<number> {
   const line = await parseCommand(restoreCommand, words, terminal);
   if (line === null) return 0;
-  const { dataDirectory: folder, flags, settings } = line;
+  const { dataDirectory, flags, settings } = line;
   const url = lastGiven(flags, 'from') ?? settingValue(settings, 'backup');
   const cluster = settingValue(settings, 'cluster');
   if (!url || !cluster) throw usageError('--from and --cluster are required');
@@ -81,7 +81,7 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
   const address = restoredAddress(settings);
   const { restoreInto } = await import('../../server/daemon/index.ts');
   try {
-    const done = await restoreInto(folder, {
+    const done = await restoreInto(dataDirectory, {
       url,
       keyFile: settingValue(settings, 'backup-key'),
       cluster,
@@ -93,7 +93,7 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
       onProgress: throttleProgress(report),
     });
     if (done.clockWarning !== null) report(`warning: ${done.clockWarning}`);
-    await terminal.write(formatRestoreReport(folder, done, replacesCluster));
+    await terminal.write(formatRestoreReport(dataDirectory, done, replacesCluster));
     return 0;
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
@@ -118,7 +118,11 @@ function restoredAddress(settings: Settings): string {
   return parse('advertise', (text) => parseAddress(text, port)) ?? listen;
 }
 
-function formatRestoreReport(folder: string, done: RestoreSummary, replaces: boolean): string {
+function formatRestoreReport(
+  dataDirectory: string,
+  done: RestoreSummary,
+  replaces: boolean,
+): string {
   const {
     clusterName,
     clusterId,
@@ -129,8 +133,14 @@ function formatRestoreReport(folder: string, done: RestoreSummary, replaces: boo
     wallMs,
     damageWarnings,
   } = done;
-  const data = formatShellCommand(['--data-dir', folder]);
-  const start = formatShellCommand(['doozerd', '--cluster', clusterName, '--data-dir', folder]);
+  const data = formatShellCommand(['--data-dir', dataDirectory]);
+  const start = formatShellCommand([
+    'doozerd',
+    '--cluster',
+    clusterName,
+    '--data-dir',
+    dataDirectory,
+  ]);
   const lines = [
     `restored  cluster "${clusterName}" as of ${new Date(wallMs).toISOString()}, revision ${restoredRevision}, ${fileCount} files`,
     ...damageWarnings.map((what) => `damaged   ${what}; restored without it`),

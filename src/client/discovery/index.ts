@@ -1,5 +1,6 @@
 // Finds a cluster: parses addresses and `doozer:` URIs (`parseAddress`, `parseUri`), and looks
-// cluster names up in a boot cluster (`locateCluster`). Error messages never include a URI's secret.
+// cluster names up in a boot cluster (`locateCluster`). Error messages never include a URI's
+// secret.
 export {
   defaultPort,
   defaultWebPort,

@@ -68,7 +68,10 @@ export function forgetEntry(lease: Lease, path: string): void {
   entriesByLease.get(lease)?.pathsInUse.delete(path);
 }
 
-/** Deletes the entries on `lease` that were created after revision `afterRevision` and that no caller knows. */
+/**
+ * Deletes the entries on `lease` that were created after revision `afterRevision` and that no
+ * caller knows.
+ */
 async function deleteOrphans(
   client: QueueEntryClient,
   directory: string,

@@ -128,7 +128,10 @@ export class ActiveRegistration implements Registration {
   /** The lease id, or 0 if there is no usable lease. */
   #leaseId = 0;
   #hadLease = false;
-  /** The body stored in the cluster as of `#storedBodyRevision`, or `null` if our file is not stored. */
+  /**
+   * The body stored in the cluster as of `#storedBodyRevision`, or `null` if our file is not
+   * stored.
+   */
   #storedBody: string | null = null;
   #storedBodyRevision = 0;
   #closePromise: Promise<void> | null = null;

@@ -293,7 +293,8 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
       this.#deps.connections.preferLeader(leader);
     this.#backOffThen(decision === 'renumber' ? () => this.#acquireNumber() : () => this.#submit());
     if (decision === 'renumber') this.#releaseNumber();
-    // This comes last because it may close the connection, which calls `onSessionLost` on this call.
+    // This comes last because it may close the connection, which calls `onSessionLost` on this
+    // call.
     if (nodeLocalCodes.has(failure.code)) connection?.markUnhealthy();
   }
 

@@ -66,7 +66,7 @@ export class ConnectionManager {
   /** Connections that accept no new requests and wait for their last responses. */
   readonly #retiredConnections = new Set<Connection>();
   #isDialling = false;
-  /** The delay before the next round of dialling. A new request cuts a `isIdleDelay` delay short. */
+  /** The delay before the next round of dialling. A new request cuts an idle delay short. */
   #scheduledRedial: { readonly timer: Timer; readonly isIdleDelay: boolean } | null = null;
   #failedDialRounds = 0;
   #slowDialRounds = 0;

@@ -16,9 +16,9 @@ export class Glob {
   readonly baseDirectory: Path;
   /** The literal text after the last wildcard. */
   readonly #literalSuffix: string;
-  /** The part between `head` and `#literalSuffix`, which starts and ends with a wildcard. */
+  /** The part between the literal prefix and suffix. It starts and ends with a wildcard. */
   readonly #middlePattern: WildcardPattern;
-  /** The part after `head`, compiled on first use. */
+  /** The part after `literalPrefix`, compiled on first use. */
   #patternAfterPrefix: WildcardPattern | null = null;
 
   constructor(text: string) {
@@ -74,7 +74,7 @@ const callCost = 16;
 export const compileGlob = (text: string): Glob | null =>
   isGlobText(text) ? new Glob(text) : null;
 
-/** Returns the deepest directory whose complete path is contained in `head`. */
+/** Returns the deepest directory whose complete path is contained in `literalPrefix`. */
 function getLiteralDirectory(head: string): Path {
   const at = head.lastIndexOf('/');
   return at <= 0 ? rootPath : (head.slice(0, at) as Path);

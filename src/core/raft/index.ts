@@ -1,6 +1,6 @@
 // The Raft consensus core: elections, log replication, joint-consensus membership changes,
 // snapshots and linearizable reads. It is a deterministic state machine without I/O. Start at
-// `Raft`: a driver passes inputs to `step` and performs the work that `take` returns. Votes and
+// `Raft`: a driver passes inputs to `step` and performs the work that `takeOutput` returns. Votes and
 // acknowledgements are sent only after the state that they promise is durable. `invariants.ts`
 // asserts the R-series invariants of the invariants page. "Raft 5.2" in a comment cites the Raft
 // paper, and "thesis" cites Ongaro's dissertation.

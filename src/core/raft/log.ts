@@ -52,7 +52,7 @@ export class RaftLog {
   #firstUnpackedIndex: LogIndex;
 
   /**
-   * @param packedCount the number of entries per packed chunk. By default, entries are never
+   * @param entriesPerChunk the number of entries per packed chunk. By default, entries are never
    * packed.
    */
   constructor(base: LogBase, entries: readonly Entry[], entriesPerChunk = Infinity) {

@@ -28,7 +28,7 @@ export type MembershipRecord = { readonly at: Position; readonly membership: Mem
 /** Confirms to the leader of `term` that the local log is durable up to `matched`. */
 export type Acknowledgement = { readonly to: NodeId; readonly term: Term; matched: LogIndex };
 
-/** Work queued for the driver since the last `take`. */
+/** Work queued for the driver since the last `takeOutput`. */
 export type RaftOutbox = {
   hardStateChanged: boolean;
   snapshot: SnapshotMeta | null;
@@ -36,7 +36,7 @@ export type RaftOutbox = {
   /** The first entry that has not been passed to the driver for saving. */
   firstUnsavedIndex: LogIndex;
   /**
-   * The last log position in the pending disk write, if any. `take` must not be called until that
+   * The last log position in the pending disk write, if any. `takeOutput` must not be called until that
    * write completes.
    */
   savingThrough: Position | null;

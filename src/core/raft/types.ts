@@ -274,7 +274,7 @@ export type PersistRequest = {
 /** The immediate result of a proposal, membership change or transfer. */
 export type Receipt =
   /**
-   * The entries were appended at `firstIndex` .. `first + count - 1` in `term`. They are not committed
+   * The entries were appended at `firstIndex` .. `firstIndex + count - 1` in `term`. They are not committed
    * yet.
    */
   | {
@@ -332,7 +332,7 @@ export type Notice =
   | { readonly kind: 'removalReported'; readonly peer: NodeId; readonly membershipAt: Position }
   /**
    * This node became leader with a log that ends at `lastKept`, and abandoned the lost entries up to
-   * `through`. If `neverReachedQuorum` is true, a quorum never stored them, so no acknowledged write is
+   * `lastAbandoned`. If `neverReachedQuorum` is true, a quorum never stored them, so no acknowledged write is
    * lost. Otherwise every voter replied and none has them: they were either torn on every disk, or
    * corrupted on every disk, in which case acknowledged writes are lost. The operator should be
    * informed.

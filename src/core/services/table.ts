@@ -69,7 +69,9 @@ type EndpointSet = {
 type ServiceRecord = {
   readonly instancesById: Map<string, InstanceEntry>;
   readonly weightFilesById: Map<string, ServiceFile>;
-  /** Cached endpoints by tag. They are valid until `endpointsValidUntilMs`, unless a file changes. */
+  /**
+   * Cached endpoints by tag. They are valid until `endpointsValidUntilMs`, unless a file changes.
+   */
   readonly endpointsByTag: Map<string | null, EndpointSet>;
   endpointsValidUntilMs: number;
 };

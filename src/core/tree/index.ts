@@ -5,8 +5,9 @@
 // and `createSnapshotDecoder`. The module is deterministic and does no I/O. It maintains invariants
 // T1 to T5, T7, T8, S1, S2, K1 and K5; see `checkTree`.
 //
-// The `detail` and `note` of every refusal, and all text written to files, are frozen. They are
-// part of the state digest, so rewording them would make nodes of different releases diverge.
+// The `detail` and `errorFileText` of every refusal, and all text written to files, are frozen.
+// They are part of the state digest, so rewording them would make nodes of different releases
+// diverge.
 export type { ApplyResult } from './apply.ts';
 export { apply } from './apply.ts';
 export { internAuthor, noAuthorship, operatorName } from './authors.ts';

@@ -195,9 +195,9 @@ export class History {
   }
 
   /**
-   * Evicts views beyond `revisionsMax` or `viewRetentionSweeps`, and events whose views were evicted
-   * `eventRetentionSweeps` sweeps ago. The owner calls this once a second, like the original doozerd.
-   * Between sweeps, only the byte limits apply.
+   * Evicts views beyond `revisionsMax` or `viewRetentionSweeps`, and events whose views were
+   * evicted `eventRetentionSweeps` sweeps ago. The owner calls this once a second, like the
+   * original doozerd. Between sweeps, only the byte limits apply.
    */
   sweep(): void {
     this.#keepViews(this.#options.revisionsMax);
@@ -264,8 +264,8 @@ const samplesMax = 1000;
 type DelayedSample = { readonly callNumber: number; readonly value: number };
 
 /**
- * A delay line for an increasing number: returns its value from `ago` calls earlier, or up to 0.1 %
- * more.
+ * A delay line for an increasing number: returns its value from `delayCalls` calls earlier, or up
+ * to 0.1 % more.
  */
 class DelayedValue {
   readonly #delayCalls: number;
@@ -279,7 +279,9 @@ class DelayedValue {
     this.#callsPerSample = Math.max(1, Math.floor(delayCalls / samplesMax));
   }
 
-  /** Records `value` and returns the delayed value, which is 0 until `ago` calls have passed. */
+  /**
+   * Records `value` and returns the delayed value, which is 0 until `delayCalls` calls have passed.
+   */
   record(value: number): number {
     const now = this.#callCount++;
     const last = this.#samples.at(this.#samples.endIndex - 1);

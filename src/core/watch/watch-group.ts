@@ -24,7 +24,7 @@ export type Subscription = {
 
 /** The work that may still be done before yielding to the event loop. */
 export type WatchBudget = {
-  /** In the units of `Glob.cost`. */
+  /** In the units of `Glob.matchCost`. */
   matchCostLeft: number;
   deliveriesLeft: number;
 };
@@ -92,7 +92,7 @@ export class WatchGroup {
     return true;
   }
 
-  /** Starts a backlog of the revisions from `next` to `lastRevision`. */
+  /** Starts a backlog of the revisions from `nextRevision` to `lastRevision`. */
   startBacklog(nextRevision: number, lastRevision: number): void {
     this.#backlog = { nextRevision, lastRevision, partialDelivery: null };
   }

@@ -14,8 +14,8 @@ import {
 export type { EventWatcher };
 
 /**
- * The result of searching history. `work` is the matching cost in the units of `Glob.cost`, and
- * `next` is the first revision that was not examined.
+ * The result of searching history. `matchCost` is the matching cost in the units of
+ * `Glob.matchCost`, and `nextRevision` is the first revision that was not examined.
  */
 export type PastEventSearch =
   | { readonly kind: 'found'; readonly event: Event; readonly matchCost: number }
@@ -38,8 +38,8 @@ export class WatchHub {
   /** The group that new watchers of a glob join, keyed by the glob's text. */
   readonly #sharedGroupsByGlob = new Map<string, WatchGroup>();
   /**
-   * Groups with a backlog. Each gets one short attempt in `#delayedGroups` before it moves to `#slowGroups`, so
-   * expensive globs delay each other but not the ordinary ones.
+   * Groups with a backlog. Each gets one short attempt in `#delayedGroups` before it moves to
+   * `#slowGroups`, so expensive globs delay each other but not the ordinary ones.
    */
   readonly #delayedGroups = new Set<WatchGroup>();
   readonly #slowGroups = new Set<WatchGroup>();

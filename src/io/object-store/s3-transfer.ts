@@ -3,7 +3,7 @@ import { concatBytes, limits } from '../../base/index.ts';
 
 const uploadChunkBytes = 65_536;
 
-/** Aborts one attempt of a request once it has made no progress for `idleMs`. */
+/** Aborts one attempt of a request once it has made no progress for `idleTimeoutMs`. */
 export class ProgressWatchdog {
   readonly #abort = new AbortController();
   readonly #idleTimeoutMs: number;

@@ -10,7 +10,7 @@ export type AwsProfile = {
   readonly name: string;
   /** `null` if neither file defines the profile. */
   readonly settings: Settings | null;
-  /** The `servicesSection` section that the profile refers to. */
+  /** The `services` section that the profile refers to. */
   readonly servicesSection: Settings | undefined;
   /** Files that exist but cannot be read, for error messages. */
   readonly unreadableFiles: readonly string[];

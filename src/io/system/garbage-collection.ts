@@ -57,7 +57,7 @@ export class HeapAllowance {
   #liveBytes: number;
   #hasGrown = false;
 
-  /** @param setPercent sets how much the heap may grow; 0 lets V8 decide. */
+  /** @param setGrowthPercent sets how much the heap may grow; 0 lets V8 decide. */
   constructor(heapBytes: number, setGrowthPercent: (percent: number) => void) {
     this.#setGrowthPercent = setGrowthPercent;
     this.#liveBytes = heapBytes;

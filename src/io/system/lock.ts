@@ -1,12 +1,13 @@
 // An exclusive directory lock that works across namespaces, users and machines. The lock is a file
 // that names its holder. Each process measures time only with its own clocks.
 //
-// - The holder reads and touches the file every `renewIntervalMs`. It may write to the directory for
-//   `validForMs` after a read that found its own name, and must reread the file after that. A paused
-//   process therefore detects a takeover before it writes.
-// - A contender watches the file, and a touch means that the lock is held. After `staleAfterMs` without
-//   one, it replaces the file and waits `takeoverWaitMs`. The previous holder has stopped writing by
-//   then. If several contenders did this, the last one finds its name in the file and wins.
+// - The holder reads and touches the file every `renewIntervalMs`. It may write to the directory
+//   for `validForMs` after a read that found its own name, and must reread the file after that. A
+//   paused process therefore detects a takeover before it writes.
+// - A contender watches the file, and a touch means that the lock is held. After `staleAfterMs`
+//   without one, it replaces the file and waits `takeoverWaitMs`. The previous holder has stopped
+//   writing by then. If several contenders did this, the last one finds its name in the file and
+//   wins.
 // - On Linux the holder also listens on an abstract socket named after the directory, which the
 //   kernel releases when the process dies. A contender that gets the same name in the same network
 //   namespace does not need to wait.
@@ -83,8 +84,8 @@ async function acquire(
     if (!(await writeLockFile(path, mine, existing !== null))) continue;
     const { ino } = await stat(path);
     const lock = new HeldDirectoryLock(path, { text: mine, ino }, name, times);
-    // The wait can be skipped only if the lock file was read less than `takeoverWaitMs` ago. No other
-    // process can have taken over the dead process's lock that quickly.
+    // The wait can be skipped only if the lock file was read less than `takeoverWaitMs` ago. No
+    // other process can have taken over the dead process's lock that quickly.
     const canSkipWait = diedHere && performance.now() - readAtMs < times.takeoverWaitMs;
     if (existing !== null && !canSkipWait) await pause(times.takeoverWaitMs);
     try {

@@ -17,7 +17,8 @@ export type GrpcStream = {
   readonly hasCapacity: boolean;
   /**
    * Queues one message, without its length prefix, whole or in parts. The bytes must not change
-   * afterwards, and any number of streams may share them. Does nothing after `end` or `onCancel`.
+   * afterwards, and any number of streams may share them. Does nothing after `end` or
+   * `StreamHandler.onCancel`.
    */
   send(message: Uint8Array | readonly Uint8Array[]): void;
   /**
@@ -25,7 +26,7 @@ export type GrpcStream = {
    * cancelled one: it counts against the limit on streams until then. Further calls do nothing.
    */
   end(code: number, message?: string): void;
-  /** Stops `message` and `onHalfClose`. Flow control then stops the client on this stream only. */
+  /** Stops `onMessage` and `onHalfClose`. Flow control then stops the client on this stream only. */
   pause(): void;
   /** Delivers the buffered input before it returns, and lets the client continue. */
   resume(): void;

@@ -13,7 +13,10 @@ const bufferBytesMin = 1024;
  */
 export class DoozerFramer {
   readonly #frameBytesMax: number;
-  /** The incomplete frame, including its length prefix. The first `#partialFrameBytes` bytes are valid. */
+  /**
+   * The incomplete frame, including its length prefix. The first `#partialFrameBytes` bytes are
+   * valid.
+   */
   #partialFrame: Uint8Array = noBytes;
   #partialFrameBytes = 0;
   #error: string | null = null;

@@ -152,7 +152,10 @@ export class Unpacker {
     this.#valuesLeftInList = left;
   }
 
-  /** Enters the list that is the whole message and returns its length. The caller reads the items, then calls `expectEnd`. */
+  /**
+   * Enters the list that is the whole message and returns its length. The caller reads the items,
+   * then calls `expectEnd`.
+   */
   enterList(lengthMax: number): number {
     this.#valuesLeftInList = this.#openList(lengthMax);
     return this.#valuesLeftInList;

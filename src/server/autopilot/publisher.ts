@@ -19,7 +19,7 @@ type NamedBody = { readonly name: string; readonly body: Uint8Array };
 
 /**
  * The check interval while files are missing, so that a new member appears quickly even if the
- * interval for publishing `onApplied` (the pulse) is long.
+ * interval for publishing `applied` (the pulse) is long.
  */
 const initialCheckMs = 100;
 /** The check interval once all files exist, to notice a deleted file or a promotion. */
@@ -28,7 +28,7 @@ const steadyCheckMs = 1000;
 /**
  * Publishes this node's files under /ctl/node/ID: `addr`, `hostname`, `version`, `quota` and `etcd`
  * once it is a member, and `writable` while it is a voter. Like the legacy doozerd, it also writes
- * `onApplied` at a fixed interval (the pulse), but only if something other than `onApplied` files has
+ * `applied` at a fixed interval (the pulse), but only if something other than `applied` files has
  * changed since the last write, so that an idle cluster writes nothing.
  */
 export class NodeFilePublisher {
@@ -37,9 +37,9 @@ export class NodeFilePublisher {
   #isBusy = false;
   #isStopped = false;
   #nextHeartbeatAtMs = 0;
-  /** The revision that was last published in `onApplied`, or 0 if it must be published again. */
+  /** The revision that was last published in `applied`, or 0 if it must be published again. */
   #publishedRevision = 0;
-  /** True if all files are up to date, apart from `onApplied`. */
+  /** True if all files are up to date, apart from `applied`. */
   #isUpToDate = false;
   /**
    * The files that were missing at the last attempt. They may stay missing if a client's directory

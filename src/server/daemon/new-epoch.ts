@@ -29,8 +29,8 @@ import { openBackupStore } from './backup-store.ts';
 import { openExistingDirectory, requireDirectoryOwner } from './data-directory.ts';
 
 /**
- * The result of probing another member's address. `responderDescription` is `null` if nothing there could belong
- * to the old epoch.
+ * The result of probing another member's address. `responderDescription` is `null` if nothing there
+ * could belong to the old epoch.
  */
 export type MemberProbe = {
   readonly nodeId: string;

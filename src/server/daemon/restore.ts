@@ -47,8 +47,8 @@ export type RestoreSummary = Pick<RestoredState, 'wallMs' | 'damageWarnings' | '
   readonly clusterId: string;
   readonly epoch: number;
   /**
-   * The revision of the restored state. `firstNewRevision` is the first revision of the new cluster or
-   * epoch.
+   * The revision of the restored state. `firstNewRevision` is the first revision of the new cluster
+   * or epoch.
    */
   readonly restoredRevision: number;
   readonly firstNewRevision: number;

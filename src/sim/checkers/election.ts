@@ -13,7 +13,7 @@ import { findMembershipEntry, formatPosition } from './seen-entries.ts';
  *
  * - `election`: a term has at most one leader (R4), which holds every entry committed in earlier
  *   terms (R7) and steps down when it is no longer a voter.
- * - `recordVote`: a node votes once per term, across restarts (R3).
+ * - `vote`: a node votes once per term, across restarts (R3).
  * - `promise`: a node sends a vote, vote request or acknowledgement only after the state behind it
  *   is durable (R8).
  */

@@ -50,7 +50,8 @@ export class StartHistory {
   readonly #olderCopiesByMachine = new Map<MachineName, OlderCopy>();
 
   /**
-   * @param savedWithinMs  the time after which a node has persisted that it heard from an instance.
+   * @param getSaveDelayMsMax  returns the time after which a node has persisted that it heard from
+   * an instance.
    */
   constructor(now: () => number, getSaveDelayMsMax: (id: NodeId) => number) {
     this.#now = now;

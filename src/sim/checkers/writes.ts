@@ -10,7 +10,7 @@ import { errorTexts, findWriteError } from './naive/commands.ts';
 import type { NaiveTree } from './naive/tree.ts';
 import { formatOperation } from './text.ts';
 
-/** An executed command. It produced the revisions `before + 1` to `revisionAfter`. */
+/** An executed command. It produced the revisions `revisionBefore + 1` to `revisionAfter`. */
 export type ExecutedCommand = {
   readonly command: Command;
   readonly session: number;

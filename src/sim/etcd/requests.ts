@@ -19,7 +19,9 @@ export class RequestSource {
   readonly #getLeases: () => readonly { readonly id: bigint }[];
   #valueCount = 0;
 
-  /** @param leases  returns the latest responses about leases, whichever client received them. */
+  /**
+   * @param getLeases  returns the latest responses about leases, whichever client received them.
+   */
   constructor(
     client: { readonly name: string; readonly highestSeenRevision: number; readonly prng: Prng },
     getLeases: () => readonly { readonly id: bigint }[],

@@ -18,7 +18,8 @@ export type LossPlan = {
   /** How long clients keep writing after the cluster is healed. */
   readonly writeDurationMs: number;
   /**
-   * The delay before the first new machine starts. `startSpreadMs` is the time until all have started.
+   * The delay before the first new machine starts. `startSpreadMs` is the time until all have
+   * started.
    */
   readonly replacementDelayMs: number;
   readonly startSpreadMs: number;
@@ -36,8 +37,8 @@ export type LossPlan = {
   /** When to kill and immediately restart a new machine, and which one. */
   readonly crashes: readonly { readonly atMs: number; readonly machineChoice: number }[];
   /**
-   * The backup store faults to inject before the cluster is lost. `storeFaultsAfter` lists the faults to
-   * inject once the new machines start.
+   * The backup store faults to inject before the cluster is lost. `storeFaultsAfter` lists the
+   * faults to inject once the new machines start.
    */
   readonly storeFaultsBefore: readonly ScheduledStoreFault[];
   readonly storeFaultsAfter: readonly ScheduledStoreFault[];

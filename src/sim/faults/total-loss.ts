@@ -488,7 +488,10 @@ export class TotalLoss {
 
   // Checks
 
-  /** Checks the restored state. `isOnlyRecentLossAllowed` is true if only the most recent writes may be missing. */
+  /**
+   * Checks the restored state. `isOnlyRecentLossAllowed` is true if only the most recent writes may
+   * be missing.
+   */
   #checkRestoredState(
     past: LostCluster,
     {

@@ -52,8 +52,8 @@ export type EndpointDeps = {
 };
 
 /**
- * One endpoint of a simulated connection. It is `isOpen` once accepted, `closing` after it has sent a
- * close frame and while it waits for the peer's, and finally `onClosed`.
+ * One endpoint of a simulated connection. It is `open` once accepted, `closing` after it has sent a
+ * close frame and while it waits for the peer's, and finally `closed`.
  */
 export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   readonly address = undefined;

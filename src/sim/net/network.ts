@@ -219,8 +219,8 @@ export class Network {
   }
 
   /**
-   * Unblocks every route and lifts bandwidth limits. Routes stalled by `stallRoute` stay stalled until
-   * their delay ends.
+   * Unblocks every route and lifts bandwidth limits. Routes stalled by `stallRoute` stay stalled
+   * until their delay ends.
    */
   healAll(): void {
     this.#bandwidthByAddress.clear();

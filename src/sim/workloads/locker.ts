@@ -51,23 +51,25 @@ class Locker {
     const { prng, process, requester } = this.#workload;
     const client = this.#client;
     const n = prng.below(lockDirectories.length);
-    const folder = lockDirectories[n] as string;
+    const lockDirectory = lockDirectories[n] as string;
     const timeout = new AbortController();
     const timer = process.after(200 + prng.below(waitMsMax), () => timeout.abort());
     const options = { lengthMs: lockLeaseMs(prng.below(200)), signal: timeout.signal };
     const taken =
-      n === 0 ? client.lock(folder, options) : client.campaign(folder, requester.name, options);
+      n === 0
+        ? client.lock(lockDirectory, options)
+        : client.campaign(lockDirectory, requester.name, options);
     const held = await taken.finally(() => timer.cancel());
-    await this.#useLock(folder, toHeldLock(held));
+    await this.#useLock(lockDirectory, toHeldLock(held));
   }
 
-  async #useLock(folder: string, { lock, releaseHold }: HeldLock): Promise<void> {
+  async #useLock(lockDirectory: string, { lock, releaseHold }: HeldLock): Promise<void> {
     const { prng, cluster, process, requester } = this.#workload;
     const { history, name } = requester;
     const holder = registerHolder(history, name, lock.lease);
     const hold: LockHold = {
       workload: name,
-      path: folder,
+      path: lockDirectory,
       fencingToken: lock.token,
       holder,
       acquiredAtMs: history.nowMs,
@@ -86,7 +88,7 @@ class Locker {
       holder.getLastRenewal();
       // A guarded write must be safe even without this check.
       if (lock.isLost && prng.below(3) > 0) break;
-      await this.#writeGuarded(folder, lock);
+      await this.#writeGuarded(lockDirectory, lock);
       await process.sleep(prng.below(60));
     }
     holder.getLastRenewal();

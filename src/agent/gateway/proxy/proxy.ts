@@ -436,12 +436,12 @@ class PipelineQueue {
 
   #start(
     socket: Duplex,
-    currentResponse: ServerResponse,
+    response: ServerResponse,
     queuedHandlers: ConnectionQueue['queuedHandlers'],
     handle: () => void,
   ): void {
-    this.#queues.set(socket, { currentResponse, queuedHandlers });
-    currentResponse.once('close', () => {
+    this.#queues.set(socket, { currentResponse: response, queuedHandlers });
+    response.once('close', () => {
       this.#queues.delete(socket);
       if (!socket.destroyed) queuedHandlers.shift()?.();
     });

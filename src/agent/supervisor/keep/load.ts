@@ -71,16 +71,13 @@ export async function loadSave(
       signal.throwIfAborted();
       const [pack, parts] = next;
       const contents = await readObject(source, packsPrefix + pack);
-      for (const [
-        i,
-        { fileIndex: file, partIndex: index, part, fileOffset: place },
-      ] of parts.entries()) {
+      for (const [i, { fileIndex, partIndex, part, fileOffset }] of parts.entries()) {
         if (i % filesPerSlice === 0) await turn();
         const [, from, length] = part;
         const bytes = contents.subarray(from, from + length);
-        const path = entries[file]?.path ?? '';
-        writeAt(joinRawPath(root, path), bytes, place);
-        (sums[file] ?? [])[index] = hashPart(bytes);
+        const path = entries[fileIndex]?.path ?? '';
+        writeAt(joinRawPath(root, path), bytes, fileOffset);
+        (sums[fileIndex] ?? [])[partIndex] = hashPart(bytes);
       }
     }
   };
@@ -110,11 +107,11 @@ export async function loadSave(
 
 const latin1 = (text = ''): Buffer => Buffer.from(text, 'latin1');
 
-function writeAt(path: string | Buffer, bytes: Uint8Array, place: number): void {
+function writeAt(path: string | Buffer, bytes: Uint8Array, offset: number): void {
   const file = openSync(path, 'r+');
   try {
     for (let done = 0; done < bytes.length; ) {
-      done += writeSync(file, bytes, done, bytes.length - done, place + done);
+      done += writeSync(file, bytes, done, bytes.length - done, offset + done);
     }
   } finally {
     closeSync(file);

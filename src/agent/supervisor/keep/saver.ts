@@ -69,8 +69,8 @@ const fileCost = 65_536;
 const preUploadCostMin = 16 * 1_048_576;
 
 /**
- * Uploads the changes since `previousSave`, and anything that the store has lost. The result has the same
- * `known` array as `previousSave` if there was nothing to do.
+ * Uploads the changes since `previousSave`, and anything that the store has lost. The result has
+ * the same `known` array as `previousSave` if there was nothing to do.
  */
 export async function saveDirectory(
   location: KeptLocation,

@@ -7,7 +7,7 @@ import type { File, GuardRevision, TreeLimits } from '../types.ts';
 /**
  * The reason why a command was rejected.
  *
- * Never reword a `errorFileText` or `detail` anywhere in this module. Notes are written to /ctl/err and
+ * Never reword an `errorFileText` or `detail` anywhere in this module. The texts are written to /ctl/err and
  * details are saved in sessions, so both are part of the state digest, and nodes of different
  * releases would diverge.
  */

@@ -229,8 +229,8 @@ export class PathMap<V> {
   }
 
   /**
-   * Returns true if this version is `writes` writes after `before`, and `before.versionAfterWrites` can recreate
-   * it.
+   * Returns true if this version is `writes` writes after `before`, and `before.versionAfterWrites`
+   * can recreate it.
    */
   isDerivableFrom(before: PathMap<V>, writes: number): boolean {
     const sharesStorage = this.#latest === before.#latest && before.#differences === null;

@@ -38,7 +38,7 @@ export class HttpConnection {
   #session: HttpSession | null = null;
   /** Tracks the request body that is being received. */
   readonly #partialBody: PartialFrame;
-  /** This connection's share of `unsentBudget.bytes`. */
+  /** This connection's share of `unsentBudget.usedBytes`. */
   #unsentBytes = 0;
   /** Ends the current response if it is a watch, which would not end by itself. */
   #endWatch: (() => void) | null = null;

@@ -44,7 +44,7 @@ export class ViewerGroup {
   #passStartedAtMs: number | null = null;
   #pausedUntilMs = 0;
 
-  /** @param expedite Called when the tree changes. */
+  /** @param onTreeChanged Called when the tree changes. */
   constructor(
     node: ClientNode,
     openLists: { count: number },

@@ -65,11 +65,11 @@ export function compareDigests(
     }
     isDecided = true;
     const majorityVoters = (nodesByDigest.get(majorityDigest) ?? []).filter((id) => voters.has(id));
-    for (const [ownDigest, holders] of nodesByDigest) {
-      if (ownDigest === majorityDigest) continue;
+    for (const [digest, holders] of nodesByDigest) {
+      if (digest === majorityDigest) continue;
       for (const id of holders) {
         if (id !== self) outvoted.add(id);
-        else ownDivergence ??= { index, ownDigest, majorityDigest, majorityVoters };
+        else ownDivergence ??= { index, ownDigest: digest, majorityDigest, majorityVoters };
       }
     }
   }

@@ -176,7 +176,7 @@ export function runScan<T>(
   lane: Lane,
   scan: Scan<T>,
   done: (result: T) => void,
-  threw: (error: unknown) => void,
+  onException: (error: unknown) => void,
 ): () => void {
   const task: Task = {
     runSlice: (slice) => {
@@ -185,7 +185,7 @@ export function runScan<T>(
         if (step.done !== true) return true;
         done(step.value);
       } catch (error) {
-        threw(error);
+        onException(error);
       }
       return false;
     },

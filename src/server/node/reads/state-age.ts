@@ -28,7 +28,10 @@ const reportsMax = 1024;
  */
 const reportGapMsMax = 2000;
 
-/** The leader reported `index` as its commit index from `firstReportedAtMs` until at least `lastReportedAtMs`. */
+/**
+ * The leader reported `index` as its commit index from `firstReportedAtMs` until at least
+ * `lastReportedAtMs`.
+ */
 type CommitReport = {
   readonly index: LogIndex;
   readonly firstReportedAtMs: number;

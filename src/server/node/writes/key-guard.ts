@@ -60,8 +60,9 @@ const expediteEveryMs = 1000;
 
 /**
  * Prevents a restore from reissuing unique keys. After a restore, a key space of the `short` form
- * continues at the backed-up `nextKey` plus its `restoreSkipCount`. The guard tracks that ceiling for each key
- * space and holds back replies with keys above it. It never changes the replicated state.
+ * continues at the backed-up `nextKey` plus its `restoreSkipCount`. The guard tracks that ceiling
+ * for each key space and holds back replies with keys above it. It never changes the replicated
+ * state.
  */
 export class KeyGuard {
   readonly #deps: KeyGuardDeps;

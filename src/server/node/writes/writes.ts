@@ -492,7 +492,7 @@ export class Writes {
       return this.#refuse(forward, diskSpace.refusesGrowth ? 'diskFull' : 'transferring', nowMs);
     }
     if (from !== id && raft.role === 'leader' && quota.rejectsForwarded(commands)) {
-      // Older followers cannot read the reason `quota`; they treat `diskFullError` the same way.
+      // Older followers cannot read the reason `quota`; they treat `diskFull` the same way.
       const knowsQuota = (links.getProtocolVersion(from) ?? 0) >= quotaPeerVersion;
       return this.#refuse(forward, knowsQuota ? 'quota' : 'diskFull', nowMs);
     }

@@ -24,7 +24,7 @@ export class JsonTransport {
   readonly #streamDeps: JsonMessageStreamDeps;
   /** The call of the first stream is running. */
   readonly #queue: JsonMessageStream[] = [];
-  /** This connection's share of `unsentBudget.bytes`. */
+  /** This connection's share of `unsentBudget.usedBytes`. */
   #unsentBytes = 0;
   #program = '';
   #requestCount = 0;

@@ -75,7 +75,7 @@ export type ClientConnectionDeps = {
   /** The client's address without the port, or an empty string if it is unknown. */
   readonly address: string;
   readonly limits: ServerLimits;
-  /** Called when the connection is no longer `isAtCapacity`. It must only schedule work. */
+  /** Called when the connection is no longer at capacity. It must only schedule work. */
   readonly onCapacity: () => void;
   readonly waitCounter: WaitCounter;
   /** The memory of the transport's connection, which its owner closes. */

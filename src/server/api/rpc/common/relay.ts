@@ -16,7 +16,7 @@ import { checkDeletableTree, checkPath, checkPrefix } from './validation.ts';
 type RelayRequest = Extract<NativeRequest, { readonly kind: 'relay' }>;
 
 export type RelayDeps = {
-  /** See `Authenticator.getRefusal`. */
+  /** See `Authenticator.checkRelayedCommand`. */
   readonly checkRelayedCommand: (author: Author | null, command: Command) => ClusterError | null;
   readonly sink: { readonly sendReply: (reply: NativeReply, pinBytes: number) => void };
 };

@@ -459,7 +459,7 @@ export class NativeSession implements Responder<NativeRequest> {
   onException(request: NativeRequest, error: unknown, effect: Effect): void {
     this.client.errors.report('native', error, request.kind);
     this.#runGuarded(request.kind, () => {
-      // A `addCredits` request carries the tag of the watch that it resumes, so its failure also
+      // A `credit` request carries the tag of the watch that it resumes, so its failure also
       // ends that watch.
       const isOwn = this.#waitByTag.get(request.tag)?.request === request;
       if (isOwn || request.kind === 'credit') this.abandon(request.tag);

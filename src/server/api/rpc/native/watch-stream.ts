@@ -38,7 +38,7 @@ export type NativeWatchStreamDeps = {
 
 /**
  * A continuous watch with flow control. It delivers every matching event from revision `from` on,
- * exactly once and in order, or ends with `onCompacted`, which says where to resume (invariant W1).
+ * exactly once and in order, or ends with `compacted`, which says where to resume (invariant W1).
  *
  * The client grants one credit per event. The stream is live until an event arrives without a
  * credit or buffer space. It then unsubscribes from the node and keeps only the next revision. When
