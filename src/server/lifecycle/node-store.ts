@@ -10,7 +10,6 @@ import {
   type NodeId,
   sameLineage,
   type Term,
-  unlimitedBudget,
 } from '../../base/index.ts';
 import type {
   BootHistoryStore,
@@ -21,7 +20,6 @@ import type {
 } from '../../io/interfaces/index.ts';
 import type { KnownStarts } from '../../protocol/index.ts';
 import { createMemoryStartsStore } from '../node/index.ts';
-import { Values } from '../values/index.ts';
 import {
   createMemoryLog,
   isUnrecoverableError,
@@ -41,7 +39,6 @@ export type NodeStore = {
   readonly recovered: RecoveredState;
   readonly log: LogStore;
   readonly snapshots: SnapshotStore;
-  readonly values: Values;
   readonly starts: BootHistoryStore;
   /**
    * The note that a removed node writes before it rejoins. While it exists, the node may attach
@@ -86,7 +83,6 @@ function createMemoryStore(deps: InstanceDeps): NodeStore {
     recovered,
     log,
     snapshots,
-    values: new Values(),
     starts: createMemoryStartsStore(recovered.bootNumber, generateNonce(random)),
     rejoinNote: null,
     saveLineage: noop,
@@ -99,16 +95,11 @@ function createMemoryStore(deps: InstanceDeps): NodeStore {
 
 async function openDirectoryStore(directory: string, deps: InstanceDeps): Promise<NodeStore> {
   const { env, options, logger } = deps;
-  const { valueCacheBytes } = options.memory ?? unlimitedBudget;
+  const { wal: sizes } = options;
   const disk = await env.openDisk(directory);
   let wal: Wal | null = null;
   try {
-    wal = await openWal({
-      disk,
-      logger,
-      clock: env.clock,
-      options: { valueCacheBytes, ...options.wal },
-    });
+    wal = await openWal({ disk, logger, clock: env.clock, ...(sizes && { options: sizes }) });
     await checkRole(wal, options.isReplica === true);
     return await recoverOrReset(wal, deps);
   } catch (error) {
@@ -207,7 +198,6 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
     recovered: found,
     log: wal.log,
     snapshots: wal.snapshots,
-    values: wal.values,
     starts: await wal.recordBoot(found.bootNumber, generateNonce(random)),
     rejoinNote: note,
     saveLineage: async (lineage, behaviourVersion) => {

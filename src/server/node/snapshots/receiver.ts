@@ -9,10 +9,9 @@ import {
   type Term,
 } from '../../../base/index.ts';
 import type { Input, Message, Position, SnapshotMeta } from '../../../core/raft/index.ts';
-import { stateUsage, type TreeState } from '../../../core/tree/index.ts';
-import type { SnapshotStore } from '../../../io/interfaces/index.ts';
+import { createSnapshotDecoder, stateUsage, type TreeState } from '../../../core/tree/index.ts';
+import type { SnapshotSink, SnapshotStore } from '../../../io/interfaces/index.ts';
 import type { NodeMessage } from '../../../protocol/index.ts';
-import { IncomingSnapshot, type Values } from '../../values/index.ts';
 import type { CommonDeps } from '../common.ts';
 
 type SnapshotMessage = Extract<Message, { kind: 'snapshot' }>;
@@ -28,7 +27,6 @@ export type SnapshotReceiverDeps = CommonDeps & {
     readonly state: TreeState;
   };
   readonly snapshotStore: SnapshotStore;
-  readonly values: Values;
   readonly snapshotWriter: { readonly isBusy: boolean; readonly onSnapshotInstalled: () => void };
 };
 
@@ -36,7 +34,8 @@ type IncomingTransfer = {
   readonly from: NodeId;
   readonly meta: SnapshotMeta;
   readonly size: number;
-  readonly snapshot: IncomingSnapshot;
+  readonly sink: SnapshotSink;
+  readonly decoder: ReturnType<typeof createSnapshotDecoder>;
   receivedBytes: number;
 };
 
@@ -244,15 +243,16 @@ export class SnapshotReceiver {
    */
   async #appendChunk(transfer: IncomingTransfer, bytes: Uint8Array): Promise<boolean> {
     this.#progressAtMs = this.#deps.clock.now();
+    await transfer.sink.write(bytes);
     try {
-      await transfer.snapshot.push(bytes);
+      transfer.decoder.push(bytes);
       if (!this.#fitsInMemory(transfer)) {
         await this.#abort();
         return false;
       }
       transfer.receivedBytes += bytes.length;
       if (transfer.receivedBytes < transfer.size) return true;
-      const state = transfer.snapshot.decoder.finish();
+      const state = transfer.decoder.finish();
       verifyPosition(state, transfer.meta);
       await this.#finish(transfer, state);
       return true;
@@ -268,7 +268,7 @@ export class SnapshotReceiver {
     }
   }
 
-  #fitsInMemory({ snapshot: { decoder }, meta: { index } }: IncomingTransfer): boolean {
+  #fitsInMemory({ decoder, meta: { index } }: IncomingTransfer): boolean {
     const { applier, logger, memory } = this.#deps;
     const freeBytes = Math.max(0, memory.treeAndSnapshotBytes - stateUsage(applier.state));
     if (decoder.usageBytes() <= freeBytes) return true;
@@ -302,13 +302,12 @@ export class SnapshotReceiver {
     this.#received = null;
     this.#isActive = true;
     const sink = await this.#deps.snapshotStore.begin(meta);
-    const snapshot = new IncomingSnapshot(this.#deps.values, size, sink);
-    this.#transfer = { from, meta, size, snapshot, receivedBytes: 0 };
+    this.#transfer = { from, meta, size, sink, decoder: createSnapshotDecoder(), receivedBytes: 0 };
     return this.#transfer;
   }
 
   async #finish(transfer: IncomingTransfer, state: TreeState): Promise<void> {
-    await transfer.snapshot.finish();
+    await transfer.sink.finish();
     this.#transfer = null;
     this.#isActive = false;
     this.#tooLargeIndex = null;
@@ -319,7 +318,7 @@ export class SnapshotReceiver {
     const transfer = this.#transfer;
     this.#transfer = null;
     if (transfer === null) return;
-    await transfer.snapshot.abort();
+    await transfer.sink.abort();
     this.#isActive = false;
   }
 }

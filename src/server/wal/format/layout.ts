@@ -1,5 +1,4 @@
 // The layout of a data directory. The format is specified in wal-format.md in the docs.
-import { valuesDirectory } from '../../values/index.ts';
 
 /** File and directory names, relative to the data directory. */
 export const dataDirNames = {
@@ -13,7 +12,6 @@ export const dataDirNames = {
   starts: 'starts',
   log: 'log',
   snapshots: 'snapshots',
-  values: valuesDirectory,
   /** Copies of corrupt files, retained for diagnosis. */
   damaged: 'damaged',
   rejoin: 'rejoin',
