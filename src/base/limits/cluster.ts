@@ -12,14 +12,12 @@ export const clusterLimits = {
   /** Unacknowledged appends to one follower. At the limit, the leader waits. */
   inFlightBytesMax: 8 * mib,
   inFlightMessagesMax: 256,
-  /** The leader's uncommitted entries. At the limit, writes wait. */
+  /** The leader's uncommitted entries. At the limit, proposals are rejected as overloaded. */
   uncommittedBytesMax: 64 * mib,
-  /** Pending proposals on one node. Further writes wait. */
+  /** Pending proposals on one node. Further ones are rejected as overloaded. */
   proposalsMax: 65_536,
-  /** The total size of pending proposals. Further writes wait. */
+  /** The total size of pending proposals. Further ones are rejected as overloaded. */
   proposalBytesMax: 256 * mib,
-  /** Writes that wait for their turn on one node. Further ones are rejected as overloaded. */
-  waitingWritesMax: 65_536,
   /**
    * The total size of the writes that peers have forwarded and that wait for the next loop
    * iteration. Further writes are dropped and resent.

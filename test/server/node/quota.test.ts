@@ -219,3 +219,45 @@ test('a registered service instance can enlarge its file at the quota, up to a l
     'ERR_QUOTA_EXCEEDED',
   );
 });
+
+/** Blocks the node's snapshots until the returned function is called. */
+function holdSnapshots(cluster, letter) {
+  const { snapshotStore } = cluster.store(letter);
+  const begin = snapshotStore.begin.bind(snapshotStore);
+  let release;
+  const released = new Promise((resolve) => {
+    release = resolve;
+  });
+  snapshotStore.begin = (meta) => released.then(() => begin(meta));
+  return release;
+}
+
+const smallLog = () => ({
+  controller: null,
+  node: { snapshotEveryBytes: 100 * kib, memory: budget({ logBytes: 300 * kib }) },
+});
+
+test('a leader whose log grows too large during a snapshot rejects large writes until the snapshot is done', async () => {
+  const cluster = await Cluster.of('A', smallLog());
+  const release = holdSnapshots(cluster, 'A');
+  const outcomes = [];
+  for (let i = 0; i < 4; i++) outcomes.push(await outcomeOf(cluster, 'A', set('/f', 100 * kib)));
+  expect(outcomes).toEqual(['applied', 'applied', 'applied', 'ERR_OVERLOADED']);
+  expect(await outcomeOf(cluster, 'A', set('/small', 100))).toBe('applied');
+  release();
+  await cluster.until(() => !cluster.status('A').isLogFull, 'the snapshot is done');
+  expect(await outcomeOf(cluster, 'A', set('/f', 100 * kib))).toBe('applied');
+});
+
+test('a follower whose log grows too large during a snapshot falls behind, and catches up afterwards', async () => {
+  const cluster = await Cluster.of('ABC', smallLog());
+  const release = holdSnapshots(cluster, 'C');
+  for (let i = 0; i < 10; i++) {
+    expect(await outcomeOf(cluster, 'A', set('/f', 100 * kib))).toBe('applied');
+    await cluster.run(200);
+  }
+  expect(cluster.node('C').counts().logTailBytes).toBeLessThan(500 * kib);
+  release();
+  await cluster.converge();
+  expect(cluster.leader()).toBe('A');
+});
