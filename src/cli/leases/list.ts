@@ -10,7 +10,7 @@ import type { CommandContext } from '../subcommand.ts';
 import { findLeases, orNone, parseFilter } from './filter.ts';
 import { formatGroups, formatLeakAdvice, groupLeases } from './summary.ts';
 
-type LiveLease = LeaseEntry & { readonly remainingMs: number };
+type LiveLease = LeaseEntry & { readonly leftMs: number };
 
 /** Runs `doozer lease list`. */
 export async function listLeases(context: CommandContext): Promise<number> {
@@ -38,8 +38,8 @@ async function addTimeLeft(client: Client, leases: readonly LeaseEntry[]): Promi
     const ids = batch.map(({ id }) => id);
     const times = await client.admin.leftOf(ids, false);
     for (const [i, lease] of batch.entries()) {
-      const remainingMs = times[i] ?? 0;
-      if (remainingMs > 0) live.push({ ...lease, remainingMs });
+      const leftMs = times[i] ?? 0;
+      if (leftMs > 0) live.push({ ...lease, leftMs });
     }
   }
   return live;
@@ -54,7 +54,7 @@ const formatLeases = (leases: readonly LiveLease[]): string =>
       orNone(lease.owner),
       orNone(lease.address),
       formatElapsed(lease.lengthMs),
-      formatElapsed(lease.remainingMs),
+      formatElapsed(lease.leftMs),
       String(lease.files),
       orNone(lease.firstPath),
     ]),
