@@ -6,10 +6,10 @@ import { packed } from './support.ts';
 
 function write(to, value): void {
   if (Array.isArray(value)) {
-    to.list(value.length);
+    to.beginList(value.length);
     for (const item of value) write(to, item);
   } else if (value instanceof Uint8Array) to.binary(value);
-  else to.first(value);
+  else to.recordTag(value);
 }
 
 const isSame = (a: Uint8Array, b: Uint8Array) => Buffer.compare(a, b) === 0;

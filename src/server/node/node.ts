@@ -166,8 +166,7 @@ export class Node {
 
   /**
    * Appends `command` to the log through the current leader, and replies once it is applied on this
-   * node. On a busy node it first waits behind earlier writes, so the caller must not reuse the
-   * command's buffers. Fails with ERR_OVERLOADED or ERR_NO_LEADER, which have no effect. After
+   * node. Fails with ERR_OVERLOADED or ERR_NO_LEADER, which have no effect. After
    * `limits.requestTimeoutMs` it fails with ERR_OUTCOME_UNKNOWN, or with ERR_NO_LEADER if the
    * command was certainly not appended.
    *

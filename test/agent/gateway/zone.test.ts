@@ -94,10 +94,10 @@ test('matches names case-insensitively and preserves their case', () => {
 
 test('responds with SERVFAIL instead of NXDOMAIN until the service table is loaded', () => {
   const { ask, table, tell } = createZone();
-  Object.defineProperty(table, 'isKnown', { value: false, configurable: true });
+  Object.defineProperty(table, 'isLoaded', { value: false, configurable: true });
   expect(ask('none.service.doozer').rcode).toBe('SERVFAIL');
   expect(ask('web.service.doozer').rcode).toBe('SERVFAIL');
-  Object.defineProperty(table, 'isKnown', { value: true });
+  Object.defineProperty(table, 'isLoaded', { value: true });
   tell();
   expect(ask('none.service.doozer').rcode).toBe('NXDOMAIN');
 });

@@ -94,7 +94,7 @@ describe('reading a document', () => {
       {"key":"L2Q=","value":"eA==","lease":7587869753155676165}],"count":3}`;
     for (const input of [text, text.replace(/:(\d+)/g, ':"$1"')])
       expect(await parse(input)).toEqual({ 'a/b': 'one', c: '' });
-    expect(await parse(text, null, { prefix: '/etcd/' })).toEqual({
+    expect(await parse(text, null, { pathPrefix: '/etcd/' })).toEqual({
       'etcd/a/b=': 'one',
       'etcd/~c=': '',
     });

@@ -81,7 +81,7 @@ test('repeated writes to one file do not increase the memory that a pinned view 
   set('/a', 'old');
   const at = pin();
   for (let i = 0; i < 200; i++) set('/a', 'x'.repeat(10_000));
-  expect(history.viewAt(at).files.lag).toBe(0);
+  expect(history.viewAt(at).files.laterWriteCount).toBe(0);
   expect(read(at)).toEqual(['/a=old']);
 });
 
@@ -118,7 +118,8 @@ test('applying one entry copies a bounded number of writes from the undo log, re
   for (let i = 0; i < 1000; i++) set('/busy');
   const revisions = Array.from({ length: 50 }, (_, i) => i + 1);
   for (const revision of revisions) history.pin(revision, 'begin');
-  const lag = () => revisions.reduce((sum, at) => sum + history.viewAt(at).files.lag, 0);
+  const lag = () =>
+    revisions.reduce((sum, at) => sum + history.viewAt(at).files.laterWriteCount, 0);
   const before = lag();
   set('/busy');
   expect(before - lag()).toBeGreaterThan(0);

@@ -281,7 +281,7 @@ describe('a replica', () => {
     await scripted.until(isCaughtUp(scripted, replica));
     const { nodeId } = replica;
     const feeds = scripted.cluster.machines.flatMap(({ node }) => node?.feed ?? []);
-    const { get } = Object.getOwnPropertyDescriptor(Feed.prototype, 'digests') ?? {};
+    const { get } = Object.getOwnPropertyDescriptor(Feed.prototype, 'agreedDigests') ?? {};
     const spies = feeds.map((feed) =>
       vi.spyOn(feed, 'agreedDigests', 'get').mockImplementation(() => {
         const points = get?.call(feed) as Feed['agreedDigests'];

@@ -222,19 +222,19 @@ test('a registered service instance can enlarge its file at the quota, up to a l
 
 /** Blocks the node's snapshots until the returned function is called. */
 function holdSnapshots(cluster, letter) {
-  const { snapshotStore } = cluster.store(letter);
-  const begin = snapshotStore.begin.bind(snapshotStore);
+  const { snapshots } = cluster.store(letter);
+  const begin = snapshots.begin.bind(snapshots);
   let release;
   const released = new Promise((resolve) => {
     release = resolve;
   });
-  snapshotStore.begin = (meta) => released.then(() => begin(meta));
+  snapshots.begin = (meta) => released.then(() => begin(meta));
   return release;
 }
 
 const smallLog = () => ({
   controller: null,
-  node: { snapshotEveryBytes: 100 * kib, memory: budget({ logBytes: 300 * kib }) },
+  node: { snapshotEveryBytes: 100 * kib, memory: budget({ logGrowthBytesMax: 300 * kib }) },
 });
 
 test('a leader whose log grows too large during a snapshot rejects large writes until the snapshot is done', async () => {

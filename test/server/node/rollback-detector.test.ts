@@ -74,7 +74,7 @@ test('a node suspects that the original node is still running as soon as its dat
   const { starts } = started(() => plans.push(starts.planRecovery()));
   const yours = { boot: bootNumber(1), nonce: 'L'.repeat(16), beats: 0 };
   deliverReport(starts, peer, 'M', { yours, isElsewhere: true });
-  expect(plans).toEqual([{ kind: 'wait', for: [] }]);
+  expect(plans).toEqual([{ kind: 'wait', awaitedMembers: [] }]);
 });
 
 test('a sole voter stays inactive while a spare is connected to another node with the voter’s id', () => {
@@ -192,13 +192,13 @@ test('reports to the core a later membership from a peer that could be leader', 
     deliverReport(starts, peer, 'M', { membership: theirs, membershipAt, ...report });
     return inputs;
   };
-  expect(toldOf({})).toEqual([{ kind: 'membershipReported', at: membershipAt }]);
+  expect(toldOf({})).toEqual([{ kind: 'membershipReported', membershipAt }]);
   const without = { ...theirs, voters: [peer], addresses: new Map([[peer, 'b:1']]) };
-  expect(toldOf({ membership: without })).toEqual([
-    { kind: 'membershipReported', at: membershipAt },
+  expect(toldOf({ membership: without })).toEqual([{ kind: 'membershipReported', membershipAt }]);
+  expect(toldOf({ membership: own })).toEqual([{ kind: 'membershipReported', membershipAt: null }]);
+  expect(toldOf({ isOlderCopy: true })).toEqual([
+    { kind: 'membershipReported', membershipAt: null },
   ]);
-  expect(toldOf({ membership: own })).toEqual([{ kind: 'membershipReported', at: null }]);
-  expect(toldOf({ isOlderCopy: true })).toEqual([{ kind: 'membershipReported', at: null }]);
 });
 
 test('a sole voter detects that its data directory is outdated if other voters were added after the end of its log', () => {

@@ -39,7 +39,7 @@ describe.each([
     expect(await snapshots.openLatest()).toBeNull();
     await writeSnapshot(snapshots, metaAt(6, 1), utf8('whole'));
     const source = await newest();
-    expect(source).toMatchObject({ meta: metaAt(6, 1), bytes: 5 });
+    expect(source).toMatchObject({ meta: metaAt(6, 1), sizeBytes: 5 });
     await source.close();
   });
 
@@ -58,7 +58,7 @@ describe.each([
   test('accepts an empty body', async () => {
     await writeSnapshot(snapshots, metaAt(2, 1), new Uint8Array(0));
     const source = await newest();
-    expect(source.bytes).toBe(0);
+    expect(source.sizeBytes).toBe(0);
     expect(await source.read(0, 10)).toHaveLength(0);
     await source.close();
   });

@@ -70,7 +70,7 @@ describe('startup names the file and moves nothing aside', () => {
     await expect(start(disk)).rejects.toMatchObject({
       code: 'ERR_DISK_CORRUPT',
       damage: { file },
-      isLost: false,
+      isUnrecoverable: false,
     });
     expect(await disk.exists('damaged')).toBe(false);
   });

@@ -89,8 +89,8 @@ export const parsers = [
       const rejections = ['ERR_BAD_ARGUMENT', 'ERR_UNKNOWN_VERB'];
       const parsed = unlessRejected(rejections, () => parseCatalogQuery('GET', path, query));
       if (parsed === null) return false;
-      const { index, selection, waitMs } = parsed;
-      ensure([index, waitMs].every(Number.isSafeInteger), 'numbers must be safe integers');
+      const { blockingIndex, selection, waitMs } = parsed;
+      ensure([blockingIndex, waitMs].every(Number.isSafeInteger), 'numbers must be safe integers');
       ensure(checkServiceName(selection.service ?? 'all') === null, 'the name must be valid');
       return true;
     },

@@ -35,7 +35,7 @@ it('redirects to HTTPS, unless a trusted proxy reports it', async () => {
     status: 308,
     headers: { location: 'https://shop.example/a?b' },
   });
-  const trusting = await withEcho(routes, { isTrusted: () => true });
+  const trusting = await withEcho(routes, { isTrustedProxy: () => true });
   expect((await sendRequest(trusting, 'shop.example', options)).body).toBe('/a?b undefined 443');
 });
 

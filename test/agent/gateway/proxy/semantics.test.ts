@@ -79,8 +79,8 @@ it('responds to a client that has closed its sending side', async () => {
 it.each([
   ['later', { halfCloseMs: -1, halfClosedIdleMs: 600_000 }],
   ['at once', { halfCloseMs: 600_000, halfClosedIdleMs: 20 }],
-])('cancels the request of a client that leaves %s', async (_, times) => {
-  const { port, upstream } = await proxyFor(null, { times });
+])('cancels the request of a client that leaves %s', async (_, timeouts) => {
+  const { port, upstream } = await proxyFor(null, { timeouts });
   const client = openClient(port, get);
   await until(() => expect(upstream.text).not.toBe(''));
   client.socket.destroy();

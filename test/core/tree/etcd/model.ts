@@ -100,7 +100,12 @@ export class Model {
           keys.delete(previous.key);
           changes.push({ kv: { ...missing, key: previous.key, mod }, previous });
         }
-        return { kind, revision: revision(), deleted: old.length, previous: it.prevKv ? old : [] };
+        return {
+          kind,
+          revision: revision(),
+          deletedCount: old.length,
+          previous: it.prevKv ? old : [],
+        };
       }
       const previous = keys.get(it.key) ?? null;
       isKeyMissing ||= previous === null && (it.ignoreValue || it.ignoreLease);

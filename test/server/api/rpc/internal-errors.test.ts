@@ -56,6 +56,16 @@ describe('the native protocol', () => {
     expect(conversation.node.watches.size).toBe(0);
   });
 
+  it('fails the wait whose permission check throws during apply', ({ onTestFinished }) => {
+    const conversation = new NativeConversation({ rethrows: false, rw: 'secret' });
+    conversation.ask(request('wait', { glob: '/**', rev: conversation.node.view().revision + 1 }));
+    const spy = vi.spyOn(Scope.prototype, 'mayRead').mockImplementationOnce(boom);
+    onTestFinished(() => spy.mockRestore());
+    conversation.node.set('/a', 'x');
+    expect(conversation.takeReplies()).toEqual(['1 ERR_INTERNAL']);
+    expect(conversation.node.watches.size).toBe(0);
+  });
+
   it('fails only the reply that cannot be encoded', async () => {
     const cluster = await Cluster.found();
     const node = new ServedNode(cluster);
