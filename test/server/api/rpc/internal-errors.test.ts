@@ -4,6 +4,7 @@ import { AssertionError } from '../../../../src/base/index.ts';
 import { systemRandom } from '../../../../src/io/system/index.ts';
 import type { NativeReply } from '../../../../src/protocol/native/index.ts';
 import { Scope } from '../../../../src/server/api/rpc/auth/scope.ts';
+import { ScopedViews } from '../../../../src/server/api/rpc/auth/scoped-views.ts';
 import { Server } from '../../../../src/server/api/rpc/index.ts';
 import { Cluster } from '../../../support/cluster.ts';
 import { LegacyConversation } from './support/doozer.ts';
@@ -56,14 +57,14 @@ describe('the native protocol', () => {
     expect(conversation.node.watches.size).toBe(0);
   });
 
-  it('fails the wait whose permission check throws during apply', ({ onTestFinished }) => {
+  it('fails a read of a future revision if filtering it throws', ({ onTestFinished }) => {
     const conversation = new NativeConversation({ rethrows: false, rw: 'secret' });
-    conversation.ask(request('wait', { glob: '/**', rev: conversation.node.view().revision + 1 }));
-    const spy = vi.spyOn(Scope.prototype, 'mayRead').mockImplementationOnce(boom);
+    conversation.ask(request('get', { path: '/a', rev: conversation.node.view().revision + 1 }));
+    const spy = vi.spyOn(ScopedViews.prototype, 'filter').mockImplementationOnce(boom);
     onTestFinished(() => spy.mockRestore());
     conversation.node.set('/a', 'x');
     expect(conversation.takeReplies()).toEqual(['1 ERR_INTERNAL']);
-    expect(conversation.node.watches.size).toBe(0);
+    expect(conversation.server.waitCounter.waitCount).toBe(0);
   });
 
   it('fails only the reply that cannot be encoded', async () => {
