@@ -36,7 +36,8 @@ export type LeaseWaiter = {
   readonly onFailed: (error: ClusterError) => void;
   /**
    * True to wait for an election until the request times out. By default a node without a leader
-   * fails early, so that the client tries another node. etcd's clients give up their locks instead.
+   * fails early, so that the client tries another node. An etcd client that requires a leader would
+   * give up its locks on that error.
    */
   readonly waitsForLeader?: boolean;
 };
