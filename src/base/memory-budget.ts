@@ -21,6 +21,7 @@ export type MemoryBudget = {
   readonly treeAndSnapshotBytes: number;
   readonly historyBytes: number;
   readonly historyEventBytes: number;
+  readonly valueCacheBytes: number;
   readonly snapshotEveryBytes: number;
   readonly logKeptBytes: number;
   /**
@@ -79,6 +80,7 @@ export function memoryBudget(
     treeAndSnapshotBytes: Math.max(3 * quota, 0.75 * buffers),
     historyBytes: share(Math.min(heap / 8, buffers / 12), limits.historyBytesMax, writeBytes),
     historyEventBytes: share(both / 32, limits.historyEventBytesMax),
+    valueCacheBytes: share(buffers / 16, limits.valueCacheBytes, writeBytes),
     snapshotEveryBytes: share(both / 16, limits.snapshotEveryBytes, 2 * mib),
     logKeptBytes: share(both / 128, limits.logKeptBytes),
     logGrowthBytesMax: share(Math.min(heap, buffers / 8), Number.POSITIVE_INFINITY, writeBytes),

@@ -71,6 +71,7 @@ export type {
   DigestClaim,
   DigestPoint,
   NodeMessage,
+  ValueIdentity,
 } from './peer/node-messages.ts';
 export { decodePeerProof, encodePeerProof, proofBytes } from './peer/proof.ts';
 export {

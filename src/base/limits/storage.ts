@@ -2,6 +2,25 @@
 import { kib, mib } from './units.ts';
 
 export const storageLimits = {
+  /** Values of at least this size may be kept on disk only. A reference to a smaller one saves little. */
+  diskValueBytesMin: 256,
+  /**
+   * The most memory for recently written or read values that are also on disk. A node with less data
+   * than this keeps all values in memory.
+   */
+  valueCacheBytes: 64 * mib,
+  /**
+   * The size of a value file is a 32nd of all of them, within these bounds, so that their number
+   * grows only with the logarithm of the data.
+   */
+  valueFileBytesMin: 32 * mib,
+  valueFileBytesMax: 1024 * mib,
+  /** A deleted value file stays open this long, for requests that still read an older state. */
+  valueFileGraceMs: 30_000,
+  /** How long a read waits for the repair of a damaged value before it fails. */
+  valueRepairWaitMs: 2000,
+  /** The values that a node loads in the background for one command. It reads further ones blocking. */
+  applyValueBytesMax: 64 * mib,
   /** Diverged states that a node saves for inspection. Further ones are not saved. */
   divergedStatesMax: 4,
   /** Log bytes retained in memory and on disk before the latest snapshot, for lagging followers. */

@@ -70,6 +70,14 @@ export {
 export type { SnapshotDecoder } from './snapshot/decoder.ts';
 export { createSnapshotDecoder } from './snapshot/decoder.ts';
 export { encodeSnapshot, formatStateDigest } from './snapshot/encoder.ts';
+export type { DecoderValues, ValuePlacer, ValueReference } from './snapshot/references.ts';
+export {
+  localSnapshotFormat,
+  readReference,
+  recordLength,
+  referenceBytes,
+  referenceLength,
+} from './snapshot/references.ts';
 export { decodeReply, encodeReply } from './snapshot/replies.ts';
 export type {
   TreeState,
@@ -80,12 +88,15 @@ export type {
   VisibleLease,
 } from './state.ts';
 export { defaultTreeLimits, emptyTree } from './state.ts';
-export type { CompactEvent } from './storage/stored.ts';
+export type { CompactEvent, ValueLocation, ValueSource } from './storage/stored.ts';
 export {
   bodyLength,
   compactEvent,
   eventBodyBytes,
+  eventFiles,
   expandEvent,
+  isLoaded,
+  StoredFile,
   wasLeased,
 } from './storage/stored.ts';
 export { scanUsage } from './subtree-usage.ts';
@@ -112,6 +123,7 @@ export {
   authorsVersion,
   deadlinesVersion,
   deleteTreeVersion,
+  diskValuesVersion,
   enqueueVersion,
   etcdVersion,
   laterLimits,
@@ -120,5 +132,6 @@ export {
   sessionsVersion,
 } from './types.ts';
 export { commandGrowth, overheadBytes, replyGrowth, stateUsage, treeUsage } from './usage.ts';
+export { isLargeValue, isResidentPath, listValuesRead } from './values.ts';
 export type { FileMatch, Stat } from './views.ts';
 export { children, fileAt, isDirectory, stat, walk } from './views.ts';

@@ -210,6 +210,8 @@ export const deleteTreeVersion = 4;
 export const enqueueVersion = 4;
 /** The behaviour version that added the addresses of leases, the limit of sessions, and the reserves beyond both limits. */
 export const leaseReserveVersion = 5;
+/** The behaviour version from which nodes keep values on disk, which earlier releases cannot read. */
+export const diskValuesVersion = 5;
 /** The highest behaviour version that this release supports. */
 export const newestVersion = 5;
 

@@ -1,6 +1,7 @@
 import type { Revision } from '../../base/index.ts';
 import { endOfSubtree, type Glob, type Path, rootPath } from '../paths/index.ts';
 import type { UnfilteredView, View } from './state.ts';
+import { bodyLength } from './storage/stored.ts';
 import type { File } from './types.ts';
 
 /** Describes the file or directory at a path. */
@@ -21,7 +22,7 @@ export const isDirectory = (view: UnfilteredView, path: Path): boolean =>
 export function stat(view: UnfilteredView, path: Path): Stat {
   const file = view.files.get(path);
   if (file !== undefined) {
-    return { kind: 'file', length: file.body.length, revision: file.changed };
+    return { kind: 'file', length: bodyLength(file), revision: file.changed };
   }
   const childCount = view.directories.get(path);
   return childCount === undefined ? { kind: 'missing' } : { kind: 'directory', childCount };

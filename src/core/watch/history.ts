@@ -112,6 +112,11 @@ export class History {
     return this.#current;
   }
 
+  /** The estimated size of the retained revisions and events, including their values. */
+  get bytes(): number {
+    return this.#bytesWithViews + this.#eventBytes;
+  }
+
   /** The oldest readable revision. Its event is also retained. */
   get oldestRevision(): Revision {
     return this.#oldestRevision as Revision;

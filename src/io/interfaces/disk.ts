@@ -7,9 +7,12 @@ export type ReadableFile = {
 };
 
 /**
- * An open file. Calls must not overlap, and buffers must not be modified until the promise settles.
+ * An open file. Calls other than reads must not overlap, and buffers must not be modified until the
+ * promise settles.
  */
 export type DiskFile = ReadableFile & {
+  /** Like `read`, but the thread waits. Absent in the simulator, so that no node relies on it. */
+  readonly readBlocking?: (position: number, length: number) => Uint8Array;
   /** Writes all the buffers consecutively, starting at `position`. Not durable until `sync`. */
   readonly write: (position: number, parts: readonly Uint8Array[]) => Promise<void>;
   /**
@@ -21,6 +24,12 @@ export type DiskFile = ReadableFile & {
   readonly truncate: (size: number) => Promise<void>;
   /** Closes the file without syncing it. Call at most once. */
   readonly close: () => Promise<void>;
+};
+
+export type FileRange = {
+  readonly file: DiskFile;
+  readonly position: number;
+  readonly length: number;
 };
 
 /** An exclusive lock on a directory, held by this process. */
@@ -54,6 +63,11 @@ export type Disk = {
   readonly remove: (path: string) => Promise<void>;
   /** Makes a directory's entries durable. Pass `''` for the root directory. */
   readonly syncDirectory: (directory: string) => Promise<void>;
+  /**
+   * Reads many ranges of open files as one operation. A range that cannot be read completely gives
+   * `null`. The results may share one buffer.
+   */
+  readonly readRanges?: (ranges: readonly FileRange[]) => Promise<(Uint8Array | null)[]>;
   /** Returns the free space in bytes, or `null` if it is unknown. */
   readonly getFreeBytes?: () => Promise<number | null>;
   /**

@@ -106,8 +106,15 @@ export type SnapshotSource = {
 export type SnapshotStore = {
   /** Starts writing a snapshot of the state at `meta`. Only one may be written at a time. */
   readonly begin: (meta: SnapshotMeta) => Promise<SnapshotSink>;
-  /** Opens the latest durable snapshot, or returns `null` if there is none. */
+  /**
+   * Opens the latest durable snapshot in the portable format, which includes all values. Returns
+   * `null` if there is none.
+   */
   readonly openLatest: () => Promise<SnapshotSource | null>;
+  /** Like `openLatest`, but a value may be a reference. Absent on a node without a disk. */
+  readonly openStored?: () => Promise<SnapshotSource | null>;
+  /** Returns true if the store has no other snapshot than the one at `index`. */
+  readonly hasOnly?: (index: LogIndex) => boolean;
   /**
    * Starts saving a diverged state for later diagnosis. The store never uses it as a snapshot.
    * Returns `null` if the limit of such files has been reached. Absent if the store does not

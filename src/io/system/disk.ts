@@ -9,6 +9,7 @@ import { openFile } from './file.ts';
 import { createFreeSpaceReader } from './free-space.ts';
 import { type DirectoryLock, lockFile } from './lock.ts';
 import { retryWhileOutOfFiles } from './open-files.ts';
+import { RangeReader } from './range-reader.ts';
 
 const renameAttemptsMax = 100;
 const renameRetryMs = 50;
@@ -30,6 +31,7 @@ export async function openDisk(directory: string): Promise<Disk> {
   await createDirectoryDurably(root);
   await requireDirectory(root);
   const freeBytes = createFreeSpaceReader(root);
+  const rangeReader = new RangeReader();
   let lock: DirectoryLock | null = null;
   // Every modification checks the lock first, so that a process that has lost it stops writing.
   const assertHeld = () => lock?.assertHeld();
@@ -47,6 +49,7 @@ export async function openDisk(directory: string): Promise<Disk> {
     remove: (path) =>
       change('remove', at(path), () => rm(at(path), { recursive: true, force: true })),
     syncDirectory: (path) => syncDirectory(at(path)),
+    readRanges: (ranges) => rangeReader.read(ranges),
     getFreeBytes: async () => {
       // This is polled every second, so an idle node also notices that it has lost the lock.
       assertHeld();

@@ -10,6 +10,7 @@ import {
   ftruncate,
   open,
   read,
+  readSync,
   writeSync,
   writev,
   writevSync,
@@ -71,7 +72,7 @@ export async function openFile(
   return file;
 }
 
-class SystemFile implements DiskFile {
+export class SystemFile implements DiskFile {
   readonly #fd: number;
   readonly #path: string;
   readonly #assertWritable: () => void;
@@ -106,6 +107,25 @@ class SystemFile implements DiskFile {
       have += got;
     }
     return have === length ? bytes : bytes.subarray(0, have);
+  }
+
+  readBlocking(position: number, length: number): Uint8Array {
+    const bytes = new Uint8Array(length);
+    try {
+      for (let have = 0; have < length; ) {
+        const got = readSync(this.descriptor, bytes, have, length - have, position + have);
+        if (got === 0) return bytes.subarray(0, have);
+        have += got;
+      }
+    } catch (error) {
+      throw diskFailedError('read', this.#path, error);
+    }
+    return bytes;
+  }
+
+  get descriptor(): number {
+    assert(this.#isOpen, 'a closed file must not be used');
+    return this.#fd;
   }
 
   async write(position: number, parts: readonly Uint8Array[]): Promise<void> {

@@ -121,6 +121,19 @@ function readSnapshotChunk(from: Reader, start: { kind: string }) {
   return chunk;
 }
 
+/** Names a value that the sender cannot read from its disk. */
+const valueIdentity = record({
+  isEtcd: flag,
+  /** A path, or an etcd key with one character per byte. */
+  name: text,
+  /** The revision that wrote the value: the tree's, or etcd's for a key. */
+  changed: whole,
+  /** A revision of the tree at which a path had this value. */
+  currentAt: whole,
+  length: whole,
+});
+export type ValueIdentity = ReturnType<typeof valueIdentity.read>;
+
 /** Messages between nodes that are not part of Raft. */
 const nodeMessages = {
   /**
@@ -168,6 +181,10 @@ const nodeMessages = {
    * Since version 5.
    */
   backup: kind(10, { term, hasCopier: flag, isUrgent: flag, progress: orNull(backupProgress) }),
+  /** Requests copies of damaged values. Since version 6. */
+  valuesWanted: kind(11, { term, n: whole, identities: list(valueIdentity) }),
+  /** The values of request `n`, in order. One that the sender lacks is empty. */
+  valuesFound: kind(12, { term, n: whole, bodies: list(longBytes) }),
 };
 
 export type NodeMessage = OneOf<typeof nodeMessages>;

@@ -33,7 +33,6 @@ import {
   apply,
   type Change,
   type Command,
-  encodeSnapshot,
   etcdVersion,
   fileAt,
   jumpEtcdRevision,
@@ -47,6 +46,7 @@ import {
 import type { Disk, Logger, Random, RecoveredState } from '../../io/interfaces/index.ts';
 import { type EpochClaim, nilOrigin, toChange } from '../../protocol/index.ts';
 import type { ClaimedEpoch, EpochEnds } from '../backup/index.ts';
+import { LocalSnapshot } from '../values/index.ts';
 import { openWal, type Wal } from '../wal/index.ts';
 import type { NodeStore } from './node-store.ts';
 import { loadState } from './recovery.ts';
@@ -171,11 +171,12 @@ export async function startEpoch(
         const claim = { clusterName, lineage: to, index: logIndex(index), revision: highest };
         after = buildState(await known.claimNextEpoch({ ...claim, address, isForced: true }));
       }
-      const { log, snapshots } = wal;
+      const { log, snapshots, values } = wal;
       await saveState(
         {
           log,
           snapshots,
+          values,
           saveLineage: (lineage, behaviourVersion) =>
             wal.updateIdentity({ lineage, behaviourVersion }),
         },
@@ -210,7 +211,7 @@ const unusableDirectoryError = (reason: string): ClusterError =>
  * Returns the state at the end of the log, including entries that may never have been committed.
  */
 async function replayLog(wal: Wal, recovered: RecoveredState): Promise<TreeState> {
-  let state = await loadState({ recovered, snapshots: wal.snapshots });
+  let state = await loadState({ recovered, snapshots: wal.snapshots, values: wal.values });
   for (const entry of recovered.entries) state = apply(state, toChange(entry)).state;
   return state;
 }
@@ -347,14 +348,14 @@ export function nextEpoch(before: TreeState, next: NextEpochOptions): TreeState 
 }
 
 /** The storage to which the initial state of a log is written. */
-export type StateStorage = Pick<NodeStore, 'log' | 'snapshots' | 'saveLineage'>;
+export type StateStorage = Pick<NodeStore, 'log' | 'snapshots' | 'values' | 'saveLineage'>;
 
 /**
  * Saves `state` as the start of the log. It is durable when the promise resolves; an earlier crash
  * leaves the previous contents. @returns the hard state and snapshot that recovery would read.
  */
 export async function saveState(
-  { log, snapshots, saveLineage }: StateStorage,
+  { log, snapshots, values, saveLineage }: StateStorage,
   state: TreeState,
 ): Promise<Pick<RecoveredState, 'hardState' | 'snapshot'>> {
   const { appliedIndex: index, appliedTerm, clusterTime: time, membership } = state;
@@ -368,8 +369,7 @@ export async function saveState(
   const meta: SnapshotMeta = { ...position, time, membership, membershipAt: position };
   const sink = await snapshots.begin(meta);
   try {
-    for (const chunk of encodeSnapshot(state)) await sink.write(chunk);
-    await sink.finish();
+    await new LocalSnapshot(values, state).writeAll(sink);
   } catch (error) {
     await sink.abort();
     throw error;

@@ -227,6 +227,7 @@ export class NodeInstance {
         logger,
         log,
         snapshotStore,
+        values: this.#store.values,
         // An in-memory node has no previous runs in which it could have acknowledged entries.
         ...(options.dataDirectory !== null && { bootHistoryStore }),
         links: this.#links,

@@ -10,6 +10,7 @@ import {
   type NodeId,
   sameLineage,
   type Term,
+  unlimitedBudget,
 } from '../../base/index.ts';
 import type {
   BootHistoryStore,
@@ -20,6 +21,7 @@ import type {
 } from '../../io/interfaces/index.ts';
 import type { KnownStarts } from '../../protocol/index.ts';
 import { createMemoryStartsStore } from '../node/index.ts';
+import { Values } from '../values/index.ts';
 import {
   createMemoryLog,
   isUnrecoverableError,
@@ -39,6 +41,7 @@ export type NodeStore = {
   readonly recovered: RecoveredState;
   readonly log: LogStore;
   readonly snapshots: SnapshotStore;
+  readonly values: Values;
   readonly starts: BootHistoryStore;
   /**
    * The note that a removed node writes before it rejoins. While it exists, the node may attach
@@ -83,6 +86,7 @@ function createMemoryStore(deps: InstanceDeps): NodeStore {
     recovered,
     log,
     snapshots,
+    values: new Values(),
     starts: createMemoryStartsStore(recovered.bootNumber, generateNonce(random)),
     rejoinNote: null,
     saveLineage: noop,
@@ -95,11 +99,16 @@ function createMemoryStore(deps: InstanceDeps): NodeStore {
 
 async function openDirectoryStore(directory: string, deps: InstanceDeps): Promise<NodeStore> {
   const { env, options, logger } = deps;
-  const { wal: sizes } = options;
+  const { valueCacheBytes } = options.memory ?? unlimitedBudget;
   const disk = await env.openDisk(directory);
   let wal: Wal | null = null;
   try {
-    wal = await openWal({ disk, logger, clock: env.clock, ...(sizes && { options: sizes }) });
+    wal = await openWal({
+      disk,
+      logger,
+      clock: env.clock,
+      options: { valueCacheBytes, ...options.wal },
+    });
     await checkRole(wal, options.isReplica === true);
     return await recoverOrReset(wal, deps);
   } catch (error) {
@@ -198,6 +207,7 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
     recovered: found,
     log: wal.log,
     snapshots: wal.snapshots,
+    values: wal.values,
     starts: await wal.recordBoot(found.bootNumber, generateNonce(random)),
     rejoinNote: note,
     saveLineage: async (lineage, behaviourVersion) => {

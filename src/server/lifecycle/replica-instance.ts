@@ -93,6 +93,7 @@ export class ReplicaInstance {
         logger,
         log,
         snapshotStore,
+        values: store.values,
         links: this.#feed,
         ...(env.host && { wallMs: env.host.wallClockMs }),
         recovered,

@@ -26,9 +26,9 @@ export async function restoreDataDirectory<T extends { readonly state: TreeState
     const identity = { nodeId, clusterName: name, lineage, behaviourVersion };
     await wal.createIdentity({ ...identity, isRestoreUnfinished: true });
     await wal.recover();
-    const { log, snapshots } = wal;
+    const { log, snapshots, values } = wal;
     const saveLineage = () => wal.updateIdentity({ isRestoreUnfinished: false });
-    await saveState({ log, snapshots, saveLineage }, result.state);
+    await saveState({ log, snapshots, values, saveLineage }, result.state);
     return result;
   } finally {
     await wal.stop();

@@ -19,10 +19,12 @@ import {
 } from '../../core/tree/index.ts';
 import { History, type PinStep, WatchHub } from '../../core/watch/index.ts';
 import { toChange } from '../../protocol/index.ts';
+import type { Values } from '../values/index.ts';
 import type { CommonDeps } from './common.ts';
 import type { DigestExchange } from './integrity/digest-exchange.ts';
 import { digestEveryEntries } from './integrity/digest-exchange.ts';
 import type { LeaderLeases } from './leases/leases.ts';
+import type { EntryValues } from './values/entry-values.ts';
 import type { KeyGuard } from './writes/key-guard.ts';
 import type { Writes } from './writes/writes.ts';
 
@@ -31,6 +33,8 @@ export type ApplierDeps = CommonDeps & {
   readonly leases: LeaderLeases;
   readonly digestExchange: DigestExchange;
   readonly keyGuard: KeyGuard;
+  readonly values: Values;
+  readonly entryValues: EntryValues;
 };
 
 /**
@@ -38,7 +42,7 @@ export type ApplierDeps = CommonDeps & {
  */
 export class Applier {
   readonly #deps: ApplierDeps;
-  readonly #history: History;
+  readonly history: History;
   /** Delivers events to watches. */
   readonly watchHub: WatchHub;
   #state: TreeState;
@@ -62,15 +66,15 @@ export class Applier {
     this.#state = state;
     this.#workRevision = state.revision;
     this.#notifiedEtcd = state.etcd;
-    this.#history = new History({
+    this.history = new History({
       revisionsMax: deps.options.historyRevisions,
       viewRetentionSweeps: deps.options.historySeconds,
       bytesMax: deps.memory.historyBytes,
       eventRetentionSweeps: deps.options.eventSeconds,
       eventBytesMax: deps.memory.historyEventBytes,
     });
-    this.#history.resetTo(state);
-    this.watchHub = new WatchHub(this.#history, (task) => deps.clock.soon(task));
+    this.history.resetTo(state);
+    this.watchHub = new WatchHub(this.history, (task) => deps.clock.soon(task));
     this.#membership = meta.membership;
     this.#membershipAt = meta.membershipAt;
     this.#applied = { index: meta.index, term: meta.term };
@@ -87,10 +91,11 @@ export class Applier {
 
   /**
    * The number of entries that `applyQueued` would apply, or 0 while applying is suspended because the
-   * state has diverged. Entries queued meanwhile are shared with the log, not copied.
+   * state has diverged or values are being loaded. Entries queued meanwhile are shared with the log.
    */
   get pendingCount(): number {
-    return this.#isFrozen ? 0 : this.#queue.endIndex - this.#queue.firstIndex;
+    const isSuspended = this.#isFrozen || this.#deps.entryValues.isLoading;
+    return isSuspended ? 0 : this.#queue.endIndex - this.#queue.firstIndex;
   }
 
   /** The index of the last committed entry that was queued, whether or not it is applied. */
@@ -107,7 +112,7 @@ export class Applier {
   }
 
   get oldestRevision(): Revision {
-    return this.#history.oldestRevision;
+    return this.history.oldestRevision;
   }
 
   /** Returns the metadata for a snapshot of the current state. */
@@ -125,25 +130,33 @@ export class Applier {
   }
 
   /**
-   * Applies queued entries, at least one, until `isLate()` returns true. Returns true if the queue
-   * is empty.
+   * Applies queued entries until `isLate()` returns true after one. Returns true if no more can be
+   * applied now.
    */
   applyQueued(isLate: () => boolean): boolean {
     assert(!this.#isFrozen, 'C2: entries must not be applied to a diverged state');
+    this.#deps.entryValues.withLoaded(() => this.#applyUntil(isLate));
+    this.#notifyEtcd();
+    return this.pendingCount === 0;
+  }
+
+  #applyUntil(isLate: () => boolean): void {
     let count = 0;
     while (this.pendingCount > 0) {
-      this.#apply(
-        must(this.#queue.shift(), 'the queue must have an entry while its count is positive'),
-      );
+      const entry = must(this.#peek(0), 'the queue must have an entry while its count is positive');
+      const change = toChange(entry);
+      if (!this.#deps.entryValues.prepare(this.#state, change, this.#peek)) return;
+      this.#queue.shift();
+      this.#apply(entry, change);
       if ((++count & 63) === 0) this.#evictOutrunHistory();
       // Check after every entry, since a single entry can take milliseconds.
       if (!isLate()) continue;
       this.#evictOutrunHistory();
       break;
     }
-    this.#notifyEtcd();
-    return this.pendingCount === 0;
   }
+
+  readonly #peek = (nth: number): Entry | null => this.#queue.at(this.#queue.firstIndex + nth);
 
   /**
    * Replaces the state with a snapshot. Watches that would miss revisions are notified of a
@@ -188,10 +201,11 @@ export class Applier {
   #resetTo(state: TreeState, meta: SnapshotMeta): void {
     assert(state.appliedIndex === meta.index, 'the state of a snapshot must match its index');
     this.#isFrozen = false;
+    this.#deps.entryValues.reset();
     this.#state = state;
     this.#workRevision = state.revision;
     this.#applied = { index: meta.index, term: meta.term };
-    this.#history.resetTo(state);
+    this.history.resetTo(state);
     this.#setMembership(meta.membership, meta.membershipAt);
     this.#deps.keyGuard.load(state, meta.index);
     this.watchHub.onHistoryReset();
@@ -205,16 +219,16 @@ export class Applier {
   }
 
   viewAt(revision: Revision): View | 'compacted' | 'future' {
-    return this.#history.viewAt(revision);
+    return this.history.viewAt(revision);
   }
 
   pin(revision: Revision, step: PinStep): void {
-    this.#history.pin(revision, step);
+    this.history.pin(revision, step);
   }
 
   /** Evicts history that is past its retention. Call once a second. */
   evictExpiredHistory(): void {
-    this.#history.sweep();
+    this.history.sweep();
   }
 
   #evictOutrunHistory(): void {
@@ -222,16 +236,16 @@ export class Applier {
     // Every committed entry will be applied eventually, so history that the backlog will displace
     // can be evicted now.
     if (raft.commitIndex - this.#applied.index > options.historyRevisions)
-      this.#history.evictPastViews();
+      this.history.evictPastViews();
   }
 
-  #apply(entry: Entry): void {
+  #apply(entry: Entry, change: Change): void {
     assert(
       entry.index === this.#applied.index + 1,
       'R1: entries must be applied one by one, in order',
     );
-    const change = toChange(entry);
     const { state, reply, events } = apply(this.#state, change);
+    this.#deps.values.adoptWritten(state, events);
     // Watches that keep up must receive the earlier entries of this batch before they are compacted.
     if (state.etcd?.compactRevision !== this.#state.etcd?.compactRevision) this.#notifyEtcd();
     if (state.revision > this.#state.revision && !isAppliedReport(change)) {
@@ -240,7 +254,7 @@ export class Applier {
     this.#state = state;
     const newTerm = entry.term > this.#applied.term;
     this.#applied = { index: entry.index, term: entry.term };
-    this.#history.push(state, events);
+    this.history.push(state, events);
     if (events.length > 0) this.watchHub.publish(events);
     if (entry.index % digestEveryEntries === 0) this.#deps.digestExchange.recordCheckpoint(state);
     if (newTerm) this.#deps.owner.onTermApplied(entry.term);

@@ -20,6 +20,7 @@ import type {
   RecoveredState,
   SnapshotStore,
 } from '../../io/interfaces/index.ts';
+import { Values } from '../values/index.ts';
 import { Applier } from './applier.ts';
 import type { CommonDeps, ComponentOwner } from './common.ts';
 import { Counters } from './counters.ts';
@@ -48,6 +49,11 @@ import { SnapshotReaders } from './snapshots/readers.ts';
 import { SnapshotReceiver } from './snapshots/receiver.ts';
 import { SnapshotSender } from './snapshots/sender.ts';
 import { SnapshotWriter } from './snapshots/writer.ts';
+import { BackgroundWork } from './values/background.ts';
+import { EntryValues } from './values/entry-values.ts';
+import { ValueMaintenance } from './values/maintenance.ts';
+import { ProposalGate } from './values/proposal-gate.ts';
+import { ValueRepair } from './values/repair.ts';
 import { BackupRelay } from './writes/backup-relay.ts';
 import { DiskSpaceMonitor } from './writes/disk-space-monitor.ts';
 import { KeyGuard } from './writes/key-guard.ts';
@@ -70,6 +76,7 @@ export class Components implements CommonDeps {
   readonly links: PeerLinks;
   readonly log: LogStore;
   readonly snapshotStore: SnapshotStore;
+  readonly values: Values;
   readonly timing: Timing;
   readonly prng: Prng;
   readonly raft: Raft;
@@ -93,6 +100,11 @@ export class Components implements CommonDeps {
   readonly snapshotWriter: SnapshotWriter = new SnapshotWriter(this);
   readonly digestExchange: DigestExchange = new DigestExchange(this);
   readonly quarantine: Quarantine = new Quarantine(this);
+  readonly entryValues: EntryValues = new EntryValues(this);
+  readonly proposalGate: ProposalGate = new ProposalGate(this);
+  readonly valueWork: BackgroundWork = new BackgroundWork(this);
+  readonly valueRepair: ValueRepair = new ValueRepair(this);
+  readonly valueMaintenance: ValueMaintenance = new ValueMaintenance(this);
   readonly wallMs: (() => number) | null;
   readonly feed: Feed = new Feed(this);
   readonly snapshotReaders: SnapshotReaders = new SnapshotReaders(this);
@@ -121,6 +133,7 @@ export class Components implements CommonDeps {
     this.links = links;
     this.log = deps.log;
     this.snapshotStore = deps.snapshotStore;
+    this.values = deps.values ?? new Values();
     this.timing = options.timing ?? defaultTiming;
     this.prng = createPrng(random.seed());
     this.raft = new Raft(createRaftOptions(this.options, this.prng, recovered, this.timing));

@@ -1,4 +1,5 @@
 import { Histogram, secondsBounds } from '../../base/index.ts';
+import type { ValueCounts } from '../values/index.ts';
 
 /**
  * Counters for metrics, reset when the node starts. Components increment them directly, and no
@@ -18,6 +19,7 @@ export class Counters {
   readonly commitSeconds = new Histogram(secondsBounds);
   snapshotsWritten = 0;
   snapshotsInstalled = 0;
+  valuesRepaired = 0;
   /**
    * The size of the latest snapshot that this node wrote, or 0 if it has written none since it
    * started.
@@ -31,4 +33,5 @@ export type NodeCounts = Readonly<Counters> & {
   readonly readsWaiting: number;
   /** Log bytes after the latest snapshot. */
   readonly logTailBytes: number;
+  readonly values: ValueCounts;
 };

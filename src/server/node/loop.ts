@@ -352,6 +352,10 @@ export class Loop {
         return keepAlives.onResponse(message);
       case 'beat':
         return rollbackDetector.onHeartbeat(from, message.start);
+      case 'valuesWanted':
+        return this.#components.valueRepair.onRequest(from, message);
+      case 'valuesFound':
+        return this.#components.valueRepair.onResponse(message);
       case 'backup':
         return this.#components.backupRelay.onMessage(message);
     }

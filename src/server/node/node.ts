@@ -19,6 +19,7 @@ import {
 import type { EventWatcher, PastEventSearch, PinStep } from '../../core/watch/index.ts';
 import type { Timer } from '../../io/interfaces/index.ts';
 import { type BackupProgress, peerVersionFor } from '../../protocol/index.ts';
+import type { Values } from '../values/index.ts';
 import { Components } from './components.ts';
 import type { NodeCounts } from './counters.ts';
 import type { OlderCopyPlan } from './integrity/older-copy-plan.ts';
@@ -64,6 +65,8 @@ export class Node {
   /** The log and the snapshots, for readers outside the cluster. */
   readonly feed: LogFeed;
   readonly snapshotReaders: Pick<SnapshotReaders, 'open'>;
+  /** Loads the bodies of files that are only on disk. */
+  readonly values: Pick<Values, 'load' | 'hold'>;
   readonly #events: NodeEvents;
   readonly #components: Components;
   readonly #notifications: Notifications;
@@ -99,6 +102,7 @@ export class Node {
     });
     this.feed = this.#components.feed;
     this.snapshotReaders = this.#components.snapshotReaders;
+    this.values = this.#components.values;
     const { entries, snapshot } = deps.recovered;
     const recoveredThrough = entries.at(-1)?.index ?? snapshot.index;
     this.#notifications = new Notifications(this.#components, deps.events, recoveredThrough);
@@ -109,6 +113,10 @@ export class Node {
   start(): void {
     const { raft, applier, clock, rollbackDetector, links, log, snapshotWriter, timing } =
       this.#components;
+    this.#components.values.events = {
+      onDamage: this.#components.valueRepair.onDamage,
+      onFatalError: (error) => this.#onFatalError(error),
+    };
     links.start({
       onFrame: (from, boot, frame) => {
         if (this.#shutdownPhase !== 'stopped') this.#loop.onFrame(from, boot, frame);
@@ -173,6 +181,16 @@ export class Node {
    * @param author  the requesting client. Omit it for the cluster's own commands.
    */
   propose(command: Command, waiter: ProposalWaiter, inSession?: InSession, author?: Author): void {
+    const { proposalGate } = this.#components;
+    if (!proposalGate.mustHold(command)) return this.#submit(command, waiter, inSession, author);
+    proposalGate.hold({
+      command,
+      waiter,
+      submit: () => this.#submit(command, waiter, inSession, author),
+    });
+  }
+
+  #submit(command: Command, waiter: ProposalWaiter, inSession?: InSession, author?: Author): void {
     const { backupRelay, counters, keyGuard, writes } = this.#components;
     counters.proposalCount += 1;
     const refusal = this.#acceptsWrites ? this.#unavailabilityError() : unavailableError('stopped');
@@ -410,6 +428,7 @@ export class Node {
       proposalsWaiting: writes.pendingCount,
       readsWaiting: reads.waiting,
       logTailBytes: snapshotWriter.logTailBytes,
+      values: this.#components.values.counts(),
     };
   }
 
@@ -466,6 +485,7 @@ export class Node {
     if (nowMs >= this.#sweepAtMs) {
       this.#sweepAtMs = nowMs + sweepEveryMs;
       applier.evictExpiredHistory();
+      this.#components.valueMaintenance.tick(nowMs);
     }
     const unconfirmed = rollbackDetector.tick(nowMs);
     if (unconfirmed !== null) {
@@ -522,6 +542,7 @@ export class Node {
     await this.#loop.stop();
     await diskSpace.stop();
     await Promise.all([snapshotSender.stop(), snapshotWriter.stop(), snapshotReceiver.stop()]);
+    await this.#components.valueWork.stop();
     await rollbackDetector.stop();
     writes.failAll();
     this.#components.keyGuard.failAll(proposalTimeoutError(true, limits.backupKeysWaitMs));

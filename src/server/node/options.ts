@@ -12,6 +12,7 @@ import type {
   SnapshotStore,
 } from '../../io/interfaces/index.ts';
 import type { BackupProgress } from '../../protocol/index.ts';
+import type { Values } from '../values/index.ts';
 
 /** The component on this node that uploads to the backup store. */
 export type LocalCopier = {
@@ -85,6 +86,8 @@ export type NodeDeps = {
   readonly logger: Logger;
   readonly log: LogStore;
   readonly snapshotStore: SnapshotStore;
+  /** If omitted, all values stay in memory. */
+  readonly values?: Values;
   /** Stores the boot history. If omitted, the node treats this start as its first and only one. */
   readonly bootHistoryStore?: BootHistoryStore;
   readonly links: PeerLinks;

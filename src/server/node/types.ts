@@ -117,6 +117,8 @@ export type NodeStatus = {
   readonly hasBackup: boolean;
   /** True if the node rejected the latest snapshot because it does not fit into memory. */
   readonly isSnapshotTooLarge: boolean;
+  /** The values that are damaged on this node's disk and that no peer could supply, and a few of their names. */
+  readonly lostValues: { readonly count: number; readonly names: readonly string[] };
   /** True if the node rejects large writes until its running snapshot is finished. */
   readonly isLogFull: boolean;
   /** How many more seeds must become voters before a new or restored cluster accepts writes. */

@@ -2,6 +2,7 @@
 // programs also use names such as `log` and `state`.
 import { ClusterError, decodeUtf8 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
+import { isValueFileName } from '../values/index.ts';
 import { withFile } from './files.ts';
 import { dataDirNames, isSnapshotName, parseSegmentNumber } from './format/layout.ts';
 import { slotBytes } from './hard-state.ts';
@@ -12,6 +13,7 @@ const isOurs: Readonly<Record<string, (name: string) => boolean>> = {
   [dataDirNames.log]: (name) =>
     parseSegmentNumber(name) !== null || /^(prepared|again)(\.part)?$/.test(name),
   [dataDirNames.snapshots]: (name) => isSnapshotName(name) || name === 'next.part',
+  [dataDirNames.values]: isValueFileName,
 };
 
 /**
@@ -47,8 +49,8 @@ export async function rejectForeignFiles(disk: Disk): Promise<void> {
 export async function clearForRestore(disk: Disk): Promise<void> {
   const known = ['lost+found', `${dataDirNames.identity}.part`];
   if (await hasUnfinishedRestore(disk)) {
-    const { hardState, identity, log, reserve, snapshots } = dataDirNames;
-    for (const name of [hardState, log, reserve, snapshots]) await disk.remove(name);
+    const { hardState, identity, log, reserve, snapshots, values } = dataDirNames;
+    for (const name of [hardState, log, reserve, snapshots, values]) await disk.remove(name);
     known.push(identity);
   }
   // Allow the lock file, a temporary lock file from a killed process, and hidden names. Some file

@@ -74,6 +74,7 @@ export async function clearRejoinNote(disk: Disk): Promise<void> {
 const movedNames = [
   dataDirNames.log,
   dataDirNames.snapshots,
+  dataDirNames.values,
   dataDirNames.damaged,
   dataDirNames.starts,
   dataDirNames.hardState,

@@ -1,5 +1,12 @@
 import { crc32 } from 'node:zlib';
-import { assert, ClusterError, concatBytes, limits, type NodeId } from '../../base/index.ts';
+import {
+  assert,
+  ClusterError,
+  concatBytes,
+  type LogIndex,
+  limits,
+  type NodeId,
+} from '../../base/index.ts';
 import type { Position, SnapshotMeta } from '../../core/raft/index.ts';
 import type {
   Disk,
@@ -9,6 +16,7 @@ import type {
   SnapshotSource,
   SnapshotStore,
 } from '../../io/interfaces/index.ts';
+import { toPortableSnapshot, type Values } from '../values/index.ts';
 import type { LogExtent } from './extent.ts';
 import { createFile } from './files.ts';
 import { readChecksum } from './format/envelope.ts';
@@ -41,6 +49,7 @@ export type SnapshotDeps = {
   readonly nodeId: NodeId;
   /** The range of positions that the durable log contains. */
   readonly extent: LogExtent;
+  readonly values: Values;
 };
 
 /** The snapshots of one data directory. */
@@ -125,7 +134,16 @@ export class DiskSnapshotStore implements SnapshotStore {
     for (const held of this.#snapshots) if (held.path === path) this.#damaged = held;
   }
 
+  hasOnly(index: LogIndex): boolean {
+    return this.#snapshots.length === 1 && this.#snapshots[0]?.meta.index === index;
+  }
+
   async openLatest(): Promise<SnapshotSource | null> {
+    const source = await this.openStored();
+    return source && toPortableSnapshot(source, this.#deps.values);
+  }
+
+  async openStored(): Promise<SnapshotSource | null> {
     const { disk } = this.#deps;
     for (;;) {
       const held = this.#snapshots.at(-1);
@@ -282,7 +300,7 @@ class SnapshotFileWriter {
  * Returns a source that verifies each chunk as it is read. It caches the last chunk, because
  * callers read sequentially.
  */
-function createSnapshotSource(
+export function createSnapshotSource(
   file: DiskFile,
   path: string,
   layout: SnapshotLayout,

@@ -6,6 +6,7 @@ import {
   isDiskFull,
   limits,
   logIndex,
+  must,
   noBytes,
   noTerm,
   type Term,
@@ -23,6 +24,7 @@ import type {
   SnapshotStore,
 } from '../../io/interfaces/index.ts';
 import type { KnownStarts } from '../../protocol/index.ts';
+import { ValueFiles, type ValueOptions, Values, valueDefaults } from '../values/index.ts';
 import { openExisting, writeAtomically } from './files.ts';
 import { clearForRestore, rejectForeignFiles } from './foreign.ts';
 import {
@@ -52,7 +54,7 @@ import { DiskSnapshotStore } from './snapshots.ts';
 import { readBootHistory, writeBootHistory } from './starts.ts';
 import { wasDataDirUsed } from './used.ts';
 
-export type WalOptions = {
+export type WalOptions = ValueOptions & {
   /** The maximum segment size, at least 16 KiB. */
   readonly segmentBytes: number;
   /** The size of the first segment. Later ones double until they reach `segmentBytes`. */
@@ -67,6 +69,7 @@ export type WalOptions = {
 };
 
 export const walDefaults: WalOptions = {
+  ...valueDefaults,
   segmentBytes: limits.segmentBytes,
   firstSegmentBytes: 1024 * 1024,
   reserveBytes: limits.diskReserveBytes,
@@ -109,8 +112,8 @@ export async function openWal(deps: WalDeps): Promise<Wal> {
 
 /**
  * The data directory of one node. It provides the identity, the rejoin note and, after `recover`,
- * the log and snapshots. Calls must not overlap, except for `log.save`, `log.compact`, `log.read`
- * and `snapshots`.
+ * the log, snapshots and values. Calls must not overlap, except for `log.save`, `log.compact`,
+ * `log.read`, `snapshots` and `values`.
  */
 export class Wal {
   readonly #disk: Disk;
@@ -119,6 +122,7 @@ export class Wal {
   readonly #clock: Clock | null;
   readonly #lock: DiskLock;
   #identity: Identity | null = null;
+  #values: Values | null = null;
   #openStores: { readonly log: DiskLog; readonly snapshots: DiskSnapshotStore } | null = null;
 
   constructor(deps: WalDeps, lock: DiskLock) {
@@ -237,7 +241,9 @@ export class Wal {
     const { scannedLog, snapshot, entries, suspect } = found;
     const { nodeId } = identity;
     const { extent } = scannedLog.replay;
-    const deps = { disk, logger: this.#logger, nodeId, extent };
+    const values = new Values(await ValueFiles.open(disk, this.#options));
+    this.#values = values;
+    const deps = { disk, logger: this.#logger, nodeId, extent, values };
     const snapshots = new DiskSnapshotStore(deps, found.snapshots);
     // After a crash between saving a snapshot and saving the hard state, the snapshot may have the
     // higher term. No vote was cast in that term.
@@ -311,6 +317,10 @@ export class Wal {
     return this.#requireOpen().snapshots;
   }
 
+  get values(): Values {
+    return must(this.#values, 'the log must be recovered before its values are used');
+  }
+
   readRejoinNote(): Promise<RejoinNote | null> {
     return readRejoinNote(this.#disk);
   }
@@ -349,6 +359,8 @@ export class Wal {
   async #close(): Promise<void> {
     await this.#openStores?.log.stop();
     this.#openStores = null;
+    await this.#values?.stop();
+    this.#values = null;
   }
 
   #requireIdentity(): Identity {

@@ -6,7 +6,7 @@ import { comparePaths, path } from '../../../src/core/paths/index.ts';
 import { internAuthor } from '../../../src/core/tree/authors.ts';
 import { ByteWriter } from '../../../src/core/tree/snapshot/bytes.ts';
 import { hashPath } from '../../../src/core/tree/snapshot/hash.ts';
-import { PackedFilesBuilder } from '../../../src/core/tree/storage/packed-files.ts';
+import { PackedFilesBuilder, packedBytesMax } from '../../../src/core/tree/storage/packed-files.ts';
 import { PathMap } from '../../../src/core/tree/storage/path-map.ts';
 import { StoredFile } from '../../../src/core/tree/storage/stored.ts';
 
@@ -37,7 +37,8 @@ function packed(paths) {
     record.raw(body);
     const bytes = record.toBytes();
     const path = { bytes, offset: 0, length: each.length };
-    builder.add(path, fileOf(n), bytes.length - body.length, bytes.length);
+    const unpacked = body.length > packedBytesMax ? { path: each, file: fileOf(n) } : null;
+    builder.add(path, fileOf(n), bytes.length, unpacked);
   }
   return builder.finish(true);
 }

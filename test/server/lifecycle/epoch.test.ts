@@ -108,7 +108,11 @@ async function recoverState(disk: MemoryDisk) {
   const wal = await openWal({ disk, logger: recordingLogger(), options: walDefaults });
   try {
     const recovered = await wal.recover();
-    let state: TreeState = await loadState({ recovered, snapshots: wal.snapshots });
+    let state: TreeState = await loadState({
+      recovered,
+      snapshots: wal.snapshots,
+      values: wal.values,
+    });
     for (const entry of recovered.entries) state = apply(state, toChange(entry)).state;
     checkTree(state);
     return { state, suspect: recovered.suspect, term: recovered.hardState.term };

@@ -2,6 +2,8 @@ import { bootNumber, soleMembership, term, unlimitedBudget } from '../../../src/
 import type { SnapshotMeta } from '../../../src/core/raft/index.ts';
 import { apply, emptyTree, type TreeState } from '../../../src/core/tree/index.ts';
 import { Counters } from '../../../src/server/node/counters.ts';
+import { EntryValues } from '../../../src/server/node/values/entry-values.ts';
+import { Values } from '../../../src/server/values/index.ts';
 import { idOf, pathOf } from '../../support/cluster.ts';
 import { envelopeOf } from '../../support/envelope.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
@@ -23,6 +25,9 @@ export const componentsWith = ({ owner = {}, options = {}, ...more }: Record<str
     memory: unlimitedBudget,
     logger: silentLogger,
     counters: new Counters(),
+    values: new Values(),
+    valueMaintenance: { onSnapshotWritten: () => {} },
+    entryValues: new EntryValues({ values: new Values() } as never),
     ...more,
   }) as never;
 

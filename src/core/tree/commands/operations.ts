@@ -14,7 +14,9 @@ import { checkEtcdFile, checkNotImporting, etcdFileLimits } from '../etcd/native
 import { checkNotKeySpace } from '../keys.ts';
 import { checkSlot } from '../slots.ts';
 import type { TreeState } from '../state.ts';
+import { bodyLength } from '../storage/stored.ts';
 import type { File, GuardRevision, TreeLimits, Write } from '../types.ts';
+import { counterBytesMax } from '../values.ts';
 import { badMutation, checkSizes, checkWrite, type Refusal } from './guards.ts';
 
 /** `value` is the new value of a counter, and `null` for other writes. */
@@ -112,14 +114,18 @@ function create(
 
 const integerPattern = /^-?[0-9]{1,16}$/;
 
+function parseCounter(file: File): number {
+  const text = bodyLength(file) > counterBytesMax ? '' : decodeUtf8(file.body);
+  return integerPattern.test(text) ? Number(text) : Number.NaN;
+}
+
 function count(
   draft: Draft,
   state: TreeState,
   { path, delta, guard }: Extract<Write, { kind: 'count' }>,
 ): WriteOutcome | Refusal {
   const old = draft.files.get(path);
-  const text = old === undefined ? '0' : decodeUtf8(old.body);
-  const before = integerPattern.test(text) ? Number(text) : Number.NaN;
+  const before = old === undefined ? 0 : parseCounter(old);
   // Check the path and guard before the value, because their errors are more useful.
   const pathRefusal = checkWrite(draft, path, old, guard);
   if (pathRefusal !== null) return pathRefusal;

@@ -3,7 +3,17 @@
 import { unreachable } from '../../../base/index.ts';
 import type { Draft } from '../draft.ts';
 import type { TreeState } from '../state.ts';
-import type { Command, Compare, Operation, OperationResult, Relation, Reply } from '../types.ts';
+import { bodyLength, copyFile } from '../storage/stored.ts';
+import type {
+  Command,
+  Compare,
+  File,
+  Operation,
+  OperationResult,
+  Relation,
+  Reply,
+} from '../types.ts';
+import { differsInLength } from '../values.ts';
 import type { Refusal } from './guards.ts';
 import { applyWrite, isRefusal } from './operations.ts';
 
@@ -25,9 +35,10 @@ export function applyTransaction(
   for (const [i, operation] of operations.entries()) {
     if (operation.kind === 'get') {
       const file = draft.files.get(operation.path) ?? null;
-      readBytesLeft -= file?.body.length ?? 0;
+      readBytesLeft -= bodyLength(file);
       if (readBytesLeft < 0) return tooManyBytes('What the transaction reads', state);
-      results.push({ kind: 'read', file });
+      // A session may save the reply, whose bytes are part of the digest.
+      results.push({ kind: 'read', file: file && copyFile(file) });
       continue;
     }
     const outcome = applyWrite(draft, state, operation);
@@ -92,11 +103,17 @@ function evaluateCompare({ files }: Draft, compare: Compare): boolean {
       return ((file?.lease ?? 0) === compare.lease) === compare.equal;
     case 'value':
       if (file === undefined) return compare.relation === 'unequal';
-      return matchesRelation(compareBytes(file.body, compare.body), compare.relation);
+      return matchesValue(file, compare.body, compare.relation);
     default:
       return unreachable(compare);
   }
 }
+
+/** Reads the body only if its length does not decide the comparison. */
+export const matchesValue = (file: File, operand: Uint8Array, relation: Relation): boolean =>
+  differsInLength(bodyLength(file), operand, relation)
+    ? relation === 'unequal'
+    : matchesRelation(compareBytes(file.body, operand), relation);
 
 export function matchesRelation(difference: number, relation: Relation): boolean {
   switch (relation) {

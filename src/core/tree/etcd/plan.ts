@@ -1,6 +1,6 @@
 // Evaluates the compares of a transaction and selects the operations that will run.
 import { limits, unreachable } from '../../../base/index.ts';
-import { compareBytes, matchesRelation } from '../commands/transaction.ts';
+import { matchesRelation, matchesValue } from '../commands/transaction.ts';
 import type { EtcdKeys } from './history.ts';
 import { createTombstone, type EtcdKeyValue } from './key-value.ts';
 import { checkEtcdRevision, findRanks } from './ranges.ts';
@@ -89,7 +89,7 @@ function matches(kv: EtcdKeyValue, compare: EtcdCompare): boolean {
     case 'lease':
       return matchesRelation(Number(kv.lease - compare.operand), relation);
     case 'value':
-      return kv.version > 0 && matchesRelation(compareBytes(kv.value, compare.operand), relation);
+      return kv.file !== null && matchesValue(kv.file, compare.operand, relation);
     default:
       return unreachable(compare);
   }

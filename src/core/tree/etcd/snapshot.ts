@@ -4,10 +4,18 @@ import { leaseId, limits, noLease, noRevision } from '../../../base/index.ts';
 import { etcdKeyToPath } from '../../paths/index.ts';
 import { leaseKey } from '../lease.ts';
 import type { ByteReader, ByteWriter } from '../snapshot/bytes.ts';
+import { crc32 } from '../snapshot/crc32.ts';
 import { DigestSum, mixBytes, zeroDigest } from '../snapshot/digest.ts';
+import {
+  type DecoderValues,
+  type ValuePlacer,
+  type ValueReference,
+  writeReference,
+} from '../snapshot/references.ts';
 import type { TreeState } from '../state.ts';
 import { SlabAllocator } from '../storage/slabs.ts';
-import { StoredFile } from '../storage/stored.ts';
+import { bodyLength, StoredFile } from '../storage/stored.ts';
+import type { File } from '../types.ts';
 import { createTombstone, EtcdKeyValue } from './key-value.ts';
 import { readEtcdLeaseId, writeEtcdLeaseId } from './outcomes.ts';
 import type { EtcdState } from './state.ts';
@@ -17,6 +25,8 @@ import { createEtcdState, etcdLeaseId, withChange, withKey, withLease } from './
 export const versionKinds = { tombstone: 0, live: 1, replaced: 2 } as const;
 
 const changesPerBatch = 256;
+/** Stands in for the path of a replaced version, which has none. */
+const etcdPrefix = '/etcd/';
 
 /** Appends the etcd fields of the snapshot header, which the state's digest covers. */
 export function writeEtcdHeader(writer: ByteWriter, etcd: EtcdState): void {
@@ -29,16 +39,18 @@ export function writeEtcdHeader(writer: ByteWriter, etcd: EtcdState): void {
   writer.varint(history.end - history.start);
 }
 
-/**
- * Writes the records of the index, and yields after each one.
- *
- * @param checksum  receives the digest of each version's record, because the state's digest does
- * not cover the history.
- */
+type EtcdEncoding = {
+  readonly format: number;
+  readonly place: ValuePlacer | null;
+  /** Receives the digest of each version's record, because the state's digest omits the history. */
+  readonly checksum: DigestSum;
+};
+
+/** Writes the records of the index, and yields after each one. */
 export function* writeEtcdRecords(
   writer: ByteWriter,
   etcd: EtcdState,
-  checksum: DigestSum,
+  { format, place, checksum }: EtcdEncoding,
 ): Generator<void, void> {
   const { history, keys } = etcd;
   for (const { id, lease } of etcd.leases) {
@@ -49,9 +61,18 @@ export function* writeEtcdRecords(
   }
   const write = (kv: EtcdKeyValue): void => {
     const from = writer.beginRecord();
-    writeVersion(writer, kv, keys.get(kv.key) === kv);
-    writer.endRecord(from);
-    checksum.addDigest(writer.withBuffer((bytes, to) => mixBytes(bytes, to - from, from)));
+    const isLive = kv.version > 0 && keys.get(kv.key) === kv;
+    const file = isLive ? null : kv.file;
+    const isReferenced = place !== null && file instanceof StoredFile && place(file, etcdPrefix);
+    const flags = isReferenced ? writeReference(writer, file, null) : 0;
+    const fieldsFrom = writer.length;
+    writeVersion(writer, kv, isLive);
+    const fieldsTo = writer.length;
+    if (file !== null && !isReferenced) writer.raw(file.body);
+    writer.endRecord(from, flags);
+    const to = format < 3 ? writer.length : fieldsTo;
+    checksum.addDigest(writer.withBuffer((bytes) => mixBytes(bytes, to - fieldsFrom, fieldsFrom)));
+    if (file !== null && format >= 3) addValueChecksum(checksum, file);
   };
   const base = history.keysAt(history.start, keys);
   const from = writer.beginRecord();
@@ -72,9 +93,14 @@ function writeVersion(writer: ByteWriter, kv: EtcdKeyValue, isLive: boolean): vo
   writer.byte(isLive ? versionKinds.live : versionKinds.replaced);
   writer.varint(kv.createRevision);
   writer.varint(kv.version);
-  if (isLive) return;
-  writeEtcdLeaseId(writer, kv.lease);
-  writer.raw(kv.value);
+  if (!isLive) writeEtcdLeaseId(writer, kv.lease);
+}
+
+/** A value on disk has this checksum already, so a snapshot does not need to read it. */
+function addValueChecksum(sum: DigestSum, file: File): void {
+  const isKnown = file instanceof StoredFile && file.source !== null;
+  sum.a = (sum.a + (isKnown ? file.checksum : crc32(file.body))) | 0;
+  sum.b = (sum.b + bodyLength(file)) | 0;
 }
 
 // Rebuilds the etcd index from the records that `writeEtcdRecords` wrote.
@@ -97,6 +123,8 @@ export class EtcdIndexReader {
   readonly checksum = new DigestSum(zeroDigest);
   readonly #header: EtcdHeader;
   readonly #tree: Pick<TreeState, 'files' | 'leases'>;
+  readonly #format: number;
+  readonly #values: DecoderValues | null;
   readonly #slabs = new SlabAllocator();
   #etcd: EtcdState;
   /** The keys from before the first change that are still to come, or `null` before their count. */
@@ -104,7 +132,14 @@ export class EtcdIndexReader {
   #liveKeyCount = 0;
 
   /** @param tree  the files and leases of the snapshot, which precede the index. */
-  constructor(header: EtcdHeader, tree: Pick<TreeState, 'files' | 'leases'>) {
+  constructor(
+    header: EtcdHeader,
+    tree: Pick<TreeState, 'files' | 'leases'>,
+    format: number,
+    values: DecoderValues | null,
+  ) {
+    this.#format = format;
+    this.#values = values;
     this.#header = header;
     this.#tree = tree;
     this.#etcd = createEtcdState(header.historyBytesMax);
@@ -119,22 +154,35 @@ export class EtcdIndexReader {
     return this.#baseKeysLeft === 0 && this.#etcd.history.end === this.#header.changeCount;
   }
 
-  /** Reads the next record. `bytes` is the buffer that `reader` reads. */
-  read(reader: ByteReader, bytes: Uint8Array): void {
-    if (this.#etcd.leases.size < this.#header.leaseCount) return this.#readLease(reader);
+  /**
+   * Reads the next record. `bytes` is the buffer that `reader` reads.
+   *
+   * @returns the file of the record's value, if it has one.
+   */
+  read(reader: ByteReader, bytes: Uint8Array, reference: ValueReference | null): StoredFile | null {
+    if (this.#etcd.leases.size < this.#header.leaseCount) {
+      this.#readLease(reader);
+      return null;
+    }
     if (this.#baseKeysLeft === null) {
       this.#baseKeysLeft = reader.varint();
-      return;
+      return null;
     }
-    this.checksum.addDigest(mixBytes(bytes, reader.remainingBytes, reader.offset));
+    const { offset, remainingBytes } = reader;
     const key = readKey(reader, bytes);
     const previous = this.#etcd.keys.get(key) ?? null;
     // All versions of a key share one string.
-    const kv = this.#readVersion(reader, previous?.key ?? key);
+    const kv = this.#readVersion(reader, previous?.key ?? key, reference);
+    const file = kv.file instanceof StoredFile && kv.file.created === noRevision ? kv.file : null;
+    const hasValueChecksum = file !== null && this.#format >= 3;
+    const valueBytes = hasValueChecksum && reference === null ? file.length : 0;
+    this.checksum.addDigest(mixBytes(bytes, remainingBytes - valueBytes, offset));
+    if (hasValueChecksum) addValueChecksum(this.checksum, file);
     if (this.#baseKeysLeft > 0) {
       this.#baseKeysLeft--;
       this.#addBaseKey(reader, kv);
     } else this.#addChange(reader, kv, previous);
+    return file;
   }
 
   /** Returns the index, or the reason why it does not match the files. */
@@ -159,7 +207,7 @@ export class EtcdIndexReader {
     this.#etcd = withLease(etcd, id, lease);
   }
 
-  #readVersion(reader: ByteReader, key: string): EtcdKeyValue {
+  #readVersion(reader: ByteReader, key: string, reference: ValueReference | null): EtcdKeyValue {
     const modRevision = reader.varint();
     if (modRevision > this.#header.revision) reader.fail('an etcd key has a future revision');
     const kind = reader.byte();
@@ -170,8 +218,7 @@ export class EtcdIndexReader {
     }
     if (kind === versionKinds.replaced) {
       const lease = readEtcdLeaseId(reader);
-      const value = reader.copyRestToSlab(this.#slabs);
-      const file = new StoredFile(value, noRevision, noRevision, noLease, null, 0);
+      const file = this.#readReplacedValue(reader, reference);
       return new EtcdKeyValue(key, created, modRevision, version, lease, file);
     }
     if (kind !== versionKinds.live) reader.fail('unknown kind of etcd version');
@@ -180,6 +227,14 @@ export class EtcdIndexReader {
     if (lease === 0n && file.lease !== noLease) reader.fail('the lease of an etcd key has no id');
     this.#liveKeyCount++;
     return new EtcdKeyValue(key, created, modRevision, version, lease, file);
+  }
+
+  #readReplacedValue(reader: ByteReader, reference: ValueReference | null): StoredFile {
+    const value = reference?.length ?? reader.copyRestToSlab(this.#slabs);
+    const file = new StoredFile(value, noRevision, noRevision, noLease, null, 0);
+    if (reference !== null) this.#values?.attach(file, reference);
+    else if (this.#values?.shouldAdopt(etcdPrefix, file.length)) this.#values.adopt(file);
+    return file;
   }
 
   #addBaseKey(reader: ByteReader, kv: EtcdKeyValue): void {

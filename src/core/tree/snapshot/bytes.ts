@@ -31,6 +31,12 @@ export class ByteWriter {
     this.#buffer[this.#length++] = value;
   }
 
+  /** Writes the low 32 bits, little-endian. */
+  int32(value: number): void {
+    this.#reserve(4);
+    for (let i = 0; i < 4; i++) this.#buffer[this.#length++] = value >>> (8 * i);
+  }
+
   /** Writes a non-negative safe integer as an unsigned LEB128 varint. */
   varint(value: number): void {
     assert(
@@ -80,7 +86,7 @@ export class ByteWriter {
 
   /**
    * Starts a record by reserving its 4-byte little-endian length prefix. @returns the offset to
-   * pass to `end`.
+   * pass to `endRecord`.
    */
   beginRecord(): number {
     this.#reserve(4);
@@ -88,9 +94,9 @@ export class ByteWriter {
     return this.#length;
   }
 
-  /** Fills in the length prefix that `beginRecord` reserved. */
-  endRecord(from: number): void {
-    const length = this.#length - from;
+  /** Fills in the length prefix that `beginRecord` reserved, and adds `flags` to it. */
+  endRecord(from: number, flags = 0): void {
+    const length = this.#length - from + flags;
     for (let i = 0; i < 4; i++) this.#buffer[from - 4 + i] = (length >>> (8 * i)) & 255;
   }
 

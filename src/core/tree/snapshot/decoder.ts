@@ -4,9 +4,11 @@ import {
   type Lineage,
   logIndex,
   type Membership,
+  must,
   type NodeId,
   noBytes,
   noLease,
+  noRevision,
   parseClusterId,
   parseNodeId,
   readUint32LE,
@@ -14,16 +16,20 @@ import {
   sameBytes,
   term,
 } from '../../../base/index.ts';
-import { decodePathBytes, isInEtcd, parsePath } from '../../paths/index.ts';
+import { decodePathBytes, isInEtcd, parsePath, rootPath } from '../../paths/index.ts';
 import { AuthorReader } from '../authors.ts';
 import { type EtcdHeader, EtcdIndexReader, readEtcdHeader } from '../etcd/snapshot.ts';
 import { defaultTreeLimits, type TreeState } from '../state.ts';
 import { readFileRecord } from '../storage/file-record.ts';
 import type { Namespace } from '../storage/namespace.ts';
 import { NamespaceBuilder } from '../storage/namespace.ts';
+import { packedBytesMax } from '../storage/packed-files.ts';
+import { SlabAllocator } from '../storage/slabs.ts';
+import { isLoaded, StoredEvent, StoredFile, WrittenFile } from '../storage/stored.ts';
 import {
   type Authorship,
   authorsVersion,
+  type Digest,
   type Event,
   etcdVersion,
   laterLimits,
@@ -31,7 +37,9 @@ import {
   type TreeLimits,
 } from '../types.ts';
 import { etcdIndexUsage, overheadBytes } from '../usage.ts';
-import { ByteReader } from './bytes.ts';
+import { isLargeValue } from '../values.ts';
+import { ByteReader, ByteWriter } from './bytes.ts';
+import { ChunkWindow } from './chunk-window.ts';
 import { DigestSum, mixEncodedFile, zeroDigest } from './digest.ts';
 import {
   encodeDigest,
@@ -42,6 +50,17 @@ import {
   snapshotFormatFor,
 } from './encoder.ts';
 import { LeasesReader } from './leases-reader.ts';
+import {
+  type DecoderValues,
+  localSnapshotFormat,
+  readReference,
+  readReferenceDigest,
+  recordLength,
+  referenceBytes,
+  referenceLength,
+  type ValueReference,
+  writeReference,
+} from './references.ts';
 
 /** A longer record is treated as corruption. */
 const recordBytesMax = 64 * 1024 * 1024;
@@ -89,15 +108,27 @@ export type SnapshotDecoder = {
   readonly usageBytes: () => number;
   /** The cluster's name; `null` until the header has been pushed. */
   readonly clusterName: () => string | null;
+  /**
+   * Returns the next part of the snapshot as this node should store it, with references to the values
+   * that were adopted. Needs the option `copies`.
+   */
+  readonly takeCopy: () => Uint8Array;
 };
 
-export const createSnapshotDecoder = (): SnapshotDecoder => {
-  const decoder = new TreeSnapshotDecoder();
+export type DecoderOptions = {
+  /** Needed for the local form. With it, large values of format 3 move to the disk. */
+  readonly values?: DecoderValues | null;
+  readonly copies?: boolean;
+};
+
+export const createSnapshotDecoder = (options: DecoderOptions = {}): SnapshotDecoder => {
+  const decoder = new TreeSnapshotDecoder(options);
   return {
     push: (bytes) => decoder.push(bytes),
     finish: () => decoder.finish(),
     usageBytes: () => decoder.usage(),
     clusterName: () => decoder.clusterName(),
+    takeCopy: () => decoder.takeCopy(),
   };
 };
 
@@ -110,8 +141,12 @@ class TreeSnapshotDecoder {
     this.#fail(reason, at - this.#window.readOffset),
   );
   #formatVersion: number | null = null;
-  /** The length of the next record, or `null` until its prefix has been read. */
-  #nextRecordLength: number | null = null;
+  #isLocal = false;
+  #values: DecoderValues | null;
+  readonly #copy: ByteWriter | null;
+  readonly #slabs = new SlabAllocator();
+  /** The length prefix of the next record, or `null` until it has been read. */
+  #nextPrefix: number | null = null;
   /** The offset of the current record in the snapshot, for error messages. */
   #recordOffset = 0;
   #header: SnapshotHeader | null = null;
@@ -128,6 +163,16 @@ class TreeSnapshotDecoder {
   #etcdReader: EtcdIndexReader | null = null;
   #etcdFileCount = 0;
 
+  constructor({ values = null, copies = false }: DecoderOptions) {
+    this.#values = values;
+    this.#copy = copies ? new ByteWriter() : null;
+  }
+
+  takeCopy(): Uint8Array {
+    const copy = must(this.#copy, 'the decoder must have been asked to copy');
+    return copy.take(copy.length);
+  }
+
   clusterName(): string | null {
     return this.#header?.state.name ?? null;
   }
@@ -142,7 +187,8 @@ class TreeSnapshotDecoder {
     const window = this.#window;
     window.add(bytes);
     for (;;) {
-      const needed = this.#formatVersion === null ? 1 : (this.#nextRecordLength ?? 4);
+      const recordPart = this.#nextPrefix === null ? 4 : recordLength(this.#nextPrefix);
+      const needed = this.#formatVersion === null ? 1 : recordPart;
       if (!window.ensureContiguous(needed)) return;
       this.#readNextPart(needed);
       window.advance(needed);
@@ -163,37 +209,66 @@ class TreeSnapshotDecoder {
   #readNextPart(length: number): void {
     const { bytes, readOffset } = this.#window;
     if (this.#digest !== null) this.#fail('unexpected data after the digest');
-    if (this.#formatVersion === null) {
-      this.#formatVersion = bytes[readOffset] ?? 0;
-      if (this.#formatVersion < 1 || this.#formatVersion > newestSnapshotFormat) {
-        this.#fail(`unknown format ${this.#formatVersion}`);
-      }
-    } else if (this.#nextRecordLength === null) {
-      this.#nextRecordLength = readUint32LE(bytes, readOffset);
-      if (this.#nextRecordLength > recordBytesMax) this.#fail('record too long');
+    if (this.#formatVersion === null) this.#acceptFormat(bytes[readOffset] ?? 0);
+    else if (this.#nextPrefix === null) {
+      const prefix = readUint32LE(bytes, readOffset);
+      const hasReference = this.#isLocal && referenceLength(prefix) > 0;
+      if ((hasReference ? recordLength(prefix) : prefix) > recordBytesMax)
+        this.#fail('record too long');
+      this.#nextPrefix = prefix;
     } else {
-      this.#nextRecordLength = null;
-      this.#reader.beginRecord(bytes, readOffset, readOffset + length);
-      this.#readRecord(this.#reader);
+      const skippedBytes = referenceLength(this.#nextPrefix);
+      const end = readOffset + length;
+      this.#nextPrefix = null;
+      this.#reader.beginRecord(bytes, readOffset, end);
+      this.#reader.skip(skippedBytes);
+      const reference = skippedBytes === 0 ? null : readReference(bytes, readOffset);
+      const digest = skippedBytes > referenceBytes ? readReferenceDigest(bytes, readOffset) : null;
+      const file = this.#readRecord(this.#reader, reference, digest);
+      if (reference !== null && file === null) this.#fail('a record without a value refers to one');
+      if (this.#copy !== null) copyRecord(this.#copy, bytes, readOffset, end, file);
     }
   }
 
-  #readRecord(reader: ByteReader): void {
+  #acceptFormat(format: number): void {
+    // A copy is made of what another node sent, which must not refer to this node's values.
+    this.#isLocal = format === localSnapshotFormat && this.#values !== null && this.#copy === null;
+    if (!this.#isLocal && (format < 1 || format > newestSnapshotFormat))
+      this.#fail(`unknown format ${format}`);
+    this.#formatVersion = this.#isLocal ? 3 : format;
+    if (this.#formatVersion < 3) this.#values = null;
+    this.#copy?.byte(this.#values === null ? format : localSnapshotFormat);
+  }
+
+  /** Returns the file that holds the record's value, if it has one and that file is an object. */
+  #readRecord(
+    reader: ByteReader,
+    reference: ValueReference | null,
+    digest: Digest | null,
+  ): StoredFile | null {
+    let file: StoredFile | null = null;
     const header = this.#header;
     if (header === null) this.#header = this.#acceptHeader(readHeader(reader));
     else if (this.#lastEventPreviousValue === undefined) {
       this.#lastEventPreviousValue = readFlag(reader) ? reader.rest() : null;
     } else if (this.#leases.size < header.leaseCount) {
       this.#leases.read(reader, header.state.behaviourVersion);
-    } else if (this.#namespace.size < header.fileCount) this.#readFile(reader, header);
-    else if (header.etcd !== null && this.#etcdReader?.isComplete !== true) {
-      this.#etcdReader ??= new EtcdIndexReader(header.etcd, this.#finishTree(header));
-      this.#etcdReader.read(reader, this.#window.bytes);
+    } else if (this.#namespace.size < header.fileCount) {
+      file = this.#readFile(reader, header, reference, digest);
+    } else if (header.etcd !== null && this.#etcdReader?.isComplete !== true) {
+      this.#etcdReader ??= new EtcdIndexReader(
+        header.etcd,
+        this.#finishTree(header),
+        snapshotFormatFor(header.state.behaviourVersion),
+        this.#values,
+      );
+      file = this.#etcdReader.read(reader, this.#window.bytes, reference);
     } else {
       this.#digest = reader.rest();
       if (this.#digest.length !== digestBytes) reader.fail('the digest is not 16 bytes long');
     }
     reader.expectRecordEnd();
+    return file;
   }
 
   #acceptHeader(header: SnapshotHeader): SnapshotHeader {
@@ -206,7 +281,12 @@ class TreeSnapshotDecoder {
     return header;
   }
 
-  #readFile(reader: ByteReader, header: SnapshotHeader): void {
+  #readFile(
+    reader: ByteReader,
+    header: SnapshotHeader,
+    reference: ValueReference | null,
+    storedDigest: Digest | null,
+  ): StoredFile | null {
     const length = reader.varint();
     const path = { bytes: this.#window.bytes, offset: reader.skip(length), length };
     const fault = this.#namespace.acceptNextPath(path);
@@ -220,13 +300,36 @@ class TreeSnapshotDecoder {
     if (lease !== noLease && !this.#leases.attachFile(decodePathBytes(path), lease)) {
       reader.fail('file refers to a missing lease');
     }
-    const { remainingBytes } = reader;
-    const bodyAt = reader.skip(remainingBytes);
-    const isEtcdFile = header.etcd !== null && isInEtcd(decodePathBytes(path));
+    if (reference !== null && storedDigest === null) reader.fail('a file reference has no digest');
+    const bodyBytes = reference?.length ?? reader.remainingBytes;
+    const bodyAt = reader.skip(reference === null ? bodyBytes : 0);
+    const end = reader.offset;
+    const digest = storedDigest ?? mixEncodedFile(path, bodyAt, end, record);
+    this.#filesDigestSum.addDigest(digest);
+    this.#fileBytes += overheadBytes.file + length + bodyBytes;
+    const mayUnpack = header.etcd !== null || this.#values !== null || bodyBytes > packedBytesMax;
+    const name = mayUnpack ? decodePathBytes(path) : rootPath;
+    // The etcd index refers to its files, and every lookup of a packed file would make a copy.
+    const isEtcdFile = header.etcd !== null && isInEtcd(name);
     if (isEtcdFile) this.#etcdFileCount++;
-    this.#namespace.add(path, record, bodyAt, bodyAt + remainingBytes, isEtcdFile);
-    this.#fileBytes += overheadBytes.file + length + remainingBytes;
-    this.#filesDigestSum.addDigest(mixEncodedFile(path, bodyAt, bodyAt + remainingBytes, record));
+    const isAdopted = reference === null && this.#values?.shouldAdopt(name, bodyBytes) === true;
+    const isLarge =
+      reference !== null ||
+      isAdopted ||
+      bodyBytes > packedBytesMax ||
+      (isEtcdFile && isLargeValue(name, bodyBytes));
+    if (!isLarge && !isEtcdFile) {
+      this.#namespace.add(path, record, end, null);
+      return null;
+    }
+    const body = reference?.length ?? this.#slabs.copy(path.bytes, bodyAt, end);
+    const file = isLarge
+      ? new WrittenFile(name, body, created, changed, lease, record, digest)
+      : new StoredFile(body, created, changed, lease, record.by, record.wallSeconds);
+    if (reference !== null) this.#values?.attach(file, reference);
+    else if (isAdopted) this.#values?.adopt(file);
+    this.#namespace.add(path, record, end, { path: name, file });
+    return file;
   }
 
   #finishTree(header: SnapshotHeader): DecodedTree {
@@ -265,7 +368,10 @@ class TreeSnapshotDecoder {
     const file = files.get(path);
     if (file?.changed !== state.revision)
       return this.#fail('the last event does not match the files');
-    return { ...common, body: file.body, lease: file.lease };
+    if (isLoaded(file)) return { ...common, body: file.body, lease: file.lease };
+    const previous =
+      common.previous && new StoredFile(common.previous, noRevision, noRevision, noLease, null, 0);
+    return new StoredEvent(kind, path, state.revision, file, previous, lastEvent);
   }
 
   #fail(reason: string, at = 0): never {
@@ -274,6 +380,23 @@ class TreeSnapshotDecoder {
       `Cannot read the snapshot: ${reason} at byte ${this.#recordOffset + at}`,
     );
   }
+}
+
+/** Copies a record of the portable format, and replaces its value with a reference if it has one. */
+function copyRecord(
+  writer: ByteWriter,
+  bytes: Uint8Array,
+  from: number,
+  end: number,
+  file: StoredFile | null,
+): void {
+  const start = writer.beginRecord();
+  const isReferenced = file !== null && file.source !== null;
+  const flags = isReferenced
+    ? writeReference(writer, file, file instanceof WrittenFile ? file : null)
+    : 0;
+  writer.raw(bytes, from, isReferenced ? end - file.length : end);
+  writer.endRecord(start, flags);
 }
 
 function readHeader(reader: ByteReader): SnapshotHeader {
@@ -362,67 +485,4 @@ function readMembership(reader: ByteReader): Membership {
   const addresses = new Map<NodeId, string>();
   for (let left = reader.varint(); left > 0; left--) addresses.set(readId(reader), reader.text());
   return { voters, outgoing, learners, learnersNext, parked, addresses };
-}
-
-/** Provides contiguous ranges of chunked input. A range that spans chunks is copied once. */
-class ChunkWindow {
-  /** The current chunk, and the read offset in it. */
-  bytes: Uint8Array = noBytes;
-  readOffset = 0;
-  /** Unread bytes in this chunk and all later ones. */
-  unreadBytes = 0;
-  #queuedChunks: Uint8Array[] = [];
-
-  add(bytes: Uint8Array): void {
-    if (bytes.length === 0) return;
-    this.#queuedChunks.push(bytes);
-    this.unreadBytes += bytes.length;
-  }
-
-  /**
-   * Returns true if the next `length` bytes have arrived. They are then contiguous in `bytes`,
-   * starting at `at`.
-   */
-  ensureContiguous(length: number): boolean {
-    if (this.bytes.length - this.readOffset >= length) return true;
-    if (this.unreadBytes < length) return false;
-    this.#joinChunks(length);
-    return true;
-  }
-
-  advance(length: number): void {
-    this.readOffset += length;
-    this.unreadBytes -= length;
-  }
-
-  /**
-   * Makes `bytes` start with the next `length` bytes. Called when they have arrived but are not all
-   * in the current chunk.
-   */
-  #joinChunks(length: number): void {
-    const chunks = [this.bytes.subarray(this.readOffset), ...this.#queuedChunks];
-    this.readOffset = 0;
-    const first = chunks.findIndex((chunk) => chunk.length > 0);
-    const whole = chunks[first] ?? noBytes;
-    if (whole.length >= length) {
-      this.bytes = whole;
-      this.#queuedChunks = chunks.slice(first + 1);
-      return;
-    }
-    const joined = new Uint8Array(length);
-    let have = 0;
-    let used = 0;
-    for (const chunk of chunks) {
-      const part = chunk.subarray(0, length - have);
-      joined.set(part, have);
-      have += part.length;
-      if (part.length < chunk.length) {
-        chunks[used] = chunk.subarray(part.length);
-        break;
-      }
-      used++;
-    }
-    this.bytes = joined;
-    this.#queuedChunks = chunks.slice(used);
-  }
 }

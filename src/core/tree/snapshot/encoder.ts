@@ -1,8 +1,9 @@
-import { compareText, type Membership } from '../../../base/index.ts';
+import { assert, compareText, type Membership } from '../../../base/index.ts';
 import { AuthorWriter, noAuthorship } from '../authors.ts';
 import { writeEtcdHeader, writeEtcdRecords } from '../etcd/snapshot.ts';
 import type { Lease } from '../lease.ts';
 import type { TreeState } from '../state.ts';
+import { WrittenFile } from '../storage/stored.ts';
 import {
   authorsVersion,
   type Digest,
@@ -14,6 +15,7 @@ import {
 } from '../types.ts';
 import { ByteWriter } from './bytes.ts';
 import { addDigests, computeBytesDigest, DigestSum, digestHex, zeroDigest } from './digest.ts';
+import { localSnapshotFormat, type ValuePlacer, writeReference } from './references.ts';
 import { writeReply } from './replies.ts';
 
 /**
@@ -44,7 +46,8 @@ import { writeReply } from './replies.ts';
  * is enabled, the header continues with the etcd fields, and the records of the etcd index follow the
  * files (`etcd/snapshot.ts`).
  *
- * Format 3 is used from behaviour version 5. It adds a lease's address after its deadline.
+ * Format 3 is used from behaviour version 5. It adds a lease's address after its deadline, and its
+ * digest covers a replaced etcd value by that value's CRC-32. `references.ts` defines its local form.
  */
 export const newestSnapshotFormat = 3;
 
@@ -61,11 +64,19 @@ const chunkBytes = 64 * 1024;
 /**
  * Encodes a state in chunks of at most 64 KiB, so that the caller can interleave other work. Equal
  * states produce identical bytes, regardless of their history and of the node.
+ *
+ * @param place  selects the local form, which needs format 3. The bodies that it leaves in the
+ * snapshot, and the previous body of the last event, must be loaded.
  */
-export function* encodeSnapshot(state: TreeState): Generator<Uint8Array, void> {
+export function* encodeSnapshot(
+  state: TreeState,
+  place: ValuePlacer | null = null,
+): Generator<Uint8Array, void> {
   const writer = new ByteWriter();
   const hasAuthors = state.behaviourVersion >= authorsVersion;
-  writer.byte(snapshotFormatFor(state.behaviourVersion));
+  const format = snapshotFormatFor(state.behaviourVersion);
+  assert(place === null || format === 3, 'only format 3 has a local form');
+  writer.byte(place === null ? format : localSnapshotFormat);
   writeRecord(writer, encodeHeader(state));
   if (hasPreviousValue(state)) writePreviousValue(writer, state.lastEvent);
   for (const [, lease] of state.leases.entries()) {
@@ -75,18 +86,24 @@ export function* encodeSnapshot(state: TreeState): Generator<Uint8Array, void> {
   const authors = new AuthorWriter();
   for (const [path, file] of state.files.entries()) {
     const from = writer.beginRecord();
+    const isReferenced = place !== null && file instanceof WrittenFile && place(file, path);
+    const flags = isReferenced ? writeReference(writer, file, file) : 0;
     writer.text(path);
     writer.varint(file.created);
     writer.varint(file.changed);
     writer.varint(file.lease);
     if (hasAuthors) authors.write(writer, file);
-    writer.raw(file.body);
-    writer.endRecord(from);
+    if (!isReferenced) writer.raw(file.body);
+    writer.endRecord(from, flags);
     if (writer.length >= chunkBytes) yield* takeFullChunks(writer);
   }
   const etcdChecksum = new DigestSum(zeroDigest);
   if (state.etcd !== null) {
-    for (const _ of writeEtcdRecords(writer, state.etcd, etcdChecksum)) {
+    for (const _ of writeEtcdRecords(writer, state.etcd, {
+      format,
+      place,
+      checksum: etcdChecksum,
+    })) {
       if (writer.length >= chunkBytes) yield* takeFullChunks(writer);
     }
   }

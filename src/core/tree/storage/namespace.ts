@@ -13,7 +13,7 @@ import {
 import type { File } from '../types.ts';
 import { Directories, directoryAt, isDeep, listNewDirectories } from './directories.ts';
 import type { FileRecord } from './file-record.ts';
-import { PackedFilesBuilder } from './packed-files.ts';
+import { PackedFilesBuilder, type UnpackedFile } from './packed-files.ts';
 import { PathMap, PathMapBuilder } from './path-map.ts';
 
 /** The files and directories of a state. */
@@ -94,8 +94,8 @@ export class NamespaceBuilder {
   }
 
   /** Adds the file whose path was last passed to `acceptNextPath`. See `PackedFilesBuilder.add`. */
-  add(path: PathBytes, file: FileRecord, bodyAt: number, end: number, isShared: boolean): void {
-    this.#files.add(path, file, bodyAt, end, isShared);
+  add(path: PathBytes, file: FileRecord, end: number, unpacked: UnpackedFile | null): void {
+    this.#files.add(path, file, end, unpacked);
   }
 
   finish(hasAuthors: boolean): Namespace {

@@ -1,5 +1,5 @@
 import { AssertionError, decodeAsciiRange, must } from '../../../base/index.ts';
-import { comparePathBytes, decodePathBytes, type Path, type PathBytes } from '../../paths/index.ts';
+import { comparePathBytes, type Path, type PathBytes } from '../../paths/index.ts';
 import { AuthorReader } from '../authors.ts';
 import { ByteReader, ByteWriter } from '../snapshot/bytes.ts';
 import { hashPath, hashPathBytes } from '../snapshot/hash.ts';
@@ -184,7 +184,9 @@ export class PackedRun implements PathRun<File> {
 }
 
 /** Larger bodies are not packed, because they would bloat the blocks and save little. */
-const packedBytesMax = 4096;
+export const packedBytesMax = 4096;
+
+export type UnpackedFile = { readonly path: Path; readonly file: File };
 
 /** Builds a `PathMap` of packed files from snapshot records in walk order. */
 export class PackedFilesBuilder {
@@ -195,7 +197,6 @@ export class PackedFilesBuilder {
   /** The indexes of the files in `#largeFiles`. */
   readonly #largeIndexes: number[] = [];
   readonly #writer = new ByteWriter();
-  readonly #slabs = new SlabAllocator();
   #offsets: number[] = [];
   #authors: (Author | null)[] = [];
 
@@ -206,24 +207,17 @@ export class PackedFilesBuilder {
   /**
    * @param path must sort after all previous paths. The encoded form of `file` follows it in the
    * buffer.
-   * @param bodyAt  the offset of the body, which ends at `end`.
-   * @param isShared  true if another structure will refer to the file. It is then not packed,
-   * because every lookup of a packed file makes a copy.
+   * @param end  the offset at which the record ends.
+   * @param unpacked  the file as an object, if it must not be packed.
    */
-  add(path: PathBytes, file: FileRecord, bodyAt: number, end: number, isShared = false): void {
+  add(path: PathBytes, file: FileRecord, end: number, unpacked: UnpackedFile | null): void {
     const { bytes, offset, length } = path;
     if (this.#authors.length === filesPerBlock) this.#endBlock();
     const from = this.#writer.length;
     this.#offsets.push(from, from + length);
-    if (end - bodyAt <= packedBytesMax && !isShared) this.#writer.raw(bytes, offset, end);
-    else {
-      this.#writer.raw(bytes, offset, offset + length);
-      const { created, changed, lease, by, wallSeconds } = file;
-      const body = this.#slabs.copy(bytes, bodyAt, end);
-      this.#largeFiles.set(
-        decodePathBytes(path),
-        new StoredFile(body, created, changed, lease, by, wallSeconds),
-      );
+    this.#writer.raw(bytes, offset, unpacked === null ? end : offset + length);
+    if (unpacked !== null) {
+      this.#largeFiles.set(unpacked.path, unpacked.file);
       this.#largeIndexes.push(this.size);
     }
     this.#authors.push(file.by);

@@ -1,11 +1,28 @@
-import { type LeaseId, noBytes, noLease, type Revision } from '../../../base/index.ts';
+import { type LeaseId, must, noBytes, noLease, type Revision } from '../../../base/index.ts';
 import type { Path } from '../../paths/index.ts';
 import type { Author, Authorship, Digest, Event, File } from '../types.ts';
+
+/** A file of values on this node's disk. */
+export type ValueSource = {
+  readonly number: number;
+  /** Reads and verifies a value while the thread waits. @throws ERR_DISK_CORRUPT */
+  readonly readBlocking: (location: ValueLocation) => Uint8Array;
+};
+
+/** Where a value lies within its `ValueSource`, and its CRC-32 as a signed integer. */
+export type ValueLocation = {
+  readonly offset: number;
+  readonly length: number;
+  readonly checksum: number;
+};
 
 /**
  * A file as stored in the tree. It records the position of its body in a buffer instead of a view:
  * a view takes about 100 bytes and only 0.1 microseconds to create, and most files are overwritten
  * without being read.
+ *
+ * The body may also have a copy on disk, and can then be evicted from memory. That is local to a
+ * node and invisible to `apply`, so it is the only part of a file that ever changes.
  */
 export class StoredFile implements File {
   readonly created: Revision;
@@ -13,13 +30,17 @@ export class StoredFile implements File {
   readonly lease: LeaseId;
   readonly by: Author | null;
   readonly wallSeconds: number;
-  readonly #buffer: ArrayBufferLike;
-  readonly #bodyOffset: number;
+  #buffer: ArrayBufferLike | null;
+  #bodyOffset: number;
   readonly length: number;
+  /** The copy on disk, if there is one. See `ValueLocation`. */
+  source: ValueSource | null = null;
+  offset = 0;
+  checksum = 0;
 
-  /** The caller must not modify `body` afterwards. */
+  /** @param body  must not be modified afterwards. For a body that is only on disk, its length. */
   constructor(
-    body: Uint8Array,
+    body: Uint8Array | number,
     created: Revision,
     changed: Revision,
     lease: LeaseId,
@@ -31,20 +52,37 @@ export class StoredFile implements File {
     this.lease = lease;
     this.by = by;
     this.wallSeconds = wallSeconds;
-    this.#buffer = body.buffer;
-    this.#bodyOffset = body.byteOffset;
-    this.length = body.length;
+    const isOnDisk = typeof body === 'number';
+    this.#buffer = isOnDisk ? null : body.buffer;
+    this.#bodyOffset = isOnDisk ? 0 : body.byteOffset;
+    this.length = isOnDisk ? body : body.length;
   }
 
-  /** Creates a new view on each access. */
+  /** Creates a new view on each access. Blocks on the disk unless the file `isLoaded`. */
   get body(): Uint8Array {
-    return new Uint8Array(this.#buffer, this.#bodyOffset, this.length);
+    if (this.#buffer !== null) return new Uint8Array(this.#buffer, this.#bodyOffset, this.length);
+    return must(this.source, 'V1: an evicted value must be on disk').readBlocking(this);
+  }
+
+  get isLoaded(): boolean {
+    return this.#buffer !== null;
+  }
+
+  /** Puts the body back into memory. */
+  restoreBody(body: Uint8Array): void {
+    this.#buffer = body.buffer;
+    this.#bodyOffset = body.byteOffset;
+  }
+
+  evictBody(): void {
+    this.#buffer = null;
   }
 }
 
 /**
- * A file written since this node started. It doubles as its own digest, and stores its path so that
- * an overwrite can reuse that string.
+ * A file that was written since this node started, or has a large body. It doubles as its own digest,
+ * so that replacing it does not need the body, and stores its path so that an overwrite can reuse
+ * that string.
  */
 export class WrittenFile extends StoredFile implements Digest {
   readonly path: Path;
@@ -53,10 +91,9 @@ export class WrittenFile extends StoredFile implements Digest {
   readonly c: number;
   readonly d: number;
 
-  /** The caller must not modify `body` afterwards. */
   constructor(
     path: Path,
-    body: Uint8Array,
+    body: Uint8Array | number,
     created: Revision,
     changed: Revision,
     lease: LeaseId,
@@ -133,6 +170,10 @@ export class StoredEvent implements Event {
     return this.#file instanceof WrittenFile ? this.#file : null;
   }
 
+  get file(): File | null {
+    return this.#file;
+  }
+
   get previousFile(): File | null {
     return this.#previousFile;
   }
@@ -170,3 +211,19 @@ export const eventBodyBytes = (event: Event): number =>
   event instanceof StoredEvent
     ? event.bodyBytes
     : event.body.length + (event.previous?.length ?? 0);
+
+/** Returns true if reading `file.body` does not need the disk. */
+export const isLoaded = (file: File | null | undefined): boolean =>
+  !(file instanceof StoredFile) || file.isLoaded;
+
+/** Returns the files that hold an event's body and, if requested, its previous body. */
+export function eventFiles(event: Event, includesPrevious: boolean): File[] {
+  if (!(event instanceof StoredEvent)) return [];
+  const files = event.file === null ? [] : [event.file];
+  if (includesPrevious && event.previousFile !== null) files.push(event.previousFile);
+  return files;
+}
+
+/** Returns a copy of a loaded file, whose body is never evicted. */
+export const copyFile = ({ body, created, changed, lease, by, wallSeconds }: File): File =>
+  new StoredFile(body, created, changed, lease, by, wallSeconds);

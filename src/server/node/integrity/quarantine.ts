@@ -59,6 +59,19 @@ export class Quarantine {
   }
 
   /**
+   * Starts the quarantine because the next entry needs a damaged value that no peer still has. The
+   * peers' later states do not need it.
+   */
+  onValueLost(): void {
+    const { applier, id, logger, raft } = this.#deps;
+    const majorityVoters = raft.membership.voters.filter((voter) => voter !== id);
+    if (this.#divergence !== null || majorityVoters.length === 0) return;
+    const { index } = applier.applied;
+    logger.error({ index }, 'the next entry needs a damaged value: this node stops serving');
+    this.#enter({ index, ownDigest: 'damaged', majorityDigest: 'intact', majorityVoters });
+  }
+
+  /**
    * Replaces the diverged state with the received one, once the log has reached its index. Call
    * between loop iterations.
    *

@@ -9,9 +9,10 @@ import {
   type Term,
 } from '../../../base/index.ts';
 import type { Input, Message, Position, SnapshotMeta } from '../../../core/raft/index.ts';
-import { createSnapshotDecoder, stateUsage, type TreeState } from '../../../core/tree/index.ts';
-import type { SnapshotSink, SnapshotStore } from '../../../io/interfaces/index.ts';
+import { stateUsage, type TreeState } from '../../../core/tree/index.ts';
+import type { SnapshotStore } from '../../../io/interfaces/index.ts';
 import type { NodeMessage } from '../../../protocol/index.ts';
+import { IncomingSnapshot, type Values } from '../../values/index.ts';
 import type { CommonDeps } from '../common.ts';
 
 type SnapshotMessage = Extract<Message, { kind: 'snapshot' }>;
@@ -27,6 +28,7 @@ export type SnapshotReceiverDeps = CommonDeps & {
     readonly state: TreeState;
   };
   readonly snapshotStore: SnapshotStore;
+  readonly values: Values;
   readonly snapshotWriter: { readonly isBusy: boolean; readonly onSnapshotInstalled: () => void };
 };
 
@@ -34,8 +36,7 @@ type IncomingTransfer = {
   readonly from: NodeId;
   readonly meta: SnapshotMeta;
   readonly size: number;
-  readonly sink: SnapshotSink;
-  readonly decoder: ReturnType<typeof createSnapshotDecoder>;
+  readonly snapshot: IncomingSnapshot;
   receivedBytes: number;
 };
 
@@ -243,16 +244,15 @@ export class SnapshotReceiver {
    */
   async #appendChunk(transfer: IncomingTransfer, bytes: Uint8Array): Promise<boolean> {
     this.#progressAtMs = this.#deps.clock.now();
-    await transfer.sink.write(bytes);
     try {
-      transfer.decoder.push(bytes);
+      await transfer.snapshot.push(bytes);
       if (!this.#fitsInMemory(transfer)) {
         await this.#abort();
         return false;
       }
       transfer.receivedBytes += bytes.length;
       if (transfer.receivedBytes < transfer.size) return true;
-      const state = transfer.decoder.finish();
+      const state = transfer.snapshot.decoder.finish();
       verifyPosition(state, transfer.meta);
       await this.#finish(transfer, state);
       return true;
@@ -268,7 +268,7 @@ export class SnapshotReceiver {
     }
   }
 
-  #fitsInMemory({ decoder, meta: { index } }: IncomingTransfer): boolean {
+  #fitsInMemory({ snapshot: { decoder }, meta: { index } }: IncomingTransfer): boolean {
     const { applier, logger, memory } = this.#deps;
     const freeBytes = Math.max(0, memory.treeAndSnapshotBytes - stateUsage(applier.state));
     if (decoder.usageBytes() <= freeBytes) return true;
@@ -302,12 +302,13 @@ export class SnapshotReceiver {
     this.#received = null;
     this.#isActive = true;
     const sink = await this.#deps.snapshotStore.begin(meta);
-    this.#transfer = { from, meta, size, sink, decoder: createSnapshotDecoder(), receivedBytes: 0 };
+    const snapshot = new IncomingSnapshot(this.#deps.values, size, sink);
+    this.#transfer = { from, meta, size, snapshot, receivedBytes: 0 };
     return this.#transfer;
   }
 
   async #finish(transfer: IncomingTransfer, state: TreeState): Promise<void> {
-    await transfer.sink.finish();
+    await transfer.snapshot.finish();
     this.#transfer = null;
     this.#isActive = false;
     this.#tooLargeIndex = null;
@@ -318,7 +319,7 @@ export class SnapshotReceiver {
     const transfer = this.#transfer;
     this.#transfer = null;
     if (transfer === null) return;
-    await transfer.sink.abort();
+    await transfer.snapshot.abort();
     this.#isActive = false;
   }
 }

@@ -1,27 +1,31 @@
-import { errorMessage, isDiskFull, type LogIndex, limits, noIndex } from '../../../base/index.ts';
+import {
+  ClusterError,
+  errorMessage,
+  isDiskFull,
+  type LogIndex,
+  limits,
+  noIndex,
+} from '../../../base/index.ts';
 import type { Entry, SnapshotMeta } from '../../../core/raft/index.ts';
-import { encodeSnapshot, stateUsage, type TreeState } from '../../../core/tree/index.ts';
-import type { Clock, SnapshotSink, SnapshotStore, Timer } from '../../../io/interfaces/index.ts';
+import { stateUsage, type TreeState } from '../../../core/tree/index.ts';
+import type { SnapshotSink, SnapshotStore, Timer } from '../../../io/interfaces/index.ts';
 import { encodedEntryLength } from '../../../protocol/index.ts';
+import { LocalSnapshot, type ValueCensus, type Values } from '../../values/index.ts';
 import type { Applier } from '../applier.ts';
 import type { CommonDeps } from '../common.ts';
 import type { SnapshotReceiver } from './receiver.ts';
 import type { SnapshotSender } from './sender.ts';
+import { type SnapshotWriteStats, writeInSlices } from './write-in-slices.ts';
 
 export type SnapshotWriterDeps = CommonDeps & {
   readonly applier: Applier;
   readonly snapshotStore: SnapshotStore;
   readonly snapshotSender: SnapshotSender;
   readonly snapshotReceiver: SnapshotReceiver;
-};
-
-/** Statistics about writing one snapshot. */
-type SnapshotWriteStats = {
-  readonly bytes: number;
-  readonly tookMs: number;
-  readonly slices: number;
-  /** The longest time that the write blocked the event loop. */
-  readonly longestSliceMs: number;
+  readonly values: Values;
+  readonly valueMaintenance: {
+    readonly onSnapshotWritten: (state: TreeState, census: ValueCensus) => void;
+  };
 };
 
 type LogMark = { readonly index: LogIndex; readonly bytes: number };
@@ -82,6 +86,8 @@ export class SnapshotWriter {
   #shrunkTimer: Timer | null = null;
   /** True if the tree had shrunk when the latest snapshot was started. */
   #startedAfterShrinking = false;
+  /** True if the stored snapshot must be replaced, even if nothing has been applied since. */
+  #isRewriteDue = false;
   #isCancelled = false;
   /** True if a reader or a peer is waiting for the snapshot that is being written. */
   #isAwaited = false;
@@ -140,9 +146,19 @@ export class SnapshotWriter {
     this.#scheduleIfShrunk();
   }
 
+  /**
+   * The log bytes between two snapshots. It grows with their size, so that they cost no more than the
+   * writes do, as far as the memory for the log allows.
+   */
+  get #intervalBytes(): number {
+    const { counters, memory, options } = this.#deps;
+    const proportional = Math.min(counters.latestSnapshotBytes, memory.logGrowthBytesMax / 2);
+    return Math.max(options.snapshotEveryBytes, proportional);
+  }
+
   /** A snapshot is due when the log has grown enough. */
   get isDue(): boolean {
-    const hasGrown = this.coverableBytes >= this.#deps.options.snapshotEveryBytes;
+    const hasGrown = this.coverableBytes >= this.#intervalBytes;
     return hasGrown && this.#mayWrite && !this.#isBackingOff;
   }
 
@@ -194,8 +210,9 @@ export class SnapshotWriter {
   write(): void {
     const { applier, owner } = this.#deps;
     const meta = applier.snapshotMeta();
-    if (this.isBusy || (meta.index <= this.#latestSnapshotIndex && this.#repairIndex === noIndex))
-      return;
+    const isNeeded = this.#isRewriteDue || this.#repairIndex !== noIndex;
+    if (this.isBusy || (meta.index <= this.#latestSnapshotIndex && !isNeeded)) return;
+    this.#isRewriteDue = false;
     this.#latestSnapshotIndex = meta.index;
     this.#startedAtMs = this.#deps.clock.now();
     this.#startedAfterShrinking = this.#hasShrunk;
@@ -267,8 +284,15 @@ export class SnapshotWriter {
     this.repairIfNeeded();
   }
 
-  /** Writes the snapshot that `requestRepair` requested, if that is possible now. */
+  /** Requests a snapshot that starts after this call, because values have moved or died. */
+  rewrite(): void {
+    this.#isRewriteDue = this.#deps.applier.applied.index > noIndex;
+    this.repairIfNeeded();
+  }
+
+  /** Writes the snapshot that `requestRepair` or `rewrite` requested, if that is possible now. */
   repairIfNeeded(): void {
+    if (this.#isRewriteDue && this.#mayWrite && !this.#isBackingOff) this.write();
     const isApplied = this.#deps.applier.applied.index >= this.#repairIndex;
     if (this.#repairIndex !== noIndex && isApplied && !this.#isBackingOff) this.writeFresh();
   }
@@ -299,8 +323,10 @@ export class SnapshotWriter {
   async #write(state: TreeState, meta: SnapshotMeta, minIndex: LogIndex): Promise<void> {
     const { log, logger, counters, owner } = this.#deps;
     const { index } = meta;
-    const stats = await this.#writeWithRetry(state, meta);
+    const snapshot = new LocalSnapshot(this.#deps.values, state);
+    const stats = await this.#writeWithRetry(snapshot, meta);
     if (stats === null) return;
+    this.#deps.valueMaintenance.onSnapshotWritten(state, snapshot.census);
     this.#coveredBytes = Math.max(this.#coveredBytes, this.#bytesThrough(index));
     if (index >= this.#repairIndex) this.#repairIndex = noIndex;
     counters.snapshotsWritten += 1;
@@ -316,34 +342,45 @@ export class SnapshotWriter {
    * segments, then after deleting the reserve file. If that fails too, schedules a later retry.
    * Returns `null` unless the snapshot is durable.
    */
-  async #writeWithRetry(state: TreeState, meta: SnapshotMeta): Promise<SnapshotWriteStats | null> {
-    const { log, clock, logger } = this.#deps;
+  async #writeWithRetry(
+    snapshot: LocalSnapshot,
+    meta: SnapshotMeta,
+  ): Promise<SnapshotWriteStats | null> {
+    const { log, logger } = this.#deps;
     for (let tries = 1; ; tries++) {
       try {
-        return await this.#writeOnce(state, meta);
+        return await this.#writeOnce(snapshot, meta);
       } catch (error) {
+        // The previous value of the last event is damaged. It will be repaired, or no longer needed.
+        if (isDamaged(error)) return this.#retryLater();
         if (!isDiskFull(error)) throw error;
       }
       if (tries < attemptsMax && ((await log.diskMaintenance?.releaseReservedSpace()) ?? false))
         continue;
-      this.#latestSnapshotIndex = noIndex;
-      this.#retryAtMs = clock.now() + limits.diskRetryMs;
       logger.error({ index: meta.index }, 'disk is full: cannot write a snapshot');
-      return null;
+      return this.#retryLater();
     }
   }
 
-  async #writeOnce(state: TreeState, meta: SnapshotMeta): Promise<SnapshotWriteStats | null> {
+  #retryLater(): null {
+    this.#latestSnapshotIndex = noIndex;
+    this.#retryAtMs = this.#deps.clock.now() + limits.diskRetryMs;
+    return null;
+  }
+
+  async #writeOnce(
+    snapshot: LocalSnapshot,
+    meta: SnapshotMeta,
+  ): Promise<SnapshotWriteStats | null> {
     const { clock, snapshotStore } = this.#deps;
     const sink = await snapshotStore.begin(meta);
     const isCancelled = () => this.#isStopped || this.#isCancelled;
     // Hurry once the log has grown to twice the snapshot interval.
-    const isAwaited = () =>
-      this.#isAwaited || this.logTailBytes >= 2 * this.#deps.options.snapshotEveryBytes;
+    const isAwaited = () => this.#isAwaited || this.logTailBytes >= 2 * this.#intervalBytes;
     try {
-      return await writeState(state, sink, clock, isCancelled, isAwaited);
+      return await writeInSlices(snapshot, sink, clock, isCancelled, isAwaited);
     } catch (error) {
-      if (isDiskFull(error)) await sink.abort();
+      if (isDiskFull(error) || isDamaged(error)) await sink.abort();
       throw error;
     }
   }
@@ -359,7 +396,8 @@ export class SnapshotWriter {
     try {
       sink = (await snapshotStore.beginDivergedDump?.(meta)) ?? null;
       if (sink === null) return;
-      const stats = await writeState(state, sink, clock, () => this.#isStopped);
+      const snapshot = new LocalSnapshot(this.#deps.values, state);
+      const stats = await writeInSlices(snapshot, sink, clock, () => this.#isStopped);
       if (stats !== null) logger.info({ index }, 'saved the condemned state in "damaged"');
     } catch (error) {
       const text = errorMessage(error);
@@ -390,92 +428,5 @@ export class SnapshotWriter {
   }
 }
 
-/**
- * Writes a state in slices. If `isCancelled` returns true, discards the partial file and returns
- * `null`.
- */
-async function writeState(
-  state: TreeState,
-  sink: SnapshotSink,
-  clock: Clock,
-  isCancelled: () => boolean,
-  isAwaited: () => boolean = () => false,
-): Promise<SnapshotWriteStats | null> {
-  const pause = new SlicePause(clock);
-  const startMs = clock.now();
-  let [bytes, slices, longestSliceMs, sliceMs] = [0, 0, 0, 0];
-  let atMs = startMs;
-  for (const chunk of encodeSnapshot(state)) {
-    if (isCancelled()) break;
-    bytes += chunk.length;
-    const written = sink.write(chunk);
-    // Exclude the wait for the disk, during which the event loop is free.
-    sliceMs += clock.now() - atMs;
-    longestSliceMs = Math.max(longestSliceMs, sliceMs);
-    await written;
-    if (sliceMs >= limits.snapshotSliceMs) {
-      slices++;
-      sliceMs = 0;
-      await pause.waitForNextSlice(isAwaited());
-    }
-    atMs = clock.now();
-  }
-  if (isCancelled()) {
-    await sink.abort();
-    return null;
-  }
-  await sink.finish();
-  return {
-    bytes,
-    tookMs: Math.round(clock.now() - startMs),
-    slices: slices + 1,
-    longestSliceMs: Math.round(longestSliceMs * 10) / 10,
-  };
-}
-
-/** The node counts as idle if this many event loop iterations take no longer than `idleMs`. */
-const probeIterations = 3;
-const idleMs = 0.1;
-/**
- * On a busy node, background work pauses for this many times the length of its time slice. The
- * pause is shorter if something is waiting for the work.
- */
-const pauseSlices = 15;
-const pauseSlicesIfAwaited = 3;
-/**
- * How long the node counts as busy after activity, since another request or reply usually follows
- * soon. Longer than one pause.
- */
-const busyMs = 10 + pauseSlices * limits.snapshotSliceMs;
-
-/**
- * Paces background work that runs in slices of `limits.snapshotSliceMs`. On a busy node the work
- * gets a sixteenth of the time, or a quarter if something is waiting for it. On an idle node it
- * runs without pauses. Yielding for a fixed number of event loop iterations is not enough, because
- * on a node with many clients an iteration may take only a tenth of a slice.
- */
-export class SlicePause {
-  readonly #clock: Clock;
-  #busyUntilMs = 0;
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
-  /**
-   * Resolves when the next slice may start, at the latest after the full pause plus timer latency.
-   */
-  async waitForNextSlice(isAwaited: boolean): Promise<void> {
-    const clock = this.#clock;
-    const startMs = clock.now();
-    for (let i = 0; i < probeIterations; i++) {
-      await new Promise<void>((resolve) => clock.soon(resolve));
-    }
-    const nowMs = clock.now();
-    if (nowMs - startMs > idleMs) this.#busyUntilMs = nowMs + busyMs;
-    const share = isAwaited ? pauseSlicesIfAwaited : pauseSlices;
-    const leftMs = startMs + share * limits.snapshotSliceMs - nowMs;
-    if (leftMs <= 0 || nowMs >= this.#busyUntilMs) return;
-    await new Promise<void>((resolve) => void clock.after(leftMs, resolve));
-  }
-}
+const isDamaged = (error: unknown): boolean =>
+  error instanceof ClusterError && error.code === 'ERR_DISK_CORRUPT';

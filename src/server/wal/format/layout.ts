@@ -1,4 +1,5 @@
 // The layout of a data directory. The format is specified in wal-format.md in the docs.
+import { valuesDirectory } from '../../values/index.ts';
 
 /** File and directory names, relative to the data directory. */
 export const dataDirNames = {
@@ -12,6 +13,7 @@ export const dataDirNames = {
   starts: 'starts',
   log: 'log',
   snapshots: 'snapshots',
+  values: valuesDirectory,
   /** Copies of corrupt files, retained for diagnosis. */
   damaged: 'damaged',
   rejoin: 'rejoin',

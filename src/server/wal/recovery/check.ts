@@ -2,13 +2,16 @@
 import type { Lineage } from '../../../base/index.ts';
 import type { Position } from '../../../core/raft/index.ts';
 import type { Disk } from '../../../io/interfaces/index.ts';
+import { findDamagedValues, ValueFiles } from '../../values/index.ts';
 import { openExisting, withFile } from '../files.ts';
 import { dataDirNames, tailCopyPath } from '../format/layout.ts';
+import { readLayout } from '../format/snapshot-format.ts';
 import { readHardState, type SavedState } from '../hard-state.ts';
 import { readIdentity } from '../identity.ts';
 import { type RejoinNote, readRejoinNote } from '../rejoin.ts';
 import { isGap, listSegments } from '../segments.ts';
 import { listSnapshots, type StoredSnapshot } from '../snapshot-list.ts';
+import { createSnapshotSource } from '../snapshots.ts';
 import { wasDataDirUsed } from '../used.ts';
 import { CorruptError, type Damage, rejoinAsNewAdvice } from './corrupt.ts';
 import { type ExaminedDataDir, examineDataDir } from './examine.ts';
@@ -114,6 +117,8 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
       problems.push({ ...error.damage, verdict: 'unusable', means: error.advice });
     }
   }
+  const latest = snapshots?.intact.at(-1);
+  if (latest !== undefined) problems.push(...(await checkValues(disk, latest.path)));
   return {
     folder: disk.name,
     verdict: worstVerdict(problems),
@@ -131,6 +136,22 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
     ),
     problems: deduplicate(problems),
   };
+}
+
+async function checkValues(disk: Disk, snapshotPath: string): Promise<DataDirProblem[]> {
+  const files = await ValueFiles.open(disk);
+  const damaged = await withFile(await openExisting(disk, snapshotPath, 'read'), async (file) => {
+    const source = createSnapshotSource(file, snapshotPath, await readLayout(file, snapshotPath));
+    return findDamagedValues(source, files);
+  }).finally(() => files.close());
+  return [...damaged].map(([{ path }, { count, firstOffset }]) => ({
+    file: path,
+    offset: firstOffset,
+    expected: 'the values that the snapshot refers to',
+    found: count === 1 ? 'a damaged or missing value' : `${count} damaged or missing values`,
+    verdict: 'damaged',
+    means: 'the node starts and fetches them from another member; without one, they cannot be read',
+  }));
 }
 
 const singleSlotDamage = {

@@ -29,6 +29,7 @@ export const nodeAlarmNames = [
   'state-differs',
   'state-dispute',
   'suspect',
+  'values-damaged',
 ] as const;
 
 type NodeAlarmName = (typeof nodeAlarmNames)[number];
@@ -87,6 +88,7 @@ export class AlarmMonitor {
       ...checkDigests(status),
       ...limitAlarms.map((alarm): AlarmCondition => ({ ...alarm, raiseAfterMs: 0 })),
       ...checkKeyBackup(status),
+      ...checkValues(status),
       ...checkLocalNode(status, host),
       ...(evaluateClusterHealth(node, host)?.alarms ?? []).map(
         ({ name, cause, next }): AlarmCondition => ({
@@ -122,6 +124,16 @@ const createCondition = (
   next: string,
   raiseAfterMs = 0,
 ): readonly AlarmCondition[] => [{ name, cause, next, raiseAfterMs }];
+
+function checkValues({ lostValues: { count, names } }: NodeStatus): readonly AlarmCondition[] {
+  if (count === 0) return [];
+  const examples = names.map((name) => JSON.stringify(name)).join(', ');
+  return createCondition(
+    'values-damaged',
+    `no member could supply ${count === 1 ? 'a value that is' : `${count} values that are`} damaged on this node's disk: ${examples}${count > names.length ? ' and others' : ''}`,
+    'start the other members; without one, write these keys again from a backup, and compact the etcd history. Then replace the disk',
+  );
+}
 
 function checkDigests({ digestComparison }: NodeStatus): readonly AlarmCondition[] {
   const { ownDivergence, divergedPeers, dispute } = digestComparison;

@@ -1,0 +1,120 @@
+// Reads many ranges of files in a worker thread. The thread pool would cost a round trip through the
+// event loop for each range, and would make the log's syncs wait behind the reads.
+import { Worker } from 'node:worker_threads';
+import type { FileRange } from '../interfaces/index.ts';
+import type { SystemFile } from './file.ts';
+
+/** With two threads, a short read does not wait for a long one. */
+const threadsMax = 2;
+const idleMsMax = 30_000;
+
+/**
+ * The thread receives a descriptor, position and length for each range, and returns their bytes in
+ * one buffer with the indexes of those that failed. It is a string so that bundlers need no extra file.
+ */
+const program = `
+const { parentPort } = require('node:worker_threads');
+const { readSync } = require('node:fs');
+parentPort.on('message', ({ ranges, totalBytes }) => {
+  const bytes = Buffer.allocUnsafeSlow(totalBytes);
+  const failed = [];
+  for (let i = 0, at = 0; i < ranges.length; at += ranges[i + 2], i += 3) {
+    const length = ranges[i + 2];
+    let have = 0;
+    try {
+      for (let got = 1; have < length && got > 0; have += got)
+        got = readSync(ranges[i], bytes, at + have, length - have, ranges[i + 1] + have);
+    } catch {}
+    if (have < length) failed.push(i / 3);
+  }
+  parentPort.postMessage({ buffer: bytes.buffer, failed }, [bytes.buffer]);
+});
+`;
+
+type Response = { readonly buffer: ArrayBuffer; readonly failed: readonly number[] };
+
+class ReaderThread {
+  readonly #worker: Worker;
+  /** The callbacks of the requests in progress, in order. They get `null` if the thread fails. */
+  readonly pending: ((response: Response | null) => void)[] = [];
+  readonly #idleTimer: NodeJS.Timeout;
+
+  constructor(onEnd: () => void) {
+    const resourceLimits = { maxYoungGenerationSizeMb: 2, codeRangeSizeMb: 4, stackSizeMb: 1 };
+    this.#worker = new Worker(program, { eval: true, execArgv: [], env: {}, resourceLimits });
+    this.#idleTimer = setTimeout(() => {
+      if (this.pending.length > 0) return;
+      onEnd();
+      void this.#worker.terminate();
+    }, idleMsMax).unref();
+    this.#worker.on('message', (response: Response) => {
+      const respond = this.pending.shift();
+      if (this.pending.length === 0) {
+        this.#worker.unref();
+        this.#idleTimer.refresh();
+      }
+      respond?.(response);
+    });
+    this.#worker.on('error', () => {});
+    this.#worker.on('exit', () => {
+      onEnd();
+      for (const respond of this.pending.splice(0)) respond(null);
+    });
+  }
+
+  read(ranges: Float64Array, totalBytes: number): Promise<Response | null> {
+    if (this.pending.length === 0) this.#worker.ref();
+    this.#worker.postMessage({ ranges, totalBytes });
+    return new Promise((resolve) => this.pending.push(resolve));
+  }
+}
+
+export class RangeReader {
+  readonly #threads = new Set<ReaderThread>();
+
+  /** See `Disk.readRanges`. */
+  async read(ranges: readonly FileRange[]): Promise<(Uint8Array | null)[]> {
+    if (ranges.length === 0) return [];
+    const numbers = new Float64Array(3 * ranges.length);
+    let totalBytes = 0;
+    for (const [i, { file, position, length }] of ranges.entries()) {
+      numbers[3 * i] = (file as SystemFile).descriptor;
+      numbers[3 * i + 1] = position;
+      numbers[3 * i + 2] = length;
+      totalBytes += length;
+    }
+    const response = (await this.#chooseThread()?.read(numbers, totalBytes)) ?? null;
+    if (response === null) return readInPool(ranges);
+    let at = 0;
+    const found = ranges.map(({ length }): Uint8Array | null => {
+      at += length;
+      return new Uint8Array(response.buffer, at - length, length);
+    });
+    for (const i of response.failed) found[i] = null;
+    return found;
+  }
+
+  /** Returns `null` if no thread can be started. */
+  #chooseThread(): ReaderThread | null {
+    const [leastBusy = null] = [...this.#threads].sort(
+      (a, b) => a.pending.length - b.pending.length,
+    );
+    if (leastBusy?.pending.length === 0 || this.#threads.size >= threadsMax) return leastBusy;
+    try {
+      const thread: ReaderThread = new ReaderThread(() => this.#threads.delete(thread));
+      this.#threads.add(thread);
+      return thread;
+    } catch {
+      return leastBusy;
+    }
+  }
+}
+
+async function readInPool(ranges: readonly FileRange[]): Promise<(Uint8Array | null)[]> {
+  const found: (Uint8Array | null)[] = [];
+  for (const { file, position, length } of ranges) {
+    const bytes = await file.read(position, length).catch(() => null);
+    found.push(bytes?.length === length ? bytes : null);
+  }
+  return found;
+}

@@ -1,0 +1,102 @@
+import { limits } from '../../../base/index.ts';
+import type { Entry } from '../../../core/raft/index.ts';
+import {
+  bodyLength,
+  type Change,
+  type File,
+  isLoaded,
+  listValuesRead,
+  type TreeState,
+} from '../../../core/tree/index.ts';
+import { toChange } from '../../../protocol/index.ts';
+import type { Values } from '../../values/index.ts';
+import type { CommonDeps } from '../common.ts';
+
+type EntryValuesDeps = Pick<CommonDeps, 'clock' | 'owner'> & {
+  readonly values: Values;
+  readonly quarantine: { readonly onValueLost: () => void };
+};
+
+/** The values of following entries are loaded too, so that a batch waits for the disk only once. */
+const lookAheadEntries = 64;
+const lookAheadBytes = 4 * 1024 * 1024;
+/** After this many failed attempts, each of which waited for a repair, the value counts as lost. */
+const attemptsMax = 3;
+
+/** Loads the values that applying an entry reads, so that `apply` never waits for the disk. */
+export class EntryValues {
+  readonly #deps: EntryValuesDeps;
+  /** Identifies the load in progress, or the delay after a failed one. */
+  #pending: object | null = null;
+  #loaded: { readonly files: File[]; readonly bodies: Uint8Array[] } | null = null;
+  #failureCount = 0;
+
+  constructor(deps: EntryValuesDeps) {
+    this.#deps = deps;
+  }
+
+  get isLoading(): boolean {
+    return this.#pending !== null;
+  }
+
+  /** Runs `applyEntries` with the values of the last load in memory. */
+  withLoaded(applyEntries: () => void): void {
+    const loaded = this.#loaded;
+    this.#loaded = null;
+    if (loaded === null) applyEntries();
+    else this.#deps.values.withBodies(loaded.files, loaded.bodies, applyEntries);
+  }
+
+  /**
+   * Returns true if `change` can be applied now. Otherwise loads its values and wakes the loop.
+   *
+   * @param peek  returns the nth entry after that of `change`, if it is queued.
+   */
+  prepare(state: TreeState, change: Change, peek: (nth: number) => Entry | null): boolean {
+    if (!this.#deps.values.isInUse) return true;
+    const files = listChangeValues(state, change);
+    if (files.every(isLoaded)) return true;
+    // After a failure, a later entry's damaged value must not hold up this one.
+    for (let nth = 1, bytes = 0; nth <= lookAheadEntries && this.#failureCount === 0; nth++) {
+      const entry = peek(nth);
+      for (const file of entry === null ? [] : listChangeValues(state, toChange(entry))) {
+        bytes += bodyLength(file);
+        if (bytes <= lookAheadBytes) files.push(file);
+      }
+      if (entry === null || bytes > lookAheadBytes) break;
+    }
+    this.#load(files);
+    return false;
+  }
+
+  /** Call when the state is replaced. */
+  reset(): void {
+    this.#pending = null;
+    this.#loaded = null;
+    this.#failureCount = 0;
+  }
+
+  #load(files: File[]): void {
+    const { clock, owner, quarantine, values } = this.#deps;
+    const pending = {};
+    this.#pending = pending;
+    const resume = (): void => {
+      if (this.#pending !== pending) return;
+      this.#pending = null;
+      owner.wakeLoop();
+    };
+    values.load(files, (error) => {
+      if (this.#pending !== pending) return;
+      if (error === null) {
+        this.#failureCount = 0;
+        this.#loaded = { files, bodies: files.map(({ body }) => body) };
+        return resume();
+      }
+      if (++this.#failureCount >= attemptsMax) quarantine.onValueLost();
+      clock.after(this.#failureCount === 1 ? 0 : limits.valueRepairWaitMs, resume);
+    });
+  }
+}
+
+const listChangeValues = (state: TreeState, { body }: Change): File[] =>
+  body.kind === 'command' ? listValuesRead(state, body.envelope.command) : [];

@@ -1,0 +1,88 @@
+// Names values in a way that holds on every node, so that a peer can supply a damaged one.
+import { isInEtcd, parsePath } from '../../../core/paths/index.ts';
+import {
+  bodyLength,
+  type EtcdKeyValue,
+  eventFiles,
+  type File,
+  type TreeState,
+} from '../../../core/tree/index.ts';
+import type { History } from '../../../core/watch/index.ts';
+import type { ValueIdentity } from '../../../protocol/index.ts';
+
+export type NamedFile = Omit<ValueIdentity, 'length'> & { readonly file: File | null };
+
+const changesPerStep = 256;
+
+/** Lists every value of a state and of the node's history before it. Some appear twice. */
+export function* listValues(state: TreeState, history: History): Generator<NamedFile> {
+  const { etcd, revision } = state;
+  for (const [name, file] of state.files.entries()) {
+    const isIndexed = etcd !== null && isInEtcd(name);
+    yield {
+      isEtcd: false,
+      name,
+      changed: file.changed,
+      currentAt: revision,
+      file: isIndexed ? null : file,
+    };
+  }
+  if (etcd !== null) {
+    for (const kv of etcd.keys) yield nameVersion(kv);
+    for (let at = etcd.history.start; at < etcd.history.end; at += changesPerStep) {
+      for (const { previous } of etcd.history.slice(at, at + changesPerStep))
+        if (previous !== null) yield nameVersion(previous);
+    }
+  }
+  for (let at = history.oldestEventRevision as number; at <= revision; at++) {
+    const event = history.eventAt(at);
+    if (typeof event === 'string') continue;
+    for (const file of eventFiles(event, true)) {
+      const currentAt = file.changed === at ? at : at - 1;
+      yield { isEtcd: false, name: event.path, changed: file.changed, currentAt, file };
+    }
+  }
+}
+
+const nameVersion = ({ key, modRevision, file }: EtcdKeyValue): NamedFile => ({
+  isEtcd: true,
+  name: key,
+  changed: modRevision,
+  currentAt: 0,
+  file,
+});
+
+/** Returns this node's file for a value that a peer named, or `null` if it no longer has one. */
+export function findValue(
+  state: TreeState,
+  history: History,
+  identity: ValueIdentity,
+): File | null {
+  const file = identity.isEtcd ? findVersion(state, identity) : findFile(state, history, identity);
+  return file !== null && bodyLength(file) === identity.length ? file : null;
+}
+
+function findVersion({ etcd }: TreeState, { name, changed }: ValueIdentity): File | null {
+  if (etcd === null) return null;
+  const { history, keys } = etcd;
+  const live = keys.get(name);
+  if (live?.modRevision === changed) return live.file;
+  const kv = history.keysAt(history.findPosition(changed + 1), keys).get(name);
+  return kv?.modRevision === changed ? kv.file : null;
+}
+
+function findFile(state: TreeState, history: History, identity: ValueIdentity): File | null {
+  const { changed, currentAt } = identity;
+  const path = parsePath(identity.name);
+  if (path === null) return null;
+  const live = state.files.get(path);
+  if (live?.changed === changed) return live;
+  const view = history.viewAt(currentAt);
+  const candidates = typeof view === 'string' ? [] : [view.files.get(path)];
+  for (const revision of [changed, currentAt + 1]) {
+    const event = history.eventAt(revision);
+    if (typeof event !== 'string' && event.path === path)
+      candidates.push(...eventFiles(event, true));
+  }
+  return candidates.find((file) => file?.changed === changed) ?? null;
+}

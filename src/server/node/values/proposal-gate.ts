@@ -1,0 +1,65 @@
+import { Ring } from '../../../base/index.ts';
+import {
+  type Command,
+  isLoaded,
+  listValuesRead,
+  type TreeState,
+} from '../../../core/tree/index.ts';
+import type { Values } from '../../values/index.ts';
+import type { ProposalWaiter } from '../types.ts';
+
+type ProposalGateDeps = {
+  readonly applier: { readonly state: TreeState };
+  readonly values: Values;
+};
+
+type HeldProposal = {
+  readonly command: Command;
+  readonly waiter: ProposalWaiter;
+  readonly submit: () => void;
+};
+
+/**
+ * Makes a sole voter load the values that a command reads before it proposes the command. No peer
+ * could repair a damaged one, so the entry would stop the node for good instead of failing one request.
+ * Later proposals wait too, which keeps their order.
+ */
+export class ProposalGate {
+  readonly #deps: ProposalGateDeps;
+  readonly #held = new Ring<HeldProposal>(0);
+
+  constructor(deps: ProposalGateDeps) {
+    this.#deps = deps;
+  }
+
+  mustHold(command: Command): boolean {
+    const { applier, values } = this.#deps;
+    if (this.#held.firstIndex < this.#held.endIndex) return true;
+    if (!values.isInUse || applier.state.membership.voters.length > 1) return false;
+    return !listValuesRead(applier.state, command).every(isLoaded);
+  }
+
+  hold(proposal: HeldProposal): void {
+    this.#held.push(proposal);
+    if (this.#held.endIndex - this.#held.firstIndex === 1) this.#release();
+  }
+
+  #release(): void {
+    const { applier, values } = this.#deps;
+    const held = this.#held;
+    for (let next = held.at(held.firstIndex); next !== null; next = held.at(held.firstIndex)) {
+      const { command, waiter, submit } = next;
+      const files = listValuesRead(applier.state, command);
+      if (!files.every(isLoaded)) {
+        return values.load(files, (error) => {
+          if (error === null) submit();
+          else waiter.onFailed(error);
+          held.shift();
+          this.#release();
+        });
+      }
+      submit();
+      held.shift();
+    }
+  }
+}

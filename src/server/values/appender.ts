@@ -1,0 +1,200 @@
+import { ClusterError, errorMessage, isDiskFull, must } from '../../base/index.ts';
+import type { StoredFile } from '../../core/tree/index.ts';
+import { computeChecksum, type ValueFile, type ValueFiles, valuesDirectory } from './files.ts';
+
+/** Values are written once this many bytes, or a quarter of the cache, have collected. */
+const batchBytesMax = 1024 * 1024;
+/** Syncing in steps keeps the last sync before a snapshot from delaying the log. */
+const syncEveryBytes = 8 * 1024 * 1024;
+
+/** Consecutive values for one file. */
+type Batch = {
+  readonly file: ValueFile;
+  readonly offset: number;
+  readonly owners: StoredFile[];
+  readonly bodies: Uint8Array[];
+  bytes: number;
+  /** True if the file ends with this batch. */
+  isLast: boolean;
+};
+
+type AppenderEvents = {
+  /** Called for each value that can now be read from its new location. */
+  readonly onWritten: (owner: StoredFile) => void;
+  /** Called when a write fails for a reason other than a full disk. */
+  readonly onDiskError: (error: unknown) => void;
+};
+
+/** Writes values to files of its own, in the background. */
+export class ValueAppender {
+  readonly #files: ValueFiles;
+  readonly #events: AppenderEvents;
+  /** The file that takes new values, and the batch that does. */
+  #current: ValueFile | null = null;
+  #openBatch: Batch | null = null;
+  readonly #queue: Batch[] = [];
+  #writing: Promise<void> | null = null;
+  /** A file that has been written since its last sync. A file is synced when it ends. */
+  #unsynced: ValueFile | null = null;
+  #unsyncedBytes = 0;
+  #failure: { readonly error: unknown } | null = null;
+  #isStopped = false;
+  /** Receives each new file, if set. */
+  createdFiles: ValueFile[] | null = null;
+
+  constructor(files: ValueFiles, events: AppenderEvents) {
+    this.#files = files;
+    this.#events = events;
+  }
+
+  /**
+   * Queues the body of `owner`. A file without a location gets it at once, so that a snapshot can
+   * refer to it. One that moves keeps its old location until the new one is readable.
+   */
+  append(owner: StoredFile, body: Uint8Array): void {
+    const files = this.#files;
+    if (this.#current === null) {
+      this.#current = files.allocate();
+      this.createdFiles?.push(this.#current);
+    }
+    const file = this.#current;
+    this.#openBatch ??= createBatch(file);
+    const batch = this.#openBatch;
+    if (owner.source === null) {
+      owner.source = file;
+      owner.offset = file.bytes;
+      owner.checksum = computeChecksum(body);
+    }
+    batch.owners.push(owner);
+    batch.bodies.push(body);
+    batch.bytes += body.length;
+    files.addBytes(file, body.length);
+    file.unwrittenBytes += body.length;
+    if (file.bytes >= files.fileBytesMax) this.endFile();
+    else if (batch.bytes >= Math.min(batchBytesMax, files.options.valueCacheBytes / 4))
+      this.#submit();
+  }
+
+  /** Makes the next value start a new file. */
+  endFile(): void {
+    if (this.#current === null) return;
+    this.#openBatch ??= createBatch(this.#current);
+    this.#openBatch.isLast = true;
+    this.#current = null;
+    this.#submit();
+  }
+
+  /**
+   * Waits while writing lags behind. Call it between appends that would otherwise fill the memory.
+   *
+   * @throws ERR_DISK_FAILED
+   */
+  async drain(): Promise<void> {
+    if (this.#queue.length > 4) await this.#write();
+  }
+
+  /** Makes all values appended so far durable. @throws ERR_DISK_FAILED */
+  async flush(): Promise<void> {
+    this.#submit();
+    const last = this.#queue.at(-1);
+    while (last !== undefined && this.#queue.includes(last) && !this.#isStopped)
+      await this.#write();
+    await this.#exclusively(() => this.#sync());
+  }
+
+  /** Drops what is not written yet, and waits for the write in progress. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    while (this.#writing !== null) await this.#writing.catch(() => {});
+  }
+
+  #submit(): void {
+    if (this.#openBatch === null) return;
+    this.#queue.push(this.#openBatch);
+    this.#openBatch = null;
+    if (this.#writing === null) void this.#writeInBackground();
+  }
+
+  /** After a full disk the values stay in memory, and the next batch or flush tries again. */
+  async #writeInBackground(): Promise<void> {
+    try {
+      while (this.#queue.length > 0 && !this.#isStopped) await this.#write();
+    } catch (error) {
+      if (!isDiskFull(error) && !this.#isStopped) this.#events.onDiskError(error);
+    }
+  }
+
+  /** Writes the batches that are queued now. */
+  #write(): Promise<void> {
+    return this.#exclusively(async () => {
+      for (let left = this.#queue.length; left > 0 && !this.#isStopped; left--) {
+        await this.#writeBatch(must(this.#queue[0], 'the batch must still be queued'));
+        this.#queue.shift();
+      }
+    });
+  }
+
+  async #exclusively(work: () => Promise<void>): Promise<void> {
+    while (this.#writing !== null) await this.#writing.catch(() => {});
+    if (this.#failure !== null) throw this.#failure.error;
+    if (this.#isStopped) return;
+    this.#writing = work().finally(() => {
+      this.#writing = null;
+    });
+    await this.#writing.catch((error: unknown) => {
+      if (!isDiskFull(error)) this.#failure ??= { error };
+      throw error;
+    });
+    if (this.#queue.length > 0 && this.#writing === null) void this.#writeInBackground();
+  }
+
+  async #writeBatch({ file, offset, owners, bodies, bytes, isLast }: Batch): Promise<void> {
+    const { disk } = this.#files;
+    if (file.handle === null) {
+      await disk.makeDirectory(valuesDirectory);
+      // A crash may have left the directory's own entry, or an earlier attempt this file, behind.
+      await disk.syncDirectory('');
+      await disk.remove(file.path);
+      const handle = must(await disk.open(file.path, 'create'), 'a new file must be open');
+      await disk.syncDirectory(valuesDirectory).catch(async (error: unknown) => {
+        await handle.close();
+        throw error;
+      });
+      file.handle = handle;
+    }
+    if (bytes > 0) await file.handle.write(offset, bodies);
+    this.#unsynced = file;
+    this.#unsyncedBytes += bytes;
+    if (isLast || this.#unsyncedBytes >= syncEveryBytes) await this.#sync();
+    file.unwrittenBytes -= bytes;
+    let at = offset;
+    for (const owner of owners) {
+      owner.source = file;
+      owner.offset = at;
+      at += owner.length;
+      this.#events.onWritten(owner);
+    }
+    file.isSealed = isLast;
+  }
+
+  async #sync(): Promise<void> {
+    try {
+      await this.#unsynced?.handle?.sync();
+    } catch (error) {
+      // Even a full disk is final here, because the kernel may have dropped the unwritten pages.
+      const cause = new Error(errorMessage(error));
+      throw new ClusterError('ERR_DISK_FAILED', cause.message, { cause });
+    }
+    this.#unsynced = null;
+    this.#unsyncedBytes = 0;
+  }
+}
+
+const createBatch = (file: ValueFile): Batch => ({
+  file,
+  offset: file.bytes,
+  owners: [],
+  bodies: [],
+  bytes: 0,
+  isLast: false,
+});

@@ -1,0 +1,18 @@
+const batchBytes = 1024 * 1024;
+const batchItemsMax = 4096;
+
+/** Divides `items` into batches whose values are worth one read or one message. */
+export function* batchByBytes<T>(
+  items: readonly T[],
+  getLength: (item: T) => number,
+): Generator<T[]> {
+  let [batch, bytes]: [T[], number] = [[], 0];
+  for (const item of items) {
+    batch.push(item);
+    bytes += getLength(item);
+    if (bytes < batchBytes && batch.length < batchItemsMax) continue;
+    yield batch;
+    [batch, bytes] = [[], 0];
+  }
+  if (batch.length > 0) yield batch;
+}

@@ -1,0 +1,235 @@
+// The value files of a directory. A file is a plain sequence of values, written once by one appender.
+import { crc32 } from 'node:zlib';
+import { assert, ClusterError, limits } from '../../base/index.ts';
+import type { ValueLocation, ValueSource } from '../../core/tree/index.ts';
+import type { Disk, DiskFile, FileRange } from '../../io/interfaces/index.ts';
+
+export const valuesDirectory = 'values';
+export const isValueFileName = (name: string): boolean => /^\d{8,9}\.val$/.test(name);
+
+export type ValueOptions = {
+  /** See `limits.valueCacheBytes`. */
+  readonly valueCacheBytes: number;
+  /** See `limits.diskValueBytesMin`. */
+  readonly diskValueBytesMin: number;
+  /** See `limits.valueFileBytesMin`. */
+  readonly valueFileBytesMin: number;
+};
+
+export const valueDefaults: ValueOptions = {
+  valueCacheBytes: limits.valueCacheBytes,
+  diskValueBytesMin: limits.diskValueBytesMin,
+  valueFileBytesMin: limits.valueFileBytesMin,
+};
+
+export const computeChecksum = (bytes: Uint8Array): number => crc32(bytes) | 0;
+
+export const matchesLocation = (bytes: Uint8Array, { length, checksum }: ValueLocation): boolean =>
+  bytes.length === length && computeChecksum(bytes) === checksum;
+
+/** A value to read. */
+export type ValueRead = ValueLocation & { readonly file: ValueFile };
+
+export class ValueFile implements ValueSource {
+  readonly number: number;
+  readonly path: string;
+  /** Includes bytes that are still waiting to be written. */
+  bytes = 0;
+  /** The bytes at the end that cannot be read yet. */
+  unwrittenBytes = 0;
+  /** True once no further value can get a location in this file. */
+  isSealed = true;
+  /** When the file was deleted, or `null`. It stays readable until it is closed. */
+  deletedAtMs: number | null = null;
+  /** The number of the last hold that keeps this file open, once its grace period is over. */
+  lastHold: number | null = null;
+  /** `null` if the file is missing, not created yet, or closed. */
+  handle: DiskFile | null = null;
+  readsInProgress = 0;
+  readonly #owner: ValueFiles;
+
+  constructor(owner: ValueFiles, number: number) {
+    this.#owner = owner;
+    this.number = number;
+    this.path = `${valuesDirectory}/${String(number).padStart(8, '0')}.val`;
+  }
+
+  readBlocking(location: ValueLocation): Uint8Array {
+    this.#owner.blockingReadCount++;
+    if (this.handle === null) throw this.createError(location);
+    const { handle } = this;
+    assert(handle.readBlocking !== undefined, 'a value must be loaded before it is read');
+    const bytes = handle.readBlocking(location.offset, location.length);
+    if (matchesLocation(bytes, location)) return bytes;
+    throw this.createError(location);
+  }
+
+  /** Returns the error for a value that could not be read. */
+  createError({ offset, length }: ValueLocation): ClusterError {
+    if (this.deletedAtMs !== null && this.handle === null)
+      return new ClusterError(
+        'ERR_COMPACTED',
+        'The value was replaced too long ago; read it again',
+      );
+    return new ClusterError(
+      'ERR_DISK_CORRUPT',
+      `Cannot read the value of ${length} bytes at offset ${offset} of "${this.path}": it is damaged on this node; retry, or use another node`,
+    );
+  }
+}
+
+export class ValueFiles {
+  readonly disk: Disk;
+  readonly options: ValueOptions;
+  blockingReadCount = 0;
+  readCount = 0;
+  /** The size of the files that are not deleted. */
+  bytes = 0;
+  /** Includes deleted files that are still open. */
+  readonly #byNumber = new Map<number, ValueFile>();
+  #nextNumber = 1;
+  readonly #holds = new Set<number>();
+  #lastHold = 0;
+  readonly #reads = new Set<Promise<unknown>>();
+
+  private constructor(disk: Disk, options: ValueOptions) {
+    this.disk = disk;
+    this.options = options;
+  }
+
+  /** Opens all value files of `disk` for reading. Creates nothing. */
+  static async open(disk: Disk, options: ValueOptions = valueDefaults): Promise<ValueFiles> {
+    const files = new ValueFiles(disk, options);
+    try {
+      for (const name of (await disk.list(valuesDirectory)).filter(isValueFileName)) {
+        const file = files.get(Number.parseInt(name, 10));
+        file.handle = await disk.open(file.path, 'read');
+        files.addBytes(file, (await file.handle?.size()) ?? 0);
+      }
+    } catch (error) {
+      await files.close();
+      throw error;
+    }
+    return files;
+  }
+
+  get isEmpty(): boolean {
+    return this.#byNumber.size === 0;
+  }
+
+  /** Returns the files that are not deleted. */
+  list(): ValueFile[] {
+    return [...this.#byNumber.values()].filter(({ deletedAtMs }) => deletedAtMs === null);
+  }
+
+  /** Returns a file by its number. If there is no such file, all its values are damaged. */
+  get(number: number): ValueFile {
+    let file = this.#byNumber.get(number);
+    if (file === undefined) {
+      file = new ValueFile(this, number);
+      this.#byNumber.set(number, file);
+      this.#nextNumber = Math.max(this.#nextNumber, number + 1);
+    }
+    return file;
+  }
+
+  /** Returns a new, unsealed file, which the caller creates on disk. */
+  allocate(): ValueFile {
+    const file = this.get(this.#nextNumber);
+    file.isSealed = false;
+    return file;
+  }
+
+  addBytes(file: ValueFile, bytes: number): void {
+    file.bytes += bytes;
+    this.bytes += bytes;
+  }
+
+  /** The size at which a file is full. */
+  get fileBytesMax(): number {
+    const share = Math.min(this.bytes / 32, limits.valueFileBytesMax);
+    return Math.max(this.options.valueFileBytesMin, share);
+  }
+
+  /** Reads and verifies values. The result has `null` for each one that is damaged or gone. */
+  async read(reads: readonly ValueRead[]): Promise<(Uint8Array | null)[]> {
+    this.readCount += reads.length;
+    const ranges: FileRange[] = [];
+    const isOpen = reads.map(({ file, offset, length }) => {
+      file.readsInProgress++;
+      if (file.handle !== null) ranges.push({ file: file.handle, position: offset, length });
+      return file.handle !== null;
+    });
+    const reading = this.disk.readRanges?.(ranges) ?? readOneByOne(ranges);
+    this.#reads.add(reading);
+    try {
+      const found = await reading;
+      let next = 0;
+      return reads.map((read, i) => {
+        const bytes = isOpen[i] ? (found[next++] ?? null) : null;
+        return bytes !== null && matchesLocation(bytes, read) ? bytes : null;
+      });
+    } finally {
+      this.#reads.delete(reading);
+      for (const { file } of reads) file.readsInProgress--;
+    }
+  }
+
+  /** Removes a file from the directory. `closeDeleted` frees its space once no reader needs it. */
+  async delete(file: ValueFile, nowMs: number): Promise<void> {
+    if (file.deletedAtMs !== null) return;
+    file.deletedAtMs = nowMs;
+    this.bytes -= file.bytes;
+    await this.disk.remove(file.path);
+  }
+
+  /** Deletes and closes a file that no reader can need. */
+  async discard(file: ValueFile): Promise<void> {
+    await this.delete(file, 0);
+    await this.#close(file);
+  }
+
+  /** Keeps all values readable that are readable now, until the result is called. */
+  hold(): () => void {
+    const hold = ++this.#lastHold;
+    this.#holds.add(hold);
+    return () => void this.#holds.delete(hold);
+  }
+
+  /** Closes the deleted files whose grace period is over, unless they are held. */
+  async closeDeleted(nowMs: number): Promise<void> {
+    for (const file of [...this.#byNumber.values()]) {
+      if (file.deletedAtMs === null || nowMs < file.deletedAtMs + limits.valueFileGraceMs) continue;
+      file.lastHold ??= this.#lastHold;
+      const [oldestHold = Number.POSITIVE_INFINITY] = this.#holds;
+      if (oldestHold > file.lastHold && file.readsInProgress === 0) await this.#close(file);
+    }
+  }
+
+  async close(): Promise<void> {
+    const open = [...this.#byNumber.values()].map((file) => this.#detach(file));
+    await Promise.allSettled(this.#reads);
+    for (const handle of open) await handle?.close();
+  }
+
+  async #close(file: ValueFile): Promise<void> {
+    await this.#detach(file)?.close();
+  }
+
+  #detach(file: ValueFile): DiskFile | null {
+    const { handle } = file;
+    file.handle = null;
+    this.#byNumber.delete(file.number);
+    return handle;
+  }
+}
+
+async function readOneByOne(ranges: readonly FileRange[]): Promise<(Uint8Array | null)[]> {
+  const reads = ranges.map(({ file, position, length }) =>
+    file.read(position, length).catch((error: unknown) => {
+      if (error instanceof ClusterError) return null;
+      throw error;
+    }),
+  );
+  return Promise.all(reads);
+}

@@ -1,0 +1,169 @@
+// Presents a local snapshot in the portable format, by putting each value back into its record.
+import { concatBytes, must, noBytes, readUint32LE } from '../../base/index.ts';
+import {
+  localSnapshotFormat,
+  readReference,
+  recordLength,
+  referenceBytes,
+  referenceLength,
+} from '../../core/tree/index.ts';
+import type { SnapshotSource } from '../../io/interfaces/index.ts';
+import type { ValueFiles, ValueRead } from './files.ts';
+import type { Values } from './values.ts';
+
+const portableFormat = Uint8Array.of(3);
+const prefixBytes = 4;
+/** A section ends once its portable form has this size. */
+const sectionBytes = 1024 * 1024;
+
+/** Whole records of a local snapshot, and the range that they have in the portable one. */
+export type Section = {
+  readonly localFrom: number;
+  readonly localTo: number;
+  readonly from: number;
+  readonly to: number;
+};
+
+export const isLocalSnapshot = async (source: SnapshotSource): Promise<boolean> =>
+  (await source.read(0, 1))[0] === localSnapshotFormat;
+
+/** Divides a local snapshot, after its first byte, into sections. Reads no values. */
+export async function listSections(source: SnapshotSource): Promise<Section[]> {
+  const sections: Section[] = [];
+  let [localFrom, localTo, from, to] = [1, 1, 1, 1];
+  while (localTo < source.sizeBytes) {
+    const windowFrom = localTo;
+    const window = await source.read(windowFrom, sectionBytes);
+    // The last record is the digest, which is as long as a reference.
+    const lastStart = Math.max(0, window.length - prefixBytes - referenceBytes);
+    for (let at = 0; at <= lastStart; at = localTo - windowFrom) {
+      const prefix = readUint32LE(window, at);
+      const skipped = referenceLength(prefix);
+      const valueBytes = skipped > 0 ? readReference(window, at + prefixBytes).length : 0;
+      localTo += prefixBytes + recordLength(prefix);
+      to += prefixBytes + recordLength(prefix) - skipped + valueBytes;
+      if (to - from < sectionBytes && localTo < source.sizeBytes) continue;
+      sections.push({ localFrom, localTo, from, to });
+      [localFrom, from] = [localTo, to];
+    }
+  }
+  return sections;
+}
+
+/** Returns the records of a section, and the values that they refer to. */
+export async function readSection(
+  source: SnapshotSource,
+  files: ValueFiles,
+  { localFrom, localTo }: Section,
+): Promise<{ readonly records: Uint8Array; readonly reads: ValueRead[] }> {
+  const records = await source.read(localFrom, localTo - localFrom);
+  const reads: ValueRead[] = [];
+  for (let at = 0; at < records.length; ) {
+    const prefix = readUint32LE(records, at);
+    if (referenceLength(prefix) > 0) {
+      const { fileNumber, offset, length, checksum } = readReference(records, at + prefixBytes);
+      reads.push({ file: files.get(fileNumber), offset, length, checksum });
+    }
+    at += prefixBytes + recordLength(prefix);
+  }
+  return { records, reads };
+}
+
+/** Returns `source` itself unless it is a local snapshot. Closes it on failure. */
+export async function toPortableSnapshot(
+  source: SnapshotSource,
+  values: Values,
+): Promise<SnapshotSource> {
+  const release = values.hold();
+  try {
+    if (values.files !== null && (await isLocalSnapshot(source)))
+      return new PortableSnapshot(source, values, await listSections(source), release);
+    release();
+    return source;
+  } catch (error) {
+    release();
+    await source.close();
+    throw error;
+  }
+}
+
+class PortableSnapshot implements SnapshotSource {
+  readonly meta: SnapshotSource['meta'];
+  readonly sizeBytes: number;
+  readonly #source: SnapshotSource;
+  readonly #values: Values;
+  readonly #sections: readonly Section[];
+  readonly #release: () => void;
+  /** The section that was read last and the one after it, because callers read sequentially. */
+  #expanded = new Map<number, Promise<Uint8Array>>();
+
+  constructor(source: SnapshotSource, values: Values, sections: Section[], release: () => void) {
+    this.meta = source.meta;
+    this.sizeBytes = sections.at(-1)?.to ?? 1;
+    this.#source = source;
+    this.#values = values;
+    this.#sections = sections;
+    this.#release = release;
+  }
+
+  readonly read = async (position: number, length: number): Promise<Uint8Array> => {
+    const end = Math.min(position + length, this.sizeBytes);
+    const parts: Uint8Array[] = position === 0 && end > 0 ? [portableFormat] : [];
+    for (let at = Math.max(position, 1); at < end; ) {
+      const nth = this.#sections.findIndex(({ to }) => to > at);
+      const { from } = must(this.#sections[nth], 'the sections must cover the snapshot');
+      const part = (await this.#getSection(nth)).subarray(at - from, end - from);
+      parts.push(part);
+      at += part.length;
+    }
+    return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
+  };
+
+  readonly close = async (): Promise<void> => {
+    await Promise.allSettled(this.#expanded.values());
+    this.#release();
+    await this.#source.close();
+  };
+
+  async #getSection(nth: number): Promise<Uint8Array> {
+    if (!this.#expanded.has(nth)) await Promise.allSettled(this.#expanded.values());
+    const current = this.#expanded.get(nth) ?? this.#expand(nth);
+    let next = this.#expanded.get(nth + 1);
+    if (next === undefined && nth + 1 < this.#sections.length) {
+      next = current.then(() => this.#expand(nth + 1));
+      next.catch(() => {});
+    }
+    this.#expanded = new Map([[nth, current]]);
+    if (next !== undefined) this.#expanded.set(nth + 1, next);
+    return current;
+  }
+
+  async #expand(nth: number): Promise<Uint8Array> {
+    const section = must(this.#sections[nth], 'the section must exist');
+    const files = must(this.#values.files, 'a local snapshot needs value files');
+    const { records, reads } = await readSection(this.#source, files, section);
+    const found = await files.read(reads);
+    const expanded = new Uint8Array(section.to - section.from);
+    const view = new DataView(expanded.buffer);
+    let [to, next] = [0, 0];
+    for (let at = 0; at < records.length; ) {
+      const prefix = readUint32LE(records, at);
+      const skipped = referenceLength(prefix);
+      const end = at + prefixBytes + recordLength(prefix);
+      const fields = records.subarray(at + prefixBytes + skipped, end);
+      const value = skipped === 0 ? noBytes : (found[next++] ?? this.#fail(reads[next - 1]));
+      view.setUint32(to, fields.length + value.length, true);
+      expanded.set(fields, to + prefixBytes);
+      expanded.set(value, to + prefixBytes + fields.length);
+      to += prefixBytes + fields.length + value.length;
+      at = end;
+    }
+    return expanded;
+  }
+
+  #fail(read: ValueRead | undefined): never {
+    const damaged = must(read, 'every reference must have been read');
+    void this.#values.events?.onDamage(damaged.file);
+    throw damaged.file.createError(damaged);
+  }
+}

@@ -1,0 +1,227 @@
+import { ClusterError, must, Ring } from '../../base/index.ts';
+import {
+  diskValuesVersion,
+  type Event,
+  eventFiles,
+  type File,
+  isResidentPath,
+  StoredFile,
+  type TreeState,
+} from '../../core/tree/index.ts';
+import { ValueAppender } from './appender.ts';
+import type { ValueFile, ValueFiles, ValueRead } from './files.ts';
+
+/** The memory of a cached value besides its bytes: a buffer, or a share of one. */
+const cachedValueOverheadBytes = 160;
+
+export type ValueCounts = {
+  readonly fileBytes: number;
+  readonly cachedBytes: number;
+  readonly reads: number;
+  readonly blockingReads: number;
+};
+
+/** The callbacks of a node. Other users of a value store need none. */
+export type ValueEvents = {
+  /** Resolves when it is worth reading the file's damaged values again. */
+  readonly onDamage: (file: ValueFile) => Promise<void>;
+  /** Called if a write fails, or a caller of `load` throws. */
+  readonly onFatalError: (error: unknown) => void;
+};
+
+/** Moves large values to the disk, keeps the recent ones in memory, and loads the others. */
+export class Values {
+  /** `null` without a data directory. All values then stay in memory. */
+  readonly files: ValueFiles | null;
+  events: ValueEvents | null = null;
+  /** The files that are both loaded and on disk, oldest first. */
+  readonly #cache = new Ring<StoredFile>(0);
+  #cachedBytes = 0;
+  /** The calls of `withBodies` in progress, during which nothing is evicted. */
+  #userCount = 0;
+  readonly #appenders = new Set<ValueAppender>();
+  /** New values and moved ones go to separate files, because the latter tend to live longer. */
+  #newValues: ValueAppender | null = null;
+  #movedValues: ValueAppender | null = null;
+
+  constructor(files: ValueFiles | null = null) {
+    this.files = files;
+  }
+
+  /** True if some value may be evicted. */
+  get isInUse(): boolean {
+    return this.files !== null && !this.files.isEmpty;
+  }
+
+  counts(): ValueCounts {
+    const { bytes = 0, readCount = 0, blockingReadCount = 0 } = this.files ?? {};
+    return {
+      fileBytes: bytes,
+      cachedBytes: this.#cachedBytes,
+      reads: readCount,
+      blockingReads: blockingReadCount,
+    };
+  }
+
+  /** Returns true if the large values of `state` belong on disk. Small trees never need the disk. */
+  shouldStore({ behaviourVersion, fileBytes, etcd }: TreeState): boolean {
+    if (this.files === null || behaviourVersion < diskValuesVersion) return false;
+    const bytes = fileBytes + (etcd?.history.bytes ?? 0);
+    return this.isInUse || bytes > this.files.options.valueCacheBytes;
+  }
+
+  isLarge(path: string, length: number): boolean {
+    return length >= (this.files?.options.diskValueBytesMin ?? Infinity) && !isResidentPath(path);
+  }
+
+  /** Moves the values that one applied entry wrote to the disk. `state` is the state after it. */
+  adoptWritten(state: TreeState, events: readonly Event[]): void {
+    if (!this.shouldStore(state)) return;
+    for (const event of events) {
+      if (event.kind !== 'set') continue;
+      const [file] = eventFiles(event, false);
+      if (file instanceof StoredFile && this.isLarge(event.path, file.length)) this.adopt(file);
+    }
+  }
+
+  /** Gives a loaded file a copy on disk, unless it has one. */
+  adopt(file: StoredFile): void {
+    if (file.source !== null) return;
+    this.#newValues ??= this.createAppender();
+    this.#newValues.append(file, file.body);
+  }
+
+  /** Replaces a file's copy on disk with a new one. */
+  move(file: StoredFile, body: Uint8Array): void {
+    this.#movedValues ??= this.createAppender(false);
+    this.#movedValues.append(file, body);
+  }
+
+  /** @param caches  true if the appended files are loaded, and are evicted after they are written. */
+  createAppender(caches = true): ValueAppender {
+    const appender = new ValueAppender(must(this.files, 'values need a data directory'), {
+      onWritten: (file) => {
+        if (!caches) return;
+        this.#addToCache(file);
+        this.#evict();
+      },
+      onDiskError: (error) => this.events?.onFatalError(error),
+    });
+    this.#appenders.add(appender);
+    return appender;
+  }
+
+  async stopAppender(appender: ValueAppender): Promise<void> {
+    await appender.stop();
+    this.#appenders.delete(appender);
+  }
+
+  /** See `ValueAppender.drain`. */
+  async drain(): Promise<void> {
+    await this.#newValues?.drain();
+    await this.#movedValues?.drain();
+  }
+
+  /** Makes every location durable that `adopt` and `move` have assigned. @throws ERR_DISK_FAILED */
+  async flush(): Promise<void> {
+    await this.#newValues?.flush();
+    await this.#movedValues?.flush();
+  }
+
+  /**
+   * Calls `done` once all bodies are in memory, synchronously if they are now. They are only certain
+   * to be there during that call, but a body that was read then stays valid.
+   */
+  load(files: Iterable<File>, done: (error: ClusterError | null) => void): void {
+    if (!this.isInUse) return done(null);
+    const onDisk = new Set<StoredFile>();
+    let isLoaded = true;
+    for (const file of files) {
+      if (!(file instanceof StoredFile)) continue;
+      onDisk.add(file);
+      isLoaded &&= file.isLoaded;
+    }
+    if (isLoaded) return done(null);
+    const list = [...onDisk];
+    void this.#readBodies(list)
+      .then(
+        (bodies) => this.withBodies(list, bodies, () => done(null)),
+        (error: unknown) => {
+          if (error instanceof ClusterError) return done(error);
+          this.events?.onFatalError(error);
+        },
+      )
+      .catch((error: unknown) => this.events?.onFatalError(error));
+  }
+
+  /** Runs `use` while the files have these bodies, which were taken from them earlier. */
+  withBodies(files: readonly File[], bodies: readonly Uint8Array[], use: () => void): void {
+    for (const [i, file] of files.entries()) {
+      if (!(file instanceof StoredFile) || file.isLoaded) continue;
+      file.restoreBody(must(bodies[i], 'every file must have a body'));
+      this.#addToCache(file);
+    }
+    this.#userCount++;
+    try {
+      use();
+    } finally {
+      this.#userCount--;
+      this.#evict();
+    }
+  }
+
+  /** Keeps the values of the current and of recent states readable until the result is called. */
+  hold(): () => void {
+    return this.files?.hold() ?? (() => {});
+  }
+
+  /** Reads the files' copies on disk, bypassing the cache. A damaged one gives `null`. */
+  readCopies(files: readonly StoredFile[]): Promise<(Uint8Array | null)[]> {
+    return must(this.files, 'values need a data directory').read(files.map(toRead));
+  }
+
+  async stop(): Promise<void> {
+    this.events = null;
+    for (const appender of this.#appenders) await this.stopAppender(appender);
+    await this.files?.close();
+  }
+
+  async #readBodies(files: readonly StoredFile[]): Promise<Uint8Array[]> {
+    // Taken now, because the loaded files may be evicted while the others are read.
+    const bodies = files.map((file) => (file.isLoaded ? file.body : null));
+    for (let attempt = 1; ; attempt++) {
+      const missing = files.filter((_, i) => bodies[i] === null);
+      const found = await this.readCopies(missing);
+      let next = 0;
+      for (const i of bodies.keys()) bodies[i] ??= found[next++] ?? null;
+      const failed = missing.filter((_, i) => found[i] === null).map(toRead);
+      const [first] = failed;
+      if (first === undefined) return bodies as Uint8Array[];
+      const damaged = new Set(failed.map(({ file }) => file));
+      const { events } = this;
+      if (attempt > 1 || events === null) throw first.file.createError(first);
+      await Promise.all([...damaged].map(events.onDamage));
+    }
+  }
+
+  #addToCache(file: StoredFile): void {
+    this.#cache.push(file);
+    this.#cachedBytes += file.length + cachedValueOverheadBytes;
+  }
+
+  #evict(): void {
+    const bytesMax = this.files?.options.valueCacheBytes ?? 0;
+    while (this.#cachedBytes > bytesMax && this.#userCount === 0) {
+      const file = must(this.#cache.shift(), 'the cache must hold the bytes that it counts');
+      this.#cachedBytes -= file.length + cachedValueOverheadBytes;
+      file.evictBody();
+    }
+  }
+}
+
+const toRead = ({ source, offset, length, checksum }: StoredFile): ValueRead => ({
+  file: source as ValueFile,
+  offset,
+  length,
+  checksum,
+});
