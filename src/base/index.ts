@@ -97,7 +97,7 @@ export {
   soleMembership,
   toFinalMembership,
 } from './membership.ts';
-export type { MemoryBudget, MemoryLimits } from './memory-budget.ts';
+export type { ClientBudget, MemoryBudget, MemoryLimits } from './memory-budget.ts';
 export { memoryBudget, unlimitedBudget } from './memory-budget.ts';
 export { intendedOption, optionHint } from './option-names.ts';
 export type { Prng } from './prng.ts';

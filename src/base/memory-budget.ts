@@ -11,6 +11,15 @@ export type MemoryLimits = {
   readonly processBytes: number;
 };
 
+/** The bytes that all clients together may hold at each stage of their requests. */
+export type ClientBudget = {
+  readonly input: number;
+  readonly requests: number;
+  readonly results: number;
+  readonly responses: number;
+  readonly streams: number;
+};
+
 /** The bounds of everything that grows in a node's memory. docs/operations/memory.md explains each. */
 export type MemoryBudget = {
   /** The cluster rejects writes that add data once the tree's estimated usage reaches this. */
@@ -34,6 +43,7 @@ export type MemoryBudget = {
   readonly proposalBytes: number;
   readonly uncommittedBytes: number;
   readonly forwardedWriteBytes: number;
+  readonly clients: ClientBudget;
   readonly unsentBytes: number;
   readonly partialMessageBytes: number;
   readonly watchesMax: number;
@@ -92,6 +102,13 @@ export function memoryBudget(
       writeBytes,
     ),
     forwardedWriteBytes: share(buffers / 32, limits.forwardedWriteBytesMax, writeBytes),
+    clients: {
+      input: share(Math.min(heap / 8, buffers / 16), limits.clientStageBytesMax),
+      requests: share(Math.min(heap / 16, buffers / 32), limits.clientStageBytesMax),
+      results: share(Math.min(heap / 16, buffers / 32), limits.clientStageBytesMax),
+      responses: share(Math.min(heap / 16, buffers / 32), limits.clientStageBytesMax),
+      streams: share(both / 4, limits.streamBytesMax),
+    },
     unsentBytes: share(buffers / 32, limits.unsentTotalBytesMax, writeBytes),
     partialMessageBytes: share(
       buffers / 16,

@@ -12,12 +12,14 @@ export const clusterLimits = {
   /** Unacknowledged appends to one follower. At the limit, the leader waits. */
   inFlightBytesMax: 8 * mib,
   inFlightMessagesMax: 256,
-  /** The leader's uncommitted entries. At the limit, proposals are rejected as overloaded. */
+  /** The leader's uncommitted entries. At the limit, writes wait. */
   uncommittedBytesMax: 64 * mib,
-  /** Pending proposals on one node. Further ones are rejected as overloaded. */
+  /** Pending proposals on one node. Further writes wait. */
   proposalsMax: 65_536,
-  /** The total size of pending proposals. Further ones are rejected as overloaded. */
+  /** The total size of pending proposals. Further writes wait. */
   proposalBytesMax: 256 * mib,
+  /** Writes that wait for their turn on one node. Further ones are rejected as overloaded. */
+  waitingWritesMax: 65_536,
   /**
    * The total size of the writes that peers have forwarded and that wait for the next loop
    * iteration. Further writes are dropped and resent.

@@ -30,6 +30,22 @@ export const connectionsLimits = {
    * responses are due.
    */
   unsentTotalBytesMax: 256 * mib,
+  /** The memory of all clients at one stage of their requests. At the limit, requests wait. */
+  clientStageBytesMax: 256 * mib,
+  /** The memory of all watches and other streams. At the limit, new ones are rejected. */
+  streamBytesMax: 2048 * mib,
+  /** The memory that a connection gets at each stage without waiting, however busy the node is. */
+  guaranteedClientBytes: 4 * kib,
+  /** Connections that hold at most this much at a stage do not wait behind those that hold more. */
+  lightClientBytes: 64 * kib,
+  /** Waiting reservations that one stage grants before it yields to the event loop. */
+  memoryGrantsPerSlice: 1024,
+  /**
+   * A client is disconnected if it neither reads its responses nor completes its request for this
+   * long, while others wait for its memory. The second value is the interval between checks.
+   */
+  stallMs: 3000,
+  stallCheckMs: 250,
   /**
    * The slowest link that timeouts allow for: 128 kbit/s. On a slower one, large messages time out.
    */
@@ -128,6 +144,8 @@ export const connectionsLimits = {
    * connections.
    */
   httpKeepAliveMs: 75_000,
+  /** How long an HTTP request waits for memory. It must end before the idle timeout. */
+  httpMemoryWaitMs: 20_000,
   /** Pipelined requests on one HTTP connection. More close the connection. */
   httpPipelinedMax: 64,
   /**

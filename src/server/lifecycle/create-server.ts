@@ -18,6 +18,7 @@ export const createServer = (
     secrets: options.secrets,
     auditedGlobs: options.audit,
     ...(options.serverLimits && { limits: options.serverLimits }),
+    clientBudget: options.memory?.clients,
     ...(options.memory && { limits: { watchersMax: options.memory.watchesMax } }),
     shouldRethrow: env.rethrowsInternalErrors,
     ...(env.sha256 && { sha256: env.sha256 }),

@@ -12,10 +12,10 @@ import {
 export const overloadedError = (what: string, max: number): ClusterError =>
   new ClusterError('ERR_OVERLOADED', `Too many pending ${what} on this node: the limit is ${max}`);
 
-export const leaderOverloadedError = (): ClusterError =>
+export const waitedTooLongError = (waitedMs: number): ClusterError =>
   new ClusterError(
     'ERR_OVERLOADED',
-    'The leader has too many uncommitted bytes, or its log is waiting for a snapshot; retry',
+    `The write waited ${waitedMs} ms for earlier writes or for the leader's snapshot, and was not applied; retry with fewer concurrent writes`,
   );
 
 /** Creates the error for a request that certainly had no effect. */

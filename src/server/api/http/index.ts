@@ -7,4 +7,10 @@ export { discardBody } from './body.ts';
 export { type BrowserRules, checkOrigin, getHostRefusal } from './browsers.ts';
 export { type ConnectionRejection, HttpApi } from './http-api.ts';
 export { Problem } from './problem.ts';
+export {
+  getSocketMemory,
+  type SocketMemory,
+  type SocketMemoryDeps,
+  SocketState,
+} from './socket-memory.ts';
 export { parseTarget } from './target.ts';

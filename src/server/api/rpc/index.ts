@@ -14,6 +14,7 @@ export type {
   ServerLimits,
 } from './common/client-connection.ts';
 export { readSlots } from './common/health.ts';
+export { MessageTimeout } from './common/message-timeout.ts';
 export { getClusterMemory } from './common/obstacles.ts';
 export type { ClientPort, OpenConnection } from './common/open-connections.ts';
 export { PartialFrame, PartialFrameBudget } from './common/partial-frames.ts';
@@ -23,6 +24,11 @@ export { ResponseQueue, UnsentBudget } from './common/response-queue.ts';
 export { type Connection, type ConnectionUsage, drainAndClose, type Wire } from './connections.ts';
 export { LegacyConnection } from './legacy/connection.ts';
 export type { LegacySession, LegacySink } from './legacy/session.ts';
+export type { ClientMemory, MemoryAccount, MemoryOwner } from './memory/account.ts';
+export { estimates } from './memory/estimates.ts';
+export type { MemoryShare, MemoryWait } from './memory/pool.ts';
+export { Reservation } from './memory/reservation.ts';
+export { SendBufferMeter } from './memory/send-buffer.ts';
 export type { NodeInfo } from './native/answers.ts';
 export { closeCodes, NativeConnection } from './native/connection.ts';
 export type { NativeSession, NativeSink } from './native/session.ts';

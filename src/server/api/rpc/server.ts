@@ -1,8 +1,10 @@
 import {
+  type ClientBudget,
   ClusterError,
   type ErrorCode,
   InternalErrors,
   limits,
+  unlimitedBudget,
   unmapIpv4Address,
   utf8,
 } from '../../../base/index.ts';
@@ -38,6 +40,7 @@ import { listObstacles } from './common/obstacles.ts';
 import type { ClientPort } from './common/open-connections.ts';
 import { RequestCounts } from './common/request-counts.ts';
 import { LegacySession, type LegacySink } from './legacy/session.ts';
+import { type ClientMemory, MemoryAccount } from './memory/account.ts';
 import { getLeaderAddress, type NodeInfo } from './native/answers.ts';
 import { NativeSession, type NativeSink } from './native/session.ts';
 
@@ -57,6 +60,8 @@ export type ServerDeps = {
   readonly auditedGlobs?: readonly string[] | undefined;
   /** Overrides of the default limits, from flags or tests. */
   readonly limits?: Partial<ServerLimits>;
+  /** Default: that of `unlimitedBudget`. */
+  readonly clientBudget?: Partial<ClientBudget> | undefined;
   /** See `InternalErrors`. */
   readonly shouldRethrow?: boolean | undefined;
 };
@@ -87,6 +92,8 @@ export class Server {
    * all.
    */
   readonly errors: InternalErrors;
+  /** The memory of the clients of all protocols. */
+  readonly memory: MemoryAccount;
   readonly waitCounter: WaitCounter = { waitCount: 0 };
   readonly #replicas: ReplicaByConnection = new Map();
   readonly #auditedGlobs: readonly Glob[];
@@ -100,6 +107,8 @@ export class Server {
     this.#auditedGlobs = (deps.auditedGlobs ?? []).flatMap((text) => compileGlob(text) ?? []);
     this.#limits = { ...defaultServerLimits, ...deps.limits };
     this.errors = new InternalErrors(deps);
+    const budget = { ...unlimitedBudget.clients, ...deps.clientBudget };
+    this.memory = new MemoryAccount({ ...deps, budget, errors: this.errors });
     this.#authenticator = new Authenticator({
       ...deps,
       errors: this.errors,
@@ -302,6 +311,7 @@ export class Server {
     onCapacity: () => void,
     from: string,
     program = '',
+    memory: ClientMemory = this.memory.open(null),
   ): ClientConnection {
     const address = unmapIpv4Address(from);
     const { waitCounter } = this;
@@ -313,6 +323,7 @@ export class Server {
       onCapacity,
       address,
       waitCounter,
+      memory,
       lane: this.scheduler.createLane(),
       watchPermissions,
       logger,

@@ -38,6 +38,8 @@ export type ProposalBatch = {
 type BatchRange = { readonly first: number; readonly last: number };
 
 const batchesPerBoot = 2 ** 32;
+/** This many urgent commands may be pending in addition to the bounds. */
+const urgentCountMax = 64;
 
 /** Limits on the number and total size of pending commands (N3). */
 export type ProposalBounds = { readonly countMax: number; readonly bytesMax: number };
@@ -54,13 +56,19 @@ export type ProposalBounds = { readonly countMax: number; readonly bytesMax: num
  */
 export class Proposals {
   readonly #bounds: ProposalBounds;
-  /** Indexed by sequence number, which is also deadline order. Completed commands are `null`. */
+  /**
+   * Indexed by sequence number, which is also deadline order, except that an urgent command may
+   * precede commands with earlier deadlines. Completed commands are `null`.
+   */
   readonly #pending: Ring<PendingProposal>;
+  /** The pending commands that may pass the others. */
+  readonly #urgent = new Set<PendingProposal>();
   #size = 0;
   /** The number of unsent commands, and a lower bound for their sequence numbers. */
   #unsentCount = 0;
   #firstUnsentNumber: number;
   #pendingBytes = 0;
+  #unsentBytes = 0;
   #reservedBytes = 0;
   /** Indexed by batch number. The oldest batches may already be complete. */
   readonly #batches: Ring<BatchRange>;
@@ -93,6 +101,10 @@ export class Proposals {
     return this.#size >= this.#bounds.countMax || this.#pendingBytes >= this.#bounds.bytesMax;
   }
 
+  get hasUrgentCapacity(): boolean {
+    return this.#urgent.size < urgentCountMax;
+  }
+
   get size(): number {
     return this.#size;
   }
@@ -100,6 +112,15 @@ export class Proposals {
   /** Bytes of the memory quota that commands without an outcome have reserved. */
   get reservedBytes(): number {
     return this.#reservedBytes;
+  }
+
+  get unsentBytes(): number {
+    return this.#unsentBytes;
+  }
+
+  /** The size of the commands that were submitted and have no outcome yet. */
+  get sentBytes(): number {
+    return this.#pendingBytes - this.#unsentBytes;
   }
 
   get hasUnsent(): boolean {
@@ -122,8 +143,10 @@ export class Proposals {
     deadlineMs: number,
     proposedAtMs = 0,
     reservedBytes = 0,
+    isUrgent = false,
   ): void {
-    assert(!this.isFull, 'N3: pending proposals must not exceed their limit');
+    const hasCapacity = isUrgent ? this.hasUrgentCapacity : !this.isFull;
+    assert(hasCapacity, 'N3: pending proposals must not exceed their limit');
     const sequenceNumber = this.nextSequenceNumber;
     const pending = {
       sequenceNumber,
@@ -136,9 +159,11 @@ export class Proposals {
       batchNumber: 0,
     };
     this.#pending.push(pending);
+    if (isUrgent) this.#urgent.add(pending);
     this.#size++;
     this.#unsentCount++;
     this.#pendingBytes += bytes.length;
+    this.#unsentBytes += bytes.length;
     this.#reservedBytes += reservedBytes;
   }
 
@@ -163,9 +188,7 @@ export class Proposals {
       const pending = this.#pending.at(this.#firstUnsentNumber);
       if (pending === null || pending.sentInTerm !== null) continue;
       if (bytes > 0 && bytes + pending.bytes.length > bytesMax) break;
-      pending.sentInTerm = term;
-      pending.batchNumber = batch;
-      this.#unsentCount--;
+      this.#markSent(pending, term, batch);
       commands.push(pending.bytes);
       bytes += pending.bytes.length;
       last = pending.sequenceNumber;
@@ -173,6 +196,17 @@ export class Proposals {
     }
     this.#batches.push({ first, last });
     return { batch, commands, lastSequenceNumber: last };
+  }
+
+  /** Takes the unsent urgent commands as a batch of their own, or returns `null` if there are none. */
+  takeUrgentBatch(term: Term): ProposalBatch | null {
+    const unsent = [...this.#urgent].filter(({ sentInTerm }) => sentInTerm === null);
+    const [first, last] = [unsent[0]?.sequenceNumber, unsent.at(-1)?.sequenceNumber];
+    if (first === undefined || last === undefined) return null;
+    const batch = this.#batches.endIndex;
+    for (const pending of unsent) this.#markSent(pending, term, batch);
+    this.#batches.push({ first, last });
+    return { batch, commands: unsent.map(({ bytes }) => bytes), lastSequenceNumber: last };
   }
 
   /** Returns true if the batch has no outcome yet. */
@@ -231,7 +265,10 @@ export class Proposals {
     for (const pending of this.#all()) {
       const isInFlight = isTransferring && pending.sentInTerm !== null;
       const extraMs = isInFlight ? 2 * slowTransferMs(pending.bytes.length) : 0;
-      if (pending.deadlineMs + extraMs > nowMs) break;
+      if (pending.deadlineMs + extraMs > nowMs) {
+        if (this.#urgent.has(pending)) continue;
+        break;
+      }
       this.#remove(pending);
       this.#counters.proposalsFailed += 1;
       pending.waiter.onFailed(errorFor(pending.sentInTerm !== null));
@@ -262,19 +299,32 @@ export class Proposals {
     }
   }
 
-  #remove({ sequenceNumber, bytes, reservedBytes, sentInTerm }: PendingProposal): void {
+  #remove(proposal: PendingProposal): void {
+    const { sequenceNumber, bytes, reservedBytes, sentInTerm } = proposal;
     const pending = this.#pending;
     if (pending.at(sequenceNumber) === null) return;
     pending.clearAt(sequenceNumber);
+    if (this.#urgent.size > 0) this.#urgent.delete(proposal);
     this.#size--;
-    if (sentInTerm === null) this.#unsentCount--;
+    if (sentInTerm === null) {
+      this.#unsentCount--;
+      this.#unsentBytes -= bytes.length;
+    }
     this.#pendingBytes -= bytes.length;
     this.#reservedBytes -= reservedBytes;
     while (pending.firstIndex < pending.endIndex && pending.at(pending.firstIndex) === null)
       pending.shift();
   }
 
+  #markSent(pending: PendingProposal, term: Term, batch: number): void {
+    pending.sentInTerm = term;
+    pending.batchNumber = batch;
+    this.#unsentCount--;
+    this.#unsentBytes -= pending.bytes.length;
+  }
+
   #requeue(pending: PendingProposal): void {
+    this.#unsentBytes += pending.bytes.length;
     pending.sentInTerm = null;
     pending.batchNumber = 0;
     this.#unsentCount++;

@@ -29,6 +29,9 @@ export type QuotaDeps = Pick<CommonDeps, 'id' | 'memory'> & {
   readonly applier: { readonly state: TreeState };
 };
 
+/** The bytes to reserve for a command, the reason to reject it, or that it must wait its turn. */
+export type Admission = number | ClusterError | 'wait';
+
 /**
  * When the quota is reached, each session may still have this many unacknowledged responses, so
  * that its client can delete files.
@@ -79,11 +82,12 @@ export class Quota {
   }
 
   /**
-   * Returns the bytes to reserve until `command` has an outcome, or the reason to reject it.
+   * Decides whether `command` may be proposed. It waits if the commands in flight could use up the
+   * rest of the quota, because their reservations are only upper bounds.
    *
    * @param reserved  the sum reserved for this node's earlier commands.
    */
-  admit(command: Command, inSession: InSession, reserved: number): number | ClusterError {
+  admit(command: Command, inSession: InSession, reserved: number): Admission {
     const { state } = this.#deps.applier;
     const quota = this.#quotaBytes;
     const used = treeUsage(state);
@@ -101,7 +105,7 @@ export class Quota {
     const bytes = growth + Math.min(retained, state.limits.sessionReplyBytesMax);
     if (bytes === 0 || reserved === 0) return bytes;
     const mustWait = reserved + bytes > margin || (growth > 0 && used + reserved >= limit);
-    return mustWait ? tooMuchPending(reserved) : bytes;
+    return mustWait ? 'wait' : bytes;
   }
 
   /**
@@ -193,10 +197,4 @@ const sessionsFull = (): ClusterError =>
   new ClusterError(
     'ERR_OVERLOADED',
     'The memory quota is reached and sessions have used up their reserve; close idle clients, or delete files over HTTP, which needs no session',
-  );
-
-const tooMuchPending = (reserved: number): ClusterError =>
-  new ClusterError(
-    'ERR_OVERLOADED',
-    `Pending writes on this node already reserve ${formatByteSize(reserved)} of the memory quota; retry`,
   );

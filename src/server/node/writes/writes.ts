@@ -1,6 +1,8 @@
 import {
   type BootNumber,
   type ClusterError,
+  errorMessage,
+  internalError,
   isMember,
   limits,
   type NodeId,
@@ -25,18 +27,19 @@ import {
   checkVersion,
   diskFullError,
   isLargeBatch,
-  leaderOverloadedError,
   nodeDivergedError,
   overloadedError,
   proposalTimeoutError,
   unavailableError,
+  waitedTooLongError,
 } from '../refusals.ts';
 import type { ProposalWaiter } from '../types.ts';
 import { countMissingVoters } from './first-voters.ts';
 import { type Forward, ForwardTracker, type PendingForward } from './forward-tracker.ts';
 import { GroupCommit } from './group-commit.ts';
 import { type ProposalBatch, Proposals } from './proposals.ts';
-import { mayGrow, type Quota } from './quota.ts';
+import { type Admission, mayGrow, type Quota } from './quota.ts';
+import { isClusterCommand, WaitingWrites, type Write } from './waiting-writes.ts';
 
 export type WritesDeps = CommonDeps & {
   readonly prng: Prng;
@@ -47,6 +50,11 @@ export type WritesDeps = CommonDeps & {
   /** A leader with a full disk accepts no writes that add data. */
   readonly diskSpace: { readonly isFull: boolean; readonly refusesGrowth: boolean };
 };
+
+/** While the leader is overloaded, this node submits its clients' commands one batch at a time. */
+type Throttle = { readonly retryAtMs: number; latestBatch: ProposalBatch | null };
+
+type StartResult = 'started' | 'wait' | ClusterError;
 
 type ReceivedForward = {
   readonly from: NodeId;
@@ -83,6 +91,21 @@ const retryMs = limits.tickMs;
  * leader ignores duplicates. The delay doubles each time, so that a slow leader is not flooded.
  */
 const resendMs = 500;
+/**
+ * A follower forwards no further batch while this many bytes have no outcome, because keep-alives
+ * and Raft's messages would queue behind them on the link to the leader.
+ */
+const forwardWindowBytes = 6 * batchBytesMax;
+/** The delay before offering a batch again to a leader that had no room for it. */
+const overloadRetryMs = 50;
+/**
+ * The share of the request timeout that a write may spend waiting for its turn. A write that
+ * started later would probably time out with an unknown outcome.
+ */
+const waitingShare = 0.8;
+/** One loop iteration starts at most this many waiting writes. */
+const admittedWritesMax = 1024;
+const admittedBytesMax = 8 * batchBytesMax;
 /** The first version of the peer protocol with the rejection reason `quota`. */
 const quotaPeerVersion = 5;
 
@@ -96,15 +119,15 @@ export class Writes {
   /** The term on disk at startup. All entries that this boot appends have later terms. */
   readonly #bootTerm: Term;
   readonly #proposals: Proposals;
+  readonly #waiting = new WaitingWrites();
   readonly #forwardTracker = new ForwardTracker();
   readonly #groupCommit: GroupCommit;
   #receivedForwards: ReceivedForward[] = [];
   #receivedBytes = 0;
-  /** The size of this node's unsent commands. */
-  #unsentOwnBytes = 0;
   #forwardedBatches: ForwardedBatch[] = [];
   #lastProposalRef = 0;
   #retryAtMs = 0;
+  #throttle: Throttle | null = null;
   /**
    * Until this time, the leader's disk is assumed to be full and writes that add data are rejected
    * locally.
@@ -122,7 +145,7 @@ export class Writes {
 
   /** The number of this node's commands that have no outcome yet. */
   get pendingCount(): number {
-    return this.#proposals.size;
+    return this.#proposals.size + this.#waiting.size;
   }
 
   /** No command is appended while this is above 0. */
@@ -138,30 +161,41 @@ export class Writes {
     inSession: InSession = withoutSession,
     author: Author | null = null,
   ): void {
-    if (this.#proposals.isFull) {
-      this.#deps.counters.proposalsFailed += 1;
-      waiter.onFailed(overloadedError('proposals', this.#deps.memory.pendingRequestsMax));
-      return;
-    }
+    const write = { command, waiter, inSession, author, arrivedAtMs: nowMs };
+    const isUrgent = isClusterCommand(write) && this.#proposals.hasUrgentCapacity;
+    const result = isUrgent || this.#waiting.size === 0 ? this.#tryStart(write, isUrgent) : 'wait';
+    if (result === 'started') return;
+    if (result !== 'wait') this.#fail(write, result);
+    else if (this.#waiting.isFull)
+      this.#fail(write, overloadedError('writes', limits.waitingWritesMax));
+    else this.#waiting.add(write);
+  }
+
+  #fail({ waiter }: Write, error: ClusterError): void {
+    this.#deps.counters.proposalsFailed += 1;
+    waiter.onFailed(error);
+  }
+
+  /** Returns the bytes of the quota to reserve for a write, or the reason to reject it. */
+  #admit({ command, inSession, author }: Write, isUrgent: boolean): Admission {
+    const { applier, clock, quota } = this.#deps;
+    if (!isUrgent && this.#proposals.isFull) return 'wait';
     // The behaviour version, which determines who may use a lease, is not known yet.
-    if (author !== null && this.#deps.applier.state.lineage === null) {
-      this.#deps.counters.proposalsFailed += 1;
-      waiter.onFailed(unavailableError('empty'));
-      return;
+    if (author !== null && applier.state.lineage === null) return unavailableError('empty');
+    if (this.#leaderDiskFullUntilMs > 0 && canGrowTree(command)) {
+      if (clock.now() < this.#leaderDiskFullUntilMs) return diskFullError();
+      this.#leaderDiskFullUntilMs = 0;
     }
-    if (nowMs < this.#leaderDiskFullUntilMs && canGrowTree(command)) {
-      this.#deps.counters.proposalsFailed += 1;
-      waiter.onFailed(diskFullError());
-      return;
-    }
-    const reserved =
-      checkVersion(command, this.#deps.applier.state.behaviourVersion) ??
-      this.#deps.quota.admit(command, inSession, this.#proposals.reservedBytes);
-    if (typeof reserved !== 'number') {
-      this.#deps.counters.proposalsFailed += 1;
-      waiter.onFailed(reserved);
-      return;
-    }
+    return (
+      checkVersion(command, applier.state.behaviourVersion) ??
+      quota.admit(command, inSession, isUrgent ? 0 : this.#proposals.reservedBytes)
+    );
+  }
+
+  #tryStart(write: Write, isUrgent: boolean): StartResult {
+    const reserved = this.#admit(write, isUrgent);
+    if (typeof reserved !== 'number') return reserved;
+    const { command, waiter, inSession, author, arrivedAtMs } = write;
     const { session, seq, ackedBelow } = inSession;
     const { id, boot, options, applier, wallMs } = this.#deps;
     const by = applier.state.behaviourVersion < authorsVersion ? null : author;
@@ -178,8 +212,39 @@ export class Writes {
       wallSeconds,
       command,
     });
-    this.#proposals.add(bytes, waiter, nowMs + options.requestTimeoutMs, nowMs, reserved);
-    this.#unsentOwnBytes += bytes.length;
+    const deadlineMs = arrivedAtMs + options.requestTimeoutMs;
+    this.#proposals.add(bytes, waiter, deadlineMs, arrivedAtMs, reserved, isUrgent);
+    return 'started';
+  }
+
+  /** Starts the waiting writes whose turn has come, a bounded number in each loop iteration. */
+  #admitWaiting(): void {
+    const proposals = this.#proposals;
+    const bytesMax = proposals.unsentBytes + admittedBytesMax;
+    for (let count = 0; count < admittedWritesMax && proposals.unsentBytes < bytesMax; count++) {
+      const write = this.#waiting.oldest;
+      if (write === null) return;
+      const result = this.#tryStartGuarded(write);
+      if (result === 'wait') return;
+      this.#waiting.removeOldest();
+      if (result !== 'started') this.#fail(write, result);
+    }
+    this.#deps.owner.wakeLoop();
+  }
+
+  /** Runs in the loop, where an exception would stop the node instead of failing one request. */
+  #tryStartGuarded(write: Write): StartResult {
+    try {
+      return this.#tryStart(write, false);
+    } catch (error) {
+      this.#deps.logger.error({ error: errorMessage(error) }, 'cannot propose a waiting write');
+      return internalError('none');
+    }
+  }
+
+  #failWaiting(arrivedByMs: number, createError: () => ClusterError): void {
+    const count = this.#waiting.failArrivedBy(arrivedByMs, createError);
+    this.#deps.counters.proposalsFailed += count;
   }
 
   /** Queues a batch from a node that considers this node the leader. */
@@ -192,6 +257,7 @@ export class Writes {
 
   /** Submits the queued commands to the core, or forwards them to the leader. */
   submit(nowMs: number): void {
+    if (this.#waiting.size > 0) this.#admitWaiting();
     const hasArrived = this.#receivedForwards.length > 0;
     const hasOwn = this.#proposals.hasUnsent && nowMs >= this.#retryAtMs;
     if ((!hasArrived && !hasOwn) || !this.#isSubmitDue(nowMs)) return;
@@ -205,7 +271,7 @@ export class Writes {
     if (raft.role !== 'leader') return true;
     let waiting = this.#proposals.unsentCount;
     for (const { forward } of this.#receivedForwards) waiting += forward.commands.length;
-    const bytes = this.#receivedBytes + this.#unsentOwnBytes;
+    const bytes = this.#receivedBytes + this.#proposals.unsentBytes;
     return this.#groupCommit.shouldFlush(
       waiting,
       bytes,
@@ -227,10 +293,8 @@ export class Writes {
    * appended.
    */
   onBatchRefused(batch: number, reason: RefusalReason, nowMs: number): void {
-    if (reason === 'overloaded') {
-      this.#proposals.failBatch(batch, leaderOverloadedError());
-      return;
-    }
+    if (reason === 'overloaded')
+      this.#throttle = { retryAtMs: nowMs + overloadRetryMs, latestBatch: null };
     if (reason === 'diskFull') {
       this.#leaderDiskFullUntilMs = nowMs + limits.diskCheckMs;
       this.#proposals.failBatch(batch, diskFullError(), bytesGrow);
@@ -244,10 +308,12 @@ export class Writes {
   /** Completes this node's command `n`, which was just applied. */
   onApplied(n: number, reply: Reply): void {
     this.#proposals.onApplied(n, reply, this.#deps.clock.now());
+    if (this.#waiting.size > 0 || this.#proposals.hasUnsent) this.#deps.owner.wakeLoop();
   }
 
   /** Called when the first entry of `term` is applied. */
   onTermApplied(term: Term): void {
+    this.#throttle = null;
     this.#proposals.onTermApplied(term);
   }
 
@@ -263,6 +329,7 @@ export class Writes {
    * commands may still commit.
    */
   onDiverged(): void {
+    this.#failWaiting(Number.POSITIVE_INFINITY, nodeDivergedError);
     this.#proposals.failAll((sent) =>
       sent ? proposalTimeoutError(true, this.#deps.options.requestTimeoutMs) : nodeDivergedError(),
     );
@@ -286,11 +353,14 @@ export class Writes {
     this.#deps.quota.refresh();
     const { requestTimeoutMs } = this.#deps.options;
     const isTransferring = nowMs - progressAtMs < requestTimeoutMs;
+    const isBusy = this.#throttle !== null || this.#isWindowFull;
     const toError = (sent: boolean): ClusterError =>
-      !sent && this.missingVoterCount > 0
-        ? awaitingSeedsError(this.missingVoterCount)
-        : proposalTimeoutError(sent, requestTimeoutMs);
+      sent
+        ? proposalTimeoutError(true, requestTimeoutMs)
+        : this.#createUnsentError(isBusy, requestTimeoutMs);
     this.#proposals.expire(nowMs, toError, isTransferring);
+    const waitMs = waitingShare * requestTimeoutMs;
+    this.#failWaiting(nowMs - waitMs, () => this.#createUnsentError(true, waitMs));
     if (this.#forwardedBatches.length === 0) return;
     this.#forwardedBatches = this.#forwardedBatches.filter((forwarded) =>
       this.#proposals.isBatchPending(forwarded),
@@ -312,6 +382,7 @@ export class Writes {
 
   failAll(): void {
     this.#receivedForwards = [];
+    this.#failWaiting(Number.POSITIVE_INFINITY, () => unavailableError('stopped'));
     this.#proposals.failAll((sent) =>
       sent
         ? proposalTimeoutError(true, this.#deps.options.requestTimeoutMs)
@@ -319,39 +390,75 @@ export class Writes {
     );
   }
 
+  /** Creates the error for a command that timed out before any leader accepted it. */
+  #createUnsentError(isBusy: boolean, waitedMs: number): ClusterError {
+    if (this.missingVoterCount > 0) return awaitingSeedsError(this.missingVoterCount);
+    return isBusy && this.#deps.raft.leader !== null
+      ? waitedTooLongError(waitedMs)
+      : proposalTimeoutError(false, waitedMs);
+  }
+
   #submitOwn(nowMs: number): void {
-    const { id, raft } = this.#deps;
-    const { term, leader } = raft;
+    const { term, leader } = this.#deps.raft;
     if (leader === null) return;
     if (this.missingVoterCount > 0) {
       this.#retryAtMs = nowMs + retryMs;
       return;
     }
-    this.#unsentOwnBytes = 0;
+    const proposals = this.#proposals;
+    if (this.#throttle !== null) this.#submitThrottled(this.#throttle, leader, nowMs);
     // A batch that is rejected synchronously is requeued, so check the retry time on every pass.
-    while (this.#proposals.hasUnsent && nowMs >= this.#retryAtMs) {
-      const { batch, commands, lastSequenceNumber } = this.#proposals.takeBatch(
-        term,
-        batchBytesMax,
-      );
-      if (leader === id) {
-        this.#append(id, { term, batch, commands }, nowMs);
-      } else {
-        const [sentAtMs, resendDelayMs] = [nowMs, resendMs];
-        const forwarded = {
-          batch,
-          commands,
-          lastSequenceNumber,
-          to: leader,
-          term,
-          sentAtMs,
-          resendDelayMs,
-          mayBeLost: false,
-        };
-        this.#forwardedBatches.push(forwarded);
-        this.#forward(forwarded);
+    while (proposals.hasUnsent && nowMs >= this.#retryAtMs) {
+      if (this.#throttle !== null || this.#isWindowFull) {
+        const urgent = proposals.takeUrgentBatch(term);
+        if (urgent !== null) this.#submitBatch(urgent, leader, nowMs, true);
+        return;
       }
+      this.#submitBatch(proposals.takeBatch(term, batchBytesMax), leader, nowMs);
     }
+  }
+
+  /** True if the next batch should wait for the outcome of earlier ones. */
+  get #isWindowFull(): boolean {
+    const { raft, memory } = this.#deps;
+    const { sentBytes } = this.#proposals;
+    if (raft.role !== 'leader' && sentBytes >= forwardWindowBytes) return true;
+    return sentBytes > 0 && sentBytes + 2 * batchBytesMax > memory.uncommittedBytes;
+  }
+
+  #submitThrottled(throttle: Throttle, leader: NodeId, nowMs: number): void {
+    const proposals = this.#proposals;
+    const { term } = this.#deps.raft;
+    const { retryAtMs, latestBatch } = throttle;
+    if (nowMs < retryAtMs) return;
+    if (latestBatch !== null && proposals.isBatchPending(latestBatch)) return;
+    const batch = proposals.takeBatch(term, batchBytesMax);
+    throttle.latestBatch = batch;
+    if (!proposals.hasUnsent) this.#throttle = null;
+    this.#submitBatch(batch, leader, nowMs);
+  }
+
+  #submitBatch(
+    { batch, commands, lastSequenceNumber }: ProposalBatch,
+    leader: NodeId,
+    nowMs: number,
+    isUrgent = false,
+  ): void {
+    const { id, raft } = this.#deps;
+    const { term } = raft;
+    if (leader === id) return this.#append(id, { term, batch, commands }, nowMs, isUrgent);
+    const forwarded = {
+      batch,
+      commands,
+      lastSequenceNumber,
+      to: leader,
+      term,
+      sentAtMs: nowMs,
+      resendDelayMs: resendMs,
+      mayBeLost: false,
+    };
+    this.#forwardedBatches.push(forwarded);
+    this.#forward(forwarded);
   }
 
   #forward({ to, term, batch, commands }: ForwardedBatch): void {
@@ -375,6 +482,7 @@ export class Writes {
     from: NodeId,
     { term, batch, commands }: Pick<Forward, 'term' | 'batch' | 'commands'>,
     nowMs: number,
+    isUrgent = false,
   ): void {
     const { id, raft, diskSpace, links, quota, clusterTime } = this.#deps;
     const forward = { from, term, batch };
@@ -389,7 +497,7 @@ export class Writes {
       return this.#refuse(forward, knowsQuota ? 'quota' : 'diskFull', nowMs);
     }
     const isLogFull = raft.role === 'leader' && this.#deps.snapshotWriter.isLogFull;
-    if (isLogFull && isLargeBatch(commands.map(({ length }) => length))) {
+    if (isLogFull && !isUrgent && isLargeBatch(commands.map(({ length }) => length))) {
       return this.#refuse(forward, 'overloaded', nowMs);
     }
     const requestId = ++this.#lastProposalRef;

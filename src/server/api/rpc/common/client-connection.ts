@@ -13,6 +13,8 @@ import type { Cancel, ClientNode, Lane, NodeHandle } from '../../../node/index.t
 import { audit } from '../auth/audit.ts';
 import type { ClientPermissions } from '../auth/permissions.ts';
 import { operatorRequirementText, permissionDenied, type Scope } from '../auth/scope.ts';
+import type { ClientMemory } from '../memory/account.ts';
+import { estimates } from '../memory/estimates.ts';
 
 /**
  * The limits that a server enforces on clients. The defaults come from `limits`; flags and tests
@@ -76,6 +78,8 @@ export type ClientConnectionDeps = {
   /** Called when the connection is no longer at capacity. It must only schedule work. */
   readonly onCapacity: () => void;
   readonly waitCounter: WaitCounter;
+  /** The memory of the transport's connection, which its owner closes. */
+  readonly memory: ClientMemory;
   readonly lane: Lane;
   readonly logger: Logger;
   readonly errors: InternalErrors;
@@ -94,8 +98,10 @@ export type ClientConnectionDeps = {
  */
 export class ClientConnection {
   readonly limits: ServerLimits;
+  readonly memory: ClientMemory;
   readonly #deps: ClientConnectionDeps;
-  readonly #openWaits = new Set<AbandonableWait>();
+  /** The open waits, with their estimated bytes. */
+  readonly #openWaits = new Map<AbandonableWait, number>();
   #permissions: ClientPermissions;
   #author: Author;
   #unwatchPermissions: Cancel | null = null;
@@ -111,6 +117,7 @@ export class ClientConnection {
 
   constructor(deps: ClientConnectionDeps) {
     this.limits = deps.limits;
+    this.memory = deps.memory;
     this.#deps = deps;
     this.#permissions = deps.permissions;
     this.#author = { name: deps.permissions.name, address: deps.address };
@@ -265,10 +272,11 @@ export class ClientConnection {
   }
 
   /** Registers a wait until `unregisterWait` is called. Returns false if a limit on waits is reached. */
-  registerWait(wait: AbandonableWait): boolean {
+  registerWait(wait: AbandonableWait, bytes: number = estimates.wait): boolean {
     if (this.#openWaits.size >= this.limits.watchersPerConnectionMax) return false;
     if (this.#deps.waitCounter.waitCount >= this.limits.watchersMax) return false;
-    this.#openWaits.add(wait);
+    if (!this.memory.streams.tryReserve(bytes)) return false;
+    this.#openWaits.set(wait, bytes);
     this.#deps.waitCounter.waitCount += 1;
     assert(
       this.#openWaits.size <= this.limits.watchersPerConnectionMax,
@@ -278,7 +286,11 @@ export class ClientConnection {
   }
 
   unregisterWait(wait: AbandonableWait): void {
-    if (this.#openWaits.delete(wait)) this.#deps.waitCounter.waitCount -= 1;
+    const bytes = this.#openWaits.get(wait);
+    if (bytes === undefined) return;
+    this.#openWaits.delete(wait);
+    this.#deps.waitCounter.waitCount -= 1;
+    this.memory.streams.release(bytes);
   }
 
   /**
@@ -289,9 +301,8 @@ export class ClientConnection {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#unwatchPermissions?.();
-    const waiting = [...this.#openWaits];
-    this.#openWaits.clear();
-    this.#deps.waitCounter.waitCount -= waiting.length;
+    const waiting = [...this.#openWaits.keys()];
+    for (const wait of waiting) this.unregisterWait(wait);
     for (const wait of waiting) wait.abandon();
   }
 }

@@ -1,0 +1,238 @@
+import { assert, limits } from '../../../../base/index.ts';
+import type { Clock } from '../../../../io/interfaces/index.ts';
+
+/** A reservation that has not been granted yet. Cancelling a granted one has no effect. */
+export type MemoryWait = { readonly cancel: () => void };
+
+export type MemoryPoolDeps = {
+  readonly bytesMax: number;
+  /** A share stops growing at this size, or at half of the pool if that is less. */
+  readonly shareBytesMax: number;
+  readonly clock: Pick<Clock, 'now' | 'soon'>;
+  /** Called when a connection starts to wait, or fills the pool without having waited. */
+  readonly onContended: () => void;
+  readonly onException: (error: unknown) => void;
+};
+
+type Waiter = { readonly bytes: number; readonly onGranted: () => void };
+
+const countIfLight = (bytes: number): number => (bytes <= limits.lightClientBytes ? bytes : 0);
+
+/**
+ * The memory for one stage of all clients' requests.
+ *
+ * A reservation of any size is granted while the pool is below its limit, so a large one cannot
+ * starve, and the pool exceeds its limit by at most one of them. Connections that hold little have
+ * another quarter of the limit to themselves.
+ */
+export class MemoryPool {
+  readonly bytesMax: number;
+  readonly shareBytesMax: number;
+  usedBytes = 0;
+  /** The part of `usedBytes` that belongs to connections within `limits.lightClientBytes`. */
+  lightBytes = 0;
+  readonly #deps: MemoryPoolDeps;
+  /**
+   * The waiting shares, by descending `turn`. This is weighted fair queuing: every connection gets
+   * the same number of bytes, so a small reservation overtakes large ones.
+   */
+  readonly #queue: MemoryShare[] = [];
+  /** The bytes that a connection would have been granted if it had always been waiting. */
+  #fairBytes = 0;
+  #isScheduled = false;
+
+  constructor(deps: MemoryPoolDeps) {
+    this.bytesMax = deps.bytesMax;
+    this.shareBytesMax = Math.min(deps.shareBytesMax, deps.bytesMax / 2);
+    this.#deps = deps;
+  }
+
+  get waitingCount(): number {
+    return this.#queue.length;
+  }
+
+  get isFull(): boolean {
+    return this.usedBytes >= this.bytesMax;
+  }
+
+  onCharged(): void {
+    if (this.isFull) this.#deps.onContended();
+  }
+
+  enqueue(share: MemoryShare, bytes: number): void {
+    share.turn = Math.max(share.turn, this.#fairBytes) + bytes;
+    this.#queue.splice(this.#findPosition(share.turn), 0, share);
+    this.#deps.onContended();
+    this.schedule();
+  }
+
+  remove(share: MemoryShare): void {
+    this.#queue.splice(this.#queue.indexOf(share, this.#findPosition(share.turn)), 1);
+  }
+
+  /** Grants in a later iteration, because memory is released in the middle of other work. */
+  schedule(): void {
+    if (this.#isScheduled || this.#queue.length === 0 || this.isFull) return;
+    this.#isScheduled = true;
+    this.#deps.clock.soon(this.#grant);
+  }
+
+  /** Returns the index of the first share whose turn is not after `turn`. */
+  #findPosition(turn: number): number {
+    let [low, high] = [0, this.#queue.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#queue[middle] as MemoryShare).turn > turn) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  readonly #grant = (): void => {
+    const { clock, onException } = this.#deps;
+    const endMs = clock.now() + limits.requestSliceMs;
+    for (let count = 0; count < limits.memoryGrantsPerSlice && !this.isFull; count++) {
+      const share = this.#queue.pop();
+      if (share === undefined) break;
+      const sharers = this.#queue.length + 1;
+      const { turn } = share;
+      const { bytes, onGranted } = share.grantFirst();
+      // A connection that waits alone takes nothing from others, and builds up no debt.
+      this.#fairBytes = Math.max(this.#fairBytes + bytes / sharers, sharers === 1 ? turn : 0);
+      try {
+        onGranted();
+      } catch (error) {
+        onException(error);
+      }
+      if (clock.now() >= endMs) break;
+    }
+    this.#isScheduled = false;
+    this.schedule();
+  };
+}
+
+/** One connection's part of a pool. */
+export class MemoryShare {
+  /** The position in the pool's queue. Only the pool uses it. */
+  turn = 0;
+  readonly #pool: MemoryPool;
+  #usedBytes = 0;
+  #waiters: Set<Waiter> | null = null;
+  #isQueued = false;
+  #isClosed = false;
+
+  constructor(pool: MemoryPool) {
+    this.#pool = pool;
+  }
+
+  get usedBytes(): number {
+    return this.#usedBytes;
+  }
+
+  get isWaiting(): boolean {
+    return this.#waiters !== null;
+  }
+
+  /** True if this share or its pool is at its limit. */
+  get isFull(): boolean {
+    return this.#isAtLimit || this.#pool.isFull;
+  }
+
+  /** Returns true if `tryReserve` would succeed. */
+  canReserve(bytes: number): boolean {
+    if (this.#waiters !== null) return false;
+    const pool = this.#pool;
+    const total = this.#usedBytes + bytes;
+    if (total <= limits.guaranteedClientBytes) return true;
+    if (!pool.isFull && pool.waitingCount === 0 && !this.#isAtLimit) return true;
+    return total <= limits.lightClientBytes && pool.lightBytes + bytes <= pool.bytesMax / 4;
+  }
+
+  /** Reserves `bytes` if that is possible without waiting. */
+  tryReserve(bytes: number): boolean {
+    if (!this.canReserve(bytes)) return false;
+    this.#add(bytes);
+    return true;
+  }
+
+  /**
+   * Reserves `bytes` when it is this connection's turn, and then calls `onGranted`, never before
+   * returning. The waits of one share are granted in order.
+   */
+  wait(bytes: number, onGranted: () => void): MemoryWait {
+    const waiter = { bytes, onGranted };
+    if (!this.#isClosed) {
+      this.#waiters ??= new Set();
+      this.#waiters.add(waiter);
+      this.#enqueue();
+    }
+    return { cancel: () => this.#cancel(waiter) };
+  }
+
+  /** Counts memory that is already allocated, or that must not wait. */
+  charge(bytes: number): void {
+    this.#add(bytes);
+    this.#pool.onCharged();
+  }
+
+  release(bytes: number): void {
+    this.#add(-bytes);
+    if (this.#waiters !== null) this.#enqueue();
+    this.#pool.schedule();
+  }
+
+  /** Releases everything and cancels all waits. Later calls count nothing. */
+  close(): void {
+    this.#waiters = null;
+    this.#dequeue();
+    this.release(this.#usedBytes);
+    this.#isClosed = true;
+  }
+
+  /** Reserves the memory of the first waiter, and returns that waiter. Only the pool calls this. */
+  grantFirst(): Waiter {
+    const waiter = this.#firstWaiter;
+    assert(waiter !== undefined, 'a share in the queue must have a waiter');
+    this.#isQueued = false;
+    this.#add(waiter.bytes);
+    this.#cancel(waiter);
+    this.#enqueue();
+    return waiter;
+  }
+
+  get #isAtLimit(): boolean {
+    return this.#usedBytes >= this.#pool.shareBytesMax;
+  }
+
+  get #firstWaiter(): Waiter | undefined {
+    return this.#waiters?.values().next().value;
+  }
+
+  #add(bytes: number): void {
+    if (this.#isClosed) return;
+    const before = this.#usedBytes;
+    this.#usedBytes += bytes;
+    assert(this.#usedBytes >= 0, 'N3: a connection must not release more memory than it reserved');
+    this.#pool.usedBytes += bytes;
+    this.#pool.lightBytes += countIfLight(this.#usedBytes) - countIfLight(before);
+  }
+
+  #enqueue(): void {
+    if (this.#isQueued || this.#isAtLimit) return;
+    const waiter = this.#firstWaiter;
+    if (waiter === undefined) return;
+    this.#isQueued = true;
+    this.#pool.enqueue(this, waiter.bytes);
+  }
+
+  #dequeue(): void {
+    if (this.#isQueued) this.#pool.remove(this);
+    this.#isQueued = false;
+  }
+
+  #cancel(waiter: Waiter): void {
+    if (this.#waiters?.delete(waiter) !== true || this.#waiters.size > 0) return;
+    this.#waiters = null;
+    this.#dequeue();
+  }
+}

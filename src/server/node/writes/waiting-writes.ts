@@ -1,0 +1,80 @@
+import { type ClusterError, limits, Ring } from '../../../base/index.ts';
+import type { Author, Command, InSession } from '../../../core/tree/index.ts';
+import type { ProposalWaiter } from '../types.ts';
+
+export type Write = {
+  readonly command: Command;
+  readonly waiter: ProposalWaiter;
+  readonly inSession: InSession;
+  readonly author: Author | null;
+  readonly arrivedAtMs: number;
+};
+
+/**
+ * The writes that wait, in order of arrival, until earlier writes have an outcome and release their
+ * share of the quota or of the proposal queue. They have not been submitted, so a failure has no
+ * effect. Their memory belongs to the requests, which hold it until the waiter is called.
+ */
+export class WaitingWrites {
+  readonly #writes = new Ring<Write>(0);
+
+  get size(): number {
+    return this.#writes.endIndex - this.#writes.firstIndex;
+  }
+
+  get isFull(): boolean {
+    return this.size >= limits.waitingWritesMax;
+  }
+
+  get oldest(): Write | null {
+    return this.#writes.at(this.#writes.firstIndex);
+  }
+
+  add(write: Write): void {
+    this.#writes.push(write);
+  }
+
+  removeOldest(): void {
+    this.#writes.shift();
+  }
+
+  /** Fails the writes that arrived at or before `atMs`, and returns their number. */
+  failArrivedBy(atMs: number, createError: () => ClusterError): number {
+    const failed: Write[] = [];
+    for (
+      let write = this.oldest;
+      write !== null && write.arrivedAtMs <= atMs;
+      write = this.oldest
+    ) {
+      this.removeOldest();
+      failed.push(write);
+    }
+    if (failed.length === 0) return 0;
+    const error = createError();
+    for (const { waiter } of failed) waiter.onFailed(error);
+    return failed.length;
+  }
+}
+
+/**
+ * Returns true for a command with which the cluster maintains itself. These are few and small, and
+ * pass the writes of clients: a late expiry or lease deadline would affect every client.
+ */
+export function isClusterCommand({ command, author }: Write): boolean {
+  if (author !== null) return false;
+  switch (command.kind) {
+    case 'expire':
+    case 'checkpoint':
+    case 'publish':
+    case 'found':
+    case 'raiseVersion':
+      return true;
+    case 'set':
+    case 'delete':
+      return command.path.startsWith('/ctl/');
+    case 'etcd':
+      return command.action.kind === 'compact' || command.action.kind === 'enable';
+    default:
+      return false;
+  }
+}
