@@ -234,7 +234,7 @@ export class Campaign {
 
   async #waitForWatches(revision: number): Promise<void> {
     const behind = () =>
-      this.recorder.watches.flatMap(({ workload, notes }) => {
+      this.recorder.watches.flatMap(({ workload, receivedItems: notes }) => {
         const last = notes.at(-1);
         const told = last?.kind === 'event' ? last.event.revision : 0;
         const isOver = last !== undefined && last.kind !== 'event';

@@ -116,7 +116,9 @@ function summarise({ operations, watches }: Recorder) {
   return {
     operations: operations.length,
     ...figures,
-    events: watches.flatMap(({ notes }) => notes).filter(({ kind }) => kind === 'event').length,
+    events: watches
+      .flatMap(({ receivedItems: notes }) => notes)
+      .filter(({ kind }) => kind === 'event').length,
     /** The longest period in which no operation that needs a quorum succeeded. */
     longestOutageMs: Math.round(gaps.reduce((most, ms) => Math.max(most, ms), 0)),
   };

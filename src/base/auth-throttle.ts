@@ -54,7 +54,7 @@ export class AuthThrottle {
     return delayMs;
   }
 
-  get size(): number {
+  get trackedAddressCount(): number {
     return this.#failuresByAddress.size;
   }
 

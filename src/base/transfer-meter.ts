@@ -31,18 +31,18 @@ export class TransferMeter {
     if (isFirst && this.#pendingBytes === 0) return false;
     const nowMs = this.#now();
     if (isFirst) {
-      if (!this.#wasLastMessageSlow) this.#restart(nowMs);
+      if (!this.#wasLastMessageSlow) this.#startReportInterval(nowMs);
       this.#wasLastMessageSlow = false;
     }
     this.#unreportedBytes += bytes;
     if (this.#unreportedBytes < limits.progressBytesMin) return false;
     if (nowMs - this.#reportedAtMs < limits.progressEveryMs) return false;
-    this.#restart(nowMs);
+    this.#startReportInterval(nowMs);
     this.#wasLastMessageSlow = true;
     return true;
   }
 
-  #restart(nowMs: number): void {
+  #startReportInterval(nowMs: number): void {
     this.#reportedAtMs = nowMs;
     this.#unreportedBytes = 0;
   }

@@ -52,7 +52,8 @@ export function usageText(groups: readonly CommandGroup[]): string {
     for (const verb of commands) {
       const shown = formatArguments(verb);
       // One long entry would widen the column for all commands.
-      const words = shown.length > termMax ? verb.args.map(formatArgument).join(' ') : shown;
+      const words =
+        shown.length > termMax ? verb.argumentNames.map(formatArgument).join(' ') : shown;
       terms.set(verb.name, `${verb.name} ${words}`.trimEnd());
       program.command(verb.name).summary(verb.summary).helpGroup(`${title}:`);
     }

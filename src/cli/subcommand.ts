@@ -53,7 +53,7 @@ export type CommandContext = {
 export type Subcommand = {
   readonly name: string;
   /** The argument names. Brackets mark an optional argument, and trailing dots a variadic one. */
-  readonly args: readonly string[];
+  readonly argumentNames: readonly string[];
   /** True if the first argument is an action. `--` then protects only the next word. */
   readonly takesAction?: boolean;
   /** True if a program follows the first argument and `--`. */
@@ -82,13 +82,13 @@ export type Subcommand = {
 export type CommandGroup = { readonly title: string; readonly commands: readonly Subcommand[] };
 
 /** Formats a subcommand's arguments for its usage line. */
-export const formatArguments = ({ args, usage }: Subcommand): string =>
+export const formatArguments = ({ argumentNames: args, usage }: Subcommand): string =>
   usage ?? args.map(formatArgument).join(' ');
 
 /** Formats an argument name in commander's syntax. */
 export const formatArgument = (name: string): string => (name.startsWith('[') ? name : `<${name}>`);
 
 /** Returns true if the subcommand accepts `count` arguments. */
-export const takesArguments = ({ args }: Subcommand, count: number): boolean =>
+export const takesArguments = ({ argumentNames: args }: Subcommand, count: number): boolean =>
   count >= args.filter((name) => !name.startsWith('[')).length &&
   (count <= args.length || args.at(-1)?.includes('...') === true);

@@ -46,10 +46,10 @@ export type Terminal = {
   readonly findTtyPrompt?: () => Terminal['prompt'];
   /** Writes a line to standard error. */
   readonly printError: (line: string) => void;
-  /** Aborted when the user presses Ctrl-C, unless `takeSignals` is active. */
+  /** Aborted when the user presses Ctrl-C, unless `interceptSignals` is active. */
   readonly interrupted: AbortSignal;
   /** Sends terminating signals to the handler instead, and returns a function that removes it. */
-  readonly takeSignals: (handler: (signal: TerminatingSignal) => void) => () => void;
+  readonly interceptSignals: (handler: (signal: TerminatingSignal) => void) => () => void;
   /**
    * Starts a program with this process's standard streams, and with `env` added to the environment.
    *
@@ -70,7 +70,7 @@ export class ClosedOutput extends Error {
 }
 
 /** Creates the terminal of this process. */
-export function processTerminal({ interrupted, takeSignals }: Signals): Terminal {
+export function processTerminal({ interrupted, interceptSignals }: Signals): Terminal {
   const isStderrTty = isatty(2);
   let isShown = false;
   let failure: Error | null = null;
@@ -110,10 +110,10 @@ export function processTerminal({ interrupted, takeSignals }: Signals): Terminal
     prompt: isStderrTty && isatty(0) ? prompt : undefined,
     findTtyPrompt: () => (isStderrTty && hasControllingTty() ? promptOnTty : undefined),
     interrupted,
-    takeSignals,
+    interceptSignals,
     startProgram: (words, env, needsTerminal) =>
       startChild(words, { ...process.env, ...env }, 'inherit', needsTerminal),
-    runEditor: (editor, file) => runEditor(editor, file, takeSignals),
+    runEditor: (editor, file) => runEditor(editor, file, interceptSignals),
   };
 }
 

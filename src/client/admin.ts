@@ -224,7 +224,8 @@ export class Admin {
       ...callOptions
     } = captureOptions(options, entriesRules);
     const position = { epochId, after: { index, term } as LogPosition };
-    const defaultTimeoutMs = this.#requests.timeoutMs + Math.min(waitMs, limits.feedWaitMsMax);
+    const defaultTimeoutMs =
+      this.#requests.defaultTimeoutMs + Math.min(waitMs, limits.feedWaitMsMax);
     const request = { kind: 'entries', ...position, waitMs, bytesMax, replica } as const;
     const action = `Cannot read the log after ${index}`;
     const reply = await this.#send(action, request, callOptions, { defaultTimeoutMs });
@@ -241,7 +242,7 @@ export class Admin {
   async state(options: EventOptions = {}): Promise<LogState> {
     return new SnapshotDownload({
       ...this.#requests.deps,
-      timeoutMs: this.#requests.timeoutMs,
+      timeoutMs: this.#requests.defaultTimeoutMs,
       signal: captureOptions(options, loopRules).signal,
     }).open();
   }

@@ -252,7 +252,7 @@ export class Client extends Namespace {
    * waits for locks are not awaited. Returns `false` if the timeout passed first.
    */
   async drain(options: DrainOptions = {}): Promise<boolean> {
-    const { timeoutMs = this.#requests.timeoutMs } = captureOptions(options, drainRules);
+    const { timeoutMs = this.#requests.defaultTimeoutMs } = captureOptions(options, drainRules);
     checkDuration(timeoutMs, 'timeoutMs');
     this.#components.drainController.abort();
     return this.#requests.pendingWork.drain(timeoutMs);
@@ -267,7 +267,7 @@ export class Client extends Namespace {
   close(options: CloseOptions): Promise<void>;
   close(): Promise<void>;
   close(options?: CloseOptions): Promise<void> {
-    const { drain, timeoutMs = this.#requests.timeoutMs } = captureCloseOptions(options);
+    const { drain, timeoutMs = this.#requests.defaultTimeoutMs } = captureCloseOptions(options);
     if (drain === true && this.#closePromise === null) {
       this.#drainPromise ??= this.#drainAndClose(checkDuration(timeoutMs, 'timeoutMs'));
       return this.#drainPromise;

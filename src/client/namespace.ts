@@ -438,7 +438,7 @@ export class Namespace {
    */
   async renew(lease: Lease | number, options: CallOptions = {}): Promise<number | null> {
     const captured = captureOptions(options, callRules);
-    return this.#leases.queryRemainingMs(
+    return this.#leases.renewOrQueryRemainingMs(
       `Cannot renew lease ${toLeaseId(lease)}`,
       lease,
       true,
@@ -480,7 +480,7 @@ export class Namespace {
     const lock = await this.lock(path, options);
     const held = { path: this.#prefix.prependToDirectory(path || '/'), lock };
     return this.#requests.pendingWork.track(() =>
-      this.#components.heldLocks.run(held, () => runWithLock(lock, work)),
+      this.#components.heldLocks.runMarkedAsHeld(held, () => runWithLock(lock, work)),
     );
   }
 
@@ -650,7 +650,7 @@ export class Namespace {
    * @throws ERR_NO_LEADER or ERR_TIMEOUT if no majority is available.
    */
   async revision(options: CallOptions = {}): Promise<number> {
-    return this.#requests.revision(captureOptions(options, callRules));
+    return this.#requests.fetchRevision(captureOptions(options, callRules));
   }
 
   /** An alias of `revision`. */

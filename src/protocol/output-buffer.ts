@@ -55,7 +55,7 @@ export class OutputBuffer {
   }
 
   writeBytes(bytes: Uint8Array): void {
-    const at = this.skip(bytes.length);
+    const at = this.reserveAndAdvance(bytes.length);
     this.bytes.set(bytes, at);
   }
 
@@ -65,7 +65,7 @@ export class OutputBuffer {
   }
 
   /** Reserves `length` bytes and returns their offset. */
-  skip(length: number): number {
+  reserveAndAdvance(length: number): number {
     if (this.writeOffset + length > this.bytes.length) this.#grow(length);
     const { writeOffset } = this;
     this.writeOffset = writeOffset + length;

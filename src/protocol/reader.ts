@@ -92,11 +92,11 @@ export class Reader {
   }
 
   /** Records have no header in this format. */
-  list<T>(read: () => T): T {
+  decodeInList<T>(read: () => T): T {
     return read();
   }
 
-  recordKind(): number {
+  readRecordKind(): number {
     return this.u8();
   }
 

@@ -46,11 +46,11 @@ type RecordWriter = {
   /** Announces a record of `length` fields. */
   readonly beginList: (length: number) => void;
   /** Writes the kind or magic string that starts a record. */
-  readonly recordTag: (item: number | string) => void;
+  readonly writeRecordTag: (item: number | string) => void;
 };
 type RecordReader = {
-  readonly list: <T>(read: () => T) => T;
-  readonly recordKind: () => number;
+  readonly decodeInList: <T>(read: () => T) => T;
+  readonly readRecordKind: () => number;
   readonly fail: (reason: string) => never;
 };
 
@@ -82,8 +82,8 @@ export function createTableHelpers<To extends RecordWriter, From extends RecordR
       write(to: To, value: RecordOf<F>, first?: string | number, second?: number): void {
         const length = parts.length - (last.length === 0 ? 0 : countOmitted(value, to));
         to.beginList(length + (first === undefined ? 0 : 1) + (second === undefined ? 0 : 1));
-        if (first !== undefined) to.recordTag(first);
-        if (second !== undefined) to.recordTag(second);
+        if (first !== undefined) to.writeRecordTag(first);
+        if (second !== undefined) to.writeRecordTag(second);
         for (let i = 0; i < length; i++) {
           const part = parts[i] as (typeof parts)[number];
           part.write(to, value[part.name]);
@@ -133,7 +133,7 @@ export function createTableHelpers<To extends RecordWriter, From extends RecordR
       customDecoder?: CustomDecoder<F>,
     ): FieldCodec<RecordOf<F>, To, From> {
       const { write, read } = fields(table, customDecoder);
-      return { write, read: (from) => from.list(() => read(from)) };
+      return { write, read: (from) => from.decodeInList(() => read(from)) };
     },
 
     /** Defines a kind of record. Its number must never be reused. */
@@ -158,7 +158,7 @@ export function createTableHelpers<To extends RecordWriter, From extends RecordR
           const { write, number } = kindOf(value as OneOf<K>);
           write(to, value as OneOf<K>, number);
         },
-        read: (from) => from.list(() => read(from.recordKind(), from)),
+        read: (from) => from.decodeInList(() => read(from.readRecordKind(), from)),
       };
     },
   };

@@ -15,13 +15,13 @@ export class Writer extends OutputBuffer {
   }
 
   u32(value: number): void {
-    const at = this.skip(4);
+    const at = this.reserveAndAdvance(4);
     writeU32At(this.bytes, at, value);
   }
 
   /** Writes an integer from 0 to 2^53 - 1 as a u64. */
   u64(value: number): void {
-    const at = this.skip(8);
+    const at = this.reserveAndAdvance(8);
     writeU64At(this.bytes, at, value);
   }
 
@@ -34,7 +34,7 @@ export class Writer extends OutputBuffer {
 
   /** Writes an ASCII string without a length prefix. */
   ascii(text: string): void {
-    let at = this.skip(text.length);
+    let at = this.reserveAndAdvance(text.length);
     const { bytes } = this;
     for (let i = 0; i < text.length; i++) bytes[at++] = text.charCodeAt(i);
   }
@@ -56,7 +56,7 @@ export class Writer extends OutputBuffer {
   beginList(): void {}
 
   /** Writes the kind or magic string that starts a record. */
-  recordTag(item: number | string): void {
+  writeRecordTag(item: number | string): void {
     if (typeof item === 'string') this.ascii(item);
     else this.u8(item);
   }

@@ -32,7 +32,7 @@ async function bootstrapFromFirst(cluster: SimCluster): Promise<void> {
   for (let i = 1; i < voters + spares; i++) {
     const machine = cluster.addMachine();
     if (machine === null) break;
-    cluster.start(machine);
+    cluster.startMachine(machine);
     if (i < voters) await cluster.operatorClient.set(slotPath(`${i}`), '', -1);
   }
 }
@@ -45,6 +45,6 @@ function startAll(cluster: SimCluster): void {
   const { voters, spares } = cluster.plan.shape;
   for (let i = 0; i < voters + spares; i++) {
     const machine = cluster.addMachine();
-    if (machine !== null) cluster.start(machine);
+    if (machine !== null) cluster.startMachine(machine);
   }
 }

@@ -230,20 +230,20 @@ export class SimCluster {
     return this.addresses.filter((address) => address !== machine.address);
   }
 
-  start(machine: Machine): void {
+  startMachine(machine: Machine): void {
     machine.start(this.backupStore === null ? this.getOtherAddresses(machine) : []);
   }
 
-  startLater(machine: Machine, ms: number): void {
-    this.world.after(ms, () => this.start(machine));
+  startMachineLater(machine: Machine, ms: number): void {
+    this.world.after(ms, () => this.startMachine(machine));
   }
 
   /** Kills the process or cuts the power, and restarts the machine after `afterMs`. */
-  restart(machine: Machine, how: 'kill' | 'cutPower', afterMs: number): void {
+  crashAndRestart(machine: Machine, how: 'kill' | 'cutPower', afterMs: number): void {
     this.faultedMachines.add(machine);
     this.coverageCounts[how === 'kill' ? 'crashes' : 'powerCuts']++;
     machine[how]();
-    this.startLater(machine, afterMs);
+    this.startMachineLater(machine, afterMs);
   }
 
   /** Blocks the directions in `shape` for `forMs`. */
@@ -267,7 +267,7 @@ export class SimCluster {
    * Kills the machines and changes their addresses. Exactly two machines swap addresses; otherwise
    * each gets a free one.
    */
-  changeAddresses(machines: readonly Machine[]): void {
+  killAndChangeAddresses(machines: readonly Machine[]): void {
     const [first, second] = machines;
     for (const machine of machines) machine.kill();
     if (first !== undefined && second !== undefined && machines.length === 2) {
@@ -483,6 +483,6 @@ export class SimCluster {
       this.rollbackChecker.onDataDirectoryAbandoned();
       machine.loseDataDirectory();
     }
-    this.startLater(machine, restartMs);
+    this.startMachineLater(machine, restartMs);
   }
 }

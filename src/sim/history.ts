@@ -228,8 +228,8 @@ export type WatchRecord = {
   readonly glob: string;
   /** `null` starts at the current revision, which is at least `floor`. */
   readonly from: number | null;
-  readonly floor: number;
-  readonly notes: WatchItem[];
+  readonly highestSeenRevisionAtStart: number;
+  readonly receivedItems: WatchItem[];
 };
 
 /** A client that relies on a lease, from its own point of view. Times are in simulated time. */
@@ -345,15 +345,15 @@ export class ClientHistory {
       workload,
       glob,
       from,
-      floor: this.#highestSeenRevision,
-      notes: [],
+      highestSeenRevisionAtStart: this.#highestSeenRevision,
+      receivedItems: [],
     };
     this.watches.push(record);
     return record;
   }
 
   recordWatchItem(watch: WatchRecord, note: WatchItem): void {
-    watch.notes.push(note);
+    watch.receivedItems.push(note);
     if (note.kind === 'event' && note.event.revision > this.#highestSeenRevision) {
       this.#highestSeenRevision = note.event.revision;
     }

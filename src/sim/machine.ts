@@ -130,7 +130,7 @@ export class Machine {
    * ahead because each clock reading costs time on a slow machine.
    */
   get clockAheadMsMax(): number {
-    this.#clockAheadMsMax = Math.max(this.#clockAheadMsMax, this.#process?.aheadMs ?? 0);
+    this.#clockAheadMsMax = Math.max(this.#clockAheadMsMax, this.#process?.clockAheadMsMax ?? 0);
     return this.#clockAheadMsMax;
   }
 

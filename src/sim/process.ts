@@ -24,14 +24,14 @@ export class SimProcess implements Clock {
   readonly #world: World;
   readonly #clockPace: ClockPace;
   readonly #startedAtMs: number;
-  #clockReadMs: number;
+  #clockReadCostMs: number;
   #state: 'runs' | 'paused' | 'ended' = 'runs';
   /** Work that arrives before this time is queued. */
   #busyUntilMs = 0;
   /** The furthest that its clock was ever ahead of simulated time. */
-  aheadMs = 0;
+  clockAheadMsMax = 0;
   #clockJumpTotalMs = 0;
-  #isObserved = false;
+  #isClockReadFree = false;
   /** Set while it is paused with its clock stopped, like a suspended virtual machine. */
   #clockFrozenAtMs: number | null = null;
   /**
@@ -47,7 +47,7 @@ export class SimProcess implements Clock {
   constructor(world: World, clockPace = steadyPace) {
     this.#world = world;
     this.#clockPace = clockPace;
-    this.#clockReadMs = clockPace.pollMs;
+    this.#clockReadCostMs = clockPace.pollMs;
     this.#startedAtMs = world.nowMs;
   }
 
@@ -56,15 +56,15 @@ export class SimProcess implements Clock {
   }
 
   readonly now = (): number => {
-    if (this.#isObserved) return this.localMs;
+    if (this.#isClockReadFree) return this.localMs;
     const { startMs, rate } = this.#clockPace;
-    const pollMs = this.#clockReadMs;
+    const pollMs = this.#clockReadCostMs;
     const world = this.#world;
     let atMs = world.nowMs;
     if (pollMs > 0) {
       this.#busyUntilMs = Math.max(this.#busyUntilMs, atMs) + pollMs;
       atMs = this.#busyUntilMs;
-      this.aheadMs = Math.max(this.aheadMs, atMs - world.nowMs);
+      this.clockAheadMsMax = Math.max(this.clockAheadMsMax, atMs - world.nowMs);
     }
     return startMs + (atMs - this.#startedAtMs) * rate + this.#clockJumpTotalMs;
   };
@@ -72,7 +72,7 @@ export class SimProcess implements Clock {
   /** Like `now`, but for outside observers: reading it costs the process no time. */
   get localMs(): number {
     const { startMs, rate } = this.#clockPace;
-    const atMs = Math.max(this.#world.nowMs, this.#clockReadMs > 0 ? this.#busyUntilMs : 0);
+    const atMs = Math.max(this.#world.nowMs, this.#clockReadCostMs > 0 ? this.#busyUntilMs : 0);
     return startMs + (atMs - this.#startedAtMs) * rate + this.#clockJumpTotalMs;
   }
 
@@ -86,11 +86,11 @@ export class SimProcess implements Clock {
 
   /** Runs `inspect` for an outside observer. Clock readings inside it cost the process no time. */
   inspectWithoutClockCost<T>(inspect: () => T): T {
-    this.#isObserved = true;
+    this.#isClockReadFree = true;
     try {
       return inspect();
     } finally {
-      this.#isObserved = false;
+      this.#isClockReadFree = false;
     }
   }
 
@@ -156,7 +156,7 @@ export class SimProcess implements Clock {
 
   /** Removes the cost of clock readings. */
   removeClockReadCost(): void {
-    this.#clockReadMs = 0;
+    this.#clockReadCostMs = 0;
   }
 
   /** Moves the clock forward. A monotonic clock never goes back. */

@@ -153,7 +153,7 @@ export class Run {
     const { backupStore } = this.#cluster;
     const total = loss && backupStore && new TotalLoss(this.#cluster, loss, backupStore);
     // Await only when necessary, because the driver may start stepping immediately.
-    if (total) await total.prepare();
+    if (total) await total.initBackupStore();
     await bootstrap(this.#cluster);
     if (etcd !== undefined) await prepareEtcd(this.#cluster, etcd);
     total?.startStoreFaults();
@@ -173,23 +173,24 @@ export class Run {
       return;
     }
     this.#cluster.haveFaultsStopped = true;
-    let core = this.#heal();
+    let core = this.#healCoreMachines();
     const isAlive = await this.#checkProgress(core);
     if (isAlive && shape.halfCut) core = await this.#reconnectPartitioned(core);
-    const isDrained = isAlive && (await this.#tryDrain(core));
+    const isDrained = isAlive && (await this.#tryAwaitConvergence(core));
     this.#cluster.reportStateChanges();
-    this.#finish(isDrained);
+    this.#runFinalChecks(isDrained);
     const checksSlowLink = this.#plan.seed % slowLinkEveryRuns === 3;
-    if (checksSlowLink && isDrained && this.#hasNoLoss) await checkSlowLink(this.#cluster, core);
+    if (checksSlowLink && isDrained && this.#hasNoPermanentDataLoss)
+      await checkSlowLink(this.#cluster, core);
     this.#isOver = true;
   }
 
   #healAndCheckProgress(): Promise<boolean> {
     this.#cluster.haveFaultsStopped = true;
-    return this.#checkProgress(this.#heal());
+    return this.#checkProgress(this.#healCoreMachines());
   }
 
-  #finish(isDrained: boolean): void {
+  #runFinalChecks(isDrained: boolean): void {
     const { checkers, rollbackChecker, coverageCounts } = this.#cluster;
     if (rollbackChecker.permanentLossReason === null) {
       checkers.finish(isDrained);
@@ -207,8 +208,9 @@ export class Run {
         if (isBusy) this.#busyClientCount--;
         isBusy = false;
       };
-      runWorkload(this.#cluster, plan, process, this.#tasks(plan)).then(left, (error: unknown) =>
-        this.fail(error),
+      runWorkload(this.#cluster, plan, process, this.#selectedTasks(plan)).then(
+        left,
+        (error: unknown) => this.fail(error),
       );
       const { killedAfterMs, kind } = plan;
       if (killedAfterMs === null || !mayDie.has(kind)) continue;
@@ -230,7 +232,7 @@ export class Run {
   }
 
   /** Yields the tasks that the shrinker kept, and stops when the fault phase ends. */
-  *#tasks({ name, tasks }: WorkloadPlan): Generator<Task> {
+  *#selectedTasks({ name, tasks }: WorkloadPlan): Generator<Task> {
     for (const [i, task] of tasks.entries()) {
       if (this.#cluster.haveFaultsStopped) return;
       if (this.#planSubset !== null && !this.#planSubset.tasks.has(`${name}.${i}`)) continue;
@@ -242,11 +244,11 @@ export class Run {
    * Removes all faults and returns the core: the machines that must now make progress. Machines
    * that the quorum does not need may stay down.
    */
-  #heal(): readonly Machine[] {
+  #healCoreMachines(): readonly Machine[] {
     const cluster = this.#cluster;
     const { world, net, machines } = cluster;
     const { shape } = this.#plan;
-    const isBare = shape.bareCore && this.#hasNoLoss;
+    const isBare = shape.bareCore && this.#hasNoPermanentDataLoss;
     const spare = isBare ? this.#pickDispensableMachines() : new Set<Machine>();
     world.trace(
       () => `-- healed, without ${[...spare].map(({ name }) => name).join('') || 'none'}`,
@@ -267,8 +269,8 @@ export class Run {
       machine.disk.speed = isCalm ? { slowMs: 0.2, tailMs: 0 } : { slowMs: 4, tailMs: 50 };
       core.push(machine);
       if (machine.state === 'paused') machine.resume();
-      if (this.#isStranded(machine)) machine.kill();
-      if (machine.state === 'down') cluster.start(machine);
+      if (this.#hasNoUsableJoinAddress(machine)) machine.kill();
+      if (machine.state === 'down') cluster.startMachine(machine);
     }
     this.#replicas?.heal();
     this.#healedAtMs = world.nowMs;
@@ -285,7 +287,7 @@ export class Run {
    * Returns true if the machine is not a member and none of its attach addresses is in use. An
    * operator must then restart it with new ones.
    */
-  #isStranded({ joinAddresses, dataDirectoryOwner }: Machine): boolean {
+  #hasNoUsableJoinAddress({ joinAddresses, dataDirectoryOwner }: Machine): boolean {
     const { checkers, machines } = this.#cluster;
     if (dataDirectoryOwner !== null && checkers.membership.addresses.has(dataDirectoryOwner))
       return false;
@@ -296,7 +298,7 @@ export class Run {
   async #reconnectPartitioned(core: readonly Machine[]): Promise<readonly Machine[]> {
     const { machines, net } = this.#cluster;
     if (core.length === machines.length) return core;
-    await this.#checkStability();
+    await this.#checkLeadershipStable();
     net.healAll();
     const { checkers } = this.#cluster;
     const whole: Machine[] = [];
@@ -309,7 +311,7 @@ export class Run {
         continue;
       }
       whole.push(machine);
-      if (machine.state === 'down') this.#cluster.start(machine);
+      if (machine.state === 'down') this.#cluster.startMachine(machine);
     }
     return whole;
   }
@@ -319,7 +321,7 @@ export class Run {
    * it may hold only as many elections as the autopilot could request. (Such a fault caused six
    * hours of elections at Cloudflare in 2020.)
    */
-  async #checkStability(): Promise<void> {
+  async #checkLeadershipStable(): Promise<void> {
     const { tickMs, electionTimeoutTicks } = this.#plan.shape.timing;
     const timeoutMs = electionTimeoutTicks * tickMs;
     const { counts } = this.#cluster.checkers;
@@ -408,9 +410,9 @@ export class Run {
     );
   }
 
-  async #tryDrain(core: readonly Machine[]): Promise<boolean> {
+  async #tryAwaitConvergence(core: readonly Machine[]): Promise<boolean> {
     try {
-      await this.#drain(core);
+      await this.#awaitConvergence(core);
       return true;
     } catch (error) {
       if (error instanceof Violation && this.#isProgressImpossible(core)) return false;
@@ -421,7 +423,7 @@ export class Run {
   /**
    * Waits until all requests are answered, all watches have caught up, and all running nodes agree.
    */
-  async #drain(all: readonly Machine[]): Promise<void> {
+  async #awaitConvergence(all: readonly Machine[]): Promise<void> {
     const cluster = this.#cluster;
     const hasClones = cluster.coverageCounts.clones > 0;
     const core = hasClones ? all.filter((one) => !isOutOfReach(one, all)) : all;
@@ -441,7 +443,7 @@ export class Run {
       return true;
     };
     await this.#until(haveSameIndex, 'all nodes have the same applied index', drainWithinMs);
-    if (!this.#hasNoLoss) {
+    if (!this.#hasNoPermanentDataLoss) {
       // After a data loss, some nodes may have applied entries that are no longer committed, which
       // they only detect by comparing state digests. If no majority agrees, no node can know which
       // state is correct.
@@ -455,12 +457,13 @@ export class Run {
     await checkLeasesExpire(cluster, core);
     if (this.#plan.etcd !== undefined) await drainEtcdWatches(cluster);
     const { checkers } = cluster;
-    const areWatchesDrained = (): boolean => !this.#hasNoLoss || checkers.haveWatchesCaughtUp();
+    const areWatchesDrained = (): boolean =>
+      !this.#hasNoPermanentDataLoss || checkers.haveWatchesCaughtUp();
     await this.#until(areWatchesDrained, 'all watches have caught up', drainWithinMs);
   }
 
   /** True if no unavoidable data loss has occurred. */
-  get #hasNoLoss(): boolean {
+  get #hasNoPermanentDataLoss(): boolean {
     return this.#cluster.rollbackChecker.permanentLossReason === null;
   }
 

@@ -5,10 +5,10 @@ export function sampleStaleness(cluster: SimCluster): void {
   const { checkers, machines, rollbackChecker, world } = cluster;
   for (const machine of machines) {
     const { instanceId } = machine;
-    if (instanceId === null || !rollbackChecker.isChecked(instanceId)) continue;
+    if (instanceId === null || !rollbackChecker.shouldCheckInstance(instanceId)) continue;
     machine.callNode((node) => {
       // A paused node runs this callback later, so check again.
-      if (!rollbackChecker.isChecked(instanceId)) return;
+      if (!rollbackChecker.shouldCheckInstance(instanceId)) return;
       const { leader, membership } = node.status().raft;
       const { revision } = node.view();
       checkers.stalenessChecker.checkSample({

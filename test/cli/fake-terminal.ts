@@ -80,7 +80,7 @@ export class FakeTerminal implements Terminal {
     this.errorMessages.push(line);
   };
 
-  readonly takeSignals = (taker: (signal: TerminatingSignal) => void) => {
+  readonly interceptSignals = (taker: (signal: TerminatingSignal) => void) => {
     this.#signalHandler = taker;
     return () => {
       this.#signalHandler = null;

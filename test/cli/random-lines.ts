@@ -124,7 +124,7 @@ export function doozerLines(uri: string): fc.Arbitrary<string[]> {
     const flag = flagOf(verb);
     // The default admin port may belong to a real gateway on this machine.
     const admin = verb.flags?.some(({ name }) => name === 'admin') ? ['--admin=127.0.0.1:0'] : [];
-    const given = fc.tuple(...verb.args.map((name) => argumentArbitrary(verb, name)));
+    const given = fc.tuple(...verb.argumentNames.map((name) => argumentArbitrary(verb, name)));
     const odd = fc.array(fc.oneof(path, number, duration, anything), { maxLength: 4 });
     return fc
       .tuple(some(flag, 2), some(flag, 2), fc.oneof({ weight: 9, arbitrary: given }, odd))

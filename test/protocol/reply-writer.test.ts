@@ -9,7 +9,7 @@ function write(to, value): void {
     to.beginList(value.length);
     for (const item of value) write(to, item);
   } else if (value instanceof Uint8Array) to.binary(value);
-  else to.recordTag(value);
+  else to.writeRecordTag(value);
 }
 
 const isSame = (a: Uint8Array, b: Uint8Array) => Buffer.compare(a, b) === 0;

@@ -60,7 +60,7 @@ export class ScriptedCluster extends Stage {
     const machine = cluster.addMachine();
     if (machine === null) throw new Error('the cluster already has the maximum number of machines');
     await this.done(this.client.set(slotPath(`${cluster.machines.length - 1}`), '', -1));
-    cluster.start(machine);
+    cluster.startMachine(machine);
     await this.until(() => this.votes(machine.name) && this.haveCaughtUp());
     return machine.name;
   }

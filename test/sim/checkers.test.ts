@@ -97,7 +97,7 @@ test('feed: detects gaps, uncommitted entries and rejected positions', () => {
   copies.recordServed({ index: 0, term: 0 }, [at(1), at(2)]);
   copies.check([entries.sentinel, first, second]);
   expectViolation('feed', () => copies.recordServed({ index: 0, term: 0 }, [at(2)]));
-  expectViolation('feed', () => copies.onPositionRejected({ index: 1, term: 1 }));
+  expectViolation('feed', () => copies.failOnRejectedPosition({ index: 1, term: 1 }));
   copies.recordServed(first, [at(2, 3)]);
   expectViolation('feed', () => copies.check([entries.sentinel, first, second]));
 });

@@ -27,7 +27,7 @@ async function expectRecovered(script: ScriptedCluster): Promise<void> {
 test.each(orders)('recovers when all nodes move and restart in the order %s', async (order) => {
   const script = await ScriptedCluster.of(3);
   await script.write('before', 5);
-  script.cluster.changeAddresses(script.cluster.machines);
+  script.cluster.killAndChangeAddresses(script.cluster.machines);
   for (const name of order) {
     script.start(name);
     await script.pass(700);
@@ -43,12 +43,12 @@ test.each(orders)(
     const [off, ...others] = order;
     script.stop(off);
     await script.write('meanwhile');
-    script.cluster.changeAddresses([script.machine(others[0])]);
+    script.cluster.killAndChangeAddresses([script.machine(others[0])]);
     script.start(others[0]);
-    script.cluster.changeAddresses([script.machine(others[1])]);
+    script.cluster.killAndChangeAddresses([script.machine(others[1])]);
     script.start(others[1]);
     await script.until(() => script.leader !== null);
-    script.cluster.changeAddresses([script.machine(off)]);
+    script.cluster.killAndChangeAddresses([script.machine(off)]);
     script.start(off);
     await expectRecovered(script);
     expect(await script.read('meanwhile')).toBe('meanwhile');
@@ -59,7 +59,7 @@ test('a node that moved after a power cut keeps its id through an outage of its 
   const script = await ScriptedCluster.of(3);
   const id = script.id('A');
   script.cutPower('A');
-  script.cluster.changeAddresses([script.machine('A')]);
+  script.cluster.killAndChangeAddresses([script.machine('A')]);
   script.start('A');
   await script.pass(500);
   script.stop('B', 'C');
@@ -80,7 +80,7 @@ test('a moved node rejoins after all the members that it knew were replaced', as
   await script.remove('A');
   await script.remove('B');
   script.stop('B');
-  script.cluster.changeAddresses([script.machine('C')]);
+  script.cluster.killAndChangeAddresses([script.machine('C')]);
   script.start('C', [script.machine('D').address]);
   await script.until(() => script.machine('C').node?.status().raft.leader != null);
   expect(script.id('C')).toBe(id);
@@ -93,7 +93,7 @@ test.each(orders)(
     const [a, b, off] = order;
     await script.write('before');
     script.stop(off);
-    script.cluster.changeAddresses([script.machine(a), script.machine(b)]);
+    script.cluster.killAndChangeAddresses([script.machine(a), script.machine(b)]);
     // Start them without attach addresses.
     script.start(a, []);
     script.start(b, []);
@@ -113,7 +113,7 @@ test('a spare that was removed before receiving any data finds the sole voter at
   await script.remove('B');
   script.stop('A');
   script.heal();
-  script.cluster.changeAddresses([script.machine('A')]);
+  script.cluster.killAndChangeAddresses([script.machine('A')]);
   script.start('A', [spare.address]);
   const members = () => script.cluster.findLeader()?.node?.status().raft.membership.addresses;
   await script.until(() => members()?.has(script.id('B')) === true && script.haveCaughtUp());

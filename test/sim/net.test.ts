@@ -251,7 +251,7 @@ describe('a route between two machines', () => {
   test('loses the frames of a peer that has not noticed a one-sided reset', async () => {
     const stage = new Hosts();
     const [a, b] = await stage.pair();
-    stage.net.reset('a:1', 'b:1', 'a');
+    stage.net.resetPeerConnections('a:1', 'b:1', 'a');
     expect([a.peers, b.peers]).toEqual([[], [id('A')]]);
     b.sendNumbers('a', 1);
     await stage.until(() => a.peers.length > 0 && b.peers.length > 0);

@@ -206,7 +206,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     const copy = await copyAndRestart(script, 'A');
     await script.join();
     await script.write('w');
-    script.cluster.changeAddresses([script.machine('A')]);
+    script.cluster.killAndChangeAddresses([script.machine('A')]);
     script.putBack('A', copy);
     script.start('A');
     await script.until(
@@ -239,7 +239,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     await script.write('w');
     await script.until(() => script.haveCaughtUp());
     script.stop('A', 'B');
-    script.cluster.changeAddresses([script.machine('A'), script.machine('B')]);
+    script.cluster.killAndChangeAddresses([script.machine('A'), script.machine('B')]);
     script.putBack('A', copy);
     script.start('B');
     script.start('A');

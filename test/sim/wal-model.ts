@@ -207,7 +207,7 @@ export class WalModel {
     const recover = async (): Promise<RecoveredState> => {
       const wal = await open(new MountedDisk(this.disk, process));
       // A used data directory must refuse a new identity.
-      if (wal.identity === null) await wal.createIdentity(identity);
+      if (wal.identity === null) await wal.initialiseDirectory(identity);
       const recovered = await wal.recover();
       const newest = await wal.snapshots.openLatest();
       if (newest !== null) {
@@ -283,7 +283,7 @@ export class WalModel {
   async #recover(wal: Wal): Promise<void> {
     if (wal.identity === null) {
       expect(this.boot, 'a data directory keeps its identity once it has been recovered').toBe(0);
-      await wal.createIdentity(identity);
+      await wal.initialiseDirectory(identity);
     }
     this.#check(await wal.recover());
     const newest = await wal.snapshots.openLatest();
@@ -347,7 +347,7 @@ export class WalModel {
     if (this.prng.below(2) === 0) await this.#read(wal);
     const what = this.prng.below(20);
     // Allocate and spend the disk space reserve.
-    if (what < 5) await wal.log.diskMaintenance?.checkSpace();
+    if (what < 5) await wal.log.diskMaintenance?.checkSpaceAndRefillReserve();
     if (what === 19) await wal.log.diskMaintenance?.releaseReservedSpace();
     if (what < 15) return this.#save(wal, null);
     if (what < 18) return this.#ownSnapshot(wal);

@@ -75,10 +75,10 @@ export function check({ history, finals, baseline, newest }: RecordedRun): void 
     hasSession: () => false,
   }).check();
   for (const watch of history.watches) {
-    const notes = watch.notes.filter(
+    const notes = watch.receivedItems.filter(
       (note) => note.kind !== 'event' || note.event.revision <= newest,
     );
-    checkWatch({ ...watch, notes }, tree, true);
+    checkWatch({ ...watch, receivedItems: notes }, tree, true);
   }
 }
 
@@ -97,7 +97,7 @@ function replay({ history, finals, baseline, newest }: RecordedRun): NaiveTree {
     }
   };
   for (const { node, changes } of finals) for (const change of changes) take(node, change);
-  for (const { workload, notes } of history.watches) {
+  for (const { workload, receivedItems: notes } of history.watches) {
     for (const note of notes) if (note.kind === 'event') take(workload, note.event);
   }
   const tree = new NaiveTree();

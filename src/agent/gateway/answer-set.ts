@@ -1,6 +1,6 @@
 import { type DnsAnswer, joinRecords } from './dns-wire/index.ts';
 
-type RingEntry = { readonly position: number; readonly index: number };
+type RingEntry = { readonly position: number; readonly recordIndex: number };
 
 /** The complete answer for a name, from which each response takes its records and their order. */
 export class AnswerSet {
@@ -43,7 +43,7 @@ export class AnswerSet {
     const { bytes, endOffsets } = this.answer.records;
     if (bytes.length <= capacity) return this;
     this.#hashRing ??= endOffsets
-      .map((_, index) => ({ position: hash(this.#keys[index] ?? ''), index }))
+      .map((_, index) => ({ position: hash(this.#keys[index] ?? ''), recordIndex: index }))
       .sort((a, b) => a.position - b.position);
     const own = hash(client.replace(/^::ffff:/, ''));
     const start = Math.max(
@@ -53,7 +53,7 @@ export class AnswerSet {
     const records: Uint8Array[] = [];
     const weights: number[] = [];
     for (let i = start, left = capacity; ; i++) {
-      const { index } = this.#hashRing[i % endOffsets.length] as RingEntry;
+      const { recordIndex: index } = this.#hashRing[i % endOffsets.length] as RingEntry;
       const record = bytes.subarray(index === 0 ? 0 : endOffsets[index - 1], endOffsets[index]);
       left -= record.length;
       if (left < 0) break;

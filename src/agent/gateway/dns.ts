@@ -126,11 +126,11 @@ export class DnsServer {
   #reply(socket: Datagrams, message: Buffer, { address, port }: RemoteInfo): void {
     // Dropping is safe because the client retries.
     if (port === 0 || socket.getSendQueueSize() > limits.dnsUnsentBytesMax) return;
-    const answer = this.#answer(message, 'udp', address);
+    const answer = this.#resolveAndCount(message, 'udp', address);
     if (answer !== null) socket.send(answer, port, address);
   }
 
-  #answer(message: Uint8Array, over: 'udp' | 'tcp', client: string): Uint8Array | null {
+  #resolveAndCount(message: Uint8Array, over: 'udp' | 'tcp', client: string): Uint8Array | null {
     const answer = this.#resolve(message, over === 'udp', client);
     if (answer === null) return null;
     const code = (answer[3] ?? 0) & 0x0f;
@@ -170,7 +170,11 @@ export class DnsServer {
       while (rest.length >= at + 2 && socket.writableLength < limits.dnsUnsentBytesMax) {
         const end = at + 2 + rest.readUInt16BE(at);
         if (end > rest.length) break;
-        const answer = this.#answer(rest.subarray(at + 2, end), 'tcp', socket.remoteAddress ?? '');
+        const answer = this.#resolveAndCount(
+          rest.subarray(at + 2, end),
+          'tcp',
+          socket.remoteAddress ?? '',
+        );
         if (answer === null) return void socket.destroy();
         socket.write(
           Buffer.concat([Buffer.from([answer.length >> 8, answer.length & 0xff]), answer]),

@@ -56,7 +56,7 @@ export type Gateway = {
   /** The bound HOST:PORT addresses, in the order HTTP, TLS, DNS, admin. */
   readonly boundAddresses: readonly string[];
   /** Reloads the certificate files immediately, and reopens the access log. */
-  readonly reload: () => void;
+  readonly reloadCertificatesAndLog: () => void;
   /** Resolves when everything is closed. */
   readonly stop: () => Promise<void>;
 };
@@ -128,7 +128,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   logger.info({ listening: boundAddresses, domain }, 'gateway started');
   return {
     boundAddresses,
-    reload: () => {
+    reloadCertificatesAndLog: () => {
       certificates?.reload();
       accessLog?.reopen();
     },

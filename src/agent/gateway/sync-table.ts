@@ -80,7 +80,7 @@ async function confirmPeriodically(
     const sentAtMs = clock.now();
     try {
       await client.stat(probePath, { signal, timeoutMs: confirmTimeoutMs });
-      table.confirm(sentAtMs);
+      table.markCurrentAt(sentAtMs);
     } catch (error) {
       // Ignore cluster errors: the failure shows up as an increasing table age.
       if (!(error instanceof ClusterError)) throw error;

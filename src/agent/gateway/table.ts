@@ -38,7 +38,7 @@ export class GatewayTable implements ServiceDirectory {
   readonly #deps: TableDeps;
   readonly #errors: InternalErrors;
   #services: ServiceTable;
-  readonly #hosts = new Map<string, HostFile>();
+  readonly #routeFileByHost = new Map<string, HostFile>();
   readonly #listeners = new Set<() => void>();
   /** The sections that the current cluster has not sent yet. */
   #pendingSections: ReadonlySet<TableSection> = new Set(['services', 'routes']);
@@ -102,15 +102,15 @@ export class GatewayTable implements ServiceDirectory {
    * by the host (such as NAME.localhost), then the longest wildcard, then the default routes.
    */
   findRoute(host: string, path: string, allowsImplicit: () => boolean): Route | null {
-    const own = this.#hosts.get(host);
+    const own = this.#routeFileByHost.get(host);
     if (own !== undefined) return matchRoute(own.routes, path);
     const service = inferServiceFromHost(host, this.#deps.domain);
     if (service !== null) return allowsImplicit() ? { service, tag: null } : null;
     for (let dot = host.indexOf('.'); dot !== -1; dot = host.indexOf('.', dot + 1)) {
-      const wildcard = this.#hosts.get(wildcardLabel + host.slice(dot));
+      const wildcard = this.#routeFileByHost.get(wildcardLabel + host.slice(dot));
       if (wildcard !== undefined) return matchRoute(wildcard.routes, path);
     }
-    const others = this.#hosts.get(anyHost);
+    const others = this.#routeFileByHost.get(anyHost);
     return others === undefined ? null : matchRoute(others.routes, path);
   }
 
@@ -147,7 +147,7 @@ export class GatewayTable implements ServiceDirectory {
       this.#services.set(file);
       this.#services.delete(file.path, this.#confirmedAtMs);
     }
-    for (const file of routes) this.#setHost(file);
+    for (const file of routes) this.#setHostRoutes(file);
   }
 
   /**
@@ -172,7 +172,7 @@ export class GatewayTable implements ServiceDirectory {
       confirmedAtMs: Math.round(atMs - ageMs),
       services: [...this.#services.files()],
       lapsing: [...this.#services.deletedFallbackFiles()],
-      routes: [...this.#hosts.values()].map(({ file }) => file),
+      routes: [...this.#routeFileByHost.values()].map(({ file }) => file),
     };
   }
 
@@ -221,10 +221,10 @@ export class GatewayTable implements ServiceDirectory {
 
   applyRoutes(change: ListingOrEvent): void {
     if (change.kind === 'all') {
-      this.#hosts.clear();
-      for (const file of change.files) this.#setHost(toRouteFile(file));
-    } else if (change.kind === 'set') this.#setHost(toRouteFile(change));
-    else this.#hosts.delete(routeFileHost(change.path));
+      this.#routeFileByHost.clear();
+      for (const file of change.files) this.#setHostRoutes(toRouteFile(file));
+    } else if (change.kind === 'set') this.#setHostRoutes(toRouteFile(change));
+    else this.#routeFileByHost.delete(routeFileHost(change.path));
     this.#onApplied('routes', change);
   }
 
@@ -232,7 +232,7 @@ export class GatewayTable implements ServiceDirectory {
    * Records that the cluster responded to a request sent at `atMs`, so the table was complete at
    * that time.
    */
-  confirm(atMs: number): void {
+  markCurrentAt(atMs: number): void {
     if (this.#pendingSections.size > 0) return;
     this.#confirmedAtMs = Math.max(atMs, this.#confirmedAtMs ?? atMs);
     this.#reachableAddresses = null;
@@ -256,7 +256,7 @@ export class GatewayTable implements ServiceDirectory {
         [...this.#pendingSections].filter((other) => other !== section),
       );
       if (this.#pendingSections.size === 0) this.#isLoaded = true;
-      this.confirm(this.#deps.clock.now());
+      this.markCurrentAt(this.#deps.clock.now());
     }
     this.#notify();
   }
@@ -266,10 +266,11 @@ export class GatewayTable implements ServiceDirectory {
       this.#errors.runCatching('proxy', 'table changed', call, () => {});
   }
 
-  #setHost(file: ServiceFile): void {
+  #setHostRoutes(file: ServiceFile): void {
     const { body, path } = file;
     const host = routeFileHost(path);
-    const isTooMany = !this.#hosts.has(host) && this.#hosts.size >= limits.routeHostsMax;
+    const isTooMany =
+      !this.#routeFileByHost.has(host) && this.#routeFileByHost.size >= limits.routeHostsMax;
     const read = isTooMany
       ? `there are more than ${limits.routeHostsMax} hosts`
       : this.#errors.runCatching(
@@ -289,7 +290,7 @@ export class GatewayTable implements ServiceDirectory {
     if (!isValid) this.#deps.logger.error({ path, reason: read }, 'ignoring routes');
     // Store empty routes for an invalid file, so that the host's requests fail instead of using the
     // default routes.
-    if (!isTooMany) this.#hosts.set(host, { file, routes: isValid ? read : new Map() });
+    if (!isTooMany) this.#routeFileByHost.set(host, { file, routes: isValid ? read : new Map() });
   }
 }
 

@@ -55,15 +55,15 @@ export class Zone {
   readonly #deps: ZoneDeps;
   readonly #suffix: string;
   readonly #cache = new Map<string, ZoneCacheEntry>();
-  readonly #udp: DnsTransport;
-  readonly #tcp: DnsTransport;
+  readonly #udpTransport: DnsTransport;
+  readonly #tcpTransport: DnsTransport;
 
   constructor(deps: ZoneDeps) {
     this.#deps = deps;
     this.#suffix = `.${deps.domain}`;
     const { datagramBytesMax = limits.dnsDatagramBytes } = deps;
-    this.#udp = { isDatagram: true, datagramBytesMax };
-    this.#tcp = { isDatagram: false, datagramBytesMax };
+    this.#udpTransport = { isDatagram: true, datagramBytesMax };
+    this.#tcpTransport = { isDatagram: false, datagramBytesMax };
   }
 
   /**
@@ -73,7 +73,7 @@ export class Zone {
   answer(message: Uint8Array, isDatagram: boolean, client = ''): Uint8Array | null {
     const query = readQuery(message);
     if (query === null) return null;
-    const transport = isDatagram ? this.#udp : this.#tcp;
+    const transport = isDatagram ? this.#udpTransport : this.#tcpTransport;
     const all = this.#resolve(query);
     const sent = all.subsetThatFits(recordCapacity(query, all.answer, transport), client);
     const first = sent.pickFirstRecord(this.#deps.random);
@@ -84,7 +84,7 @@ export class Zone {
   answerServerFailure(message: Uint8Array): Uint8Array | null {
     const query = readQuery(message);
     const failure = emptyAnswer(dnsCodes.SERVFAIL);
-    return query && writeAnswer(message, query, failure, 0, this.#udp, Buffer.allocUnsafe);
+    return query && writeAnswer(message, query, failure, 0, this.#udpTransport, Buffer.allocUnsafe);
   }
 
   #resolve(query: DnsQuery): AnswerSet {

@@ -103,8 +103,8 @@ const nowMs = (): number => uptime() * 1000;
  */
 export class SingletonLock {
   readonly #options: SingletonLockOptions;
-  readonly #closed = new AbortController();
-  readonly #work: Promise<void>;
+  readonly #closeController = new AbortController();
+  readonly #connectionLoop: Promise<void>;
   readonly #timer: NodeJS.Timeout;
   readonly #startedAtMs = nowMs();
   #storedLock: StoredLock | null;
@@ -126,9 +126,9 @@ export class SingletonLock {
   constructor(options: SingletonLockOptions) {
     this.#options = options;
     this.#storedLock = parseStoredLock(options.localRecord.read());
-    this.#timer = setInterval(() => this.#poll(), pollIntervalMs);
-    const { signal } = this.#closed;
-    this.#work = stayConnected(
+    this.#timer = setInterval(() => this.#enforceLeaseDeadlines(), pollIntervalMs);
+    const { signal } = this.#closeController;
+    this.#connectionLoop = stayConnected(
       options.cluster,
       signal,
       (client, signal) => this.#acquireAndHold(client, signal),
@@ -177,8 +177,8 @@ export class SingletonLock {
     this.#tenure = null;
     clearInterval(this.#timer);
     // Closing the client revokes its leases.
-    this.#closed.abort();
-    await this.#work;
+    this.#closeController.abort();
+    await this.#connectionLoop;
     this.#clearLock();
   };
 
@@ -202,7 +202,7 @@ export class SingletonLock {
   }
 
   /** Enforces all deadlines by polling the clock, because timers can fire late. */
-  #poll(): void {
+  #enforceLeaseDeadlines(): void {
     if (this.#lock !== null && !this.#lock.isLost) this.#storeLock(this.#lock);
     if (this.#tenure === null) return;
     const { stopController, killController } = this.#tenure;
@@ -237,7 +237,7 @@ export class SingletonLock {
     this.#lock = null;
     this.#storedLock = null;
     this.#options.localRecord.write('');
-    this.#poll();
+    this.#enforceLeaseDeadlines();
   }
 
   #release(): void {

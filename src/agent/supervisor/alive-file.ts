@@ -13,7 +13,7 @@ const pointer = 'alive-path';
 
 /** Returns the value of `$DOOZER_ALIVE` for the latest start. */
 export const aliveFile = (runDirectory: RunDirectory): string =>
-  runDirectory.read(pointer) || join(runDirectory.path, 'alive');
+  runDirectory.readFirstLine(pointer) || join(runDirectory.path, 'alive');
 
 /**
  * Creates the file that a program touches under `--watchdog`, and returns its path. A program
@@ -28,20 +28,20 @@ export function createAliveFile(runDirectory: RunDirectory): string {
       writeFileSync(file, '');
       chmodSync(file, 0o622);
       chmodSync(dirname(file), 0o711);
-      if (runDirectory.write(pointer, file)) return file;
+      if (runDirectory.writeFirstLine(pointer, file)) return file;
       remove(file);
     } catch {
       // The directory is missing or read-only, so try the next one.
     }
   }
-  runDirectory.write('alive', '');
+  runDirectory.writeFirstLine('alive', '');
   return aliveFile(runDirectory);
 }
 
 export function removeAliveFile(runDirectory: RunDirectory): void {
-  const file = runDirectory.read(pointer);
+  const file = runDirectory.readFirstLine(pointer);
   if (!file) return;
-  runDirectory.write(pointer, '');
+  runDirectory.writeFirstLine(pointer, '');
   remove(file);
 }
 

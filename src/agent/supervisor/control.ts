@@ -47,7 +47,7 @@ export type RunView = {
 /** Returns the status of a run, or `null` if it was never started. */
 export function readRunView(runDirectory: RunDirectory): RunView | null {
   const record = readRecord(runDirectory);
-  if (record === null && !runDirectory.read('keeper')) return null;
+  if (record === null && !runDirectory.readFirstLine('keeper')) return null;
   const main = findMainProcess(runDirectory.processMarker());
   const supervisors = findSupervisors(runDirectory);
   const all = main === null ? supervisors : [main, ...supervisors];
@@ -82,7 +82,7 @@ function findMainProcess(mark: string): ProcessInfo | null {
  */
 const findSupervisors = (runDirectory: RunDirectory): readonly ProcessInfo[] =>
   ['keeper', 'second'].flatMap((file) => {
-    const [pid, start, heartbeat] = runDirectory.read(file)?.split(' ') ?? [];
+    const [pid, start, heartbeat] = runDirectory.readFirstLine(file)?.split(' ') ?? [];
     const found = heartbeat === 'end' ? null : readProcess(Number(pid));
     return found !== null && found.start === start ? [found] : [];
   });
@@ -120,7 +120,7 @@ export async function supervise(
  */
 async function claimSupervisor(runDirectory: RunDirectory): Promise<NameClaim | null> {
   for (let attempt = 0; attempt < 20; attempt++) {
-    const [other] = runDirectory.read('keeper')?.split(' ') ?? [];
+    const [other] = runDirectory.readFirstLine('keeper')?.split(' ') ?? [];
     const isRunning = findSupervisors(runDirectory).some(({ pid }) => pid === Number(other));
     if (isRunning) return null;
     const socket = await acquireName(supervisorClaimName(runDirectory.processMarker()));
@@ -173,7 +173,7 @@ export async function sendOrder(
 ): Promise<string | null> {
   const processMarker = runDirectory.processMarker();
   const before = findWrapperShell(processMarker);
-  runDirectory.write('order', requested);
+  runDirectory.writeFirstLine('order', requested);
   // Resume the supervisor in case it is suspended, or it would never read the stop or restart
   // command.
   for (const one of findSupervisors(runDirectory)) signalIfAlive(one, 'SIGCONT');
@@ -222,7 +222,7 @@ export async function sendOrder(
  */
 function deathSinceOrder(runDirectory: RunDirectory): string | null {
   const death = readRecord(runDirectory)?.lastDeath ?? null;
-  const isDone = runDirectory.read('order') === 'run';
+  const isDone = runDirectory.readFirstLine('order') === 'run';
   const isNew = death !== null && Date.parse(death.at) >= runDirectory.writtenAtMs('order');
   return isDone && isNew ? death.why : null;
 }

@@ -55,7 +55,7 @@ export class Descendants {
     const skipped = skipsOwnGroup ? readProcess(process.pid)?.group : undefined;
     const others = found.filter(({ group }) => group !== this.#leaderPid && group !== skipped);
     const isForwarded = others.length > 0 && name !== 'SIGKILL' && name !== 'SIGCONT';
-    const nested = isForwarded ? this.#findNestedPids(found) : new Set();
+    const nested = isForwarded ? this.#findPidsUnderNestedLock(found) : new Set();
     sendSignal(-this.#leaderPid, name);
     for (const { pid } of others) if (!nested.has(pid)) sendSignal(pid, name);
   }
@@ -65,7 +65,7 @@ export class Descendants {
    * marker in their environment. Those commands forward signals themselves, and many programs abort
    * a clean shutdown on a second signal.
    */
-  #findNestedPids(members: readonly ProcessInfo[]): ReadonlySet<number> {
+  #findPidsUnderNestedLock(members: readonly ProcessInfo[]): ReadonlySet<number> {
     let marked: readonly ProcessInfo[];
     try {
       marked = filterByEnvironment(members, `${this.#processMarker} doozer-hold-`);

@@ -30,8 +30,8 @@ export class ProgramHealth {
     this.#portOwnerCheck = port === null ? null : new PortOwnerCheck(port);
   }
 
-  async beforeStart(): Promise<void> {
-    await this.#portOwnerCheck?.beforeStart();
+  async probePortBeforeStart(): Promise<void> {
+    await this.#portOwnerCheck?.probeBeforeStart();
   }
 
   /** Calls `onChange` at once and on each change until `signal`. `result` is null before the first check. */

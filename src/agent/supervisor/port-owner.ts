@@ -38,7 +38,7 @@ export class PortOwnerCheck {
   }
 
   /** Call when no process of the run exists, just before the program starts. */
-  async beforeStart(): Promise<void> {
+  async probeBeforeStart(): Promise<void> {
     this.#isStillOurs = null;
     this.#wasTakenBeforeStart = await acceptsConnections(this.#port);
   }

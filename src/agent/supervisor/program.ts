@@ -75,7 +75,7 @@ export function startProgram(
   const { cwd, runDirectory, processMarker, argv } = plan;
   const { env, launcher } = prepareShellExec(plan.env, argv);
   const signalFd = openSignalFile(runDirectory);
-  runDirectory.write('status', statusRunning);
+  runDirectory.writeFirstLine('status', statusRunning);
   const args = [`${runDirectory.path}/status`, shellArgument(processMarker), ...argv];
   const options: SpawnOptions = {
     cwd,
@@ -105,7 +105,9 @@ export function startProgram(
 
 function openSignalFile(folder: RunDirectory): number | 'ignore' {
   try {
-    return folder.write('signal', noSignal) ? openSync(`${folder.path}/signal`, 'r+') : 'ignore';
+    return folder.writeFirstLine('signal', noSignal)
+      ? openSync(`${folder.path}/signal`, 'r+')
+      : 'ignore';
   } catch {
     return 'ignore';
   }
@@ -129,13 +131,13 @@ export const adoptProgram = (
 
 /** Returns how the last program exited, unless a supervisor has already recorded that. */
 export function readUnrecordedExit(folder: RunDirectory): ProgramExit | null {
-  const status = folder.read('status');
+  const status = folder.readFirstLine('status');
   if (status === null || status === '' || status === statusRecorded) return null;
   return toProgramExit(status === statusRunning ? null : Number(status), folder);
 }
 
 export const markExitRecorded = (folder: RunDirectory): boolean =>
-  folder.write('status', statusRecorded);
+  folder.writeFirstLine('status', statusRecorded);
 
 async function waitForExit(shell: ProcessInfo, folder: RunDirectory): Promise<ProgramExit> {
   while (isAlive(shell)) await sleep(pollIntervalMs);
@@ -144,7 +146,7 @@ async function waitForExit(shell: ProcessInfo, folder: RunDirectory): Promise<Pr
 
 const toProgramExit = (status: number | null, folder: RunDirectory): ProgramExit => ({
   status,
-  reason: describeExit(status, folder.read('signal') ?? ''),
+  reason: describeExit(status, folder.readFirstLine('signal') ?? ''),
 });
 
 /** A shell gives the same status for `exit 137` and for SIGKILL, but prints a `report` only for the signal. */

@@ -53,14 +53,14 @@ export type Death = {
 const file = 'run.json';
 
 export const writeRecord = (runDirectory: RunDirectory, record: RunRecord): boolean =>
-  runDirectory.write(file, JSON.stringify(record));
+  runDirectory.writeFirstLine(file, JSON.stringify(record));
 
 /** Returns `null` if the record is missing or unreadable. */
 export function readRecord(runDirectory: RunDirectory): RunRecord | null {
   // Retry, because a concurrent write can tear the read.
   for (let attempt = 0; attempt < 3; attempt++) {
     try {
-      const record = JSON.parse(runDirectory.read(file) || 'null') as RunRecord | null;
+      const record = JSON.parse(runDirectory.readFirstLine(file) || 'null') as RunRecord | null;
       return record?.format === 1 ? record : null;
     } catch {
       // Try again.

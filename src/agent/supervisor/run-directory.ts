@@ -82,7 +82,7 @@ export class RunDirectory {
   }
 
   /** Returns the first line of a file, or `null` if the file does not exist. */
-  read(file: string): string | null {
+  readFirstLine(file: string): string | null {
     try {
       const [line = ''] = readFileSync(join(this.path, file), 'utf8').split('\n', 1);
       return line.trimEnd();
@@ -93,7 +93,7 @@ export class RunDirectory {
   }
 
   /** Overwrites the first line of a file. Returns false on failure. */
-  write(file: string, line: string): boolean {
+  writeFirstLine(file: string, line: string): boolean {
     try {
       this.#overwrite(file, line);
       return true;

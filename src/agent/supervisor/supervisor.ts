@@ -114,7 +114,7 @@ export class Supervisor {
   #record: RunRecord;
   /** Aborted when a stop or restart is requested. */
   #stopOrRestartRequested = new AbortController();
-  #stoppedAtMs: number | null = null;
+  #stopRequestedAtMs: number | null = null;
   #pollCount = 0;
   #heartbeatAtMs = Number.NEGATIVE_INFINITY;
   #isFinished = false;
@@ -157,7 +157,7 @@ export class Supervisor {
       deaths: isSuccessor() ? (before?.deaths ?? 0) : 0,
       lastDeath: before?.lastDeath ?? null,
     };
-    if (!isSuccessor()) runDirectory.write('order', 'run');
+    if (!isSuccessor()) runDirectory.writeFirstLine('order', 'run');
     this.#watchdog = plan.restartCommand && new Watchdog(runDirectory, plan.restartCommand, cwd);
     this.#cluster = plan.connectToCluster?.(this.#log) ?? null;
     if (this.#cluster !== null) {
@@ -179,9 +179,9 @@ export class Supervisor {
   /** Stops the run gracefully. A second call stops it immediately. */
   stop(): void {
     // The terminal and an intermediate shell may both deliver the same Ctrl-C.
-    this.#stoppedAtMs ??= performance.now();
-    if (performance.now() - this.#stoppedAtMs > duplicateStopMs) this.#skipGrace.abort();
-    this.#plan.runDirectory.write('order', 'stop');
+    this.#stopRequestedAtMs ??= performance.now();
+    if (performance.now() - this.#stopRequestedAtMs > duplicateStopMs) this.#skipGrace.abort();
+    this.#plan.runDirectory.writeFirstLine('order', 'stop');
     this.#stopOrRestartRequested.abort();
   }
 
@@ -203,7 +203,7 @@ export class Supervisor {
       this.#updateRecord({ state: isMisconfigured ? 'misconfigured' : 'ended', health: null });
       this.#isFinished = true;
       this.#writeHeartbeat();
-      this.#watchdog?.end();
+      this.#watchdog?.kill();
     }
   }
 
@@ -211,15 +211,15 @@ export class Supervisor {
     const { runDirectory, stopGraceMs } = this.#plan;
     let program = await this.#adoptRunningProgram();
     for (;;) {
-      const order = this.#readOrder();
+      const order = this.#readOperatorRequest();
       if (order !== 'run') {
         await this.#stopGracefully(program);
         program = null;
         this.#output.addSupervisorMessage(`${runDirectory.name} was stopped on request (${order})`);
         if (order === 'stop') return 0;
         // The operator may have made a different request meanwhile.
-        if (this.#readOrder() !== order) continue;
-        runDirectory.write('order', 'run');
+        if (this.#readOperatorRequest() !== order) continue;
+        runDirectory.writeFirstLine('order', 'run');
         this.#consecutiveDeaths = 0;
       }
       this.#stopOrRestartRequested = new AbortController();
@@ -228,7 +228,7 @@ export class Supervisor {
         (await this.#untilVariablesKnown()) &&
         (await this.#acquireTenure())
       ) {
-        program = await this.#start();
+        program = await this.#startProgram();
       }
       if (program === null) continue;
       const over = await this.#waitForOutcome(program);
@@ -244,7 +244,7 @@ export class Supervisor {
         continue;
       }
       program = null;
-      this.#variables?.endRestart();
+      this.#variables?.unlockRestart();
       if (over.kind === 'tenureEnding') {
         this.#output.addSupervisorMessage(
           `${runDirectory.name} must stop on this machine: ${over.reason}`,
@@ -334,7 +334,7 @@ export class Supervisor {
   async #acquireTenure(): Promise<boolean> {
     const turns = this.#cluster?.tenureSource ?? null;
     if (turns === null) return true;
-    const standbyTimer = setTimeout(() => this.#standBy(), standbyMs);
+    const standbyTimer = setTimeout(() => this.#reportStandby(), standbyMs);
     const before = this.#tenure?.fencingToken;
     this.#tenure = await turns
       .waitForTenure(this.#stopOrRestartRequested.signal)
@@ -343,7 +343,7 @@ export class Supervisor {
     return this.#tenure !== null;
   }
 
-  #standBy(): void {
+  #reportStandby(): void {
     this.#updateRecord({ state: 'standby', health: null });
     this.#output.addSupervisorMessage(
       `${this.#plan.runDirectory.name} is on standby: another machine may be running it`,
@@ -354,13 +354,13 @@ export class Supervisor {
    * Starts the program. Returns `null` if a stop or restart is requested first, or the cluster lock
    * is about to be lost.
    */
-  async #start(): Promise<SupervisedProgram | null> {
+  async #startProgram(): Promise<SupervisedProgram | null> {
     const { dataSync } = this.#plan;
     this.#updateRecord({ state: 'waiting' });
     const interrupted = this.#interruptSignal;
     if (dataSync !== null && !(await dataSync.prepare(this.#tenure, this.#log, interrupted)))
       return null;
-    await this.#health.beforeStart();
+    await this.#health.probePortBeforeStart();
     // Start the output relays before taking the program's single-instance lock: while this process
     // holds that lock, the status command would mistake it for the program.
     return this.#output.startWithRelays((fds) => this.#claimAndStart(fds, interrupted));
@@ -371,7 +371,7 @@ export class Supervisor {
     interrupted: AbortSignal,
   ): Promise<SupervisedProgram | null> {
     const { cwd, runDirectory, program } = this.#plan;
-    const name = await this.#claimProgram(interrupted);
+    const name = await this.#acquireProgramLock(interrupted);
     if (name === null) return null;
     if (this.#variables === null) clearVariablesDigest(runDirectory);
     const env: Record<string, string | undefined> = {
@@ -397,7 +397,7 @@ export class Supervisor {
    * Acquires the program's single-instance lock, terminating any process from the previous start
    * that still holds it.
    */
-  async #claimProgram(signal: AbortSignal): Promise<NameClaim | null> {
+  async #acquireProgramLock(signal: AbortSignal): Promise<NameClaim | null> {
     while (!signal.aborted) {
       const claimed = await acquireName(programClaimName(this.#processMarker));
       if (claimed !== null) return claimed;
@@ -417,7 +417,7 @@ export class Supervisor {
       (reason): RunOutcome => ({ kind: 'tenureEnding', reason }),
     );
     const changed = this.#variables
-      ?.untilRestart(over.signal)
+      ?.untilChangedAndRestartLocked(over.signal)
       .then((): RunOutcome => ({ kind: 'variables' }));
     this.#watchHealth(program, over.signal);
     try {
@@ -435,7 +435,7 @@ export class Supervisor {
       if (result === null) return;
       this.#healthySinceMs = result === 'passing' ? performance.now() : null;
       this.#cluster?.reportHealth(result, health?.reason);
-      if (result === 'passing') this.#variables?.endRestart();
+      if (result === 'passing') this.#variables?.unlockRestart();
     });
   }
 
@@ -518,7 +518,7 @@ export class Supervisor {
   #poll(): void {
     this.#stallDetector.tick();
     this.#output.poll();
-    if (this.#readOrder() !== 'run') this.#stopOrRestartRequested.abort();
+    if (this.#readOperatorRequest() !== 'run') this.#stopOrRestartRequested.abort();
     const now = performance.now();
     if (this.#healthySinceMs !== null && now - this.#healthySinceMs >= limits.respawnResetMs) {
       this.#consecutiveDeaths = 0;
@@ -535,20 +535,20 @@ export class Supervisor {
     if (now - this.#heartbeatAtMs < heartbeatIntervalMs - pollIntervalMs / 2) return;
     this.#heartbeatAtMs = now;
     const isWritten = this.#writeHeartbeat();
-    this.#watchdog?.check(isWritten && this.#stallDetector.hasNoStallSince(now - 1000));
+    this.#watchdog?.ensureRunning(isWritten && this.#stallDetector.hasNoStallSince(now - 1000));
   }
 
   #writeHeartbeat(): boolean {
     const beat = this.#isFinished ? 'end' : this.#pollCount;
     const line = `${process.pid} ${this.#ownProcess?.start} ${beat} ${this.#output.checkpoint}`;
-    return this.#plan.runDirectory.write('keeper', line);
+    return this.#plan.runDirectory.writeFirstLine('keeper', line);
   }
 
-  #readOrder(): RunOrder {
+  #readOperatorRequest(): RunOrder {
     // Check the in-memory flag first, because a full disk may have prevented writing the stop
     // request to its file.
-    if (this.#stoppedAtMs !== null) return 'stop';
-    const order = this.#plan.runDirectory.read('order');
+    if (this.#stopRequestedAtMs !== null) return 'stop';
+    const order = this.#plan.runDirectory.readFirstLine('order');
     return order === 'stop' || order === 'restart' ? order : 'run';
   }
 

@@ -28,7 +28,7 @@ const digestFile = 'env';
 
 /** Records that the program has no variables from the cluster. */
 export function clearVariablesDigest(runDirectory: RunDirectory): void {
-  if (runDirectory.read(digestFile)) runDirectory.write(digestFile, '');
+  if (runDirectory.readFirstLine(digestFile)) runDirectory.writeFirstLine(digestFile, '');
 }
 
 type ProgramVariablesDeps = {
@@ -54,7 +54,7 @@ export class ProgramVariables {
   constructor(source: VariableSource, deps: ProgramVariablesDeps) {
     this.#source = source;
     this.#deps = deps;
-    this.#startedDigest = deps.runDirectory.read(digestFile) ?? '';
+    this.#startedDigest = deps.runDirectory.readFirstLine(digestFile) ?? '';
     const { signal } = this.#closing;
     this.#following = source.follow((state) => this.#update(state), deps.log, signal);
   }
@@ -69,8 +69,8 @@ export class ProgramVariables {
     return this.#until(() => this.#isChanged, signal);
   }
 
-  /** Like `untilChanged`, but also waits for other machines. Call `endRestart` afterwards. */
-  async untilRestart(signal: AbortSignal): Promise<boolean> {
+  /** Like `untilChanged`, but also waits for other machines. Call `unlockRestart` afterwards. */
+  async untilChangedAndRestartLocked(signal: AbortSignal): Promise<boolean> {
     while (await this.untilChanged(signal)) {
       if (this.#releaseRestartLock !== null) return true;
       const unlock = await this.#source.lockRestart(signal);
@@ -82,7 +82,7 @@ export class ProgramVariables {
   }
 
   /** Lets the next machine restart its program. */
-  endRestart(): void {
+  unlockRestart(): void {
     this.#releaseRestartLock?.();
     this.#releaseRestartLock = null;
   }
@@ -90,12 +90,12 @@ export class ProgramVariables {
   /** Returns the variables for a program that is about to start. */
   takeForStart(): Variables {
     this.#startedDigest = this.#latest?.digest ?? '';
-    this.#deps.runDirectory.write(digestFile, this.#startedDigest);
+    this.#deps.runDirectory.writeFirstLine(digestFile, this.#startedDigest);
     return this.#latest?.variables ?? {};
   }
 
   close(): Promise<void> {
-    this.endRestart();
+    this.unlockRestart();
     this.#closing.abort();
     return this.#following;
   }

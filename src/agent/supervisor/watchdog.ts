@@ -107,23 +107,23 @@ export class Watchdog {
       DOOZER_RUN_LOOP: script,
     };
     const starter = parseProcessId(process.env['DOOZER_RUN_SECOND'] ?? '');
-    const before = parseProcessId(runDirectory.read('second') ?? '');
+    const before = parseProcessId(runDirectory.readFirstLine('second') ?? '');
     this.#process = starter !== null && isAlive(starter) ? starter : null;
     // A leftover watchdog would restart the supervisor with an outdated command line.
     if (before !== null && before.pid !== this.#process?.pid) signalIfAlive(before, 'SIGKILL');
   }
 
   /** Call twice a second. */
-  check(isOnTime: boolean): void {
+  ensureRunning(isOnTime: boolean): void {
     if (this.#process === null || !isAlive(this.#process)) return this.#start();
-    const heartbeat = this.#runDirectory.read('second') ?? '';
+    const heartbeat = this.#runDirectory.readFirstLine('second') ?? '';
     if (heartbeat !== this.#lastHeartbeat || !isOnTime) this.#missedHeartbeats = 0;
     else this.#missedHeartbeats += 1;
     this.#lastHeartbeat = heartbeat;
     if (this.#missedHeartbeats >= missedHeartbeatsMax) signalIfAlive(this.#process, 'SIGKILL');
   }
 
-  end(): void {
+  kill(): void {
     if (this.#process !== null) signalIfAlive(this.#process, 'SIGKILL');
     this.#process = null;
   }

@@ -44,7 +44,7 @@ export function ignoredFlags(verb: Subcommand): readonly Flag[] {
 }
 
 function flagPlacement({
-  args,
+  argumentNames: args,
   takesAction,
   takesProgram,
   hasRawArguments,

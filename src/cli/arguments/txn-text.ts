@@ -58,7 +58,7 @@ class TokenReader {
     return word.kind === 'plain' ? word.text : this.#failAt(word.column, `expected ${expected}`);
   }
 
-  readBody(): Uint8Array {
+  readQuotedBytes(): Uint8Array {
     const word = this.#takeToken('a quoted string');
     if (word.kind === 'quoted') return word.bytes;
     return this.#failAt(word.column, `expected a quoted string, not ${word.text}`);
@@ -83,7 +83,7 @@ class TokenReader {
   }
 
   /** Reads an optional revision guard, which defaults to -1. */
-  readGuard(): number {
+  readRevisionGuard(): number {
     const word = this.#tokens[this.#nextTokenIndex];
     return word?.kind === 'plain' && word.text !== 'lease' ? this.readInteger('a guard') : -1;
   }
@@ -190,7 +190,7 @@ function readCompare(word: string, line: TokenReader, { when }: TransactionBuild
     case 'changed':
       return when.changed(line.readPath(), line.readRelation(), line.readInteger('a revision'));
     case 'value':
-      return when.value(line.readPath(), line.readRelation(), line.readBody());
+      return when.value(line.readPath(), line.readRelation(), line.readQuotedBytes());
     case 'lease': {
       const path = line.readPath();
       const relation = line.readRelation();
@@ -211,16 +211,16 @@ function readOperation(word: string, line: TokenReader, make: TransactionBuilder
   switch (word) {
     case 'set': {
       const path = line.readPath();
-      const guard = line.readGuard();
-      return make.put(path, line.readBody(), { guard, ...line.readOptionalLease() });
+      const guard = line.readRevisionGuard();
+      return make.put(path, line.readQuotedBytes(), { guard, ...line.readOptionalLease() });
     }
     case 'del':
-      return make.del(line.readPath(), { guard: line.readGuard() });
+      return make.del(line.readPath(), { guard: line.readRevisionGuard() });
     case 'get':
       return make.get(line.readPath());
     case 'create': {
       const prefix = line.readPath();
-      return make.create(prefix, line.readBody(), line.readOptionalLease());
+      return make.create(prefix, line.readQuotedBytes(), line.readOptionalLease());
     }
     case 'count':
       return make.count(line.readPath(), line.readInteger('a difference'));

@@ -5,7 +5,7 @@ import type { CommandContext } from '../subcommand.ts';
 /** A subcommand of `doozer backup`. */
 export type BackupAction = {
   /** The names of its arguments, all of which are required. */
-  readonly args: readonly string[];
+  readonly argumentNames: readonly string[];
   /** Resolves with the exit status, or `undefined` for 0. */
   readonly run: (context: CommandContext, args: readonly string[]) => Promise<number | undefined>;
 };

@@ -5,7 +5,7 @@ import { type BackupAction, openBackupStoreAt } from './action.ts';
 
 /** Lists the unencrypted objects of an encrypted store. With `--yes`, encrypts them. */
 export const encrypt: BackupAction = {
-  args: ['store'],
+  argumentNames: ['store'],
   run: async (context, [url = '']) => {
     const backupStore = await openBackupStoreAt(url, context);
     const { key, store } = backupStore;

@@ -24,7 +24,7 @@ import { parseRestorePoint, throttleProgress } from './restore-point.ts';
 const linesPerWrite = 256;
 
 export const get: BackupAction = {
-  args: ['store', 'glob'],
+  argumentNames: ['store', 'glob'],
   run: async (context, [url = '', text = '']) => {
     const glob = compileGlob(text);
     if (glob === null)
@@ -84,7 +84,7 @@ const fileToJson = ({ body, ...file }: StoredFile): Json => ({
 const concurrentPutsMax = 64;
 
 export const put: BackupAction = {
-  args: [],
+  argumentNames: [],
   run: async (context) => {
     const input = await context.terminal.readInput(limits.backupPutBytesMax);
     const { parseExportedFiles } = await import('./exported-files.ts');

@@ -8,7 +8,7 @@ import { formatTitledRows, wrapText } from '../operators/wrap-text.ts';
 import type { BackupAction } from './action.ts';
 
 export const backupStatus: BackupAction = {
-  args: [],
+  argumentNames: [],
   run: async (context) => {
     const found = summariseBackup(await surveyCluster(context));
     await context.print(formatBackupStatus(found), found);

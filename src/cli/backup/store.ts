@@ -7,7 +7,7 @@ import { jsonLine } from '../output/output.ts';
 import { type BackupAction, openBackupStoreAt } from './action.ts';
 
 export const init: BackupAction = {
-  args: ['store'],
+  argumentNames: ['store'],
   run: async (context, [url = '']) => {
     const backupStore = await openBackupStoreAt(url, context);
     const { store } = backupStore;
@@ -45,7 +45,7 @@ export const init: BackupAction = {
 };
 
 export const list: BackupAction = {
-  args: ['store'],
+  argumentNames: ['store'],
   run: async (context, [url = '']) => {
     const backupStore = await openBackupStoreAt(url, context);
     const { checkReadable, hasMarker, describeLostMarker, listClusters } = await import(

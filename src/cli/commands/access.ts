@@ -36,7 +36,7 @@ const actions: Readonly<Record<string, (context: CommandContext, text: string) =
 
 export const access: Subcommand = {
   name: 'access',
-  args: ['[action]', '[client...]'],
+  argumentNames: ['[action]', '[client...]'],
   takesAction: true,
   usage: '[add|change NAME --read GLOB --write GLOB | remove NAME | renew NAME | drop-old NAME]',
   choicesByArgument: { action: Object.keys(actions) },

@@ -20,7 +20,7 @@ const names = Object.keys(actions);
 
 export const backup: Subcommand = {
   name: 'backup',
-  args: ['action', '[store]', '[glob]'],
+  argumentNames: ['action', '[store]', '[glob]'],
   takesAction: true,
   usage: 'init STORE | status | list STORE | get STORE GLOB | put | encrypt STORE',
   choicesByArgument: { action: names },
@@ -65,12 +65,12 @@ With --json:
       const line = `doozer: unknown action "${name}"; use one of: ${names.join(', ')}`;
       throw new CliError(line, status.usage);
     }
-    if (args.length !== action.args.length) {
+    if (args.length !== action.argumentNames.length) {
       const use = [
         'doozer backup',
         name,
         '[options]',
-        ...action.args.map((arg) => arg.toUpperCase()),
+        ...action.argumentNames.map((arg) => arg.toUpperCase()),
       ];
       throw new CliError(`doozer: wrong number of arguments; use: ${use.join(' ')}`, status.usage);
     }

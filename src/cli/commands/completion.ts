@@ -13,7 +13,7 @@ const shells = Object.keys(scripts);
 
 export const completion: Subcommand = {
   name: 'completion',
-  args: ['shell', '[words...]'],
+  argumentNames: ['shell', '[words...]'],
   hasRawArguments: true,
   usage: shells.join(' | '),
   choicesByArgument: { shell: shells },

@@ -42,7 +42,7 @@ const resultHelp = `Exit status 1 if <source> does not exist, or if another clie
 
 export const cp: Subcommand = {
   name: 'cp',
-  args: ['source', 'target'],
+  argumentNames: ['source', 'target'],
   flags: [
     {
       name: 'recursive',
@@ -69,7 +69,7 @@ ${resultHelp}`,
 
 export const mv: Subcommand = {
   name: 'mv',
-  args: ['source', 'target'],
+  argumentNames: ['source', 'target'],
   flags: [
     ...targetFlags,
     {

@@ -10,7 +10,7 @@ import type { Subcommand } from '../subcommand.ts';
 
 export const du: Subcommand = {
   name: 'du',
-  args: ['[path]'],
+  argumentNames: ['[path]'],
   flags: [
     {
       name: 'depth',

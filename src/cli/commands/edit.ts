@@ -13,7 +13,7 @@ import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 export const edit: Subcommand = {
   name: 'edit',
-  args: ['path'],
+  argumentNames: ['path'],
   summary: 'change a file in your editor',
   help: `Opens the file at <path> in $VISUAL, $EDITOR or vi, and writes it back if you changed it. A missing file is created, and
 an existing one keeps its lease. If the value did not end with a newline, the one that the editor adds is removed.

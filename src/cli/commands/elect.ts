@@ -12,7 +12,7 @@ import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 export const elect: Subcommand = {
   name: 'elect',
-  args: ['name', '[program...]'],
+  argumentNames: ['name', '[program...]'],
   takesProgram: true,
   usage: '<name> [-- <program> [args]]',
   flags: [

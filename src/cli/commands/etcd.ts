@@ -3,7 +3,7 @@ import type { Subcommand } from '../subcommand.ts';
 
 export const etcd: Subcommand = {
   name: 'etcd',
-  args: ['action', '[file]'],
+  argumentNames: ['action', '[file]'],
   takesAction: true,
   usage: 'import FILE | history-limit [SIZE]',
   choicesByArgument: { action: ['import', 'history-limit'] },

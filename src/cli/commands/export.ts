@@ -17,7 +17,7 @@ import { readPastFiles } from './history-at.ts';
 
 export const exportTree: Subcommand = {
   name: 'export',
-  args: ['path'],
+  argumentNames: ['path'],
   flags: [
     {
       name: 'format',

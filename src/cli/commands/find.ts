@@ -13,7 +13,7 @@ const linesPerWrite = 256;
 
 export const find: Subcommand = {
   name: 'find',
-  args: ['path'],
+  argumentNames: ['path'],
   flags: [revisionFlag],
   summary: 'list a tree',
   examples: ['doozer find /config --revision 41'],

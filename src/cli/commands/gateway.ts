@@ -10,7 +10,7 @@ import type { Terminal } from '../terminal.ts';
 
 export const gateway: Subcommand = {
   name: 'gateway',
-  args: [],
+  argumentNames: [],
   flags: [
     {
       name: 'l',
@@ -108,8 +108,8 @@ TCP load balancer or NAT, where all clients look private, use --implicit none.`,
       throw new CliError(`Error: ${error.message}`);
     });
     await new Promise<void>((resolve) => {
-      terminal.takeSignals((signal) => {
-        if (signal === 'SIGHUP') running.reload();
+      terminal.interceptSignals((signal) => {
+        if (signal === 'SIGHUP') running.reloadCertificatesAndLog();
         else resolve();
       });
     });

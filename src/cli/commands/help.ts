@@ -2,7 +2,7 @@ import type { Subcommand } from '../subcommand.ts';
 
 export const help: Subcommand = {
   name: 'help',
-  args: ['[command]'],
+  argumentNames: ['[command]'],
   summary: 'show help for a command',
   help: 'Describes <command> and its options. Without an argument, lists all commands.',
   run: async ({ formatHelp, terminal }, [name = '']) => {

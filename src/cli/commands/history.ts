@@ -13,7 +13,7 @@ import { printPastFiles } from './history-at.ts';
 
 export const history: Subcommand = {
   name: 'history',
-  args: ['path'],
+  argumentNames: ['path'],
   flags: [
     atFlag,
     {

@@ -28,7 +28,7 @@ const screenLines = 20;
 
 export const importTree: Subcommand = {
   name: 'import',
-  args: ['path', '[file]'],
+  argumentNames: ['path', '[file]'],
   flags: [
     {
       name: 'format',
@@ -154,8 +154,11 @@ async function readInput(
     documentNumber: parseDocumentNumber(lastGiven(flags, 'document')),
     escapesKeys: isFlagOn(flags, 'escape-keys'),
   };
-  const { bytes, format, source } = await readSource(terminal, file);
-  const contents = await readDocument({ source, bytes, format: given ?? format }, options);
+  const { bytes, format, sourceName: source } = await readSource(terminal, file);
+  const contents = await readDocument(
+    { sourceName: source, bytes, format: given ?? format },
+    options,
+  );
   for (const one of contents.files.keys()) rejectClusterPath(one);
   for (const warning of contents.warnings) printNotice(`doozer: warning: ${warning}`);
   return contents;
@@ -164,12 +167,20 @@ async function readInput(
 async function readSource(terminal: Terminal, file: string): Promise<Document> {
   const bytesMax = limits.importBytesMax;
   if (file === '-')
-    return { source: 'standard input', bytes: await terminal.readInput(bytesMax), format: null };
+    return {
+      sourceName: 'standard input',
+      bytes: await terminal.readInput(bytesMax),
+      format: null,
+    };
   // "consul kv import" also takes the data itself as its argument.
   if (/^\s*\[\s*(?:\{\s*"|\]\s*$)/.test(file))
-    return { source: 'the argument', bytes: Buffer.from(file), format: 'json' };
+    return { sourceName: 'the argument', bytes: Buffer.from(file), format: 'json' };
   const source = file.replace(/^@/, '');
-  return { source, bytes: await readLocalFile(source, bytesMax), format: formatOfFile(file) };
+  return {
+    sourceName: source,
+    bytes: await readLocalFile(source, bytesMax),
+    format: formatOfFile(file),
+  };
 }
 
 function parseDocumentNumber(text: string | null): number | null {

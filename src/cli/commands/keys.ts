@@ -15,7 +15,7 @@ const linesPerWrite = 10_000;
 
 export const keys: Subcommand = {
   name: 'keys',
-  args: ['[space]'],
+  argumentNames: ['[space]'],
   flags: [
     {
       name: 'n',

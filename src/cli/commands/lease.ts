@@ -65,7 +65,7 @@ const usage = 'grant <length> | keep <id> | list | revoke [id] | show <id>';
 
 export const lease: Subcommand = {
   name: 'lease',
-  args: ['act', '[word]'],
+  argumentNames: ['act', '[word]'],
   choicesByArgument: { act: Object.keys(actions) },
   usage,
   flags,
@@ -127,7 +127,7 @@ The exit status is 1 if the lease does not exist. With --json, grant prints {"le
 async function keepAlive({ connect, terminal }: CommandContext, id: number): Promise<number> {
   const stop = new AbortController();
   let signalled: TerminatingSignal = 'SIGINT';
-  const releaseSignals = terminal.takeSignals((signal) => {
+  const releaseSignals = terminal.interceptSignals((signal) => {
     signalled = signal;
     stop.abort();
   });

@@ -15,7 +15,7 @@ const tryTimeoutMs = 30_000;
 
 export const lock: Subcommand = {
   name: 'lock',
-  args: ['name', 'program...'],
+  argumentNames: ['name', 'program...'],
   takesProgram: true,
   usage: '<name> -- <program> [args]',
   flags: [

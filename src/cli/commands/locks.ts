@@ -12,7 +12,7 @@ const lockFilePattern = /^(.*)\/[0-9]{16}$/;
 
 export const locks: Subcommand = {
   name: 'locks',
-  args: ['[name]'],
+  argumentNames: ['[name]'],
   summary: 'list lock holders and waiters',
   help: `Prints one line for each holder and waiter, in queue order, for all locks below /lock or only for the lock <name>.
 <name> is a path or a bare name, as in "doozer lock".

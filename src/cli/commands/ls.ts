@@ -19,7 +19,7 @@ type TreeAtRevision = { readonly client: Client; readonly revision: number };
 
 export const ls: Subcommand = {
   name: 'ls',
-  args: ['[path]'],
+  argumentNames: ['[path]'],
   flags: [
     {
       name: 'long',
@@ -51,7 +51,7 @@ ${byHelp}`,
 
 export const tree: Subcommand = {
   name: 'tree',
-  args: ['[path]'],
+  argumentNames: ['[path]'],
   flags: [
     {
       name: 'depth',

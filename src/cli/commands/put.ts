@@ -13,7 +13,7 @@ import { statIfAllowed } from './write.ts';
 
 export const put: Subcommand = {
   name: 'put',
-  args: ['path', '[value]'],
+  argumentNames: ['path', '[value]'],
   usage: '<path> [value | @file | -]',
   flags: [
     {

@@ -34,7 +34,7 @@ UTF-8 is in "bodyBase64" instead.`;
 
 export const cat: Subcommand = {
   name: 'cat',
-  args: ['path', '[more...]'],
+  argumentNames: ['path', '[more...]'],
   usage: '<path>...',
   flags: [atRevisionFlag],
   summary: 'print files',
@@ -66,7 +66,7 @@ ${byHelp}`,
 
 export const get: Subcommand = {
   name: 'get',
-  args: ['path', '[more...]'],
+  argumentNames: ['path', '[more...]'],
   usage: '<path>...',
   flags: [
     prefixFlag,
@@ -155,7 +155,7 @@ const noFile = { revision: 0, created: 0, lease: 0, body: null, by: null } as co
 
 export const stat: Subcommand = {
   name: 'stat',
-  args: ['path'],
+  argumentNames: ['path'],
   summary: 'print the metadata of a file or directory',
   examples: ['doozer stat /config/colour --json'],
   help: `Prints the revision and length of the file at <path> or, for a directory, the letter d and the number of entries.
@@ -185,7 +185,7 @@ ${byHelp}`,
 
 export const rev: Subcommand = {
   name: 'rev',
-  args: [],
+  argumentNames: [],
   summary: 'print the current revision',
   help: 'Prints the current revision, which counts the cluster\'s operations. With --json: {"revision": REV}.',
   run: async ({ connect, print }) => {
@@ -197,7 +197,7 @@ export const rev: Subcommand = {
 
 export const self: Subcommand = {
   name: 'self',
-  args: [],
+  argumentNames: [],
   summary: 'print the id of the connected node',
   help: `Prints the id of the node that this command is connected to, without a newline.
 With --json: {"node": ID}.`,

@@ -14,7 +14,7 @@ import type { Subcommand } from '../subcommand.ts';
 
 export const register: Subcommand = {
   name: 'register',
-  args: ['service', 'address'],
+  argumentNames: ['service', 'address'],
   flags: [lengthFlag, ...checkFlags, advertiseFlag, idFlag, tagFlag, portFlag, metaFlag],
   summary: 'register a service instance and check its health',
   help: `Registers the server at <address>, HOST:PORT, as an instance of <service>, so that clients can find it by name. A port
@@ -63,7 +63,7 @@ again at each check.`,
       };
     });
     const stop = new AbortController();
-    const releaseSignals = terminal.takeSignals(() => stop.abort());
+    const releaseSignals = terminal.interceptSignals(() => stop.abort());
     try {
       await withUsageErrors(() =>
         registrar.keepRegistered(

@@ -12,7 +12,7 @@ import { statIfAllowed } from './write.ts';
 
 export const rm: Subcommand = {
   name: 'rm',
-  args: ['path', '[more...]'],
+  argumentNames: ['path', '[more...]'],
   usage: '<path>...',
   flags: [
     {

@@ -38,7 +38,7 @@ const attemptsMax = 20;
 
 export const route: Subcommand = {
   name: 'route',
-  args: ['[host/path]', '[service]'],
+  argumentNames: ['[host/path]', '[service]'],
   flags: [
     tagFlag,
     {

@@ -57,7 +57,7 @@ const defaultStopMs = 90_000;
 
 export const run: Subcommand = {
   name: 'run',
-  args: ['[name]', '[program...]'],
+  argumentNames: ['[name]', '[program...]'],
   usage: '[name] [-- program [args]]',
   takesProgram: true,
   flags: [
@@ -367,7 +367,7 @@ async function start(
   createStateDirectory(runDirectory);
   // Write the "run" request to the state directory first, so that a replacement supervisor still
   // finds it if this one is killed while starting.
-  if (!isSuccessor() && !isSupervised(runDirectory)) runDirectory.write('order', 'run');
+  if (!isSuccessor() && !isSupervised(runDirectory)) runDirectory.writeFirstLine('order', 'run');
   if (!(await execInitShell(restartCommand))) {
     const hint = 'start the container with --init, or use Node 22.15 or later';
     context.printNotice(
@@ -397,7 +397,7 @@ async function start(
     },
     (stop) => {
       // Closing the terminal must not stop a supervised program.
-      releaseSignals = terminal.takeSignals((signal) => signal !== 'SIGHUP' && stop());
+      releaseSignals = terminal.interceptSignals((signal) => signal !== 'SIGHUP' && stop());
     },
   )
     .catch((error: unknown) => {
@@ -453,7 +453,7 @@ function createStateDirectory(folder: RunDirectory): void {
   } catch (error) {
     // After an earlier run, most state files already have their space, so a full disk need not
     // prevent the start.
-    if (folder.read('keeper')) return;
+    if (folder.readFirstLine('keeper')) return;
     const hint = 'use --state DIR to choose another directory';
     throw new CliError(`Error: cannot create the state directory: ${errorMessage(error)}; ${hint}`);
   }

@@ -27,7 +27,7 @@ type Services = ReadonlyMap<string, readonly ListedInstance[]>;
 
 export const services: Subcommand = {
   name: 'services',
-  args: ['[service]', '[instance]'],
+  argumentNames: ['[service]', '[instance]'],
   flags: [
     adminFlag,
     {

@@ -8,7 +8,7 @@ import type { Subcommand } from '../subcommand.ts';
 
 export const txn: Subcommand = {
   name: 'txn',
-  args: [],
+  argumentNames: [],
   summary: 'compare and write several files atomically',
   help: `Reads a transaction from standard input: comparisons, a line "then", operations, and optionally a line "else" with other
 operations. If all comparisons hold, the "then" operations run; otherwise the "else" operations do. They are applied

@@ -8,7 +8,7 @@ import type { Subcommand } from '../subcommand.ts';
 
 export const wait: Subcommand = {
   name: 'wait',
-  args: ['glob'],
+  argumentNames: ['glob'],
   flags: [revisionFlag, timeoutFlag],
   summary: 'wait for one change',
   examples: ["doozer wait '/config/**' --timeout 30s"],

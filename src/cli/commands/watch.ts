@@ -21,7 +21,7 @@ const debounceMsMax = 3_600_000;
 
 export const watch: Subcommand = {
   name: 'watch',
-  args: ['glob', '[program...]'],
+  argumentNames: ['glob', '[program...]'],
   takesProgram: true,
   usage: '<glob> [-- <program> [args]]',
   flags: [
@@ -188,7 +188,7 @@ async function runForChange(
     const [first, second] = received;
     if (first !== undefined) child?.sendSignal(second === undefined ? first : 'SIGKILL');
   };
-  const release = terminal.takeSignals((signal) => {
+  const release = terminal.interceptSignals((signal) => {
     received.push(signal);
     forward();
   });

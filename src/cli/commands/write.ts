@@ -13,7 +13,7 @@ import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 export const add: Subcommand = {
   name: 'add',
-  args: ['path'],
+  argumentNames: ['path'],
   flags: [leaseFlag],
   summary: 'create a file from standard input',
   examples: ['printf blue | doozer add /config/colour'],
@@ -27,7 +27,7 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
 
 export const set: Subcommand = {
   name: 'set',
-  args: ['path', 'rev'],
+  argumentNames: ['path', 'rev'],
   flags: [leaseFlag],
   summary: 'write a file from standard input, if it is unchanged',
   examples: ['printf green | doozer set /config/colour 41'],
@@ -90,7 +90,7 @@ export const statIfAllowed = (client: Client, path: string) =>
 
 export const del: Subcommand = {
   name: 'del',
-  args: ['path', '[rev]'],
+  argumentNames: ['path', '[rev]'],
   usage: '<path> <rev>',
   flags: [
     {
@@ -139,7 +139,7 @@ With --json, --recursive and --prefix print {"path": PATH, "deleted": COUNT, "ch
 
 export const touch: Subcommand = {
   name: 'touch',
-  args: ['path'],
+  argumentNames: ['path'],
   summary: 'give a file a new revision',
   help: `Rewrites the file at <path> with its current body, which notifies its watchers. A missing file is created empty.
 Fails with REV_MISMATCH and exit status 1 if another client writes the file at the same time.`,
@@ -153,7 +153,7 @@ Fails with REV_MISMATCH and exit status 1 if another client writes the file at t
 
 export const nop: Subcommand = {
   name: 'nop',
-  args: [],
+  argumentNames: [],
   summary: 'advance the revision without changing any file',
   help: 'Advances the revision by one without changing any file. Prints nothing.',
   run: async ({ connect }) => {

@@ -161,7 +161,7 @@ async function fromFile(file: string): Promise<Settings> {
       throw fail(line, `unknown key "${key.replace(/([:=]).*/s, '$1...')}"${hint}`);
     }
     const earlier = settings.get(key);
-    if (earlier !== undefined) throw fail(line, `"${key}" is already set (${earlier.place})`);
+    if (earlier !== undefined) throw fail(line, `"${key}" is already set (${earlier.fileAndLine})`);
     if (value === null || value === '')
       throw fail(line, `"${key}" has no value; give it one, or remove the key`);
     if (value === undefined || (typeof value !== 'string' && spec.isList !== true)) {
@@ -170,7 +170,13 @@ async function fromFile(file: string): Promise<Settings> {
     }
     const place = `${file}, line ${line}`;
     const values = [value].flat();
-    settings.set(key, { source: 'file', name: key, place, directory: dirname(file), values });
+    settings.set(key, {
+      source: 'file',
+      name: key,
+      fileAndLine: place,
+      configDirectory: dirname(file),
+      values,
+    });
   }
   return settings;
 }

@@ -63,7 +63,8 @@ function findLiteral(
   // A secret that was read from a file is exempt, so that any text can be a secret.
   if (/[-_]file$/i.test(setting.name)) return null;
   const label = describeSetting(setting);
-  const written = setting.written ?? (spec.isList ? setting.values : setting.values.slice(-1));
+  const written =
+    setting.unresolvedValues ?? (spec.isList ? setting.values : setting.values.slice(-1));
   // An existing file or backup is evidently what the operator meant.
   const isPath = isPathSetting(spec, setting.values.at(-1) ?? '');
   if (isPath && spec.name !== 'data-dir' && existsSync(setting.values.at(-1) ?? '')) return null;

@@ -78,7 +78,7 @@ function createFrontEnd(settings: Settings): OptionFrontEnd {
       const setting = settings.get(nodeOptions[name].flag);
       if (setting !== undefined && name === 'logLevel') return badValue(setting, expected);
       const text = typeof value === 'number' ? setting?.values.at(-1) : `"${value}"`;
-      const place = setting?.place === undefined ? '' : `${setting.place}: `;
+      const place = setting?.fileAndLine === undefined ? '' : `${setting.fileAndLine}: `;
       return unusableOptionError(
         `${place}${setting?.name ?? formatOptionName(name)} ${text}: must be ${expected}${hints[name] ?? ''}`,
       );

@@ -39,7 +39,11 @@ export function formatSettings(settings: Settings, options: DaemonOptions): stri
   );
   const rows = shown.map((spec) => {
     const setting = settings.get(spec.name);
-    return [spec.name, formatValue(spec), setting?.place ?? setting?.name ?? 'default'] as const;
+    return [
+      spec.name,
+      formatValue(spec),
+      setting?.fileAndLine ?? setting?.name ?? 'default',
+    ] as const;
   });
   const nameWidth = Math.max(...rows.map(([name]) => name.length));
   return [['OPTION', 'VALUE', 'SOURCE'] as const, ...rows]

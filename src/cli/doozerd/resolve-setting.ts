@@ -23,8 +23,13 @@ export function resolveSetting(
   const text = setting.values.at(-1) ?? '';
   const isOff = optionalFeatures.includes(spec.name) && /^(false|no|off|none)$/i.test(text);
   if (!isPathSetting(spec, text)) return isOff ? null : setting;
-  const literal = setting.directory === undefined ? text : resolve(setting.directory, text);
-  const withPath = (path: string): Setting => ({ ...setting, values: [path], written: [text] });
+  const literal =
+    setting.configDirectory === undefined ? text : resolve(setting.configDirectory, text);
+  const withPath = (path: string): Setting => ({
+    ...setting,
+    values: [path],
+    unresolvedValues: [text],
+  });
   if (!isOff && !text.startsWith('~')) return withPath(literal);
   const label = describeSetting(setting);
   if (existsSync(literal)) {

@@ -5,14 +5,14 @@ export type Setting = {
   /** All the items of a list. Otherwise the last value applies. */
   readonly values: readonly string[];
   /** The value as it was written, if `values` contains the path that it stands for. */
-  readonly written?: readonly string[];
+  readonly unresolvedValues?: readonly string[];
   readonly source: 'flag' | 'variable' | 'old-variable' | 'file';
   /** The flag, variable or key. */
   readonly name: string;
   /** The file and line of a key. */
-  readonly place?: string;
+  readonly fileAndLine?: string;
   /** The directory of that file. */
-  readonly directory?: string;
+  readonly configDirectory?: string;
 };
 
 /** The settings that were given, by the long names of their flags. */
@@ -21,7 +21,7 @@ export type Settings = ReadonlyMap<string, Setting>;
 export const settingValue = (settings: Settings, name: string): string | null =>
   settings.get(name)?.values.at(-1) ?? null;
 
-export const describeSetting = ({ name, place }: Setting): string =>
+export const describeSetting = ({ name, fileAndLine: place }: Setting): string =>
   place === undefined ? name : `"${name}" (${place})`;
 
 /** Creates the error for options that can be parsed but not used. */

@@ -50,7 +50,7 @@ export async function importSnapshot(context: CommandContext, path: string): Pro
         show(() => `${label} ${formatBar(done, total)}`);
       if (!isFlagOn(context.flags, 'skip-hash-check'))
         opened.verifyHash(progress('verifying', opened.size));
-      const snapshot = reader.scan((count) => show(() => `${count} changes read`));
+      const snapshot = reader.readSummary((count) => show(() => `${count} changes read`));
       const { memoryBytes } = checkLimits(snapshot, progress('checking', snapshot.keyCount));
 
       const client = await context.connect();

@@ -10,7 +10,7 @@ import type { Signals } from '../process/signals.ts';
 export async function runEditor(
   editor: string,
   file: string,
-  take: Signals['takeSignals'],
+  take: Signals['interceptSignals'],
 ): Promise<number> {
   const child =
     process.platform === 'win32'

@@ -80,14 +80,14 @@ export class DocumentCollector implements DocumentContents {
    * escaped: each is then one name, so that `/api` and `/api/**` can both have a value.
    */
   joinKey(parent: string, key: string, offset: number): string {
-    const own = this.#options.escapesKeys ? escapeName(key) : this.toName(key, offset);
+    const own = this.#options.escapesKeys ? escapeName(key) : this.keyToRelativePath(key, offset);
     const name = parent === '' ? own : `${parent}/${own}`;
     if (name.length < limits.pathBytesMax) return name;
     throw new InputError(offset, `the path would have more than ${limits.pathBytesMax} bytes`);
   }
 
   /** Converts a key whose slashes separate directories, as in Consul and etcd. */
-  toName(key: string, offset: number): string {
+  keyToRelativePath(key: string, offset: number): string {
     const relative = key.replace(/^\//, '');
     if (!this.#options.escapesKeys) {
       if (isName(relative)) return relative;
@@ -146,7 +146,7 @@ export class DocumentCollector implements DocumentContents {
   }
 
   /** Runs the checks that need the whole document. @throws InputError */
-  finish(): void {
+  validateDocument(): void {
     if (!this.#hasSelectedDocument) this.selectDocument([0], (offset) => offset);
     for (const [path, offset] of this.#offsetsByPath) {
       const above = findFileAbove(path, this.#offsetsByPath);

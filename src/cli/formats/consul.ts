@@ -18,7 +18,7 @@ export function readConsulExport({ children = [] }: Node, collector: DocumentCol
     if (key?.type !== 'string' || value?.type !== 'string' || !flags) throw notAnObject(item);
     if (value.value === '' && key.value.endsWith('/')) continue;
     hasFlags ||= flags.value !== 0;
-    const name = collector.toName(key.value, key.offset);
+    const name = collector.keyToRelativePath(key.value, key.offset);
     collector.add({ name, body: decodeBase64(value.value, value.offset) }, key.offset);
   }
   if (hasFlags) collector.warnings.push("Consul's flags are not imported");

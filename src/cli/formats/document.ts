@@ -69,14 +69,14 @@ const propertiesLine = /^[ \t]*[\w-]+\.[\w.-]*[ \t]*=(?![ \t]*["'`]).*(?:\\|#(?!
 
 export type Document = {
   /** The file name, or "standard input". */
-  readonly source: string;
+  readonly sourceName: string;
   readonly bytes: Uint8Array;
   readonly format: FormatName | null;
 };
 
 /** @throws CliError with the line and the cause of the first mistake, or with all invalid keys. */
 export async function readDocument(
-  { bytes, format: given, source }: Document,
+  { bytes, format: given, sourceName: source }: Document,
   options: DocumentReadOptions,
 ): Promise<DocumentContents> {
   const decoded = decodeTextFile(bytes);
@@ -98,7 +98,7 @@ export async function readDocument(
   try {
     (await parsers[format]())(text, collector);
     if (collector.keyErrorsByOffset.size > 0) throw invalidKeysError(source, collector);
-    collector.finish();
+    collector.validateDocument();
   } catch (error) {
     throw error instanceof InputError
       ? lineError(source, collector.lineAt(error.offset), error.message)

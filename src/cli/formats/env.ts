@@ -43,7 +43,7 @@ export function parseEnv(text: string, collector: DocumentCollector): void {
         : 'expected NAME=VALUE; put a value of several lines in quotes';
       throw new InputError(start, cause);
     }
-    const name = collector.toName(toRelativePath(variable), start);
+    const name = collector.keyToRelativePath(toRelativePath(variable), start);
     const valueAt = start + head.length;
     const shell = readShellValue(text, valueAt);
     if (shell !== null) {

@@ -50,6 +50,6 @@ function toName({ offset, value }: Node, collector: DocumentCollector): string {
   if (pathPrefix === `${etcdDirectory}/`)
     return etcdKeyToPath(Buffer.from(bytes).toString('latin1')).slice(pathPrefix.length);
   const key = toText(bytes);
-  if (key !== null) return collector.toName(key, offset);
+  if (key !== null) return collector.keyToRelativePath(key, offset);
   throw new InputError(offset, `a key is binary, so it can only be imported into ${etcdDirectory}`);
 }

@@ -71,7 +71,7 @@ export const quoteText = (text: string): string =>
 /** An entry's position in a nested document, relative to the previous entry. */
 export type NestedEntry = {
   /** The number of directories that stay open. */
-  readonly depth: number;
+  readonly sharedDirectoryCount: number;
   /** The directories that begin with this entry. */
   readonly openedDirectories: readonly string[];
   readonly key: string;
@@ -87,7 +87,7 @@ export async function* nestEntries(
     const key = directories.pop() ?? '';
     let depth = 0;
     while (depth < open.length && open[depth] === directories[depth]) depth++;
-    yield { depth, openedDirectories: directories.slice(depth), key, body };
+    yield { sharedDirectoryCount: depth, openedDirectories: directories.slice(depth), key, body };
     open = directories;
   }
 }

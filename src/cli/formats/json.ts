@@ -54,7 +54,9 @@ export async function* printJson(entries: AsyncIterable<DocumentEntry>): AsyncGe
     return braces;
   };
   yield '{';
-  for await (const { body, depth, key, openedDirectories } of nestEntries(entries)) {
+  for await (const { body, sharedDirectoryCount: depth, key, openedDirectories } of nestEntries(
+    entries,
+  )) {
     yield `${closeTo(depth)}${separator}`;
     for (const name of openedDirectories) yield `\n${indent(++level)}"${name}": {`;
     const text = toText(body);

@@ -205,7 +205,9 @@ function formatKey(name: string, depth: number): string {
 
 export async function* printYaml(entries: AsyncIterable<DocumentEntry>): AsyncGenerator<string> {
   let isEmpty = true;
-  for await (const { body, depth, key, openedDirectories } of nestEntries(entries)) {
+  for await (const { body, sharedDirectoryCount: depth, key, openedDirectories } of nestEntries(
+    entries,
+  )) {
     if (isEmpty) yield `${yamlMarkers.start}\n`;
     let level = depth;
     for (const name of openedDirectories) yield `${formatKey(name, level++)}\n`;

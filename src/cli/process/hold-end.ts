@@ -30,9 +30,9 @@ type HeldProgram = {
 /** The signals that doozer has passed on to the program. */
 type ReceivedSignals = {
   /** Aborted at the first signal of any kind. */
-  readonly anySignal: AbortSignal;
+  readonly abortedOnAnySignal: AbortSignal;
   /** Aborted at the first SIGTERM or SIGINT. Many programs handle SIGHUP or SIGQUIT and continue. */
-  readonly stopSignal: AbortSignal;
+  readonly abortedOnStopSignal: AbortSignal;
 };
 
 /** Resolves with the program's exit status once the lock or leadership can safely be released. */
@@ -62,8 +62,8 @@ async function untilFinished(
   cancelled: AbortSignal,
 ): Promise<number> {
   const { child, graceMs, printNotice, programName } = running;
-  await Promise.race([child.exitStatus, untilAborted(received.stopSignal)]);
-  if (!received.anySignal.aborted) return child.exitStatus;
+  await Promise.race([child.exitStatus, untilAborted(received.abortedOnStopSignal)]);
+  if (!received.abortedOnAnySignal.aborted) return child.exitStatus;
   const isGone = await withTimeout(graceMs, cancelled, (signal) => untilGone(child, signal));
   if (isGone || cancelled.aborted) return child.exitStatus;
   printNotice(

@@ -103,7 +103,7 @@ export async function runWithHold<H extends Hold>(
   let child: ChildProgram | null = null;
   let guard: GuardProcess | null = null;
   let hasEnded = false;
-  const releaseSignals = terminal.takeSignals((signal) => {
+  const releaseSignals = terminal.interceptSignals((signal) => {
     signalled = signal;
     if (child === null) waiting.abort();
     else if (!hasEnded) child.forwardSignal(signal);
@@ -138,7 +138,7 @@ export async function runWithHold<H extends Hold>(
       const running = { child, programName: command[0] ?? '', graceMs: times.graceMs, printNotice };
       const exit = await waitForProgramEnd(
         running,
-        { anySignal: any.signal, stopSignal: stop.signal },
+        { abortedOnAnySignal: any.signal, abortedOnStopSignal: stop.signal },
         held,
         guard,
       );

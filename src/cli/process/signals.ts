@@ -16,13 +16,13 @@ export type Signals = {
    * Sends all terminating signals to the handler, and returns a function that removes it. Only one
    * handler is active at a time.
    */
-  readonly takeSignals: (handler: (signal: TerminatingSignal) => void) => () => void;
+  readonly interceptSignals: (handler: (signal: TerminatingSignal) => void) => () => void;
 };
 
 /** A no-op implementation, for a program that handles signals itself. */
 export const noSignals: Signals = {
   interrupted: new AbortController().signal,
-  takeSignals: () => () => undefined,
+  interceptSignals: () => () => undefined,
 };
 
 /** Installs the signal handlers of this process. */
@@ -42,7 +42,7 @@ export function processSignals(): Signals {
   const ignore = (): void => undefined;
   return {
     interrupted: controller.signal,
-    takeSignals: (next) => {
+    interceptSignals: (next) => {
       handler = next;
       for (const name of others) process.on(name, pass);
       process.on('SIGTSTP', ignore);

@@ -61,8 +61,8 @@ export async function createClusterPlan(
     lockFileBody: describeThisProcess(),
     service: service && { name, ...service },
     localRecord: {
-      read: () => runDirectory.read('lock'),
-      write: (line: string) => runDirectory.write('lock', line),
+      read: () => runDirectory.readFirstLine('lock'),
+      write: (line: string) => runDirectory.writeFirstLine('lock', line),
     },
   };
   const connectToCluster = (log: SingletonLockOptions['log']): RunCluster => {

@@ -109,8 +109,8 @@ function completeArgument(
   at: number,
   { flags, partialWord, subcommands }: CursorContext,
 ): Completions {
-  const last = verb.args.at(-1) ?? '';
-  const given = verb.args[at] ?? (/\.\.\.\]?$/.test(last) ? last : '');
+  const last = verb.argumentNames.at(-1) ?? '';
+  const given = verb.argumentNames[at] ?? (/\.\.\.\]?$/.test(last) ? last : '');
   const name = given.replace(/^\[|\.{3}\]?$|\]$/g, '');
   const choice = verb.choicesByArgument?.[name];
   if (choice !== undefined)

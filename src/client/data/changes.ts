@@ -69,14 +69,14 @@ class ConsistentScan {
 
   /** @throws ERR_COMPACTED if events were lost, in which case the scan must start again. */
   async readAll(): Promise<readonly KnownFile[]> {
-    while (!(await this.#walk()));
+    while (!(await this.#tryWalkRemaining()));
     const events = this.#lastEventByPath;
     const written = [...events.values()].filter(({ kind }) => kind === 'set');
     return [...this.#files.filter(({ path }) => !events.has(path)), ...written];
   }
 
   /** Returns false if the walk was interrupted and can resume. */
-  async #walk(): Promise<boolean> {
+  async #tryWalkRemaining(): Promise<boolean> {
     const options = this.#options;
     const listing = this.#client.walk(this.#glob, { ...options, after: this.#files.at(-1)?.path });
     for (let count = 0, bytes = 0; ; ) {
@@ -89,7 +89,7 @@ class ConsistentScan {
       }
       const at = listing.at ?? 0;
       this.#replayedThroughRevision ??= at;
-      if (at > this.#replayedThroughRevision) await this.#replay(at);
+      if (at > this.#replayedThroughRevision) await this.#replayEventsThrough(at);
       if (next.done === true) return true;
       this.#files.push(next.value);
       bytes += next.value.body.length;
@@ -106,10 +106,10 @@ class ConsistentScan {
       // events.
       return 0;
     });
-    await this.#replay(latest);
+    await this.#replayEventsThrough(latest);
   }
 
-  async #replay(to: number): Promise<void> {
+  async #replayEventsThrough(to: number): Promise<void> {
     const from = this.revision + 1;
     if (to < from) return;
     for await (const event of this.#client.watch(this.#glob, { ...this.#options, from, to })) {

@@ -175,7 +175,7 @@ export class Keys<Key extends string | number = string | number> {
   #refill(shortfall: number): void {
     const nowMs = this.#clock.now();
     if (shortfall === 0 && nowMs < this.#backoffUntilMs) return;
-    const prefetchCount = this.#prefetchCount(nowMs);
+    const prefetchCount = this.#sampleRateAndSizePrefetch(nowMs);
     this.#lowWatermark = prefetchCount / 2;
     this.#isRefilling = true;
     this.#reserve(Math.min(shortfall + prefetchCount, limits.keysPerSetMax), null).then(
@@ -200,7 +200,7 @@ export class Keys<Key extends string | number = string | number> {
   }
 
   /** Prefetches nothing with the first key, because many processes need only one. */
-  #prefetchCount(nowMs: number): number {
+  #sampleRateAndSizePrefetch(nowMs: number): number {
     const perMs = this.#issuedSinceRefill / Math.max(1, nowMs - this.#refilledAtMs);
     this.#issuedSinceRefill = 0;
     this.#refilledAtMs = nowMs;

@@ -65,7 +65,7 @@ export class TreeDeletion {
   readonly #deps: TreeDeletionDeps;
   readonly #path: string;
   readonly #hasGuard: boolean;
-  #revisionMax: number;
+  #deletableRevisionMax: number;
   #isFile = false;
   #usesTransactions = false;
 
@@ -79,7 +79,7 @@ export class TreeDeletion {
     this.#deps = deps;
     this.#path = path;
     this.#hasGuard = guard !== null;
-    this.#revisionMax = guard ?? Number.POSITIVE_INFINITY;
+    this.#deletableRevisionMax = guard ?? Number.POSITIVE_INFINITY;
   }
 
   /** @throws ClusterError, whose effect is unknown if any file was deleted. */
@@ -91,7 +91,7 @@ export class TreeDeletion {
       const conflict = this.#hasGuard ? await this.#runPass(true) : null;
       const firstKept = conflict ?? (await this.#runPass(false));
       if (!this.#hasGuard || firstKept === null) return;
-      const message = `"${firstKept}" was written after revision ${this.#revisionMax}`;
+      const message = `"${firstKept}" was written after revision ${this.#deletableRevisionMax}`;
       throw new ClusterError('ERR_REV_MISMATCH', message);
     } catch (cause) {
       if (this.deletedCount === 0 || !(cause instanceof ClusterError)) throw cause;
@@ -127,11 +127,11 @@ export class TreeDeletion {
         kind: 'deleteTree',
         path: this.#path,
         from: cursor,
-        upTo: Number.isFinite(this.#revisionMax) ? this.#revisionMax : null,
+        upTo: Number.isFinite(this.#deletableRevisionMax) ? this.#deletableRevisionMax : null,
         limit: limits.deleteTreeStepFilesMax,
         isCheck,
       });
-      this.#revisionMax = Math.min(this.#revisionMax, step.revision - step.count);
+      this.#deletableRevisionMax = Math.min(this.#deletableRevisionMax, step.revision - step.count);
       return step;
     } catch (error) {
       if (cursor !== null || !isRejection(error, fallbackCodes)) throw error;
@@ -146,8 +146,8 @@ export class TreeDeletion {
     const limit = limits.transactionOperationsMax;
     for (;;) {
       const { at, files } = await this.#deps.walk(glob, after, limit);
-      const rev = Math.min(this.#revisionMax, at);
-      this.#revisionMax = rev;
+      const rev = Math.min(this.#deletableRevisionMax, at);
+      this.#deletableRevisionMax = rev;
       const own = files.filter(({ path }) => !isInControl(path));
       const newer = own.filter(({ revision }) => revision > rev);
       const ifTrue = own

@@ -106,7 +106,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
 
   async #startFromNow(): Promise<void> {
     try {
-      this.#advance((await this.#plan.getCurrentRevision()) + 1);
+      this.#advanceNextRevision((await this.#plan.getCurrentRevision()) + 1);
       if (this.#ended === null) this.#deps.connections.submit(this);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
@@ -157,7 +157,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     if (reply.kind === 'events') {
       this.#retryCount = 0;
       for (const event of reply.events) this.#onEvent(event);
-      this.#advance(reply.progress + 1);
+      this.#advanceNextRevision(reply.progress + 1);
       return 'more';
     }
     const connection = this.#inFlight?.connection;
@@ -197,7 +197,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
       reader.resolve({ value: event, done: false });
       this.#giveCredit();
     }
-    this.#advance(event.revision + 1);
+    this.#advanceNextRevision(event.revision + 1);
   }
 
   /**
@@ -209,7 +209,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     );
   }
 
-  #advance(next: number): void {
+  #advanceNextRevision(next: number): void {
     if (next <= this.#nextRevision) return;
     this.#nextRevision = next;
     this.#plan.onRevision(next - 1);
@@ -289,7 +289,7 @@ export class Watches {
       includesPreviousBody,
       fromRevision: from === undefined ? null : Math.max(1, checkInteger(from, 'from')),
       throughRevision: to === undefined ? null : checkInteger(to, 'to'),
-      getCurrentRevision: () => this.#currentRevision(signal ? { signal } : {}),
+      getCurrentRevision: () => this.#readRevisionHoldingWrites(signal ? { signal } : {}),
       signal,
       onRevision: this.#requests.onRevision,
     };
@@ -318,10 +318,10 @@ export class Watches {
    * Otherwise the revision might include those writes, and a watch from the next revision would
    * miss them.
    */
-  async #currentRevision(options: EventOptions = {}): Promise<number> {
+  async #readRevisionHoldingWrites(options: EventOptions = {}): Promise<number> {
     const release = this.#sessions.holdLaterWrites();
     try {
-      return await this.#requests.revision(options);
+      return await this.#requests.fetchRevision(options);
     } finally {
       release();
     }

@@ -148,7 +148,7 @@ export class ClientKeepAlives {
     const overdue = clock.after(overdueMs, () => {
       const { connection } = renewal;
       connection?.recordTimeout(clock.now() - renewal.sentAt.firstMs >= slowMs);
-      this.#retryAt(clock.now(), batch, renewal);
+      this.#rescheduleOrDrop(clock.now(), batch, renewal);
     });
     try {
       const { leftMs } = await renewal.start();
@@ -157,14 +157,14 @@ export class ClientKeepAlives {
       for (const [i, state] of batch.entries()) this.#onRenewed(state, sentAtMs, leftMs[i] ?? 0);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      this.#retryAt(clock.now() + retryDelayMs(this.#retryCount++, prng), batch, renewal);
+      this.#rescheduleOrDrop(clock.now() + retryDelayMs(this.#retryCount++, prng), batch, renewal);
     } finally {
       overdue.cancel();
     }
   }
 
   /** Schedules another request for the leases of `batch` that still wait for `renewal`. */
-  #retryAt(atMs: number, batch: readonly RenewalState[], renewal: Renewal): void {
+  #rescheduleOrDrop(atMs: number, batch: readonly RenewalState[], renewal: Renewal): void {
     const nowMs = this.#deps.clock.now();
     for (const state of batch) {
       if (state.pendingRenewal !== renewal) continue;

@@ -62,7 +62,7 @@ export class ClientLeases {
       this.revoke(id, bounds).catch((error: unknown) => {
         if (!(error instanceof ClusterError) || error.code !== 'ERR_NO_LEASE') throw error;
       });
-    return this.#cleanups.run(
+    return this.#cleanups.runWithBackgroundRetries(
       `lease ${id}`,
       () => revoke(options),
       () => revoke({}),
@@ -70,7 +70,7 @@ export class ClientLeases {
   };
 
   /** Returns the minimum remaining time of a lease, or `null` if it does not exist. */
-  async queryRemainingMs(
+  async renewOrQueryRemainingMs(
     action: string,
     lease: Lease | number,
     renew: boolean,
@@ -97,7 +97,7 @@ export class ClientLeases {
   async getReport(lease: Lease | number, options: CallOptions): Promise<LeaseReport | null> {
     const id = toLeaseId(lease);
     const action = `Cannot get lease ${id}`;
-    const leftMs = await this.queryRemainingMs(action, id, false, options);
+    const leftMs = await this.renewOrQueryRemainingMs(action, id, false, options);
     const paths: string[] = [];
     while (leftMs !== null) {
       const request = { kind: 'lease', lease: id, offset: paths.length, limit: pageLimit } as const;

@@ -19,7 +19,7 @@ export class HeldLocks {
     this.#context = context;
   }
 
-  async run<T>(held: HeldLock, work: () => Promise<T>): Promise<T> {
+  async runMarkedAsHeld<T>(held: HeldLock, work: () => Promise<T>): Promise<T> {
     const context = this.#context;
     if (context === undefined) return work();
     const outer = context.getStore()?.filter(({ lock }) => !lock.isLost) ?? [];

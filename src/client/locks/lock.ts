@@ -183,7 +183,7 @@ export async function acquirePermit(
     const { guard, lease, path } = entry;
     const notify = async () =>
       client.transact({ compares: [guard], ifTrue: [put(path, options.body ?? '', { lease })] });
-    client.cleanups.run(Symbol(path), notify).catch(() => undefined);
+    client.cleanups.runWithBackgroundRetries(Symbol(path), notify).catch(() => undefined);
   }
   return entry;
 }

@@ -293,7 +293,7 @@ export class QueueEntry implements Lock {
 
   #deleteFile(): Promise<void> {
     this.#watchController.abort();
-    return this.#client.cleanups.run(this.path, () =>
+    return this.#client.cleanups.runWithBackgroundRetries(this.path, () =>
       this.#client.transact({ compares: [this.guard], ifTrue: [del(this.path)] }),
     );
   }

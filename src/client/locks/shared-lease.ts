@@ -56,7 +56,7 @@ export async function createEntry(
       const sweep = () => deleteOrphans(client, directory, { lease, entries, afterRevision });
       // Use a unique cleanup key, because a cleanup that is already running may have missed this
       // entry.
-      client.cleanups.run(Symbol(directory), sweep).catch(() => undefined);
+      client.cleanups.runWithBackgroundRetries(Symbol(directory), sweep).catch(() => undefined);
     }
     throw error;
   } finally {

@@ -208,7 +208,7 @@ export class ActiveRegistration implements Registration {
   /** Resolves when the instance is registered or closed. @throws Any permanent error. */
   async start(): Promise<void> {
     try {
-      await this.#withRetries(() => this.#claimId());
+      await this.#withRetries(() => this.#changeIdIfTaken());
       await this.#writeUntilCurrent();
     } catch (error) {
       this.#fail(error);
@@ -259,7 +259,7 @@ export class ActiveRegistration implements Registration {
   /** Writes until the stored body matches the current instance. */
   async #writeUntilCurrent(): Promise<void> {
     while (!this.#isEnded && this.#storedBody !== this.#desiredBody) {
-      await this.#withRetries(() => this.#write());
+      await this.#withRetries(() => this.#writeInstanceFile());
     }
   }
 
@@ -277,7 +277,7 @@ export class ActiveRegistration implements Registration {
     return null;
   }
 
-  async #write(): Promise<void> {
+  async #writeInstanceFile(): Promise<void> {
     const text = this.#desiredBody;
     const path = this.#path;
     if (this.#leaseId === 0) await this.#grantLease();
@@ -333,7 +333,7 @@ export class ActiveRegistration implements Registration {
    * Reuses the id after a restart. If its file has another address, it belongs to another instance,
    * so a new id is chosen.
    */
-  async #claimId(): Promise<void> {
+  async #changeIdIfTaken(): Promise<void> {
     const { file } = await this.#client.read(this.#path, this.#callOptions);
     const other = file && parseInstance(file.body);
     if (other === null || typeof other === 'string') return;

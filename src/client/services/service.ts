@@ -109,7 +109,7 @@ export async function followService(
   if (first.done === true) followed.close();
   else {
     followed.applyChange(first.value);
-    void followed.applyAll(all, read);
+    void followed.applyChangesUntilClosed(all, read);
   }
   if (options.signal?.aborted !== true) return followed;
   const details = { cause: options.signal.reason, effect: 'none' } as const;
@@ -184,7 +184,7 @@ class FollowedService implements Service {
    * Applies changes until the service or its client is closed. `again` restarts the stream from a
    * full read.
    */
-  async applyAll(
+  async applyChangesUntilClosed(
     all: AsyncIterable<ListingOrEvent>,
     again: () => AsyncIterable<ListingOrEvent>,
   ): Promise<void> {

@@ -212,7 +212,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
         connection,
       );
     } else if (reply.kind === requestRules[this.#plan.request.kind].replyKind) {
-      this.#settle();
+      this.#markSettledAndCleanUp();
       this.#resolve(reply as ReplyTo<Kind>);
     } else {
       if (this.#isWrite) this.#mayHaveRun = true;
@@ -254,7 +254,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     this.#mayHaveRun = false;
     if (this.#retryRule !== 'session' || requestNumbering === undefined) return this.#submit();
     this.#stage = 'numbering';
-    requestNumbering.requestNumber(this);
+    requestNumbering.queueForNumber(this);
   }
 
   #submit(): void {
@@ -374,7 +374,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     if (!this.#plan.isPatient) this.#inFlight?.connection.recordTimeout(waitedMs >= slowMs);
     if (this.#mayHaveRun) {
       const reason = `no response within ${ms} ms; it may have taken effect`;
-      this.#giveUp(this.#createUnknownOutcomeError(reason, this.#lastRefusal));
+      this.#failOrReportUnknown(this.#createUnknownOutcomeError(reason, this.#lastRefusal));
       this.#resend();
     } else if (isSent) {
       const effect = this.#retryRule === 'repeat' ? 'unknown' : 'none';
@@ -400,11 +400,11 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
 
   readonly #onAbort = (): void => {
     if (this.#stage === 'sent' && this.#isWrite) this.#mayHaveRun = true;
-    this.#giveUp(this.#createCancelledError());
+    this.#failOrReportUnknown(this.#createCancelledError());
   };
 
   /** Fails after a timeout or a cancellation, unless the plan requires the outcome. */
-  #giveUp(error: ClusterError): void {
+  #failOrReportUnknown(error: ClusterError): void {
     const { onOutcomeUnknown, timeoutMs } = this.#plan;
     if (onOutcomeUnknown === undefined || !this.#mayHaveRun || this.#requestNumber === null)
       return this.#fail(error);
@@ -447,7 +447,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     if (this.#stage === 'settled') return;
     const error =
       this.#mayHaveRun && failure.effect === 'none' ? this.#withUnknownEffect(failure) : failure;
-    this.#settle(error.effect === 'unknown');
+    this.#markSettledAndCleanUp(error.effect === 'unknown');
     this.#reject(error);
   }
 
@@ -460,7 +460,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     return new ClusterError(code, message, { cause: failure, effect: 'unknown' });
   }
 
-  #settle(isInDoubt = false): void {
+  #markSettledAndCleanUp(isInDoubt = false): void {
     this.#stage = 'settled';
     this.#deadlineTimer?.cancel();
     this.#retryTimer?.cancel();

@@ -24,7 +24,7 @@ export class Cleanups {
    * Returns the result of `first`. If that fails temporarily, `retry` is repeated in the background, so it must be
    * idempotent. Cleanups with the same `key` share one series of retries.
    */
-  async run(key: Key, first: Attempt, retry: Attempt = first): Promise<void> {
+  async runWithBackgroundRetries(key: Key, first: Attempt, retry: Attempt = first): Promise<void> {
     try {
       await first();
     } catch (error) {

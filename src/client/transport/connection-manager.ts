@@ -114,7 +114,7 @@ export class ConnectionManager {
     if (!this.#options.isDiscoveryDisabled) this.#addressBook.setMembers(addresses);
   }
 
-  #addHints(addresses: readonly string[]): void {
+  #setAddressHints(addresses: readonly string[]): void {
     if (!this.#options.isDiscoveryDisabled) this.#addressBook.setHints(addresses);
   }
 
@@ -225,7 +225,7 @@ export class ConnectionManager {
     const hello = { version: nativeProtocol.newest, clusterName, secret, client: programName };
     return dialFirst(addresses, headStartMs, {
       clock,
-      attempt: async (address) => {
+      connect: async (address) => {
         const startedMs = clock.now();
         try {
           return this.#verifyCluster(
@@ -237,7 +237,7 @@ export class ConnectionManager {
         }
       },
       discard: (connection) => connection.close(closed()),
-      failed: (address, error) => this.#recordFailure(address, error),
+      onAttemptFailed: (address, error) => this.#recordFailure(address, error),
     });
   }
 
@@ -305,11 +305,11 @@ export class ConnectionManager {
     this.#lastFailure = null;
     if (clusterId !== null) this.#lineage = { clusterId, epoch, epochId };
     this.#addressBook.recordSuccess(address);
-    this.#addHints(members.map((member) => member.address));
+    this.#setAddressHints(members.map((member) => member.address));
     connection.start({
       onCapacity: () => this.#sendQueued(),
       onUnhealthy: () => this.#retire(connection),
-      onMembers: (addresses) => this.#addHints(addresses),
+      onMembers: (addresses) => this.#setAddressHints(addresses),
       onClosed: (failure) => this.#onDisconnected(connection, failure),
     });
     this.#deps.events.emit('connected', address);
@@ -438,10 +438,10 @@ export type DialOutcome<T> =
 type DialFirstDeps<T> = {
   readonly clock: Clock;
   /** Must settle within a bounded time. */
-  readonly attempt: (address: string) => Promise<T>;
+  readonly connect: (address: string) => Promise<T>;
   /** Receives each connection that is established after the first one. */
   readonly discard: (late: T) => void;
-  readonly failed: (address: string, error: Error) => void;
+  readonly onAttemptFailed: (address: string, error: Error) => void;
 };
 
 /**
@@ -452,7 +452,7 @@ type DialFirstDeps<T> = {
 function dialFirst<T>(
   addresses: readonly string[],
   headStartMs: number,
-  { attempt, clock, discard, failed }: DialFirstDeps<T>,
+  { connect: attempt, clock, discard, onAttemptFailed: failed }: DialFirstDeps<T>,
 ): Promise<DialOutcome<T>> {
   return new Promise((settle) => {
     const errorsByAddress = new Map<string, Error>();

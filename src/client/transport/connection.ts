@@ -82,7 +82,7 @@ export class Connection {
   /** A request timed out, and no successful response has arrived since. */
   #hasRecentTimeout = false;
   #progressAtMs = Number.NEGATIVE_INFINITY;
-  #heartbeatTimer: Timer | null = null;
+  #livenessTimer: Timer | null = null;
   #closeReason: ClusterError | null = null;
   #retireReason: ClusterError | null = null;
   #handlers: ConnectionHandlers | null = null;
@@ -96,7 +96,7 @@ export class Connection {
 
   start(handlers: ConnectionHandlers): void {
     this.#handlers = handlers;
-    if (this.#closeReason === null) this.#scheduleHeartbeat();
+    if (this.#closeReason === null) this.#scheduleLivenessCheck();
     else handlers.onClosed(this.#closeReason);
   }
 
@@ -182,7 +182,7 @@ export class Connection {
   close(failure: ClusterError, taken: 'maybe' | 'no' = 'maybe'): void {
     if (this.#closeReason !== null) return;
     this.#closeReason = failure;
-    this.#heartbeatTimer?.cancel();
+    this.#livenessTimer?.cancel();
     this.#socket.close();
     const lost = [...this.#inFlight.values()];
     this.#inFlight.clear();
@@ -278,14 +278,14 @@ export class Connection {
     this.#socket.send(encodeRequests(requests, this.welcome.version));
   }
 
-  #scheduleHeartbeat(): void {
-    this.#heartbeatTimer = this.#clock.after(livenessTickMs, () => {
-      const state = this.#liveness.tick(this.#promptRequestCount > 0);
+  #scheduleLivenessCheck(): void {
+    this.#livenessTimer = this.#clock.after(livenessTickMs, () => {
+      const state = this.#liveness.tickAndEvaluate(this.#promptRequestCount > 0);
       if (state === 'dead') {
         return this.close(connectionLost(this.address, 'the node stopped responding'));
       }
       if (state === 'ping') this.#enqueue({ kind: 'ping', tag: pingTag }, 0);
-      this.#scheduleHeartbeat();
+      this.#scheduleLivenessCheck();
     });
   }
 }
@@ -396,7 +396,7 @@ class ConnectionLiveness {
   }
 
   /** Advances by one tick. `owed` is true if requests are in flight that need a prompt response. */
-  tick(owed: boolean): 'fine' | 'ping' | 'dead' {
+  tickAndEvaluate(owed: boolean): 'fine' | 'ping' | 'dead' {
     this.#silentTicks += 1;
     this.#awaitingReplyTicks = owed ? this.#awaitingReplyTicks + 1 : 0;
     if (this.#awaitingReplyTicks >= promptDeadTicks || this.#silentTicks >= idleDeadTicks)

@@ -31,7 +31,7 @@ type CallOverrides<Kind extends RequestKind> = Pick<
 export class Requests {
   readonly deps: Required<CallDeps>;
   /** The default timeout. */
-  readonly timeoutMs: number;
+  readonly defaultTimeoutMs: number;
   readonly pendingWork: PendingWork;
   readonly #diagnostics: Diagnostics | null;
   #highestSeenRevision = 0;
@@ -40,7 +40,7 @@ export class Requests {
     this.pendingWork = new PendingWork(deps.clock);
     this.#diagnostics = diagnostics;
     this.deps = deps;
-    this.timeoutMs = timeoutMs;
+    this.defaultTimeoutMs = timeoutMs;
   }
 
   get highestSeenRevision(): number {
@@ -66,7 +66,7 @@ export class Requests {
     if (requestRules[request.kind].needsValidation) checkDecodable(errorPrefix, request);
     const isTimeoutExtensible = timeoutMs === undefined;
     const ms = isTimeoutExtensible
-      ? (overrides.defaultTimeoutMs ?? this.timeoutMs)
+      ? (overrides.defaultTimeoutMs ?? this.defaultTimeoutMs)
       : checkDuration(timeoutMs, 'timeoutMs');
     const { onRevision } = this;
     const plan = {
@@ -119,7 +119,7 @@ export class Requests {
   }
 
   /** Implements `Namespace.revision`. */
-  async revision(options: CallOptions): Promise<number> {
+  async fetchRevision(options: CallOptions): Promise<number> {
     const request = { kind: 'rev' } as const;
     return this.recordRevision(
       (await this.send('Cannot get the revision', request, options)).revision,

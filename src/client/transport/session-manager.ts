@@ -61,7 +61,7 @@ export class SessionManager implements RequestNumbering {
     return this.#openSessionCall?.lastRefusal ?? this.#lastRefusal;
   }
 
-  requestNumber(waiter: NumberWaiter): void {
+  queueForNumber(waiter: NumberWaiter): void {
     if (this.#isClosed) return waiter.onRefused(closed());
     if (this.#holdIdByWaiter.size >= limits.proposalsMax) return waiter.onRefused(overloaded());
     this.#holdIdByWaiter.set(waiter, this.#lastHoldId);

@@ -75,7 +75,7 @@ export type NumberWaiter = {
 
 /** Assigns request numbers to writes. */
 export type RequestNumbering = {
-  readonly requestNumber: (waiter: NumberWaiter) => void;
+  readonly queueForNumber: (waiter: NumberWaiter) => void;
   readonly releaseNumber: (
     waiter: NumberWaiter,
     number: RequestNumber | null,

@@ -24,14 +24,14 @@ class MatchPositions {
   #highWordIndex = 0;
 
   /** Makes `from` the only reachable position in `text`. */
-  start(text: string, from: number): void {
+  resetTo(text: string, from: number): void {
     if (text !== this.#text) this.#indexCharacters(text);
     this.#lowWordIndex = from >>> 5;
     this.#highWordIndex = this.#lowWordIndex;
     this.#reachableBits[this.#lowWordIndex] = 1 << (from & 31);
   }
 
-  has(position: number): boolean {
+  isReachable(position: number): boolean {
     const word = position >>> 5;
     if (word < this.#lowWordIndex || word > this.#highWordIndex) return false;
     return ((this.#reachableBits[word] as number) & (1 << (position & 31))) !== 0;
@@ -147,7 +147,7 @@ export class WildcardPattern {
     // A later position would leave too few characters for the rest of the pattern.
     let last = upto - this.#matchLengthMin;
     if (last < from) return false;
-    positions.start(text, from);
+    positions.resetTo(text, from);
     for (let i = 0; i < pattern.length; i++) {
       const code = pattern.charCodeAt(i);
       if (code !== star) {
@@ -157,7 +157,7 @@ export class WildcardPattern {
         i++;
       } else positions.consumeStar(last);
     }
-    return positions.has(upto);
+    return positions.isReachable(upto);
   }
 
   /** Returns true if a match could start with all of `text` from position `from` on. */
@@ -165,15 +165,15 @@ export class WildcardPattern {
     const pattern = this.#pattern;
     const end = text.length;
     if (pattern.startsWith('**')) return true;
-    positions.start(text, from);
-    for (let i = 0; i < pattern.length && !positions.has(end); i++) {
+    positions.resetTo(text, from);
+    for (let i = 0; i < pattern.length && !positions.isReachable(end); i++) {
       const code = pattern.charCodeAt(i);
       if (code !== star) {
         if (!positions.consumeCharacter(code, end)) return false;
       } else if (pattern.startsWith('*', i + 1)) return true;
       else positions.consumeStar(end);
     }
-    return positions.has(end);
+    return positions.isReachable(end);
   }
 
   /** An upper bound on the steps of `matches` for a text of this length. */

@@ -176,7 +176,7 @@ export function onPreVoteRequest(
   const isOpen = m.term > raft.term && !hasLiveLeader(raft, from);
   const answer = isOpen ? evaluateCandidateLog(raft, m.last) : rejectedVote;
   if (isOpen && !answer.granted && isVoter(effectiveMembership(raft).membership, from))
-    raft.stalePreVoteCount++;
+    raft.laggingCandidatePreVoteCount++;
   // A rejection carries this node's term, so that a stale candidate can catch up (canonical#279).
   const term = answer.granted ? m.term : raft.term;
   queueReply(raft, from, { kind: 'preVoteReply', term, ...answer });

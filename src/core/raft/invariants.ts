@@ -15,7 +15,7 @@ export type StateBeforeStep = {
   commitIndex: LogIndex;
   appliedIndex: LogIndex;
   isLeader: boolean;
-  last: Position;
+  lastLogPosition: Position;
 };
 
 export function createStateBeforeStep(raft: RaftState): StateBeforeStep {
@@ -25,7 +25,7 @@ export function createStateBeforeStep(raft: RaftState): StateBeforeStep {
     commitIndex: raft.commitIndex,
     appliedIndex: raft.appliedIndex,
     isLeader: false,
-    last: raft.log.last,
+    lastLogPosition: raft.log.last,
   };
   return updateStateBeforeStep(mark, raft);
 }
@@ -36,7 +36,7 @@ export function updateStateBeforeStep(mark: StateBeforeStep, raft: RaftState): S
   mark.commitIndex = raft.commitIndex;
   mark.appliedIndex = raft.appliedIndex;
   mark.isLeader = raft.role.kind === 'leader';
-  mark.last = raft.log.last;
+  mark.lastLogPosition = raft.log.last;
   return mark;
 }
 
@@ -51,8 +51,13 @@ export function checkStep(before: StateBeforeStep, after: RaftState): void {
   assert(after.appliedIndex >= before.appliedIndex, 'R1: the applied index must not decrease');
   const isLeader = after.role.kind === 'leader';
   if (isSameTerm && before.isLeader && isLeader) {
-    assert(after.log.lastIndex >= before.last.index, 'R7: a leader must not shorten its log');
-    const isKept = before.last.index < after.log.base.index || after.log.contains(before.last);
+    assert(
+      after.log.lastIndex >= before.lastLogPosition.index,
+      'R7: a leader must not shorten its log',
+    );
+    const isKept =
+      before.lastLogPosition.index < after.log.base.index ||
+      after.log.contains(before.lastLogPosition);
     assert(isKept, 'R7: a leader must not overwrite its log');
     if (after.commitIndex > before.commitIndex) {
       const term = after.log.termAt(after.commitIndex);

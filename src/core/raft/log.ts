@@ -92,8 +92,11 @@ export class RaftLog {
   /** Returns the entry at `index`, or `null` if it is compacted or beyond the end of the log. */
   at(index: LogIndex): Entry | null {
     if (index <= this.#base.index) return null;
-    if (index >= this.#firstUnpackedIndex) return this.#unpackedEntries[this.#slot(index)] ?? null;
-    return must(this.#packedChunks[this.#packedSlot(index)], 'the log must have no gaps').at(index);
+    if (index >= this.#firstUnpackedIndex)
+      return this.#unpackedEntries[this.#unpackedSlot(index)] ?? null;
+    return must(this.#packedChunks[this.#packedChunkIndex(index)], 'the log must have no gaps').at(
+      index,
+    );
   }
 
   /**
@@ -112,7 +115,7 @@ export class RaftLog {
     assert(from > this.#base.index, 'slice must start after the log base');
     assert(upto <= this.lastIndex + 1, 'slice must end within the log');
     if (from >= this.#firstUnpackedIndex)
-      return this.#unpackedEntries.slice(this.#slot(from), this.#slot(upto));
+      return this.#unpackedEntries.slice(this.#unpackedSlot(from), this.#unpackedSlot(upto));
     const entries: Entry[] = [];
     for (let i = from; i < upto; i = nextIndex(i)) {
       entries.push(must(this.at(i), 'the log must have no gaps'));
@@ -151,7 +154,7 @@ export class RaftLog {
       this.#packedChunks.length === 0 || index > this.#firstUnpackedIndex,
       'packed entries are committed and must not be truncated',
     );
-    this.#unpackedEntries.length = this.#slot(index);
+    this.#unpackedEntries.length = this.#unpackedSlot(index);
   }
 
   /**
@@ -176,8 +179,8 @@ export class RaftLog {
       this.#dropPacked(this.#packedChunks.length);
       this.#dropUnpackedBefore(this.firstIndex);
     } else {
-      this.#dropPacked(this.#packedSlot(this.firstIndex));
-      this.#packedChunks[0]?.releaseThrough(through);
+      this.#dropPacked(this.#packedChunkIndex(this.firstIndex));
+      this.#packedChunks[0]?.releaseUnpackedThrough(through);
     }
   }
 
@@ -216,11 +219,11 @@ export class RaftLog {
     return this.#unpackedEntries.length === this.#firstUnpackedSlot;
   }
 
-  #slot(index: LogIndex): number {
+  #unpackedSlot(index: LogIndex): number {
     return this.#firstUnpackedSlot + (index - this.#firstUnpackedIndex);
   }
 
-  #packedSlot(index: LogIndex): number {
+  #packedChunkIndex(index: LogIndex): number {
     return Math.floor((index - (this.#packedChunks[0]?.firstIndex ?? 0)) / this.#entriesPerChunk);
   }
 
@@ -229,7 +232,7 @@ export class RaftLog {
   }
 
   #dropUnpackedBefore(index: LogIndex): void {
-    this.#firstUnpackedSlot = this.#slot(index);
+    this.#firstUnpackedSlot = this.#unpackedSlot(index);
     this.#firstUnpackedIndex = index;
     if (this.#firstUnpackedSlot * 2 < this.#unpackedEntries.length) return;
     this.#unpackedEntries = this.#unpackedEntries.slice(this.#firstUnpackedSlot);

@@ -81,7 +81,7 @@ export class PackedEntries {
   }
 
   /** Releases the unpacked entries up to and including `through`, which will not be read again. */
-  releaseThrough(through: LogIndex): void {
+  releaseUnpackedThrough(through: LogIndex): void {
     for (const index of this.#unpackedByIndex.keys())
       if (index <= through) this.#unpackedByIndex.delete(index);
   }

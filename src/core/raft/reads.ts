@@ -153,9 +153,9 @@ export function requestReadIndex(raft: RaftState): void {
     failPendingReads(raft);
     return;
   }
-  reads.requestNumber++;
+  reads.lastRequestNumber++;
   reads.pendingRequests.push({
-    requestNumber: reads.requestNumber,
+    lastRequestNumber: reads.lastRequestNumber,
     readIds: reads.unsentReadIds,
     ageTicks: 0,
   });
@@ -163,7 +163,7 @@ export function requestReadIndex(raft: RaftState): void {
   queueRequest(raft, raft.role.leader, {
     kind: 'readRequest',
     term: raft.term,
-    n: reads.requestNumber,
+    n: reads.lastRequestNumber,
   });
 }
 
@@ -172,7 +172,7 @@ export function onReadReply(raft: RaftState, m: MessageOf<'readReply'>): void {
   // An index from another term may be older than what the current leader has committed.
   if (m.index !== null && m.term !== raft.term) return;
   let answered = 0;
-  for (const { requestNumber, readIds } of pendingRequests) {
+  for (const { lastRequestNumber: requestNumber, readIds } of pendingRequests) {
     if (requestNumber > m.n) break;
     answered++;
     for (const ref of readIds) completeRead(raft, ref, m.index);
@@ -209,6 +209,6 @@ export function tickReads(raft: RaftState): void {
   queueRequest(raft, role.leader, {
     kind: 'readRequest',
     term: raft.term,
-    n: newest.requestNumber,
+    n: newest.lastRequestNumber,
   });
 }

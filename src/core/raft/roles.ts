@@ -33,7 +33,7 @@ export function followLeader(raft: RaftState, leader: NodeId): void {
   raft.isLeaderSticky = true;
   raft.earlyCampaign = null;
   raft.termsToSkip = 0;
-  raft.stalePreVoteCount = 0;
+  raft.laggingCandidatePreVoteCount = 0;
 }
 
 /** Starts a pre-vote, which changes neither the term nor the vote (thesis 9.6). */
@@ -69,7 +69,7 @@ export function becomeLeader(raft: RaftState): void {
   }
   setRole(raft, leader);
   raft.earlyCampaign = null;
-  raft.stalePreVoteCount = 0;
+  raft.laggingCandidatePreVoteCount = 0;
   raft.ticksSinceHeartbeat = 0;
   syncProgress(raft, leader);
   appendAsLeader(raft, { kind: 'noop' }, log.lastTime);

@@ -86,12 +86,12 @@ export type ReadState = {
   unsentReadIds: number[];
   /** Follower: requests awaiting a reply, oldest first. */
   pendingRequests: {
-    readonly requestNumber: number;
+    readonly lastRequestNumber: number;
     readonly readIds: readonly number[];
     ageTicks: number;
   }[];
   /** The number of the latest request. Numbers are unique across restarts. */
-  requestNumber: number;
+  lastRequestNumber: number;
 };
 
 /** Schedules a few early campaigns after the link to the leader closes. */
@@ -166,7 +166,7 @@ export type RaftState = {
    * The number of pre-vote requests from voters with a less up-to-date log since the last contact
    * with a leader.
    */
-  stalePreVoteCount: number;
+  laggingCandidatePreVoteCount: number;
   /**
    * The position of the latest membership that a peer has reported. See the `toldOfMembership`
    * input.
@@ -217,7 +217,7 @@ export function createRaftState(options: RaftOptions): RaftState {
     suspect: isSuspect ? suspect : null,
     termsToSkip: 0,
     hasReportedSoleSuspect: false,
-    stalePreVoteCount: 0,
+    laggingCandidatePreVoteCount: 0,
     reportedMembershipAt: null,
     isDiverged: false,
     outbox: createOutbox(log.lastIndex),
@@ -241,7 +241,7 @@ function createReadState(options: RaftOptions): ReadState {
     lastRoundNumber: 0,
     unsentReadIds: [],
     pendingRequests: [],
-    requestNumber,
+    lastRequestNumber: requestNumber,
   };
 }
 
@@ -332,7 +332,7 @@ export function mayCampaign(raft: RaftState): boolean {
   const { membership } = effectiveMembership(raft);
   return (
     isVoter(membership, raft.id) ||
-    raft.stalePreVoteCount >= preVoteRequestsMin ||
+    raft.laggingCandidatePreVoteCount >= preVoteRequestsMin ||
     isVoter(committedMembership(raft).membership, raft.id)
   );
 }

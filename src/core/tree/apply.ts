@@ -197,7 +197,7 @@ function finish(
   settings: ClusterSettings,
   reply: Reply | null,
 ): ApplyResult {
-  if (before.behaviourVersion >= authorsVersion) draft.endUnusedLeases();
+  if (before.behaviourVersion >= authorsVersion) draft.endEmptySingleFileLeases();
   const { events, revision } = draft;
   // Fields are listed explicitly because spreading this large object took a fifth of the time of a
   // write.
@@ -223,7 +223,7 @@ function finish(
     leaseCounts: draft.leaseCounts,
     fileBytes: draft.fileBytes,
     leaseBytes: draft.leaseBytes,
-    etcd: draft.finishEtcd(),
+    etcd: draft.getCompactedEtcd(),
   };
   assert(
     state.revision === before.revision + events.length,

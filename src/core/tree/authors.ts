@@ -65,35 +65,37 @@ export function internAuthor(name: string, address: string): Author {
  */
 
 export class AuthorWriter {
-  #last: Author | null = null;
+  #lastAuthor: Author | null = null;
 
   write(writer: ByteWriter, { by, wallSeconds }: Authorship): void {
     if (by === null) return writer.byte(0);
-    const last = this.#last;
+    const last = this.#lastAuthor;
     if (by === last || (by.name === last?.name && by.address === last.address)) writer.byte(1);
     else {
       writer.byte(2);
       writer.text(by.name);
       writer.text(by.address);
-      this.#last = by;
+      this.#lastAuthor = by;
     }
     writer.varint(wallSeconds);
   }
 }
 
 export class AuthorReader {
-  #last: Author | null;
+  #lastAuthor: Author | null;
 
   /** @param last  the author of the previous record. */
   constructor(last: Author | null = null) {
-    this.#last = last;
+    this.#lastAuthor = last;
   }
 
   /** If the result is not `null`, the caller must read the time in seconds next. */
   read(reader: ByteReader): Author | null {
     const kind = reader.byte();
     if (kind === 0) return null;
-    if (kind === 2) this.#last = internAuthor(reader.text(), reader.text());
-    return kind > 2 || this.#last === null ? reader.fail('invalid author tag') : this.#last;
+    if (kind === 2) this.#lastAuthor = internAuthor(reader.text(), reader.text());
+    return kind > 2 || this.#lastAuthor === null
+      ? reader.fail('invalid author tag')
+      : this.#lastAuthor;
   }
 }

@@ -45,7 +45,7 @@ export class ListingCursor {
     this.listingKey = listingKey;
   }
 
-  get size(): number {
+  get positionCount(): number {
     const key = Math.floor(this.listingKey.length / keyCharactersPerPosition);
     return (
       key + this.#checkpoints.length + this.#pageEndsByOffset.size + 2 * this.#emptyRanges.size
@@ -73,7 +73,7 @@ export class ListingCursor {
   }
 
   /** Records that `offset` items lie at or before `after`. Called for every item, in order. */
-  recordItem(offset: number, after: Path): void {
+  checkpointIfDue(offset: number, after: Path): void {
     if (offset !== this.#checkpoints.length * this.#checkpointInterval) return;
     this.#checkpoints.push(after);
     if (this.#checkpoints.length < checkpointsMax) return;
@@ -149,12 +149,12 @@ export class CursorCache {
   }
 
   /** The number of cached positions. */
-  get size(): number {
+  get positionCount(): number {
     return this.#positionCount;
   }
 
   /** Returns the cursor of the listing `key` in `files`. Call `close` after using it. */
-  open(files: object, key: string): ListingCursor {
+  getOrCreateCursor(files: object, key: string): ListingCursor {
     let home = this.#cursorsByFileMap.get(files);
     if (home === undefined) {
       home = new Map();
@@ -171,14 +171,14 @@ export class CursorCache {
   /**
    * Accounts for the growth of `cursor`, and evicts other cursors if the cache is now too large.
    */
-  close(cursor: ListingCursor): void {
+  recordUseAndEvict(cursor: ListingCursor): void {
     // Reinsert a cursor that was evicted during the scan, unless it was replaced: it holds the
     // reader's progress.
     if (!cursor.owningMap.has(cursor.listingKey)) cursor.owningMap.set(cursor.listingKey, cursor);
     if (cursor.owningMap.get(cursor.listingKey) !== cursor) return;
-    this.#positionCount += cursor.size - (this.#sizesByCursor.get(cursor) ?? 0);
+    this.#positionCount += cursor.positionCount - (this.#sizesByCursor.get(cursor) ?? 0);
     this.#sizesByCursor.delete(cursor);
-    this.#sizesByCursor.set(cursor, cursor.size);
+    this.#sizesByCursor.set(cursor, cursor.positionCount);
     for (const [oldest, size] of this.#sizesByCursor) {
       if (this.#positionCount <= this.#positionsMax || oldest === cursor) return;
       this.#sizesByCursor.delete(oldest);

@@ -126,11 +126,11 @@ export class Draft {
     lease: LeaseId = noLease,
     old: File | undefined = this.#files.get(at),
   ): void {
-    this.#updateEtcdIndex(at, this.setFile(at, body, lease, old));
+    this.#updateEtcdIndex(at, this.setWithoutEtcdIndex(at, body, lease, old));
   }
 
   /** Like `set`, but the caller must update the etcd index. */
-  setFile(at: Path, body: Uint8Array, lease: LeaseId, old: File | undefined): File {
+  setWithoutEtcdIndex(at: Path, body: Uint8Array, lease: LeaseId, old: File | undefined): File {
     const path = old instanceof WrittenFile ? old.path : at;
     const changed = nextRevision(this.#revision);
     const created = old?.created ?? changed;
@@ -141,7 +141,7 @@ export class Draft {
     this.#files = this.#files.with(path, file);
     this.fileBytes += fileUsage(path, file) - (old === undefined ? 0 : fileUsage(path, old));
     this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
-    if (old !== undefined) this.#filesDigestSum.subtract(path, old);
+    if (old !== undefined) this.#filesDigestSum.subtractFile(path, old);
     else this.#directories = this.#directories.withFile(path);
     this.#filesDigestSum.addDigest(file);
     const leaseBefore = old?.lease ?? noLease;
@@ -155,11 +155,11 @@ export class Draft {
    * Deletes a file and any directories that become empty. A missing file only produces an event.
    */
   delete(path: Path): void {
-    if (this.deleteFile(path)) this.#updateEtcdIndex(path, null);
+    if (this.deleteWithoutEtcdIndex(path)) this.#updateEtcdIndex(path, null);
   }
 
   /** Like `delete`, but the caller must update the etcd index. Returns true if the file existed. */
-  deleteFile(at: Path): boolean {
+  deleteWithoutEtcdIndex(at: Path): boolean {
     const old = this.#files.get(at);
     const path = old instanceof WrittenFile ? old.path : at;
     this.#emitEvent('delete', path, null, old ?? null);
@@ -167,7 +167,7 @@ export class Draft {
     this.#files = this.#files.without(path);
     this.fileBytes -= fileUsage(path, old);
     this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
-    this.#filesDigestSum.subtract(path, old);
+    this.#filesDigestSum.subtractFile(path, old);
     this.#directories = this.#directories.withoutFile(path);
     if (old.lease !== noLease) this.#detachFromLease(path, old.lease);
     return true;
@@ -186,7 +186,7 @@ export class Draft {
       const old = found instanceof WrittenFile ? found : (this.#files.get(path) as File);
       this.#emitEvent('delete', path, null, old);
       this.fileBytes -= fileUsage(path, old);
-      this.#filesDigestSum.subtract(path, old);
+      this.#filesDigestSum.subtractFile(path, old);
       if (old.lease !== noLease) this.#detachFromLease(path, old.lease);
       this.#updateEtcdIndex(path, null);
     }
@@ -200,13 +200,13 @@ export class Draft {
     this.etcd = withFileEvent(this.etcd, key, file, this.#etcdBefore.revision + 1);
   }
 
-  /** Prevents `finishEtcd` from compacting beyond `revision`. */
+  /** Prevents `getCompactedEtcd` from compacting beyond `revision`. */
   retainEtcdRevision(revision: number): void {
     this.#retainedEtcdRevision = Math.min(this.#retainedEtcdRevision ?? revision, revision);
   }
 
   /** Returns the etcd index, compacted if this draft took its history beyond the limit. */
-  finishEtcd(): EtcdState | null {
+  getCompactedEtcd(): EtcdState | null {
     const { etcd } = this;
     if (etcd === null || etcd === this.#etcdBefore) return etcd;
     return compactToLimit(etcd, this.#retainedEtcdRevision);
@@ -252,7 +252,7 @@ export class Draft {
    * Ends each lease that was granted for just one file, if that file was deleted or moved to
    * another lease.
    */
-  endUnusedLeases(): void {
+  endEmptySingleFileLeases(): void {
     if (this.#unusedLeaseIds === null) return;
     for (const id of this.#unusedLeaseIds) if (this.lease(id)?.files.size === 0) this.endLease(id);
   }
@@ -288,7 +288,7 @@ export class Draft {
   #deleteInKeyOrder(paths: readonly Path[]): void {
     const files = paths.map((path) => ({ path, key: etcdPathToKey(path) ?? '' }));
     for (const { path, key } of files.sort((a, b) => compareText(a.key, b.key))) {
-      this.deleteFile(path);
+      this.deleteWithoutEtcdIndex(path);
       if (key !== '') this.updateEtcdKey(key, null);
     }
   }

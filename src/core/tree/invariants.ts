@@ -39,7 +39,7 @@ function checkFiles({ files, filesDigest, revision, leases }: TreeState): void {
       const lease = must(leases.get(leaseKey(file.lease)), 'T4: the lease of a file must exist');
       assert(lease.files.has(path), 'T4: a lease must list each of its files');
     }
-    sum.add(path, file);
+    sum.addFile(path, file);
   }
   assert(
     sameDigest(sum.sum, filesDigest),

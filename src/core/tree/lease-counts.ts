@@ -36,14 +36,14 @@ export class LeaseCounts {
   }
 
   with(lease: Lease): LeaseCounts {
-    return this.#add(lease, 1);
+    return this.#withCountDelta(lease, 1);
   }
 
   without(lease: Lease): LeaseCounts {
-    return this.#add(lease, -1);
+    return this.#withCountDelta(lease, -1);
   }
 
-  #add(lease: Lease, delta: number): LeaseCounts {
+  #withCountDelta(lease: Lease, delta: number): LeaseCounts {
     const pool = leasePoolFor(lease.session?.window ?? 0);
     const key = toKey(pool, lease);
     const count = (this.#byHolder.get(key)?.count ?? 0) + delta;

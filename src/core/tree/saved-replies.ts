@@ -53,7 +53,7 @@ export class SavedReplies {
   /**
    * Estimated memory of the replies' results and error messages, which counts towards the quota.
    */
-  readonly detailBytes: number;
+  readonly resultAndErrorBytes: number;
 
   private constructor(
     sharedArray: SavedReply[],
@@ -61,7 +61,7 @@ export class SavedReplies {
     endIndex: number,
     detailBytes: number,
   ) {
-    this.detailBytes = detailBytes;
+    this.resultAndErrorBytes = detailBytes;
     this.#sharedArray = sharedArray;
     this.#startIndex = startIndex;
     this.#endIndex = endIndex;
@@ -96,14 +96,14 @@ export class SavedReplies {
    * Returns a list with `added`, whose sequence number must be new, and without `evicted`, which
    * must be a result of `repliesBelow`.
    */
-  with(added: SavedReply, evicted: readonly SavedReply[]): SavedReplies {
+  withAddedAndEvicted(added: SavedReply, evicted: readonly SavedReply[]): SavedReplies {
     const from = this.#startIndex + evicted.length;
     const at = this.#lowerBound(added.seq);
     const to = this.#endIndex;
     // Fast path for a client that sends one request at a time.
     if (from === to) return SavedReplies.of([added]);
     const detailBytes =
-      this.detailBytes + estimateDetailBytes(added.reply) - sumDetailBytes(evicted);
+      this.resultAndErrorBytes + estimateDetailBytes(added.reply) - sumDetailBytes(evicted);
     const canShareArray = from <= to - from + ackedSlack && evicted.every(hasNoValues);
     if (canShareArray && at === to && to === this.#sharedArray.length) {
       this.#sharedArray.push(added);

@@ -156,7 +156,7 @@ export function* scanPage<T>(
 ): Scan<boolean> {
   const { offset, after = null } = reader;
   if (after !== null) return yield* scanPageAfter(source, reader, after, cursors);
-  const cursor = cursors.open(source.view.files, source.cacheKey);
+  const cursor = cursors.getOrCreateCursor(source.view.files, source.cacheKey);
   const from = cursor.nearestPositionBefore(offset);
   let { itemOffset: passed, lastExaminedPath: position } = from;
   // Tracked because the reader may request the next page by path.
@@ -167,7 +167,7 @@ export function* scanPage<T>(
     for (const step of source.stepsAfter(position)) {
       if (step !== null && step.item !== null) {
         if (passed >= offset && !reader.tryAdd(step.item)) return true;
-        cursor.recordItem(++passed, step.lastExaminedPath);
+        cursor.checkpointIfDue(++passed, step.lastExaminedPath);
         last = step.item;
       }
       position = step?.lastExaminedPath ?? position;
@@ -181,7 +181,7 @@ export function* scanPage<T>(
     cursor.recordPageEnd(from, { itemOffset: passed, lastExaminedPath: position });
     if (last !== null && position !== null)
       cursor.recordGap(null, source.positionAfter(last), position);
-    cursors.close(cursor);
+    cursors.recordUseAndEvict(cursor);
   }
 }
 
@@ -191,7 +191,7 @@ function* scanPageAfter<T>(
   after: Path,
   cursors: CursorCache,
 ): Scan<boolean> {
-  const cursor = cursors.open(source.view.files, source.cacheKey);
+  const cursor = cursors.getOrCreateCursor(source.view.files, source.cacheKey);
   let last = after;
   let steps = 0;
   let position = cursor.skipGap(after);
@@ -208,7 +208,7 @@ function* scanPageAfter<T>(
     return false;
   } finally {
     cursor.recordGap(after, last, position);
-    cursors.close(cursor);
+    cursors.recordUseAndEvict(cursor);
   }
 }
 
@@ -282,7 +282,7 @@ function* scanCount<T>(source: ListingSource<T>, cursors: CursorCache | null): S
     yield* scanEach(source, null, () => ++count > 0);
     return count;
   }
-  const cursor = cursors.open(source.view.files, source.cacheKey);
+  const cursor = cursors.getOrCreateCursor(source.view.files, source.cacheKey);
   yield* scanPage(source, { offset: Number.MAX_SAFE_INTEGER, tryAdd: () => false }, cursors);
   return must(cursor.itemCount, 'a scan that reached the end must have counted the items');
 }

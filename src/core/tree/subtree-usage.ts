@@ -86,7 +86,7 @@ class UsageTally {
     for (const directory of listNewDirectories(directoryAt(path, sharedEnd), path)) {
       if (directory === top || isBelow(directory, top)) this.#addDirectory(directory);
     }
-    const entry = this.#entryFor(path, false);
+    const entry = this.#getOrAddEntry(path, false);
     entry.files += 1;
     entry.valueBytes += bodyLength(file);
     entry.bytes += fileUsage(path, file);
@@ -96,10 +96,10 @@ class UsageTally {
   }
 
   #addDirectory(path: Path): void {
-    this.#entryFor(path, true).bytes += overheadBytes.directory;
+    this.#getOrAddEntry(path, true).bytes += overheadBytes.directory;
   }
 
-  #entryFor(path: Path, isDirectory: boolean): UsageEntry {
+  #getOrAddEntry(path: Path, isDirectory: boolean): UsageEntry {
     const shown = truncatePath(path, this.#query);
     const last = this.entries.at(-1);
     if (last?.path === shown) return last;

@@ -39,7 +39,7 @@ export function leaseUsage({ files, session }: Lease): number {
   const bytes = overheadBytes.lease + files.size * overheadBytes.leasedFile;
   if (session === null) return bytes;
   const { replies, replyBytes } = session;
-  return bytes + replies.length * overheadBytes.reply + replies.detailBytes + replyBytes;
+  return bytes + replies.length * overheadBytes.reply + replies.resultAndErrorBytes + replyBytes;
 }
 
 export const etcdIndexUsage = ({ keys, keyBytes, leases }: EtcdState): number =>

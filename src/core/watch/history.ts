@@ -44,11 +44,11 @@ export class History {
   #pins = new Pins(0);
   #oldestRevision = 0;
   /** The size of the revisions that have views, and of the older events. */
-  #bytesWithViews = 0;
-  #eventBytes = 0;
+  #readableRevisionsBytes = 0;
+  #viewlessEventBytes = 0;
   /** The latest revision and the oldest readable revision, as of earlier sweeps. */
-  #delayedLatestRevision: DelayedValue | null = null;
-  #delayedOldestRevision = new DelayedValue(0);
+  #viewExpiryDelayLine: DelayedValue | null = null;
+  #eventExpiryDelayLine = new DelayedValue(0);
   #current: TreeState | null = null;
   /** The first revision that is served from the current state. */
   #currentStateFirstRevision = 0;
@@ -56,7 +56,7 @@ export class History {
   constructor(options: HistoryOptions) {
     assert(options.revisionsMax > 0, 'revisionsMax must be positive');
     this.#options = options;
-    this.#resetSweeps();
+    this.#resetRetentionDelays();
   }
 
   /**
@@ -73,9 +73,9 @@ export class History {
     });
     this.#pins = new Pins(this.#options.bytesMax / 2);
     this.#oldestRevision = revision;
-    this.#bytesWithViews = viewBytes + this.#events.sizeAt(revision);
-    this.#eventBytes = 0;
-    this.#resetSweeps();
+    this.#readableRevisionsBytes = viewBytes + this.#events.sizeAt(revision);
+    this.#viewlessEventBytes = 0;
+    this.#resetRetentionDelays();
     this.#current = state;
     this.#currentStateFirstRevision = revision;
   }
@@ -86,14 +86,14 @@ export class History {
    */
   push(state: TreeState, events: readonly Event[]): void {
     const before = this.current;
-    const bytesBefore = this.#bytesWithViews;
+    const bytesBefore = this.#readableRevisionsBytes;
     let newest = before.revision;
-    this.#events.recordBulkDelete(events);
+    this.#events.recordIfBulkDelete(events);
     for (const event of events) {
       newest++;
       assert(event.revision === newest, 'T1: the history must have no gaps');
       this.#events.push(event);
-      this.#bytesWithViews += viewBytes + this.#events.sizeAt(newest);
+      this.#readableRevisionsBytes += viewBytes + this.#events.sizeAt(newest);
     }
     assert(state.revision === newest, 'T1: the last event must have the revision of the state');
     if (events.length > 0) {
@@ -102,9 +102,13 @@ export class History {
     }
     // A change without events can still modify leases.
     this.#current = state;
-    this.#pins.update(this.#oldestRevision, this.#bytesWithViews - bytesBefore);
+    this.#pins.detachViewsAndEnforceLimit(
+      this.#oldestRevision,
+      this.#readableRevisionsBytes - bytesBefore,
+    );
     const bytesMax = this.#options.bytesMax - this.#pins.bytes;
-    while (this.#bytesWithViews > bytesMax && this.#oldestRevision < newest) this.#evictView();
+    while (this.#readableRevisionsBytes > bytesMax && this.#oldestRevision < newest)
+      this.#evictOldestView();
   }
 
   get current(): TreeState {
@@ -114,7 +118,7 @@ export class History {
 
   /** The estimated size of the retained revisions and events, including their values. */
   get bytes(): number {
-    return this.#bytesWithViews + this.#eventBytes;
+    return this.#readableRevisionsBytes + this.#viewlessEventBytes;
   }
 
   /** The oldest readable revision. Its event is also retained. */
@@ -160,7 +164,7 @@ export class History {
     if (view === null) return;
     this.#pins.pin(revision, view, step === 'begin', {
       oldestRevision,
-      bytes: this.#bytesWithViews,
+      bytes: this.#readableRevisionsBytes,
     });
   }
 
@@ -205,22 +209,23 @@ export class History {
    * original doozerd. Between sweeps, only the byte limits apply.
    */
   sweep(): void {
-    this.#keepViews(this.#options.revisionsMax);
-    const expiredBefore = this.#delayedLatestRevision?.record(this.current.revision) ?? 0;
-    while (this.oldestRevision < expiredBefore) this.#evictView();
-    this.#pins.sweep();
+    this.#trimViewsTo(this.#options.revisionsMax);
+    const expiredBefore =
+      this.#viewExpiryDelayLine?.recordAndGetDelayed(this.current.revision) ?? 0;
+    while (this.oldestRevision < expiredBefore) this.#evictOldestView();
+    this.#pins.expireIdlePins();
     const readable = Math.min(
-      this.#delayedOldestRevision.record(this.oldestRevision),
+      this.#eventExpiryDelayLine.recordAndGetDelayed(this.oldestRevision),
       this.#pins.oldestRevision,
     );
-    while (this.#events.oldestRevision < readable) this.#evictEvent();
+    while (this.#events.oldestRevision < readable) this.#evictOldestEvent();
   }
 
-  #resetSweeps(): void {
+  #resetRetentionDelays(): void {
     const { eventRetentionSweeps, viewRetentionSweeps } = this.#options;
-    this.#delayedLatestRevision =
+    this.#viewExpiryDelayLine =
       viewRetentionSweeps === undefined ? null : new DelayedValue(viewRetentionSweeps);
-    this.#delayedOldestRevision = new DelayedValue(eventRetentionSweeps);
+    this.#eventExpiryDelayLine = new DelayedValue(eventRetentionSweeps);
   }
 
   /**
@@ -229,33 +234,33 @@ export class History {
    * read.
    */
   evictPastViews(): void {
-    this.#keepViews(1);
+    this.#trimViewsTo(1);
   }
 
-  #keepViews(count: number): void {
+  #trimViewsTo(count: number): void {
     const { revision } = this.current;
-    while (this.oldestRevision <= revision - count) this.#evictView();
+    while (this.oldestRevision <= revision - count) this.#evictOldestView();
   }
 
   get #pastViews(): PastViews {
     return must(this.#views, 'start() must be called before using the history');
   }
 
-  #evictView(): void {
+  #evictOldestView(): void {
     const size = this.#events.sizeAt(this.#oldestRevision);
     this.#pastViews.evict(this.#oldestRevision++);
     if (this.#oldestRevision >= this.#currentStateFirstRevision) this.#pastViews.clear();
-    this.#bytesWithViews -= viewBytes + size;
-    this.#eventBytes += eventBytes + size;
-    while (this.#eventBytes > this.#options.eventBytesMax) this.#evictEvent();
+    this.#readableRevisionsBytes -= viewBytes + size;
+    this.#viewlessEventBytes += eventBytes + size;
+    while (this.#viewlessEventBytes > this.#options.eventBytesMax) this.#evictOldestEvent();
   }
 
-  #evictEvent(): void {
+  #evictOldestEvent(): void {
     assert(
       this.#events.oldestRevision < this.oldestRevision,
       'the event of a readable revision must be retained',
     );
-    this.#eventBytes -= eventBytes + this.#events.sizeAt(this.#events.oldestRevision);
+    this.#viewlessEventBytes -= eventBytes + this.#events.sizeAt(this.#events.oldestRevision);
     this.#events.shift();
   }
 }
@@ -287,7 +292,7 @@ class DelayedValue {
   /**
    * Records `value` and returns the delayed value, which is 0 until `delayCalls` calls have passed.
    */
-  record(value: number): number {
+  recordAndGetDelayed(value: number): number {
     const now = this.#callCount++;
     const last = this.#samples.at(this.#samples.endIndex - 1);
     if (last === null || now - last.callNumber >= this.#callsPerSample)

@@ -46,7 +46,7 @@ export class PastEvents {
   }
 
   /** Must be called with the events of a change before they are pushed. */
-  recordBulkDelete(events: readonly Event[]): void {
+  recordIfBulkDelete(events: readonly Event[]): void {
     if (events.length < bulkDeletesMin || events.some(({ kind }) => kind !== 'delete')) return;
     const last = events.at(-1) as Event;
     let prefix: string = last.path;

@@ -82,7 +82,7 @@ export class Pins {
     pin.listingCount = isNewListing ? pin.listingCount + 1 : Math.max(1, pin.listingCount);
     pin.idleSweeps = 0;
     this.#pins.delete(view.revision);
-    if (this.#pins.size >= limits.pinnedRevisionsMax) this.#evict(history.oldestRevision);
+    if (this.#pins.size >= limits.pinnedRevisionsMax) this.#evictOnePin(history.oldestRevision);
     this.#pins.set(view.revision, pin);
   }
 
@@ -102,7 +102,7 @@ export class Pins {
    *
    * @param writtenBytes  what the entry added to the history.
    */
-  update(oldest: number, writtenBytes: number): void {
+  detachViewsAndEnforceLimit(oldest: number, writtenBytes: number): void {
     this.#bytes = 0;
     if (this.#pins.size === 0) return;
     let left: number = limits.pinDetachWritesMax;
@@ -129,7 +129,7 @@ export class Pins {
   }
 
   /** Called once a second. */
-  sweep(): void {
+  expireIdlePins(): void {
     for (const [revision, pin] of this.#pins) {
       const sweepsMax = pin.listingCount > 0 ? limits.pinIdleSeconds : limits.pinLingerSeconds;
       if (++pin.idleSweeps > sweepsMax) this.#pins.delete(revision);
@@ -150,7 +150,7 @@ export class Pins {
    * Evicts one pin, preferably one without listings, or else one whose revision is still readable
    * without it.
    */
-  #evict(oldest: number): void {
+  #evictOnePin(oldest: number): void {
     const all = [...this.#pins.values()];
     const pin =
       all.find(({ listingCount }) => listingCount === 0) ??
@@ -162,8 +162,8 @@ export class Pins {
 
 const getMaps = ({ files, directories }: PastView) => [
   files,
-  directories.shallow,
-  directories.deep,
+  directories.shallowChildCounts,
+  directories.deepChildCounts,
 ];
 
 const lags = (view: PastView): boolean =>

@@ -130,7 +130,7 @@ export class WatchHub {
         const groups = undelayed?.get(candidates) ?? [...candidates];
         for (const group of groups) {
           if (group.deliverOrDefer(event, this.#lastPublishedRevision, budget))
-            this.#enqueue(group);
+            this.#enqueueDelayedGroup(group);
         }
         undelayed?.set(
           candidates,
@@ -178,7 +178,7 @@ export class WatchHub {
   #joinSeparateGroup(glob: Glob, startRevision: number, watcher: EventWatcher): Subscription {
     const group = this.#addGroup(glob);
     group.startBacklog(startRevision, this.#history.current.revision);
-    this.#enqueue(group);
+    this.#enqueueDelayedGroup(group);
     return this.#subscribe({ group, startRevision, watcher });
   }
 
@@ -214,19 +214,19 @@ export class WatchHub {
     for (const each of lost) if (this.#remove(each)) each.watcher.onCompacted(oldest);
   }
 
-  #enqueue(group: WatchGroup): void {
+  #enqueueDelayedGroup(group: WatchGroup): void {
     this.#delayedGroups.add(group);
-    this.#schedule();
+    this.#scheduleBacklogProcessing();
   }
 
-  #schedule(): void {
+  #scheduleBacklogProcessing(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#defer(() => {
       this.#isScheduled = false;
       this.#processBacklogs(this.#delayedGroups, limits.watchMatchWork);
       this.#processBacklogs(this.#slowGroups, limits.watchSearchWork);
-      if (this.#delayedGroups.size + this.#slowGroups.size > 0) this.#schedule();
+      if (this.#delayedGroups.size + this.#slowGroups.size > 0) this.#scheduleBacklogProcessing();
     });
   }
 

@@ -208,10 +208,10 @@ export class QueryRoundScheduler {
     this.#timer?.cancel();
     this.#nextRoundAtMs = this.#hasWaiters() ? dueMs : Number.POSITIVE_INFINITY;
     if (this.#hasWaiters())
-      this.#timer = this.#clock.after(dueMs - nowMs, () => void this.#startRound());
+      this.#timer = this.#clock.after(dueMs - nowMs, () => void this.#runRoundAndReschedule());
   }
 
-  async #startRound(): Promise<void> {
+  async #runRoundAndReschedule(): Promise<void> {
     const startMs = this.#clock.now();
     this.#nextRoundAtMs = Number.POSITIVE_INFINITY;
     this.#hasChanged = false;

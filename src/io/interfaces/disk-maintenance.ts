@@ -23,7 +23,7 @@ export type DiskMaintenance = {
    * space that is reserved for emergencies. Call it periodically, and before relying on the result.
    * @throws ERR_DISK_FAILED on an I/O error. The node must stop.
    */
-  readonly checkSpace: () => Promise<DiskSpace>;
+  readonly checkSpaceAndRefillReserve: () => Promise<DiskSpace>;
   /**
    * Frees space for a snapshot, so that the log can be compacted. Removes the old log segments
    * retained for readers or, if there are none, releases the disk space reserved for emergencies.

@@ -26,13 +26,13 @@ const defaultEndpoints = {
 
 /** Caches credentials and renews them before they expire. */
 export class CredentialSource {
-  readonly #find: () => Promise<Credentials>;
+  readonly #findCredentials: () => Promise<Credentials>;
   #cached: Credentials | null = null;
   #pending: Promise<Credentials> | null = null;
   #nextRefreshAllowedAtMs = 0;
 
   constructor(find: () => Promise<Credentials>) {
-    this.#find = find;
+    this.#findCredentials = find;
   }
 
   async get(): Promise<Credentials> {
@@ -55,7 +55,7 @@ export class CredentialSource {
   }
 
   /** Renews the credentials after the store rejected `old`. Returns true if they changed. */
-  async renew(old: Credentials): Promise<boolean> {
+  async renewAfterRejection(old: Credentials): Promise<boolean> {
     const cached = this.#cached === old ? await this.#refresh() : await this.get();
     return (
       cached.secretAccessKey !== old.secretAccessKey || cached.sessionToken !== old.sessionToken
@@ -64,7 +64,7 @@ export class CredentialSource {
 
   #refresh(): Promise<Credentials> {
     this.#nextRefreshAllowedAtMs = Date.now() + limits.storeRenewRetryMs;
-    this.#pending ??= this.#find()
+    this.#pending ??= this.#findCredentials()
       .then((found) => {
         this.#cached = found;
         return found;

@@ -52,7 +52,9 @@ export class DirectoryStore implements ObjectStore {
   }
 
   create(name: string, bytes: Uint8Array): Promise<void> {
-    return this.#call(bytes.length, () => this.#put(name, bytes, rename));
+    return this.#runWithLimitAndTimeout(bytes.length, () =>
+      this.#writeViaTempFile(name, bytes, rename),
+    );
   }
 
   async createIfAbsent(name: string, bytes: Uint8Array): Promise<boolean> {
@@ -74,7 +76,9 @@ export class DirectoryStore implements ObjectStore {
       }
     };
     try {
-      await this.#call(bytes.length, () => this.#put(name, bytes, put));
+      await this.#runWithLimitAndTimeout(bytes.length, () =>
+        this.#writeViaTempFile(name, bytes, put),
+      );
     } catch (error) {
       isAbandoned = true;
       if (!hasStarted || !(error instanceof ClusterError) || error.code !== 'ERR_STORE_UNREACHABLE')
@@ -89,14 +93,16 @@ export class DirectoryStore implements ObjectStore {
     name: string,
     range?: { readonly from: number; readonly bytes: number },
   ): Promise<Uint8Array | null> {
-    const path = this.#resolve(name);
+    const path = this.#toFilePath(name);
     // The timeout for the read depends on the size of the file.
-    const found = await this.#call(0, () => nullIfMissing(stat(path)));
+    const found = await this.#runWithLimitAndTimeout(0, () => nullIfMissing(stat(path)));
     if (found === null) {
-      await this.#call(0, () => stat(this.#root));
+      await this.#runWithLimitAndTimeout(0, () => stat(this.#root));
       return null;
     }
-    return this.#call(range?.bytes ?? found.size, () => nullIfMissing(readAll(path, range)));
+    return this.#runWithLimitAndTimeout(range?.bytes ?? found.size, () =>
+      nullIfMissing(readAll(path, range)),
+    );
   }
 
   list(prefix: string, after = ''): AsyncIterable<StoredObject> {
@@ -104,7 +110,9 @@ export class DirectoryStore implements ObjectStore {
   }
 
   async listTopDirectories(): Promise<string[]> {
-    const names = await this.#call(0, () => this.#namesIn('', (name) => name.endsWith('/')));
+    const names = await this.#runWithLimitAndTimeout(0, () =>
+      this.#namesIn('', (name) => name.endsWith('/')),
+    );
     return names.map((name) => name.slice(0, -1));
   }
 
@@ -121,12 +129,12 @@ export class DirectoryStore implements ObjectStore {
         ? (name.startsWith(prefix) || prefix.startsWith(name)) &&
           (name > after || after.startsWith(name))
         : name.startsWith(prefix) && name > after;
-    const names = await this.#call(0, () => this.#namesIn(directory, isWanted));
+    const names = await this.#runWithLimitAndTimeout(0, () => this.#namesIn(directory, isWanted));
     for (let at = 0; at < names.length; at += statBatchSize) {
       const batch = names.slice(at, at + statBatchSize);
       const statFile = async (name: string) =>
         name.endsWith('/') ? null : nullIfMissing(stat(join(this.#root, name)));
-      const found = await this.#call(0, () => Promise.all(batch.map(statFile)));
+      const found = await this.#runWithLimitAndTimeout(0, () => Promise.all(batch.map(statFile)));
       for (const [i, name] of batch.entries()) {
         const file = found[i];
         if (name.endsWith('/')) yield* this.#listDirectory(name, prefix, after);
@@ -159,15 +167,16 @@ export class DirectoryStore implements ObjectStore {
   }
 
   remove(names: readonly string[]): Promise<void> {
-    const paths = names.map((name) => this.#resolve(name));
-    return this.#call(0, async () => {
+    const paths = names.map((name) => this.#toFilePath(name));
+    return this.#runWithLimitAndTimeout(0, async () => {
       await stat(this.#root);
       for (const path of paths) await nullIfMissing(unlink(path));
-      for (const directory of new Set(paths.map(dirname))) await this.#removeEmpty(directory);
+      for (const directory of new Set(paths.map(dirname)))
+        await this.#removeEmptyDirectories(directory);
     });
   }
 
-  async #removeEmpty(directory: string): Promise<void> {
+  async #removeEmptyDirectories(directory: string): Promise<void> {
     for (let at = directory; at !== this.#root; at = dirname(at)) {
       try {
         await rmdir(at);
@@ -182,7 +191,7 @@ export class DirectoryStore implements ObjectStore {
    * is one.
    */
   nowMs(): Promise<number> {
-    return this.#call(0, async () => {
+    return this.#runWithLimitAndTimeout(0, async () => {
       await stat(this.#root);
       const path = join(this.#root, tempPrefix + randomUUID());
       try {
@@ -198,17 +207,17 @@ export class DirectoryStore implements ObjectStore {
     });
   }
 
-  #resolve(name: string): string {
+  #toFilePath(name: string): string {
     assert(isObjectName(name), `"${name}" must be a valid object name`);
     return join(this.#root, name);
   }
 
-  async #put(
+  async #writeViaTempFile(
     name: string,
     bytes: Uint8Array,
     put: (from: string, to: string) => Promise<void>,
   ): Promise<void> {
-    const path = this.#resolve(name);
+    const path = this.#toFilePath(name);
     const directory = dirname(path);
     // Only markers are in the root. They hold no secret, and nodes must be able to read one that an
     // operator with a strict umask wrote.
@@ -246,7 +255,7 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  async #call<T>(bytes: number, run: () => Promise<T>): Promise<T> {
+  async #runWithLimitAndTimeout<T>(bytes: number, run: () => Promise<T>): Promise<T> {
     try {
       return await this.#limiter.runInSlot(run, this.#timeoutMs(bytes));
     } catch (error) {

@@ -185,7 +185,7 @@ export class S3Client {
     return (
       credentialCodes.has(reply.code) &&
       once('credentials') &&
-      (await this.#credentials.renew(credentials))
+      (await this.#credentials.renewAfterRejection(credentials))
     );
   }
 
@@ -202,7 +202,7 @@ export class S3Client {
       .join('&');
     for (let redirects = 0; redirects <= limits.storeRedirectsMax; redirects++) {
       const region = this.#region;
-      const reply = await this.#send(url, call, credentials, transfer);
+      const reply = await this.#signAndSend(url, call, credentials, transfer);
       const location =
         reply.status === 307 || reply.status === 308 ? reply.headers.get('location') : null;
       // `#correctRequestSettings` handles a response that names another region.
@@ -214,7 +214,7 @@ export class S3Client {
     );
   }
 
-  async #send(
+  async #signAndSend(
     url: URL,
     call: S3Call,
     credentials: Credentials,
@@ -263,10 +263,10 @@ export class S3Client {
     const isObject = call.returnsObjectBody === true && response.ok && response.headers.has('etag');
     if (isObject || (resumeRange !== null && response.status === 416))
       return { ...(await download.read(response, watchdog)), code: '', message: '', region: null };
-    return this.#read(response, watchdog);
+    return this.#readResponse(response, watchdog);
   }
 
-  async #read(response: Response, watchdog: ProgressWatchdog): Promise<S3Response> {
+  async #readResponse(response: Response, watchdog: ProgressWatchdog): Promise<S3Response> {
     const { status, headers } = response;
     const body = await readResponseBody(response, limits.storeResponseBytesMax, () =>
       watchdog.recordProgress(),

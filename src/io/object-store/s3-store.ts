@@ -37,7 +37,7 @@ export class S3Store implements ObjectStore {
       });
     } catch (error) {
       if (!(error instanceof ClusterError) || error.effect === 'none') throw error;
-      return this.#resolveClaim(name, body, error);
+      return this.#checkClaimAfterLostResponse(name, body, error);
     }
     if (response.code === 'NotImplemented') await this.create(name, body);
     if (response.code !== 'PreconditionFailed') return true;
@@ -47,7 +47,11 @@ export class S3Store implements ObjectStore {
   }
 
   /** Determines whether a claim succeeded after its response was lost. */
-  async #resolveClaim(name: string, body: Uint8Array, cause: ClusterError): Promise<boolean> {
+  async #checkClaimAfterLostResponse(
+    name: string,
+    body: Uint8Array,
+    cause: ClusterError,
+  ): Promise<boolean> {
     const found = await this.read(name).catch(() => null);
     if (found !== null) return sameBytes(found, body);
     // A request that is still in flight may be executed later.

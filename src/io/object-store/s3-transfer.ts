@@ -111,7 +111,7 @@ export class Download {
    * @throws if the body breaks off, or the object was replaced since the last attempt
    */
   async read(response: Response, watchdog: ProgressWatchdog) {
-    const head = this.#headFor(response);
+    const head = this.#resumeOrRestart(response);
     for await (const chunk of response.body ?? []) {
       this.#chunks.push(chunk);
       this.#receivedBytes += chunk.length;
@@ -126,7 +126,7 @@ export class Download {
     return { status: head.status, headers: head.headers, body };
   }
 
-  #headFor(response: Response): DownloadHead {
+  #resumeOrRestart(response: Response): DownloadHead {
     const { status, headers } = response;
     const range = parseRange(response);
     const before = this.#head;

@@ -55,7 +55,7 @@ export class HeapAllowance {
   #growthPercent = 0;
   /** The size of the heap after the last full collection. */
   #liveBytes: number;
-  #hasGrown = false;
+  #hasExceededGrowthLimit = false;
 
   /** @param setGrowthPercent sets how much the heap may grow; 0 lets V8 decide. */
   constructor(heapBytes: number, setGrowthPercent: (percent: number) => void) {
@@ -65,14 +65,14 @@ export class HeapAllowance {
 
   /** Call after each collection, with the size of the heap. */
   onGarbageCollected(isFull: boolean, heapBytes: number): void {
-    this.#hasGrown ||= heapBytes - this.#liveBytes > heapGrowthBytesMax;
+    this.#hasExceededGrowthLimit ||= heapBytes - this.#liveBytes > heapGrowthBytesMax;
     // V8 itself never allows less than 10 %.
     const percent = Math.max(10, Math.round((100 * allowanceBytes) / heapBytes));
-    if (this.#hasGrown) this.#updateGrowthPercent(0);
+    if (this.#hasExceededGrowthLimit) this.#updateGrowthPercent(0);
     else if (isFull) this.#updateGrowthPercent(percent);
     if (!isFull) return;
     this.#liveBytes = heapBytes;
-    this.#hasGrown = false;
+    this.#hasExceededGrowthLimit = false;
   }
 
   #updateGrowthPercent(percent: number): void {

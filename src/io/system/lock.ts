@@ -131,12 +131,12 @@ class HeldDirectoryLock implements DirectoryLock {
       performance.now() - sinceStartMs < validForMs && Math.abs(Date.now() - wallMs) < validForMs;
     if (isFresh && this.#state === 'held') return;
     const startedAt = readClocks();
-    const text = this.#read();
-    this.#recordRead(text, startedAt);
+    const text = this.#readLockText();
+    this.#confirmOrMarkLost(text, startedAt);
     if (this.#state !== 'held') throw lockedError(this.#path, text);
   };
 
-  #read(): string | null {
+  #readLockText(): string | null {
     try {
       return readFileSync(this.#path, 'utf8');
     } catch (error) {
@@ -175,14 +175,14 @@ class HeldDirectoryLock implements DirectoryLock {
   async #renew(): Promise<void> {
     const startedAt = readClocks();
     try {
-      this.#recordRead(await touch(this.#path, this.#ownLockFile.text), startedAt);
+      this.#confirmOrMarkLost(await touch(this.#path, this.#ownLockFile.text), startedAt);
     } catch {
       // The next write rereads the file and reports any error.
     }
     if (this.#state === 'held') this.#renewTimer = this.#scheduleRenewal();
   }
 
-  #recordRead(text: string | null, startedAt: ReturnType<typeof readClocks>): void {
+  #confirmOrMarkLost(text: string | null, startedAt: ReturnType<typeof readClocks>): void {
     if (this.#state !== 'held') return;
     if (text === this.#ownLockFile.text) this.#confirmedAt = startedAt;
     else this.#state = 'lost';

@@ -72,7 +72,7 @@ export class Certificates {
   /** Polls the files until `stop`. */
   start(): void {
     this.#logCertificate('certificate');
-    this.#checkExpiry();
+    this.#updateExpiryAlarms();
     this.#schedulePoll();
   }
 
@@ -115,19 +115,19 @@ export class Certificates {
     if (this.#isStopped) return;
     // An explicit reload reports the error again, even if the files are unchanged.
     if (this.#wasLastReloadRejected) this.#filesSignature = '';
-    this.#checkFiles(true);
+    this.#reloadIfChanged(true);
   }
 
   #schedulePoll(): void {
     if (this.#isStopped) return;
     this.#timer = this.#deps.clock.after(this.#deps.pollMs ?? limits.tlsReloadCheckMs, () => {
-      this.#checkFiles(false);
-      this.#checkExpiry();
+      this.#reloadIfChanged(false);
+      this.#updateExpiryAlarms();
       this.#schedulePoll();
     });
   }
 
-  #checkFiles(reportImmediately: boolean): void {
+  #reloadIfChanged(reportImmediately: boolean): void {
     const sign = readFilesSignature(this.#deps.files);
     if (sign === this.#filesSignature) return;
     try {
@@ -153,7 +153,7 @@ export class Certificates {
     }
     this.#deps.alarms.clear(rejectedAlarm);
     this.#logCertificate('certificate replaced');
-    this.#checkExpiry();
+    this.#updateExpiryAlarms();
     for (const then of this.#listeners) then();
   }
 
@@ -175,7 +175,7 @@ export class Certificates {
     this.#deps.logger.info(fields, message);
   }
 
-  #checkExpiry(): void {
+  #updateExpiryAlarms(): void {
     const { alarms, requiresClientCertificates = false } = this.#deps;
     const { earliestCaExpiry, expiry } = this.#material;
     const nowMs = this.#wallMs();

@@ -47,22 +47,22 @@ function watchBytesMax({ events = [], cancelReason = '' }: etcd.Init<etcd.WatchR
 function writeHeader(header: Maybe<etcd.ResponseHeader>): void {
   if (!header) return;
   const end = to.writeOffset;
-  to.number(4, header.raftTerm);
-  to.number(3, header.revision);
-  to.id(2, header.memberId);
-  to.id(1, header.clusterId);
+  to.writeNumberField(4, header.raftTerm);
+  to.writeNumberField(3, header.revision);
+  to.writeBigintField(2, header.memberId);
+  to.writeBigintField(1, header.clusterId);
   to.wrapAsField(1, end);
 }
 
 function writeKeyValue(field: number, kv: Maybe<etcd.KeyValue>): void {
   if (!kv) return;
   const end = to.writeOffset;
-  to.id(6, kv.lease);
-  to.bytes(5, kv.value);
-  to.number(4, kv.version);
-  to.number(3, kv.modRevision);
-  to.number(2, kv.createRevision);
-  to.key(1, kv.key);
+  to.writeBigintField(6, kv.lease);
+  to.writeBytesField(5, kv.value);
+  to.writeNumberField(4, kv.version);
+  to.writeNumberField(3, kv.modRevision);
+  to.writeNumberField(2, kv.createRevision);
+  to.writeLatin1Field(1, kv.key);
   to.wrapAsField(field, end);
 }
 
@@ -71,8 +71,8 @@ function writeKeyValues(field: number, kvs: List<etcd.KeyValue> = []): void {
 }
 
 function writeRange(response: etcd.Init<etcd.RangeResponse>): void {
-  to.number(4, response.count);
-  to.bool(3, response.more);
+  to.writeNumberField(4, response.count);
+  to.writeBoolField(3, response.more);
   writeKeyValues(2, response.kvs);
   writeHeader(response.header);
 }
@@ -84,7 +84,7 @@ function writePut(response: etcd.Init<etcd.PutResponse>): void {
 
 function writeDeleteRange(response: etcd.Init<etcd.DeleteRangeResponse>): void {
   writeKeyValues(3, response.prevKvs);
-  to.number(2, response.deleted);
+  to.writeNumberField(2, response.deleted);
   writeHeader(response.header);
 }
 
@@ -104,14 +104,14 @@ function writeOperation(op: etcd.Init<etcd.ResponseOp>): void {
 
 function writeTxn({ header, succeeded, responses = [] }: etcd.Init<etcd.TxnResponse>): void {
   for (let i = responses.length - 1; i >= 0; i--) writeNested(3, writeOperation, responses[i]);
-  to.bool(2, succeeded);
+  to.writeBoolField(2, succeeded);
   writeHeader(header);
 }
 
 function writeEvent(event: etcd.Init<etcd.WatchEvent>): void {
   writeKeyValue(3, event.prevKv);
   writeKeyValue(2, event.kv);
-  to.bool(1, event.type === 'DELETE');
+  to.writeBoolField(1, event.type === 'DELETE');
 }
 
 function writeEvents(events: List<etcd.WatchEvent> = []): void {
@@ -124,12 +124,12 @@ function writeWatch(response: etcd.Init<etcd.WatchResponse>): void {
 }
 
 function writeWatchHead(response: etcd.Init<etcd.WatchResponse>): void {
-  to.bool(7, response.fragment);
-  if (response.cancelReason) to.bytes(6, utf8(response.cancelReason));
-  to.number(5, response.compactRevision);
-  to.bool(4, response.canceled);
-  to.bool(3, response.created);
-  to.id(2, response.watchId);
+  to.writeBoolField(7, response.fragment);
+  if (response.cancelReason) to.writeBytesField(6, utf8(response.cancelReason));
+  to.writeNumberField(5, response.compactRevision);
+  to.writeBoolField(4, response.canceled);
+  to.writeBoolField(3, response.created);
+  to.writeBigintField(2, response.watchId);
   writeHeader(response.header);
 }
 

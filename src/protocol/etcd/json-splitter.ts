@@ -23,7 +23,7 @@ export class JsonSplitter {
   }
 
   /** Returns the objects that `chunk` completes. @throws MessageError */
-  push(chunk: Uint8Array): Uint8Array[] {
+  pushAndTakeObjects(chunk: Uint8Array): Uint8Array[] {
     const objects: Uint8Array[] = [];
     let start = 0;
     for (let at = 0; at < chunk.length; at++) {

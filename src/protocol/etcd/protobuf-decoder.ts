@@ -52,7 +52,7 @@ class ProtobufDecoder {
       } else if (wireType === (isDelimited(field) ? WireType.LengthDelimited : WireType.Varint)) {
         setField(type, message, field, this.#readValue(field, message, end, depth));
       } else if (wireType === WireType.LengthDelimited && field.isRepeated) {
-        this.#readPackedField(type, message, field, this.#delimitedEnd(end));
+        this.#readPackedField(type, message, field, this.#readDelimitedEndOffset(end));
       } else throw new Error(`${field.protoName} has wire type ${wireType}`);
     }
     if (reader.pos > end) throw new Error('a field is truncated');
@@ -86,12 +86,12 @@ class ProtobufDecoder {
         const type = field.type();
         // Protobuf merges the occurrences of a singular message.
         const base = (field.isRepeated ? null : parent[field.name]) ?? type.empty;
-        return this.readMessage(type, base, this.#delimitedEnd(parentEnd), depth + 1);
+        return this.readMessage(type, base, this.#readDelimitedEndOffset(parentEnd), depth + 1);
       }
       case 'key':
       case 'string':
       case 'bytes': {
-        const end = this.#delimitedEnd(parentEnd);
+        const end = this.#readDelimitedEndOffset(parentEnd);
         const from = reader.pos;
         reader.pos = end;
         if (field.kind === 'key') return decodeAsciiRange(this.#bytes, from, end - from);
@@ -102,7 +102,7 @@ class ProtobufDecoder {
   }
 
   /** Reads a length prefix and returns the offset at which the field ends. */
-  #delimitedEnd(parentEnd: number): number {
+  #readDelimitedEndOffset(parentEnd: number): number {
     const reader = this.#reader;
     const from = reader.pos;
     const length = reader.uint32();

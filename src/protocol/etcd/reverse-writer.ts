@@ -11,7 +11,7 @@ const words = new DataView(new ArrayBuffer(8));
 export class ReverseWriter {
   /** The offset of the first byte written so far. */
   writeOffset = 0;
-  #end = 0;
+  #messageEndOffset = 0;
   #bytes = noBytes;
   /** Caches `#bytes.buffer`, which is a slow getter. */
   #buffer = noBytes.buffer;
@@ -20,12 +20,12 @@ export class ReverseWriter {
   begin(bytesMax: number): void {
     if (bytesMax > this.writeOffset)
       this.#switchBuffer(new Uint8Array(Math.max(bytesMax, sharedBufferBytes)));
-    this.#end = this.writeOffset;
+    this.#messageEndOffset = this.writeOffset;
   }
 
   end(headroom: number): Uint8Array {
     this.writeOffset -= headroom;
-    const message = this.bytesWrittenSince(this.#end);
+    const message = this.bytesWrittenSince(this.#messageEndOffset);
     // Do not retain a large buffer for the sake of its unused part.
     if (this.#bytes.length > sharedBufferBytes) this.#switchBuffer(noBytes);
     return message;
@@ -47,14 +47,14 @@ export class ReverseWriter {
     this.#bytes[--this.writeOffset] = field * 8 + 2;
   }
 
-  bytes(field: number, value: Uint8Array | undefined): void {
+  writeBytesField(field: number, value: Uint8Array | undefined): void {
     if (value === undefined || value.length === 0) return;
     const end = this.writeOffset;
     this.raw(value);
     this.wrapAsField(field, end);
   }
 
-  key(field: number, value: string | undefined): void {
+  writeLatin1Field(field: number, value: string | undefined): void {
     if (!value) return;
     const bytes = this.#bytes;
     const end = this.writeOffset;
@@ -64,18 +64,18 @@ export class ReverseWriter {
     this.wrapAsField(field, end);
   }
 
-  bool(field: number, value: boolean | undefined): void {
-    if (value) this.number(field, 1);
+  writeBoolField(field: number, value: boolean | undefined): void {
+    if (value) this.writeNumberField(field, 1);
   }
 
-  number(field: number, value: number | undefined): void {
+  writeNumberField(field: number, value: number | undefined): void {
     if (!value) return;
     if (value >>> 0 === value) this.#varint32(value);
     else this.#varint64(value >>> 0, Math.floor(value / 2 ** 32) >>> 0);
     this.#bytes[--this.writeOffset] = field * 8;
   }
 
-  id(field: number, value: bigint | undefined): void {
+  writeBigintField(field: number, value: bigint | undefined): void {
     if (!value) return;
     words.setBigUint64(0, value);
     const high = words.getUint32(0);

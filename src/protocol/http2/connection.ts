@@ -61,13 +61,15 @@ export class GrpcConnection {
   }
 
   /** The memory that holds incomplete frames, headers and messages, and the input of paused streams. */
-  get partialBytes(): number {
-    return this.#receiver.isClosed ? 0 : this.#reader.partialBytes + this.#streams.bufferedBytes;
+  get bufferedInputBytes(): number {
+    return this.#receiver.isClosed
+      ? 0
+      : this.#reader.partialBytes + this.#streams.bufferedInputBytes;
   }
 
   /** Counts complete messages and header blocks, so that the caller can detect stalled input. */
-  get completedInputCount(): number {
-    return this.#streams.completedInputCount;
+  get completedMessageAndHeaderCount(): number {
+    return this.#streams.completedMessageAndHeaderCount;
   }
 
   get hasPausedStream(): boolean {
@@ -76,7 +78,7 @@ export class GrpcConnection {
 
   /** The streams that count against the limit, including reset ones whose calls have not ended. */
   get streamCount(): number {
-    return this.#streams.openById.size + this.#streams.lingeringCount;
+    return this.#streams.openById.size + this.#streams.closedAwaitingEndCount;
   }
 
   /** Processes bytes from the socket, starting with the connection preface. */
@@ -84,8 +86,8 @@ export class GrpcConnection {
     if (this.#receiver.isClosed) return;
     try {
       this.#reader.push(chunk);
-      this.#receiver.onChunkEnd();
-      this.#checkControlFrames();
+      this.#receiver.rescheduleIfWindowGrew();
+      this.#enforceControlBacklogLimit();
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;
       this.#error = error.message;
@@ -130,7 +132,7 @@ export class GrpcConnection {
     return phase === 'closed' || (phase === 'draining' && this.#streams.openById.size === 0);
   }
 
-  #checkControlFrames(): void {
+  #enforceControlBacklogLimit(): void {
     if (this.#sender.controlFrames.queuedBytes <= limits.http2ControlBytesMax) return;
     throw new ConnectionError(
       http2Errors.enhanceYourCalm,

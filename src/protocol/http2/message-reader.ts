@@ -29,7 +29,7 @@ export class MessageReader {
     return this.#usesCallerBuffer ? 0 : this.#bytes.length;
   }
 
-  /** Adds data. Call `copyUnread` before the next `push`. */
+  /** Adds data. Call `detachFromCallerBuffer` before the next `push`. */
   push(bytes: Uint8Array, from: number, to: number): void {
     if (this.isEmpty) {
       this.#bytes = bytes;
@@ -56,7 +56,7 @@ export class MessageReader {
   }
 
   /** Copies unread data out of the caller's bytes, and frees a buffer that has been read. */
-  copyUnread(): void {
+  detachFromCallerBuffer(): void {
     if (this.isEmpty) this.clear();
     else if (this.#usesCallerBuffer) this.#reallocate(0);
   }

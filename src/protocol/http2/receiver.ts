@@ -39,7 +39,7 @@ export class Receiver implements FrameHandler {
   #highestStreamId = 0;
   /** Received bytes that no WINDOW_UPDATE has returned to the client yet. */
   #unreturnedWindowBytes = 0;
-  #hasWindowGrown = false;
+  #hasInitialSendWindowGrown = false;
 
   constructor(deps: GrpcConnectionDeps, streams: StreamTable, sender: Sender) {
     this.#onCall = deps.onCall;
@@ -69,9 +69,9 @@ export class Receiver implements FrameHandler {
   }
 
   /** Applies a larger initial window once per chunk, because a chunk can hold thousands of SETTINGS. */
-  onChunkEnd(): void {
-    if (!this.#hasWindowGrown) return;
-    this.#hasWindowGrown = false;
+  rescheduleIfWindowGrew(): void {
+    if (!this.#hasInitialSendWindowGrown) return;
+    this.#hasInitialSendWindowGrown = false;
     for (const stream of this.#streams.openById.values()) {
       if (stream.sendWindow > uint31Max) throw windowOverflow();
       this.#sender.schedule(stream);
@@ -99,13 +99,13 @@ export class Receiver implements FrameHandler {
   onHeaders(id: number, bytes: Uint8Array, from: number, to: number, isLast: boolean): void {
     if (id % 2 === 0) throw protocolError(`a client cannot open the even stream ${id}`);
     const fields = this.#hpack.decode(bytes, from, to);
-    this.#streams.completedInputCount++;
+    this.#streams.completedMessageAndHeaderCount++;
     if (id <= this.#highestStreamId) {
       this.#handleTrailers(id, fields, isLast);
       return;
     }
     this.#highestStreamId = id;
-    const { openById, lingeringCount } = this.#streams;
+    const { openById, closedAwaitingEndCount: lingeringCount } = this.#streams;
     if (this.phase === 'draining' || openById.size + lingeringCount >= this.#streamsMax) {
       this.#sender.controlFrames.queueReset(id, http2Errors.refusedStream);
       return;
@@ -162,7 +162,7 @@ export class Receiver implements FrameHandler {
     const stream = new Stream(id, this.#streams, this.#sender, head?.contentLength ?? -1);
     if (head === null) stream.endWith(headersTooLarge);
     else if (head.rejection !== null) stream.endWith(head.rejection);
-    else stream.start(this.#onCall(stream, head));
+    else stream.attachHandler(this.#onCall(stream, head));
     if (isLast) stream.receive(noBytes, 0, 0, true, 0);
   }
 
@@ -184,7 +184,7 @@ export class Receiver implements FrameHandler {
     const sender = this.#sender;
     if (id === settingIds.initialWindowSize) {
       if (value > uint31Max) throw windowOverflow();
-      if (value > sender.initialStreamWindow) this.#hasWindowGrown = true;
+      if (value > sender.initialStreamWindow) this.#hasInitialSendWindowGrown = true;
       sender.initialStreamWindow = value;
     } else if (id === settingIds.headerTableSize) {
       if (value < tableBytesMax) sender.mustShrinkHpackTable = true;

@@ -70,7 +70,7 @@ export class Sender {
         continue;
       }
       this.#enqueue(stream);
-      if (stream.takeDrain()) {
+      if (stream.consumeDrainEvent()) {
         drained ??= [];
         drained.push(stream);
       }
@@ -114,7 +114,7 @@ export class Sender {
     if (!stream.hasSentHeaders) this.#writeHeaders(stream, responseHeaders, 0);
     writer.writeHeader(size, frameTypes.data, 0, stream.id);
     stream.output.writeTo(writer, size);
-    stream.sendCredit -= size;
+    stream.sendWindowDelta -= size;
     this.connectionWindow -= size;
     this.queuedBytes -= size;
   }

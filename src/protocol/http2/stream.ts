@@ -21,10 +21,10 @@ export class StreamTable {
   /** The streams that are open on the wire. */
   readonly openById = new Map<number, Stream>();
   /** Streams that are closed on the wire, but whose calls have not been ended yet. */
-  lingeringCount = 0;
+  closedAwaitingEndCount = 0;
   pausedCount = 0;
-  bufferedBytes = 0;
-  completedInputCount = 0;
+  bufferedInputBytes = 0;
+  completedMessageAndHeaderCount = 0;
 }
 
 const truncated = encodeStatus(grpcCodes.internal, 'the request ended inside a message');
@@ -39,7 +39,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
   /** True once the client has sent END_STREAM. */
   isHalfClosed = false;
   /** The send window relative to the initial one, so that SETTINGS need not change every stream. */
-  sendCredit = 0;
+  sendWindowDelta = 0;
   queue: LinkedQueue<Stream> | null = null;
   previous: Stream | null = null;
   next: Stream | null = null;
@@ -48,7 +48,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
   readonly #input = new MessageReader();
   #handler: StreamHandler | null = null;
   /** The bytes that `content-length` still announces, or -1 without that header. */
-  #expectedBytes: number;
+  #contentLengthRemaining: number;
   /** Received bytes that no WINDOW_UPDATE has returned to the client yet. */
   #unreturnedWindowBytes = 0;
   /** This stream's share of `StreamTable.bufferedBytes`. */
@@ -66,12 +66,12 @@ export class Stream implements GrpcStream, Linked<Stream> {
     this.id = id;
     this.#table = table;
     this.#sender = sender;
-    this.#expectedBytes = contentLength;
+    this.#contentLengthRemaining = contentLength;
     table.openById.set(id, this);
   }
 
   get sendWindow(): number {
-    return this.#sender.initialStreamWindow + this.sendCredit;
+    return this.#sender.initialStreamWindow + this.sendWindowDelta;
   }
 
   get hasCapacity(): boolean {
@@ -102,8 +102,8 @@ export class Stream implements GrpcStream, Linked<Stream> {
   endWith(status: EncodedStatus): void {
     this.#isEnded = true;
     this.#handler = null;
-    if (this.#isClosed) this.#table.lingeringCount--;
-    else this.#finish(status);
+    if (this.#isClosed) this.#table.closedAwaitingEndCount--;
+    else this.#queueStatusAndDeactivate(status);
   }
 
   pause(): void {
@@ -113,11 +113,11 @@ export class Stream implements GrpcStream, Linked<Stream> {
   resume(): void {
     if (!this.#isPaused) return;
     this.#setPaused(false);
-    if (this.#handler !== null) this.#deliver();
+    if (this.#handler !== null) this.#deliverInput();
   }
 
   /** Sets the handler that `openById` returned. */
-  start(handler: StreamHandler | null): void {
+  attachHandler(handler: StreamHandler | null): void {
     if (this.#isActive) this.#handler = handler;
     else if (!this.#isEnded) handler?.onCancel();
   }
@@ -135,19 +135,19 @@ export class Stream implements GrpcStream, Linked<Stream> {
       this.isHalfClosed = isLast;
       if (!this.#isActive) return;
       this.#input.push(bytes, from, to);
-      this.#deliver();
+      this.#deliverInput();
     }
   }
 
   addSendCredit(increment: number): void {
-    this.sendCredit += increment;
+    this.sendWindowDelta += increment;
     if (increment === 0) this.reset(http2Errors.protocol);
     else if (this.sendWindow > uint31Max) this.reset(http2Errors.flowControl);
     else this.#sender.schedule(this);
   }
 
   /** Returns true, once, if the stream was full and has capacity again. */
-  takeDrain(): boolean {
+  consumeDrainEvent(): boolean {
     if (!this.#needsDrain || !this.hasCapacity) return false;
     this.#needsDrain = false;
     return true;
@@ -168,7 +168,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#table.openById.delete(this.id);
-    if (!this.#isEnded) this.#table.lingeringCount++;
+    if (!this.#isEnded) this.#table.closedAwaitingEndCount++;
     this.queue?.remove(this);
     this.#sender.queuedBytes -= this.output.unsentBytes + (this.status?.trailers.length ?? 0);
     this.output.clear();
@@ -178,12 +178,12 @@ export class Stream implements GrpcStream, Linked<Stream> {
 
   /** Returns false if the data contradicts `content-length`. */
   #checkContentLength(size: number, isLast: boolean): boolean {
-    if (this.#expectedBytes < 0) return true;
-    this.#expectedBytes -= size;
-    return isLast ? this.#expectedBytes === 0 : this.#expectedBytes >= 0;
+    if (this.#contentLengthRemaining < 0) return true;
+    this.#contentLengthRemaining -= size;
+    return isLast ? this.#contentLengthRemaining === 0 : this.#contentLengthRemaining >= 0;
   }
 
-  #deliver(): void {
+  #deliverInput(): void {
     // A handler may call `resume` from inside `message`.
     if (this.#isDelivering) return;
     this.#isDelivering = true;
@@ -191,30 +191,30 @@ export class Stream implements GrpcStream, Linked<Stream> {
     while (!this.#isPaused) {
       const message = input.next();
       if (message === null) break;
-      this.#table.completedInputCount++;
+      this.#table.completedMessageAndHeaderCount++;
       this.#handler?.onMessage(message);
     }
     this.#isDelivering = false;
-    input.copyUnread();
+    input.detachFromCallerBuffer();
     this.#updateBufferedBytes();
     if (!this.#isActive || this.#isPaused) return;
-    if (input.error !== null) this.#finish(input.error);
-    else if (!this.isHalfClosed) this.#sendWindowUpdate();
-    else if (!input.isEmpty) this.#finish(truncated);
+    if (input.error !== null) this.#queueStatusAndDeactivate(input.error);
+    else if (!this.isHalfClosed) this.#sendWindowUpdateIfDue();
+    else if (!input.isEmpty) this.#queueStatusAndDeactivate(truncated);
     else if (!this.#hasDeliveredEnd) {
       this.#hasDeliveredEnd = true;
       this.#handler?.onHalfClose();
     }
   }
 
-  #sendWindowUpdate(): void {
+  #sendWindowUpdateIfDue(): void {
     if (this.#unreturnedWindowBytes < limits.http2StreamWindowBytes / 2) return;
     this.#sender.controlFrames.queueWindowUpdate(this.id, this.#unreturnedWindowBytes);
     this.#unreturnedWindowBytes = 0;
     this.#sender.scheduleFlush();
   }
 
-  #finish(status: EncodedStatus): void {
+  #queueStatusAndDeactivate(status: EncodedStatus): void {
     if (!this.#isActive) return;
     this.status = status;
     this.#sender.queuedBytes += status.trailers.length;
@@ -240,7 +240,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
 
   #updateBufferedBytes(): void {
     const bytes = this.#input.allocatedBytes;
-    this.#table.bufferedBytes += bytes - this.#bufferedBytes;
+    this.#table.bufferedInputBytes += bytes - this.#bufferedBytes;
     this.#bufferedBytes = bytes;
   }
 }

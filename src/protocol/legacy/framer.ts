@@ -44,9 +44,9 @@ export class DoozerFramer {
    */
   push(chunk: Uint8Array): readonly Uint8Array[] {
     const frames: Uint8Array[] = [];
-    let at = this.#partialFrameBytes > 0 ? this.#completePartial(chunk, frames) : 0;
+    let at = this.#partialFrameBytes > 0 ? this.#continuePartialFrame(chunk, frames) : 0;
     while (this.#error === null && chunk.length - at >= lengthBytes) {
-      const end = at + lengthBytes + this.#lengthAt(chunk, at);
+      const end = at + lengthBytes + this.#readAndCheckLength(chunk, at);
       if (this.#error !== null || end > chunk.length) break;
       frames.push(chunk.subarray(at + lengthBytes, end));
       at = end;
@@ -58,11 +58,11 @@ export class DoozerFramer {
   /**
    * Appends to the incomplete frame, and returns the offset in `chunk` where the next frame starts.
    */
-  #completePartial(chunk: Uint8Array, frames: Uint8Array[]): number {
+  #continuePartialFrame(chunk: Uint8Array, frames: Uint8Array[]): number {
     let at = Math.min(chunk.length, Math.max(0, lengthBytes - this.#partialFrameBytes));
     this.#append(chunk, 0, at);
     if (this.#partialFrameBytes < lengthBytes) return at;
-    const whole = lengthBytes + this.#lengthAt(this.#partialFrame, 0);
+    const whole = lengthBytes + this.#readAndCheckLength(this.#partialFrame, 0);
     if (this.#error !== null) return chunk.length;
     const end = Math.min(chunk.length, at + whole - this.#partialFrameBytes);
     this.#append(chunk, at, end);
@@ -102,12 +102,12 @@ export class DoozerFramer {
       return allocation;
     const length =
       this.#partialFrameBytes === 0
-        ? this.#lengthAt(chunk, from)
-        : this.#lengthAt(this.#partialFrame, 0);
+        ? this.#readAndCheckLength(chunk, from)
+        : this.#readAndCheckLength(this.#partialFrame, 0);
     return Math.max(size, Math.min(allocation, lengthBytes + length));
   }
 
-  #lengthAt(bytes: Uint8Array, at: number): number {
+  #readAndCheckLength(bytes: Uint8Array, at: number): number {
     const high = ((bytes[at] ?? 0) << 24) | ((bytes[at + 1] ?? 0) << 16);
     const length = high | ((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0);
     if (length < 0) this.#error = `Invalid negative frame length ${length}`;

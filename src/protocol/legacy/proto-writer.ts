@@ -8,7 +8,7 @@ export class ProtoWriter extends OutputBuffer {
 
   beginFrame(): void {
     this.#frameStart = this.length;
-    this.skip(4);
+    this.reserveAndAdvance(4);
   }
 
   endFrame(): void {

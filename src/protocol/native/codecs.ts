@@ -102,7 +102,7 @@ export const list = <T>(
     for (const value of values) write(to, value);
   },
   read: (from) =>
-    from.list(() => {
+    from.decodeInList(() => {
       const values: T[] = [];
       while (from.valuesLeftInList > 0) values.push(read(from));
       return values;
@@ -128,11 +128,11 @@ export const countedList = <T>(
 ): MsgpackCodec<readonly T[]> => ({
   write: list(part).write,
   read: (from) =>
-    from.list(() => {
+    from.decodeInList(() => {
       const length = from.valuesLeftInList;
       const values: T[] = [];
       while (from.valuesLeftInList > 0 && values.length < decodedMax) values.push(part.read(from));
-      from.skipRest();
+      from.skipRestOfList();
       values.length = length;
       return values;
     }),
@@ -150,7 +150,7 @@ export function unpackLazily<T>(
   lengthMax: number,
 ): (() => T)[] {
   const from = new Unpacker(bytes, what);
-  const length = from.enterList(lengthMax);
+  const length = from.enterRootList(lengthMax);
   if (length === 0) from.expectEnd();
   const next = (): T => {
     const value = read(from);

@@ -67,7 +67,7 @@ export const encodeClientHello = (hello: ClientHello): Uint8Array =>
 export const decodeClientHello = (bytes: Uint8Array): ClientHello =>
   unpackHello(bytes, "a client's hello", (from) => {
     const hello = clientHello.read(from);
-    if (hello.version > nativeProtocol.newest) from.skipRest();
+    if (hello.version > nativeProtocol.newest) from.skipRestOfList();
     return hello;
   });
 
@@ -134,14 +134,14 @@ export const decodeServerHello = (bytes: Uint8Array): ServerHello =>
     if (kind === 1) return { kind: 'welcome', ...welcome.read(from) };
     if (kind !== 2) from.fail(`unknown kind ${kind}`);
     const { code, ...rest } = refused.read(from);
-    from.skipRest();
+    from.skipRestOfList();
     return { kind: 'refused', ...rest, code: isErrorCode(code) ? code : 'ERR_BAD_FRAME' };
   });
 
 /** Checks the magic string, then decodes the remaining fields with `read`. */
 const unpackHello = <T>(bytes: Uint8Array, what: string, read: (from: Unpacker) => T): T =>
   unpack(bytes, what, (from) =>
-    from.list(() => {
+    from.decodeInList(() => {
       if (from.text() !== magic) from.fail(`it does not begin with "${magic}"`);
       return read(from);
     }),

@@ -75,12 +75,12 @@ export class Unpacker {
 
   text(): string {
     const type = this.#readTypeByte();
-    const length = this.#textLength(type) ?? this.#failType('a string', type);
+    const length = this.#readTextLength(type) ?? this.#failType('a string', type);
     return decodeUtf8Range(this.#bytes, this.#skip(length), length);
   }
 
   /** Like `text`, but returns `likely` itself if that is the value, which saves creating a string. */
-  textReusing(likely: string): string {
+  readTextReusingIfEqual(likely: string): string {
     const { length } = likely;
     const bytes = this.#bytes;
     const at = this.#readOffset + 1;
@@ -97,18 +97,18 @@ export class Unpacker {
 
   binary(): Uint8Array {
     const type = this.#readTypeByte();
-    const length = this.#bytesLength(type) ?? this.#failType('bytes', type);
+    const length = this.#readBinaryLength(type) ?? this.#failType('bytes', type);
     const at = this.#skip(length);
     return new Uint8Array(this.#buffer, this.#bufferByteOffset + at, length);
   }
 
-  recordKind(): number {
+  readRecordKind(): number {
     return this.unsignedInteger();
   }
 
   /** Decodes the next list with `read`, which must consume all of its values. */
-  list<T>(read: () => T, lengthMax = Infinity): T {
-    const length = this.#openList(lengthMax);
+  decodeInList<T>(read: () => T, lengthMax = Infinity): T {
+    const length = this.#readListHeader(lengthMax);
     const outer = this.#valuesLeftInList;
     this.#valuesLeftInList = length;
     const value = read();
@@ -118,23 +118,23 @@ export class Unpacker {
   }
 
   /** Skips the remaining values of the current list. */
-  skipRest(): void {
+  skipRestOfList(): void {
     while (this.#valuesLeftInList > 0) {
       this.#skipShortValues();
       if (this.#valuesLeftInList === 0) return;
       const type = this.#readTypeByte();
-      const items = this.#listLength(type);
+      const items = this.#readListLength(type);
       // Flatten nested lists by adding their items to the remaining count.
       if (items !== null) this.#valuesLeftInList += items;
       else if (type >= 0x80 && type < 0xe0 && type !== 0xc0 && type !== 0xc2 && type !== 0xc3) {
-        const length = this.#textLength(type) ?? this.#bytesLength(type);
+        const length = this.#readTextLength(type) ?? this.#readBinaryLength(type);
         if (length === null) this.#readNumber(type);
         else this.#skip(length);
       }
     }
   }
 
-  /** The fast path of `skipRest`: a message can hold millions of values whose first byte gives their size. */
+  /** The fast path of `skipRestOfList`: a message can hold millions of values whose first byte gives their size. */
   #skipShortValues(): void {
     const bytes = this.#bytes;
     let at = this.#readOffset;
@@ -156,14 +156,14 @@ export class Unpacker {
    * Enters the list that is the whole message and returns its length. The caller reads the items,
    * then calls `expectEnd`.
    */
-  enterList(lengthMax: number): number {
-    this.#valuesLeftInList = this.#openList(lengthMax);
+  enterRootList(lengthMax: number): number {
+    this.#valuesLeftInList = this.#readListHeader(lengthMax);
     return this.#valuesLeftInList;
   }
 
-  #openList(lengthMax: number): number {
+  #readListHeader(lengthMax: number): number {
     const type = this.#readTypeByte();
-    const length = this.#listLength(type) ?? this.#failType('a list', type);
+    const length = this.#readListLength(type) ?? this.#failType('a list', type);
     if (length > lengthMax)
       this.fail(`a list of ${length} items exceeds the limit of ${lengthMax}`);
     return length;
@@ -186,16 +186,16 @@ export class Unpacker {
     return this.fail(`expected ${expected}, not type 0x${type.toString(16)}`);
   }
 
-  #textLength(type: number): number | null {
+  #readTextLength(type: number): number | null {
     if (type >= 0xa0 && type < 0xc0) return type & 0x1f;
     return type >= 0xd9 && type <= 0xdb ? this.#readInteger(1 << (type - 0xd9), 0) : null;
   }
 
-  #bytesLength(type: number): number | null {
+  #readBinaryLength(type: number): number | null {
     return type >= 0xc4 && type <= 0xc6 ? this.#readInteger(1 << (type - 0xc4), 0) : null;
   }
 
-  #listLength(type: number): number | null {
+  #readListLength(type: number): number | null {
     if (type >= 0x90 && type < 0xa0) return type & 0x0f;
     return type === 0xdc || type === 0xdd ? this.#readInteger(type === 0xdc ? 2 : 4, 0) : null;
   }

@@ -12,7 +12,7 @@ export type Packer = {
   text(value: string): void;
   binary(value: Uint8Array): void;
   /** Writes the kind or magic string that starts a record. */
-  recordTag(item: number | string): void;
+  writeRecordTag(item: number | string): void;
   /** Starts a list. The next `length` values become its items. */
   beginList(length: number): void;
 };
@@ -75,7 +75,7 @@ class ValuePacker implements Packer {
     this.#add(value instanceof Uint8Array ? value : new Uint8Array(buffer, byteOffset, length));
   }
 
-  recordTag(item: number | string): void {
+  writeRecordTag(item: number | string): void {
     this.#add(item);
   }
 

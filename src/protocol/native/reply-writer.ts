@@ -19,7 +19,7 @@ class ReplyWriter extends OutputBuffer implements Packer {
 
   /** Makes room for `length` more bytes, so that a large message is not copied as it grows. */
   reserve(length: number): void {
-    this.writeOffset = this.skip(length);
+    this.writeOffset = this.reserveAndAdvance(length);
   }
 
   null(): void {
@@ -39,9 +39,9 @@ class ReplyWriter extends OutputBuffer implements Packer {
       else this.#writeUnsigned(0xcc, value);
     } else if (value >> 0 === value) {
       if (value >= -0x20) this.writeByte(value);
-      else if (value >= -0x80) this.#int8(0xd0, value);
-      else if (value >= -0x8000) this.#int16(0xd1, value);
-      else this.#int32(0xd2, value);
+      else if (value >= -0x80) this.#writeTypeAndInt8(0xd0, value);
+      else if (value >= -0x8000) this.#writeTypeAndInt16(0xd1, value);
+      else this.#writeTypeAndInt32(0xd2, value);
     } else {
       float.setFloat64(0, value);
       this.writeByte(0xcb);
@@ -65,15 +65,15 @@ class ReplyWriter extends OutputBuffer implements Packer {
     this.writeBytes(value);
   }
 
-  recordTag(item: number | string): void {
+  writeRecordTag(item: number | string): void {
     if (typeof item === 'string') this.text(item);
     else this.number(item);
   }
 
   beginList(length: number): void {
     if (length < 0x10) this.writeByte(0x90 + length);
-    else if (length < 0x10000) this.#int16(0xdc, length);
-    else this.#int32(0xdd, length);
+    else if (length < 0x10000) this.#writeTypeAndInt16(0xdc, length);
+    else this.#writeTypeAndInt32(0xdd, length);
   }
 
   /** Returns false, and writes nothing, unless the string is ASCII. */
@@ -100,28 +100,28 @@ class ReplyWriter extends OutputBuffer implements Packer {
 
   /** `type` is that of the 8-bit form. The types of the 16-bit and 32-bit forms follow it. */
   #writeUnsigned(type: number, value: number): void {
-    if (value < 0x100) this.#int8(type, value);
-    else if (value < 0x10000) this.#int16(type + 1, value);
-    else this.#int32(type + 2, value);
+    if (value < 0x100) this.#writeTypeAndInt8(type, value);
+    else if (value < 0x10000) this.#writeTypeAndInt16(type + 1, value);
+    else this.#writeTypeAndInt32(type + 2, value);
   }
 
-  #int8(type: number, value: number): void {
-    const at = this.skip(2);
+  #writeTypeAndInt8(type: number, value: number): void {
+    const at = this.reserveAndAdvance(2);
     const { bytes } = this;
     bytes[at] = type;
     bytes[at + 1] = value;
   }
 
-  #int16(type: number, value: number): void {
-    const at = this.skip(3);
+  #writeTypeAndInt16(type: number, value: number): void {
+    const at = this.reserveAndAdvance(3);
     const { bytes } = this;
     bytes[at] = type;
     bytes[at + 1] = value >> 8;
     bytes[at + 2] = value;
   }
 
-  #int32(type: number, value: number): void {
-    const at = this.skip(5);
+  #writeTypeAndInt32(type: number, value: number): void {
+    const at = this.reserveAndAdvance(5);
     const { bytes } = this;
     bytes[at] = type;
     bytes[at + 1] = value >> 24;

@@ -247,7 +247,7 @@ export type NativeRequest = OneOf<typeof requests> | UnknownRequest;
 
 const request = oneOf(requests, (verb, from): UnknownRequest => {
   const tag = from.unsignedInteger();
-  from.skipRest();
+  from.skipRestOfList();
   return { kind: 'unknown', tag, verb };
 });
 

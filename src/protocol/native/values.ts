@@ -174,9 +174,9 @@ const writtenBy: MsgpackCodec<WrittenBy> = {
     time.write(to, value.time);
   },
   read: (from) =>
-    from.list(() => {
-      lastAuthor.name = from.textReusing(lastAuthor.name);
-      lastAuthor.address = from.textReusing(lastAuthor.address);
+    from.decodeInList(() => {
+      lastAuthor.name = from.readTextReusingIfEqual(lastAuthor.name);
+      lastAuthor.address = from.readTextReusingIfEqual(lastAuthor.address);
       return { name: lastAuthor.name, address: lastAuthor.address, time: time.read(from) };
     }),
 };
@@ -210,7 +210,7 @@ export const file: MsgpackCodec<NativeFile> = {
     if (author !== null) writtenBy.write(to, author);
   },
   read: (from) =>
-    from.list(() => ({
+    from.decodeInList(() => ({
       path: from.text(),
       body: from.binary(),
       revision: revision.read(from),

@@ -58,7 +58,7 @@ const appendRequest = {
     position.write(to, previous);
     to.u64(commit);
     to.u32(entries.length);
-    let at = to.skip(bytes);
+    let at = to.reserveAndAdvance(bytes);
     for (const entry of entries) {
       const length = encodedEntryLength(entry);
       writeU32At(to.bytes, at, length);

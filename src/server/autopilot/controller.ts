@@ -66,7 +66,7 @@ export class MembershipController {
    * Voters that are down but cannot be marked as such, because a client's file or directory blocks
    * the path of their `state` file.
    */
-  readonly #unmarkableVoters = new Set<NodeId>();
+  readonly #downVotersWithBlockedStateFile = new Set<NodeId>();
   #timer: Timer | null = null;
   #isActing = false;
   #lastTransferAtMs = Number.NEGATIVE_INFINITY;
@@ -98,7 +98,7 @@ export class MembershipController {
     const { node, clock } = this.#deps;
     if (!node.isLeader()) {
       this.#caughtUpSince.clear();
-      this.#unmarkableVoters.clear();
+      this.#downVotersWithBlockedStateFile.clear();
       return;
     }
     const status = node.status();
@@ -130,7 +130,7 @@ export class MembershipController {
    * Doubles the backoff. Failed transfers count too, because the leader accepts no writes during an
    * attempt.
    */
-  #recordTransfer(): void {
+  #recordTransferAndBackOff(): void {
     this.#transferAttempts++;
     this.#lastTransferAtMs = this.#deps.clock.now();
     const twice = Math.max(transferBackoffMsMin, 2 * this.#transferBackoffMs);
@@ -155,7 +155,7 @@ export class MembershipController {
       const p = followerProgress.find((candidate) => candidate.id === id);
       const since = this.#caughtUpSince.get(id);
       const isResponsive = p !== undefined && p.ticksQuiet < this.#electionTimeoutTicks;
-      if (isResponsive) this.#unmarkableVoters.delete(id);
+      if (isResponsive) this.#downVotersWithBlockedStateFile.delete(id);
       otherMembers.set(id, {
         id,
         silentMs,
@@ -196,23 +196,23 @@ export class MembershipController {
         const { change, reason } = decision;
         await node.changeMembership(change, status.raft.membershipAt);
         logger.info({ ...toLogFields(change), why: reason }, 'members changed');
-        this.#warnIfSmaller(decision, status);
+        this.#logIfVoterRemoved(decision, status);
         return;
       }
       case 'transfer':
-        this.#recordTransfer();
+        this.#recordTransferAndBackOff();
         await node.transferLeadership(decision.to);
         logger.info({ to: decision.to, why: decision.reason }, 'leadership transferred');
         return;
       case 'markDown':
-        if (this.#unmarkableVoters.has(decision.id)) return;
+        if (this.#downVotersWithBlockedStateFile.has(decision.id)) return;
         if (canHoldFile(node.view(), nodeFile(decision.id, 'state'))) {
           await this.#propose({
             kind: 'publish',
             node: decision.id,
             files: [{ name: 'state', body: utf8(downMark + decision.reason) }],
           });
-        } else this.#unmarkableVoters.add(decision.id);
+        } else this.#downVotersWithBlockedStateFile.add(decision.id);
         logger.error(
           { voter: decision.id, why: decision.reason },
           'voter is down and cannot be replaced: attach a spare',
@@ -229,7 +229,7 @@ export class MembershipController {
    * Logs an error whenever the cluster shrinks, since the next failure may cost it its quorum
    * (consul#5922, consul#8118).
    */
-  #warnIfSmaller(
+  #logIfVoterRemoved(
     { change, reason }: MembershipDecision & { kind: 'change' },
     { raft }: NodeStatus,
   ): void {

@@ -34,7 +34,7 @@ const steadyCheckMs = 1000;
 export class NodeFilePublisher {
   readonly #deps: PublisherDeps;
   #timer: Timer | null = null;
-  #isBusy = false;
+  #isProposalInFlight = false;
   #isStopped = false;
   #nextHeartbeatAtMs = 0;
   /** The revision that was last published in `applied`, or 0 if it must be published again. */
@@ -69,9 +69,9 @@ export class NodeFilePublisher {
   #publish(): void {
     const { node, clock, heartbeatIntervalMs } = this.#deps;
     const status = node.status();
-    if (this.#isBusy || status.lineage === null || status.phase !== 'ready') return;
+    if (this.#isProposalInFlight || status.lineage === null || status.phase !== 'ready') return;
     if (!status.raft.membership.addresses.has(status.id)) return;
-    if (this.#deleteObsoleteFiles(status) || this.#updateNameEntry(status)) return;
+    if (this.#deleteObsoleteFiles(status) || this.#updateNameServiceAddress(status)) return;
     const files = this.#findOutdatedFiles(status);
     const nowMs = clock.now();
     const missing = files.map(({ name }) => name).join();
@@ -109,7 +109,7 @@ export class NodeFilePublisher {
    * Updates this node's address in the cluster's own name service entry, which the bootstrapping
    * node writes so that clients can find the cluster by name.
    */
-  #updateNameEntry({ id }: NodeStatus): boolean {
+  #updateNameServiceAddress({ id }: NodeStatus): boolean {
     const { node, address } = this.#deps;
     const view = node.view();
     const path = nameServiceFile(view.name, id);
@@ -144,13 +144,13 @@ export class NodeFilePublisher {
   }
 
   #propose(command: Command): void {
-    this.#isBusy = true;
+    this.#isProposalInFlight = true;
     this.#deps.node.propose(command, {
       onApplied: () => {
-        this.#isBusy = false;
+        this.#isProposalInFlight = false;
       },
       onFailed: () => {
-        this.#isBusy = false;
+        this.#isProposalInFlight = false;
         this.#lastMissingFiles = '';
         this.#publishedRevision = 0;
       },

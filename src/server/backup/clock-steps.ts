@@ -54,7 +54,7 @@ export class ClockStepDetector<State extends Candidate> {
    * Chooses between `shown`, the state that the recorded times select, and the other candidate.
    * Returns a warning if the choice is ambiguous.
    */
-  choose(shown: State): { readonly chosen: State; readonly warning: string | null } {
+  chooseRestoreState(shown: State): { readonly chosen: State; readonly warning: string | null } {
     const step = this.#backwardStep;
     const earlier = step?.stateBeforeStep ?? shown;
     if (step === null || earlier.state.revision >= shown.state.revision) {

@@ -75,7 +75,7 @@ export class Copier {
   #listingStartIndex = 0;
   #peerCheckDueMs = 0;
   #storeCheckDueMs = 0;
-  #listedAtIndex = -1;
+  #storedIndexAtLastListing = -1;
   #isLeader = false;
   /** The store is verified to contain every entry up to this index that a restore needs. */
   #storedIndex = 0;
@@ -95,12 +95,12 @@ export class Copier {
     this.#peerCopiers = new PeerCopiers(deps.clock);
     this.#takeoverWatch = new TakeoverWatch({
       clock: deps.clock,
-      checkForTakeover: () => this.#checkTakeover(),
+      objectToAnyTakeover: () => this.#pollForSuccessorCluster(),
       peerCheckedAtMs: () =>
         this.#isCopying ? Number.NEGATIVE_INFINITY : this.#peerCopiers.takeoverCheckedAtMs,
       onChecked: (hasFailed) => {
         // The next round hits the same error and reports it.
-        if (hasFailed) this.#checkStoreNow();
+        if (hasFailed) this.#requestStoreCheck();
         if (this.#isCopying) deps.onReport(this.report());
       },
     });
@@ -158,7 +158,7 @@ export class Copier {
       state: this.#state(),
       index: this.#storedLogEnd?.lastEntry.index ?? 0,
       wallMs: wallMs === 0 ? null : wallMs,
-      behindMs: Math.max(this.#backlog.oldestEntryAgeMs, this.#failingMs),
+      behindMs: Math.max(this.#backlog.oldestEntryAgeMs, this.#failingForMs),
       trouble: this.#error ?? (this.#isOverdue ? overdueMessage : null),
       successor: this.#successor,
       progress: this.#progress(),
@@ -191,7 +191,7 @@ export class Copier {
     );
   }
 
-  get #failingMs(): number {
+  get #failingForMs(): number {
     const { clock } = this.#deps;
     return Math.round(clock.now() - (this.#failingSinceMs ?? clock.now()));
   }
@@ -229,7 +229,7 @@ export class Copier {
   /** Runs one round of the copy loop. @returns the delay until the next round, in ms. */
   async #runRound(): Promise<number> {
     try {
-      const pauseMs = await (this.#isCopying ? this.#copy() : this.#standBy());
+      const pauseMs = await (this.#isCopying ? this.#runCopyRound() : this.#runStandbyRound());
       this.#failureCount = 0;
       this.#error = null;
       this.#failingSinceMs = null;
@@ -254,14 +254,14 @@ export class Copier {
 
   // --- choosing the active copier ---
 
-  async #standBy(): Promise<number> {
+  async #runStandbyRound(): Promise<number> {
     const response = await this.#node.readStatus(this.#expediteController.signal);
     // The node may have just started. Poll again soon so that its first writes are copied in time.
     if (response === null) return this.#deps.uploadIntervalMs / 2;
-    await this.#enterEpoch(response);
+    await this.#registerEpochAndCheckStore(response);
     if (!response.leads) {
       this.#backlog.recordCommitted(response.committed.index);
-      await this.#refreshStoredIndex(response.lineage);
+      await this.#updateBacklogFromPeersOrStore(response.lineage);
       if (this.#isCopying) return 0;
       if (!this.#isOverdue) return limits.backupStandbyPollMs;
       const behindMs = this.#backlog.oldestEntryAgeMs;
@@ -278,8 +278,8 @@ export class Copier {
    * Finds out what other copiers have stored. Prefers their reports, because a listing costs as
    * much as an upload.
    */
-  async #refreshStoredIndex(lineage: Lineage): Promise<void> {
-    await this.#peerCopiers.verifySharedStore(this.#deps.store);
+  async #updateBacklogFromPeersOrStore(lineage: Lineage): Promise<void> {
+    await this.#peerCopiers.dropStaleAndProbeSharedStore(this.#deps.store);
     if (this.#adoptPeerProgress() || this.#backlog.isEmpty) return;
     const latest = await findLatestIncrement(this.#deps, lineage, this.#listingStartIndex);
     if (latest === null) return;
@@ -307,12 +307,12 @@ export class Copier {
     this.#peerCheckDueMs = clock.now() + limits.backupTakeoverMs;
     // After one interval, any other active copier has stored more than this one.
     await this.#pause(uploadIntervalMs);
-    await this.#peerCopiers.verifySharedStore(store);
+    await this.#peerCopiers.dropStaleAndProbeSharedStore(store);
     const leader = this.#peerCopiers.activePeers.find((peer) => peer.isLeader);
     if (leader !== undefined) return leader.storedIndex < this.#storedIndex;
     const index = this.#storedLogEnd?.lastEntry.index ?? 0;
-    if (index === this.#listedAtIndex) return true;
-    this.#listedAtIndex = index;
+    if (index === this.#storedIndexAtLastListing) return true;
+    this.#storedIndexAtLastListing = index;
     const latest = await findLatestIncrement(this.#deps, lineage, this.#listingStartIndex);
     return latest === null || latest.lastIndex <= index;
   }
@@ -329,17 +329,17 @@ export class Copier {
 
   // --- epochs ---
 
-  async #checkTakeover(): Promise<boolean> {
+  async #pollForSuccessorCluster(): Promise<boolean> {
     const lineage = this.#lineage;
     if (lineage === null || this.#successor !== null) return false;
     // If another cluster has replaced this one, the next check of the store reports it in
-    // `#enterEpoch`.
+    // `#registerEpochAndCheckStore`.
     if ((await findSuccessor(this.#deps, lineage, this.#settledEpochs)) !== null)
-      this.#checkStoreNow();
+      this.#requestStoreCheck();
     return true;
   }
 
-  #checkStoreNow(): void {
+  #requestStoreCheck(): void {
     this.#storeCheckDueMs = 0;
     if (this.#error === null) this.#wakeController.abort();
   }
@@ -348,7 +348,7 @@ export class Copier {
    * Registers the node's epoch in the store. @throws ERR_STORE_REFUSED if the cluster has a
    * successor.
    */
-  async #enterEpoch({ clusterName, leads, lineage }: NodeResponse): Promise<void> {
+  async #registerEpochAndCheckStore({ clusterName, leads, lineage }: NodeResponse): Promise<void> {
     this.#isLeader = leads;
     const nowMs = this.#deps.clock.now();
     const isKnown = this.#lineage !== null && sameLineage(this.#lineage, lineage);
@@ -393,10 +393,10 @@ export class Copier {
 
   // --- copying ---
 
-  async #copy(): Promise<number> {
+  async #runCopyRound(): Promise<number> {
     const { clock, uploadIntervalMs } = this.#deps;
     const { signal } = this.#expediteController;
-    const end = this.#storedLogEnd ?? (await this.#resume());
+    const end = this.#storedLogEnd ?? (await this.#loadAndVerifyStoredEnd());
     if (end === null) return uploadIntervalMs / 2;
     const isFlushing = this.#onFlushed !== null;
     const response = await this.#node.readEntriesAfter(
@@ -408,7 +408,7 @@ export class Copier {
       this.#storedLogEnd = null;
       return 0;
     }
-    await this.#enterEpoch(response);
+    await this.#registerEpochAndCheckStore(response);
     // The store was replaced.
     if (this.#storedLogEnd === null) return 0;
     const fetchedMs = clock.now();
@@ -454,11 +454,11 @@ export class Copier {
   }
 
   /** Reads the end of the stored log and checks that the node's log continues it. */
-  async #resume(): Promise<StoredLogEnd | null> {
+  async #loadAndVerifyStoredEnd(): Promise<StoredLogEnd | null> {
     const { signal } = this.#expediteController;
     const nodeState = await this.#node.readStatus(signal);
     if (nodeState === null) return null;
-    await this.#enterEpoch(nodeState);
+    await this.#registerEpochAndCheckStore(nodeState);
     const end = await readStoredEnd(this.#deps, nodeState.lineage, nodeState.committed.index);
     await this.#checkNoFork(nodeState, end);
     this.#setStoredEnd(end, nodeState.committed.index);
@@ -472,7 +472,7 @@ export class Copier {
   }
 
   async #upload(end: StoredLogEnd, response: NodeResponse): Promise<void> {
-    const clocks = this.#node.retainClockPairsFrom(
+    const clocks = this.#node.trimAndGetClockPairsFrom(
       decodeEntry(response.entries[0] as Uint8Array).time,
     );
     const digests = response.digests.filter((digest) => digest.index > this.#uploadedDigestIndex);

@@ -120,7 +120,7 @@ class MaintenanceRun {
     }
     if (!isDue(verificationDueMs(epochObjects, inventory.verifications.at(-1)?.storedAtMs ?? null)))
       return this.#buildReport(inventory, proof);
-    const result = await this.tryStep(() => this.#verify(inventory));
+    const result = await this.tryStep(() => this.#testRestoreOrStoreFullCopy(inventory));
     const fullCopies = await listAllFullCopies(this.#deps.store, inventory.lineage);
     const verifications = await listVerifications(this.#deps, inventory.lineage);
     const after = { ...inventory, epochObjects: { ...epochObjects, fullCopies }, verifications };
@@ -160,7 +160,10 @@ class MaintenanceRun {
    * Verifies the backup with a test restore. If that fails, stores a full copy of the node's state
    * instead.
    */
-  async #verify({ lineage, nowMs }: StoreInventory): Promise<Partial<VerificationReport>> {
+  async #testRestoreOrStoreFullCopy({
+    lineage,
+    nowMs,
+  }: StoreInventory): Promise<Partial<VerificationReport>> {
     const { clock, logger, wallMs } = this.#deps;
     const startMs = clock.now();
     try {

@@ -126,7 +126,7 @@ class MergedIncrement {
   readonly #entries: Uint8Array[] = [];
   #lastEntry: EntryIdentity;
   #bytes = 0;
-  #wallMs = 0;
+  #latestWallMs = 0;
 
   constructor(firstPart: StoredIncrement, { before, beforeHash }: Increment) {
     this.#firstPart = firstPart;
@@ -153,7 +153,7 @@ class MergedIncrement {
     }
     for (const digest of digests) this.#digestsByIndex.set(digest.index, digest);
     this.#lastEntry = identifyEntry(this.#entries.at(-1) as Uint8Array);
-    this.#wallMs = Math.max(this.#wallMs, wallMs);
+    this.#latestWallMs = Math.max(this.#latestWallMs, wallMs);
     this.partCount++;
   }
 
@@ -171,7 +171,12 @@ class MergedIncrement {
 
   get range() {
     const { firstIndex } = this.#firstPart;
-    return { firstIndex, lastIndex: this.#lastEntry.index, wallMs: this.#wallMs, isFinal: true };
+    return {
+      firstIndex,
+      lastIndex: this.#lastEntry.index,
+      wallMs: this.#latestWallMs,
+      isFinal: true,
+    };
   }
 
   get increment(): Increment {

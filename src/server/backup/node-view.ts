@@ -73,7 +73,7 @@ export class NodeView {
 
   /** Converts a cluster time to wall time. Returns `null` if no clock pair is known. */
   wallMsAt(time: number): number | null {
-    const wallMs = wallMsAt(this.retainClockPairsFrom(time), time);
+    const wallMs = wallMsAt(this.trimAndGetClockPairsFrom(time), time);
     return wallMs === null ? null : Math.round(wallMs);
   }
 
@@ -81,7 +81,7 @@ export class NodeView {
    * Returns the clock pairs needed to compute the wall time of entries from `time` on, and discards
    * earlier pairs.
    */
-  retainClockPairsFrom(time: number): readonly ClockPair[] {
+  trimAndGetClockPairsFrom(time: number): readonly ClockPair[] {
     const from = this.#clockPairs.findLastIndex(({ clusterMs }) => clusterMs <= time);
     if (from > 0) this.#clockPairs.splice(0, from);
     return [...this.#clockPairs];

@@ -61,7 +61,7 @@ export class PeerCopiers {
   }
 
   /** Periodically checks that each peer writes to `store`, and forgets those that stopped reporting. */
-  async verifySharedStore(store: ObjectStore): Promise<void> {
+  async dropStaleAndProbeSharedStore(store: ObjectStore): Promise<void> {
     const nowMs = this.#clock.now();
     for (const [address, peer] of [...this.#peersByAddress]) {
       if (nowMs - peer.takeoverCheckedAtMs > limits.backupStoreCheckMs)

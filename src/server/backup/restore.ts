@@ -187,9 +187,9 @@ class LogReplay {
   /** The index of the entry whose absence last caused the increments to be listed again. */
   #relistedForIndex = 0;
   readonly #damageWarnings: string[];
-  readonly #lastIndex: number;
+  readonly #lastStoredIndex: number;
   #state: TreeState;
-  #position: EntryIdentity;
+  #lastAppliedEntry: EntryIdentity;
   #wallMs: number;
   #verifiedIndex: number;
   #verifiedRevision: Revision;
@@ -222,9 +222,12 @@ class LogReplay {
     this.#lineage = lineage;
     this.#increments = increments;
     this.#damageWarnings = damageWarnings;
-    this.#lastIndex = increments.reduce((most, { lastIndex }) => Math.max(most, lastIndex), 0);
+    this.#lastStoredIndex = increments.reduce(
+      (most, { lastIndex }) => Math.max(most, lastIndex),
+      0,
+    );
     this.#state = state;
-    this.#position = lastEntry;
+    this.#lastAppliedEntry = lastEntry;
     this.#wallMs = wallMs;
     this.#verifiedIndex = lastEntry.index;
     this.#verifiedRevision = state.revision;
@@ -234,22 +237,24 @@ class LogReplay {
     // The starting state may already be the target. For older days only a full copy is retained,
     // without the log after it.
     let result = hasReachedRevision(this.#state.revision, target) ? this.#currentResult() : null;
-    const { index } = this.#position;
+    const { index } = this.#lastAppliedEntry;
     if (target.kind === 'time') {
       const offsetMs = index === 0 ? null : this.#wallMs - this.#state.clusterTime;
       this.#clockStepDetector = new ClockStepDetector(target.wallMs, offsetMs);
     }
     const isAlone =
-      index > 0 && index < this.#lastIndex && this.#incrementsContaining(index + 1).length === 0;
+      index > 0 &&
+      index < this.#lastStoredIndex &&
+      this.#incrementsContaining(index + 1).length === 0;
     if (result === null && isAlone && target.kind !== 'newest') throw this.#prunedError(target);
-    while (this.#position.index < this.#lastIndex && result === null) {
+    while (this.#lastAppliedEntry.index < this.#lastStoredIndex && result === null) {
       const next = await (this.#candidateResult === null
         ? this.#readNextIncrement()
         : this.#tryReadNextIncrement());
       result = next === null ? this.#candidateResult : await this.#applyIncrement(next, target);
     }
     result ??= this.#candidateResult ?? this.#currentResult();
-    const choice = this.#clockStepDetector?.choose(result);
+    const choice = this.#clockStepDetector?.chooseRestoreState(result);
     if (choice !== undefined) result = { ...choice.chosen, clockWarning: choice.warning };
     if (result.lastEntry.index === 0) throw tooEarlyError(this.#increments, target);
     await this.#verifyResult(result);
@@ -263,7 +268,10 @@ class LogReplay {
 
   /** Verifies the restored state by replaying further, up to the next digest of a majority. */
   async #verifyResult({ lastEntry }: RestoredState): Promise<void> {
-    while (this.#position.index < this.#lastIndex && this.#verifiedIndex < lastEntry.index) {
+    while (
+      this.#lastAppliedEntry.index < this.#lastStoredIndex &&
+      this.#verifiedIndex < lastEntry.index
+    ) {
       const increment = await this.#tryReadNextIncrement();
       if (increment === null) return;
       await this.#applyIncrement(increment, { kind: 'newest' });
@@ -271,7 +279,7 @@ class LogReplay {
   }
 
   #currentResult(): RestoredState {
-    const [state, lastEntry, wallMs] = [this.#state, this.#position, this.#wallMs];
+    const [state, lastEntry, wallMs] = [this.#state, this.#lastAppliedEntry, this.#wallMs];
     const [verifiedIndex, damageWarnings] = [this.#verifiedIndex, this.#damageWarnings];
     return { state, lastEntry, wallMs, verifiedIndex, damageWarnings, clockWarning: null };
   }
@@ -281,7 +289,7 @@ class LogReplay {
    * that one is damaged.
    */
   async #readNextIncrement(): Promise<Increment> {
-    const next = this.#position.index + 1;
+    const next = this.#lastAppliedEntry.index + 1;
     while ((this.#increments[this.#incrementCursor]?.lastIndex ?? next) < next)
       this.#incrementCursor++;
     const errors: string[] = [];
@@ -338,7 +346,7 @@ class LogReplay {
   }
 
   #recoveryHint(): string {
-    if (this.#position.index === 0) return 'nothing is stored before it';
+    if (this.#lastAppliedEntry.index === 0) return 'nothing is stored before it';
     const { revision } = this.#state;
     const at = formatWallTime(this.#wallMs);
     return `everything before it can be restored with --at ${revision} (revision ${revision}, from ${at})`;
@@ -386,14 +394,14 @@ class LogReplay {
    * to another history.
    */
   #checkContinuity(name: string, increment: Increment): Increment {
-    const next = this.#position.index + 1;
+    const next = this.#lastAppliedEntry.index + 1;
     // The object contradicts its name. Without this check it would be read again forever.
     if (increment.before.index + increment.entries.length < next) {
       throw corruptObjectError(name, `it does not contain entry ${next}`);
     }
-    const overlap = identifyEntryAt(increment, this.#position.index);
-    if (overlap !== null && isSameEntry(overlap, this.#position)) return increment;
-    const [here, other] = [this.#position, overlap ?? increment.before];
+    const overlap = identifyEntryAt(increment, this.#lastAppliedEntry.index);
+    if (overlap !== null && isSameEntry(overlap, this.#lastAppliedEntry)) return increment;
+    const [here, other] = [this.#lastAppliedEntry, overlap ?? increment.before];
     throw corruptObjectError(
       name,
       `it follows index ${other.index} of term ${other.term}, but the preceding object ends with a different entry (index ${here.index} of term ${here.term}): data directories were restored from old copies`,
@@ -409,7 +417,7 @@ class LogReplay {
     target: RestoreTarget,
   ): Promise<RestoredState | null> {
     const { before, clocks, entries } = increment;
-    for (let at = this.#position.index - before.index; at < entries.length; at++) {
+    for (let at = this.#lastAppliedEntry.index - before.index; at < entries.length; at++) {
       const bytes = entries[at] as Uint8Array;
       const entry = decodeEntry(bytes);
       const shownMs = wallMsAt(clocks, entry.time);
@@ -426,12 +434,13 @@ class LogReplay {
       }
       if (hasReachedRevision(this.#state.revision, target)) return this.#currentResult();
       this.#state = apply(this.#state, toChange(entry)).state;
-      this.#position = { index: entry.index, term: entry.term, hash: noHash };
+      this.#lastAppliedEntry = { index: entry.index, term: entry.term, hash: noHash };
       this.#checkDigest(entry.index);
-      if (at % entriesPerYield === 0) await this.#yield(entry.index);
+      if (at % entriesPerYield === 0) await this.#reportProgressAndYield(entry.index);
     }
     const last = entries.at(-1);
-    if (last !== undefined) this.#position = { ...this.#position, hash: hashEntry(last) };
+    if (last !== undefined)
+      this.#lastAppliedEntry = { ...this.#lastAppliedEntry, hash: hashEntry(last) };
     return hasReachedRevision(this.#state.revision, target) ? this.#currentResult() : null;
   }
 
@@ -448,8 +457,8 @@ class LogReplay {
     this.#verifiedRevision = this.#state.revision;
   }
 
-  #yield(index: number): Promise<void> {
-    this.#deps.onProgress?.(`entry ${index} of ${this.#lastIndex}`);
+  #reportProgressAndYield(index: number): Promise<void> {
+    this.#deps.onProgress?.(`entry ${index} of ${this.#lastStoredIndex}`);
     return new Promise((resolve) => this.#deps.clock.soon(resolve));
   }
 }

@@ -8,7 +8,7 @@ export type TakeoverWatchDeps = {
    * Checks the store for an undecided claim to the next epoch, and objects to it. Returns false if
    * this node has no epoch yet or its cluster has already been replaced.
    */
-  readonly checkForTakeover: () => Promise<boolean>;
+  readonly objectToAnyTakeover: () => Promise<boolean>;
   /** When the latest check by another member started, if this copier may rely on it. */
   readonly peerCheckedAtMs: () => number;
   /** Called after each check. */
@@ -48,7 +48,7 @@ export class TakeoverWatch {
   }
 
   async #check(startMs: number): Promise<void> {
-    const { checkForTakeover, onChecked } = this.#deps;
+    const { objectToAnyTakeover: checkForTakeover, onChecked } = this.#deps;
     try {
       if (!(await checkForTakeover())) return;
       this.checkedAtMs = startMs;

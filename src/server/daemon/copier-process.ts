@@ -93,7 +93,7 @@ export class CopierProcess {
   };
   #reportTimeoutTimer: Timer | null = null;
   /** True while the copier has not yet read an earlier message. */
-  #isSending = false;
+  #isChannelFull = false;
 
   constructor(deps: CopierProcessDeps) {
     this.#deps = deps;
@@ -108,7 +108,7 @@ export class CopierProcess {
       createInterface(child.stderr).on('line', (line) => onLogLine(`${line}\n`));
     }
     this.#child = child;
-    this.#isSending = false;
+    this.#isChannelFull = false;
     if (this.#reportTimeoutTimer === null) this.#setReportDeadline();
     this.send({ kind: 'begin', orders: getConfig() });
     child.on('message', (message: MessageFromCopier) => this.#onMessage(message));
@@ -146,11 +146,11 @@ export class CopierProcess {
    * copier is not reading.
    */
   #sendUnlessBusy(message: MessageToCopier): void {
-    if (this.#isSending || this.#child === null) return;
+    if (this.#isChannelFull || this.#child === null) return;
     const hasCapacity = this.#child.send(message, () => {
-      this.#isSending = false;
+      this.#isChannelFull = false;
     });
-    this.#isSending = !hasCapacity;
+    this.#isChannelFull = !hasCapacity;
   }
 
   /** Resolves when everything that this node has committed is stored, or after a timeout. */
@@ -182,7 +182,7 @@ export class CopierProcess {
     if (message.report.trouble === null) this.#restartCount = 0;
     this.#latestReport = message;
     this.#setReportDeadline();
-    this.#publish(message);
+    this.#publishReport(message);
   }
 
   /**
@@ -201,12 +201,12 @@ export class CopierProcess {
         trouble: last.trouble ?? unresponsive,
         progress: null,
       };
-      this.#publish({ ...this.#latestReport, report });
+      this.#publishReport({ ...this.#latestReport, report });
       this.#setReportDeadline(silentMs + limits.backupCheckMs, limits.backupCheckMs);
     });
   }
 
-  #publish(message: CopierReportMessage): void {
+  #publishReport(message: CopierReportMessage): void {
     if (knowsSuccessor(message.report)) this.#successor = message.report.successor;
     const report = { ...message.report, successor: this.#successor };
     this.#updateAlarms(report);

@@ -20,7 +20,7 @@ import { timedLog } from './timed-log.ts';
 /** `metrics` and `budgets` return those of the latest instance once it is listening. */
 export type SystemEnvironment = Environment & {
   readonly metrics: () => Metrics | null;
-  readonly budgets: () => ClientListener['bufferBudgets'] | null;
+  readonly getBufferBudgets: () => ClientListener['bufferBudgets'] | null;
   readonly logWriteSeconds: HistogramView;
 };
 
@@ -115,7 +115,7 @@ export function createSystemEnvironment(
       };
     },
     metrics: () => listener?.metrics ?? null,
-    budgets: () => listener?.bufferBudgets ?? null,
+    getBufferBudgets: () => listener?.bufferBudgets ?? null,
     logWriteSeconds,
     connect: (options) => connect({ client: 'doozerd', ...options, tls: selectTls(options, tls) }),
     host,

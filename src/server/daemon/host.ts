@@ -46,7 +46,7 @@ export class ProcessHost implements Host {
   }
 
   /** Measures disk usage now and then periodically. */
-  async start(): Promise<void> {
+  async startMeasuringDisk(): Promise<void> {
     const { clock, dataDirectory } = this.#deps;
     if (dataDirectory === null || this.#isStopped) return;
     const directory = resolve(dataDirectory);
@@ -56,7 +56,7 @@ export class ProcessHost implements Host {
       measureDiskUsage(directory, { filesRemaining: filesMax }).catch(() => null),
     ]);
     this.#diskUsage = { freeBytes, dataBytes };
-    this.#timer = clock.after(measureEveryMs, () => void this.start());
+    this.#timer = clock.after(measureEveryMs, () => void this.startMeasuringDisk());
   }
 
   stop(): void {
@@ -86,7 +86,7 @@ export class ProcessHost implements Host {
   readonly uptimeMs = () => this.#deps.clock.now() - this.#startedAtMs;
   readonly diskUsage = () => this.#diskUsage;
   readonly meanSyncMs = () => this.logWriteTimes.recentMeanMs();
-  readonly sustainedSyncMs = () => this.logWriteTimes.sustainedMs();
+  readonly sustainedSyncMs = () => this.logWriteTimes.sustainedWriteMs();
   readonly wallClockMs = () => Date.now();
   readonly backupStatus = () => this.backupHealth;
   readonly logLevel = () => this.#deps.logger.level;

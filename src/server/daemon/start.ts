@@ -239,7 +239,7 @@ class RunningDaemon implements Daemon {
     try {
       this.#instance = await this.#startInstance([], false);
       this.#web = await this.#startWeb(this.#instance);
-      await this.#host.start();
+      await this.#host.startMeasuringDisk();
     } catch (error) {
       await this.#instance?.stop();
       this.#tls?.certificates.stop();
@@ -310,7 +310,7 @@ class RunningDaemon implements Daemon {
   }
 
   /** Allows the web view's pages to call this node, whichever port the web view uses. */
-  get #createBrowserRules(): BrowserRules {
+  get #browserRules(): BrowserRules {
     const { browsers = { origins: [], hosts: [] } } = this.#options;
     const webPort = () => (this.webAddress === null ? null : getAddressPort(this.webAddress));
     // etcd clients dial the advertised URL from the member list, often without credentials.
@@ -331,7 +331,7 @@ class RunningDaemon implements Daemon {
         this.#host,
         this.#connectionLimiter,
         this.#tls,
-        this.#createBrowserRules,
+        this.#browserRules,
         this.#options.memory,
       ),
       ...(disk && { openDisk: async () => disk }),
@@ -399,7 +399,7 @@ class RunningDaemon implements Daemon {
         logger: this.#logger,
         nodeAddress: () => this.address,
         allowedHosts: this.#options.browsers?.hosts ?? [],
-        editingBudgets: webEdit ? (this.#environment?.budgets() ?? null) : null,
+        editingBudgets: webEdit ? (this.#environment?.getBufferBudgets() ?? null) : null,
         saveSeconds: this.#environment?.logWriteSeconds ?? null,
         limiter: this.#connectionLimiter,
         tls: this.#tls,

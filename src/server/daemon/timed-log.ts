@@ -62,7 +62,7 @@ export class LogWriteTimes {
    * reached. Unlike a mean, it is neither raised by one slow write on an idle node nor hidden by
    * thousands of fast writes before the disk slowed down.
    */
-  sustainedMs(): number {
+  sustainedWriteMs(): number {
     const nowMs = this.#clock.now();
     const recent = this.#samples.filter(({ endedAtMs }) => nowMs - endedAtMs < sampleAgeMsMax);
     const slowest = recent.map(({ durationMs }) => durationMs).sort((a, b) => b - a);

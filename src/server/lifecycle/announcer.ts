@@ -61,11 +61,11 @@ export class Announcer {
   #client: Client | null;
   #lease: Lease | null;
   #publishedSummary = '';
-  #comparedAtMs = Number.NEGATIVE_INFINITY;
+  #recordsCheckedAtMs = Number.NEGATIVE_INFINITY;
   #isDisconnected = false;
-  #failures = 0;
+  #consecutiveFailureCount = 0;
   #timer: Timer | null = null;
-  #currentPoll: Promise<void> = Promise.resolve();
+  #currentAttempt: Promise<void> = Promise.resolve();
 
   /** `claim` is the client and lease with which this node bootstrapped the cluster, if it did. */
   constructor(deps: AnnouncerDeps, claim: { client: Client; lease: Lease } | null) {
@@ -76,8 +76,8 @@ export class Announcer {
 
   start(): void {
     if (this.#stopping.signal.aborted) return;
-    this.#currentPoll = this.#poll();
-    void this.#currentPoll.then(() => {
+    this.#currentAttempt = this.#tryAnnounce();
+    void this.#currentAttempt.then(() => {
       if (this.#stopping.signal.aborted) return;
       this.#timer = this.#deps.clock.after(pollMs, () => this.start());
     });
@@ -87,14 +87,14 @@ export class Announcer {
   async stop(): Promise<void> {
     this.#stopping.abort();
     this.#timer?.cancel();
-    await this.#currentPoll;
+    await this.#currentAttempt;
     const client = this.#client;
     this.#client = null;
     await this.#lease?.release({ timeoutMs: releaseMs }).catch(() => undefined);
     await client?.close();
   }
 
-  async #poll(): Promise<void> {
+  async #tryAnnounce(): Promise<void> {
     const { logger } = this.#deps;
     try {
       const announcement = this.#deps.currentAnnouncement();
@@ -102,7 +102,7 @@ export class Announcer {
       await this.#announce(announcement);
       if (this.#isDisconnected) logger.info({}, 'announced in the boot cluster again');
       this.#isDisconnected = false;
-      this.#failures = 0;
+      this.#consecutiveFailureCount = 0;
     } catch (error) {
       if (this.#stopping.signal.aborted) return;
       if (!(error instanceof ClusterError)) throw error;
@@ -111,7 +111,7 @@ export class Announcer {
       if (!this.#isDisconnected)
         logger.info({ error: error.message }, 'cannot announce this node in the boot cluster');
       this.#isDisconnected = true;
-      if (++this.#failures % failuresMax === 0) await this.#resetClient();
+      if (++this.#consecutiveFailureCount % failuresMax === 0) await this.#resetClient();
     }
   }
 
@@ -135,7 +135,7 @@ export class Announcer {
     if (this.#lease === null || isNew) this.#lease = await client.grant(nameLeaseMs, { signal });
     const text = [announcement.address, announcement.clusterId, announcement.isVoter].join(' ');
     const isDue =
-      clock.now() - this.#comparedAtMs >= (announcement.knowsLeader ? compareMs : searchMs);
+      clock.now() - this.#recordsCheckedAtMs >= (announcement.knowsLeader ? compareMs : searchMs);
     if (!isNew && text === this.#publishedSummary && !isDue) return;
     const { runningVoters, nodesWithData } = await readBootRecords(
       client,
@@ -152,7 +152,7 @@ export class Announcer {
     if (announcement.memberIds !== null)
       await this.#pruneFormerMembers(client, announcement, { runningVoters, nodesWithData });
     this.#publishedSummary = text;
-    this.#comparedAtMs = clock.now();
+    this.#recordsCheckedAtMs = clock.now();
   }
 
   /** Deletes the files of former members, which never return under the same id. */

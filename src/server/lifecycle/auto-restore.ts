@@ -41,7 +41,7 @@ const idBytes = 10;
 type FoundBackup = {
   readonly backupStore: BackupStore;
   /** True if the store guarantees that only one of several concurrent restores succeeds. */
-  readonly hasExclusiveClaims: boolean;
+  readonly supportsExclusiveClaims: boolean;
   readonly cluster: StoredCluster;
   /** The latest epoch with data. */
   readonly lineage: Lineage;
@@ -60,7 +60,7 @@ export class BackupSearch {
   readonly #signal: AbortSignal;
   readonly #nameCache: NameCache = new Map();
   /** The state last read from the backup. It is reused until more data is added to the backup. */
-  #cached: { readonly lineage: Lineage; readonly restored: RestoredState } | null = null;
+  #cachedRestore: { readonly lineage: Lineage; readonly restored: RestoredState } | null = null;
   /** Set once an objection is known. It is final, so the store is not read again. */
   #objection: DiscoveryDecision | null = null;
 
@@ -78,7 +78,7 @@ export class BackupSearch {
    */
   restore(): Promise<TreeState | DiscoveryDecision | null> {
     return this.#withBackup(async (found) => {
-      const result = await this.#evaluate(found);
+      const result = await this.#decideIfRestorable(found);
       return 'kind' in result ? result : this.#startEpoch(found, result);
     });
   }
@@ -96,7 +96,7 @@ export class BackupSearch {
       const { members } = await this.#probe(address === '' ? [] : [address]);
       if (members.length > 0) return { kind: 'attach', addresses: members };
       if (isOverdue) {
-        const result = await this.#evaluate(found);
+        const result = await this.#decideIfRestorable(found);
         return 'kind' in result ? result : null;
       }
       if (latest?.state === 'claimed') {
@@ -138,7 +138,12 @@ export class BackupSearch {
       await checkNoData(backupStore, options.clusterName, this.#nameCache);
       return null;
     }
-    return { backupStore, hasExclusiveClaims: holdsClaims, cluster, lineage: epoch.claim.lineage };
+    return {
+      backupStore,
+      supportsExclusiveClaims: holdsClaims,
+      cluster,
+      lineage: epoch.claim.lineage,
+    };
   }
 
   /**
@@ -146,8 +151,8 @@ export class BackupSearch {
    * node attaches. A restore requires an empty node at the address of every former voter, because
    * an unresponsive node may still have the data.
    */
-  async #evaluate(found: FoundBackup): Promise<RestorableBackup | DiscoveryDecision> {
-    const { backupStore, cluster, hasExclusiveClaims } = found;
+  async #decideIfRestorable(found: FoundBackup): Promise<RestorableBackup | DiscoveryDecision> {
+    const { backupStore, cluster, supportsExclusiveClaims: hasExclusiveClaims } = found;
     const { deps, nodeId } = this.#context;
     const { clusterName, dataDirectory } = deps.options;
     const restored = await this.#download(found);
@@ -169,14 +174,14 @@ export class BackupSearch {
     }
     const nodes = [nodeId, ...probed.empty];
     if (await hasObjection(backupStore, cluster.epochs, dataDirectory === null ? null : nodes)) {
-      return this.#stopAfterObjection(backupStore);
+      return this.#giveUpAfterObjection(backupStore);
     }
     return { restored, emptyNodeIds: nodes };
   }
 
   async #download({ backupStore, lineage }: FoundBackup): Promise<RestoredState> {
     const { logger, options, env } = this.#context.deps;
-    const cached = this.#cached;
+    const cached = this.#cachedRestore;
     const isSame = cached !== null && sameLineage(cached.lineage, lineage);
     if (isSame && (await isStoredEnd(backupStore, lineage, cached.restored.lastEntry))) {
       return cached.restored;
@@ -185,7 +190,7 @@ export class BackupSearch {
     const restored = await withProgressLog(clock, logger, 'reading the backup', (onProgress) =>
       restore({ ...backupStore, clock, onProgress }, lineage, { kind: 'newest' }),
     ).catch(withCommand('ERR_BACKUP_CORRUPT', restoreCommand(backupStore, options.clusterName)));
-    this.#cached = { lineage, restored };
+    this.#cachedRestore = { lineage, restored };
     return restored;
   }
 
@@ -226,17 +231,17 @@ export class BackupSearch {
         (succession) => successorState(restored.state, nodeId, address, succession),
       ),
     );
-    if (outcome.kind === 'objected') return this.#stopAfterObjection(backupStore);
+    if (outcome.kind === 'objected') return this.#giveUpAfterObjection(backupStore);
     if (outcome.kind === 'contested') return waitDecision(`for another restore: ${outcome.reason}`);
-    this.#cached = null;
+    this.#cachedRestore = null;
     const { revision, files } = restored.state;
     logger.info({ revision, files: files.size }, 'cluster restored from its backup');
     return outcome.state;
   }
 
-  #stopAfterObjection(backupStore: BackupStore): DiscoveryDecision {
+  #giveUpAfterObjection(backupStore: BackupStore): DiscoveryDecision {
     const { clusterName } = this.#context.deps.options;
-    this.#cached = null;
+    this.#cachedRestore = null;
     this.#objection = waitDecision(
       `for an operator: cluster "${clusterName}" runs elsewhere and has objected to a restore, so these nodes will not restore it by themselves; give them another --backup, or, if that cluster is permanently gone, stop this node, empty its data directory and run: ${restoreCommand(backupStore, clusterName)}`,
       true,

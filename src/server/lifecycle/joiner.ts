@@ -16,7 +16,7 @@ const attachTimeoutMs = 10_000;
 const attachAttemptMs = 4000;
 
 export type JoinerDeps = {
-  readonly deps: InstanceDeps;
+  readonly instanceDeps: InstanceDeps;
   readonly store: NodeStore;
   readonly node: Node;
   /**
@@ -25,7 +25,7 @@ export type JoinerDeps = {
    */
   readonly belongsToCluster: () => boolean;
   /** Checks whether the cluster has removed this node and, if so, makes it rejoin. */
-  readonly checkIfRemoved: () => void;
+  readonly rejoinIfRemoved: () => void;
   /**
    * Called once the cluster has added the node. Resolves when the data directory records that.
    * `lineage` is `null` if the response did not identify the cluster.
@@ -85,14 +85,14 @@ export class Joiner {
    * checks whether it was removed, because all the nodes that it asks for votes may have left too.
    */
   scheduleLeaderCheck(wasLeaderless = false): void {
-    const { deps, node, signal } = this.#deps;
+    const { instanceDeps: deps, node, signal } = this.#deps;
     deps.env.clock.after(reattachIntervalMs, () => {
       if (signal.aborted) return;
       const { raft } = node.status();
       const isLeaderless = raft.leader === null;
       const hasVote = isVoter(raft.membership, node.id);
-      if (isLeaderless && wasLeaderless && hasVote) this.#deps.checkIfRemoved();
-      if (!isLeaderless || !wasLeaderless || hasVote || this.#attachAddresses().length === 0) {
+      if (isLeaderless && wasLeaderless && hasVote) this.#deps.rejoinIfRemoved();
+      if (!isLeaderless || !wasLeaderless || hasVote || this.#listAttachAddresses().length === 0) {
         this.scheduleLeaderCheck(isLeaderless);
         return;
       }
@@ -108,13 +108,13 @@ export class Joiner {
 
   /** Returns true if attach addresses were given and the node attached through one of them. */
   async #tryAttachAddresses(): Promise<boolean> {
-    const { deps, signal } = this.#deps;
+    const { instanceDeps: deps, signal } = this.#deps;
     if (deps.options.attach.length === 0) return false;
     return (await tryAttach(() => this.#attach(attachTimeoutMs), signal)) === null;
   }
 
   #createDiscoveryContext(): DiscoveryContext {
-    const { deps, node, belongsToCluster, signal } = this.#deps;
+    const { instanceDeps: deps, node, belongsToCluster, signal } = this.#deps;
     return {
       deps,
       nodeId: node.id,
@@ -129,15 +129,15 @@ export class Joiner {
 
   /** Returns how long a node that lost contact with its cluster keeps trying to attach. */
   #reattachTimeoutMs(): number {
-    const { deps, store } = this.#deps;
+    const { instanceDeps: deps, store } = this.#deps;
     const { seeds = [], bootUri } = deps.options;
     const usesDiscovery = seeds.length > 0 || bootUri !== null;
     const retriesForever = deps.isRejoining || store.rejoinNote !== null || usesDiscovery;
     return retriesForever ? Number.POSITIVE_INFINITY : attachTimeoutMs;
   }
 
-  #attachAddresses(): string[] {
-    const { deps, node, store } = this.#deps;
+  #listAttachAddresses(): string[] {
+    const { instanceDeps: deps, node, store } = this.#deps;
     const { options, address, joinAddresses } = deps;
     const noted = store.rejoinNote?.addresses ?? [];
     const all = [
@@ -151,9 +151,9 @@ export class Joiner {
 
   async #attach(
     retryForMs: number,
-    addresses: readonly string[] = this.#attachAddresses(),
+    addresses: readonly string[] = this.#listAttachAddresses(),
   ): Promise<void> {
-    const { deps, node, store, onAttached, signal } = this.#deps;
+    const { instanceDeps: deps, node, store, onAttached, signal } = this.#deps;
     const known = store.lineage ?? store.rejoinNote?.lineage ?? null;
     this.#isAttaching = true;
     try {

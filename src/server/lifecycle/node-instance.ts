@@ -37,14 +37,14 @@ export class NodeInstance {
   readonly #deps: InstanceDeps;
   readonly #store: NodeStore;
   /** Set if the boot cluster or the seeds allowed this node to bootstrap the cluster. */
-  readonly #permission: BootstrapPermission | null;
+  readonly #bootstrapPermission: BootstrapPermission | null;
   readonly #node: Node;
   readonly #joiner: Joiner;
   readonly #links: PeerLinks;
   readonly #listener: Listener;
   readonly server: Server;
-  readonly #controller: MembershipController;
-  readonly #publisher: NodeFilePublisher;
+  readonly #membershipController: MembershipController;
+  readonly #nodeFilePublisher: NodeFilePublisher;
   readonly #etcdEnabler: EtcdEnabler | null;
   readonly #alarmMonitor: AlarmMonitor | null;
   readonly #announcer: Announcer | null;
@@ -75,7 +75,7 @@ export class NodeInstance {
     this.#deps = { ...deps, logger };
     // Only the node retains the recovered entries, so that they can be garbage-collected.
     this.#store = { ...store, recovered: { ...store.recovered, entries: [] } };
-    this.#permission = permission;
+    this.#bootstrapPermission = permission;
     this.#lineage = state.lineage ?? store.lineage;
     this.ended = new Promise((resolve, reject) => {
       this.#resolveEnded = resolve;
@@ -96,12 +96,12 @@ export class NodeInstance {
     this.server = createServer(this.#deps, node, () => this.#describeForDiscovery(), this.#links);
     this.#listener = env.createListener({ server: this.server, logger });
 
-    this.#controller = new MembershipController(
+    this.#membershipController = new MembershipController(
       { node, clock, logger },
       { promoteAfterMs: limits.promoteAfterMs, ...options },
     );
     this.#alarmMonitor = env.host ? new AlarmMonitor({ node, clock, host: env.host }) : null;
-    this.#publisher = new NodeFilePublisher({
+    this.#nodeFilePublisher = new NodeFilePublisher({
       node,
       clock,
       heartbeatIntervalMs,
@@ -176,9 +176,9 @@ export class NodeInstance {
   /** Stops everything except the store. */
   async closeAllButStore(): Promise<void> {
     this.#etcdEnabler?.stop();
-    this.#publisher.stop();
+    this.#nodeFilePublisher.stop();
     this.#alarmMonitor?.stop();
-    this.#controller.stop();
+    this.#membershipController.stop();
     await this.#announcer?.stop();
     await this.#listener.stop();
     await this.#node.stop();
@@ -208,10 +208,10 @@ export class NodeInstance {
 
   #createNode(recoveredState: TreeState, log: LogStore, recovered: RecoveredState): Node {
     const { env, options, logger } = this.#deps;
-    const { nodeId, snapshots: snapshotStore, starts: bootHistoryStore } = this.#store;
+    const { nodeId, snapshots: snapshotStore, bootHistoryStore } = this.#store;
     const hasHints = configuredAddresses(options).some((other) => other !== this.#deps.address);
     // A cluster or epoch that is only starting now has no other members yet.
-    const isNewCluster = this.#lineage === null || this.#permission !== null;
+    const isNewCluster = this.#lineage === null || this.#bootstrapPermission !== null;
     const hasPeerAddresses = !isNewCluster && hasHints;
     return new Node(
       {
@@ -237,8 +237,8 @@ export class NodeInstance {
         recoveredState,
         events: {
           onFatalError: (error) => this.#halt(error),
-          onRemovalNotice: () => void this.#checkRemoved(),
-          onOutdatedDataDirectory: () => void this.#handleOlderCopy(),
+          onRemovalNotice: () => void this.#rejoinIfRemoved(),
+          onOutdatedDataDirectory: () => void this.#handleOutdatedDataDirectory(),
           onLineageChange: (lineage) => this.#recordLineage(lineage),
         },
       },
@@ -247,13 +247,13 @@ export class NodeInstance {
 
   #createJoiner(): Joiner {
     return new Joiner({
-      deps: this.#deps,
+      instanceDeps: this.#deps,
       store: this.#store,
       node: this.#node,
       belongsToCluster: () => this.#belongsToCluster(),
       // A node that does not know its cluster's id and epoch cannot tell whether it is querying its
       // own cluster.
-      checkIfRemoved: () => void (this.#lineage !== null && this.#checkRemoved()),
+      rejoinIfRemoved: () => void (this.#lineage !== null && this.#rejoinIfRemoved()),
       onAttached: (lineage) => this.#onAttached(lineage),
       signal: this.#lifetime.signal,
     });
@@ -291,7 +291,7 @@ export class NodeInstance {
     // first files exist.
     if (this.#isBootstrapping()) await this.#startAndInitialiseTree();
     else this.#node.start();
-    checkPermissionValid(this.#permission);
+    checkPermissionValid(this.#bootstrapPermission);
     await this.#listener.start();
     const { membership } = this.#node.status().raft;
     const { voters, learners } = membership;
@@ -313,8 +313,8 @@ export class NodeInstance {
       );
     }
     this.#joiner.scheduleLeaderCheck();
-    this.#controller.start();
-    this.#publisher.start();
+    this.#membershipController.start();
+    this.#nodeFilePublisher.start();
     this.#alarmMonitor?.start();
     this.#announcer?.start();
     const etcdEnabled = this.#etcdEnabler?.start();
@@ -413,7 +413,7 @@ export class NodeInstance {
    * Checks whether this node was removed. Its data is set aside only after the cluster confirms the
    * removal.
    */
-  async #checkRemoved(): Promise<void> {
+  async #rejoinIfRemoved(): Promise<void> {
     // No check is needed during an attach, which retries until the node is a member.
     if (this.#isConfirmingRemoval || this.#joiner.isAttaching || this.#stopping !== null) return;
     this.#isConfirmingRemoval = true;
@@ -432,7 +432,7 @@ export class NodeInstance {
       );
       if (removed !== null) {
         logger.info({}, 'this node was removed; rejoining under a new id');
-        this.#stopping ??= this.#rejoin(joinAddresses, removed);
+        this.#stopping ??= this.#stopForRejoin(joinAddresses, removed);
       }
     } catch (error) {
       logger.debug({ error: String(error) }, 'removal not confirmed');
@@ -445,7 +445,7 @@ export class NodeInstance {
    * Handles a data directory that is an outdated copy, such as a restored volume. The node has
    * stopped participating and consults the other members on how to continue.
    */
-  async #handleOlderCopy(): Promise<void> {
+  async #handleOutdatedDataDirectory(): Promise<void> {
     const end = await resolveOlderCopy(
       this.#node,
       this.#deps,
@@ -456,7 +456,7 @@ export class NodeInstance {
     const { logger } = this.#deps;
     if (end.kind === 'leave') {
       logger.info({}, 'setting the data directory aside; rejoining under a new id');
-      this.#stopping = this.#rejoin(end.joinAddresses, end.lineage);
+      this.#stopping = this.#stopForRejoin(end.joinAddresses, end.lineage);
     } else {
       const { term, knownStarts } = end;
       logger.error(
@@ -473,7 +473,7 @@ export class NodeInstance {
    * Stops this instance and writes a rejoin note, which tells the next instance where to attach
    * under a new id.
    */
-  #rejoin(joinAddresses: readonly string[], cluster: Lineage | null): Promise<void> {
+  #stopForRejoin(joinAddresses: readonly string[], cluster: Lineage | null): Promise<void> {
     // Set the data aside even if the directory never recorded which cluster it belongs to.
     this.#lineage ??= cluster;
     return this.#stop({ kind: 'removed', joinAddresses }, async () => {
@@ -490,8 +490,8 @@ export class NodeInstance {
     try {
       await this.#announcer?.stop();
       if (end.kind === 'stopped') {
-        this.#controller.stop();
-        this.#publisher.stop();
+        this.#membershipController.stop();
+        this.#nodeFilePublisher.stop();
         if (!this.#skipsHandOver) await handOver(this.#node, this.#deps);
       }
       await this.closeAllButStore();
@@ -508,8 +508,8 @@ export class NodeInstance {
    * further.
    */
   #halt(error: unknown): void {
-    this.#controller.stop();
-    this.#publisher.stop();
+    this.#membershipController.stop();
+    this.#nodeFilePublisher.stop();
     this.#alarmMonitor?.stop();
     this.#rejectEnded(error);
     this.#lifetime.abort(error);

@@ -42,7 +42,7 @@ export type NodeStore = {
   readonly log: LogStore;
   readonly snapshots: SnapshotStore;
   readonly values: Values;
-  readonly starts: BootHistoryStore;
+  readonly bootHistoryStore: BootHistoryStore;
   /**
    * The note that a removed node writes before it rejoins. While it exists, the node may attach
    * only to the cluster that it names.
@@ -87,7 +87,7 @@ function createMemoryStore(deps: InstanceDeps): NodeStore {
     log,
     snapshots,
     values: new Values(),
-    starts: createMemoryStartsStore(recovered.bootNumber, generateNonce(random)),
+    bootHistoryStore: createMemoryStartsStore(recovered.bootNumber, generateNonce(random)),
     rejoinNote: null,
     saveLineage: noop,
     clearRejoinNote: noop,
@@ -194,7 +194,7 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
   checkClusterName(wal.identity?.clusterName ?? note?.clusterName ?? clusterName, clusterName);
   if (wal.identity === null) {
     const nodeId = note?.nodeId ?? newNodeId(deps);
-    await wal.createIdentity({ nodeId, lineage: null, clusterName, behaviourVersion: 0 });
+    await wal.initialiseDirectory({ nodeId, lineage: null, clusterName, behaviourVersion: 0 });
   }
   const identity = wal.identity;
   if (identity === null)
@@ -208,7 +208,7 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
     log: wal.log,
     snapshots: wal.snapshots,
     values: wal.values,
-    starts: await wal.recordBoot(found.bootNumber, generateNonce(random)),
+    bootHistoryStore: await wal.recordBoot(found.bootNumber, generateNonce(random)),
     rejoinNote: note,
     saveLineage: async (lineage, behaviourVersion) => {
       const { identity: stored } = wal;

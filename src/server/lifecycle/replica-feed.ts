@@ -37,7 +37,7 @@ export type ReplicaFeedDeps = {
   /** Called when the replica's data no longer matches the cluster and must be reloaded. */
   readonly requestReload: (reason: string) => void;
   /** Called when the replica is still empty and every configured source has rejected it. */
-  readonly onRejected: (reason: ClusterError) => void;
+  readonly onRejectedByAllSources: (reason: ClusterError) => void;
   readonly onFatalError: (error: unknown) => void;
 };
 
@@ -90,7 +90,7 @@ export class ReplicaFeed implements PeerLinks {
    * the whole cluster may be leaderless.
    */
   #leaderlessMsMax: number = limits.replicaRetryMsMax;
-  readonly #rejections = new Map<string, ClusterError>();
+  readonly #permanentErrorByAddress = new Map<string, ClusterError>();
   /** A better source, already connected, to switch to next. */
   #nextSource: { readonly address: string; readonly client: Client } | null = null;
   #probing: Promise<void> = Promise.resolve();
@@ -145,12 +145,12 @@ export class ReplicaFeed implements PeerLinks {
       await this.#probing;
       const better = this.#nextSource;
       this.#nextSource = null;
-      const address = better?.address ?? sources.next(clock.now());
+      const address = better?.address ?? sources.selectBest(clock.now());
       let client = better?.client ?? null;
       let lost: ClusterError | null = null;
       try {
         if (address === null) throw new ClusterError('ERR_BAD_ARGUMENT', noSourceMessage);
-        client ??= await this.#open(address);
+        client ??= await this.#connectToSource(address);
         // Close the client, which would otherwise keep reconnecting to this one node until the
         // request times out.
         client.on('disconnected', (reason) => {
@@ -185,17 +185,17 @@ export class ReplicaFeed implements PeerLinks {
   }
 
   #recordFailure(address: string | null, error: ClusterError): void {
-    const { clock, onRejected, sources } = this.#deps;
+    const { clock, onRejectedByAllSources: onRejected, sources } = this.#deps;
     if (address !== null) {
       sources.recordFailure(address, clock.now());
-      if (error.retry === 'never') this.#rejections.set(address, error);
-      else this.#rejections.delete(address);
+      if (error.retry === 'never') this.#permanentErrorByAddress.set(address, error);
+      else this.#permanentErrorByAddress.delete(address);
     }
     if (this.#lastPosition().index > 0) return;
-    if (sources.addresses.every((at) => this.#rejections.has(at))) onRejected(error);
+    if (sources.addresses.every((at) => this.#permanentErrorByAddress.has(at))) onRejected(error);
   }
 
-  async #open(address: string): Promise<Client> {
+  async #connectToSource(address: string): Promise<Client> {
     const { connect, node } = this.#deps;
     const client = await connect(address, this.#lifetime.signal);
     try {
@@ -232,7 +232,7 @@ export class ReplicaFeed implements PeerLinks {
       const better = sources.findBetter(address, clock.now());
       if (better === null) return;
       try {
-        this.#nextSource = { address: better, client: await this.#open(better) };
+        this.#nextSource = { address: better, client: await this.#connectToSource(better) };
       } catch (error) {
         if (!(error instanceof ClusterError)) return onFatalError(error);
         sources.recordFailure(better, clock.now());
@@ -278,7 +278,7 @@ export class ReplicaFeed implements PeerLinks {
       // The source responds within `replicaPollMs`. A later response was delayed, for example by a
       // system suspend, so its data may be older than its arrival time suggests.
       const freshAtMs = Math.min(atMs, requestedMs + limits.replicaPollMs);
-      from = this.#deliver(response, from, address, freshAtMs);
+      from = this.#deliverToRaft(response, from, address, freshAtMs);
       if (sources.recordSuccess(address, response, clock.now()) === 'findBetter') {
         this.#probing = this.#probing.then(() => this.#probeBetterSource(address));
       }
@@ -345,7 +345,7 @@ export class ReplicaFeed implements PeerLinks {
    * Delivers the entries, commit index and digests to the core. @returns the position after which
    * to read next.
    */
-  #deliver(response: LogEntries, from: Position, address: string, atMs: number): Position {
+  #deliverToRaft(response: LogEntries, from: Position, address: string, atMs: number): Position {
     const { committed, digests, leader } = response;
     const entries = response.entries.map(decodeEntry);
     const last = entries.at(-1) ?? from;

@@ -76,8 +76,8 @@ export class ReplicaInstance {
           openTimeoutMs: connectTimeoutMs,
           signal,
         }),
-      requestReload: (reason) => this.#reload(reason),
-      onRejected: (reason) => this.#rejectEnded(reason),
+      requestReload: (reason) => this.#setDataAsideAndRestart(reason),
+      onRejectedByAllSources: (reason) => this.#rejectEnded(reason),
       onFatalError: (error) => this.#halt(error),
     });
     this.#upstream = new ReplicaUpstream({
@@ -107,7 +107,9 @@ export class ReplicaInstance {
       },
       this.#upstream,
     );
-    this.node.onDiverged(() => this.#reload("its state differs from the majority's"));
+    this.node.onDiverged(() =>
+      this.#setDataAsideAndRestart("its state differs from the majority's"),
+    );
     this.server = createServer(deps, this.node, () => ({ belongs: true, seeds: [] }));
     this.#listener = env.createListener({ server: this.server, logger });
     this.#alarmMonitor = env.host
@@ -202,7 +204,7 @@ export class ReplicaInstance {
       .catch((error: unknown) => this.#halt(error));
   }
 
-  #reload(reason: string): void {
+  #setDataAsideAndRestart(reason: string): void {
     if (this.#stopping !== null) return;
     this.#deps.logger.error({ why: reason }, "setting this replica's data aside and reloading it");
     const lineage = this.#lineage;

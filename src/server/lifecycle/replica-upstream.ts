@@ -48,7 +48,7 @@ export class ReplicaUpstream implements Upstream {
   }
 
   async #request<T>(send: (client: Client) => Promise<T>): Promise<T> {
-    const connection = this.#current();
+    const connection = this.#getOrOpenConnection();
     connection.pendingRequests++;
     try {
       return await send(await connection.client);
@@ -58,7 +58,7 @@ export class ReplicaUpstream implements Upstream {
     }
   }
 
-  #current(): UpstreamConnection {
+  #getOrOpenConnection(): UpstreamConnection {
     const before = this.#connection;
     const source = this.#deps.source();
     if (before !== null && before.source === source) return before;

@@ -24,7 +24,7 @@ export async function restoreDataDirectory<T extends { readonly state: TreeState
     const result = await createState(nodeId);
     const { behaviourVersion, lineage, name } = result.state;
     const identity = { nodeId, clusterName: name, lineage, behaviourVersion };
-    await wal.createIdentity({ ...identity, isRestoreUnfinished: true });
+    await wal.initialiseDirectory({ ...identity, isRestoreUnfinished: true });
     await wal.recover();
     const { log, snapshots, values } = wal;
     const saveLineage = () => wal.updateIdentity({ isRestoreUnfinished: false });

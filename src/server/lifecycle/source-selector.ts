@@ -10,22 +10,22 @@ const ranks = { given: 0, member: 1, leader: 2, failed: 3 } as const;
  * leader, otherwise any member. The leader is a last resort because it is already the busiest node.
  */
 export class SourceSelector {
-  readonly #configured: readonly string[];
+  readonly #configuredAddresses: readonly string[];
   readonly #ownAddress: string;
   readonly #prng: Prng;
   readonly #states = new Map<string, SourceState>();
   #members: readonly string[] = [];
   #leader: NodeId | null = null;
-  #checkedMs = Number.NEGATIVE_INFINITY;
+  #rankedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(given: readonly string[], own: string, prng: Prng) {
-    this.#configured = given;
+    this.#configuredAddresses = given;
     this.#ownAddress = own;
     this.#prng = prng;
   }
 
   get addresses(): readonly string[] {
-    return [...new Set([...this.#configured, ...this.#members])].filter(
+    return [...new Set([...this.#configuredAddresses, ...this.#members])].filter(
       (at) => at !== this.#ownAddress,
     );
   }
@@ -40,8 +40,8 @@ export class SourceSelector {
   }
 
   /** Returns the best source, or `null` if the replica knows no address but its own. */
-  next(nowMs: number): string | null {
-    this.#checkedMs = nowMs;
+  selectBest(nowMs: number): string | null {
+    this.#rankedAtMs = nowMs;
     const order = new Map(this.addresses.map((at) => [at, this.#prng.below(2 ** 30)]));
     const compare = (a: string, b: string): number =>
       this.#rank(a, nowMs) - this.#rank(b, nowMs) ||
@@ -52,7 +52,7 @@ export class SourceSelector {
 
   /** Returns a better source than `address`, or `null` if there is none. */
   findBetter(address: string, nowMs: number): string | null {
-    const best = this.next(nowMs);
+    const best = this.selectBest(nowMs);
     return best !== null && this.#rank(best, nowMs) < this.#rank(address, nowMs) ? best : null;
   }
 
@@ -78,8 +78,8 @@ export class SourceSelector {
     const becameLeader = leads && !known.isLeader;
     known.isLeader = leads;
     known.failedAtMs = null;
-    if (!becameLeader && nowMs - this.#checkedMs < limits.replicaSourceCheckMs) return 'stay';
-    this.#checkedMs = nowMs;
+    if (!becameLeader && nowMs - this.#rankedAtMs < limits.replicaSourceCheckMs) return 'stay';
+    this.#rankedAtMs = nowMs;
     const rank = this.#rank(address, nowMs);
     return this.addresses.some((at) => this.#rank(at, nowMs) < rank) ? 'findBetter' : 'stay';
   }
@@ -89,7 +89,7 @@ export class SourceSelector {
     if (failedAtMs !== null && nowMs - failedAtMs < limits.replicaSourceCheckMs)
       return ranks.failed;
     if (isLeader) return ranks.leader;
-    return this.#configured.includes(address) ? ranks.given : ranks.member;
+    return this.#configuredAddresses.includes(address) ? ranks.given : ranks.member;
   }
 
   #getState(address: string): SourceState {

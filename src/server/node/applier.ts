@@ -148,10 +148,10 @@ export class Applier {
       if (!this.#deps.entryValues.prepare(this.#state, change, this.#peek)) return;
       this.#queue.shift();
       this.#apply(entry, change);
-      if ((++count & 63) === 0) this.#evictOutrunHistory();
+      if ((++count & 63) === 0) this.#evictViewsIfBacklogged();
       // Check after every entry, since a single entry can take milliseconds.
       if (!isLate()) continue;
-      this.#evictOutrunHistory();
+      this.#evictViewsIfBacklogged();
       break;
     }
   }
@@ -231,7 +231,7 @@ export class Applier {
     this.history.sweep();
   }
 
-  #evictOutrunHistory(): void {
+  #evictViewsIfBacklogged(): void {
     const { raft, options } = this.#deps;
     // Every committed entry will be applied eventually, so history that the backlog will displace
     // can be evicted now.

@@ -47,7 +47,7 @@ export class Loop {
   #isStopped = false;
   #idleWaiters: (() => void)[] = [];
   /** The applied index that was last reported to the core. */
-  #appliedIndex: LogIndex;
+  #reportedAppliedIndex: LogIndex;
   #readRetryAtMs = 0;
   /** If true, messages to peers are sent at the end of the step, after the replies to clients. */
   #shouldReplyFirst = false;
@@ -57,7 +57,7 @@ export class Loop {
   constructor(components: Components, notifications: Notifications) {
     this.#components = components;
     this.#notifications = notifications;
-    this.#appliedIndex = components.applier.applied.index;
+    this.#reportedAppliedIndex = components.applier.applied.index;
   }
 
   /** How long the loop has been waiting for the current log write, or 0 if there is none. */
@@ -69,12 +69,12 @@ export class Loop {
   onFrame(from: NodeId, boot: BootNumber, { messages, nodeMessages }: PeerFrame): void {
     const { clock, liveness, stateAge, snapshotReceiver, diskSpace, rollbackDetector } =
       this.#components;
-    if (!rollbackDetector.acceptsFrames(from)) return;
+    if (!rollbackDetector.recordAndAdmitFrame(from)) return;
     const nowMs = clock.now();
     liveness.onMessage(from, nowMs);
     // Include messages that are dropped below, since they still carry the leader's commit index.
     for (const message of messages)
-      stateAge.onMessage(from, message, nowMs, liveness.readThroughMs);
+      stateAge.onMessage(from, message, nowMs, liveness.messagesReadThroughMs);
     // The inbox fills up only while this node's disk is stalled. Raft retransmits dropped messages.
     if (this.#inbox.length >= limits.inboxMessagesMax) return;
     for (const message of messages) {
@@ -96,7 +96,7 @@ export class Loop {
    */
   onLinkProgress(peer: NodeId, direction: Direction): void {
     const { clock, liveness, snapshotReceiver, rollbackDetector } = this.#components;
-    if (!rollbackDetector.acceptsFrames(peer)) return;
+    if (!rollbackDetector.recordAndAdmitFrame(peer)) return;
     liveness.onLinkProgress(peer, clock.now());
     if (direction === 'inbound') snapshotReceiver.onLinkProgress(peer);
     else this.#components.snapshotSender.onLinkProgress(peer);
@@ -119,7 +119,7 @@ export class Loop {
     this.wake();
   }
 
-  tick(): void {
+  queueTick(): void {
     this.#isTickDue = true;
     this.wake();
   }
@@ -180,7 +180,7 @@ export class Loop {
     for (let out = raft.takeOutput(); out !== null; out = raft.takeOutput()) {
       this.#beforePersist(out);
       if (out.persist === null) {
-        this.#apply();
+        this.#flushAndApplySlice();
         // Replies to clients are sent in microtasks. Let them go before the remaining peer
         // messages.
         await Promise.resolve();
@@ -190,7 +190,7 @@ export class Loop {
         // save.
         saving.catch(() => {});
         // A small batch is already written at this point. Apply entries while the disk syncs.
-        this.#apply();
+        this.#flushAndApplySlice();
         this.#saveStartMs = this.#awakeMs();
         await saving;
         this.#saveStartMs = null;
@@ -201,7 +201,7 @@ export class Loop {
       }
       this.#afterPersist(out);
     }
-    const isDone = this.#apply();
+    const isDone = this.#flushAndApplySlice();
     return !isDone || this.#isWakePending;
   }
 
@@ -212,11 +212,11 @@ export class Loop {
   #stepQueuedInputs(): void {
     const { raft, clock, applier, quarantine, membershipChanges, writes, reads } = this.#components;
     const { snapshotReceiver } = this.#components;
-    snapshotReceiver.discardPassedSnapshot();
+    snapshotReceiver.discardIfPassedToCore();
     if (quarantine.tryReplaceState()) this.#notifyWaiters();
     const { index } = applier.applied;
-    if (index !== this.#appliedIndex) raft.step({ kind: 'applied', through: index });
-    this.#appliedIndex = index;
+    if (index !== this.#reportedAppliedIndex) raft.step({ kind: 'applied', through: index });
+    this.#reportedAppliedIndex = index;
     const inputs = this.#inbox;
     this.#inbox = [];
     for (const input of inputs) raft.step(input);
@@ -225,7 +225,7 @@ export class Loop {
     for (const input of membershipChanges.takeInputs()) raft.step(input);
     const nowMs = clock.now();
     writes.submit(nowMs);
-    if (reads.hasWaiting && nowMs >= this.#readRetryAtMs) {
+    if (reads.needsBarrier && nowMs >= this.#readRetryAtMs) {
       raft.step({ kind: 'read', requestId: reads.startBarrier() });
     }
     if (this.#isTickDue) raft.step({ kind: 'tick' });
@@ -234,7 +234,7 @@ export class Loop {
 
   /**
    * Dispatches the Raft core's results for submitted requests (receipts) and its state change
-   * notices. Sends its peer requests, or leaves them for `#apply`.
+   * notices. Sends its peer requests, or leaves them for `#flushAndApplySlice`.
    */
   #beforePersist(out: Output): void {
     const { raft, membershipChanges, writes, clock, outbox, snapshotSender } = this.#components;
@@ -256,14 +256,14 @@ export class Loop {
     }
     if (!this.#shouldReplyFirst && !isWrittenFirst) outbox.flush();
     // Entries committed after a snapshot must wait until the snapshot is installed.
-    if ((persist?.snapshot ?? null) === null) this.#takeCommitted(out);
+    if ((persist?.snapshot ?? null) === null) this.#queueCommittedAndReleaseReads(out);
   }
 
   /**
    * Sends the pending peer messages, then applies one time slice of committed entries. Runs while
    * the disk is syncing. Returns true if nothing is left to apply.
    */
-  #apply(): boolean {
+  #flushAndApplySlice(): boolean {
     const { applier, clock, outbox } = this.#components;
     // An iteration can have peer messages without any output from the core, usually forwarded
     // writes.
@@ -283,9 +283,9 @@ export class Loop {
     reads.onApplied(applied.index, state);
     revisionWaiters.onRevisionReached(state.revision);
     feed.notifyWaiters();
-    this.#notifications.onStateChanged(state);
+    this.#notifications.onTreeStateChanged(state);
     snapshotWriter.onApplied();
-    if (snapshotWriter.isDue) snapshotWriter.write();
+    if (snapshotWriter.isDue) snapshotWriter.startWrite();
   }
 
   /**
@@ -300,11 +300,11 @@ export class Loop {
     const snapshot = out.persist?.snapshot ?? null;
     if (snapshot === null) return;
     this.#installSnapshot(snapshot.index);
-    this.#takeCommitted(out);
+    this.#queueCommittedAndReleaseReads(out);
   }
 
   /** Queues the committed entries and releases the reads whose barrier has completed. */
-  #takeCommitted({ committed, reads: results }: Output): void {
+  #queueCommittedAndReleaseReads({ committed, reads: results }: Output): void {
     const { raft, applier, reads, snapshotWriter, stateAge, clock, feed } = this.#components;
     if (committed.length > 0 && raft.role === 'leader')
       stateAge.commitTracker.onCommitted(committed, clock.now());
@@ -321,7 +321,7 @@ export class Loop {
 
   #installSnapshot(index: LogIndex): void {
     const { applier, writes, snapshotReceiver, quarantine } = this.#components;
-    const { state, meta } = snapshotReceiver.install(index);
+    const { state, meta } = snapshotReceiver.claimForInstall(index);
     writes.onSnapshotInstalled();
     applier.installSnapshot(state, meta);
     quarantine.onStateReplaced();

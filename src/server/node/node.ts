@@ -78,8 +78,8 @@ export class Node {
   #acceptsWrites = true;
   #supersededError: ClusterError | null = null;
   #ticker: Timer | null = null;
-  #sweepAtMs = 0;
-  #expireAtMs = 0;
+  #nextHistorySweepAtMs = 0;
+  #nextTimeoutCheckAtMs = 0;
   #stopping: Promise<void> | null = null;
 
   constructor(options: NodeOptions, deps: NodeDeps) {
@@ -97,7 +97,7 @@ export class Node {
         for (const listener of [...this.#membersListeners]) listener();
       },
       onDiverged: () => this.#rejectPending(),
-      onOutdatedDataDirectory: () => this.#onOlderCopy(),
+      onOutdatedDataDirectory: () => this.#onOutdatedDataDirectory(),
       onFatalError: (error) => this.#onFatalError(error),
     });
     this.feed = this.#components.feed;
@@ -128,7 +128,7 @@ export class Node {
       onHandshakeReport: (peer, ...what) => rollbackDetector.onReport(peer, ...what),
     });
     this.#notifications.onMembershipAppended(raft.membership);
-    this.#notifications.onStateChanged(applier.state);
+    this.#notifications.onTreeStateChanged(applier.state);
     const tick = () => {
       this.#ticker = clock.after(timing.tickMs, tick);
       this.#tick();
@@ -334,7 +334,7 @@ export class Node {
     }
     if (!this.isServing()) throw nodeDivergedError();
     const time = this.#components.clusterTime();
-    await this.#requestChange('change', (requestId) => ({
+    await this.#requestMembershipChangeOrTransfer('change', (requestId) => ({
       kind: 'changeMembership',
       requestId,
       change,
@@ -350,7 +350,11 @@ export class Node {
   async transferLeadership(to: NodeId | null): Promise<void> {
     if (to === this.id)
       throw new ClusterError('ERR_BAD_ARGUMENT', 'A node cannot transfer leadership to itself');
-    await this.#requestChange('transfer', (requestId) => ({ kind: 'transfer', requestId, to }));
+    await this.#requestMembershipChangeOrTransfer('transfer', (requestId) => ({
+      kind: 'transfer',
+      requestId,
+      to,
+    }));
   }
 
   /**
@@ -385,7 +389,7 @@ export class Node {
     // Dial the members that peers have reported, because an outdated log may list none of the
     // current ones.
     if (rollbackDetector.isDataDirectoryOutdated)
-      peers.setMembers(rollbackDetector.membership.addresses, clock.now());
+      peers.setMembers(rollbackDetector.latestKnownMembership.addresses, clock.now());
     return rollbackDetector.planRecovery(isStuck);
   }
 
@@ -426,7 +430,7 @@ export class Node {
     return {
       ...counters,
       proposalsWaiting: writes.pendingCount,
-      readsWaiting: reads.waiting,
+      readsWaiting: reads.awaitingBarrierCount,
       logTailBytes: snapshotWriter.logTailBytes,
       values: this.#components.values.counts(),
     };
@@ -456,7 +460,7 @@ export class Node {
    * Stops the loop permanently, and reconnects so that the handshake tells peers that this data
    * directory is outdated.
    */
-  #onOlderCopy(): void {
+  #onOutdatedDataDirectory(): void {
     void this.#loop.stop();
     this.#rejectPending();
     // Deferred, because this may be called during a link's handshake.
@@ -478,16 +482,16 @@ export class Node {
     const nowMs = this.#components.clock.now();
     // Deferred, so that messages queued in the sockets are read first.
     this.#components.clock.soon(() => liveness.onTick(nowMs));
-    if (nowMs >= this.#expireAtMs) {
-      this.#expireAtMs = nowMs + expireEveryMs;
-      this.#expire(nowMs);
+    if (nowMs >= this.#nextTimeoutCheckAtMs) {
+      this.#nextTimeoutCheckAtMs = nowMs + expireEveryMs;
+      this.#checkTimeouts(nowMs);
     }
-    if (nowMs >= this.#sweepAtMs) {
-      this.#sweepAtMs = nowMs + sweepEveryMs;
+    if (nowMs >= this.#nextHistorySweepAtMs) {
+      this.#nextHistorySweepAtMs = nowMs + sweepEveryMs;
       applier.evictExpiredHistory();
       this.#components.valueMaintenance.tick(nowMs);
     }
-    const unconfirmed = rollbackDetector.tick(nowMs);
+    const unconfirmed = rollbackDetector.heartbeatAndTryActivate(nowMs);
     if (unconfirmed !== null) {
       // The data directory may be a copy too recent to detect, and the original node may have voted
       // in any term that peers know.
@@ -497,27 +501,30 @@ export class Node {
     }
     if (!rollbackDetector.mayParticipate) return;
     if (digestExchange.runRoundIfDue(nowMs, applier.state)) quarantine.onDigestRound();
-    diskSpace.tick(nowMs);
-    this.#loop.tick();
+    diskSpace.checkSpaceIfDue(nowMs);
+    this.#loop.queueTick();
   }
 
-  #expire(nowMs: number): void {
+  #checkTimeouts(nowMs: number): void {
     const parts = this.#components;
     const { raft, writes, reads, membershipChanges } = parts;
     parts.lagTracker.sample(raft, parts.liveness.awakeMs(nowMs));
-    writes.expire(nowMs, raft.term, parts.liveness.progressAtMs);
+    writes.expireAndResend(nowMs, raft.term, parts.liveness.linkProgressAtMs);
     reads.expire(nowMs, () => unavailableError('quorum'));
     if (raft.role === 'leader' && !raft.isTransferringLeadership)
       membershipChanges.settleTransfers('stillLeader');
     membershipChanges.expire(nowMs);
-    parts.peers.expire(nowMs, parts.rollbackDetector.shouldQueryAgain(nowMs));
-    parts.keepAlives.expire(nowMs);
+    parts.peers.expireRemovedMembers(nowMs, parts.rollbackDetector.shouldQueryAgain(nowMs));
+    parts.keepAlives.expireAndResend(nowMs);
     parts.keyGuard.expire(nowMs);
-    if (this.isServing()) parts.leases.expire();
-    parts.snapshotReceiver.expire(nowMs);
+    if (this.isServing()) parts.leases.proposeExpiriesAndDeadlines();
+    parts.snapshotReceiver.discardIfStalled(nowMs);
   }
 
-  #requestChange(kind: 'change' | 'transfer', createInput: (ref: number) => Input): Promise<void> {
+  #requestMembershipChangeOrTransfer(
+    kind: 'change' | 'transfer',
+    createInput: (ref: number) => Input,
+  ): Promise<void> {
     if (this.#shutdownPhase === 'stopped') throw unavailableError('stopped');
     const { membershipChanges } = this.#components;
     if (membershipChanges.isFull) throw overloadedError('membership changes', limits.changesMax);

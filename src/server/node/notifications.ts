@@ -53,7 +53,7 @@ export class Notifications {
       case 'entriesAbandoned':
         return this.#logDiscardedEntries(notice);
       case 'committedConflict':
-        return rollbackDetector.onOverruled();
+        return rollbackDetector.onCommittedEntriesDiscarded();
       case 'soleVoterSuspect':
         return logger.error(
           { suspectIndex: notice.suspect.index, suspectTerm: notice.suspect.term },
@@ -77,7 +77,7 @@ export class Notifications {
     const { raft, writes, leases } = this.#components;
     writes.onTermApplied(term);
     if (raft.role !== 'leader') return;
-    this.#onBecameLeader();
+    this.#startLeaderClock();
     if (raft.term === term) leases.onLeadershipEstablished(term);
   }
 
@@ -103,7 +103,7 @@ export class Notifications {
    * Notifies the node's owner when the cluster's id and epoch (its lineage) are first known, and
    * whenever they or the behaviour version change.
    */
-  onStateChanged({ lineage, behaviourVersion }: TreeState): void {
+  onTreeStateChanged({ lineage, behaviourVersion }: TreeState): void {
     const known = this.#lineage;
     if (lineage === null) return;
     const { raft, id } = this.#components;
@@ -125,7 +125,7 @@ export class Notifications {
     }
     liveness.setLeading(role === 'leader', clock.now());
     if (role === 'leader') {
-      this.#onBecameLeader();
+      this.#startLeaderClock();
     } else {
       leaderClock.stopLeading();
       membershipChanges.settleTransfers('steppedDown');
@@ -156,7 +156,7 @@ export class Notifications {
     }
   }
 
-  #onBecameLeader(): void {
+  #startLeaderClock(): void {
     const { leaderClock, applier, awakeMs } = this.#components;
     leaderClock.startLeading(applier.state.clusterTime, awakeMs());
   }

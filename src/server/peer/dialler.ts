@@ -100,7 +100,7 @@ export class Dialler {
     this.#link?.terminate('stopped');
   }
 
-  get isIdle(): boolean {
+  get hasNoLink(): boolean {
     return this.#link === null;
   }
 

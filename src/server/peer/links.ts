@@ -68,7 +68,7 @@ export class Links implements PeerLinks {
    * This node's own address in the membership. If this node has moved, another member may be there
    * now.
    */
-  #formerAddress: string | null = null;
+  #ownMembershipAddress: string | null = null;
   readonly #diallers = new Map<string, Dialler>();
   /** Diallers whose link is still closing. */
   readonly #closingDiallers = new Set<Dialler>();
@@ -88,7 +88,7 @@ export class Links implements PeerLinks {
   #events: PeerEvents | null = null;
   #heartbeatTimer: Timer | null = null;
   #stopped: Promise<void> | null = null;
-  #onIdle: (() => void) | null = null;
+  #onAllLinksClosed: (() => void) | null = null;
   #framesSent = 0;
   #bytesSent = 0;
   #framesReceived = 0;
@@ -135,7 +135,7 @@ export class Links implements PeerLinks {
     const peers = new Map(addresses);
     peers.delete(nodeId);
     this.#peers = peers;
-    this.#formerAddress = addresses.get(nodeId) ?? null;
+    this.#ownMembershipAddress = addresses.get(nodeId) ?? null;
     for (const dialler of this.#diallers.values()) {
       const { peer } = dialler;
       if (peer === null) continue;
@@ -179,13 +179,13 @@ export class Links implements PeerLinks {
     return this.#inbound.size >= limits.peerLinksMax;
   }
 
-  /** Registers an inbound link that was created with `inboundEvents`. */
+  /** Registers an inbound link that was created with `createInboundEvents`. */
   accept(link: Link): void {
     this.#inbound.add(link);
   }
 
   /** Creates the callbacks for an inbound link. `from` is its remote address, for the log. */
-  inboundEvents(from: string): LinkEvents {
+  createInboundEvents(from: string): LinkEvents {
     return {
       ...this.#sharedEvents,
       onUp: (link) => {
@@ -255,13 +255,13 @@ export class Links implements PeerLinks {
     this.#heartbeatTimer?.cancel();
     for (const dialler of this.#diallers.values()) {
       dialler.stop(closeCodes.stopping, 'stopping');
-      if (!dialler.isIdle) this.#closingDiallers.add(dialler);
+      if (!dialler.hasNoLink) this.#closingDiallers.add(dialler);
     }
     this.#diallers.clear();
     for (const link of this.#inbound) link.close(closeCodes.stopping, 'stopping', true);
-    if (this.#isIdle()) return;
+    if (this.#areAllLinksClosed()) return;
     const idle = new Promise<void>((resolve) => {
-      this.#onIdle = resolve;
+      this.#onAllLinksClosed = resolve;
     });
     const grace = this.#deps.clock.after(graceMs, () => {
       for (const dialler of this.#closingDiallers) dialler.terminate();
@@ -271,7 +271,7 @@ export class Links implements PeerLinks {
     grace.cancel();
   }
 
-  #isIdle(): boolean {
+  #areAllLinksClosed(): boolean {
     return this.#inbound.size === 0 && this.#closingDiallers.size === 0;
   }
 
@@ -337,7 +337,7 @@ export class Links implements PeerLinks {
       if (needsLink && hello !== null) candidates.add(hello.address);
     }
     if (this.#dialsExtraAddresses) {
-      if (this.#formerAddress !== null) candidates.add(this.#formerAddress);
+      if (this.#ownMembershipAddress !== null) candidates.add(this.#ownMembershipAddress);
       for (const other of getExtraAddresses()) {
         if (candidates.size < limits.peerAddressesMax) candidates.add(other);
       }
@@ -384,7 +384,7 @@ export class Links implements PeerLinks {
     const { address, peer } = dialler;
     this.#diallers.delete(address);
     dialler.stop(closeCodes.replaced, 'this address is no longer dialled');
-    if (!dialler.isIdle) this.#closingDiallers.add(dialler);
+    if (!dialler.hasNoLink) this.#closingDiallers.add(dialler);
     if (peer !== null) this.linkLogger.forget(peer.nodeId);
   }
 
@@ -449,7 +449,7 @@ export class Links implements PeerLinks {
    */
   #onDown(peer: NodeId | null, link: Link, reason: string, expected: boolean, from: string): void {
     if (this.#stopped !== null) {
-      if (this.#isIdle()) this.#onIdle?.();
+      if (this.#areAllLinksClosed()) this.#onAllLinksClosed?.();
       return;
     }
     // Do not log failures at a peer's old address while it is connected at its new one.
@@ -470,7 +470,7 @@ export class Links implements PeerLinks {
       // A member that knows no others may have been restored from a data directory that predates
       // them.
       const isMissing =
-        (this.#peers.size === 0 && this.#formerAddress !== null) ||
+        (this.#peers.size === 0 && this.#ownMembershipAddress !== null) ||
         [...this.#peers.keys()].some((peer) => this.#linkTo(peer) === null);
       this.#dialsExtraAddresses = isMissing && this.#wasPeerMissing;
       this.#wasPeerMissing = isMissing;

@@ -30,7 +30,7 @@ export type SecretProver = {
   /** True for the old secret, which is still accepted during a rotation. */
   readonly isOldSecret: boolean;
   readonly createProof: (by: keyof Hellos, hellos: Hellos) => Uint8Array;
-  readonly isSame: (a: Uint8Array, b: Uint8Array) => boolean;
+  readonly areProofsEqual: (a: Uint8Array, b: Uint8Array) => boolean;
 };
 
 export type PeerLinkDeps = {
@@ -75,12 +75,12 @@ export class PeerLink implements Link {
   #peer: PeerHello | null = null;
   /** The secret that the peer has proved it knows. */
   #matchedProver: SecretProver | null = null;
-  #isProofRefused = false;
+  #wasOwnProofRefused = false;
   #closeReason: string | null = null;
   #isCloseExpected = false;
   #handshakeTimer: Timer;
-  #hasRejectedProof = false;
-  #hasReceived = true;
+  #hasRejectedPeerProof = false;
+  #hasReceivedSinceCheck = true;
   #missedHeartbeats = 0;
   #isClosed = false;
   #isUnreachable = false;
@@ -107,8 +107,8 @@ export class PeerLink implements Link {
   }
 
   /** True if this node dialled and the other end rejected its proof of the secret. */
-  get isProofRefused(): boolean {
-    return this.#isProofRefused;
+  get wasOwnProofRefused(): boolean {
+    return this.#wasOwnProofRefused;
   }
 
   get unsentBytes(): number {
@@ -130,8 +130,8 @@ export class PeerLink implements Link {
     // The cluster may have moved to a behaviour version that the peer does not support.
     const refusal = checkHellos(this.#deps.createHello(), this.#peer);
     if (refusal !== null) return this.close(closeCodes.refused, refusal, false);
-    this.#missedHeartbeats = this.#hasReceived ? 0 : this.#missedHeartbeats + 1;
-    this.#hasReceived = false;
+    this.#missedHeartbeats = this.#hasReceivedSinceCheck ? 0 : this.#missedHeartbeats + 1;
+    this.#hasReceivedSinceCheck = false;
     if (this.#missedHeartbeats >= limits.peerIdleIntervalsMax) {
       this.terminate(`no response to ${this.#missedHeartbeats} heartbeats`);
     } else {
@@ -173,7 +173,7 @@ export class PeerLink implements Link {
 
   /** Records a ping or a pong. */
   onHeartbeat(): void {
-    this.#hasReceived = true;
+    this.#hasReceivedSinceCheck = true;
   }
 
   /**
@@ -181,13 +181,13 @@ export class PeerLink implements Link {
    * behind it.
    */
   onProgress(direction: Direction): void {
-    this.#hasReceived = true;
+    this.#hasReceivedSinceCheck = true;
     if (this.isUp) this.#deps.events.onProgress(this, direction);
   }
 
   /** Handles a complete message. `bytes` is `null` for a text message. */
   onMessage(bytes: Uint8Array | null): void {
-    this.#hasReceived = true;
+    this.#hasReceivedSinceCheck = true;
     // Ignore messages that arrive after this end has closed.
     if (!this.#deps.wire.isOpen) return;
     if (bytes === null) this.close(closeCodes.badFrame, 'unexpected text message', false);
@@ -202,7 +202,8 @@ export class PeerLink implements Link {
     this.#isClosed = true;
     this.#handshakeTimer.cancel();
     const isRejectedByPeer = this.#closeReason === null && code === closeCodes.refused;
-    this.#isProofRefused = this.isOutbound && this.#helloAwaitingProof !== null && isRejectedByPeer;
+    this.#wasOwnProofRefused =
+      this.isOutbound && this.#helloAwaitingProof !== null && isRejectedByPeer;
     const closeReason = theirReason === '' ? `closed (${code})` : `closed by peer: ${theirReason}`;
     const expected = this.#isCloseExpected || code === closeCodes.replaced;
     this.#deps.events.onDown(this, this.#closeReason ?? closeReason, expected);
@@ -252,19 +253,21 @@ export class PeerLink implements Link {
 
   #onProof(bytes: Uint8Array, theirs: PeerHello): void {
     // Only one attempt is allowed. Ignore further messages until the delayed rejection is sent.
-    if (this.#hasRejectedProof) return;
+    if (this.#hasRejectedPeerProof) return;
     const proof = this.#decode(decodePeerProof, bytes);
     const { clock, provers, wire, onWrongProof } = this.#deps;
     if (proof === null) return;
     const known = this.isOutbound ? provers.slice(0, 1) : provers;
     const by = this.isOutbound ? 'listener' : 'dialler';
-    const matched = known.find((prover) => prover.isSame(proof, this.#createProof(prover, by)));
+    const matched = known.find((prover) =>
+      prover.areProofsEqual(proof, this.#createProof(prover, by)),
+    );
     if (matched !== undefined) {
       this.#matchedProver = matched;
       if (!this.isOutbound) wire.send(encodePeerProof(this.#createProof(matched, 'listener')));
       return this.#onAuthenticated(theirs);
     }
-    this.#hasRejectedProof = true;
+    this.#hasRejectedPeerProof = true;
     this.#handshakeTimer.cancel();
     const refuse = () =>
       this.close(closeCodes.refused, 'secret: peer has a different secret', false);

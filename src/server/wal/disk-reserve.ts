@@ -45,7 +45,7 @@ export class DiskReserve {
     return this.#isFull || this.#deps.preallocator.failedAllocationBytes > 0;
   }
 
-  async checkSpace(): Promise<DiskSpace> {
+  async checkAndMaintainSpace(): Promise<DiskSpace> {
     const { disk, preallocator, oldSegments, nextSegmentBytes } = this.#deps;
     let freeBytes = (await disk.getFreeBytes?.()) ?? null;
     if (await oldSegments.shrinkForFreeSpace(freeBytes))

@@ -54,7 +54,7 @@ export class DiskLog implements LogStore {
   readonly #reserve: DiskReserve;
   #scrubber: Scrubber | null = null;
   readonly #batch: RecordBatch;
-  readonly #ringEntry = new Uint8Array(ringEntryBytes);
+  readonly #syncRingEntryBuffer = new Uint8Array(ringEntryBytes);
   readonly #extent: LogExtent;
   readonly #sparseIndex: SparseIndex;
   readonly #reader: EntryReader;
@@ -68,7 +68,7 @@ export class DiskLog implements LogStore {
   #activeSegmentBytes: number;
   #lastSyncMark: SyncMark;
   #isSoleVoter = false;
-  #restartPosition: Position;
+  #baseSnapshotPosition: Position;
   /** The last position, including the records in the batch. */
   #lastPendingPosition: Position;
   /** Changes to apply to `#extent` once the current batch of records is durable. */
@@ -107,7 +107,7 @@ export class DiskLog implements LogStore {
     this.#activeFile = activeFile;
     this.#activeSegmentBytes = activeSegmentBytes;
     this.#lastSyncMark = image.lastSyncMark;
-    this.#restartPosition = image.replay.restartPosition;
+    this.#baseSnapshotPosition = image.replay.restartPosition;
     this.#lastPendingPosition = this.#extent.lastPosition;
     this.#beginBatch();
     this.#preallocator.start(this.#nextSegmentBytes());
@@ -115,10 +115,10 @@ export class DiskLog implements LogStore {
 
   readonly diskMaintenance: DiskMaintenance = {
     isFull: () => this.#reserve.isFull,
-    checkSpace: async () => {
+    checkSpaceAndRefillReserve: async () => {
       if (this.#failure !== null) throw this.#failure;
       if (this.#preallocator.failure !== null) throw this.#preallocator.failure;
-      return this.#reserve.checkSpace();
+      return this.#reserve.checkAndMaintainSpace();
     },
     releaseReservedSpace: () => this.#reserve.releaseReservedSpace(),
     startScrubbing: (damaged) => this.#startScrubbing(damaged),
@@ -136,13 +136,13 @@ export class DiskLog implements LogStore {
 
   /** Discards the log and continues after `base`, which must be a durable snapshot. */
   async restartAfter(base: Position): Promise<void> {
-    await this.#ensureSpace(0);
+    await this.#flushOrRollToFit(0);
     this.#sparseIndex.clear();
     this.#batch.addBodilessRecord({ kind: restartKind, index: base.index, term: base.term });
     this.#lastPendingPosition = { index: base.index, term: base.term };
     await this.#flush();
     this.#extent.restartAfter(this.#lastPendingPosition);
-    this.#restartPosition = this.#lastPendingPosition;
+    this.#baseSnapshotPosition = this.#lastPendingPosition;
   }
 
   /** Writes a truncation record again. The original was durable but has become unreadable. */
@@ -204,7 +204,7 @@ export class DiskLog implements LogStore {
     if (batch.truncateFrom !== null) await this.#truncate(batch.truncateFrom);
     for (const entry of batch.entries) {
       const length = encodedEntryLength(entry);
-      if (!this.#fitsInSegment(length)) await this.#ensureSpace(length);
+      if (!this.#fitsInSegment(length)) await this.#flushOrRollToFit(length);
       const { index, term } = entry;
       assert(
         index === this.#lastPendingPosition.index + 1,
@@ -241,7 +241,7 @@ export class DiskLog implements LogStore {
       from > this.#extent.earliestPosition.index,
       'D1: entries covered by a snapshot must not be truncated',
     );
-    await this.#ensureSpace(0);
+    await this.#flushOrRollToFit(0);
     const before = logIndex(from - 1);
     const term = this.#extent.termAt(before) ?? noTerm;
     this.#batch.addBodilessRecord({ kind: truncateKind, index: from, term });
@@ -257,7 +257,7 @@ export class DiskLog implements LogStore {
   /**
    * Makes space for one more record, flushing the batch and starting a new segment if necessary.
    */
-  async #ensureSpace(bodyLength: number): Promise<void> {
+  async #flushOrRollToFit(bodyLength: number): Promise<void> {
     if (this.#fitsInSegment(bodyLength)) return;
     if (!this.#batch.isEmpty) await this.#flush();
     // A record that is larger than a whole segment makes the segment file grow.
@@ -276,17 +276,17 @@ export class DiskLog implements LogStore {
     const endOffset = this.#lastSyncMark.offset + bytes;
     await this.#activeFile.write(this.#lastSyncMark.offset, buffers);
     encodeRingEntry(
-      this.#ringEntry,
+      this.#syncRingEntryBuffer,
       { syncNumber, lastPosition, endOffset, checksum: chainChecksum },
       this.#activeSegment.checksumSeed,
     );
     const slot = ringSlotOffset(syncNumber);
-    if (!this.#isSoleVoter) await this.#activeFile.write(slot, [this.#ringEntry]);
+    if (!this.#isSoleVoter) await this.#activeFile.write(slot, [this.#syncRingEntryBuffer]);
     await this.#activeFile.sync();
     // A power failure may persist the ring slot but not its records, which looks like lost entries
     // at the next start. A sole voter has no peer to restore them and could never start again. It
     // therefore writes the slot after the sync, and the slot becomes durable one sync later.
-    if (this.#isSoleVoter) await this.#activeFile.write(slot, [this.#ringEntry]);
+    if (this.#isSoleVoter) await this.#activeFile.write(slot, [this.#syncRingEntryBuffer]);
     this.#lastSyncMark = { offset: endOffset, syncNumber, chainChecksum };
     this.#activeSegmentBytes = Math.max(this.#activeSegmentBytes, endOffset);
     this.#applyBatchToExtent();
@@ -339,7 +339,7 @@ export class DiskLog implements LogStore {
       lineage: lineage(),
       segmentNumber: header.segmentNumber + 1,
       previousPosition: this.#extent.lastPosition,
-      restartPosition: this.#restartPosition,
+      restartPosition: this.#baseSnapshotPosition,
       previousSyncNumber: this.#lastSyncMark.syncNumber,
       previousChecksum: this.#lastSyncMark.chainChecksum,
     });
@@ -362,7 +362,7 @@ export class DiskLog implements LogStore {
 
   async #compact(through: LogIndex): Promise<void> {
     const { disk, snapshots, logger } = this.#deps;
-    await snapshots.confirmDurable();
+    await snapshots.confirmThoseInDurableLog();
     const covered = snapshots.snapshots.findLast((held) => held.isConfirmedByLog)?.meta.index ?? 0;
     const upTo = logIndex(Math.min(through, covered));
     let closed = 0;

@@ -54,7 +54,7 @@ export class OldSegments {
 
   /** Removes the segments that no reader can use. Returns true if a segment was removed. */
   removeUnreachable(): Promise<boolean> {
-    return this.#removeWhile((first) => !this.#deps.sparseIndex.covers(first));
+    return this.#removeWhile((first) => !this.#deps.sparseIndex.startsAtOrBefore(first));
   }
 
   /**

@@ -102,7 +102,7 @@ export class SegmentPreallocator {
 
   start(size: number): void {
     if (this.#nextSegment !== null || this.#failure !== null || this.#isStopped) return;
-    this.#nextSegment = this.#prepareOrFail(size, null);
+    this.#nextSegment = this.#prepareOrRecordFailure(size, null);
   }
 
   /** Retries a preparation that failed for lack of space. */
@@ -116,10 +116,10 @@ export class SegmentPreallocator {
       return;
     // On a slow disk, the previous attempt may still be running at the next disk space check.
     if (this.#isPreparing) return;
-    this.#nextSegment = this.#prepareOrFail(size, this.#nextSegment);
+    this.#nextSegment = this.#prepareOrRecordFailure(size, this.#nextSegment);
   }
 
-  async #prepareOrFail(
+  async #prepareOrRecordFailure(
     size: number,
     before: Promise<PreparedSegment | null> | null,
   ): Promise<PreparedSegment | null> {

@@ -180,7 +180,7 @@ export class DiskSnapshotStore implements SnapshotStore {
    * Marks snapshots as belonging to the log if they were finished before their last entry was
    * durable locally, and it now is.
    */
-  async confirmDurable(): Promise<void> {
+  async confirmThoseInDurableLog(): Promise<void> {
     for (const held of this.#snapshots) {
       if (held.isConfirmedByLog || !this.#deps.extent.contains(held.meta)) continue;
       held.isConfirmedByLog = true;
@@ -189,7 +189,7 @@ export class DiskSnapshotStore implements SnapshotStore {
   }
 
   /** Removes snapshots that do not belong to the log. */
-  async removeUnrelated(unwanted: readonly StoredSnapshot[]): Promise<void> {
+  async removeSnapshots(unwanted: readonly StoredSnapshot[]): Promise<void> {
     if (unwanted.length === 0) return;
     const { disk } = this.#deps;
     this.#snapshots = this.#snapshots.filter((held) => !unwanted.includes(held));
@@ -219,7 +219,7 @@ export class DiskSnapshotStore implements SnapshotStore {
     const keep = this.#snapshots.findLast((held) => held.isConfirmedByLog);
     const isPending = (held: StoredSnapshot) =>
       !held.isConfirmedByLog && held.path === this.#lastFinishedPath;
-    await this.removeUnrelated(
+    await this.removeSnapshots(
       this.#snapshots.filter((held) => held !== keep && !(isPending(held) && isAfter(held, keep))),
     );
   }

@@ -39,7 +39,7 @@ export type ReadRange = Readonly<IndexSpan> & {
 export class SparseIndex {
   /** In write order. `through` never decreases along the list. */
   #spans: IndexSpan[] = [];
-  #spanBytes: number;
+  #spanBytesMin: number;
   /** Readers cannot start before this index. */
   #earliestReadableIndex: LogIndex = logIndex(0);
   #activeSegment: Segment | null = null;
@@ -47,7 +47,7 @@ export class SparseIndex {
   #lowestEndIndex: LogIndex | null = null;
 
   constructor(spanBytes: number = spanBytesMin) {
-    this.#spanBytes = spanBytes;
+    this.#spanBytesMin = spanBytes;
   }
 
   /**
@@ -59,7 +59,7 @@ export class SparseIndex {
   }
 
   /** Returns true if the index covers this segment or an earlier one. */
-  covers(segment: Segment): boolean {
+  startsAtOrBefore(segment: Segment): boolean {
     const first = this.#spans[0];
     return (
       first !== undefined && first.segment.header.segmentNumber <= segment.header.segmentNumber
@@ -107,7 +107,8 @@ export class SparseIndex {
     this.#endMark = mark;
     const newest = this.#spans.at(-1);
     if (newest !== undefined) newest.lastIndex = last.index;
-    const isLong = newest === undefined || mark.offset - newest.startMark.offset >= this.#spanBytes;
+    const isLong =
+      newest === undefined || mark.offset - newest.startMark.offset >= this.#spanBytesMin;
     if (isLong) this.#addSpan(mark, last, true);
   }
 
@@ -152,7 +153,7 @@ export class SparseIndex {
     let last = first;
     let next = this.#spans[at + 1];
     for (let i = at + 1; next?.segment === segment; next = this.#spans[++i]) {
-      if (next.startMark.offset - startMark.offset >= bytesMax + this.#spanBytes) break;
+      if (next.startMark.offset - startMark.offset >= bytesMax + this.#spanBytesMin) break;
       last = next;
     }
     const endMark = next?.startMark ?? this.#endMark;
@@ -191,13 +192,13 @@ export class SparseIndex {
   }
 
   #mergeSpans(): void {
-    this.#spanBytes *= 2;
+    this.#spanBytesMin *= 2;
     const merged: IndexSpan[] = [];
     for (const span of this.#spans) {
       const before = merged.at(-1);
       const isNear =
         before?.segment === span.segment &&
-        span.startMark.offset - before.startMark.offset < this.#spanBytes;
+        span.startMark.offset - before.startMark.offset < this.#spanBytesMin;
       if (isNear) before.lastIndex = span.lastIndex;
       else merged.push(span);
     }

@@ -102,7 +102,7 @@ export async function openWal(deps: WalDeps): Promise<Wal> {
   try {
     const wal = new Wal(deps, lock);
     if (deps.isRestore) await clearForRestore(deps.disk);
-    else await wal.open();
+    else await wal.loadIdentity();
     return wal;
   } catch (error) {
     await lock.release();
@@ -142,7 +142,7 @@ export class Wal {
     this.#lock = lock;
   }
 
-  async open(): Promise<void> {
+  async loadIdentity(): Promise<void> {
     this.#identity = await readIdentity(this.#disk);
     if (this.#identity === null) await rejectForeignFiles(this.#disk);
   }
@@ -173,7 +173,7 @@ export class Wal {
    * identity is written last, so after a crash the directory has no owner and the next call starts
    * over.
    */
-  async createIdentity(identity: Identity): Promise<void> {
+  async initialiseDirectory(identity: Identity): Promise<void> {
     assert(this.#identity === null, 'the directory must not already have an identity');
     await this.#clearInterruptedFirstStart();
     const disk = this.#disk;
@@ -254,9 +254,9 @@ export class Wal {
     await hardState.save({ term, votedFor, boot, suspect });
     logRecoveryFindings(this.#logger, found);
     await repairLog(disk, scannedLog);
-    await this.#markLastSegment(scannedLog);
+    await this.#rewriteNextSegmentMarker(scannedLog);
     await rewriteTail(disk, scannedLog);
-    await snapshots.removeUnrelated(found.unrelatedSnapshots);
+    await snapshots.removeSnapshots(found.unrelatedSnapshots);
     await snapshots.moveDamagedAside(found.snapshots);
     await this.#openLog(scannedLog, hardState, snapshots, snapshot);
     const end = entries.at(-1) ?? snapshot;
@@ -405,7 +405,7 @@ export class Wal {
    * Rewrites the previous segment's marker that names the last segment, because a crash may have
    * left it unwritten.
    */
-  async #markLastSegment({ segments }: ScannedLog): Promise<void> {
+  async #rewriteNextSegmentMarker({ segments }: ScannedLog): Promise<void> {
     const [before, last] = segments.slice(-2);
     if (before === undefined || last === undefined) return;
     const { segmentNumber } = last.header;

@@ -148,7 +148,7 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
     node.isAlive = true;
     if (isRestart) this.counts.restarts++;
     if (status.raft.suspect !== null) this.counts.suspects++;
-    node.recover(
+    node.checkAndAdoptRecoveredState(
       status.raft,
       this.clusterModel.seenEntries,
       this.#deps.mayHaveLostData(instanceId.node),
@@ -204,10 +204,10 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
   };
 
   /** Checks the rules that still hold after permanent data loss. */
-  onSentAfterLoss({ node }: InstanceId, { messages }: PeerFrame): void {
+  onSentAfterDataLoss({ node }: InstanceId, { messages }: PeerFrame): void {
     const log = this.clusterModel.getNode(node);
     for (const message of messages) {
-      this.#electionChecker.checkLeaderAfterLoss(node, message);
+      this.#electionChecker.checkSingleLeaderAfterDataLoss(node, message);
       if (message.kind === 'heartbeat' || message.kind === 'heartbeatReply') {
         log.durableTerm = Math.max(log.durableTerm, message.term);
       }
@@ -305,7 +305,7 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
     new OutcomeChecker({ ...this.#deps, counts, tree, writeChecker, getEntryEndRevision }).check();
     for (const watch of history.watches) {
       counts.watches++;
-      for (const { kind } of watch.notes) {
+      for (const { kind } of watch.receivedItems) {
         if (kind !== 'ended') counts[kind === 'event' ? 'watchEvents' : 'compacted']++;
       }
       checkWatch(watch, tree, isDrained);
@@ -337,15 +337,15 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
         `${node.id} applied ${view.appliedIndex}@${view.appliedTerm}, which no node appended`,
       );
     }
-    const fresh = this.clusterModel.recordCommit(node, entry);
-    if (fresh.length > 0) this.#membershipChecker.checkQuorum(node, entry);
+    const fresh = this.clusterModel.recordAppliedThrough(node, entry);
+    if (fresh.length > 0) this.#membershipChecker.checkEntryReachedQuorum(node, entry);
     for (const freshEntry of fresh) {
       this.#membershipChecker.onCommitted(node, freshEntry);
       this.etcdChecker.onApplied(freshEntry.index, history.nowMs);
       const envelope = decodeEntryCommand(freshEntry);
       if (envelope !== null) this.#leaseChecker.onCommitted(freshEntry, envelope.command, view);
     }
-    this.#electionChecker.checkLeaders();
+    this.#electionChecker.checkAllLeadersComplete();
   }
 }
 

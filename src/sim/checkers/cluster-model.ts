@@ -117,7 +117,7 @@ export class ClusterModel {
    * Records that `node` has applied the log through `entry`, and returns the entries that no node
    * had applied before.
    */
-  recordCommit(node: NodeModel, entry: SeenEntry): SeenEntry[] {
+  recordAppliedThrough(node: NodeModel, entry: SeenEntry): SeenEntry[] {
     const { lastCommittedEntry, committedEntries } = this;
     const by = this.#commitIndexByTerm;
     if (entry.index > (by.get(node.term) ?? 0)) by.set(node.term, entry.index);

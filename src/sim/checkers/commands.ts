@@ -83,7 +83,7 @@ export type CommandCheckerDeps = {
  */
 export class CommandChecker {
   readonly #deps: CommandCheckerDeps;
-  readonly #entryEndByRevision = new Map<number, number>();
+  readonly #entryEndRevisionByRevision = new Map<number, number>();
   /** The revision after each entry, by log index. */
   readonly #revisionByIndex = [0];
 
@@ -129,7 +129,7 @@ export class CommandChecker {
 
   /** Returns the last revision of the entry that produced `revision`. */
   readonly getEntryEndRevision = (revision: number): number =>
-    this.#entryEndByRevision.get(revision) ?? revision;
+    this.#entryEndRevisionByRevision.get(revision) ?? revision;
 
   /** The revision after the entry at `index`. */
   readonly revisionAt = (index: number): number => this.#revisionByIndex[index] ?? 0;
@@ -143,7 +143,7 @@ export class CommandChecker {
       for (const event of events) referenceModel.tree.applyEvent(event);
     } else this.#checkCommand(step, envelope, reply);
     for (let at = revisionBefore + 1; at < revisionAfter; at++)
-      this.#entryEndByRevision.set(at, revisionAfter);
+      this.#entryEndRevisionByRevision.set(at, revisionAfter);
     for (const [id, view] of finalStatesByNode)
       if (view.appliedIndex === index) this.#compareState(id, view);
   }

@@ -55,7 +55,7 @@ export class ElectionChecker {
   }
 
   /** Checks that leaders of later terms hold the newly committed entries. */
-  checkLeaders(): void {
+  checkAllLeadersComplete(): void {
     for (const node of this.#cluster.nodes.values()) {
       if (node.isAlive && node.leaderTerm !== null) this.checkLeaderCompleteness(node);
     }
@@ -74,7 +74,7 @@ export class ElectionChecker {
       if (later > term) this.#leadersByTerm.delete(later);
   }
 
-  checkLeaderAfterLoss(id: NodeId, { kind, term }: Message): void {
+  checkSingleLeaderAfterDataLoss(id: NodeId, { kind, term }: Message): void {
     if (kind === 'heartbeat' || kind === 'appendRequest')
       this.#recordLeader(id, term, `sends "${kind}"`);
   }
@@ -95,11 +95,11 @@ export class ElectionChecker {
         if (!message.granted) return;
         this.#counts.votes++;
         node.recordVote(message.term, to);
-        this.#checkVote(node, message.term, to, `grants ${to} its vote`);
+        this.#checkVoteIsDurable(node, message.term, to, `grants ${to} its vote`);
         return;
       case 'voteRequest':
         node.recordVote(message.term, instanceId.node);
-        this.#checkVote(node, message.term, instanceId.node, 'requests votes');
+        this.#checkVoteIsDurable(node, message.term, instanceId.node, 'requests votes');
         return;
       case 'appendReply':
         this.#checkMatchIndex(node, to, message.term, message.matched);
@@ -158,7 +158,7 @@ export class ElectionChecker {
     );
   }
 
-  #checkVote(node: NodeModel, term: number, candidate: NodeId, action: string): void {
+  #checkVoteIsDurable(node: NodeModel, term: number, candidate: NodeId, action: string): void {
     const { durableTerm, durableVote } = node;
     if (durableTerm > term) return;
     if (durableTerm === term && (durableVote === candidate || durableVote === 'any')) return;

@@ -31,7 +31,7 @@ export class FeedChecker {
   }
 
   /** Called when a node rejects `position` as belonging to a different history. */
-  onPositionRejected(position: EntryPosition): void {
+  failOnRejectedPosition(position: EntryPosition): void {
     throw new Violation(
       'feed',
       `${formatPosition(position)} was served as committed, but is now rejected`,

@@ -101,7 +101,7 @@ export class MembershipChecker {
   }
 
   /** Checks that the log through `tip` was durable on a majority before it was applied. */
-  checkQuorum(node: NodeModel, tip: SeenEntry): void {
+  checkEntryReachedQuorum(node: NodeModel, tip: SeenEntry): void {
     const upto = node.containsEntry(tip) ? node.lastEntry : tip;
     if (this.#cluster.hasReachedAnyQuorum(tip, upto)) return;
     // The leader may be counting with a membership that this node has not received.

@@ -140,7 +140,7 @@ export class NodeModel {
     }
   }
 
-  copy(): LogCopy {
+  captureDurableState(): LogCopy {
     const { boot, lastDurableEntry, durableTerm, durableVote } = this;
     return { boot, lastDurableEntry, durableTerm, durableVote, pendingBatch: this.#pendingBatch };
   }
@@ -172,7 +172,11 @@ export class NodeModel {
    * Checks and adopts the state that the node recovered. A batch that was being saved during the
    * crash may or may not have survived.
    */
-  recover(raft: RaftView, seenEntries: SeenEntries, mayHaveLost: boolean): void {
+  checkAndAdoptRecoveredState(
+    raft: RaftView,
+    seenEntries: SeenEntries,
+    mayHaveLost: boolean,
+  ): void {
     this.#recoverTerm(raft.term);
     const last =
       seenEntries.find(raft.lastPosition) ?? this.#registerBootstrapEntry(raft, seenEntries);

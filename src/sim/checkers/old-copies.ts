@@ -88,7 +88,8 @@ export class RollbackChecker implements NodeObserver {
     const copiedAtMs = this.#now();
     if (id === null) return { ownerId: id, copiedAtMs, log: emptyCopy, peerContacts: new Map() };
     const log =
-      this.#getDuplicate(machine, id)?.log ?? this.#checkers.clusterModel.getNode(id).copy();
+      this.#getDuplicate(machine, id)?.log ??
+      this.#checkers.clusterModel.getNode(id).captureDurableState();
     return { ownerId: id, copiedAtMs, log, peerContacts: this.#startHistory.copyPeerContacts(id) };
   }
 
@@ -134,7 +135,7 @@ export class RollbackChecker implements NodeObserver {
       return;
     const { node } = instanceId;
     const log = this.#checkers.clusterModel.getNode(node);
-    const isRecent = this.#startHistory.isRecentCopy(instanceId);
+    const isRecent = this.#startHistory.wasCopiedDuringLastInstance(instanceId);
     const detector = this.#startHistory.findPeerDetectingRollback(instanceId);
     this.#startHistory.recordParticipation(instanceId);
     const isDuplicate = this.#isDuplicate(instanceId);
@@ -202,7 +203,7 @@ export class RollbackChecker implements NodeObserver {
       this.#startHistory.recordMoveFrom(before, node);
       this.#duplicatesByMachine.set(before, {
         id: node,
-        log: log.copy(),
+        log: log.captureDurableState(),
         status: null,
         view: null,
       });
@@ -216,7 +217,7 @@ export class RollbackChecker implements NodeObserver {
   }
 
   /** Returns true if the other checkers apply to this instance. */
-  isChecked(instanceId: InstanceId): boolean {
+  shouldCheckInstance(instanceId: InstanceId): boolean {
     return this.permanentLossReason === null && !this.#isDuplicate(instanceId);
   }
 
@@ -259,7 +260,7 @@ export class RollbackChecker implements NodeObserver {
     if (duplicate !== undefined)
       this.#duplicatesByMachine.set(machineName, { ...duplicate, status, view });
     this.#runningInstances.add(instanceId);
-    if (this.isChecked(instanceId)) this.#checkers.onStarted(instanceId, status, view);
+    if (this.shouldCheckInstance(instanceId)) this.#checkers.onStarted(instanceId, status, view);
   };
 
   readonly onEnded = (instanceId: InstanceId): void => {
@@ -270,24 +271,24 @@ export class RollbackChecker implements NodeObserver {
 
   readonly onSaveStarted = (instanceId: InstanceId, batch: PersistRequest): void => {
     this.#checkParticipation(instanceId);
-    if (this.isChecked(instanceId)) this.#checkers.onSaveStarted(instanceId, batch);
+    if (this.shouldCheckInstance(instanceId)) this.#checkers.onSaveStarted(instanceId, batch);
   };
 
   readonly onSaved = (instanceId: InstanceId): void => {
-    if (this.isChecked(instanceId)) this.#checkers.onSaved(instanceId);
+    if (this.shouldCheckInstance(instanceId)) this.#checkers.onSaved(instanceId);
   };
 
   readonly onSent = (instanceId: InstanceId, to: NodeId, frame: PeerFrame): void => {
     this.#checkParticipation(instanceId, true);
     if (frame.messages.length === 0) return;
-    if (this.isChecked(instanceId)) this.#checkers.onSent(instanceId, to, frame);
+    if (this.shouldCheckInstance(instanceId)) this.#checkers.onSent(instanceId, to, frame);
     else if (this.permanentLossReason !== null && !this.#mayTermHaveTwoLeaders)
-      this.#checkers.onSentAfterLoss(instanceId, frame);
+      this.#checkers.onSentAfterDataLoss(instanceId, frame);
   };
 
   readonly onReceive = (instanceId: InstanceId, from: NodeId, localMs: number): void => {
     if (!this.#isDuplicate(instanceId)) this.#startHistory.onReceive(instanceId.node, from);
-    if (this.isChecked(instanceId)) this.#checkers.onReceive(instanceId, from, localMs);
+    if (this.shouldCheckInstance(instanceId)) this.#checkers.onReceive(instanceId, from, localMs);
   };
 
   readonly onPeerStartsReceived = (instanceId: InstanceId, peer: NodeId): void => {
@@ -299,20 +300,21 @@ export class RollbackChecker implements NodeObserver {
     // A sole voter needs no peer: its writes are visible to clients at once.
     const isAlone = outgoing === null && voters.length === 1 && voters[0] === instanceId.node;
     this.#checkParticipation(instanceId, isAlone);
-    if (this.isChecked(instanceId)) this.#checkers.onApplied(instanceId, view);
+    if (this.shouldCheckInstance(instanceId)) this.#checkers.onApplied(instanceId, view);
   };
 
   readonly onEvent = (instanceId: InstanceId, event: Event): void => {
-    if (this.isChecked(instanceId)) this.#checkers.onEvent(instanceId, event);
+    if (this.shouldCheckInstance(instanceId)) this.#checkers.onEvent(instanceId, event);
   };
 
   readonly onSnapshotInstalled = (instanceId: InstanceId, oldest: number): void => {
-    if (this.isChecked(instanceId)) this.#checkers.onSnapshotInstalled(instanceId, oldest);
+    if (this.shouldCheckInstance(instanceId))
+      this.#checkers.onSnapshotInstalled(instanceId, oldest);
   };
 
   readonly onStatus = (instanceId: InstanceId, status: NodeStatus): void => {
     if (status.raft.suspect !== null) this.#suspectedLossAtMs.set(instanceId.node, this.#now());
-    if (this.isChecked(instanceId)) this.#checkers.onStatus(instanceId, status);
+    if (this.shouldCheckInstance(instanceId)) this.#checkers.onStatus(instanceId, status);
   };
 
   readonly onDataSetAside = (instanceId: InstanceId): void => {
@@ -320,6 +322,6 @@ export class RollbackChecker implements NodeObserver {
     // different copy of the data directory.
     for (const other of this.#runningInstances)
       if (other !== instanceId && other.node === instanceId.node) return;
-    if (this.isChecked(instanceId)) this.#checkers.onDataSetAside(instanceId);
+    if (this.shouldCheckInstance(instanceId)) this.#checkers.onDataSetAside(instanceId);
   };
 }

@@ -34,7 +34,7 @@ export class OutcomeChecker {
   readonly #minRevisionByOperation: number[] = [];
   /** The highest revision that each client has seen. */
   readonly #seenRevisionByClient = new Map<string, number>();
-  readonly #seenRevisionByOperation: number[] = [];
+  readonly #clientRevisionAtStartByOperation: number[] = [];
 
   constructor(deps: OutcomeCheckerDeps) {
     this.#deps = deps;
@@ -55,12 +55,12 @@ export class OutcomeChecker {
     for (const operation of history.operations) {
       if (operation.endedAt === null) writeChecker.linearize(operation, operation.floor);
     }
-    writeChecker.check();
+    writeChecker.checkUnmarkedRequests();
   }
 
   #onOperationStarted({ n, workload, floor }: HistoryOperation): void {
     this.#minRevisionByOperation[n] = Math.max(floor, this.#highestCompletedRevision);
-    this.#seenRevisionByOperation[n] = this.#seenRevisionByClient.get(workload) ?? 0;
+    this.#clientRevisionAtStartByOperation[n] = this.#seenRevisionByClient.get(workload) ?? 0;
   }
 
   #onOperationEnded(operation: HistoryOperation): void {
@@ -72,7 +72,7 @@ export class OutcomeChecker {
       0;
     if (linearizedAt > this.#highestCompletedRevision)
       this.#highestCompletedRevision = linearizedAt;
-    this.#checkSession(operation, linearizedAt);
+    this.#checkMonotonicRevisions(operation, linearizedAt);
   }
 
   /**
@@ -94,13 +94,13 @@ export class OutcomeChecker {
     );
   }
 
-  #checkSession(operation: HistoryOperation, linearizedAt: number): void {
+  #checkMonotonicRevisions(operation: HistoryOperation, linearizedAt: number): void {
     const { workload, told, n, asked } = operation;
     if (told === null || told.kind === 'refused') return;
     const isNear = 'least' in asked && asked.least !== undefined;
     const revision =
       told.kind === 'revision' ? told.revision : (getReadRevision(told) ?? linearizedAt);
-    const seen = this.#seenRevisionByOperation[n] ?? 0;
+    const seen = this.#clientRevisionAtStartByOperation[n] ?? 0;
     const mayBeOld = told.kind !== 'revision' && (!isNear || getReadRevision(told) === null);
     if (!mayBeOld && revision < seen && this.#deps.hasMonotonicRevisions(workload)) {
       throw new Violation(

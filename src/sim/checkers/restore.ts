@@ -75,7 +75,7 @@ export class RestoreChecker implements NodeObserver {
   /** The initial state of the first restored node, or `null` if none has started. */
   firstRestoredState: TreeState | null = null;
   /** The largest number of voters that the restored cluster has had. */
-  votersMax = 0;
+  peakVoterCount = 0;
 
   readonly onStarted = ({ node }: InstanceId, _: NodeStatus, view: TreeState): void => {
     const log = new NodeModel(node, 0, sentinelEntry);
@@ -107,7 +107,7 @@ export class RestoreChecker implements NodeObserver {
   #recordView(view: TreeState): void {
     if (view.lineage === null) return;
     this.firstRestoredState ??= view;
-    this.votersMax = Math.max(this.votersMax, view.membership.voters.length);
+    this.peakVoterCount = Math.max(this.peakVoterCount, view.membership.voters.length);
     this.#etcdRevision = Math.max(this.#etcdRevision, view.etcd?.revision ?? 0);
     this.#revisionByIndex.set(view.appliedIndex, view.revision);
   }
@@ -150,7 +150,7 @@ export class RestoreChecker implements NodeObserver {
   }
 
   /** The history of the restored cluster, used as the reference if that cluster is lost too. */
-  get toLostCluster(): LostCluster {
+  get asLostCluster(): LostCluster {
     const first = must(this.firstRestoredState, 'the cluster must have been restored');
     return {
       lineage: must(first.lineage, 'the restored cluster must have a lineage'),

@@ -156,7 +156,7 @@ export class StartHistory {
    * Returns true if the copy was taken during the previous instance. The node may then have
    * forgotten a vote in the current term.
    */
-  isRecentCopy({ node, machineName }: InstanceId): boolean {
+  wasCopiedDuringLastInstance({ node, machineName }: InstanceId): boolean {
     return (
       (this.#latestInstanceByNode.get(node)?.openedAtMs ?? 0) <
       (this.#olderCopiesByMachine.get(machineName)?.copiedAtMs ?? 0)

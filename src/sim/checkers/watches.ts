@@ -30,7 +30,13 @@ export function findEventMismatch(
  * @param isDrained true if the cluster had time to settle, so outstanding events will never arrive.
  */
 export function checkWatch(record: WatchRecord, tree: NaiveTree, isDrained: boolean): void {
-  const { workload, glob, from: requestedFrom, floor, notes } = record;
+  const {
+    workload,
+    glob,
+    from: requestedFrom,
+    highestSeenRevisionAtStart: floor,
+    receivedItems: notes,
+  } = record;
   const fail = (problem: string): never => {
     const from = requestedFrom ?? `now (${floor} or later)`;
     throw new Violation('watch', `watch of ${workload} on ${glob} from ${from} ${problem}`);
@@ -61,7 +67,7 @@ export function checkWatch(record: WatchRecord, tree: NaiveTree, isDrained: bool
 
 /** Returns true if every open watch has received all matching events. */
 export const haveWatchesCaughtUp = (watches: readonly WatchRecord[], events: EventTable): boolean =>
-  watches.every(({ glob, from, notes }) => {
+  watches.every(({ glob, from, receivedItems: notes }) => {
     const last = notes.at(-1);
     if (last !== undefined && last.kind !== 'event') return true;
     const next = last === undefined ? from : last.event.revision + 1;

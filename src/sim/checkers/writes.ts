@@ -59,7 +59,7 @@ export class WriteChecker {
   readonly #operationsByMark = new Map<string, HistoryOperation>();
   readonly #executedByOperation = new Map<HistoryOperation, ExecutedCommand>();
   /** Revisions produced by transactions, counters, sequential names and lease ends. */
-  readonly #explainedRevisions = new Set<number>();
+  readonly #compoundCommandRevisions = new Set<number>();
   readonly #unmarkedRequests: UnmarkedRequest[] = [];
 
   constructor(deps: WriteCheckerDeps) {
@@ -76,7 +76,8 @@ export class WriteChecker {
     const { by, command, session, reply, revisionBefore, revisionAfter } = ran;
     const isPlain = command.kind === 'set' || command.kind === 'delete' || command.kind === 'nop';
     if (!isPlain && reply.kind !== 'refused') {
-      for (let at = revisionBefore + 1; at <= revisionAfter; at++) this.#explainedRevisions.add(at);
+      for (let at = revisionBefore + 1; at <= revisionAfter; at++)
+        this.#compoundCommandRevisions.add(at);
     }
     const mark = getMark(command);
     if (mark === null) return;
@@ -146,12 +147,13 @@ export class WriteChecker {
    * Checks that every delete and nop was requested, and that each acknowledged or rejected unmarked
    * request has a distinct event.
    */
-  check(): void {
+  checkUnmarkedRequests(): void {
     const { tree, isWrittenExternally } = this.#deps;
     const found: number[] = [];
     for (let at = 1; at <= tree.revision; at++) {
       const event = tree.getClientEvent(at);
-      if (event === undefined || event.kind === 'set' || this.#explainedRevisions.has(at)) continue;
+      if (event === undefined || event.kind === 'set' || this.#compoundCommandRevisions.has(at))
+        continue;
       if (!isWrittenExternally(event.path) && !this.#isRejectionRecord(at)) found.push(at);
     }
     const requests = this.#unmarkedRequests.filter(
@@ -197,7 +199,7 @@ export class WriteChecker {
     if (
       at <= afterRevision ||
       (!hasUnknownOutcome(operation) && at > ceiling) ||
-      this.#explainedRevisions.has(at)
+      this.#compoundCommandRevisions.has(at)
     )
       return false;
     if (asked.kind === 'nop') return tree.getClientEvent(at)?.kind === 'nop';

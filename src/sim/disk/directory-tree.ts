@@ -103,7 +103,7 @@ export class DirectoryTree {
   }
 
   /** A marker for all changes so far, to pass to `sync`. */
-  get syncMarker(): number {
+  get nextChangeNumber(): number {
     return this.#sequenceNumber;
   }
 

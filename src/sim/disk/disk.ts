@@ -191,7 +191,7 @@ export class SimDisk {
   }
 
   /** Returns true if this write must be misdirected. Call it once per write. */
-  shouldMisdirectWrite(): boolean {
+  takePendingMisdirect(): boolean {
     if (this.#pendingMisdirectCount === 0) return false;
     this.#pendingMisdirectCount--;
     return true;

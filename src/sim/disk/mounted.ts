@@ -79,7 +79,7 @@ export class MountedDisk implements Disk {
 
   readonly syncDirectory = (path: string): Promise<void> => {
     // The sync does not cover changes made while it is in flight.
-    const mark = this.#disk.directoryTree.syncMarker;
+    const mark = this.#disk.directoryTree.nextChangeNumber;
     return this.#runChange(() => {
       const directory = this.#disk.directoryTree.find(path);
       if (!(directory instanceof SimDirectory))

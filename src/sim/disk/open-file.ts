@@ -69,7 +69,7 @@ export class OpenFile implements DiskFile {
       {
         costRelativeToSync: writeShare,
         mayCompleteAtOnce: this.#disk.prng.below(4) > 0,
-        applyPart: () => this.#writePart(position, parts),
+        applyPart: () => this.#writeRandomPrefix(position, parts),
       },
       () => this.#write(position, parts),
     );
@@ -142,7 +142,9 @@ export class OpenFile implements DiskFile {
 
   #write(position: number, parts: readonly Uint8Array[]): void {
     const [disk, image] = [this.#disk, this.#image];
-    disk.failIfInjected('write', 'write', this.#path, () => this.#writePart(position, parts));
+    disk.failIfInjected('write', 'write', this.#path, () =>
+      this.#writeRandomPrefix(position, parts),
+    );
     const length = totalLength(parts);
     const freeBytes = disk.freeBytes() ?? Number.POSITIVE_INFINITY;
     if (position + length - image.size > freeBytes) {
@@ -150,13 +152,13 @@ export class OpenFile implements DiskFile {
       image.write(position, takePrefix(parts, disk.prng.below(fits + 1)));
       throw disk.createDiskFullError('write', this.#path);
     }
-    if (disk.shouldMisdirectWrite() && misdirectWrite(disk, image, this.#path, position, parts))
+    if (disk.takePendingMisdirect() && misdirectWrite(disk, image, this.#path, position, parts))
       return;
     image.write(position, parts);
   }
 
   /** Writes a prefix of the data, which ends at a sector boundary and may be empty. */
-  #writePart(position: number, parts: readonly Uint8Array[]): void {
+  #writeRandomPrefix(position: number, parts: readonly Uint8Array[]): void {
     const length = totalLength(parts);
     const first = Math.floor(position / sectorBytes);
     const sectors = Math.ceil((position + length) / sectorBytes) - first;

@@ -35,7 +35,7 @@ export function checkRequests(
     const source = [...unknown].find(
       ({ beganMs, request }) =>
         beganMs <= moment.appliedAtMs &&
-        predict(timeline, before, request).isEffect?.(moment) === true,
+        predict(timeline, before, request).matchesNextState?.(moment) === true,
     );
     if (source === undefined) {
       const changes = moment.changes.map(({ kv }) => formatKey(kv));
@@ -58,7 +58,7 @@ function findPosition(timeline: EtcdTimeline, record: RequestRecord, claimed: Se
   const last = timeline.findPositionKnownAt(endedMs);
   const possible = new Set<string>();
   for (let position = last; position >= first; position--) {
-    const { expectedResponse: predicted, isEffect } = predict(
+    const { expectedResponse: predicted, matchesNextState: isEffect } = predict(
       timeline,
       timeline.at(position),
       request,

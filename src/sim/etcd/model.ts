@@ -23,12 +23,12 @@ import { type EtcdStoreState, type EtcdTimeline, type ModelChange, writeKey } fr
 export type Prediction = {
   readonly expectedResponse: string;
   /** Recognises the next moment as the request's effect. `null` if the request changes nothing. */
-  readonly isEffect: ((next: EtcdStoreState) => boolean) | null;
+  readonly matchesNextState: ((next: EtcdStoreState) => boolean) | null;
 };
 
 const rejected = ({ message }: { message: string }): Prediction => ({
   expectedResponse: message,
-  isEffect: null,
+  matchesNextState: null,
 });
 
 const sortedKeys = (keys: EtcdStoreState['keys']): ModelKey[] =>
@@ -53,18 +53,19 @@ export function predict(
       if (request.revision > revision) return rejected(etcdErrors.futureRevision);
       return {
         expectedResponse: done,
-        isEffect: (next) => next.revision === revision && next.compactRevision >= request.revision,
+        matchesNextState: (next) =>
+          next.revision === revision && next.compactRevision >= request.revision,
       };
     case 'leaseGrant':
       return {
         expectedResponse: done,
-        isEffect: (next) => !leases.has(request.id) && next.leases.has(request.id),
+        matchesNextState: (next) => !leases.has(request.id) && next.leases.has(request.id),
       };
     case 'leaseRevoke': {
       if (!leases.has(request.id)) return rejected(etcdErrors.leaseNotFound);
       const hasKeys = sortedKeys(moment.keys).some(({ lease }) => lease === request.id);
       const expectedResponse = formatDone(revision + (hasKeys ? 1 : 0));
-      return { expectedResponse, isEffect: (next) => !next.leases.has(request.id) };
+      return { expectedResponse, matchesNextState: (next) => !next.leases.has(request.id) };
     }
     default:
       return new KvExecution(timeline, moment).run(request);
@@ -86,7 +87,7 @@ class KvExecution {
 
   run(request: KvRequest): Prediction {
     const { compactRevision, leases, revision } = this.#stateBefore;
-    const selected = this.#flatten(request);
+    const selected = this.#listSelectedOperations(request);
     if (selected.some((it) => it.kind === 'put' && it.lease !== 0n && !leases.has(it.lease))) {
       return rejected(etcdErrors.leaseNotFound);
     }
@@ -99,17 +100,17 @@ class KvExecution {
     const changes = formatChanges(this.#changes);
     const isEffect = (next: EtcdStoreState): boolean =>
       next.leases.size === leases.size && formatChanges(next.changes) === changes;
-    return { expectedResponse, isEffect: changes === '' ? null : isEffect };
+    return { expectedResponse, matchesNextState: changes === '' ? null : isEffect };
   }
 
   get #revision(): number {
     return this.#stateBefore.revision + (this.#changes.length > 0 ? 1 : 0);
   }
 
-  #flatten(request: KvRequest): KvRequest[] {
+  #listSelectedOperations(request: KvRequest): KvRequest[] {
     if (request.kind !== 'txn') return [request];
     const branch = this.#doComparisonsHold(request) ? request.success : request.failure;
-    return branch.flatMap((it) => this.#flatten(it));
+    return branch.flatMap((it) => this.#listSelectedOperations(it));
   }
 
   /** Nested comparisons also see the state before the transaction. */

@@ -40,7 +40,8 @@ export function isolateLeader(cluster: SimCluster, machine: Machine, step: PlanS
   world.after((choice >> 4) % 6, () => {
     cluster.partition(shape, forMs);
     if ((choice >> 6) % 2 === 0) {
-      for (const to of addresses) if (!side.includes(to)) net.reset(to, leader.address, 'a');
+      for (const to of addresses)
+        if (!side.includes(to)) net.resetPeerConnections(to, leader.address, 'a');
     }
     proposeWrites(cluster, leader, (choice >> 8) % 9);
     startSingleNodeClient(cluster, leader, ['get', 'get', 'get', 'rev']);

@@ -59,6 +59,6 @@ export function restartLastHolder(cluster: SimCluster, _: Machine, step: PlanSte
     const isCorrupt =
       survivor === corruptibleMachine && (choice >> 20) % 2 === 0 && corruptTail(cluster);
     const how = isCorrupt || (choice >> 21) % 3 > 0 ? 'cutPower' : 'kill';
-    cluster.restart(survivor, how, (choice >> 23) % restartMsMax);
+    cluster.crashAndRestart(survivor, how, (choice >> 23) % restartMsMax);
   });
 }

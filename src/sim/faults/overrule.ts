@@ -65,7 +65,7 @@ export function overrule(cluster: SimCluster, _: Machine, step: PlanStep): void 
     if (cluster.haveFaultsStopped || corruptibleMachine.state === 'down' || !corruptTail(cluster))
       return;
     coverageCounts.overruled++;
-    cluster.restart(corruptibleMachine, 'cutPower', (step.choice >> 8) % 100);
+    cluster.crashAndRestart(corruptibleMachine, 'cutPower', (step.choice >> 8) % 100);
   };
   const replace = (openBad: () => void): void => {
     const before = lastTerm(corruptibleMachine);

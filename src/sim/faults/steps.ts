@@ -74,7 +74,7 @@ function killSoon(cluster: SimCluster, machine: Machine, ms: number): void {
   cluster.faultedMachines.add(machine);
   cluster.world.after(ms, () => {
     if (machine.state === 'down') return;
-    cluster.restart(machine, ms % 2 === 0 ? 'kill' : 'cutPower', ms);
+    cluster.crashAndRestart(machine, ms % 2 === 0 ? 'kill' : 'cutPower', ms);
   });
 }
 
@@ -98,15 +98,15 @@ const controlPaths = (id: string): readonly string[] => [
 
 const handlers: Readonly<Record<StepKind, StepHandler>> = {
   // Processes and power
-  crash: (cluster, machine, { forMs }) => cluster.restart(machine, 'kill', forMs),
-  powerCut: (cluster, machine, { forMs }) => cluster.restart(machine, 'cutPower', forMs),
+  crash: (cluster, machine, { forMs }) => cluster.crashAndRestart(machine, 'kill', forMs),
+  powerCut: (cluster, machine, { forMs }) => cluster.crashAndRestart(machine, 'cutPower', forMs),
   blackout: (cluster, _, { choice, forMs }) => {
     cluster.coverageCounts.blackouts++;
     for (const [i, each] of cluster.machines.entries()) {
       cluster.faultedMachines.add(each);
       if (each.state === 'down') continue;
       cluster.world.after((choice >> i) % 7, () => each.cutPower());
-      cluster.startLater(each, 10 + ((choice >> (2 * i)) % (forMs + 1)));
+      cluster.startMachineLater(each, 10 + ((choice >> (2 * i)) % (forMs + 1)));
     }
   },
   pause: pause(false),
@@ -116,21 +116,21 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
     machine.terminate();
     // A running process is restarted by its exit handler, so start only a machine that is already
     // down.
-    if (machine.state === 'down') cluster.startLater(machine, forMs);
+    if (machine.state === 'down') cluster.startMachineLater(machine, forMs);
   },
   silence: (cluster, machine, { forMs }) => {
     const { silenceMs } = cluster.plan.shape;
-    cluster.restart(machine, 'kill', Math.max(forMs, 2 * silenceMs + 500));
+    cluster.crashAndRestart(machine, 'kill', Math.max(forMs, 2 * silenceMs + 500));
   },
   move: (cluster, machine, step) => {
     const { coverageCounts, machines } = cluster;
     coverageCounts.moves++;
     const some =
       [[machine], [machine, pickMachine(cluster, step)]][(step.choice >> 8) % 3] ?? machines;
-    cluster.changeAddresses([...new Set(some)]);
+    cluster.killAndChangeAddresses([...new Set(some)]);
     for (const each of some) {
       cluster.faultedMachines.add(each);
-      cluster.startLater(each, step.forMs);
+      cluster.startMachineLater(each, step.forMs);
     }
   },
   jumpClock: (cluster, machine, { choice }) => {
@@ -151,7 +151,7 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
     cluster.hadNetworkFault = true;
     cluster.coverageCounts.resets++;
     const side = (['both', 'a', 'b'] as const)[step.choice % 3] ?? 'both';
-    cluster.net.reset(address, pickMachine(cluster, step).address, side);
+    cluster.net.resetPeerConnections(address, pickMachine(cluster, step).address, side);
   },
   resetClients: (cluster, { address }) => {
     cluster.hadNetworkFault = true;
@@ -202,7 +202,8 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
     if (cluster.corruptibleMachine === null || !corruptTail(cluster)) return;
     // Restart at once so that the damage is detected. Sometimes restart all machines.
     for (const each of choice % 4 === 0 ? cluster.machines : [cluster.corruptibleMachine]) {
-      if (each.state !== 'down') cluster.restart(each, 'cutPower', 10 + ((choice >> 4) % 200));
+      if (each.state !== 'down')
+        cluster.crashAndRestart(each, 'cutPower', 10 + ((choice >> 4) % 200));
     }
   },
   misdirect: (cluster) =>
@@ -215,7 +216,7 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
   truncateSnapshot: (cluster) => corruptDisk(cluster, truncateSnapshot),
   loseDataDirectory: (cluster, _, { forMs }) =>
     corrupt(cluster, (machine) => {
-      cluster.restart(machine, 'kill', forMs);
+      cluster.crashAndRestart(machine, 'kill', forMs);
       machine.loseDataDirectory();
       cluster.coverageCounts.foldersLost++;
       return 'everything';
@@ -229,7 +230,7 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
     const machine = cluster.addMachine();
     if (machine === null) return;
     cluster.coverageCounts.attaches++;
-    cluster.start(machine);
+    cluster.startMachine(machine);
     if (choice % 3 === 0) killSoon(cluster, machine, (choice >> 4) % 60);
   },
   addSlot: (cluster, _, { choice }) =>
@@ -296,13 +297,17 @@ function copyFolders(cluster: SimCluster, machine: Machine, step: PlanStep): voi
 
 function takeCopy(cluster: SimCluster, machine: Machine, choice: number): OldCopy {
   const isRunning = choice % 4 === 0;
-  if (!isRunning) cluster.restart(machine, 'kill', (choice >> 4) % restartMsMax);
+  if (!isRunning) cluster.crashAndRestart(machine, 'kill', (choice >> 4) % restartMsMax);
   return cluster.copyDataDirectory(machine, isRunning ? modes[(choice >> 2) % 3] : 'all kept');
 }
 
 function rollBack(cluster: SimCluster, machine: Machine, copy: OldCopy, choice: number): void {
   cluster.coverageCounts.oldCopies++;
-  cluster.restart(machine, choice % 2 === 0 ? 'kill' : 'cutPower', (choice >> 6) % restartMsMax);
+  cluster.crashAndRestart(
+    machine,
+    choice % 2 === 0 ? 'kill' : 'cutPower',
+    (choice >> 6) % restartMsMax,
+  );
   cluster.restoreOldCopy(machine, copy);
 }
 
@@ -316,5 +321,5 @@ function startClone(cluster: SimCluster, copy: OldCopy): void {
   if (machine === null) return;
   cluster.coverageCounts.clones++;
   cluster.restoreOldCopy(machine, copy);
-  cluster.start(machine);
+  cluster.startMachine(machine);
 }

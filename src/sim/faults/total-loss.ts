@@ -62,7 +62,7 @@ export class TotalLoss {
   #acknowledgedWrites: AckedWrite[] = [];
   #lineage: Lineage | null = null;
   /** A lock that a surviving client holds while the cluster is lost. */
-  #lock: Lock | null = null;
+  #lockHeldAcrossLoss: Lock | null = null;
   /** True while the restored cluster is being lost in turn, which always happens by SIGKILL. */
   #isSecondLoss = false;
   /** The revision that was restored. */
@@ -81,7 +81,7 @@ export class TotalLoss {
   }
 
   /** Initialises the store. Call it before the first machine starts. */
-  async prepare(): Promise<void> {
+  async initBackupStore(): Promise<void> {
     const marked = initStore({ store: this.#store.memoryStore, key: null }, true);
     await Promise.all([marked, sleep(this.#cluster.world, 1)]);
   }
@@ -125,17 +125,17 @@ export class TotalLoss {
     this.#backupProgress = [];
     this.#scheduleStoreFaults(this.#lossPlan.storeFaultsAfter);
     if (mode === 'inSight' && this.#lossPlan.areOldMachinesRestarting) {
-      for (const machine of machines) this.#cluster.restart(machine, 'kill', restartingMs);
+      for (const machine of machines) this.#cluster.crashAndRestart(machine, 'kill', restartingMs);
     }
     await this.#replaceMachines(lost, net, mode !== 'inSight' && mode !== 'oneLeft');
     this.#scheduleReplacementCrashes();
-    if (mode === 'inSight') await this.#loseSurvivors(machines, isAlive);
+    if (mode === 'inSight') await this.#checkTakeoverThenKillSurvivors(machines, isAlive);
     if (survivors.length > 0) {
-      await this.#loseSurvivors(survivors, isAlive);
+      await this.#checkTakeoverThenKillSurvivors(survivors, isAlive);
       await this.#replaceMachines(survivors, net, false);
     }
     await this.#awaitRestore(net);
-    if (mode === 'cutOff' && !this.#isNewCluster) await this.#checkSuperseded();
+    if (mode === 'cutOff' && !this.#wasBootstrappedAfresh) await this.#checkSuperseded();
     this.#cluster.reportStateChanges();
     const past = toLostCluster(
       this.#cluster.checkers.finish(false),
@@ -155,7 +155,7 @@ export class TotalLoss {
    * Checks that a client learns that it has lost its lock before another client acquires the lock.
    */
   async #checkLockPassesOn(net: SimNet): Promise<void> {
-    const before = this.#lock;
+    const before = this.#lockHeldAcrossLoss;
     // A lock acquired too late to be in the backup is protected only by its fencing token.
     if (before === null || before.token > this.#restoredRevision) return;
     const { client, process } = createSessionlessClient(this.#cluster, net);
@@ -202,7 +202,7 @@ export class TotalLoss {
     // A state that an operator chose to restore may date from the original cluster, so it cannot be
     // checked here.
     if (!this.#isOlderRestore)
-      this.#checkRestoredState(before.toLostCluster, {
+      this.#checkRestoredState(before.asLostCluster, {
         lostAtMs,
         backedUpIndex,
         isOnlyRecentLossAllowed: true,
@@ -265,11 +265,13 @@ export class TotalLoss {
 
   async #acquireLock(net: SimNet): Promise<void> {
     const { client } = createSessionlessClient(this.#cluster, net);
-    this.#lock = await client.lock(lockDirectory, { lengthMs: lockMs }).catch((error: unknown) => {
-      // The leader can change even without faults.
-      if (error instanceof ClusterError) return null;
-      throw error;
-    });
+    this.#lockHeldAcrossLoss = await client
+      .lock(lockDirectory, { lengthMs: lockMs })
+      .catch((error: unknown) => {
+        // The leader can change even without faults.
+        if (error instanceof ClusterError) return null;
+        throw error;
+      });
   }
 
   /** Keeps the old machines running, isolated from the new ones. */
@@ -357,7 +359,10 @@ export class TotalLoss {
    * Checks that no new cluster takes over while a survivor holds the data, or else that the
    * survivor yields. Then loses the survivors too.
    */
-  async #loseSurvivors(survivors: readonly Machine[], isAlive: boolean): Promise<void> {
+  async #checkTakeoverThenKillSurvivors(
+    survivors: readonly Machine[],
+    isAlive: boolean,
+  ): Promise<void> {
     const { checkers, world } = this.#cluster;
     const { storeFaultsAfter, startSpreadMs, mode } = this.#lossPlan;
     const { voters } = checkers.membership;
@@ -373,7 +378,7 @@ export class TotalLoss {
           'the cluster was restored while a surviving voter still held its data',
         );
       }
-      if (mode === 'inSight' && !this.#isNewCluster) await this.#checkSuperseded();
+      if (mode === 'inSight' && !this.#wasBootstrappedAfresh) await this.#checkSuperseded();
     } else if (mode === 'inSight' && (await wasObjectedTo(this.#cluster, this.#store))) {
       const isRestored = (): boolean => this.#restoreChecker.firstRestoredState !== null;
       await checkObjectionIsFinal(this.#cluster, this.#store, isRestored);
@@ -424,7 +429,7 @@ export class TotalLoss {
     const isStored = (): boolean => this.#backupProgress.some((one) => one.index >= index);
     await until(world, isStored, 'the new epoch is in the backup', copiedWithinMs);
     const first = must(this.#restoreChecker.firstRestoredState, 'a node must have been restored');
-    await checkIssuesKeys(this.#cluster, net, first, this.#isNewCluster);
+    await checkIssuesKeys(this.#cluster, net, first, this.#wasBootstrappedAfresh);
   }
 
   /** Checks that the restored cluster had a majority of its seeds as voters at its first write. */
@@ -432,13 +437,13 @@ export class TotalLoss {
     const { plan } = this.#cluster;
     const slots = this.#restoreChecker.firstRestoredState?.directories.get(slotsDirectory) ?? 0;
     const required = Math.min(majority(plan.shape.voters), slots);
-    const voters = this.#restoreChecker.votersMax;
+    const voters = this.#restoreChecker.peakVoterCount;
     if (voters >= required) return;
     throw new Violation('return', `a restored cluster acknowledged a write with ${voters} voters`);
   }
 
   /** True if the backup held nothing of the lost cluster, so a new cluster was bootstrapped. */
-  get #isNewCluster(): boolean {
+  get #wasBootstrappedAfresh(): boolean {
     return this.#restoreChecker.firstRestoredState?.lineage?.clusterId !== this.#lineage?.clusterId;
   }
 
@@ -475,7 +480,7 @@ export class TotalLoss {
   /** Checks that the old cluster still rejects writes after its machines restart. */
   async #checkSupersededAfterRestart(): Promise<void> {
     const { machines, net, world } = this.#cluster;
-    for (const machine of machines) this.#cluster.restart(machine, 'kill', 10);
+    for (const machine of machines) this.#cluster.crashAndRestart(machine, 'kill', 10);
     // The nodes check the store at startup, which takes seconds on slow machines.
     await sleep(world, startedWithinMs);
     this.#acknowledgedWrites = [];
@@ -502,7 +507,7 @@ export class TotalLoss {
   ): void {
     const { coverageCounts } = this.#cluster;
     coverageCounts.returns++;
-    if (backedUpIndex === 0 && this.#isNewCluster) {
+    if (backedUpIndex === 0 && this.#wasBootstrappedAfresh) {
       this.#lineage = this.#restoreChecker.firstRestoredState?.lineage ?? null;
       return;
     }

@@ -67,7 +67,7 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   #remoteEnd: Endpoint | null = null;
   #state: 'opening' | 'open' | 'closing' | 'closed' = 'opening';
   /** True if the process ended, or the connection was cut on this side. */
-  #isDead = false;
+  #isAborted = false;
   #isReading = true;
   #needsDrainEvent = false;
 
@@ -79,7 +79,7 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   pairWith(other: Endpoint): void {
     const { network, route } = this.#deps;
     this.#remoteEnd = other;
-    this.#outgoingLane = new Lane(network, route, other, () => this.#drain());
+    this.#outgoingLane = new Lane(network, route, other, () => this.#notifyIfDrained());
   }
 
   get kind(): WireKind {
@@ -100,7 +100,7 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   }
 
   get isClosed(): boolean {
-    return this.#state === 'closed' || this.#isDead;
+    return this.#state === 'closed' || this.#isAborted;
   }
 
   get #isGone(): boolean {
@@ -205,14 +205,14 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   /** Closes as if the network had cut the connection. The owner is notified asynchronously. */
   closeByNetwork(reason: string): void {
     if (this.isClosed) return;
-    this.#isDead = true;
+    this.#isAborted = true;
     this.#runSoon(() => this.#finishClose(abnormalCloseCode, reason));
   }
 
   /** Called when the process ends. With `silently`, the peer receives no reset. */
   onProcessEnded(silently: boolean): void {
     if (this.isClosed) return;
-    this.#isDead = true;
+    this.#isAborted = true;
     this.#state = 'closed';
     this.suppressesReset = silently;
     if (!silently) this.#remoteEnd?.deliverReset();
@@ -229,7 +229,7 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   }
 
   /** Returns true if a ping sent now would be answered. The ping may trigger a reset instead. */
-  answersPings(): boolean {
+  simulatePing(): boolean {
     const other = this.#remoteEnd;
     if (other === null || !this.route.isOpen || !other.route.isOpen) return false;
     if (!other.#isGone) return other.#deps.process.state === 'runs' && !other.#isBacklogged;
@@ -242,7 +242,7 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   onArrival(take: () => void): boolean {
     if (this.#isGone) {
       // No reset is needed after a clean close.
-      if (this.#isDead && !this.suppressesReset) this.#remoteEnd?.deliverReset();
+      if (this.#isAborted && !this.suppressesReset) this.#remoteEnd?.deliverReset();
       return false;
     }
     this.#deps.process.run(this.#deps.queueName, take);
@@ -283,7 +283,7 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     this.events.onProgress?.('inbound');
   }
 
-  #drain(): void {
+  #notifyIfDrained(): void {
     if (!this.#needsDrainEvent || this.isSendBufferFull) return;
     this.#needsDrainEvent = false;
     this.#runSoon(() => {

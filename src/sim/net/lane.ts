@@ -102,7 +102,7 @@ export class Lane {
     if (next === undefined) return;
     if (route.isBlocked && route.dropsFramesWhenBlocked && next.parcel?.kind === 'frame') {
       this.#network.counts.blocked++;
-      this.#release(next);
+      this.#emptySlot(next);
     }
     if (next.parcel !== null && !route.admitOrRetryLater(this.#onArrival)) return;
     this.#inTransit.shift();
@@ -110,7 +110,7 @@ export class Lane {
     this.#unreadSlots.push(next);
     if (this.#receiver.onArrival(this.#deliverOrDefer)) return;
     this.#unreadSlots.pop();
-    this.#release(next);
+    this.#emptySlot(next);
   };
 
   #onChunkArrival(slot: QueueSlot): void {
@@ -128,12 +128,12 @@ export class Lane {
     const next = this.#unreadSlots.shift();
     const parcel = next?.parcel;
     if (next === undefined || parcel === null || parcel === undefined) return;
-    this.#release(next);
+    this.#emptySlot(next);
     this.#receiver.receive(parcel);
     this.#onDelivered();
   }
 
-  #release(slot: QueueSlot): void {
+  #emptySlot(slot: QueueSlot): void {
     if (slot.parcel !== null) this.undeliveredBytes -= sizeOf(slot.parcel);
     slot.parcel = null;
   }
@@ -145,7 +145,7 @@ export class Lane {
     const isFrame = ({ parcel }: QueueSlot): boolean => parcel?.kind === 'frame';
     const frames = [...this.#unreadSlots, ...this.#inTransit].filter(isFrame);
     if (frames.length <= settings.linkFramesMax) return;
-    this.#release(frames[prng.below(frames.length)] as QueueSlot);
+    this.#emptySlot(frames[prng.below(frames.length)] as QueueSlot);
     counts.evicted++;
   }
 }

@@ -35,7 +35,7 @@ export class SimLinks extends Links {
    */
   acceptInbound(end: Endpoint): boolean {
     if (!this.isRunning || this.isFull) return false;
-    const events = this.inboundEvents('a peer');
+    const events = this.createInboundEvents('a peer');
     this.accept(
       linkOver(end, this.#identity, { isOutbound: false, checkHello: () => null, events }),
     );
@@ -65,7 +65,7 @@ function linkOver(
       send: (bytes) => (link.peer === null ? end.send(bytes) : end.sendFrame(bytes)),
       // To save work, check whether a pong would arrive instead of sending a ping.
       ping: () => {
-        if (end.answersPings()) link.onHeartbeat();
+        if (end.simulatePing()) link.onHeartbeat();
       },
       close: (code, reason) => {
         // The network never alters frames, so a decoding error indicates an encoder bug.

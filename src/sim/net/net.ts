@@ -98,7 +98,7 @@ export class SimNet extends Network {
    * behind a firewall that dropped the connection, and the node must wait for its heartbeats to
    * time out.
    */
-  reset(a: string, b: string, side: 'both' | 'a' | 'b'): void {
+  resetPeerConnections(a: string, b: string, side: 'both' | 'a' | 'b'): void {
     const [from, to] = side === 'b' ? [b, a] : [a, b];
     for (const end of this.#endpointsAt(from)) {
       if (end.kind !== 'peer' || end.route.to !== to) continue;

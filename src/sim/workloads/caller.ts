@@ -18,7 +18,7 @@ type CallerSession = {
   nextSeq: number;
   readonly pendingSeqs: Set<number>;
   /** Request numbers already used for another request. */
-  readonly usedSeqs: Set<number>;
+  readonly outOfWindowSeqs: Set<number>;
 };
 
 /** The maximum number of attempts per request. */
@@ -97,7 +97,7 @@ class DirectCaller {
     const session = this.#session;
     if (session === null) return;
     const seq = this.#ackedBelow(session) + session.replyWindow + prng.below(3);
-    session.usedSeqs.add(seq);
+    session.outOfWindowSeqs.add(seq);
     const operation = requester.recordRequest({ kind: 'nop' });
     const inSession = { session: session.id, seq, ackedBelow: this.#ackedBelow(session) };
     void this.#send({ kind: 'nop' }, inSession).then((answer) => {
@@ -133,7 +133,7 @@ class DirectCaller {
       for (let isAlive = true; isAlive && !cluster.haveFaultsStopped; ) {
         await process.sleep(everyMs);
         const sentMs = requester.history.nowMs;
-        const leftMs = await this.#keepAlive(lease, lengthMs / 3);
+        const leftMs = await this.#sendOneKeepAlive(lease, lengthMs / 3);
         if (leftMs === 0) isAlive = false;
         else if (leftMs !== null) answered(sentMs, leftMs);
       }
@@ -162,7 +162,7 @@ class DirectCaller {
           replyWindow,
           nextSeq: 1,
           pendingSeqs: new Set(),
-          usedSeqs: new Set(),
+          outOfWindowSeqs: new Set(),
         };
         this.keepLeaseAlive(lease, lengthMs, () => {});
       } else if (process.now() >= endMs) {
@@ -177,7 +177,7 @@ class DirectCaller {
   /** Returns the next unused request number, once it fits in the window. */
   async #nextSeq(session: CallerSession): Promise<number> {
     for (;;) {
-      while (session.usedSeqs.has(session.nextSeq)) session.nextSeq++;
+      while (session.outOfWindowSeqs.has(session.nextSeq)) session.nextSeq++;
       if (session.nextSeq < this.#ackedBelow(session) + session.replyWindow) break;
       await this.#workload.process.sleep(10);
     }
@@ -235,7 +235,7 @@ class DirectCaller {
     );
   }
 
-  #keepAlive(lease: LeaseId, waitMaxMs: number): Promise<number | null> {
+  #sendOneKeepAlive(lease: LeaseId, waitMaxMs: number): Promise<number | null> {
     return this.#simulateRoundTrip<number | null>(waitMaxMs, (machine, answer) => {
       machine.callNode((node) => {
         node.keepAlive([lease], true, {

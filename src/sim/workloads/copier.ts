@@ -23,7 +23,7 @@ export async function copyLog({ prng, cluster, process }: Workload, client: Clie
         const last = decoded.at(-1);
         if (last !== undefined) position = { epochId: '', index: last.index, term: last.term };
       } else if (outcome === 'diverged' && cluster.rollbackChecker.permanentLossReason === null)
-        feedChecker.onPositionRejected(position);
+        feedChecker.failOnRejectedPosition(position);
       else position = { epochId: '', ...committed };
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;

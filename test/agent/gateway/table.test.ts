@@ -43,10 +43,10 @@ test('the table counts as up to date only after the current cluster has sent bot
   expect(table.isLoaded).toBe(true);
   expect(table.ageMs).toBe(0);
   table.setCluster({ ...cluster, epoch: '2' });
-  table.confirm(clock.now() + 5);
+  table.markCurrentAt(clock.now() + 5);
   expect(table.ageMs).toBe(0);
   tell();
-  table.confirm(clock.now() + 5);
+  table.markCurrentAt(clock.now() + 5);
   expect(table.ageMs).toBe(-5);
 });
 

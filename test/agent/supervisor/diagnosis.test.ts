@@ -58,7 +58,7 @@ describe('a port that another process holds', () => {
     const { port, server } = await listen();
     await once(server.close(), 'close');
     const owner = new PortOwnerCheck(port);
-    await owner.beforeStart();
+    await owner.probeBeforeStart();
     await listen(port);
     expect(await owner.verify(null, () => [])).toContain(`held by process ${process.pid} `);
   });

@@ -24,7 +24,7 @@ it('preallocates all state files', () => {
 it('starts an existing run even if a state file cannot be preallocated', async () => {
   const run = createTestRun();
   run.folder.create();
-  run.folder.write('keeper', '1 0 end');
+  run.folder.writeFirstLine('keeper', '1 0 end');
   // Make the file unwritable.
   rmSync(join(run.folder.path, 'lock'));
   mkdirSync(join(run.folder.path, 'lock'));
@@ -34,8 +34,8 @@ it('starts an existing run even if a state file cannot be preallocated', async (
 
 it('stops on a signal even if the stop request cannot be written to its state file', async () => {
   class Full extends RunDirectory {
-    override write(file: string, line: string): boolean {
-      return file !== 'order' && super.write(file, line);
+    override writeFirstLine(file: string, line: string): boolean {
+      return file !== 'order' && super.writeFirstLine(file, line);
     }
   }
   const run = createTestRun();

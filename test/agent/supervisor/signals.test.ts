@@ -53,7 +53,7 @@ describe('stopping a supervised program', () => {
     const run = runWithEvents();
     run.start(run.program(`trap 'echo INT >>"$0"; exit' INT; ${child}`), '-stop-signal', 'int');
     await run.untilEvent('ready');
-    run.folder.write('order', 'restart');
+    run.folder.writeFirstLine('order', 'restart');
     await until(() => run.events().length === 3 && run.now()?.keepers.length === 2, 'a restart');
     const keepers = run.now()?.keepers ?? [];
     for (const signal of ['SIGSTOP', 'SIGKILL'])
@@ -97,7 +97,7 @@ it.runIf(hasScript)('forwards neither a resize nor the hang-up of its terminal',
   terminal.kill('SIGKILL');
   // The heartbeat counter advances every 100 ms, and the supervisor decides on SIGHUP within 300
   // ms.
-  const beat = () => Number(run.folder.read('keeper')?.split(' ')[2]);
+  const beat = () => Number(run.folder.readFirstLine('keeper')?.split(' ')[2]);
   const before = beat();
   await until(() => beat() > before + 20, 'the supervisor to continue');
   expect(run.events()).toEqual(['ready', 'HUP']);

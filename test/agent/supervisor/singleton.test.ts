@@ -21,7 +21,7 @@ const service = ['-port', '8080', '-advertise', '127.0.0.1', '-check', 'none'];
 type Machine = ReturnType<typeof machine>;
 const start = (of: Machine, words: readonly string[], ...options: readonly string[]) =>
   of.doozer(...options, 'shop', '--', ...words);
-const readStoredLock = ({ folder }: Machine) => JSON.parse(folder.read('lock') || 'null');
+const readStoredLock = ({ folder }: Machine) => JSON.parse(folder.readFirstLine('lock') || 'null');
 const instance = (id: string) => JSON.parse(cluster.textAt(`/service/shop/${id}`) ?? 'null');
 
 /** Kills all processes of a machine at once, like a power failure. */

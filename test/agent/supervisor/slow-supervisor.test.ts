@@ -32,7 +32,7 @@ it('writes a heartbeat in every iteration of a slow event loop', async () => {
     const clock = vi.spyOn(performance, 'now').mockReturnValue(start + turn * 1500);
     vi.advanceTimersToNextTimer();
     clock.mockRestore();
-    heartbeats.add(runDirectory.read('keeper'));
+    heartbeats.add(runDirectory.readFirstLine('keeper'));
   }
   vi.useRealTimers();
   supervisor.stop();

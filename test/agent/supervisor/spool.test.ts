@@ -46,12 +46,12 @@ it('does not lose a write to an already rotated file, and preserves offsets when
   const relay = openSync(spool.path, 'a');
   write('stdout', fullFile);
   expect(read().length).toBe(fullFile.length);
-  spool.trim(spool.endOffset);
+  spool.rotateAndTrim(spool.endOffset);
   writeSync(relay, 'one line in ');
   closeSync(relay);
   write('stdout', 'two files\n');
   expect(read()).toBe('one line in two files\n');
-  spool.trim(spool.endOffset);
+  spool.rotateAndTrim(spool.endOffset);
   const sizes = readdirSync(folder).map((name) => statSync(join(folder, name)).size);
   expect(sizes).toEqual([10, 0]);
   const next = new Spool(folder, 'stdout');
@@ -66,10 +66,10 @@ it('truncates an output file that the program itself keeps open', () => {
   const { folder, spool, write } = setUp();
   const program = openSync(spool.path, 'a');
   write('stdout', fullFile);
-  spool.trim(spool.endOffset);
+  spool.rotateAndTrim(spool.endOffset);
   ftruncateSync(program, 2 * relayBytesMax);
   spool.refresh();
-  spool.trim(spool.endOffset);
+  spool.rotateAndTrim(spool.endOffset);
   writeSync(program, 'more\n');
   closeSync(program);
   spool.refresh();

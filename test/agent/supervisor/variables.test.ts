@@ -31,23 +31,25 @@ function startVariables() {
 it('restarts only under the lock, and holds it until the restart has ended', async () => {
   const { locks, report, variables } = startVariables();
   let isDue = false;
-  const due = variables.untilRestart(new AbortController().signal).then((result) => {
-    isDue = result;
-  });
+  const due = variables
+    .untilChangedAndRestartLocked(new AbortController().signal)
+    .then((result) => {
+      isDue = result;
+    });
   report({ A: '2' });
   await until(() => locks.length === 1);
   expect(isDue).toBe(false);
   locks[0].grant();
   await due;
   expect([isDue, variables.takeForStart(), locks[0].isReleased]).toEqual([true, { A: '2' }, false]);
-  variables.endRestart();
+  variables.unlockRestart();
   expect(locks[0].isReleased).toBe(true);
 });
 
 it('does not restart if the change is undone while another machine restarts', async () => {
   const { locks, report, variables } = startVariables();
   const over = new AbortController();
-  const due = variables.untilRestart(over.signal);
+  const due = variables.untilChangedAndRestartLocked(over.signal);
   report({ A: '2' });
   await until(() => locks.length === 1);
   report({ A: '1' });

@@ -51,12 +51,12 @@ it('the file-based lock is denied only while the process that holds it is runnin
   const { folder } = createTestRun();
   const claims = () => readdirSync(folder.path).filter((name) => name.startsWith('claim.'));
   const stale = `claim.${process.ppid}.0`;
-  folder.write(stale, '');
+  folder.writeFirstLine(stale, '');
   const claim = claimByFile(folder.path);
   expect(claim).not.toBeNull();
   claim?.release();
   expect(claims()).toEqual([]);
   const live = `claim.${process.ppid}.${readProcess(process.ppid)?.start}`;
-  folder.write(live, '');
+  folder.writeFirstLine(live, '');
   expect([claimByFile(folder.path), claims()]).toEqual([null, [live]]);
 });

@@ -154,7 +154,7 @@ it.each(formats)('reads back any value that it printed as %s', async (format) =>
     ))
       printed += part;
     const { files } = await readDocument(
-      { source: 'f', bytes: Buffer.from(printed), format: null },
+      { sourceName: 'f', bytes: Buffer.from(printed), format: null },
       { pathPrefix: '/' },
     );
     expect(

@@ -36,8 +36,11 @@ it('signals a run, follows its output until it stops, and then forgets it', asyn
 
 it('forgets a run with unsaved data only with --force', async () => {
   const { folder, state } = createTestRun();
-  folder.write('keeper', '0 0 end');
-  folder.write('kept', JSON.stringify([{ folder: '/srv/shop', isCopy: false, problem: 'full' }]));
+  folder.writeFirstLine('keeper', '0 0 end');
+  folder.writeFirstLine(
+    'kept',
+    JSON.stringify([{ folder: '/srv/shop', isCopy: false, problem: 'full' }]),
+  );
   expect(await command(state, '--forget').result).toEqual([
     1,
     expect.stringContaining('may have unsaved data in /srv/shop'),
@@ -50,7 +53,7 @@ it('follows the log across a rotation, and reports what it missed', async () => 
   const log = new OutputLog(folder.path);
   const append = (text) => log.append({ bytes: Buffer.from(text), stream: 'stdout' });
   const full = `${'x'.repeat(1023)}\n`.repeat(limits.runOutputBytesMax / 1024);
-  folder.write('keeper', `${process.pid} ${readProcess(process.pid).start} 1`);
+  folder.writeFirstLine('keeper', `${process.pid} ${readProcess(process.pid).start} 1`);
   try {
     const follower = readLog(folder, new AbortController().signal);
     const next = async () => String((await follower.next()).value);
@@ -64,6 +67,6 @@ it('follows the log across a rotation, and reports what it missed', async () => 
     const missing = full.length - lines.join('').length;
     expect(note).toMatch(`doozer: ${missing} bytes are missing here`);
   } finally {
-    folder.write('keeper', '');
+    folder.writeFirstLine('keeper', '');
   }
 });

@@ -105,7 +105,7 @@ describe('listing and walking by offset', () => {
       expect(hasItemAt(view, count, cursors)).toBe(false);
       // Allow two steps per item: the previous position and the item itself.
       expect(steps()).toBeLessThan(2.1 * count);
-      expect(cursors.size).toBeLessThanOrEqual(10_000);
+      expect(cursors.positionCount).toBeLessThanOrEqual(10_000);
     });
 
     test(`takes constant steps per item through ${what} with interleaved readers and near cached positions`, () => {
@@ -132,10 +132,10 @@ describe('listing and walking by offset', () => {
     for (let i = 0; i < 500; i++) {
       matchAt(view, glob(`/d/**${i}*`), 0, cursors);
       matchAt(view, glob(`/none/${i}*`), 0, cursors);
-      expect(cursors.size).toBeLessThanOrEqual(100);
+      expect(cursors.positionCount).toBeLessThanOrEqual(100);
     }
     for (let offset = 0; offset < 1000; offset++) matchAt(view, glob('/**'), offset, cursors);
-    expect(cursors.size).toBeLessThanOrEqual(100);
+    expect(cursors.positionCount).toBeLessThanOrEqual(100);
   });
 
   test('bounds the positions of one listing and stays correct after dropping checkpoints', () => {
@@ -146,7 +146,7 @@ describe('listing and walking by offset', () => {
       kind: 'name',
       name: names[139_999],
     });
-    expect(cursors.size).toBeLessThan(4200);
+    expect(cursors.positionCount).toBeLessThan(4200);
     for (const offset of [0, 63, 64, 65, 131_072, 131_071, 139_000, 139_998]) {
       expect(childAt(view, directory, offset, cursors)).toEqual({
         kind: 'name',

@@ -20,7 +20,7 @@ const createFile = (body: Uint8Array, created = 1, changed = 2, lease = 0): File
 
 const fileDigestHex = (at: string, file: File): string => {
   const sum = new DigestSum(zeroDigest);
-  sum.add(path(at), file);
+  sum.addFile(path(at), file);
   return digestHex(sum.sum);
 };
 
@@ -30,10 +30,10 @@ test('a digest sum is independent of order, and subtraction undoes addition', ()
     fc.property(fc.array(some), fc.array(some), (kept, passing) => {
       const [one, other] = [new DigestSum(zeroDigest), new DigestSum(zeroDigest)];
       const at = (n: number) => path(`/some/where/${n}`);
-      for (const { n, body } of passing) one.add(at(n), createFile(body));
-      for (const { n, body } of kept) one.add(at(n), createFile(body));
-      for (const { n, body } of passing) one.subtract(at(n), createFile(body));
-      for (const { n, body } of kept.toReversed()) other.add(at(n), createFile(body));
+      for (const { n, body } of passing) one.addFile(at(n), createFile(body));
+      for (const { n, body } of kept) one.addFile(at(n), createFile(body));
+      for (const { n, body } of passing) one.subtractFile(at(n), createFile(body));
+      for (const { n, body } of kept.toReversed()) other.addFile(at(n), createFile(body));
       expect(one.sum).toEqual(other.sum);
     }),
   );

@@ -44,7 +44,7 @@ describe('checkTree() detects violations', () => {
   });
   const counted = (at: string, count: number): TreeState => ({
     ...state,
-    directories: state.directories.withCount(path(at), count),
+    directories: state.directories.withChildCount(path(at), count),
   });
   const withBody = (at: string, body: string): TreeState => {
     const old = must(state.files.get(path(at)), 'a file');
@@ -66,7 +66,7 @@ describe('checkTree() detects violations', () => {
   function withDigest(broken: TreeState, claim: RegExp): TreeState {
     if (!String(claim).includes('T7')) return broken;
     const sum = new DigestSum(zeroDigest);
-    for (const [at, one] of broken.files.entries()) sum.add(at, one);
+    for (const [at, one] of broken.files.entries()) sum.addFile(at, one);
     return { ...broken, filesDigest: sum.sum };
   }
 });

@@ -156,7 +156,10 @@ test('reports an exhausted space and suggests an alternative', () => {
 
 test('limits the number of key spaces', () => {
   const driver = bootstrapped();
-  const directories = driver.state.directories.withCount(path('/ctl/keys'), limits.keySpacesMax);
+  const directories = driver.state.directories.withChildCount(
+    path('/ctl/keys'),
+    limits.keySpacesMax,
+  );
   const full = new Driver({ ...driver.state, directories }, false);
   expect(keys(full, 'orders')).toMatch(/has 10000 key spaces.*take one that is there/);
 });

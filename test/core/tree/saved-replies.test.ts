@@ -25,7 +25,7 @@ test('every version contains exactly the replies that were added, in any inserti
     const gone = from.replies.repliesBelow(ackedBelow);
     expect(gone).toHaveLength(from.seqs.length - kept.length);
     now = {
-      replies: from.replies.with(saved(seq, bytes), gone),
+      replies: from.replies.withAddedAndEvicted(saved(seq, bytes), gone),
       seqs: [...kept, seq].sort((a, b) => a - b),
     };
     all.push(now);

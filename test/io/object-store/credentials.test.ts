@@ -164,7 +164,9 @@ describe('credentials', () => {
     const [first] = await Promise.all([source.get(), source.get()]);
     expect(given).toBe(1);
     // The store reports that they have already expired.
-    expect(await Promise.all([source.renew(first!), source.renew(first!)])).toEqual([true, true]);
+    expect(
+      await Promise.all([source.renewAfterRejection(first!), source.renewAfterRejection(first!)]),
+    ).toEqual([true, true]);
     expect((await source.get()).secretAccessKey).toBe('SK2');
     expect(given).toBe(2);
   });

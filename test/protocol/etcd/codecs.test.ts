@@ -172,12 +172,19 @@ describe('JSON', () => {
     const body = utf8(`${objects[0]}\r\n${objects[1]}${objects[2]} `);
     for (let at = 0; at <= body.length; at++) {
       const splitter = new JsonSplitter();
-      const found = [...splitter.push(body.subarray(0, at)), ...splitter.push(body.subarray(at))];
+      const found = [
+        ...splitter.pushAndTakeObjects(body.subarray(0, at)),
+        ...splitter.pushAndTakeObjects(body.subarray(at)),
+      ];
       expect(found).toEqual(objects.map(utf8));
       expect(splitter.pendingBytes).toBe(0);
     }
-    expect(() => new JsonSplitter().push(utf8('[]'))).toThrow(invalid('JSON objects'));
-    expect(() => new JsonSplitter(4).push(utf8('{"a":'))).toThrow(invalid('too large'));
+    expect(() => new JsonSplitter().pushAndTakeObjects(utf8('[]'))).toThrow(
+      invalid('JSON objects'),
+    );
+    expect(() => new JsonSplitter(4).pushAndTakeObjects(utf8('{"a":'))).toThrow(
+      invalid('too large'),
+    );
   });
 });
 

@@ -113,7 +113,7 @@ export function writeDatabase(contents): Buffer {
 
 export function readDatabase(bytes: Uint8Array) {
   const read = (at, length) => bytes.subarray(at, at + length);
-  const summary = new EtcdSnapshotReader({ size: bytes.length, read }).scan();
+  const summary = new EtcdSnapshotReader({ size: bytes.length, read }).readSummary();
   return { ...summary, keys: [...summary.keys()] };
 }
 

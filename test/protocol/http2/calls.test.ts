@@ -155,7 +155,7 @@ describe('a call', () => {
     expect(output).toEqual([expect.stringContaining(`END 1 ${ok} grpc-status=${status} `)]);
     expect(client.calls.map(({ events }) => events)).toEqual([['<cancel>'], ['a']]);
     client.calls[0].stream.end(1);
-    expect(client.connection).toMatchObject({ streamCount: 1, partialBytes: 0 });
+    expect(client.connection).toMatchObject({ streamCount: 1, bufferedInputBytes: 0 });
   });
 });
 
@@ -182,7 +182,7 @@ describe('input', () => {
       for (const chunk of chunks) client.send(chunk);
       return [
         client.calls.map(({ events }) => events),
-        client.connection.partialBytes,
+        client.connection.bufferedInputBytes,
         client.read(),
       ];
     }
@@ -203,9 +203,15 @@ describe('input', () => {
     const client = connect();
     const bytes = message(Buffer.alloc(limits.grpcMessageBytesMax, 'abc'));
     client.send(headers(1), data(1, bytes.subarray(0, 100)));
-    expect(client.connection).toMatchObject({ partialBytes: 400, completedInputCount: 1 });
+    expect(client.connection).toMatchObject({
+      bufferedInputBytes: 400,
+      completedMessageAndHeaderCount: 1,
+    });
     client.send(data(1, bytes.subarray(100)));
-    expect(client.connection).toMatchObject({ partialBytes: 0, completedInputCount: 2 });
+    expect(client.connection).toMatchObject({
+      bufferedInputBytes: 0,
+      completedMessageAndHeaderCount: 2,
+    });
     expect(client.calls[0].events[0] === bytes.toString('latin1', 5)).toBe(true);
   });
 
@@ -230,7 +236,7 @@ describe('input', () => {
     const client = connect({ onOpen: ({ stream }) => stream.pause() });
     const window = message(Buffer.alloc(limits.http2StreamWindowBytes - 5));
     expect(client.exchange(headers(1), headers(3), data(1, window), data(3, window))).toEqual([]);
-    expect(client.connection.partialBytes).toBe(2 * window.length);
+    expect(client.connection.bufferedInputBytes).toBe(2 * window.length);
     expect(client.exchange(frame(DATA, PADDED, 3, 0))).toEqual(['RST 3 FLOW_CONTROL_ERROR']);
     client.calls[0].stream.resume();
     expect(client.read()).toEqual([`WINDOW 1 ${window.length}`]);

@@ -111,7 +111,7 @@ describe.each(Object.entries(connectionErrors))('the connection ends with %s', (
     expect(client.connection).toMatchObject({
       isFinished: true,
       error: expect.any(String),
-      partialBytes: 0,
+      bufferedInputBytes: 0,
       unsentBytes: 0,
     });
     expect(client.exchange(ping)).toEqual([]);

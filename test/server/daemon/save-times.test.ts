@@ -12,7 +12,7 @@ function disk() {
       });
     }
   };
-  return { clock, times, save, isSlow: () => times.sustainedMs() >= limits.slowSyncMs };
+  return { clock, times, save, isSlow: () => times.sustainedWriteMs() >= limits.slowSyncMs };
 }
 
 test('the disk is not reported as slow after a single slow sync on an idle node', async () => {

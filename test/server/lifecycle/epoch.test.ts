@@ -84,7 +84,7 @@ const payloads = (of: Membership): EntryPayload[] => {
 async function createDataDirectory(of: Membership): Promise<MemoryDisk> {
   const disk = memoryDisk();
   const wal = await openWal({ disk, logger: recordingLogger(), options: small });
-  await wal.createIdentity({ ...identity, lineage });
+  await wal.initialiseDirectory({ ...identity, lineage });
   await wal.recover();
   const entries = payloads(of).map((payload, i) => ({
     index: logIndex(i + 1),

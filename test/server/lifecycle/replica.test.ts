@@ -350,7 +350,9 @@ describe('a replica', () => {
       .disk.directoryTree.restoreCopy(
         replica.disk.directoryTree.copyAfterPowerCut(replica.disk.prng, 'all kept'),
       );
-    const startLaterSpy = vi.spyOn(scripted.cluster, 'startLater').mockImplementation(() => {});
+    const startLaterSpy = vi
+      .spyOn(scripted.cluster, 'startMachineLater')
+      .mockImplementation(() => {});
     scripted.start('C');
     await scripted.until(() => startLaterSpy.mock.calls.length > 0);
     expect(scripted.machine('C').isUp).toBe(false);

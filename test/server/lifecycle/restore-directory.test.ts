@@ -75,7 +75,7 @@ test('a restore ignores hidden files, such as those that file systems create', a
 test('a restore into the data directory of a node that has not joined a cluster yet fails with advice to empty the directory', async () => {
   const disk = memoryDisk();
   const wal = await openWal({ disk, logger, options: small });
-  await wal.createIdentity(identity);
+  await wal.initialiseDirectory(identity);
   await wal.stop();
   await expect(restoreOn(disk)).rejects.toThrow(
     'not joined a cluster yet; empty it and run this command again',

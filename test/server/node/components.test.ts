@@ -197,7 +197,7 @@ test('cluster time continues from the last timestamp in the log, advances only o
 test('accepts a forwarded batch once per sender, boot, term and batch number, in any order', () => {
   const forwards = new ForwardTracker();
   const classify = (from: NodeId, boot: number, batch: number, inTerm = 3) =>
-    forwards.classify(from, bootNumber(boot), {
+    forwards.recordAndClassify(from, bootNumber(boot), {
       kind: 'forward',
       term: term(inTerm),
       batch,
@@ -223,11 +223,16 @@ test('accepts a forwarded batch once per sender, boot, term and batch number, in
 test('remembers recently forwarded batches with their rejections, and never accepts an old one again', () => {
   const forwards = new ForwardTracker();
   const classify = (batch: number) =>
-    forwards.classify(a, bootNumber(1), { kind: 'forward', term: term(3), batch, commands: [] });
+    forwards.recordAndClassify(a, bootNumber(1), {
+      kind: 'forward',
+      term: term(3),
+      batch,
+      commands: [],
+    });
   const seen = new Set();
   for (let batch = 1; batch <= 50_000; batch++) {
     classify(batch);
-    forwards.refused({ from: a, term: term(3), batch }, 'overloaded');
+    forwards.recordRefusal({ from: a, term: term(3), batch }, 'overloaded');
     if (batch > 8192) seen.add(JSON.stringify([classify(batch - 8191), classify(batch - 8192)]));
   }
   expect([...seen]).toEqual([JSON.stringify([{ refused: 'overloaded' }, 'repeat'])]);
@@ -356,8 +361,8 @@ test('keeps dialling a removed member briefly, so that it learns of its removal'
   peers.setMembers(new Map([[a, 'a:1']]), 100);
   expect(dialled).toEqual(['b:1']);
   expect(peers.isPeer(b)).toBe(false);
-  peers.expire(1000);
+  peers.expireRemovedMembers(1000);
   expect(dialled).toEqual(['b:1']);
-  peers.expire(1100);
+  peers.expireRemovedMembers(1100);
   expect(dialled).toEqual([]);
 });

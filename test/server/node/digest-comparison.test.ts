@@ -214,14 +214,14 @@ test('ignores digests of non-members, and relayed digests of this node', () => {
 test('a follower sends only its own digests, once per comparison round to each peer', () => {
   const { digests, beat } = digestsOfB();
   digests.onMessage(sent(1, 7, 'A 64/0:x', 'C 64/0:x'));
-  const message = digests.messageFor(idOf('A'));
+  const message = digests.takeMessageFor(idOf('A'));
   expect(message?.kind === 'digest' && message.claims.map(({ node }) => letterOf(node))).toEqual([
     'B',
   ]);
-  expect(digests.messageFor(idOf('A'))).toBeNull();
+  expect(digests.takeMessageFor(idOf('A'))).toBeNull();
   expect(beat(500)).toBe(false);
-  expect(digests.messageFor(idOf('A'))).toBeNull();
+  expect(digests.takeMessageFor(idOf('A'))).toBeNull();
   beat(2000);
-  expect(digests.messageFor(idOf('A'))).not.toBeNull();
-  expect(digests.messageFor(idOf('D'))).toBeNull();
+  expect(digests.takeMessageFor(idOf('A'))).not.toBeNull();
+  expect(digests.takeMessageFor(idOf('D'))).toBeNull();
 });

@@ -14,7 +14,7 @@ class FakeDisk implements DiskMaintenance {
   rotten: (through: LogIndex) => void = () => {};
 
   readonly isFull = (): boolean => this.room.isFull;
-  readonly checkSpace = async (): Promise<DiskSpace> => {
+  readonly checkSpaceAndRefillReserve = async (): Promise<DiskSpace> => {
     if (this.failure !== null) throw this.failure;
     return this.room;
   };

@@ -15,7 +15,10 @@ test('detecting an outdated data directory a second time does not reset the isUn
     confirmation.markDataOutdated(isOverruled),
   );
   expect(isNew).toEqual([true, false, false]);
-  expect([confirmation.isUnconfirmed, confirmation.isOverruled]).toEqual([true, true]);
+  expect([confirmation.isUnconfirmed, confirmation.wereCommittedEntriesDiscarded]).toEqual([
+    true,
+    true,
+  ]);
 });
 
 test('N6: the boot history refuses to save a heartbeat count lower than the saved one', async () => {
@@ -26,8 +29,8 @@ test('N6: the boot history refuses to save a heartbeat count lower than the save
     save: expect.unreachable,
   };
   const history = new BootHistory(store as never, (error) => errors.push(error));
-  history.tick(0, true, () => {});
-  history.tick(limits.startHeartbeatMs, true, () => {});
+  history.saveHeartbeatIfDue(0, true, () => {});
+  history.saveHeartbeatIfDue(limits.startHeartbeatMs, true, () => {});
   start.beats = 5;
   await history.stop();
   expect(String(errors)).toContain('N6: ');

@@ -240,7 +240,7 @@ test('thousands of leases that expire together are not checked repeatedly', () =
   // A new leader yields instead of queueing all leases at once.
   expect(later).toHaveLength(1);
   for (const then of later) then();
-  for (nowMs = 2000; nowMs < 4000; nowMs += 50) leases.expire();
+  for (nowMs = 2000; nowMs < 4000; nowMs += 50) leases.proposeExpiriesAndDeadlines();
   expect(ended).toBeGreaterThan(0);
   expect(lookups).toBeLessThan(all.length);
 });

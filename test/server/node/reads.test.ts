@@ -36,7 +36,7 @@ test('queued reads share one barrier, and a later read never joins an earlier ba
   harness.add('c');
   harness.reads.onBarrierResult(first, logIndex(5));
   expect(harness.applied(5)).toEqual(['a', 'b']);
-  expect(harness.reads.hasWaiting).toBe(true);
+  expect(harness.reads.needsBarrier).toBe(true);
   const second = harness.reads.startBarrier();
   expect(second).not.toBe(first);
   harness.reads.onBarrierResult(first, logIndex(1));
@@ -73,7 +73,7 @@ test('a failed barrier is retried under a new reference', () => {
   harness.add('a');
   const first = harness.reads.startBarrier();
   harness.reads.onBarrierResult(first, null);
-  expect(harness.reads.hasWaiting).toBe(true);
+  expect(harness.reads.needsBarrier).toBe(true);
   const second = harness.reads.startBarrier();
   harness.reads.onBarrierResult(first, noIndex);
   expect(harness.applied(9)).toEqual([]);
@@ -130,5 +130,5 @@ test('a read that is added from a callback waits for a new barrier', () => {
   reads.onBarrierResult(reads.startBarrier(), logIndex(1));
   reads.onApplied(logIndex(1), view);
   expect(answers).toBe(1);
-  expect(reads.hasWaiting).toBe(true);
+  expect(reads.needsBarrier).toBe(true);
 });

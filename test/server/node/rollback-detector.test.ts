@@ -62,10 +62,10 @@ test('tells a node on an outdated data directory whether the original node is st
   const { starts } = started();
   const isElsewhere = () => decodeStartsReport(starts.encodeReport(peer, false)).isElsewhere;
   expect(deliverReport(starts, peer, 'M')).toBe(null);
-  starts.acceptsFrames(peer);
+  starts.recordAndAdmitFrame(peer);
   expect(deliverReport(starts, peer, 'N')).toContain('outdated copy');
   expect(isElsewhere()).toBe(false);
-  starts.acceptsFrames(peer);
+  starts.recordAndAdmitFrame(peer);
   expect(isElsewhere()).toBe(true);
 });
 
@@ -83,11 +83,11 @@ test('a sole voter stays inactive while a spare is connected to another node wit
   const membership = { ...sole, learners: [peer], addresses };
   const { starts } = started(undefined, membership);
   deliverReport(starts, peer, 'M', { isElsewhere: true });
-  starts.tick(1);
-  starts.tick(3000);
+  starts.heartbeatAndTryActivate(1);
+  starts.heartbeatAndTryActivate(3000);
   expect(starts.mayParticipate).toBe(false);
   deliverReport(starts, peer, 'M');
-  starts.tick(3001);
+  starts.heartbeatAndTryActivate(3001);
   expect(starts.mayParticipate).toBe(true);
 });
 
@@ -97,14 +97,14 @@ test('a startup confirmation from a peer counts only while that peer stays conne
   const addresses = new Map(voters.map((id) => [id, `${id[0]}:1`]));
   const { starts } = started(undefined, { ...emptyMembership, voters, addresses });
   deliverReport(starts, peer, 'M');
-  starts.tick(1);
+  starts.heartbeatAndTryActivate(1);
   starts.onPeerDisconnected(peer);
-  starts.tick(60_000);
+  starts.heartbeatAndTryActivate(60_000);
   expect(starts.mayParticipate).toBe(false);
   expect(starts.awaitedConfirmers).toContain(peer);
   deliverReport(starts, peer, 'M');
-  starts.tick(60_001);
-  starts.tick(120_000);
+  starts.heartbeatAndTryActivate(60_001);
+  starts.heartbeatAndTryActivate(120_000);
   expect(starts.mayParticipate).toBe(true);
 });
 
@@ -119,7 +119,7 @@ test('asks connected peers for their boot histories again, since new voters may 
   const { starts } = started(undefined, among([self, peer, c, d]));
   deliverReport(starts, peer, 'M');
   deliverReport(starts, e, 'M');
-  starts.tick(1);
+  starts.heartbeatAndTryActivate(1);
   expect([1, 60_000, 60_001].map((nowMs) => starts.shouldQueryAgain(nowMs))).toEqual([
     false,
     true,
@@ -128,9 +128,9 @@ test('asks connected peers for their boot histories again, since new voters may 
   expect(starts.mayParticipate).toBe(false);
   const membershipAt = { index: 9, term: 1 };
   deliverReport(starts, peer, 'M', { membership: among([self, peer, d, e]), membershipAt });
-  starts.tick(60_002);
+  starts.heartbeatAndTryActivate(60_002);
   expect(starts.shouldQueryAgain(120_000)).toBe(false);
-  starts.tick(120_000);
+  starts.heartbeatAndTryActivate(120_000);
   expect(starts.mayParticipate).toBe(true);
 });
 
@@ -148,7 +148,7 @@ test('when two nodes with the same id both wait for startup confirmation, exactl
     const waitingElsewhere = other === null ? null : start(other);
     for (; clock.ms < 60_000; clock.ms += 1000) {
       deliverReport(starts, peer, 'M', { isElsewhere: true, waitingElsewhere });
-      starts.tick(clock.ms + 1);
+      starts.heartbeatAndTryActivate(clock.ms + 1);
     }
     return hasYielded;
   };
@@ -167,7 +167,7 @@ test('a new node gives up its id to the node whose data directory it copied, but
     const { starts } = started(olderCopy, emptyMembership, () => clock.ms, term);
     for (; clock.ms < 20_000; clock.ms += 1000) {
       deliverReport(starts, peer, 'M', { isElsewhere: true });
-      starts.tick(clock.ms + 1);
+      starts.heartbeatAndTryActivate(clock.ms + 1);
     }
     return plan;
   };
@@ -227,7 +227,7 @@ test('treats the confirmation of a peer that may have lost data as unreliable, s
   const unsure = (isInDoubt) => {
     const { starts } = started(undefined, two, () => 0);
     deliverReport(starts, peer, 'M', { membership: two, isInDoubt });
-    return starts.tick(1);
+    return starts.heartbeatAndTryActivate(1);
   };
   expect(unsure(false)).toBe(0);
   expect(unsure(true)).toBe(1);
@@ -237,13 +237,13 @@ test('reports only the heartbeat count that is saved on disk, since a higher cou
   const { disk, starts } = started();
   const reportedBeats = () =>
     decodeStartsReport(starts.encodeReport(peer, false)).own.at(-1)?.beats;
-  starts.tick(1);
-  starts.tick(20_000);
+  starts.heartbeatAndTryActivate(1);
+  starts.heartbeatAndTryActivate(20_000);
   expect(reportedBeats()).toBe(0);
   await saved();
   expect(reportedBeats()).toBe(1);
   disk.isFull = true;
-  starts.tick(40_000);
+  starts.heartbeatAndTryActivate(40_000);
   await saved();
   expect(reportedBeats()).toBe(1);
 });
@@ -254,7 +254,7 @@ test('does not record the start of a node on a copied data directory that connec
   deliverReport(starts, peer, 'M');
   deliverReport(starts, peer, 'L', { own: [start('M'), start('L')], isWaiting: true });
   expect(known()).toBe('M');
-  starts.acceptsFrames(peer);
+  starts.recordAndAdmitFrame(peer);
   expect(known()).toBe('L');
 });
 

@@ -127,9 +127,9 @@ function installed(receiver: SnapshotReceiver): TreeState | null {
   const input = receiver.takeRaftInput();
   const { state } =
     input?.kind === 'message' && input.message.kind === 'snapshot'
-      ? receiver.install(input.message.meta.index)
+      ? receiver.claimForInstall(input.message.meta.index)
       : { state: null };
-  receiver.discardPassedSnapshot();
+  receiver.discardIfPassedToCore();
   return state;
 }
 
@@ -267,10 +267,10 @@ test('aborts a transfer whose sender is gone', async () => {
   const { stage: harness, receiver } = await stalledTransfer(big(60));
   void harness.sender.stop();
   await harness.clock.advance(9000);
-  receiver.expire(harness.clock.now());
+  receiver.discardIfStalled(harness.clock.now());
   expect(receiver.isActive).toBe(true);
   await harness.clock.advance(2000);
-  receiver.expire(harness.clock.now());
+  receiver.discardIfStalled(harness.clock.now());
   await harness.clock.quiet();
   expect(receiver.isActive).toBe(false);
 });

@@ -59,7 +59,7 @@ function createWriter({
       },
       snapshotStore: { begin },
       snapshotSender: {
-        oldestNeededSnapshot: () => pin && { index: pin, bytes: fedEntries * bytesEach },
+        logRetentionForFollowers: () => pin && { index: pin, bytes: fedEntries * bytesEach },
       },
       snapshotReceiver,
       options: { snapshotEveryBytes: 26 * bytesEach, logKeptBytes: entriesKept * bytesEach },
@@ -68,7 +68,7 @@ function createWriter({
   );
   writer.onCommitted(Array.from({ length: 200 }, (_, i) => entry(i + 1, 1)));
   const written = async () => {
-    writer.write();
+    writer.startWrite();
     await clock.quiet();
     return compacted[0];
   };

@@ -127,7 +127,7 @@ test('batches forwarded to a stalled leader are resent with backoff, and its que
   const before = new WritesHarness(follower, 1);
   before.forward('x'.repeat(1000));
   let nowMs = 0;
-  for (; nowMs < 4900; nowMs += 50) before.writes.expire(nowMs, inTerm);
+  for (; nowMs < 4900; nowMs += 50) before.writes.expireAndResend(nowMs, inTerm);
   expect(before.sent.length).toBe(4);
 
   const lead = new WritesHarness(leader, 1);

@@ -175,7 +175,7 @@ test.each(cases)(
       try {
         await reopened.readRejoinNote();
         if (reopened.identity === null) {
-          await reopened.createIdentity({ nodeId: other, lineage: null, clusterName: 'test' });
+          await reopened.initialiseDirectory({ nodeId: other, lineage: null, clusterName: 'test' });
         }
         await reopened.recover();
       } finally {

@@ -22,7 +22,7 @@ it.each(['state', 'starts', 'replica'])(
 it('recognises its own state file without an identity when the first slot is corrupt', async () => {
   const disk = memoryDisk();
   const first = await open(disk);
-  await first.createIdentity(identity);
+  await first.initialiseDirectory(identity);
   await first.stop();
   await disk.remove(dataDirNames.identity);
   await overwrite(disk, 'state', utf8('d{'));

@@ -45,7 +45,7 @@ class FillableDisk {
 async function openOn(disk: Disk, logger = recordingLogger()): Promise<Wal> {
   const options = { ...small, reserveBytes: 32 * 1024 };
   const wal = await openWal({ disk, logger, options });
-  if (wal.identity === null) await wal.createIdentity(identity);
+  if (wal.identity === null) await wal.initialiseDirectory(identity);
   await wal.recover();
   // Wait until the second segment is prepared.
   for (let i = 0; i < 8; i++) await nextLoopIteration();
@@ -67,7 +67,7 @@ async function append(wal: Wal, from: number, to: number): Promise<void> {
 async function checkIsFull(wal: Wal, times = 1): Promise<boolean> {
   let isFull = false;
   for (let i = 0; i < times; i++)
-    isFull = (await wal.log.diskMaintenance?.checkSpace())?.isFull ?? false;
+    isFull = (await wal.log.diskMaintenance?.checkSpaceAndRefillReserve())?.isFull ?? false;
   return isFull;
 }
 
@@ -129,7 +129,7 @@ describe('a full disk', () => {
     // The failure is permanent and nothing is retried.
     const before = fillable.memory.paths();
     await expect(append(wal, index, index)).rejects.toBe(failure);
-    await expect(wal.log.diskMaintenance?.checkSpace()).rejects.toBe(failure);
+    await expect(wal.log.diskMaintenance?.checkSpaceAndRefillReserve()).rejects.toBe(failure);
     expect(fillable.memory.paths()).toEqual(before);
     await wal.stop();
     fillable.clear();
@@ -150,7 +150,7 @@ describe('a full disk', () => {
     const { memory } = fillable;
     const options = { ...small, reserveBytes: 32 * 1024, readableBytes: 1024 * 1024 };
     const wal = await openWal({ disk: fillable.disk, logger: recordingLogger(), options });
-    await wal.createIdentity(identity);
+    await wal.initialiseDirectory(identity);
     await wal.recover();
     await append(wal, 1, 30);
     await writeSnapshot(wal.snapshots, metaAt(30, 1), utf8('s'));
@@ -221,9 +221,9 @@ describe('a full disk', () => {
     };
     await append(wal, 1, 6);
     for (let i = 0; i < 4; i++) await nextLoopIteration();
-    await expect(wal.log.diskMaintenance?.checkSpace()).rejects.toThrow('EIO');
+    await expect(wal.log.diskMaintenance?.checkSpaceAndRefillReserve()).rejects.toThrow('EIO');
     const seen = tried;
-    await expect(wal.log.diskMaintenance?.checkSpace()).rejects.toThrow('EIO');
+    await expect(wal.log.diskMaintenance?.checkSpaceAndRefillReserve()).rejects.toThrow('EIO');
     expect(tried).toBe(seen);
     await wal.stop();
   });

@@ -34,7 +34,7 @@ function toHexLines(bytes: Uint8Array): string {
 async function writeSampleLog(): Promise<{ disk: MemoryDisk; wal: Wal }> {
   const disk = memoryDisk();
   const wal = await open(disk, small);
-  await wal.createIdentity(identity);
+  await wal.initialiseDirectory(identity);
   await wal.updateIdentity({ lineage });
   await wal.recover();
   await wal.log.save(

@@ -52,7 +52,7 @@ class LogFixture {
   async open(): Promise<void> {
     const options = { ...small, readableBytes: this.readableBytes };
     this.wal = await openWal({ disk: this.disk, logger: recordingLogger(), options });
-    if (this.wal.identity === null) await this.wal.createIdentity(identity);
+    if (this.wal.identity === null) await this.wal.initialiseDirectory(identity);
     const { entries, snapshot } = await this.wal.recover();
     this.entries.length = snapshot.index;
     this.entries.push(...entries);
@@ -195,10 +195,10 @@ describe('reading the log', () => {
     await fixture.compact(60);
     const before = fixture.segments().length;
     fixture.freeBytes = 10 * small.segmentBytes;
-    await fixture.wal.log.diskMaintenance?.checkSpace();
+    await fixture.wal.log.diskMaintenance?.checkSpaceAndRefillReserve();
     expect(fixture.segments().length).toBeLessThan(before);
     fixture.freeBytes = null;
-    await fixture.wal.log.diskMaintenance?.checkSpace();
+    await fixture.wal.log.diskMaintenance?.checkSpaceAndRefillReserve();
     expect(fixture.segments().length).toBeGreaterThan(1);
     expect(await fixture.wal.log.diskMaintenance?.releaseReservedSpace()).toBe(true);
     expect(fixture.segments()).toHaveLength(1);
@@ -289,7 +289,7 @@ describe('reading the log', () => {
     };
     const openLong = async () => {
       long.wal = await openWal({ disk: counted, logger: recordingLogger(), options });
-      if (long.wal.identity === null) await long.wal.createIdentity(identity);
+      if (long.wal.identity === null) await long.wal.initialiseDirectory(identity);
       await long.wal.recover();
     };
     await openLong();

@@ -106,7 +106,7 @@ class WalScenario {
     const output = await this.#recorded(d, async () => {
       const wal = await open(this.#disk, sizes, this.#logger);
       if (wal.identity === null) {
-        await wal.createIdentity(identity);
+        await wal.initialiseDirectory(identity);
         result.push('made a new node');
       }
       const recovered = await wal.recover();

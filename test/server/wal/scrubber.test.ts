@@ -39,7 +39,7 @@ class ScrubFixture {
     };
     const { disk, clock } = this;
     this.wal = await openWal({ disk, logger, clock, options: this.#options });
-    await this.wal.createIdentity(identity);
+    await this.wal.initialiseDirectory(identity);
     await this.wal.recover();
     const entries = [1, 2, 3, 4].map((i) => entry(i, 1, 'x'.repeat(3000)));
     await this.wal.log.save(persist({ hardState: makeHardState(1), entries }));

@@ -115,7 +115,7 @@ export async function open(
 /** Creates a node's data directory and recovers it. */
 export async function createWal(disk: Disk, options: Partial<typeof small> = small): Promise<Wal> {
   const wal = await open(disk, options);
-  await wal.createIdentity(identity);
+  await wal.initialiseDirectory(identity);
   await wal.recover();
   return wal;
 }

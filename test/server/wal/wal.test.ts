@@ -55,7 +55,7 @@ describe('the identity', () => {
     const disk = memoryDisk();
     const wal = await open(disk);
     expect(wal.identity).toBeNull();
-    await wal.createIdentity(identity);
+    await wal.initialiseDirectory(identity);
     disk.crash(allLost);
     const reopened = await open(disk);
     expect(reopened.identity).toEqual(identity);
@@ -71,7 +71,7 @@ describe('the identity', () => {
     await disk.remove('node');
     const unknown = await open(disk);
     expect(unknown.identity).toBeNull();
-    await expect(unknown.createIdentity(identity)).rejects.toMatchObject({
+    await expect(unknown.initialiseDirectory(identity)).rejects.toMatchObject({
       code: 'ERR_DISK_CORRUPT',
     });
     expect(disk.paths()).toContain('log/00000001.seg');
@@ -81,7 +81,7 @@ describe('the identity', () => {
     const [mine, theirs] = [memoryDisk(), memoryDisk()];
     await (await createWal(mine)).stop();
     const wal = await open(theirs);
-    await wal.createIdentity({ ...identity, nodeId: other });
+    await wal.initialiseDirectory({ ...identity, nodeId: other });
     await wal.stop();
     const move = async (path: string) => {
       const file = must(await mine.open(path, 'write'), 'the file exists');
@@ -98,7 +98,7 @@ describe('the identity', () => {
   test("moves another node's snapshot aside and recovers from the log", async () => {
     const theirs = memoryDisk();
     const wal = await open(theirs);
-    await wal.createIdentity({ ...identity, nodeId: other });
+    await wal.initialiseDirectory({ ...identity, nodeId: other });
     await wal.recover();
     await wal.log.save(persist({ hardState: makeHardState(1), entries: [entry(1, 1, 'theirs')] }));
     await writeSnapshot(wal.snapshots, metaAt(1, 1), utf8('theirs'));
@@ -152,7 +152,7 @@ describe('a removed node', () => {
       const recovered = must(await reopened.readRejoinNote(), 'the note survives');
       expect([null, me]).toContain(reopened.identity?.nodeId ?? null);
       await reopened.moveDataAside();
-      await reopened.createIdentity({
+      await reopened.initialiseDirectory({
         ...identity,
         nodeId: recovered.nodeId,
         lineage: recovered.lineage,
@@ -170,7 +170,7 @@ describe('a removed node', () => {
     const { disk, wal } = await createMemoryWal();
     await wal.moveDataAside();
     await disk.makeDirectory('aside/2/log');
-    await wal.createIdentity(identity);
+    await wal.initialiseDirectory(identity);
     await wal.moveDataAside();
     expect(disk.paths()).toContain('aside/3/log/00000001.seg');
   });
@@ -181,7 +181,7 @@ describe('a removed node', () => {
       await wal.moveDataAside();
       expect(wal.identity).toBeNull();
       expect(disk.paths()).toContain(`aside/${n}/node`);
-      await wal.createIdentity(identity);
+      await wal.initialiseDirectory(identity);
       expect((await wal.recover()).bootNumber).toBe(1);
     }
   });
@@ -302,7 +302,7 @@ describe('the log', () => {
     // A client stores a copy of a WAL as a value, and the power fails during the save.
     const other = memoryDisk();
     const theirs = await open(other);
-    await theirs.createIdentity({ ...identity, lineage });
+    await theirs.initialiseDirectory({ ...identity, lineage });
     await theirs.recover();
     const value = { ...entry(1, 1, ''), kind: 'command' as const, bytes: stored };
     other.watch = (operation) => {

@@ -52,7 +52,7 @@ function* entriesOf({ address, files, valueBytes, tail }) {
 async function makeFolder(plan) {
   const disk = await openDisk(plan.folder);
   const wal = await openWal({ disk, checksum, logger: quiet });
-  await wal.createIdentity({ nodeId: node, lineage, clusterName: 'local' });
+  await wal.initialiseDirectory({ nodeId: node, lineage, clusterName: 'local' });
   await wal.recover();
   const log = wal.log;
   let state = emptyTree();

@@ -31,7 +31,7 @@ async function writeSeeds() {
   const disk = memoryDisk();
   const seeds = [];
   const wal = await open(disk);
-  await wal.createIdentity({ nodeId, lineage, clusterName: 'test', behaviourVersion: 3 });
+  await wal.initialiseDirectory({ nodeId, lineage, clusterName: 'test', behaviourVersion: 3 });
   await wal.recordBoot((await wal.recover()).bootNumber, 'AAAAAAAAAAAAAAAA');
   const save = (entries, more) => {
     const { index, term } = entries.at(-1) ?? more.snapshot;

@@ -30,8 +30,8 @@ export const client = [
     file: 'src/client/data/watch.js',
     edits: [
       [
-        'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advance(reply.progress + 1);',
-        'this.#advance(reply.progress + 1);\n            for (const event of reply.events)\n                this.#onEvent(event);',
+        'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advanceNextRevision(reply.progress + 1);',
+        'this.#advanceNextRevision(reply.progress + 1);\n            for (const event of reply.events)\n                this.#onEvent(event);',
       ],
     ],
   },

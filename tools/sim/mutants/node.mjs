@@ -101,14 +101,19 @@ export const node = [
     file: 'src/server/node/loop.js',
     edits: [
       [
-        'if (snapshotWriter.isDue)\n            snapshotWriter.write();',
-        'if (snapshotWriter.isDue)\n            snapshotWriter.write();\n        snapshotWriter.before = state;',
+        'if (snapshotWriter.isDue)\n            snapshotWriter.startWrite();',
+        'if (snapshotWriter.isDue)\n            snapshotWriter.startWrite();\n        snapshotWriter.before = state;',
       ],
     ],
     also: [
       {
         file: 'src/server/node/snapshots/writer.js',
-        edits: [['this.#write(applier.state, ', 'this.#write(this.before ?? applier.state, ']],
+        edits: [
+          [
+            'this.#writeAndCompactLog(applier.state, ',
+            'this.#writeAndCompactLog(this.before ?? applier.state, ',
+          ],
+        ],
       },
     ],
   },
@@ -150,8 +155,8 @@ export const node = [
     file: 'src/server/node/reads/reads.js',
     edits: [
       [
-        'this.#waiting.push({ waiter, deadlineMs });',
-        'const pendingRead = [...this.#inFlight.values()].at(-1);\n        (pendingRead ?? this.#waiting).push({ waiter, deadlineMs });',
+        'this.#awaitingBarrier.push({ waiter, deadlineMs });',
+        'const pendingRead = [...this.#barriersInFlight.values()].at(-1);\n        (pendingRead ?? this.#awaitingBarrier).push({ waiter, deadlineMs });',
       ],
     ],
   },

@@ -63,7 +63,7 @@ export const recipes = [
     id: 'age-of-what-waited',
     bug: 'a stalled node treats messages queued during the stall as fresh',
     file: 'src/server/node/loop.js',
-    edits: [['nowMs, liveness.readThroughMs', 'nowMs, nowMs']],
+    edits: [['nowMs, liveness.messagesReadThroughMs', 'nowMs, nowMs']],
   },
   {
     id: 'age-of-a-leader-is-none',

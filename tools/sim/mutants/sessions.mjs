@@ -244,8 +244,8 @@ export const sessions = [
     file: 'src/client/data/watch.js',
     edits: [
       [
-        'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advance(reply.progress + 1);',
-        'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advance(reply.progress + (reply.events.length > 1 ? 2 : 1));',
+        'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advanceNextRevision(reply.progress + 1);',
+        'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advanceNextRevision(reply.progress + (reply.events.length > 1 ? 2 : 1));',
       ],
     ],
   },

@@ -6,7 +6,10 @@ export const slowLinks = [
     bug: 'only complete messages keep a link open',
     file: 'src/server/peer/peer-link.js',
     edits: [
-      ['onProgress(direction) {\n        this.#hasReceived = true;', 'onProgress(direction) {'],
+      [
+        'onProgress(direction) {\n        this.#hasReceivedSinceCheck = true;',
+        'onProgress(direction) {',
+      ],
     ],
   },
   {

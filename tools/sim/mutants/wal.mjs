@@ -5,7 +5,12 @@ export const wal = [
     bug: 'entries are acknowledged without a sync',
     source: 'Jepsen NATS 2.12.1',
     file: 'src/server/wal/log.js',
-    edits: [['[this.#ringEntry]);\n        await this.#activeFile.sync();', '[this.#ringEntry]);']],
+    edits: [
+      [
+        '[this.#syncRingEntryBuffer]);\n        await this.#activeFile.sync();',
+        '[this.#syncRingEntryBuffer]);',
+      ],
+    ],
   },
   {
     id: 'no-ring',
@@ -14,7 +19,7 @@ export const wal = [
     file: 'src/server/wal/log.js',
     edits: [
       [
-        'if (!this.#isSoleVoter)\n            await this.#activeFile.write(slot, [this.#ringEntry]);',
+        'if (!this.#isSoleVoter)\n            await this.#activeFile.write(slot, [this.#syncRingEntryBuffer]);',
         '',
       ],
     ],
@@ -116,8 +121,8 @@ export const wal = [
     file: 'src/server/wal/log.js',
     edits: [
       [
-        '[this.#ringEntry]);\n        await this.#activeFile.sync();',
-        '[this.#ringEntry]);\n        await this.#activeFile.sync().catch(() => this.#activeFile.sync());',
+        '[this.#syncRingEntryBuffer]);\n        await this.#activeFile.sync();',
+        '[this.#syncRingEntryBuffer]);\n        await this.#activeFile.sync().catch(() => this.#activeFile.sync());',
       ],
     ],
   },
@@ -174,7 +179,7 @@ export const wal = [
     also: [
       {
         file: 'src/core/tree/snapshot/decoder.js',
-        edits: [['if (!sameBytes(encodeDigest(digest), this.#digest)) {', 'if (false) {']],
+        edits: [['if (!sameBytes(encodeDigest(digest), this.#expectedDigest)) {', 'if (false) {']],
       },
     ],
   },

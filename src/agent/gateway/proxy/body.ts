@@ -47,7 +47,7 @@ export class RequestBody {
   }
 
   /** Pauses the body after an instance failed, until the next `sendTo`. */
-  stop(): void {
+  detachSocket(): void {
     this.#socket?.off('drain', this.#resume);
     this.#socket = null;
     if (!this.#isComplete) this.#deps.source.pause();
@@ -105,7 +105,7 @@ export class RequestBody {
       );
       socket.write(`0\r\n${lines.join('')}\r\n`, 'latin1');
     }
-    this.stop();
+    this.detachSocket();
     onSent();
   }
 }

@@ -61,9 +61,9 @@ export class Exchange implements ConnectionUser {
   #responseProgress: 'nothing' | 'head' | 'all' = 'nothing';
   #waitingSinceMs: number | null = null;
   #cancelWait: (() => void) | null = null;
-  #timer: NodeJS.Timeout | undefined;
+  #connectOrResponseTimer: NodeJS.Timeout | undefined;
   /** An instance has already received the request, so the current attempt is the last retry. */
-  #isRetry = false;
+  #isLastRetry = false;
   /** The previous attempt failed, perhaps because a pooled connection was closing. */
   #needsNewConnection = false;
   /** Completes an upgrade that the instance accepted before the end of the request body. */
@@ -99,7 +99,7 @@ export class Exchange implements ConnectionUser {
   /** Called when the response has been sent or the client has disconnected. */
   close(): void {
     this.#cancelWait?.();
-    if (this.#responseProgress !== 'all') this.#runCatching(this.#abort);
+    if (this.#responseProgress !== 'all') this.#runCatching(this.#abortAttempt);
   }
 
   /** Runs a method so that its exception fails only this request. */
@@ -115,7 +115,7 @@ export class Exchange implements ConnectionUser {
     const { errors, response } = this.#deps;
     errors.report('proxy', error, 'exchange');
     this.#cancelWait?.();
-    this.#abort();
+    this.#abortAttempt();
     if (response.headersSent || response.statusCode === 101) return this.#relay.abort();
     response.shouldKeepAlive = false;
     this.#reject(500, 'Internal error in the gateway. The service may have processed the request.');
@@ -143,7 +143,8 @@ export class Exchange implements ConnectionUser {
 
   #connectionNeed(): ConnectionNeed {
     if (this.#deps.upgrade !== null) return 'upgrade';
-    if (this.#isRetry || this.#needsNewConnection || !this.#deps.reusesConnections) return 'new';
+    if (this.#isLastRetry || this.#needsNewConnection || !this.#deps.reusesConnections)
+      return 'new';
     return this.#isRetryable && this.#deps.head.bodyFraming !== 'chunked' ? 'any' : 'recent';
   }
 
@@ -159,7 +160,7 @@ export class Exchange implements ConnectionUser {
     instance.startRequest();
     if (!this.#wasReused) {
       const fail = () => connection.socket.destroy(new Error('the connection attempt timed out'));
-      this.#timer = setTimeout(fail, this.#deps.timeouts.connectMs);
+      this.#connectOrResponseTimer = setTimeout(fail, this.#deps.timeouts.connectMs);
     } else if (this.#isRetryable && this.#body === null) this.onConnect();
     else {
       // Process pending input first: it may show that the instance has closed the connection, or
@@ -174,10 +175,10 @@ export class Exchange implements ConnectionUser {
     const { head, origin, request, reusesConnections, upgrade } = this.#deps;
     const [body, connection, instance] = [this.#body, this.#connection, this.#instance];
     if (connection === null || instance === null) return;
-    clearTimeout(this.#timer);
+    clearTimeout(this.#connectOrResponseTimer);
     // The instance may have deregistered while the gateway was connecting, and another program may
     // own its address now.
-    if (instance.isGone) return this.onFailure(new Error('the instance has left'));
+    if (instance.isDeregistered) return this.onFailure(new Error('the instance has left'));
     const { method = '' } = request;
     // HTTP/1.0 clients may omit Host, but instances require it.
     const authority = head.authority || instance.endpoint.address;
@@ -207,14 +208,17 @@ export class Exchange implements ConnectionUser {
     this.#completeUpgrade?.();
     if (this.#responseProgress !== 'nothing') return;
     // The response timeout starts only after the upload, which may take longer.
-    this.#timer = setTimeout(() => this.#runCatching(this.#onTimeout), timeouts.answerMs);
+    this.#connectOrResponseTimer = setTimeout(
+      () => this.#runCatching(this.#onTimeout),
+      timeouts.answerMs,
+    );
   }
 
   onFailure(error: Error): void {
     const { request, service, timeouts } = this.#deps;
     const [instance, wasReused] = [this.#instance, this.#wasReused];
     const wasSent = this.#requestProgress !== 'nothing';
-    this.#abort();
+    this.#abortAttempt();
     if (this.#responseProgress === 'all') return discardRemainingBody(request, timeouts.restMs);
     if (instance === null) return;
     if (this.#responseProgress === 'head') {
@@ -225,7 +229,7 @@ export class Exchange implements ConnectionUser {
     this.#relay.flush();
     // The instance may just have closed an idle pooled connection, which is not a fault.
     if (wasReused) this.#triedInstances.delete(instance);
-    else if (!instance.isGone) service.recordFailure(instance, !wasSent, error.message);
+    else if (!instance.isDeregistered) service.recordFailure(instance, !wasSent, error.message);
     if (!wasSent) return this.#tryNextInstance();
     if (!this.#canRetry() || !service.tryChargeRetry()) {
       const problem = error instanceof InvalidResponse ? invalidResponseText : 'did not respond';
@@ -233,19 +237,19 @@ export class Exchange implements ConnectionUser {
     }
     // A killed process closes its connections before its listening port, so the retry may reach it
     // again.
-    this.#isRetry = !wasReused;
+    this.#isLastRetry = !wasReused;
     this.#needsNewConnection = true;
     this.#tryNextInstance();
   }
 
   #canRetry(): boolean {
-    return this.#isRetryable && !this.#isRetry && (this.#body?.canReplay ?? true);
+    return this.#isRetryable && !this.#isLastRetry && (this.#body?.canReplay ?? true);
   }
 
   #onTimeout(): void {
     const { service, timeouts } = this.#deps;
     const instance = this.#instance;
-    this.#abort();
+    this.#abortAttempt();
     if (instance !== null) {
       service.recordFailure(instance, false, `no response within ${timeouts.answerMs} ms`);
     }
@@ -266,14 +270,14 @@ export class Exchange implements ConnectionUser {
         new InvalidResponse('it switched to a protocol that was not requested'),
       );
     }
-    clearTimeout(this.#timer);
+    clearTimeout(this.#connectOrResponseTimer);
     service.recordResponse(instance, status);
     if (status === 503 && fieldValue(rawHeaders, 'retry-after') === null && this.#canRetry()) {
       const other = service.pickInstance(this.#triedInstances);
       if (other !== null && service.tryChargeRetry()) {
-        this.#abort();
+        this.#abortAttempt();
         this.#relay.flush();
-        this.#isRetry = true;
+        this.#isLastRetry = true;
         return this.#connect(other);
       }
     }
@@ -285,7 +289,7 @@ export class Exchange implements ConnectionUser {
     if (status === 101) return;
     const cookie = status < 500 ? (stickySession?.cookieFor(instance) ?? null) : null;
     if (this.#relay.writeHead(answer, cookie)) return;
-    this.#abort();
+    this.#abortAttempt();
     this.#reject(502, 'The response has a transfer coding, which HTTP/1.0 does not support.');
   }
 
@@ -294,7 +298,7 @@ export class Exchange implements ConnectionUser {
     this.#relay.writeBody(bytes, start, end);
   }
 
-  onReadEnd(): void {
+  onPartialRead(): void {
     const full = this.#relay.flush();
     const connection = this.#connection;
     if (full === null || connection === null) return;
@@ -310,12 +314,12 @@ export class Exchange implements ConnectionUser {
     // Otherwise the connection is closed, or belongs to the pool again.
     if (!isUploading) this.#connection = null;
     this.#responseProgress = 'all';
-    service.recordCompletion();
+    service.creditRetryBudget();
     this.#releaseInstance();
     this.#relay.end(trailers);
     if (!isUploading) return;
     const stop = (): void => {
-      this.#abort();
+      this.#abortAttempt();
       // The client's next request may be queued behind this body.
       discardRemainingBody(request, timeouts.restMs);
     };
@@ -340,14 +344,14 @@ export class Exchange implements ConnectionUser {
   }
 
   #releaseInstance(): void {
-    clearTimeout(this.#timer);
+    clearTimeout(this.#connectOrResponseTimer);
     this.#instance?.endRequest();
     this.#instance = null;
   }
 
-  #abort(): void {
+  #abortAttempt(): void {
     this.#releaseInstance();
-    this.#body?.stop();
+    this.#body?.detachSocket();
     this.#connection?.destroy();
     this.#connection = null;
   }

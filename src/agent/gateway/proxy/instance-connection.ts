@@ -10,7 +10,7 @@ import {
 export type ConnectionUser = ResponseListener & {
   readonly onConnect: () => void;
   /** Called after each read that leaves the response incomplete. */
-  readonly onReadEnd: () => void;
+  readonly onPartialRead: () => void;
   readonly onEnd: (trailers: readonly string[]) => void;
   /** Hands over the socket after a 101 response. `first` contains the bytes after that response. */
   readonly onUpgrade: (response: InstanceResponse, socket: Socket, first: Buffer) => void;
@@ -134,7 +134,7 @@ export class InstanceConnection {
       if (parser === null) return this.#fail(new InvalidResponse('no response was expected'));
       const used = parser.push(bytes, length);
       if (this.#parser !== parser) return;
-      if (!parser.isDone) user?.onReadEnd();
+      if (!parser.isDone) user?.onPartialRead();
       else if (this.#response?.status !== 101) this.#onResponseEnd(parser, used === length);
       else this.#handOverUpgradedSocket(this.#response, Buffer.from(bytes.subarray(used, length)));
     } catch (error) {

@@ -22,9 +22,9 @@ export class ProxiedInstance {
   /** The number of requests in flight. */
   open = 0;
   /** The instance has been removed from its service, and only finishes the requests in flight. */
-  isGone = false;
+  isDeregistered = false;
   /** The total number of failures. */
-  failures = 0;
+  failureCount = 0;
   /** Moving average, from 0 to 1, of the share of its responses with status 429 or 5xx. */
   errorRate = 0;
   readonly #timeouts: ProxyTimeouts;
@@ -71,7 +71,7 @@ export class ProxiedInstance {
     this.#hasTrialRequest = false;
   }
 
-  recordStatus(status: number): void {
+  updateErrorRate(status: number): void {
     const sample = status >= 500 || status === 429 ? 1 : 0;
     this.errorRate += (sample - this.errorRate) * errorRateGain;
   }
@@ -99,7 +99,7 @@ export class ProxiedInstance {
   }
 
   onDeregistered(): void {
-    this.isGone = true;
+    this.isDeregistered = true;
     this.connections.close();
     void this.#disconnectIfDead();
   }

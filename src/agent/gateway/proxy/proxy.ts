@@ -130,7 +130,7 @@ export class HttpProxy {
     // Routes with tags may lead to the same instance.
     const failures = new Map<string, readonly [string, string, number]>();
     for (const { instances, name } of services) {
-      for (const { endpoint, failures: count } of instances) {
+      for (const { endpoint, failureCount: count } of instances) {
         const key = `${name} ${endpoint.address}`;
         const [, , before = 0] = failures.get(key) ?? [];
         if (count > 0) failures.set(key, [name, endpoint.address, before + count]);
@@ -228,7 +228,7 @@ export class HttpProxy {
       exchange: null,
     };
     this.#inFlight.set(response, open);
-    response.on('close', () => this.#onClose(open));
+    response.on('close', () => this.#onResponseClose(open));
     // After a declined upgrade, Node 26 loses the bytes that follow the request.
     const isDeclinedUpgrade = upgrade === null && request.headers.upgrade !== undefined;
     if (this.#isStopping || isDeclinedUpgrade) response.shouldKeepAlive = false;
@@ -236,28 +236,28 @@ export class HttpProxy {
     if (isProxyRejection(head)) {
       // The start of the next request cannot be determined.
       response.shouldKeepAlive = false;
-      return this.#respond(open, head);
+      return this.#reject(open, head);
     }
-    if (head.maxForwards === 0) return this.#respond(open, lastHop);
+    if (head.maxForwards === 0) return this.#reject(open, lastHop);
     if (directory.isLoaded) return this.#dispatch(open, head);
     const end = this.#awaitingTable.wait(this.#timeouts.waitMs, () =>
       this.#runCatching(response, () => this.#dispatch(open, head)),
     );
-    if (end === null) this.#respond(open, noTable);
+    if (end === null) this.#reject(open, noTable);
     else response.once('close', end);
   }
 
   #dispatch(open: OpenRequest, head: RequestHead): void {
     const { origin, request, response, upgrade } = open;
     const { clock, directory } = this.#deps;
-    if (!directory.isLoaded) return this.#respond(open, noTable);
+    if (!directory.isLoaded) return this.#reject(open, noTable);
     const route = directory.findRoute(head.host, head.path, () =>
       this.#allowsImplicitRoute(origin.address, request.headers),
     );
-    if (route === null) return this.#respond(open, noRoute);
+    if (route === null) return this.#reject(open, noRoute);
     const isHttps = usesHttps(request, origin);
     if (route.https && !isHttps) {
-      return this.#respond(open, httpsRedirect(head, request.socket.localPort, this.#tlsPort));
+      return this.#reject(open, httpsRedirect(head, request.socket.localPort, this.#tlsPort));
     }
     const service = this.#services.acquire(route);
     open.service = service;
@@ -271,7 +271,7 @@ export class HttpProxy {
       reusesConnections: route.close !== true,
       service,
       stickySession: route.sticky
-        ? this.#cookies.session(service, request.headers.cookie, isHttps)
+        ? this.#cookies.createSession(service, request.headers.cookie, isHttps)
         : null,
       timeouts: this.#timeouts,
       upgrade,
@@ -279,11 +279,11 @@ export class HttpProxy {
     open.exchange.start();
   }
 
-  #respond({ request, response }: OpenRequest, rejection: ProxyRejection): void {
+  #reject({ request, response }: OpenRequest, rejection: ProxyRejection): void {
     rejectRequest(request, response, rejection, this.#timeouts.restMs);
   }
 
-  #onClose(open: OpenRequest): void {
+  #onResponseClose(open: OpenRequest): void {
     const { exchange, response, service } = open;
     const { accessLog, clock } = this.#deps;
     const { headersSent, statusCode } = response;
@@ -292,7 +292,7 @@ export class HttpProxy {
     this.#counts.add(service?.name ?? unnamedService, service?.isRegistered ?? true, status);
     if (service !== null) this.#services.release(service);
     accessLog?.add(toAccessEntry(open, status, clock.now()));
-    this.#onResponseEnd(response);
+    this.#removeInFlight(response);
   }
 
   /**
@@ -311,7 +311,7 @@ export class HttpProxy {
     else socket.setTimeout(this.#timeouts.halfClosedIdleMs);
   }
 
-  #onResponseEnd(response: ServerResponse): void {
+  #removeInFlight(response: ServerResponse): void {
     this.#inFlight.delete(response);
     if (this.#inFlight.size === 0) this.#onIdle?.();
   }
@@ -345,7 +345,7 @@ export class HttpProxy {
       socket.once('close', () => this.#upgradedSockets.delete(socket));
       response.statusCode = 101;
       completeUpgrade(socket, ...accepted);
-      this.#onResponseEnd(response);
+      this.#removeInFlight(response);
     };
     this.#handle(request, response, {
       protocol,

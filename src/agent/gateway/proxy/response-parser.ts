@@ -8,7 +8,7 @@ export type InstanceResponse = {
   /** Alternating names and values, in wire order. */
   readonly rawHeaders: readonly string[];
   /** The value of Content-Length. */
-  readonly length: number | null;
+  readonly contentLength: number | null;
   /** The transfer codings in the order of their application, in lower case. */
   readonly transferCodings: readonly string[];
   /** The options of the Connection header, in lower case. */
@@ -152,7 +152,7 @@ export class ResponseParser {
 
   #onHeadEnd(): void {
     const response = interpretHead(this.#statusLine, this.#fields, this.#isHeadRequest);
-    const { transferCodings, length, status } = response;
+    const { transferCodings, contentLength: length, status } = response;
     this.#fields = [];
     if (status < 200 && status !== 101) {
       this.#enter('status');
@@ -212,7 +212,7 @@ function interpretHead(
     status,
     reasonPhrase: line.slice(13),
     rawHeaders,
-    length,
+    contentLength: length,
     transferCodings,
     connectionOptions,
     isPersistent,

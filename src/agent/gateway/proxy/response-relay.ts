@@ -36,7 +36,7 @@ export class ResponseRelay {
   /** Starts the response. Returns false if the client cannot receive it. */
   writeHead(answer: InstanceResponse, cookie: string | null): boolean {
     const { httpVersion, method } = this.#request;
-    const { transferCodings, rawHeaders, length, reasonPhrase, status } = answer;
+    const { transferCodings, rawHeaders, contentLength: length, reasonPhrase, status } = answer;
     const headers = clientResponseHeaders(answer);
     if (cookie !== null) headers.push('Set-Cookie', cookie);
     const upgrade = status === 426 ? fieldValue(rawHeaders, 'upgrade') : null;

@@ -109,7 +109,7 @@ export class ProxiedService {
   }
 
   /** Adds a completed request to the retry budget. */
-  recordCompletion(): void {
+  creditRetryBudget(): void {
     if (this.#retryBudget < retryBudgetMax) this.#retryBudget++;
   }
 
@@ -122,7 +122,7 @@ export class ProxiedService {
 
   /** Records the status of a response. */
   recordResponse(instance: ProxiedInstance, status: number): void {
-    instance.recordStatus(status);
+    instance.updateErrorRate(status);
     if (status >= 502 && status <= 504) this.recordFailure(instance, false, `status ${status}`);
     // If every instance returns 500, the cause is the request or a shared dependency, and ejecting
     // one does not help.
@@ -132,7 +132,7 @@ export class ProxiedService {
   }
 
   recordFailure(instance: ProxiedInstance, isUnreachable: boolean, reason: string): void {
-    instance.failures++;
+    instance.failureCount++;
     this.#penalise(instance, isUnreachable, reason);
   }
 

@@ -22,7 +22,7 @@ export class StickyCookies {
     this.#readKey = readKey;
   }
 
-  session(
+  createSession(
     service: ProxiedService,
     cookieHeader: string | undefined,
     isSecure: boolean,

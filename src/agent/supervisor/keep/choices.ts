@@ -24,7 +24,7 @@ export class ChoiceNeeded extends Error {
   }
 
   /** Returns the operator's choice, or throws this error if there is none yet. */
-  resolve(answers: OperatorAnswers): Choice {
+  getChoiceOrThrow(answers: OperatorAnswers): Choice {
     const { id, options } = this.question;
     const option = options.find(({ choice }) => choice === answers[id]);
     if (option === undefined) throw this;
@@ -37,13 +37,13 @@ const file = 'choices';
 /** Answers expire, because a standby machine might otherwise act on one weeks later. */
 export function readAnswers(run: RunDirectory): OperatorAnswers {
   if (Date.now() - run.writtenAtMs(file) > limits.keptChoiceMs) return {};
-  return parseRecord(run.read(file) ?? '') ?? {};
+  return parseRecord(run.readFirstLine(file) ?? '') ?? {};
 }
 
 /** Returns false if the answer could not be written. */
 export const writeAnswer = (run: RunDirectory, question: Question, choice: Choice): boolean =>
-  run.write(file, JSON.stringify({ ...readAnswers(run), [question.id]: choice }));
+  run.writeFirstLine(file, JSON.stringify({ ...readAnswers(run), [question.id]: choice }));
 
 export function clearAnswers(run: RunDirectory): void {
-  if (run.read(file)) run.write(file, '');
+  if (run.readFirstLine(file)) run.writeFirstLine(file, '');
 }

@@ -24,8 +24,8 @@ export class CommandSyncedData implements KeptData {
     this.#save = save;
   }
 
-  isFromStart(note: string): boolean {
-    return this.#runDirectory.read(lastStartFile) === note;
+  matchesStartRecord(note: string): boolean {
+    return this.#runDirectory.readFirstLine(lastStartFile) === note;
   }
 
   async prepare(signal: AbortSignal): Promise<string | null> {
@@ -49,7 +49,7 @@ export class CommandSyncedData implements KeptData {
   }
 
   #writeLastStart(text: string): void {
-    if (!this.#runDirectory.write(lastStartFile, text)) {
+    if (!this.#runDirectory.writeFirstLine(lastStartFile, text)) {
       throw new Error(
         `cannot write ${this.#runDirectory.path}/${lastStartFile}: is the disk full?`,
       );

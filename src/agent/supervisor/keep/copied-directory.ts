@@ -67,7 +67,7 @@ export class CopiedDirectory implements KeptData {
     return `"${root}" is a copy of the save in ${store.name} from ${manifest.savedAt}${warning}${permissionsWarning(root, manifest)}`;
   }
 
-  isFromStart(): boolean {
+  matchesStartRecord(): boolean {
     return false;
   }
 

@@ -170,7 +170,7 @@ export class DataSync {
     if (isReady) return true;
     this.#saveController?.abort();
     this.#saveController = null;
-    const work = this.#currentOperation.then(() => this.#makeReady(signal));
+    const work = this.#currentOperation.then(() => this.#loadAndRecordStart(signal));
     this.#currentOperation = work.catch(() => undefined);
     try {
       // A stop must not wait for an unavailable store.
@@ -200,7 +200,7 @@ export class DataSync {
    * after all data is here, and before any backup store is. The machine named in the cluster
    * therefore has the latest data, whatever state the stores are in.
    */
-  async #makeReady(signal: AbortSignal): Promise<void> {
+  async #loadAndRecordStart(signal: AbortSignal): Promise<void> {
     const cluster = this.#tenure && (this.#options.lastStart?.(this.#tenure) ?? null);
     const all = this.#items;
     for (const item of all) item.keptData = this.#createKeptData(item.directorySpec, item.keptData);
@@ -211,7 +211,7 @@ export class DataSync {
     ) => this.#retry(items, work, signal, orElse);
     const last = (cluster && (await retry(all, cluster.read))) ?? null;
     const hasLatestData = ({ keptData }: SyncItem): boolean =>
-      last !== null && keptData.isFromStart(last);
+      last !== null && keptData.matchesStartRecord(last);
     const lastRanElsewhere = last !== null && !all.some(hasLatestData);
     for (const item of all) {
       if (hasLatestData(item) && item.keptData.tryResume()) continue;
@@ -259,13 +259,13 @@ export class DataSync {
         if (isDone) return undefined;
       }
       const pauseMs = backoffMs(this.#retryCount, retryDelayMs, limits.keptRetryMsMax);
-      this.#isStuck = !(await this.#wait(pauseMs, signal));
+      this.#isStuck = !(await this.#sleepUnlessAnswered(pauseMs, signal));
       this.#retryCount++;
     }
   }
 
   /** Waits for `ms`. Returns true early if the operator answers an open question. */
-  async #wait(ms: number, signal: AbortSignal): Promise<boolean> {
+  async #sleepUnlessAnswered(ms: number, signal: AbortSignal): Promise<boolean> {
     const ids = this.#items.flatMap(({ view }) => view.question?.id ?? []);
     const stepMs = ids.length > 0 ? answerPollMs : ms;
     for (let leftMs = ms; leftMs > 0 && !signal.aborted; leftMs -= stepMs) {
@@ -329,7 +329,7 @@ export class DataSync {
       while (!signal.aborted) {
         this.#currentOperation = this.#saveAll(true, signal);
         await this.#currentOperation;
-        await this.#wait(limits.keptEveryMs, signal);
+        await this.#sleepUnlessAnswered(limits.keptEveryMs, signal);
       }
     };
     void savePeriodically();

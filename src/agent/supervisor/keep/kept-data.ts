@@ -6,7 +6,7 @@ export type KeptData = {
    * Returns true if the local data is from the program start that `note` identifies. `note` is the
    * cluster's record of the most recent start.
    */
-  readonly isFromStart: (note: string) => boolean;
+  readonly matchesStartRecord: (note: string) => boolean;
   /**
    * Fetches the latest data, and resolves with a line for the log or `null`. Safe to retry.
    * `lastRanElsewhere` means that the cluster records another machine as the last to start. `beforeSave`

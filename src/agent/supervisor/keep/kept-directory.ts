@@ -87,7 +87,7 @@ export class KeptDirectory implements KeptData {
     this.#abandonedHolder = before && (before.#pendingClaim?.holder ?? before.#abandonedHolder);
   }
 
-  isFromStart(note: string): boolean {
+  matchesStartRecord(note: string): boolean {
     const mark = readMark(this.#location.root);
     return mark?.state === 'held' && mark.note === note;
   }
@@ -101,7 +101,7 @@ export class KeptDirectory implements KeptData {
   ): Promise<string | null> {
     const { root, store } = this.#location;
     createMetadataDirectory(root);
-    const mark = this.#recoverMark();
+    const mark = this.#readMarkAndFinishSwap();
     const state = await inspectStore(this.#location, this.#runName, {
       mark,
       lastRanElsewhere,
@@ -155,7 +155,7 @@ export class KeptDirectory implements KeptData {
   }
 
   tryResume(): boolean {
-    const mark = this.#recoverMark();
+    const mark = this.#readMarkAndFinishSwap();
     if (mark?.state !== 'held') return false;
     this.#becomeHolder(mark);
     return true;
@@ -203,7 +203,9 @@ export class KeptDirectory implements KeptData {
 
   /** Reads back a part of the latest save, if that is due. Returns the damaged objects it found. */
   async verify(signal: AbortSignal): Promise<readonly string[]> {
-    return this.#latestSave === null ? [] : this.#verifier.step(this.#latestSave, signal);
+    return this.#latestSave === null
+      ? []
+      : this.#verifier.verifyNextObjects(this.#latestSave, signal);
   }
 
   async #claimHolder(baseSave: string | null, started: number): Promise<number> {
@@ -248,7 +250,7 @@ export class KeptDirectory implements KeptData {
     return saved;
   }
 
-  #recoverMark(): DirectoryMark | null {
+  #readMarkAndFinishSwap(): DirectoryMark | null {
     const mark = readMark(this.#location.root);
     return mark && swapContents(this.#location.root, mark);
   }

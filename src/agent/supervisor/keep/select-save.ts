@@ -36,7 +36,7 @@ export async function selectSave(
   const consistent = await findConsistent(source, newest, manifest);
   if (consistent === null) {
     const message = `${problem}, and there is no consistent one`;
-    new ChoiceNeeded(message, { id, options: [takeNewest] }).resolve(answers);
+    new ChoiceNeeded(message, { id, options: [takeNewest] }).getChoiceOrThrow(answers);
     return useNewest;
   }
   const { asOf, name } = consistent.fallback;
@@ -46,7 +46,7 @@ export async function selectSave(
     const effect = `load the consistent save of ${asOf} and lose ${lost}`;
     const options = [{ choice: 'consistent', effect } as const, takeNewest];
     const message = `${problem}, and the last consistent one is ${spanText(lostMs)} older`;
-    if (new ChoiceNeeded(message, { id, options }).resolve(answers) === 'newest') {
+    if (new ChoiceNeeded(message, { id, options }).getChoiceOrThrow(answers) === 'newest') {
       return { ...useNewest, fallback: consistent.fallback };
     }
   }

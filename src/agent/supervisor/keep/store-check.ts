@@ -56,7 +56,7 @@ export async function inspectStore(
     throw new Error(`${store.name} is empty, though another machine ran ${run} last; ${advice}`);
   }
   if (identity === null && baseSave === null && expected !== null) {
-    emptyStore(location, expected).resolve(answers);
+    emptyStore(location, expected).getChoiceOrThrow(answers);
     const { id } = await createIdentity(location, run, { replaces: expected.store });
     return { id, latestHolder, baseSave, matchesLocalMetadata: false };
   }
@@ -89,9 +89,10 @@ export async function inspectStore(
   if (problem === null) return { id, latestHolder, baseSave, matchesLocalMetadata };
   const effect = `load the store's data and move the contents of "${root}" aside`;
   const options = [useLocal(location), ...(baseSave ? [{ choice: 'store', effect } as const] : [])];
-  const choice = new ChoiceNeeded(problem, { id: `differs ${root} ${id}`, options }).resolve(
-    answers,
-  );
+  const choice = new ChoiceNeeded(problem, {
+    id: `differs ${root} ${id}`,
+    options,
+  }).getChoiceOrThrow(answers);
   return {
     id,
     latestHolder,
@@ -127,12 +128,12 @@ export async function confirmStore(
   if (identity === null) {
     const canRefill = location.isBucket === true && wasConfirmed;
     if (!canRefill && !(await hasPackOf(location, latestSave))) {
-      emptyStore(location, mark).resolve(answers);
+      emptyStore(location, mark).getChoiceOrThrow(answers);
       return createIdentity(location, run, { replaces: mark.store });
     }
   } else if (identity.id !== mark.store) {
     const question = { id: `differs ${root} ${identity.id}`, options: [useLocal(location)] };
-    new ChoiceNeeded(replacedText(location), question).resolve(answers);
+    new ChoiceNeeded(replacedText(location), question).getChoiceOrThrow(answers);
     return identity;
   }
   if (await isReplaced(store, mark.holder)) {

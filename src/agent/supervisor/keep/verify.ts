@@ -37,7 +37,7 @@ export class SaveVerifier {
   }
 
   /** Continues the current pass, or starts one if it is due. Returns the damaged objects found. */
-  async step(saved: SaveRecord, signal: AbortSignal): Promise<readonly string[]> {
+  async verifyNextObjects(saved: SaveRecord, signal: AbortSignal): Promise<readonly string[]> {
     const needed = referencedObjects(saved);
     if (this.#pendingObjects.length === 0) {
       // The absolute value keeps a clock that was set back from postponing verification.

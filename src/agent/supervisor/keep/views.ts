@@ -30,7 +30,7 @@ const file = 'kept';
 
 export function readKeptViews(run: RunDirectory): readonly KeptView[] {
   try {
-    return JSON.parse(run.read(file) || '[]') as readonly KeptView[];
+    return JSON.parse(run.readFirstLine(file) || '[]') as readonly KeptView[];
   } catch {
     // The file is being written.
     return [];
@@ -38,7 +38,7 @@ export function readKeptViews(run: RunDirectory): readonly KeptView[] {
 }
 
 export function writeKeptViews(run: RunDirectory, views: readonly KeptView[]): void {
-  run.write(file, JSON.stringify(views));
+  run.writeFirstLine(file, JSON.stringify(views));
 }
 
 /** Returns the commands that answer the view's question. `runPath` is the run's state directory. */

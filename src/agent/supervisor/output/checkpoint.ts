@@ -15,7 +15,7 @@ export const formatCheckpoint = ({ logged, printed }: Checkpoint): string =>
  * part of the file `output`. Returns null if there is none, or if that supervisor ended normally.
  */
 export function readCheckpoint(runDirectory: RunDirectory): Checkpoint | number | null {
-  const [, , beat, word = ''] = runDirectory.read('keeper')?.split(' ') ?? [];
+  const [, , beat, word = ''] = runDirectory.readFirstLine('keeper')?.split(' ') ?? [];
   if (beat === 'end') return null;
   if (/^\d+$/.test(word)) return Number(word);
   if (!/^\d+(,\d+){3}$/.test(word)) return null;

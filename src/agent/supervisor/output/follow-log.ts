@@ -38,8 +38,8 @@ export async function* readLog(
 class LogCursor {
   readonly #log: OutputLog;
   /** The offset of the next byte, counted from the first one ever logged. */
-  #next: number | null = null;
-  #wasShorter = false;
+  #nextOffset: number | null = null;
+  #wasFileTruncated = false;
 
   constructor(log: OutputLog) {
     this.#log = log;
@@ -48,30 +48,30 @@ class LogCursor {
   /** Returns the bytes since the last call, or `null` if the file is being emptied right now. */
   read(): Buffer | null {
     const start = this.#log.startOffset();
-    const from = this.#next === null ? 0 : Math.max(0, this.#next - start);
+    const from = this.#nextOffset === null ? 0 : Math.max(0, this.#nextOffset - start);
     const current = this.#log.readFrom(from);
-    const earlier = this.#readBefore(start);
+    const earlier = this.#readRotatedTail(start);
     if (this.#log.startOffset() !== start) return null;
     if (current === null) {
       // If the offset still has not moved, a user or release 0.2.0 has emptied the file.
-      if (this.#wasShorter) this.#next = start;
-      this.#wasShorter = !this.#wasShorter;
+      if (this.#wasFileTruncated) this.#nextOffset = start;
+      this.#wasFileTruncated = !this.#wasFileTruncated;
       return null;
     }
-    this.#wasShorter = false;
-    this.#next = start + from + current.length;
+    this.#wasFileTruncated = false;
+    this.#nextOffset = start + from + current.length;
     return Buffer.concat([earlier, current]);
   }
 
   /** Returns the unread output from before the file was last emptied. */
-  #readBefore(start: number): Buffer {
-    const unread = this.#next === null ? Number.POSITIVE_INFINITY : start - this.#next;
+  #readRotatedTail(start: number): Buffer {
+    const unread = this.#nextOffset === null ? Number.POSITIVE_INFINITY : start - this.#nextOffset;
     if (unread <= 0) return Buffer.alloc(0);
     const old = this.#log.readPreviousTail();
     if (unread <= old.length) return old.subarray(-unread);
     const isCut = old.length === limits.runOutputKeptBytes;
     const lines = isCut ? old.subarray(old.indexOf('\n') + 1) : old;
-    if (this.#next === null) return lines;
+    if (this.#nextOffset === null) return lines;
     const note = `${notePrefix}${unread - lines.length} bytes are missing here, because the log was rotated before they were read\n`;
     return Buffer.concat([Buffer.from(note), lines]);
   }

@@ -37,7 +37,7 @@ const diskNoteMs = 60_000;
 
 export class ProgramOutput {
   readonly #runDirectory: RunDirectory;
-  readonly #titlePrefix: string;
+  readonly #relayTitlePrefix: string;
   readonly #spools: Spools;
   readonly #log: OutputLog;
   readonly #logReader: OutputLineReader;
@@ -55,11 +55,11 @@ export class ProgramOutput {
   /** Resumes where the previous supervisor stopped. `saveCheckpoint` must store `checkpoint`. */
   constructor(runDirectory: RunDirectory, print: Print, saveCheckpoint: () => void) {
     this.#runDirectory = runDirectory;
-    this.#titlePrefix = `relay-${runDirectory.processMarker().slice(-32)}`;
+    this.#relayTitlePrefix = `relay-${runDirectory.processMarker().slice(-32)}`;
     this.#saveCheckpoint = saveCheckpoint;
     this.#log = new OutputLog(runDirectory.path);
     const stored = readCheckpoint(runDirectory);
-    const checkpoint = typeof stored === 'number' ? this.#adoptLog(stored) : stored;
+    const checkpoint = typeof stored === 'number' ? this.#convertLegacyLogToSpool(stored) : stored;
     const [stdout, stderr] = [
       new Spool(runDirectory.path, 'stdout'),
       new Spool(runDirectory.path, 'stderr'),
@@ -89,7 +89,7 @@ export class ProgramOutput {
     const open = (stream: Stream): number | 'ignore' => {
       const { path } = this.#spools[stream];
       const file = openForAppend(path);
-      const relay = startRelay(path, `${this.#titlePrefix}-${stream}`);
+      const relay = startRelay(path, `${this.#relayTitlePrefix}-${stream}`);
       if (relay === null) {
         this.addSupervisorMessage(
           `cannot create a pipe for ${stream} with mkfifo; lines may be lost`,
@@ -98,11 +98,11 @@ export class ProgramOutput {
       }
       if (file !== 'ignore') closeSync(file);
       exits.push(relay.exited);
-      return relay.fd;
+      return relay.pipeWriteFd;
     };
     const fds = { stdout: open('stdout'), stderr: open('stderr') };
     this.#relaysExited = Promise.all(exits);
-    this.#refresh();
+    this.#refreshSpools();
     try {
       return await start(fds);
     } finally {
@@ -112,22 +112,22 @@ export class ProgramOutput {
 
   /** Appends a supervisor message after the output so far. */
   addSupervisorMessage(line: string): void {
-    this.#refresh();
+    this.#refreshSpools();
     this.#logReader.addSupervisorMessage(line);
     this.#printReader.addSupervisorMessage(line);
-    this.#deliver();
+    this.#logAndPrint();
   }
 
   /** Call several times a second. */
   poll(): void {
-    this.#refresh();
-    this.#checkDisk();
-    this.#deliver();
+    this.#refreshSpools();
+    this.#warnIfDiskFull();
+    this.#logAndPrint();
     for (const stream of streams) {
       const needed = [this.#logReader, this.#printReader].map((one) =>
         one.firstNeededOffset(stream),
       );
-      this.#spools[stream].trim(Math.min(...needed));
+      this.#spools[stream].rotateAndTrim(Math.min(...needed));
     }
   }
 
@@ -141,7 +141,7 @@ export class ProgramOutput {
     const exited = this.#relaysExited ?? this.#inheritedRelaysExited(done.signal);
     const hasExited = await Promise.race([exited.then(() => true), timeout]);
     done.abort();
-    this.#refresh();
+    this.#refreshSpools();
     if (hasExited) this.#finishLines();
     this.poll();
   }
@@ -156,7 +156,7 @@ export class ProgramOutput {
 
   async #inheritedRelaysExited(signal: AbortSignal): Promise<void> {
     const relays = streams.flatMap(
-      (one) => findProcessByArgument(`${this.#titlePrefix}-${one}`) ?? [],
+      (one) => findProcessByArgument(`${this.#relayTitlePrefix}-${one}`) ?? [],
     );
     while (!signal.aborted && relays.some(isAlive)) await sleep(pollMs);
   }
@@ -174,12 +174,12 @@ export class ProgramOutput {
     }
   }
 
-  #refresh(): void {
+  #refreshSpools(): void {
     for (const spool of Object.values(this.#spools))
       if (spool.refresh()) this.#preallocate(spool.path);
   }
 
-  #deliver(): void {
+  #logAndPrint(): void {
     let chunk = this.#logReader.next();
     const isNew = chunk !== null;
     for (; chunk !== null; chunk = this.#logReader.next()) {
@@ -189,7 +189,7 @@ export class ProgramOutput {
     void this.#printer.flush();
   }
 
-  #checkDisk(): void {
+  #warnIfDiskFull(): void {
     if (performance.now() - this.#diskWarnedAtMs < diskNoteMs) return;
     try {
       if (statfsSync(this.#runDirectory.path).bavail > 0) return;
@@ -215,7 +215,7 @@ export class ProgramOutput {
    * A program started by release 0.2.0 writes directly to the log file, so that file is turned into
    * the stdout spool file.
    */
-  #adoptLog(printed: number): Checkpoint | null {
+  #convertLegacyLogToSpool(printed: number): Checkpoint | null {
     const { path } = this.#runDirectory;
     try {
       const stale = readdirSync(path).filter((name) => /^std(out|err)(\.\d+)?$/.test(name));

@@ -23,7 +23,7 @@ export class Printer {
   readonly #brokenStreams = new Set<Stream>();
   #isClosed = false;
   #printedOffsets: Offsets;
-  #running: Promise<void> | null = null;
+  #currentFlush: Promise<void> | null = null;
   #writeCount = 0;
 
   constructor(reader: OutputLineReader, print: Print, onProgress: () => void) {
@@ -40,10 +40,10 @@ export class Printer {
 
   /** Resolves when all available output has been printed. */
   flush(): Promise<void> {
-    this.#running ??= this.#printAll().finally(() => {
-      this.#running = null;
+    this.#currentFlush ??= this.#printAll().finally(() => {
+      this.#currentFlush = null;
     });
-    return this.#running;
+    return this.#currentFlush;
   }
 
   /** Flushes for as long as the output is being read, then stops printing. */

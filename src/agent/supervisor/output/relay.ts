@@ -38,7 +38,7 @@ const relayEnv = (): Record<string, string> => ({
 
 export type Relay = {
   /** The write end of the pipe. The caller closes it after starting the program. */
-  readonly fd: number;
+  readonly pipeWriteFd: number;
   /** Resolves when every writer has closed the pipe and its content is in the file. */
   readonly exited: Promise<void>;
 };
@@ -63,7 +63,7 @@ export function startRelay(file: string, title: string): Relay | null {
     while (relay !== null && (await relay)) relay = spawnRelay(pipe.read, file, title);
     closeSync(pipe.read);
   };
-  return { fd: pipe.write, exited: supervise() };
+  return { pipeWriteFd: pipe.write, exited: supervise() };
 }
 
 /** Resolves when the relay exits, with true if it was killed. Returns null if it cannot start. */

@@ -92,7 +92,7 @@ export class Spool {
   }
 
   /** Rotates the current file if it is large, and deletes the files that end before `offset`. */
-  trim(offset: number): void {
+  rotateAndTrim(offset: number): void {
     try {
       this.#rotate(offset);
       for (;;) {
@@ -121,7 +121,7 @@ export class Spool {
     if (last === undefined) return;
     if (last.sizeAtRotation === null) {
       if (last.size <= limits.runOutputBytesMax) return;
-      this.#rename(last);
+      this.#renameToStartOffset(last);
       last.sizeAtRotation = last.size;
       // The rename has overwritten the empty placeholder file that recorded this offset.
       const marker = this.#segments.at(-2);
@@ -134,11 +134,11 @@ export class Spool {
       const end = last.startOffset + fstatSync(last.fd).size;
       truncateSync(last.path);
       Object.assign(last, { startOffset: end, size: 0, sizeAtRotation: 0 });
-      this.#rename(last);
+      this.#renameToStartOffset(last);
     }
   }
 
-  #rename(segment: Segment): void {
+  #renameToStartOffset(segment: Segment): void {
     const path = this.#pathAt(segment.startOffset);
     renameSync(segment.path, path);
     segment.path = path;

@@ -17,7 +17,7 @@ type ClientSelector = { readonly address: string; readonly port: number | null }
 
 export const clients: Subcommand = {
   name: 'clients',
-  args: ['[address]'],
+  argumentNames: ['[address]'],
   flags: [
     {
       name: 'close',

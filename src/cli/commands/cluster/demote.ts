@@ -15,7 +15,7 @@ import type { Subcommand } from '../../subcommand.ts';
 
 export const demote: Subcommand = {
   name: 'demote',
-  args: ['node'],
+  argumentNames: ['node'],
   flags: [timeoutFlag, forceFlag],
   summary: 'turn a voter into a spare',
   examples: ['doozer demote 10.0.0.3:8046'],

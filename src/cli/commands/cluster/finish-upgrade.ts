@@ -64,7 +64,7 @@ const replicaAdvice =
 
 export const finishUpgrade: Subcommand = {
   name: 'finish-upgrade',
-  args: [],
+  argumentNames: [],
   flags: [{ ...forceFlag, description: 'proceed even if replicas may stop serving' }],
   summary: "enable a new release's behaviour once all nodes run it",
   help: `After an upgrade, the cluster keeps the previous release's behaviour until you run this command, so that nodes can be

@@ -19,7 +19,7 @@ import type { CommandContext, Subcommand } from '../../subcommand.ts';
 
 export const kick: Subcommand = {
   name: 'kick',
-  args: ['node'],
+  argumentNames: ['node'],
   flags: [timeoutFlag, forceFlag],
   summary: 'remove a member from the cluster',
   examples: ['doozer kick 10.0.0.3:8046'],

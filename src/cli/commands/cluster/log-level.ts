@@ -8,7 +8,7 @@ import type { CommandContext, Subcommand } from '../../subcommand.ts';
 
 export const logLevel: Subcommand = {
   name: 'log-level',
-  args: ['[level]', '[node]'],
+  argumentNames: ['[level]', '[node]'],
   choicesByArgument: { level: logLevels },
   summary: "print or change a node's log level",
   examples: ['doozer log-level debug'],

@@ -19,7 +19,7 @@ import type { CommandContext, Subcommand } from '../../subcommand.ts';
 
 export const promote: Subcommand = {
   name: 'promote',
-  args: ['node', '[slot]'],
+  argumentNames: ['node', '[slot]'],
   flags: [timeoutFlag, forceFlag],
   summary: 'turn a spare into a voter',
   examples: ['doozer promote 10.0.0.4:8046'],

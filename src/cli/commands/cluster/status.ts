@@ -22,7 +22,7 @@ const exitStatuses = { healthy: 0, degraded: 1, unhealthy: 2 } as const satisfie
 
 export const clusterStatus: Subcommand = {
   name: 'status',
-  args: [],
+  argumentNames: [],
   summary: 'print the health of the cluster',
   help: `Queries all members in parallel, with a timeout of two seconds each. The summary shows whether writes are being
 committed, how many more voters can fail, and what to do next. Tables of the members and their machines follow.

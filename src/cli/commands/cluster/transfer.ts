@@ -14,7 +14,7 @@ const isVoting = ({ part }: Member): boolean => part === 'voter';
 
 export const transfer: Subcommand = {
   name: 'transfer',
-  args: ['[node]'],
+  argumentNames: ['[node]'],
   flags: [timeoutFlag, forceFlag],
   summary: 'transfer leadership to another voter',
   examples: ['doozer transfer 10.0.0.2:8046'],

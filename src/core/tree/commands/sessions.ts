@@ -51,7 +51,7 @@ export function saveReply(
   let replyBytes = session.replyBytes + added.valueBytes;
   for (const { valueBytes } of evicted) replyBytes -= valueBytes;
   if (added.valueBytes > 0 && replyBytes > sessionReplyBytesMax) return false;
-  const replies = session.replies.with(added, evicted);
+  const replies = session.replies.withAddedAndEvicted(added, evicted);
   const { window } = session;
   assert(
     seq >= ackedBelow && replies.length <= window,

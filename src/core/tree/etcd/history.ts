@@ -45,8 +45,8 @@ const changeBytes = (kv: EtcdKeyValue, previous: EtcdKeyValue | null): number =>
  * snapshot holds an older history.
  */
 export class EtcdHistory {
-  readonly start: number;
-  readonly end: number;
+  readonly startPosition: number;
+  readonly endPosition: number;
   readonly #list: ChunkList;
   /** The size of all changes ever recorded before `start`, and before `end`. */
   readonly #cumulativeBytesAtStart: number;
@@ -59,8 +59,8 @@ export class EtcdHistory {
     cumulativeBytesAtStart: number,
     cumulativeBytesAtEnd: number,
   ) {
-    this.start = start;
-    this.end = end;
+    this.startPosition = start;
+    this.endPosition = end;
     this.#list = list;
     this.#cumulativeBytesAtStart = cumulativeBytesAtStart;
     this.#cumulativeBytesAtEnd = cumulativeBytesAtEnd;
@@ -82,12 +82,18 @@ export class EtcdHistory {
     chunk.versions.push(kv);
     chunk.previousVersions.push(previous);
     const endBytes = this.#cumulativeBytesAtEnd + changeBytes(kv, previous);
-    return new EtcdHistory(list, this.start, this.end + 1, this.#cumulativeBytesAtStart, endBytes);
+    return new EtcdHistory(
+      list,
+      this.startPosition,
+      this.endPosition + 1,
+      this.#cumulativeBytesAtStart,
+      endBytes,
+    );
   }
 
   /** Drops the changes before `position`. */
   dropBefore(position: number): EtcdHistory {
-    if (position === this.end) return EtcdHistory.empty();
+    if (position === this.endPosition) return EtcdHistory.empty();
     const nth = this.#findChunk(({ firstPosition }) => firstPosition <= position);
     const chunks = this.#list.chunks.slice(nth);
     const {
@@ -103,7 +109,7 @@ export class EtcdHistory {
     return new EtcdHistory(
       { chunks, lastKeysLookup: null },
       position,
-      this.end,
+      this.endPosition,
       bytes,
       this.#cumulativeBytesAtEnd,
     );
@@ -112,7 +118,7 @@ export class EtcdHistory {
   /** Returns the changes with a position in [from, to), which must not start before `start`. */
   slice(from: number, to: number): EtcdChange[] {
     const changes: EtcdChange[] = [];
-    const end = Math.min(to, this.end);
+    const end = Math.min(to, this.endPosition);
     let nth = this.#findChunk(({ firstPosition }) => firstPosition <= from);
     for (let at = from; at < end; nth++) {
       const {
@@ -130,10 +136,10 @@ export class EtcdHistory {
 
   /** Returns the position of the first change at or after `revision`, or `end` if there is none. */
   findPosition(revision: number): number {
-    if (this.start === this.end) return this.end;
+    if (this.startPosition === this.endPosition) return this.endPosition;
     const nth = this.#findChunk(({ versions }) => (versions[0]?.modRevision ?? 0) < revision);
     const { firstPosition, versions } = this.#list.chunks[nth] as ChangeChunk;
-    let low = Math.max(firstPosition, this.start);
+    let low = Math.max(firstPosition, this.startPosition);
     let high = this.#chunkEnd(nth);
     while (low < high) {
       const middle = (low + high) >>> 1;
@@ -164,7 +170,7 @@ export class EtcdHistory {
    * chunk. `latest` are the live keys at `end`.
    */
   keysAt(position: number, latest: EtcdKeys): EtcdKeys {
-    if (position === this.end) return latest;
+    if (position === this.endPosition) return latest;
     const list = this.#list;
     if (list.lastKeysLookup?.position === position) return list.lastKeysLookup.keys;
     const nth = this.#findChunk(({ firstPosition }) => firstPosition <= position);
@@ -194,7 +200,7 @@ export class EtcdHistory {
   #listForAppend(keysBefore: EtcdKeys): ChunkList {
     const { chunks } = this.#list;
     const last = chunks[chunks.length - 1];
-    const length = this.end - (last?.firstPosition ?? 0);
+    const length = this.endPosition - (last?.firstPosition ?? 0);
     const isOpen =
       last !== undefined &&
       length < chunkChangesMax &&
@@ -213,7 +219,7 @@ export class EtcdHistory {
     }
     const bytesBefore = this.#cumulativeBytesAtEnd;
     const chunk = {
-      firstPosition: this.end,
+      firstPosition: this.endPosition,
       keysBefore,
       bytesBefore,
       versions: [],
@@ -223,7 +229,7 @@ export class EtcdHistory {
   }
 
   #chunkEnd(nth: number): number {
-    return this.#list.chunks[nth + 1]?.firstPosition ?? this.end;
+    return this.#list.chunks[nth + 1]?.firstPosition ?? this.endPosition;
   }
 
   /** Returns the index of the last chunk that satisfies `isEarly`, or 0 if none does. */

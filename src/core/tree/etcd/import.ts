@@ -58,7 +58,7 @@ export function importKeys(
     }
     const old = draft.files.get(path);
     if (lease !== old?.lease && isLeaseFull(draft, lease, path)) return 'tooManyLeaseKeys';
-    const file = draft.setFile(path, value, lease, old);
+    const file = draft.setWithoutEtcdIndex(path, value, lease, old);
     etcd = withKey(etcd, new EtcdKeyValue(key, createRevision, modRevision, version, id, file));
     revision = Math.max(revision, modRevision);
   }

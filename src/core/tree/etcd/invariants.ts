@@ -41,9 +41,9 @@ function checkKeys({ files }: TreeState, etcd: EtcdState): void {
 
 function checkHistory({ history, keys, revision, compactRevision }: EtcdState): void {
   assert(compactRevision <= revision, 'T10: the compaction cannot be ahead of the revision');
-  let replayed = history.keysAt(history.start, keys);
+  let replayed = history.keysAt(history.startPosition, keys);
   let last = compactRevision;
-  for (const { kv, previous } of history.slice(history.start, history.end)) {
+  for (const { kv, previous } of history.slice(history.startPosition, history.endPosition)) {
     assert(
       kv.modRevision >= last && kv.modRevision <= Math.max(last, 1) + 1,
       'T10: the history must have every revision since the compaction, in order',

@@ -50,7 +50,8 @@ function estimateReadKeys({ keys, history }: EtcdState, range: EtcdRange): numbe
   if (range.countOnly || range.rangeEnd === '') return 1;
   const [from, to] = findRanks(keys, range);
   // Every change since the revision could have deleted a key in the range.
-  const changes = range.revision > 0 ? history.end - history.findPosition(range.revision + 1) : 0;
+  const changes =
+    range.revision > 0 ? history.endPosition - history.findPosition(range.revision + 1) : 0;
   return Math.min(to - from + changes, range.limit > 0 ? range.limit : Number.POSITIVE_INFINITY);
 }
 

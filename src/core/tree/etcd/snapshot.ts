@@ -36,7 +36,7 @@ export function writeEtcdHeader(writer: ByteWriter, etcd: EtcdState): void {
   writer.varint(etcd.historyBytesMax);
   writer.varint(etcd.importId);
   writer.varint(etcd.leases.size);
-  writer.varint(history.end - history.start);
+  writer.varint(history.endPosition - history.startPosition);
 }
 
 type EtcdEncoding = {
@@ -74,12 +74,12 @@ export function* writeEtcdRecords(
     checksum.addDigest(writer.withBuffer((bytes) => mixBytes(bytes, to - fieldsFrom, fieldsFrom)));
     if (file !== null && format >= 3) addValueChecksum(checksum, file);
   };
-  const base = history.keysAt(history.start, keys);
+  const base = history.keysAt(history.startPosition, keys);
   const from = writer.beginRecord();
   writer.varint(base.size);
   yield writer.endRecord(from);
   for (const kv of base) yield write(kv);
-  for (let at = history.start; at < history.end; at += changesPerBatch) {
+  for (let at = history.startPosition; at < history.endPosition; at += changesPerBatch) {
     for (const { kv } of history.slice(at, at + changesPerBatch)) yield write(kv);
   }
 }
@@ -151,7 +151,7 @@ export class EtcdIndexReader {
   }
 
   get isComplete(): boolean {
-    return this.#baseKeysLeft === 0 && this.#etcd.history.end === this.#header.changeCount;
+    return this.#baseKeysLeft === 0 && this.#etcd.history.endPosition === this.#header.changeCount;
   }
 
   /**
@@ -159,7 +159,11 @@ export class EtcdIndexReader {
    *
    * @returns the file of the record's value, if it has one.
    */
-  read(reader: ByteReader, bytes: Uint8Array, reference: ValueReference | null): StoredFile | null {
+  readRecord(
+    reader: ByteReader,
+    bytes: Uint8Array,
+    reference: ValueReference | null,
+  ): StoredFile | null {
     if (this.#etcd.leases.size < this.#header.leaseCount) {
       this.#readLease(reader);
       return null;

@@ -102,7 +102,7 @@ function put(draft: Draft, state: TreeState, etcd: EtcdState, it: EtcdPut): Etcd
     if (it.ignoreLease) lease = old.lease;
   }
   if (lease !== old?.lease && isLeaseFull(draft, lease, path)) return 'tooManyLeaseKeys';
-  draft.updateEtcdKey(it.key, draft.setFile(path, value, lease, old));
+  draft.updateEtcdKey(it.key, draft.setWithoutEtcdIndex(path, value, lease, old));
   return null;
 }
 
@@ -114,6 +114,6 @@ function deleteRange(draft: Draft, range: EtcdDeleteRange): number {
 }
 
 export function deleteKey(draft: Draft, key: string): void {
-  draft.deleteFile(etcdKeyToPath(key));
+  draft.deleteWithoutEtcdIndex(etcdKeyToPath(key));
   draft.updateEtcdKey(key, null);
 }

@@ -101,7 +101,7 @@ export class ByteWriter {
   }
 
   /** Removes and returns the first `length` bytes. */
-  take(length: number): Uint8Array {
+  takeFirstBytes(length: number): Uint8Array {
     assert(length <= this.#length, 'cannot take more bytes than were written');
     const bytes = this.#buffer.slice(0, length);
     this.#buffer.copyWithin(0, length, this.#length);

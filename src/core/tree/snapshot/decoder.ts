@@ -126,7 +126,7 @@ export const createSnapshotDecoder = (options: DecoderOptions = {}): SnapshotDec
   return {
     push: (bytes) => decoder.push(bytes),
     finish: () => decoder.finish(),
-    usageBytes: () => decoder.usage(),
+    usageBytes: () => decoder.usageBytes(),
     clusterName: () => decoder.clusterName(),
     takeCopy: () => decoder.takeCopy(),
   };
@@ -156,7 +156,7 @@ class TreeSnapshotDecoder {
   readonly #leases = new LeasesReader();
   readonly #namespace = new NamespaceBuilder();
   readonly #filesDigestSum = new DigestSum(zeroDigest);
-  #digest: Uint8Array | null = null;
+  #expectedDigest: Uint8Array | null = null;
   #fileBytes = 0;
   #tree: DecodedTree | null = null;
   /** `null` until the first record of the etcd index. */
@@ -170,17 +170,17 @@ class TreeSnapshotDecoder {
 
   takeCopy(): Uint8Array {
     const copy = must(this.#copy, 'the decoder must have been asked to copy');
-    return copy.take(copy.length);
+    return copy.takeFirstBytes(copy.length);
   }
 
   clusterName(): string | null {
     return this.#header?.state.name ?? null;
   }
 
-  usage(): number {
+  usageBytes(): number {
     const etcd = this.#etcdReader?.partialState;
     const etcdBytes = etcd === undefined ? 0 : etcdIndexUsage(etcd) + etcd.history.bytes;
-    return this.#fileBytes + this.#leases.bytes + etcdBytes;
+    return this.#fileBytes + this.#leases.usageBytes + etcdBytes;
   }
 
   push(bytes: Uint8Array): void {
@@ -197,10 +197,11 @@ class TreeSnapshotDecoder {
   }
 
   finish(): TreeState {
-    if (this.#digest === null || this.#window.unreadBytes > 0) this.#fail('unexpected end of data');
+    if (this.#expectedDigest === null || this.#window.unreadBytes > 0)
+      this.#fail('unexpected end of data');
     const state = this.#buildState();
     const digest = snapshotDigest(state, this.#etcdReader?.checksum ?? zeroDigest);
-    if (!sameBytes(encodeDigest(digest), this.#digest)) {
+    if (!sameBytes(encodeDigest(digest), this.#expectedDigest)) {
       this.#fail('digest mismatch');
     }
     return state;
@@ -208,7 +209,7 @@ class TreeSnapshotDecoder {
 
   #readNextPart(length: number): void {
     const { bytes, readOffset } = this.#window;
-    if (this.#digest !== null) this.#fail('unexpected data after the digest');
+    if (this.#expectedDigest !== null) this.#fail('unexpected data after the digest');
     if (this.#formatVersion === null) this.#acceptFormat(bytes[readOffset] ?? 0);
     else if (this.#nextPrefix === null) {
       const prefix = readUint32LE(bytes, readOffset);
@@ -252,7 +253,7 @@ class TreeSnapshotDecoder {
     else if (this.#lastEventPreviousValue === undefined) {
       this.#lastEventPreviousValue = readFlag(reader) ? reader.rest() : null;
     } else if (this.#leases.size < header.leaseCount) {
-      this.#leases.read(reader, header.state.behaviourVersion);
+      this.#leases.readLease(reader, header.state.behaviourVersion);
     } else if (this.#namespace.size < header.fileCount) {
       file = this.#readFile(reader, header, reference, digest);
     } else if (header.etcd !== null && this.#etcdReader?.isComplete !== true) {
@@ -262,10 +263,11 @@ class TreeSnapshotDecoder {
         snapshotFormatFor(header.state.behaviourVersion),
         this.#values,
       );
-      file = this.#etcdReader.read(reader, this.#window.bytes, reference);
+      file = this.#etcdReader.readRecord(reader, this.#window.bytes, reference);
     } else {
-      this.#digest = reader.rest();
-      if (this.#digest.length !== digestBytes) reader.fail('the digest is not 16 bytes long');
+      this.#expectedDigest = reader.rest();
+      if (this.#expectedDigest.length !== digestBytes)
+        reader.fail('the digest is not 16 bytes long');
     }
     reader.expectRecordEnd();
     return file;

@@ -38,11 +38,11 @@ export class DigestSum implements Digest {
     this.d = start.d;
   }
 
-  add(path: Path, file: File): void {
+  addFile(path: Path, file: File): void {
     this.addDigest(mixFile(path, file));
   }
 
-  subtract(path: Path, file: File): void {
+  subtractFile(path: Path, file: File): void {
     this.subtractDigest(file.digest ?? mixFile(path, file));
   }
 
@@ -192,7 +192,7 @@ class DigestMixer {
 
   /** Copies the lanes into locals to avoid loading and storing fields in every round. */
   mixByteRange(bytes: Uint8Array, from = 0, to = bytes.length): void {
-    let i = to - from < viewBytesMin ? from : this.#mixWords(bytes, from, to);
+    let i = to - from < viewBytesMin ? from : this.#mixWholeBlocks(bytes, from, to);
     let { a, b, c, d } = this;
     for (; i + 16 <= to; i += 16) {
       a ^= Math.imul(rotate(Math.imul(readUint32LE(bytes, i), 0x239b961b), 15), 0xab0e9789);
@@ -220,7 +220,7 @@ class DigestMixer {
   }
 
   /** Mixes all whole blocks like `bytes`, but loads a word at a time. Returns where they end. */
-  #mixWords(bytes: Uint8Array, from: number, to: number): number {
+  #mixWholeBlocks(bytes: Uint8Array, from: number, to: number): number {
     const length = (to - from) & ~15;
     const view = new DataView(bytes.buffer, bytes.byteOffset + from, length);
     let { a, b, c, d } = this;
@@ -242,15 +242,15 @@ class DigestMixer {
   }
 
   finish(): void {
-    this.#mixState();
+    this.#crossAddLanes();
     this.a = avalanche(this.a);
     this.b = avalanche(this.b);
     this.c = avalanche(this.c);
     this.d = avalanche(this.d);
-    this.#mixState();
+    this.#crossAddLanes();
   }
 
-  #mixState(): void {
+  #crossAddLanes(): void {
     this.a = (this.a + this.b + this.c + this.d) | 0;
     this.b = (this.b + this.a) | 0;
     this.c = (this.c + this.a) | 0;

@@ -158,7 +158,7 @@ function writeRecord(writer: ByteWriter, bytes: Uint8Array): void {
 function* takeFullChunks(writer: ByteWriter): Generator<Uint8Array, void> {
   const whole = Math.floor(writer.length / chunkBytes) * chunkBytes;
   if (whole === 0) return;
-  const bytes = writer.take(whole);
+  const bytes = writer.takeFirstBytes(whole);
   for (let at = 0; at < whole; at += chunkBytes) yield bytes.subarray(at, at + chunkBytes);
 }
 

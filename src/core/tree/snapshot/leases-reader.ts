@@ -26,19 +26,19 @@ export class LeasesReader {
   readonly #decoded = new Map<LeaseId, DecodedLease>();
   readonly #digestSum = new DigestSum(zeroDigest);
   #lastLeaseKey: Path | null = null;
-  #bytes = 0;
+  #usageBytes = 0;
   #counts = new LeaseCounts();
 
   /** The sum of `leaseUsage` so far. */
-  get bytes(): number {
-    return this.#bytes;
+  get usageBytes(): number {
+    return this.#usageBytes;
   }
 
   get size(): number {
     return this.#decoded.size;
   }
 
-  read(reader: ByteReader, behaviourVersion: number): void {
+  readLease(reader: ByteReader, behaviourVersion: number): void {
     const id = leaseId(reader.varint());
     const key = leaseKey(id);
     if (this.#lastLeaseKey !== null && comparePaths(this.#lastLeaseKey, key) >= 0) {
@@ -57,7 +57,7 @@ export class LeasesReader {
     this.#digestSum.addDigest(leaseDigest(lease));
     for (const { digest } of session?.replies ?? []) this.#digestSum.addDigest(digest);
     this.#decoded.set(id, { lease, files: null });
-    this.#bytes += leaseUsage(lease);
+    this.#usageBytes += leaseUsage(lease);
     this.#counts = this.#counts.with(lease);
   }
 
@@ -70,7 +70,7 @@ export class LeasesReader {
     if (read === undefined) return false;
     read.files ??= new PathMapBuilder<true>();
     read.files.add(path, true);
-    this.#bytes += overheadBytes.leasedFile;
+    this.#usageBytes += overheadBytes.leasedFile;
     return true;
   }
 
@@ -85,7 +85,7 @@ export class LeasesReader {
     return {
       leases: leases.finish(estimateLeaseRetainedBytes),
       leasesDigest: this.#digestSum.sum,
-      leaseBytes: this.#bytes,
+      leaseBytes: this.#usageBytes,
       leaseCounts: this.#counts,
     };
   }

@@ -58,12 +58,12 @@ function endOfSharedDirectory(path: Path, directory: Path | null): number {
  * below it. A file therefore adds at most `shallowDepthMax + 2` entries, whatever its depth.
  */
 export class Directories {
-  readonly shallow: PathMap<number>;
-  readonly deep: PathMap<number>;
+  readonly shallowChildCounts: PathMap<number>;
+  readonly deepChildCounts: PathMap<number>;
 
   constructor(shallow: PathMap<number>, deep: PathMap<number>) {
-    this.shallow = shallow;
-    this.deep = deep;
+    this.shallowChildCounts = shallow;
+    this.deepChildCounts = deep;
   }
 
   static empty(): Directories {
@@ -72,12 +72,12 @@ export class Directories {
 
   /** The number of stored entries, which determines memory use. */
   get size(): number {
-    return this.shallow.size + this.deep.size;
+    return this.shallowChildCounts.size + this.deepChildCounts.size;
   }
 
   get(path: Path): number | undefined {
-    if (!isDeep(path)) return this.shallow.get(path);
-    return this.deep.get(path) ?? (this.#hasEntryBelow(path) ? 1 : undefined);
+    if (!isDeep(path)) return this.shallowChildCounts.get(path);
+    return this.deepChildCounts.get(path) ?? (this.#hasEntryBelow(path) ? 1 : undefined);
   }
 
   has(path: Path): boolean {
@@ -86,27 +86,27 @@ export class Directories {
 
   /** The directories that have an entry: the shallow ones in walk order, then the deep ones. */
   *entries(): Generator<[Path, number], void> {
-    yield* this.shallow.entries();
-    yield* this.deep.entries();
+    yield* this.shallowChildCounts.entries();
+    yield* this.deepChildCounts.entries();
   }
 
   /** Returns the lowest existing ancestor of `path`. `path` must not be the root. */
   nearestAncestor(path: Path): Path {
     const parent = must(parentPath(path), 'a path other than the root must have a parent');
-    if (this.#entry(parent) !== undefined) return parent;
+    if (this.#storedChildCount(parent) !== undefined) return parent;
     if (isDeep(parent)) {
       // Every deep directory has an entry for itself or for a descendant, so the ancestor can be
       // derived from the entry just before or just after `path`.
       const neighbours = [
-        this.deep.lastBefore(path),
-        this.deep.has(path) ? path : this.deep.nextAfter(path),
+        this.deepChildCounts.lastBefore(path),
+        this.deepChildCounts.has(path) ? path : this.deepChildCounts.nextAfter(path),
       ];
       const end = Math.max(...neighbours.map((entry) => endOfSharedDirectory(path, entry)));
       if (isDeep(path.slice(0, end) as Path)) return directoryAt(path, end);
     }
     let end = 0;
     for (let next = path.indexOf('/', 1); next !== -1; next = path.indexOf('/', next + 1)) {
-      if (!this.shallow.has(path.slice(0, next) as Path)) break;
+      if (!this.shallowChildCounts.has(path.slice(0, next) as Path)) break;
       end = next;
     }
     return directoryAt(path, end);
@@ -115,12 +115,12 @@ export class Directories {
   /** Returns the directories after a file was created at `path`. */
   withFile(path: Path): Directories {
     const parent = must(parentPath(path), 'the root cannot be a file');
-    const count = this.#entry(parent);
-    if (count !== undefined) return this.withCount(parent, count + 1);
+    const count = this.#storedChildCount(parent);
+    if (count !== undefined) return this.withChildCount(parent, count + 1);
     const nearest = this.nearestAncestor(path);
-    let result = this.withCount(nearest, (this.get(nearest) ?? 0) + 1);
+    let result = this.withChildCount(nearest, (this.get(nearest) ?? 0) + 1);
     for (const directory of listNewDirectories(nearest, path))
-      result = result.withCount(directory, 1);
+      result = result.withChildCount(directory, 1);
     return result;
   }
 
@@ -134,7 +134,7 @@ export class Directories {
     ) {
       const count = must(result.get(at), 'T3: the ancestors of a file must exist');
       if (count === 2 && isDeep(at) && result.#hasEntryBelow(at)) return result.#without(at);
-      if (count > 1 || at === rootPath) return result.withCount(at, count - 1);
+      if (count > 1 || at === rootPath) return result.withChildCount(at, count - 1);
       result = result.#without(at);
     }
   }
@@ -151,7 +151,7 @@ export class Directories {
       while (to < paths.length && isSibling(paths[to] as Path)) to++;
       if (to - from > 1) {
         const count = must(result.get(parent), 'T3: the ancestors of a file must exist');
-        result = result.withCount(parent, count - (to - from - 1));
+        result = result.withChildCount(parent, count - (to - from - 1));
       }
       result = result.withoutFile(first);
     }
@@ -159,10 +159,10 @@ export class Directories {
   }
 
   /** Sets one entry without updating its ancestors. */
-  withCount(directory: Path, count: number): Directories {
+  withChildCount(directory: Path, count: number): Directories {
     return isDeep(directory)
-      ? new Directories(this.shallow, this.deep.with(directory, count))
-      : new Directories(this.shallow.with(directory, count), this.deep);
+      ? new Directories(this.shallowChildCounts, this.deepChildCounts.with(directory, count))
+      : new Directories(this.shallowChildCounts.with(directory, count), this.deepChildCounts);
   }
 
   /**
@@ -170,30 +170,36 @@ export class Directories {
    * it.
    */
   copyForReader(): Directories {
-    return new Directories(this.shallow, this.deep.versionAfterWrites(0) ?? this.deep);
+    return new Directories(
+      this.shallowChildCounts,
+      this.deepChildCounts.versionAfterWrites(0) ?? this.deepChildCounts,
+    );
   }
 
   /** Builds the indexes that `get` needs in an old version, and yields after each bounded step. */
   *buildIndexes(): Generator<void, void> {
-    yield* this.shallow.buildIndexes();
-    while (this.deep.size > 0 && this.deep.laterWriteCount > indexStepWrites) {
-      this.deep.detachFromUndoLog(indexStepWrites);
+    yield* this.shallowChildCounts.buildIndexes();
+    while (
+      this.deepChildCounts.size > 0 &&
+      this.deepChildCounts.laterWriteCount > indexStepWrites
+    ) {
+      this.deepChildCounts.detachFromUndoLog(indexStepWrites);
       yield;
     }
   }
 
-  #entry(directory: Path): number | undefined {
-    return (isDeep(directory) ? this.deep : this.shallow).get(directory);
+  #storedChildCount(directory: Path): number | undefined {
+    return (isDeep(directory) ? this.deepChildCounts : this.shallowChildCounts).get(directory);
   }
 
   #without(directory: Path): Directories {
     return isDeep(directory)
-      ? new Directories(this.shallow, this.deep.without(directory))
-      : new Directories(this.shallow.without(directory), this.deep);
+      ? new Directories(this.shallowChildCounts, this.deepChildCounts.without(directory))
+      : new Directories(this.shallowChildCounts.without(directory), this.deepChildCounts);
   }
 
   #hasEntryBelow(path: Path): boolean {
-    const next = this.deep.size === 0 ? null : this.deep.nextAfter(path);
+    const next = this.deepChildCounts.size === 0 ? null : this.deepChildCounts.nextAfter(path);
     return next !== null && isBelow(next, path);
   }
 }

@@ -93,19 +93,19 @@ export class PackedFiles implements PackedValues<File> {
   take(nth: number): File {
     const file = this.value(nth);
     this.#removedFlags[nth] = 1;
-    this.#block(nth).packedFileCount--;
+    this.#blockForFile(nth).packedFileCount--;
     this.#size--;
     return file;
   }
 
-  shouldUnpack(nth: number): boolean {
-    const { packedFileCount, authors } = this.#block(nth);
+  shouldUnpackBlockOf(nth: number): boolean {
+    const { packedFileCount, authors } = this.#blockForFile(nth);
     return 2 * packedFileCount < authors.length;
   }
 
-  *unpack(nth: number): Generator<[Path, File]> {
+  *unpackBlockOf(nth: number): Generator<[Path, File]> {
     const first = nth - (nth % filesPerBlock);
-    const { length } = this.#block(nth).authors;
+    const { length } = this.#blockForFile(nth).authors;
     for (let each = first; each < first + length; each++) {
       if (!this.isRemoved(each)) yield [this.path(each), this.take(each)];
     }
@@ -117,7 +117,7 @@ export class PackedFiles implements PackedValues<File> {
   }
 
   path(nth: number): Path {
-    const { bytes, pathOffsets } = this.#block(nth);
+    const { bytes, pathOffsets } = this.#blockForFile(nth);
     const at = 2 * (nth % filesPerBlock);
     const from = pathOffsets[at] ?? 0;
     return decodeAsciiRange(bytes, from, (pathOffsets[at + 1] ?? 0) - from) as Path;
@@ -125,14 +125,14 @@ export class PackedFiles implements PackedValues<File> {
 
   /** Compares the path at this index with `path`, like `comparePaths`. */
   compare(nth: number, path: Path): number {
-    const { bytes, pathOffsets } = this.#block(nth);
+    const { bytes, pathOffsets } = this.#blockForFile(nth);
     const at = 2 * (nth % filesPerBlock);
     const from = pathOffsets[at] ?? 0;
     return comparePathBytes(bytes, from, (pathOffsets[at + 1] ?? 0) - from, path);
   }
 
   #decodeFile(nth: number, slabs: SlabAllocator | null): File {
-    const { bytes, pathOffsets, authors } = this.#block(nth);
+    const { bytes, pathOffsets, authors } = this.#blockForFile(nth);
     const at = nth % filesPerBlock;
     reader.beginRecord(bytes, pathOffsets[2 * at + 1] ?? 0, pathOffsets[2 * at + 2] ?? 0);
     const author = this.#hasAuthors ? new AuthorReader(authors[at]) : null;
@@ -141,7 +141,7 @@ export class PackedFiles implements PackedValues<File> {
     return new StoredFile(body, created, changed, lease, by, wallSeconds);
   }
 
-  #block(nth: number): PackedBlock {
+  #blockForFile(nth: number): PackedBlock {
     return must(
       this.#blocks[Math.floor(nth / filesPerBlock)] ?? null,
       'a block in use must not have been released',
@@ -193,9 +193,9 @@ export class PackedFilesBuilder {
   readonly #blocks: PackedBlock[] = [];
   readonly #hashes: number[] = [];
   /** Files that are not packed. */
-  readonly #largeFiles = new ShardedMap<File>();
-  /** The indexes of the files in `#largeFiles`. */
-  readonly #largeIndexes: number[] = [];
+  readonly #unpackedFiles = new ShardedMap<File>();
+  /** The indexes of the files in `#unpackedFiles`. */
+  readonly #unpackedIndexes: number[] = [];
   readonly #writer = new ByteWriter();
   #offsets: number[] = [];
   #authors: (Author | null)[] = [];
@@ -217,8 +217,8 @@ export class PackedFilesBuilder {
     this.#offsets.push(from, from + length);
     this.#writer.raw(bytes, offset, unpacked === null ? end : offset + length);
     if (unpacked !== null) {
-      this.#largeFiles.set(unpacked.path, unpacked.file);
-      this.#largeIndexes.push(this.size);
+      this.#unpackedFiles.set(unpacked.path, unpacked.file);
+      this.#unpackedIndexes.push(this.size);
     }
     this.#authors.push(file.by);
     this.#hashes.push(hashPathBytes(bytes, offset, length));
@@ -230,7 +230,7 @@ export class PackedFilesBuilder {
     if (size === 0) return PathMap.empty<File>(bodyLength);
     this.#endBlock();
     const gone = new Uint8Array(size);
-    for (const index of this.#largeIndexes) {
+    for (const index of this.#unpackedIndexes) {
       gone[index] = 1;
       const block = this.#blocks[Math.floor(index / filesPerBlock)];
       if (block !== undefined) block.packedFileCount--;
@@ -238,10 +238,10 @@ export class PackedFilesBuilder {
     const { hashTable, overflowIndexes } = this.#buildHashTable();
     const files = new PackedFiles(this.#blocks, hashTable, gone, hasAuthors);
     for (const index of overflowIndexes) {
-      if (!files.isRemoved(index)) this.#largeFiles.set(files.path(index), files.take(index));
+      if (!files.isRemoved(index)) this.#unpackedFiles.set(files.path(index), files.take(index));
     }
     const order = new SortedPaths([new PackedRun(files, 0, size)]);
-    return PathMap.of(this.#largeFiles, order, files, bodyLength);
+    return PathMap.of(this.#unpackedFiles, order, files, bodyLength);
   }
 
   #endBlock(): void {

@@ -36,9 +36,9 @@ export type PackedValues<V> = {
   /** Removes and returns a value. */
   readonly take: (nth: number) => V;
   /** Returns true if so many neighbouring values were removed that the rest should be unpacked. */
-  readonly shouldUnpack: (nth: number) => boolean;
+  readonly shouldUnpackBlockOf: (nth: number) => boolean;
   /** Removes and returns the remaining neighbours. */
-  readonly unpack: (nth: number) => Iterable<[Path, V]>;
+  readonly unpackBlockOf: (nth: number) => Iterable<[Path, V]>;
 };
 
 /**
@@ -47,7 +47,7 @@ export type PackedValues<V> = {
  */
 class LatestVersion<V> {
   /** The values that are not in `packed`. */
-  readonly values: ShardedMap<V>;
+  readonly unpackedValues: ShardedMap<V>;
   readonly sortedPaths: SortedPaths<V>;
   readonly packed: PackedValues<V> | null;
   readonly estimateRetainedBytes: RetainedBytesEstimator<V>;
@@ -63,25 +63,25 @@ class LatestVersion<V> {
     estimateRetainedBytes: RetainedBytesEstimator<V>,
   ) {
     this.estimateRetainedBytes = estimateRetainedBytes;
-    this.values = values;
+    this.unpackedValues = values;
     this.sortedPaths = sortedPaths;
     this.packed = packed;
   }
 
   get size(): number {
-    return this.values.size + (this.packed?.size ?? 0);
+    return this.unpackedValues.size + (this.packed?.size ?? 0);
   }
 
   get(path: Path): V | undefined {
-    const value = this.values.get(path);
+    const value = this.unpackedValues.get(path);
     if (value !== undefined || this.packed === null) return value;
     const nth = this.packed.find(path);
     return nth < 0 ? undefined : this.packed.value(nth);
   }
 
   /** Sets a value, or deletes it if `value` is `undefined`. */
-  put(path: Path, value: V | undefined): void {
-    const { values, sortedPaths } = this;
+  setOrDelete(path: Path, value: V | undefined): void {
+    const { unpackedValues: values, sortedPaths } = this;
     const old = values.get(path) ?? this.#takePacked(path);
     if (value !== undefined) {
       values.set(path, value);
@@ -95,13 +95,13 @@ class LatestVersion<V> {
   }
 
   #takePacked(path: Path): V | undefined {
-    const { values, sortedPaths, packed } = this;
+    const { unpackedValues: values, sortedPaths, packed } = this;
     const nth = packed?.find(path) ?? -1;
     if (packed === null || nth < 0) return undefined;
     const value = packed.take(nth);
-    if (packed.shouldUnpack(nth)) {
+    if (packed.shouldUnpackBlockOf(nth)) {
       sortedPaths.unpackChunkFor(path);
-      for (const [each, unpacked] of packed.unpack(nth)) values.set(each, unpacked);
+      for (const [each, unpacked] of packed.unpackBlockOf(nth)) values.set(each, unpacked);
     }
     return value;
   }
@@ -128,7 +128,7 @@ class VersionDifferences<V> {
       this.bytes += differenceBytes + path.length;
       if (was !== undefined) this.bytes += oldValueBytes + latest.estimateRetainedBytes(was);
     }
-    if (latest.values.has(path) || this.oldValues.get(path) === undefined) return;
+    if (latest.unpackedValues.has(path) || this.oldValues.get(path) === undefined) return;
     this.deletedPaths.add(path);
   }
 }
@@ -224,7 +224,8 @@ export class PathMap<V> {
   withoutAll(paths: readonly Path[]): PathMap<V> {
     if (!this.#isLatest()) this.#restoreAsLatest();
     // Go backwards, because removing the last path of a chunk moves no others.
-    for (let i = paths.length - 1; i >= 0; i--) this.#latest.put(paths[i] as Path, undefined);
+    for (let i = paths.length - 1; i >= 0; i--)
+      this.#latest.setOrDelete(paths[i] as Path, undefined);
     return PathMap.#fromLatest(this.#latest);
   }
 
@@ -299,7 +300,7 @@ export class PathMap<V> {
   *scan(position: Path, isAfter: boolean): Generator<Path | null, void> {
     let [from, excludes] = [position, isAfter];
     for (let count = firstBatch; ; count = Math.min(4 * count, batchMax)) {
-      yield* this.#catchUp();
+      yield* this.#detachFromUndoLogInSteps();
       const paths = this.#readBatch(from, excludes, count, null);
       for (let i = 0; i < paths.length; i++) yield paths[i] as Path;
       if (paths.length < count) return;
@@ -315,7 +316,7 @@ export class PathMap<V> {
   *scanEntries(position: Path, isAfter: boolean): Generator<EntryBatch<V> | null, void> {
     let [from, excludes] = [position, isAfter];
     for (let count = firstBatch; ; count = Math.min(4 * count, scannedEntriesMax)) {
-      yield* this.#catchUp();
+      yield* this.#detachFromUndoLogInSteps();
       const values: (V | undefined)[] = [];
       const paths = this.#readBatch(from, excludes, count, values);
       if (paths.length > 0) yield { paths, values };
@@ -325,7 +326,7 @@ export class PathMap<V> {
   }
 
   /** Processes the later writes in steps, so that the next batch has few of them left to process. */
-  *#catchUp(): Generator<null, void> {
+  *#detachFromUndoLogInSteps(): Generator<null, void> {
     while (this.laterWriteCount > detachStepWrites) {
       this.detachFromUndoLog(detachStepWrites);
       yield null;
@@ -364,7 +365,7 @@ export class PathMap<V> {
   #write(path: Path, value: V | undefined): PathMap<V> {
     const latest = this.#latest;
     if (!this.#isLatest()) this.#restoreAsLatest();
-    latest.put(path, value);
+    latest.setOrDelete(path, value);
     return PathMap.#fromLatest(latest);
   }
 
@@ -380,7 +381,7 @@ export class PathMap<V> {
   #restoreAsLatest(): void {
     const differences = this.#collectDifferences();
     for (const [path, value] of differences.oldValues) {
-      if (this.#latest.values.get(path) !== value) this.#latest.put(path, value);
+      if (this.#latest.unpackedValues.get(path) !== value) this.#latest.setOrDelete(path, value);
     }
     // Mark this version as the latest, so that it is not restored a second time.
     const { lastUndoChunk, writeCount } = this.#latest;
@@ -410,7 +411,7 @@ export class PathMap<V> {
       if (path === null) break;
       // A value that is still packed was never overwritten, so it is valid in every version.
       values?.push(
-        (latestPaths.path === path ? latestPaths.value : undefined) ??
+        (latestPaths.path === path ? latestPaths.packedValue : undefined) ??
           (differences?.oldValues.has(path)
             ? differences.oldValues.get(path)
             : this.#latest.get(path)),

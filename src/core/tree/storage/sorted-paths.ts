@@ -165,7 +165,7 @@ export class PathCursor<V> {
   }
 
   /** The current path's value, if it is stored in a packed run. */
-  get value(): V | undefined {
+  get packedValue(): V | undefined {
     const chunk = this.#chunks[this.#chunkIndex];
     return chunk === undefined || Array.isArray(chunk)
       ? undefined

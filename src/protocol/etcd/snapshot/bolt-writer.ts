@@ -49,7 +49,7 @@ export function* planBoltFile(buckets: readonly BoltBucket[]): Generator<void, B
   }
   const entryAt = (index: number): BoltEntry => must(roots[index], 'a bucket');
   const root = yield* layout.addTree({ name: '', entryCount: roots.length, entryAt }, bucketFlag);
-  return { size: layout.pageCount * pageSize, chunks: layout.write(root) };
+  return { size: layout.pageCount * pageSize, chunks: layout.encodePages(root) };
 }
 
 class BoltLayout {
@@ -106,7 +106,7 @@ class BoltLayout {
     return id;
   }
 
-  *write(root: number): Generator<Uint8Array, void> {
+  *encodePages(root: number): Generator<Uint8Array, void> {
     yield createMetaPage(0, root, this.pageCount);
     yield createMetaPage(1, root, this.pageCount);
     yield createPage(freeListPage, pageTypes.freeList, 0, 1);

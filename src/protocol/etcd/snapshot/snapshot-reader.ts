@@ -41,7 +41,7 @@ export class EtcdSnapshotReader {
   }
 
   /** Replays the history to find the live keys. */
-  scan(onProgress: (changes: number) => void = () => {}): SnapshotSummary {
+  readSummary(onProgress: (changes: number) => void = () => {}): SnapshotSummary {
     /** The index in the history of each live key's last change. */
     const lastChanges = new Map<string, number>();
     let revision = 1;

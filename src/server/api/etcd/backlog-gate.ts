@@ -19,7 +19,7 @@ export class BacklogGate {
   readonly #clock: Clock;
   readonly #waiters = new Set<() => void>();
   #timer: Timer | null = null;
-  #lastBytes = 0;
+  #unsentBytesAtLastPoll = 0;
   #stalledPolls = 0;
 
   constructor(deps: BacklogGateDeps, clock: Clock) {
@@ -46,7 +46,7 @@ export class BacklogGate {
   readonly #poll = (): void => {
     if (this.#waiters.size > 0 && this.isFull) {
       this.#timer = this.#clock.after(pollMs, this.#poll);
-      return this.#checkProgress();
+      return this.#closeSlowestIfStalled();
     }
     this.#timer = null;
     this.#stalledPolls = 0;
@@ -56,10 +56,10 @@ export class BacklogGate {
   };
 
   /** A client that has stopped reading must not delay the others indefinitely. */
-  #checkProgress(): void {
+  #closeSlowestIfStalled(): void {
     const { usedBytes } = this.#deps.unsent;
-    this.#stalledPolls = usedBytes < this.#lastBytes ? 0 : this.#stalledPolls + 1;
-    this.#lastBytes = usedBytes;
+    this.#stalledPolls = usedBytes < this.#unsentBytesAtLastPoll ? 0 : this.#stalledPolls + 1;
+    this.#unsentBytesAtLastPoll = usedBytes;
     if (this.#stalledPolls * pollMs < limits.etcdBacklogStallMs) return;
     this.#stalledPolls = 0;
     this.#deps.closeSlowestConnection();

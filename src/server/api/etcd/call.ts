@@ -69,7 +69,7 @@ export class EtcdCall<Response> implements CallInput {
   /** The proposals and read barriers that the node has yet to complete. */
   #pendingNodeRequests = 0;
   /** The proposals that have taken effect or still may. */
-  #possibleWrites = 0;
+  #possiblyAppliedWriteCount = 0;
 
   constructor(
     stream: MessageStream,
@@ -131,7 +131,8 @@ export class EtcdCall<Response> implements CallInput {
 
   /** Ends the call. It counts towards the limits until the node has completed its requests. */
   cancel(): void {
-    if (this.#markEnded() && this.#pendingNodeRequests === 0) this.#release(cancelledError);
+    if (this.#markEndedAndCleanUp() && this.#pendingNodeRequests === 0)
+      this.#releaseAndEndStream(cancelledError);
   }
 
   // The node
@@ -143,7 +144,7 @@ export class EtcdCall<Response> implements CallInput {
   propose(action: EtcdAction, applied: (outcome: EtcdOutcome, revision: number) => void): void {
     if (this.#isEnded) return;
     this.#pendingNodeRequests += 1;
-    this.#possibleWrites += 1;
+    this.#possiblyAppliedWriteCount += 1;
     const command = { kind: 'etcd', action } as const;
     submit(this.client, command, {
       onApplied: (reply) => this.#onProposalApplied(reply, applied),
@@ -159,14 +160,14 @@ export class EtcdCall<Response> implements CallInput {
     if (!this.#completeNodeRequest()) return;
     try {
       if (reply.kind === 'refused') {
-        this.#possibleWrites -= 1;
+        this.#possiblyAppliedWriteCount -= 1;
         const { code, detail: message } = reply;
         return this.fail(this.#toClientError({ code, message, effect: errorCodes[code].effect }));
       }
       assert(reply.kind === 'etcd', 'an etcd command has an etcd reply');
       const { outcome } = reply;
       if (outcome.kind !== 'rejected') return applied(outcome, reply.etcdRevision);
-      this.#possibleWrites -= 1;
+      this.#possiblyAppliedWriteCount -= 1;
       this.reject(outcome.reason);
     } catch (error) {
       this.onException(error);
@@ -174,7 +175,7 @@ export class EtcdCall<Response> implements CallInput {
   }
 
   #onProposalFailed(error: ClusterError): void {
-    if (error.effect === 'none') this.#possibleWrites -= 1;
+    if (error.effect === 'none') this.#possiblyAppliedWriteCount -= 1;
     if (this.#completeNodeRequest()) this.runGuarded(() => this.fail(error));
   }
 
@@ -193,7 +194,7 @@ export class EtcdCall<Response> implements CallInput {
   }
 
   /** Runs `scan` in time slices, taking turns with the other reads of the connection. */
-  scan<T>(scan: Scan<T>, done: (result: T) => void): void {
+  runScanInSlices<T>(scan: Scan<T>, done: (result: T) => void): void {
     if (this.#isEnded) return;
     // A long-lived call runs many scans, and a cleanup would retain the state that each has read.
     let cancel: (() => void) | null = null;
@@ -219,7 +220,7 @@ export class EtcdCall<Response> implements CallInput {
 
   /** Sends a response that is too large to encode at once. Nothing else may be sent before `sent`. */
   sendInSlices(message: Response, sent: () => void): void {
-    this.scan(this.#stream.sendInSlices(message), sent);
+    this.runScanInSlices(this.#stream.sendInSlices(message), sent);
   }
 
   /** Sends the last response. */
@@ -230,7 +231,7 @@ export class EtcdCall<Response> implements CallInput {
   }
 
   finish(): void {
-    if (this.#markEnded()) this.#release(null);
+    if (this.#markEndedAndCleanUp()) this.#releaseAndEndStream(null);
   }
 
   /**
@@ -238,22 +239,25 @@ export class EtcdCall<Response> implements CallInput {
    * reported as `request timed out`, because clients take other errors to mean that it has not.
    */
   fail(error: EtcdError | ClusterError): void {
-    if (!this.#markEnded()) return;
+    if (!this.#markEndedAndCleanUp()) return;
     const isNodeError = error instanceof ClusterError;
-    if (this.#possibleWrites > 0 && (isNodeError || error.code === grpcCodes.unavailable)) {
-      return this.#release(etcdErrors.timedOut);
+    if (
+      this.#possiblyAppliedWriteCount > 0 &&
+      (isNodeError || error.code === grpcCodes.unavailable)
+    ) {
+      return this.#releaseAndEndStream(etcdErrors.timedOut);
     }
-    this.#release(isNodeError ? this.#toClientError(error) : error);
+    this.#releaseAndEndStream(isNodeError ? this.#toClientError(error) : error);
   }
 
   /** Fails a call whose request the state machine has rejected or would reject. */
   reject(reason: EtcdReason): void {
     const error = errorsByReason[reason];
-    if (error === undefined) this.logLimit(describeLimit(reason));
+    if (error === undefined) this.logExceededLimit(describeLimit(reason));
     this.fail(error ?? etcdErrors.requestTooLarge);
   }
 
-  logLimit(description: string): void {
+  logExceededLimit(description: string): void {
     this.#owner.limitLog.log(this.client, this.handler.method, description);
   }
 
@@ -294,12 +298,12 @@ export class EtcdCall<Response> implements CallInput {
   /** Records that the node has completed a request. Returns false if the call has ended. */
   #completeNodeRequest(): boolean {
     this.#pendingNodeRequests -= 1;
-    if (this.#isEnded && this.#pendingNodeRequests === 0) this.#release(cancelledError);
+    if (this.#isEnded && this.#pendingNodeRequests === 0) this.#releaseAndEndStream(cancelledError);
     return !this.#isEnded;
   }
 
   /** Returns false if the call had already ended. */
-  #markEnded(): boolean {
+  #markEndedAndCleanUp(): boolean {
     if (this.#isEnded) return false;
     this.#isEnded = true;
     if (this.#cleanups === null) return true;
@@ -309,7 +313,7 @@ export class EtcdCall<Response> implements CallInput {
     return true;
   }
 
-  #release(error: EtcdError | null): void {
+  #releaseAndEndStream(error: EtcdError | null): void {
     if (this.#isReleased) return;
     this.#isReleased = true;
     this.#owner.release(this);

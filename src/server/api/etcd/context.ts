@@ -62,7 +62,7 @@ export class ServiceContext {
   }
 
   /** Returns the error with which this node rejects all calls at the moment, or `null`. */
-  checkAvailable(): EtcdError | null {
+  getUnavailableError(): EtcdError | null {
     if (!this.node.isServing()) return divergedError;
     if (!this.startupGate.isOpen) return startingError;
     const { etcd } = this.node.view();

@@ -118,11 +118,11 @@ export class CallDispatcher implements CallOwner {
     // node. An error would end them, and Kubernetes would drop its caches.
     if (
       stream.requiresLeader &&
-      (handler.isLongLived ? leaderMonitor.isLost() : !leaderMonitor.hasLeader())
+      (handler.isLongLived ? leaderMonitor.isLost() : !leaderMonitor.canServeRequests())
     ) {
       return new CallRejection(etcdErrors.noLeader);
     }
-    const unavailable = context.checkAvailable();
+    const unavailable = context.getUnavailableError();
     if (unavailable !== null) return new CallRejection(unavailable);
     const permissions = handler.isPublic
       ? context.server.anonymousPermissions

@@ -15,20 +15,23 @@ export class LeaderMonitor {
   readonly #lossListeners = new Set<() => void>();
   #timer: Timer | null = null;
   /** Counting polls instead of time keeps a stall of this process from closing streams. */
-  #failedPolls = 0;
+  #leaderlessPollCount = 0;
 
   constructor(context: ServiceContext) {
     this.#context = context;
   }
 
   /** Returns true if a request that needs the cluster can succeed. */
-  hasLeader(): boolean {
+  canServeRequests(): boolean {
     return firstObstacle(this.#context.obstacles(), 'requests') === null;
   }
 
   /** True if the node has not followed the cluster for `limits.etcdLeaderlessMs`, until now. */
   isLost(): boolean {
-    return this.#failedPolls * pollMs > limits.etcdLeaderlessMs && !this.#isFollowing();
+    return (
+      this.#leaderlessPollCount * pollMs > limits.etcdLeaderlessMs &&
+      !this.#isReceivingClusterChanges()
+    );
   }
 
   /** Calls `listener` when `isLost` becomes true. */
@@ -38,7 +41,7 @@ export class LeaderMonitor {
     return () => {
       this.#lossListeners.delete(listener);
       // After a failed poll, polling continues so that `isLost` stays current.
-      if (this.#lossListeners.size === 0 && this.#failedPolls === 0) this.stop();
+      if (this.#lossListeners.size === 0 && this.#leaderlessPollCount === 0) this.stop();
     };
   }
 
@@ -47,14 +50,16 @@ export class LeaderMonitor {
     this.#timer = null;
   }
 
-  #isFollowing(): boolean {
+  #isReceivingClusterChanges(): boolean {
     return firstObstacle(this.#context.obstacles(), 'changes') === null;
   }
 
   readonly #poll = (): void => {
     this.#timer = this.#context.clock.after(pollMs, this.#poll);
-    this.#failedPolls = this.#isFollowing() ? 0 : this.#failedPolls + 1;
-    if (this.#lossListeners.size === 0 && this.#failedPolls === 0) this.stop();
+    this.#leaderlessPollCount = this.#isReceivingClusterChanges()
+      ? 0
+      : this.#leaderlessPollCount + 1;
+    if (this.#lossListeners.size === 0 && this.#leaderlessPollCount === 0) this.stop();
     if (!this.isLost()) return;
     for (const listener of [...this.#lossListeners]) listener();
   };

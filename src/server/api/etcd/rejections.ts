@@ -44,7 +44,7 @@ export function describeLimit(reason: EtcdReason): string {
 export class LimitLog {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #nextLogMs = new Map<string, number>();
+  readonly #nextLogAtMsByLimit = new Map<string, number>();
 
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
@@ -53,8 +53,8 @@ export class LimitLog {
 
   log(client: ClientConnection, method: Method, limit: string): void {
     const nowMs = this.#clock.now();
-    if (nowMs < (this.#nextLogMs.get(limit) ?? nowMs)) return;
-    this.#nextLogMs.set(limit, nowMs + limits.etcdLimitLogMs);
+    if (nowMs < (this.#nextLogAtMsByLimit.get(limit) ?? nowMs)) return;
+    this.#nextLogAtMsByLimit.set(limit, nowMs + limits.etcdLimitLogMs);
     const { name, address } = client.author;
     const fields = { client: name, from: address, method: method.name, limit };
     this.#logger.info(fields, 'etcd request exceeds a limit');

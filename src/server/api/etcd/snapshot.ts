@@ -45,10 +45,10 @@ export const snapshotService: ServiceFactory = (context) => {
     });
     call.afterReadBarrier(() => {
       // An import may have begun during the read barrier.
-      const unavailable = context.checkAvailable();
+      const unavailable = context.getUnavailableError();
       if (unavailable !== null) return call.fail(unavailable);
       const { revision } = context.etcdState();
-      call.scan(scanLayout(context.node.view(), context.etcdState()), (file) =>
+      call.runScanInSlices(scanLayout(context.node.view(), context.etcdState()), (file) =>
         stream(context, call, file, revision),
       );
     });

@@ -25,7 +25,7 @@ export class NodeCatalog {
   readonly #server: CatalogServer;
   readonly #filterByScope = new WeakMap<Scope, ServiceFilter>();
   /** A node that has just started has an old or empty tree, which would remove a proxy's routes. */
-  #hasBeenCurrent = false;
+  #hasPassedReadBarrier = false;
   #pendingRequestCount = 0;
   #idleTimer: Timer | null = null;
   #isStopped = false;
@@ -49,9 +49,9 @@ export class NodeCatalog {
     this.#idleTimer?.cancel();
     try {
       this.#authorize(session.client, query);
-      if (query.consistency !== 'stale' || !this.#hasBeenCurrent) {
+      if (query.consistency !== 'stale' || !this.#hasPassedReadBarrier) {
         await session.request({ kind: 'rev', tag: session.nextTag() });
-        this.#hasBeenCurrent = true;
+        this.#hasPassedReadBarrier = true;
       }
       if (!(await this.#mirror.catchUp())) throw notLoaded();
       const authorize = (): ServiceFilter | null => {
@@ -63,16 +63,16 @@ export class NodeCatalog {
       await this.#server.respond({ query, response, authorize, stalenessMs, signal: ended.signal });
     } finally {
       connection.setWatchCanceller(null);
-      if (--this.#pendingRequestCount === 0) this.#onIdle();
+      if (--this.#pendingRequestCount === 0) this.#scheduleMirrorRelease();
     }
   }
 
   stop(): void {
     this.#isStopped = true;
-    if (this.#pendingRequestCount === 0) this.#onIdle();
+    if (this.#pendingRequestCount === 0) this.#scheduleMirrorRelease();
   }
 
-  #onIdle(): void {
+  #scheduleMirrorRelease(): void {
     const release = (): void => {
       this.#mirror.stop();
       this.#server.clearCache();

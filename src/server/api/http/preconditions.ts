@@ -28,7 +28,7 @@ export class Preconditions {
    * The revision that the file probably has if the conditions hold, which saves a read. `null` if
    * the headers imply none.
    */
-  get expectedRevision(): number | null {
+  get guessedCurrentRevision(): number | null {
     if (this.#ifMatch !== null && this.#ifMatch !== 'any' && this.#ifMatch.length > 0) {
       return Math.max(...this.#ifMatch);
     }

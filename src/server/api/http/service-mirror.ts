@@ -22,7 +22,7 @@ export class ServiceMirror implements CatalogSource {
   readonly #deps: Deps;
   #table = new ServiceTable();
   #isLoaded = false;
-  #nextExpiryAtMs = 0;
+  #nextFallbackSweepAtMs = 0;
   /** Aborted to end the current load and watch. `null` if there are none. */
   #followAbortController: AbortController | null = null;
   /** `null` until the watch has started. */
@@ -79,7 +79,7 @@ export class ServiceMirror implements CatalogSource {
     this.#followAbortController = new AbortController();
     const { signal } = this.#followAbortController;
     signal.addEventListener('abort', this.#deps.node.onDiverged(this.#markUnusable));
-    new WorkQueue(this.#deps.clock).run(this.#load(signal)).catch(this.#onError);
+    new WorkQueue(this.#deps.clock).run(this.#loadThenWatch(signal)).catch(this.#onError);
   }
 
   /** Queries that are being evaluated still read the table, so it is only marked as unusable. */
@@ -94,7 +94,7 @@ export class ServiceMirror implements CatalogSource {
     this.#markUnusable();
   };
 
-  *#load(signal: AbortSignal): Generator<void, void> {
+  *#loadThenWatch(signal: AbortSignal): Generator<void, void> {
     const { errors, node, onChange } = this.#deps;
     const { files, revision } = node.view();
     const table = new ServiceTable(errors);
@@ -114,11 +114,11 @@ export class ServiceMirror implements CatalogSource {
   }
 
   /** Also evicts expired entries, which would otherwise fill the table if no client queries their service. */
-  #delete(path: string): void {
+  #deleteAndExpireFallbacks(path: string): void {
     const nowMs = this.#deps.clock.now();
     this.#table.delete(path, nowMs);
-    if (nowMs < this.#nextExpiryAtMs) return;
-    this.#nextExpiryAtMs = nowMs + limits.serviceLengthMs;
+    if (nowMs < this.#nextFallbackSweepAtMs) return;
+    this.#nextFallbackSweepAtMs = nowMs + limits.serviceLengthMs;
     this.#table.expireFallbacks(nowMs);
   }
 
@@ -130,7 +130,7 @@ export class ServiceMirror implements CatalogSource {
       onEvent: ({ body, kind, lease, path }) => {
         try {
           if (kind === 'set') this.#table.set({ path, body, lease, atMs: null });
-          else this.#delete(path);
+          else this.#deleteAndExpireFallbacks(path);
           onChange();
         } catch (error) {
           this.#onError(error);

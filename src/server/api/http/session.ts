@@ -88,7 +88,7 @@ export class HttpSession {
   readonly #nativeSession: NativeSession;
   readonly #replyHandlerByTag: ReplyHandlers;
   readonly #node: Server['node'];
-  #clusterKey = '';
+  #cachedClusterEpochId = '';
   #lastTag = 0;
   /**
    * The number of writes sent so far. If an exception occurs after a write was sent, the outcome of
@@ -114,14 +114,14 @@ export class HttpSession {
    * Identifies the cluster and its epoch. Empty while the node has no cluster, for example while it
    * is joining.
    */
-  get clusterKey(): string {
-    if (this.#clusterKey === '') {
+  get clusterEpochId(): string {
+    if (this.#cachedClusterEpochId === '') {
       const { lineage } = this.#node.status();
       if (lineage !== null) {
-        this.#clusterKey = `${lineage.clusterId}-${lineage.epoch}${lineage.epochId}`;
+        this.#cachedClusterEpochId = `${lineage.clusterId}-${lineage.epoch}${lineage.epochId}`;
       }
     }
-    return this.#clusterKey;
+    return this.#cachedClusterEpochId;
   }
 
   get client(): NativeSession['client'] {
@@ -130,7 +130,7 @@ export class HttpSession {
 
   /** Returns the id of a revision in this cluster's history. A watch can resume from this id. */
   formatResumeId(revision: number): string {
-    return `${this.clusterKey}-${revision}`;
+    return `${this.clusterEpochId}-${revision}`;
   }
 
   /** Returns the tag for the next request. */

@@ -48,7 +48,7 @@ async function resolveStartRevision({
     throw new Problem('ERR_BAD_ARGUMENT', `"from" must be ${expected}, not "${id.slice(0, 80)}"`);
   }
   const revision = Number(digits ?? 0);
-  if (revision === 0 || (cluster !== undefined && cluster !== session.clusterKey)) return null;
+  if (revision === 0 || (cluster !== undefined && cluster !== session.clusterEpochId)) return null;
   // A bare revision that this cluster has not reached yet must come from another cluster.
   return cluster !== undefined || revision <= (await now()) ? revision : null;
 }
@@ -63,7 +63,7 @@ class HttpWatch {
   /** The client has been sent every change up to this revision. */
   #sentRevision = 0;
   #heartbeatTimer: Timer | null = null;
-  #missedHeartbeats = 0;
+  #blockedHeartbeatCount = 0;
   /** Ends the watch with an error, or with `null` when a long poll is complete. */
   #finish: (problem: Problem | null) => void = noop;
 
@@ -90,7 +90,7 @@ class HttpWatch {
       this.#longPollTimeoutMs === null
         ? null
         : clock.after(this.#longPollTimeoutMs, () => this.#finish(null));
-    this.#heartbeatTimer = clock.after(limits.httpHeartbeatMs, this.#sendHeartbeat);
+    this.#heartbeatTimer = clock.after(limits.httpHeartbeatMs, this.#sendHeartbeatOrDropStalled);
     const cleanup = () => {
       end?.cancel();
       this.#heartbeatTimer?.cancel();
@@ -99,7 +99,7 @@ class HttpWatch {
     response.once('close', cleanup);
     // A client that reads steadily is alive, even if it cannot keep up.
     response.on('drain', () => {
-      this.#missedHeartbeats = 0;
+      this.#blockedHeartbeatCount = 0;
     });
     connection.setWatchCanceller(() =>
       this.#finish(new Problem('ERR_STOPPED', 'This node is shutting down')),
@@ -193,17 +193,20 @@ class HttpWatch {
     if (this.#longPollTimeoutMs !== null) this.#finish(null);
   };
 
-  readonly #sendHeartbeat = (): void => {
+  readonly #sendHeartbeatOrDropStalled = (): void => {
     const { connection, request } = this.#exchange;
-    this.#missedHeartbeats = connection.hasCapacity ? 0 : this.#missedHeartbeats + 1;
-    if (this.#missedHeartbeats >= missedHeartbeatsMax) return void request.socket.destroy();
+    this.#blockedHeartbeatCount = connection.hasCapacity ? 0 : this.#blockedHeartbeatCount + 1;
+    if (this.#blockedHeartbeatCount >= missedHeartbeatsMax) return void request.socket.destroy();
     try {
       if (this.#longPollTimeoutMs === null && connection.hasCapacity)
         void this.#write(this.#format.formatHeartbeat(this.#resumeId));
     } catch (error) {
       return connection.abortWithError(error);
     }
-    this.#heartbeatTimer = connection.clock.after(limits.httpHeartbeatMs, this.#sendHeartbeat);
+    this.#heartbeatTimer = connection.clock.after(
+      limits.httpHeartbeatMs,
+      this.#sendHeartbeatOrDropStalled,
+    );
   };
 
   #write(text: string): Promise<void> | null {

@@ -195,7 +195,7 @@ async function writeIf(
   conditions: Preconditions,
   operation: NativeOperation,
 ): Promise<PutResult> {
-  let before = conditions.expectedRevision;
+  let before = conditions.guessedCurrentRevision;
   for (let tries = 0; tries < attemptsMax; tries++) {
     before ??= await getRevision(session, path);
     if (conditions.evaluate(before) !== 'holds') throw preconditionFailed(path, before);

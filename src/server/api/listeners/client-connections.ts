@@ -70,7 +70,7 @@ export class ClientConnections {
         wire,
       );
       this.#track(connection, socket, webSocket);
-      this.#observeSlowMessages(connection, webSocket, socket);
+      this.#reportAndLimitPartialMessages(connection, webSocket, socket);
       webSocket.on('message', (data, isBinary) => {
         // With the default `binaryType`, a message is a single Buffer.
         if (isBinary) connection.onData(data as Buffer);
@@ -100,7 +100,11 @@ export class ClientConnections {
    * Tells the client how much of a slowly arriving request has been received, and limits the memory
    * and time that incomplete messages may use.
    */
-  #observeSlowMessages(connection: NativeConnection, webSocket: WebSocket, socket: Duplex): void {
+  #reportAndLimitPartialMessages(
+    connection: NativeConnection,
+    webSocket: WebSocket,
+    socket: Duplex,
+  ): void {
     const partialFrame = new PartialFrame(this.partialFrameBudget, {
       isPaused: () => webSocket.isPaused,
       dropConnection: (reason) => {

@@ -141,7 +141,7 @@ export class ClientListener {
   }
 
   readonly #upgradePeer: UpgradeHandler = (request, socket, head) => {
-    if (socket instanceof Socket) this.#port.releasePeerSocket(socket);
+    if (socket instanceof Socket) this.#port.handOverPeerSocket(socket);
     const refusal = this.#deps.handlePeerUpgrade(request, socket, head);
     if (refusal !== null) rejectSocket(socket, refusal);
   };

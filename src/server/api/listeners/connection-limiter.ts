@@ -107,7 +107,7 @@ export class ConnectionLimiter {
    * of connection. If the spare capacity above the client limit is used up, the oldest idle
    * connection there is evicted, so that peers can still connect and clients get an error message.
    */
-  register(socket: Socket): boolean {
+  tryRegister(socket: Socket): boolean {
     const address = getRemoteAddress(socket);
     const addressTally = this.#tallyByAddress.get(address) ?? createTally();
     const reserve = this.totalConnectionsMax - this.clientsMax;
@@ -115,7 +115,7 @@ export class ConnectionLimiter {
       this.#nodeTally.totalCount >= this.totalConnectionsMax &&
       !this.#evictOldest(this.#nodeTally, 'node')
     ) {
-      this.recordRejection(socket, 'node');
+      this.recordRejectionAndRaiseAlarm(socket, 'node');
       return false;
     }
     // Each address may also exceed its limit by a margin, for peers and for rejected connections
@@ -124,7 +124,7 @@ export class ConnectionLimiter {
       addressTally.totalCount >= this.perAddressMax + reserve &&
       !this.#evictOldest(addressTally, 'address')
     ) {
-      this.recordRejection(socket, 'address');
+      this.recordRejectionAndRaiseAlarm(socket, 'address');
       return false;
     }
     this.#tallyByAddress.set(address, addressTally);
@@ -149,7 +149,7 @@ export class ConnectionLimiter {
     const [oldest] = evictable.values();
     if (oldest === undefined) return false;
     oldest.unmarkEvictable();
-    if (!oldest.isRefused) this.recordRejection(oldest.socket, full);
+    if (!oldest.isRefused) this.recordRejectionAndRaiseAlarm(oldest.socket, full);
     oldest.socket.destroy();
     return true;
   }
@@ -202,7 +202,7 @@ export class ConnectionLimiter {
       });
       return null;
     }
-    this.recordRejection(socket, full);
+    this.recordRejectionAndRaiseAlarm(socket, full);
     const evictable = this.#nodeTally.evictable.get(connectionKey(socket));
     if (evictable !== undefined) evictable.isRefused = true;
     if (full === 'node') return `This node has ${this.clientsMax} connections and takes no more`;
@@ -210,7 +210,7 @@ export class ConnectionLimiter {
   }
 
   /** Counts a rejected connection and raises the alarm. */
-  recordRejection(socket: Socket, full: LimitScope): void {
+  recordRejectionAndRaiseAlarm(socket: Socket, full: LimitScope): void {
     this.rejectedCountByLimit[full] += 1;
     if (full === 'node') this.#raiseNodeAlarm();
     else this.#raiseAddressAlarm(getRemoteAddress(socket));

@@ -90,8 +90,8 @@ export class ListenerPort {
    */
   readonly #handshakingSockets = new Map<string, Socket>();
   #address = '';
-  #receivedBytes = 0;
-  #sentBytes = 0;
+  #pastSocketsReceivedBytes = 0;
+  #pastSocketsSentBytes = 0;
 
   constructor(deps: ListenerPortDeps) {
     this.#deps = deps;
@@ -103,7 +103,7 @@ export class ListenerPort {
         tlsServer?.setSecureContext(tls.certificates.serverOptions()),
       ) ?? (() => {});
     this.#server = createServer({ noDelay: true }, (socket) => {
-      if (!deps.limiter.register(socket)) socket.destroy();
+      if (!deps.limiter.tryRegister(socket)) socket.destroy();
       else if (tlsServer === null) this.#accept(socket);
       else this.#startHandshake(tlsServer, socket);
     });
@@ -136,7 +136,7 @@ export class ListenerPort {
 
   /** Returns the client connection statistics. The byte counts include closed connections. */
   stats(): ConnectionCounts {
-    let [receivedBytes, sentBytes] = [this.#receivedBytes, this.#sentBytes];
+    let [receivedBytes, sentBytes] = [this.#pastSocketsReceivedBytes, this.#pastSocketsSentBytes];
     for (const socket of this.#acceptedAtMsBySocket.keys()) {
       receivedBytes += socket.bytesRead;
       sentBytes += getSentBytes(socket);
@@ -179,7 +179,7 @@ export class ListenerPort {
    * Hands a peer connection over to the transport, which closes it. It no longer counts as a
    * client.
    */
-  releasePeerSocket(socket: Socket): void {
+  handOverPeerSocket(socket: Socket): void {
     this.#deps.limiter.markAsNonClient(socket);
     this.#untrack(socket);
   }
@@ -188,8 +188,8 @@ export class ListenerPort {
   #untrack(socket: Socket): void {
     this.#unownedSockets.delete(socket);
     if (!this.#acceptedAtMsBySocket.delete(socket)) return;
-    this.#receivedBytes += socket.bytesRead;
-    this.#sentBytes += getSentBytes(socket);
+    this.#pastSocketsReceivedBytes += socket.bytesRead;
+    this.#pastSocketsSentBytes += getSentBytes(socket);
   }
 
   /** Marks a connection as owned by a client protocol handler, which closes it. */
@@ -281,7 +281,7 @@ export class ListenerPort {
     socket.setKeepAlive(true, limits.keepAliveMs);
     const full = limiter.exceededLimit(socket);
     const onSilence = (): void => {
-      if (full !== null) limiter.recordRejection(socket, full);
+      if (full !== null) limiter.recordRejectionAndRaiseAlarm(socket, full);
       socket.destroy();
     };
     const silenceMs = full === null ? limits.httpIdleTimeoutMs : limits.requestTimeoutMs;

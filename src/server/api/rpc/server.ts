@@ -273,7 +273,7 @@ export class Server {
         protocolVersion: hello.version,
         health: () => ({
           ...this.health(),
-          oldSecrets: client.operatorNode === null ? null : this.#oldSecrets(),
+          oldSecrets: client.operatorNode === null ? null : this.#listOldSecretUsage(),
         }),
         cursors: this.#cursors,
         requestCounts: this.requestCounts,
@@ -293,7 +293,7 @@ export class Server {
    * Returns the old secrets with their users, including peers that lack the new secret, or `null`
    * if no old secret is accepted.
    */
-  #oldSecrets(): readonly OldSecret[] | null {
+  #listOldSecretUsage(): readonly OldSecret[] | null {
     const { oldSecrets } = this.#authenticator;
     if (oldSecrets.length === 0) return null;
     const peers = this.#deps.nodeInfo.oldSecretPeers?.() ?? [];

@@ -84,12 +84,12 @@ export class ViewerGroup {
 
   *#runUpdatePass(): Scan<void> {
     if (!this.node.isServing()) return;
-    this.#watch();
-    this.reports.refresh();
+    this.#ensureTreeWatch();
+    this.reports.refreshMostOverdue();
     const lists = new Set(this.lists.all);
-    yield* this.lists.applyChanges();
+    yield* this.lists.forwardChangesToGlobLists();
     yield* this.#sendLists(lists);
-    yield* this.#sendFiles();
+    yield* this.#sendSelectedFileCards();
   }
 
   /** Changes may have been missed, so these pages reconnect and load their lists again. */
@@ -117,10 +117,10 @@ export class ViewerGroup {
       }
     }
     const view = this.node.view();
-    for (const viewer of this.#eligibleViewers(view)) {
+    for (const viewer of this.#viewersNotAheadOf(view)) {
       for (const list of viewer.takePendingListings(lists)) {
         const listing = list.toListing(view.revision);
-        viewer.send(listing);
+        viewer.queueMessage(listing);
         yield listing.rows.length;
       }
     }
@@ -132,45 +132,45 @@ export class ViewerGroup {
     const update = yield* list.update(view);
     if (update === null || !this.node.isServing()) return;
     const message = encodeWebMessage(update);
-    for (const viewer of this.#eligibleViewers(view)) viewer.sendChange(list, message);
+    for (const viewer of this.#viewersNotAheadOf(view)) viewer.sendChange(list, message);
     yield 1;
   }
 
-  *#sendFiles(): Scan<void> {
+  *#sendSelectedFileCards(): Scan<void> {
     const changed = new Set(this.#changedFiles);
     this.#changedFiles.clear();
-    for (const viewer of this.#eligibleViewers(this.node.view())) {
-      const { selectedPath, needsFile } = viewer;
+    for (const viewer of this.#viewersNotAheadOf(this.node.view())) {
+      const { selectedPath, needsSelectedFileSent: needsFile } = viewer;
       if (selectedPath === null || !(needsFile || changed.has(selectedPath))) continue;
       if (!viewer.hasCapacity || !this.node.isServing()) {
-        viewer.needsFile = true;
+        viewer.needsSelectedFileSent = true;
         continue;
       }
-      viewer.send(createFileCard(this.node.view(), selectedPath));
-      viewer.needsFile = false;
+      viewer.queueMessage(createFileCard(this.node.view(), selectedPath));
+      viewer.needsSelectedFileSent = false;
       yield cardSteps;
     }
   }
 
   /** Yields the viewers that have not already seen a revision newer than `view`. */
-  *#eligibleViewers(view: View): Generator<Viewer, void> {
+  *#viewersNotAheadOf(view: View): Generator<Viewer, void> {
     for (const viewer of this.viewers) if (viewer.seenRevision <= view.revision) yield viewer;
   }
 
-  #watch(): void {
+  #ensureTreeWatch(): void {
     if (this.#cancelWatch !== null) return;
     // Changes were not recorded while there was no watch.
     this.lists.invalidate();
     this.reports.invalidate();
     this.#changedFiles.clear();
-    for (const viewer of this.viewers) viewer.needsFile = viewer.selectedPath !== null;
+    for (const viewer of this.viewers) viewer.needsSelectedFileSent = viewer.selectedPath !== null;
     let isOver = false;
     const watcher: EventWatcher & ErrorBoundary = {
       onEvent: (event) => {
         const { path, revision } = event;
         try {
           this.lists.recordChange(path, revision);
-          this.reports.recordChange(event);
+          this.reports.recordServiceChange(event);
           this.#recordFileChange(path);
           this.#onTreeChanged();
         } catch (error) {

@@ -89,7 +89,7 @@ export class DirectoryList {
   }
 
   #isBeyondLastRow(name: string): boolean {
-    return this.#remainingCount > 0 && !this.#rows.isWithin(name);
+    return this.#remainingCount > 0 && !this.#rows.isAtOrBeforeLastRow(name);
   }
 
   *#refreshRow(view: View, name: string, revision: number): Scan<void> {

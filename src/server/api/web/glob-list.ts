@@ -64,7 +64,7 @@ export class GlobList {
       this.#scanPosition = { after: null };
       yield* this.#scanSlice(view);
       yield* this.#applyChanges(view);
-      this.#rows.takeChanges(this.id, view.revision, this.#remainingRows);
+      this.#rows.takeChanges(this.id, view.revision, this.#moreRowsStatus);
       this.#isScanEndUnreported = false;
       return this.toListing(view.revision);
     }
@@ -72,14 +72,14 @@ export class GlobList {
     yield* this.#applyChanges(view);
     const ended = this.#isScanEndUnreported;
     this.#isScanEndUnreported = false;
-    return this.#rows.takeChanges(this.id, view.revision, this.#remainingRows, ended);
+    return this.#rows.takeChanges(this.id, view.revision, this.#moreRowsStatus, ended);
   }
 
   toListing(revision: number): Listing {
-    return this.#rows.toListing(this.id, revision, this.#remainingRows);
+    return this.#rows.toListing(this.id, revision, this.#moreRowsStatus);
   }
 
-  get #remainingRows(): RemainingRows {
+  get #moreRowsStatus(): RemainingRows {
     if (this.#scanPosition !== null) return 'looking';
     return this.#mayHaveMoreMatches ? 'many' : 0;
   }
@@ -118,7 +118,7 @@ export class GlobList {
   *#applyChanges(view: View): Scan<void> {
     if (this.#scanPosition !== null) return;
     for (const path of this.#changedPaths) {
-      if (this.#mayHaveMoreMatches && !this.#rows.isWithin(path)) continue;
+      if (this.#mayHaveMoreMatches && !this.#rows.isAtOrBeforeLastRow(path)) continue;
       if (!this.#putRow(view, path)) this.#rows.remove(path);
       yield 1;
     }

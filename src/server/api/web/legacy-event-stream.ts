@@ -41,7 +41,7 @@ export class LegacyEventStream {
   /**
    * The length of the prefix that is stripped from paths: the directory without its trailing slash.
    */
-  readonly #prefixLength: number;
+  readonly #strippedPrefixLength: number;
   #cancelWatch: Cancel | null = null;
   #timer: Timer | null = null;
   #isStopped = false;
@@ -49,7 +49,9 @@ export class LegacyEventStream {
   constructor(deps: LegacyEventStreamDeps) {
     this.#deps = deps;
     const { directory } = deps;
-    this.#prefixLength = /[*?]/.test(directory) ? 0 : Math.max(0, directory.lastIndexOf('/'));
+    this.#strippedPrefixLength = /[*?]/.test(directory)
+      ? 0
+      : Math.max(0, directory.lastIndexOf('/'));
   }
 
   start(): void {
@@ -150,7 +152,7 @@ export class LegacyEventStream {
     const { seqn, path, body, rev, mut } = event;
     const frame = {
       Seqn: seqn,
-      Path: path.slice(this.#prefixLength),
+      Path: path.slice(this.#strippedPrefixLength),
       Body: decodeUtf8(body),
       Rev: rev,
       Mut: mut,

@@ -67,7 +67,7 @@ export class LiveView {
   readonly #timeline: Timeline;
   readonly #heartbeats = new MemberHeartbeats();
   #timer: Timer | null = null;
-  #status: LiveStatus | null = null;
+  #lastSentStatus: LiveStatus | null = null;
   #statusSentAtMs = 0;
   #clusterUpdatedAtMs = 0;
   #sampledAtMs = 0;
@@ -170,7 +170,7 @@ export class LiveView {
     viewer.hasSentHello = true;
     // Revisions from another cluster are meaningless here.
     viewer.seenRevision = cluster === clusterKey ? (from ?? 0) : 0;
-    viewer.send({
+    viewer.queueMessage({
       kind: 'welcome',
       clusterName: status.clusterName,
       cluster: clusterKey,
@@ -180,7 +180,7 @@ export class LiveView {
       revision,
       clockMs: health().clockMs,
     });
-    viewer.send(toLiveStatus(node, status, this.#deps.obstacles()));
+    viewer.queueMessage(toLiveStatus(node, status, this.#deps.obstacles()));
   }
 
   #serveRequest(
@@ -198,7 +198,7 @@ export class LiveView {
         return viewer.closeList(request.list);
       case 'look':
         viewer.selectedPath = request.path;
-        viewer.needsFile = request.path !== null;
+        viewer.needsSelectedFileSent = request.path !== null;
         return;
       case 'report':
         reports.subscribe(viewer, request.query);
@@ -212,9 +212,9 @@ export class LiveView {
   #sendCluster(viewer: Viewer): void {
     const { node, health, clock } = this.#deps;
     if (!node.isServing()) return;
-    viewer.send(this.#clusterFacts(node.status(), health()));
-    viewer.send(this.#encodeTimeline(clock.now()));
-    viewer.send({ kind: 'samples', all: true, samples: this.#samples.all });
+    viewer.queueMessage(this.#clusterFacts(node.status(), health()));
+    viewer.queueMessage(this.#encodeTimeline(clock.now()));
+    viewer.queueMessage({ kind: 'samples', all: true, samples: this.#samples.all });
   }
 
   #clusterFacts(status: NodeStatus, health: NodeHealth): ClusterFacts {
@@ -257,9 +257,9 @@ export class LiveView {
     const startMs = clock.now();
     this.#isPassImminent = false;
     // Check before sending more, or a slow reader's buffer would always appear full.
-    for (const viewer of this.#viewers) viewer.checkStalled(startMs);
+    for (const viewer of this.#viewers) viewer.closeIfStalled(startMs);
     const status = node.status();
-    this.#sendStatus(toLiveStatus(node, status, this.#deps.obstacles()), startMs);
+    this.#broadcastStatusIfDue(toLiveStatus(node, status, this.#deps.obstacles()), startMs);
     // A state that has diverged from the majority's is never shown.
     if (node.isServing()) {
       this.#deps.errors.runCatching(
@@ -285,15 +285,15 @@ export class LiveView {
     this.#schedulePass(0);
   }
 
-  #sendStatus(now: LiveStatus, atMs: number): void {
-    const isUrgent = this.#status === null || isUrgentChange(now, this.#status);
+  #broadcastStatusIfDue(now: LiveStatus, atMs: number): void {
+    const isUrgent = this.#lastSentStatus === null || isUrgentChange(now, this.#lastSentStatus);
     if (!isUrgent && atMs - this.#statusSentAtMs < statusIntervalMs) return;
-    this.#status = now;
+    this.#lastSentStatus = now;
     this.#statusSentAtMs = atMs;
     if (isUrgent) this.#clusterUpdatedAtMs = 0;
     const message = encodeWebMessage(now);
     for (const viewer of this.#viewers)
-      if (viewer.hasSentHello && viewer.hasCapacity) viewer.send(message);
+      if (viewer.hasSentHello && viewer.hasCapacity) viewer.queueMessage(message);
   }
 
   /** Updates the cluster view: its status, timeline and charts. */
@@ -304,7 +304,12 @@ export class LiveView {
     const isSampled = atMs - this.#sampledAtMs >= sampleIntervalMs || this.#sampledAtMs === 0;
     if (!isDue && !isSampled) return;
     const nodeHealth = health();
-    this.#heartbeats.poll(node.view(), status.workRevision, listMembers(status.membership), atMs);
+    this.#heartbeats.updateFromAppliedFiles(
+      node.view(),
+      status.workRevision,
+      listMembers(status.membership),
+      atMs,
+    );
     const messages: string[] = [];
     if (this.#timeline.observe(toClusterObservation(status, nodeHealth), atMs))
       messages.push(this.#encodeTimeline(atMs));
@@ -323,7 +328,7 @@ export class LiveView {
     }
     for (const viewer of this.#viewers) {
       if (!viewer.showsCluster || !viewer.hasCapacity) continue;
-      for (const message of messages) viewer.send(message);
+      for (const message of messages) viewer.queueMessage(message);
     }
   }
 }
@@ -346,7 +351,12 @@ export class MemberHeartbeats {
   #recordByNodeId = new Map<NodeId, HeartbeatRecord>();
 
   /** @param workRevision The latest revision that is not itself a progress report. */
-  poll(view: View, workRevision: Revision, ids: readonly NodeId[], nowMs: number): void {
+  updateFromAppliedFiles(
+    view: View,
+    workRevision: Revision,
+    ids: readonly NodeId[],
+    nowMs: number,
+  ): void {
     const next = new Map<NodeId, HeartbeatRecord>();
     for (const id of ids) {
       const file = fileAt(view, nodeFile(id, 'applied'));

@@ -80,7 +80,7 @@ export class OpenLists {
    * Passes the recorded changes to the glob lists. This is expensive, so it runs before
    * an update rather than on every change.
    */
-  *applyChanges(): Scan<void> {
+  *forwardChangesToGlobLists(): Scan<void> {
     const changed = this.#changedPaths;
     this.#changedPaths = new Set();
     for (const path of changed) {

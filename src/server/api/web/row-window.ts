@@ -43,7 +43,7 @@ export class RowWindow {
   }
 
   /** Returns true if `name` sorts at or before the last row. */
-  isWithin(name: string): boolean {
+  isAtOrBeforeLastRow(name: string): boolean {
     const { lastName } = this;
     return lastName !== null && this.#compare(name, lastName) <= 0;
   }

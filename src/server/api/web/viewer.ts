@@ -35,7 +35,7 @@ export class Viewer {
   seenRevision = 0;
   selectedPath: Path | null = null;
   /** True if the selected file must be sent. */
-  needsFile = false;
+  needsSelectedFileSent = false;
   showsCluster = false;
   /** The messages for the next frame. */
   #pendingMessages: string[] = [];
@@ -55,7 +55,7 @@ export class Viewer {
   }
 
   /** Closes the stream if the page has not read for too long. */
-  checkStalled(nowMs: number): void {
+  closeIfStalled(nowMs: number): void {
     if (this.hasCapacity) this.#bufferFullSinceMs = null;
     else this.#bufferFullSinceMs ??= nowMs;
     const sinceMs = this.#bufferFullSinceMs ?? nowMs;
@@ -73,7 +73,7 @@ export class Viewer {
   }
 
   /** Queues a message until `flush`. */
-  send(message: WebMessage | string): void {
+  queueMessage(message: WebMessage | string): void {
     this.#pendingMessages.push(typeof message === 'string' ? message : encodeWebMessage(message));
   }
 
@@ -86,7 +86,7 @@ export class Viewer {
   }
 
   refuse(reason: string, list: string | null = null): void {
-    this.send({ kind: 'refused', why: reason, list });
+    this.queueMessage({ kind: 'refused', why: reason, list });
   }
 
   closeStream(reason: string): void {
@@ -144,7 +144,7 @@ export class Viewer {
     const { id } = list;
     if (this.#subscriptionByListId.get(id)?.list !== list || this.#listIdsNeedingListing.has(id))
       return;
-    if (this.hasCapacity) this.send(change);
+    if (this.hasCapacity) this.queueMessage(change);
     else this.#listIdsNeedingListing.add(id);
   }
 

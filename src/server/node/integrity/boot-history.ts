@@ -44,7 +44,7 @@ export class BootHistory {
     return this.#startsByPeer;
   }
 
-  pendingStart(peer: NodeId): NodeStart | null {
+  getUnconfirmedStart(peer: NodeId): NodeStart | null {
     return this.#unconfirmedStarts.get(peer) ?? null;
   }
 
@@ -55,12 +55,12 @@ export class BootHistory {
   /**
    * Remembers, in memory only, the start of a peer that is still waiting for startup confirmation.
    */
-  setPending(peer: NodeId, start: NodeStart): void {
+  setUnconfirmedStart(peer: NodeId, start: NodeStart): void {
     this.#unconfirmedStarts.set(peer, start);
   }
 
   /** Records a peer's start, and saves it if it is new. */
-  record(peer: NodeId, start: NodeStart): void {
+  recordPeerStart(peer: NodeId, start: NodeStart): void {
     this.#unconfirmedStarts.delete(peer);
     if (start.nonce === this.#startsByPeer.get(peer)?.nonce) return;
     this.#startsByPeer.set(peer, start);
@@ -79,7 +79,7 @@ export class BootHistory {
    * Increments the heartbeat count in the record of the running process, if a heartbeat is due and
    * the node is active. Calls `onDurable` once the count is saved.
    */
-  tick(nowMs: number, isActive: boolean, onDurable: () => void): void {
+  saveHeartbeatIfDue(nowMs: number, isActive: boolean, onDurable: () => void): void {
     if (nowMs < this.#nextHeartbeatMs) return;
     const isFirst = this.#nextHeartbeatMs === 0;
     this.#nextHeartbeatMs = nowMs + limits.startHeartbeatMs;

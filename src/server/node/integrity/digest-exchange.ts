@@ -42,7 +42,7 @@ export class DigestExchange {
   /** Peers that have not been sent this round's digests yet. */
   readonly #peersToNotify = new Set<NodeId>();
   /** How many digest reports this node has created since it started. */
-  #claimCount = 0;
+  #ownClaimSequence = 0;
   #nextRoundAtMs = 0;
   #comparison: DigestComparison = allAgree;
   #agreedDigests: readonly DigestPoint[] = [];
@@ -97,7 +97,7 @@ export class DigestExchange {
    * Returns the digest message to attach to a frame for `to`, or `null` if it was already sent in
    * this round.
    */
-  messageFor(to: NodeId): NodeMessage | null {
+  takeMessageFor(to: NodeId): NodeMessage | null {
     if (!this.#peersToNotify.delete(to)) return null;
     const { term, role, membership } = this.#deps.raft;
     const claims = [this.#ownClaim()];
@@ -121,7 +121,7 @@ export class DigestExchange {
     for (const id of this.#claimsByPeer.keys())
       if (!isMember(membership, id)) this.#claimsByPeer.delete(id);
     this.#points.sample(state);
-    this.#claimCount++;
+    this.#ownClaimSequence++;
     this.#peersToNotify.clear();
     for (const id of membership.addresses.keys())
       if (id !== this.#deps.id) this.#peersToNotify.add(id);
@@ -136,7 +136,7 @@ export class DigestExchange {
 
   #ownClaim(): DigestClaim {
     const { id, boot } = this.#deps;
-    return { node: id, boot, n: this.#claimCount, points: this.#points.all() };
+    return { node: id, boot, n: this.#ownClaimSequence, points: this.#points.all() };
   }
 
   /**

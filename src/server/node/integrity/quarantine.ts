@@ -55,7 +55,7 @@ export class Quarantine {
   onDigestRound(): void {
     const { ownDivergence } = this.#deps.digestExchange.comparison;
     if (this.#divergence === null && ownDivergence !== null) this.#enter(ownDivergence);
-    if (this.#divergence !== null) this.#recover(this.#divergence);
+    if (this.#divergence !== null) this.#stepDownAndRequestSnapshot(this.#divergence);
   }
 
   /**
@@ -80,7 +80,7 @@ export class Quarantine {
   tryReplaceState(): boolean {
     if (this.#divergence === null) return false;
     const { applier, snapshotReceiver } = this.#deps;
-    const received = snapshotReceiver.takeReplacement(applier.lastQueuedIndex);
+    const received = snapshotReceiver.takeDivergedStateReplacement(applier.lastQueuedIndex);
     if (received === null) return false;
     applier.replaceDivergedState(received.state, received.meta);
     this.onStateReplaced();
@@ -96,7 +96,7 @@ export class Quarantine {
     digestExchange.onTreeReplaced();
     if (this.#divergence === null) return;
     this.#divergence = null;
-    this.#barFromElection(false);
+    this.#setBarredFromElection(false);
     logger.info({ index: applier.applied.index }, 'replaced the condemned state');
   }
 
@@ -114,15 +114,15 @@ export class Quarantine {
     applier.freeze();
     snapshotSender.endAll();
     snapshotWriter.onDiverged();
-    this.#barFromElection(true);
+    this.#setBarredFromElection(true);
     owner.onDiverged();
   }
 
-  #recover({ majorityVoters }: Divergence): void {
+  #stepDownAndRequestSnapshot({ majorityVoters }: Divergence): void {
     const { raft, snapshotReceiver, applier, id, outbox, owner } = this.#deps;
     const { leader, membership, role, followerProgress, isTransferringLeadership, term } = raft;
     this.#leaderlessRounds = leader === null ? this.#leaderlessRounds + 1 : 0;
-    this.#barFromElection(this.#leaderlessRounds < leaderlessRoundsMax);
+    this.#setBarredFromElection(this.#leaderlessRounds < leaderlessRoundsMax);
     const others = majorityVoters.filter(
       (other) => other !== id && membership.addresses.has(other),
     );
@@ -144,7 +144,7 @@ export class Quarantine {
     outbox.flush();
   }
 
-  #barFromElection(isDiverged: boolean): void {
+  #setBarredFromElection(isDiverged: boolean): void {
     if (this.#isBarredFromElection === isDiverged) return;
     this.#isBarredFromElection = isDiverged;
     this.#deps.owner.queueRaftInput({ kind: 'diverged', isDiverged });

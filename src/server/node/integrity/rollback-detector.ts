@@ -37,7 +37,7 @@ export class RollbackDetector {
   readonly #confirmation: StartupConfirmation;
   readonly #duplicateIdDetector: DuplicateIdDetector;
   /** The latest start report from each peer, or `null` if its protocol version has none. */
-  readonly #reports = new Map<NodeId, StartsReport | null>();
+  readonly #startsReportByPeer = new Map<NodeId, StartsReport | null>();
   /**
    * The address from which each peer reported, which may differ from its address in the membership.
    */
@@ -71,10 +71,10 @@ export class RollbackDetector {
   }
 
   /** Returns true if frames from this peer may be passed to the core. */
-  acceptsFrames(peer: NodeId): boolean {
+  recordAndAdmitFrame(peer: NodeId): boolean {
     if (this.#outdatedPeers.has(peer)) this.#outdatedPeers.set(peer, true);
-    const start = this.#bootHistory.pendingStart(peer);
-    if (start !== null) this.#bootHistory.record(peer, start);
+    const start = this.#bootHistory.getUnconfirmedStart(peer);
+    if (start !== null) this.#bootHistory.recordPeerStart(peer, start);
     return this.mayParticipate && !this.#bootHistory.isUnsaved(peer);
   }
 
@@ -84,7 +84,7 @@ export class RollbackDetector {
    */
   get awaitedConfirmers(): NodeId[] | null {
     if (!this.#confirmation.isUnconfirmed) return null;
-    return this.#confirmation.unconfirmedPeers(this.#otherMembers(this.membership));
+    return this.#confirmation.unconfirmedPeers(this.#otherMembers(this.latestKnownMembership));
   }
 
   /**
@@ -98,7 +98,7 @@ export class RollbackDetector {
       yours: this.#bootHistory.startsByPeer.get(peer) ?? null,
       // A node on a copied data directory may use the same address as the original node.
       isElsewhere: isLinkedElsewhere || this.#outdatedPeers.get(peer) === true,
-      waitingElsewhere: isLinkedElsewhere ? this.#bootHistory.pendingStart(peer) : null,
+      waitingElsewhere: isLinkedElsewhere ? this.#bootHistory.getUnconfirmedStart(peer) : null,
       isOlderCopy: this.isDataDirectoryOutdated,
       isInDoubt: suspect !== null,
       isWaiting: this.#confirmation.isUnconfirmed,
@@ -120,9 +120,9 @@ export class RollbackDetector {
   ): string | null {
     const report = bytes === null ? null : parseStartsReport(bytes);
     if (typeof report === 'string') return report;
-    if (peer === this.#deps.id) return this.#onDuplicate(report);
+    if (peer === this.#deps.id) return this.#onDuplicateIdLink(report);
     this.#evictNonMembers();
-    this.#reports.set(peer, report);
+    this.#startsReportByPeer.set(peer, report);
     this.#reportAddressByPeer.set(peer, address);
     this.#observeDuplicate(peer, report);
     this.#deps.owner.queueRaftInput({
@@ -161,8 +161,8 @@ export class RollbackDetector {
     this.#confirmation.confirm(peer);
     this.#outdatedPeers.delete(peer);
     if (newest !== undefined) {
-      if (report?.isWaiting === true) this.#bootHistory.setPending(peer, newest);
-      else this.#bootHistory.record(peer, newest);
+      if (report?.isWaiting === true) this.#bootHistory.setUnconfirmedStart(peer, newest);
+      else this.#bootHistory.recordPeerStart(peer, newest);
     }
     return null;
   }
@@ -184,8 +184,8 @@ export class RollbackDetector {
    * Activates the node once enough peers have confirmed its start. At that moment, returns the
    * number of members that gave no reliable confirmation; otherwise returns `null`.
    */
-  tick(nowMs: number): number | null {
-    this.#bootHistory.tick(nowMs, this.mayParticipate, () => this.#sendHeartbeat());
+  heartbeatAndTryActivate(nowMs: number): number | null {
+    this.#bootHistory.saveHeartbeatIfDue(nowMs, this.mayParticipate, () => this.#sendHeartbeat());
     if (this.isDataDirectoryOutdated) return null;
     // A new node waits for no confirmation, but peers may have mistaken it for the node whose data
     // directory it copied.
@@ -197,7 +197,7 @@ export class RollbackDetector {
     if (!this.#confirmation.isUnconfirmed) return null;
     const { membership } = this.#deps.raft;
     // A peer may know a later membership, in which there is a quorum.
-    const isConfirmed = [membership, this.membership].some((candidate) =>
+    const isConfirmed = [membership, this.latestKnownMembership].some((candidate) =>
       this.#confirmation.hasQuorum(candidate),
     );
     const isEligible = isConfirmed && !this.#duplicateIdDetector.isSuspected;
@@ -208,7 +208,9 @@ export class RollbackDetector {
     this.#sendHeartbeat();
     // A peer that itself resumed from an outdated data directory may have lost its record of this
     // node's starts.
-    const suspectPeers = others.filter((id) => this.#reports.get(id)?.isInDoubt === true);
+    const suspectPeers = others.filter(
+      (id) => this.#startsReportByPeer.get(id)?.isInDoubt === true,
+    );
     return new Set([...missing, ...suspectPeers]).size;
   }
 
@@ -223,27 +225,27 @@ export class RollbackDetector {
   /** Decides how to recover when the data directory is an outdated copy. */
   planRecovery(isStuck: boolean): OlderCopyPlan {
     const { id } = this.#deps;
-    const membership = this.membership;
-    const reports = [...this.#reports.values()].filter((report) => report !== null);
+    const membership = this.latestKnownMembership;
+    const reports = [...this.#startsReportByPeer.values()].filter((report) => report !== null);
     if (this.#duplicateIdDetector.isCertain) return { kind: 'yield' };
     if (this.#duplicateIdDetector.isSuspected) return { kind: 'wait', awaitedMembers: [] };
     const isIntact = (other: NodeId) => {
-      const report = other === id ? undefined : this.#reports.get(other);
+      const report = other === id ? undefined : this.#startsReportByPeer.get(other);
       return report !== undefined && !(report?.isOlderCopy || report?.isInDoubt);
     };
     const voters = this.#otherMembers(membership).filter((other) => isVoter(membership, other));
     // Another voter may run on an outdated data directory that was not detected. It then uses an
     // earlier membership, in which it may need this node's vote.
-    const theirs = voters.flatMap((voter) => this.#reports.get(voter)?.membership ?? []);
+    const theirs = voters.flatMap((voter) => this.#startsReportByPeer.get(voter)?.membership ?? []);
     const needingVote = isStuck ? theirs.filter((candidate) => isVoter(candidate, id)) : [];
     const isNeeded = [membership, ...needingVote].some(
       (candidate) => !hasQuorum(candidate, isIntact),
     );
     // If the other voters have discarded entries that are committed here, resuming would only run
     // into the same conflict again.
-    if (this.#confirmation.isOverruled || !isMember(membership, id) || !isNeeded)
+    if (this.#confirmation.wereCommittedEntriesDiscarded || !isMember(membership, id) || !isNeeded)
       return { kind: 'leave' };
-    const unreportedVoters = voters.filter((other) => !this.#reports.has(other));
+    const unreportedVoters = voters.filter((other) => !this.#startsReportByPeer.has(other));
     if (voters.length === 0) return { kind: 'wait', awaitedMembers: null };
     if (unreportedVoters.length > 0) return { kind: 'wait', awaitedMembers: unreportedVoters };
     const known = reports.flatMap(({ yours }) => (yours === null ? [] : [yours]));
@@ -261,7 +263,7 @@ export class RollbackDetector {
    * Called when the other voters have lost entries that are committed here, and have continued
    * without them.
    */
-  onOverruled(): void {
+  onCommittedEntriesDiscarded(): void {
     this.#markDataOutdated(
       'the other voters have discarded entries that are committed on this node',
       {
@@ -273,17 +275,17 @@ export class RollbackDetector {
   /** The highest term that this node or any peer has reported. */
   get highestKnownTerm(): Term {
     let newest = this.#deps.raft.term;
-    for (const report of this.#reports.values()) {
+    for (const report of this.#startsReportByPeer.values()) {
       if (report !== null && report.term > newest) newest = report.term;
     }
     return newest;
   }
 
   /** The latest membership that this node or any peer has reported. */
-  get membership(): Membership {
+  get latestKnownMembership(): Membership {
     let newest: { readonly membership: Membership; readonly membershipAt: Position } =
       this.#deps.raft.view();
-    for (const report of this.#reports.values()) {
+    for (const report of this.#startsReportByPeer.values()) {
       if (report !== null && isLater(report.membershipAt, newest.membershipAt)) newest = report;
     }
     return newest.membership;
@@ -293,7 +295,7 @@ export class RollbackDetector {
   otherMemberAddresses(): string[] {
     const { id } = this.#deps;
     const all = new Map(this.#deps.raft.membership.addresses);
-    for (const [other, address] of this.membership.addresses) all.set(other, address);
+    for (const [other, address] of this.latestKnownMembership.addresses) all.set(other, address);
     all.delete(id);
     return [...new Set([...this.#reportAddressByPeer.values(), ...all.values()])];
   }
@@ -309,7 +311,7 @@ export class RollbackDetector {
    */
   #reportedMembershipAt(): Position | null {
     let last: Position | null = null;
-    for (const [peer, report] of this.#reports) {
+    for (const [peer, report] of this.#startsReportByPeer) {
       if (report === null || report.isOlderCopy) continue;
       const { membership, membershipAt } = report;
       if (!isVoter(membership, peer)) continue;
@@ -347,7 +349,7 @@ export class RollbackDetector {
    * Handles a link to a node with this node's id. One of the two runs on a copy of the other's data
    * directory.
    */
-  #onDuplicate(report: StartsReport | null): null {
+  #onDuplicateIdLink(report: StartsReport | null): null {
     const waitingElsewhere = report?.isWaiting === true ? (report.own.at(-1) ?? null) : null;
     if (report !== null && waitingElsewhere !== null) {
       this.#duplicateIdDetector.setRival(waitingElsewhere.nonce, this.#isNewerThan(report));
@@ -384,7 +386,7 @@ export class RollbackDetector {
     const { raft, outbox, owner } = this.#deps;
     const start = this.#bootHistory.ownStarts.at(-1);
     if (start === undefined) return;
-    for (const [peer, report] of this.#reports) {
+    for (const [peer, report] of this.#startsReportByPeer) {
       if (report !== null) outbox.add(peer, { kind: 'beat', term: raft.term, start });
     }
     owner.wakeLoop();
@@ -393,13 +395,13 @@ export class RollbackDetector {
   /** Bounds the per-peer state, since a peer can connect under any number of ids. */
   #evictNonMembers(): void {
     if (
-      this.#reports.size < limits.peerLinksMax &&
+      this.#startsReportByPeer.size < limits.peerLinksMax &&
       this.#bootHistory.startsByPeer.size < limits.peerLinksMax
     )
       return;
     const { membership } = this.#deps.raft;
     const isNonMember = (id: NodeId) => !isMember(membership, id);
-    for (const map of [this.#reports, this.#reportAddressByPeer, this.#outdatedPeers]) {
+    for (const map of [this.#startsReportByPeer, this.#reportAddressByPeer, this.#outdatedPeers]) {
       for (const id of map.keys()) if (isNonMember(id)) map.delete(id);
     }
     for (const part of [this.#bootHistory, this.#confirmation, this.#duplicateIdDetector])

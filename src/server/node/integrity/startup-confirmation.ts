@@ -51,7 +51,7 @@ export class StartupConfirmation {
     return phase.kind === 'olderCopy' ? phase.wasWaiting : phase.kind === 'waiting';
   }
 
-  get isOverruled(): boolean {
+  get wereCommittedEntriesDiscarded(): boolean {
     return this.#phase.kind === 'olderCopy' && this.#phase.isOverruled;
   }
 
@@ -117,7 +117,7 @@ export class StartupConfirmation {
     this.#phase = {
       kind: 'olderCopy',
       wasWaiting: this.isUnconfirmed,
-      isOverruled: isOverruled || this.isOverruled,
+      isOverruled: isOverruled || this.wereCommittedEntriesDiscarded,
     };
     return isNew;
   }

@@ -70,7 +70,7 @@ export class KeepAliveForwarder {
     if (this.#deps.raft.role === 'leader') return this.#serveLocally(pending);
     const n = this.#enqueue(pending);
     if (n === null) return;
-    this.#send(n, pending, nowMs);
+    this.#dispatchIfDue(n, pending, nowMs);
     this.#deps.outbox.flush();
   }
 
@@ -127,7 +127,7 @@ export class KeepAliveForwarder {
   }
 
   /** Fails requests that have timed out and resends the others when due. Call periodically. */
-  expire(nowMs: number): void {
+  expireAndResend(nowMs: number): void {
     if (this.#pending.size === 0) return;
     const { leader } = this.#deps.raft;
     for (const [n, pending] of [...this.#pending]) {
@@ -139,7 +139,7 @@ export class KeepAliveForwarder {
         const isSlow = waitsForLeader && leader !== null;
         waiter.onFailed(isSlow ? slowLeaderError() : unavailableError('quorum'));
       } else {
-        this.#send(n, pending, nowMs);
+        this.#dispatchIfDue(n, pending, nowMs);
       }
     }
     this.#deps.outbox.flush();
@@ -163,7 +163,7 @@ export class KeepAliveForwarder {
     return Math.max(...leases.map(lengthOf));
   }
 
-  #send(n: number, pending: PendingKeepAlive, nowMs: number): void {
+  #dispatchIfDue(n: number, pending: PendingKeepAlive, nowMs: number): void {
     const { raft, outbox } = this.#deps;
     const { role, leader, term } = raft;
     const { leases, renew } = pending;

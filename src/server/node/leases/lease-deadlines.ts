@@ -31,7 +31,7 @@ type DeadlineRequest = {
 export class DeadlineRecorder {
   readonly #deps: DeadlineRecorderDeps;
   readonly #term: Term;
-  readonly #voidError: () => ClusterError;
+  readonly #createStaleTermError: () => ClusterError;
   /**
    * Requests from keep-alives. Clients are waiting for them, so they must not queue behind the
    * initial deadlines of, say, 100,000 leases.
@@ -39,13 +39,13 @@ export class DeadlineRecorder {
   readonly #urgentRequests: DeadlineRequest[] = [];
   readonly #backgroundRequests: DeadlineRequest[] = [];
   #isBusy = false;
-  #roundAtMs = Number.NEGATIVE_INFINITY;
+  #lastRoundAtMs = Number.NEGATIVE_INFINITY;
 
   /** @param voidError  the error for an entry that was committed in a later term, where it has no effect. */
   constructor(deps: DeadlineRecorderDeps, term: Term, voidError: () => ClusterError) {
     this.#deps = deps;
     this.#term = term;
-    this.#voidError = voidError;
+    this.#createStaleTermError = voidError;
   }
 
   get isIdle(): boolean {
@@ -72,7 +72,7 @@ export class DeadlineRecorder {
     const { clock } = this.#deps;
     this.#isBusy = this.#urgentRequests.length + this.#backgroundRequests.length > 0;
     if (!this.#isBusy) return;
-    const delayMs = this.#roundAtMs + roundIntervalMs - clock.now();
+    const delayMs = this.#lastRoundAtMs + roundIntervalMs - clock.now();
     if (delayMs > 0) clock.after(delayMs, () => this.#proposeRound());
     else clock.soon(() => this.#proposeRound());
   }
@@ -81,7 +81,7 @@ export class DeadlineRecorder {
     const { awakeMs, clock, owner } = this.#deps;
     const ends = new Map<LeaseId, number>();
     const requests = [...take(this.#urgentRequests, ends), ...take(this.#backgroundRequests, ends)];
-    this.#roundAtMs = clock.now();
+    this.#lastRoundAtMs = clock.now();
     const nowMs = awakeMs();
     const all = [...ends].map(([lease, endMs]) => ({
       lease,
@@ -101,7 +101,7 @@ export class DeadlineRecorder {
       owner.propose(
         { kind: 'checkpoint', term: this.#term, leases },
         {
-          onApplied: ({ kind }) => done(kind === 'refused' ? this.#voidError() : null),
+          onApplied: ({ kind }) => done(kind === 'refused' ? this.#createStaleTermError() : null),
           onFailed: done,
         },
       );

@@ -52,7 +52,7 @@ type Leadership = {
    * Until this time, on the `awakeMs` clock, a lease with a deadline may exist, so the leader must
    * periodically write the cluster time to the log.
    */
-  recordTimeUntilMs: number;
+  logClusterTimeUntilMs: number;
 };
 
 /**
@@ -98,7 +98,7 @@ const retryMs = 1000;
 export class LeaderLeases {
   readonly #deps: LeasesDeps;
   #leadership: Leadership | null = null;
-  #expiryProposalCount = 0;
+  #expiryProposalsInFlight = 0;
 
   constructor(deps: LeasesDeps) {
     this.#deps = deps;
@@ -118,10 +118,10 @@ export class LeaderLeases {
       dueLeases: [],
       expiringLeases: new Set(),
       deadlineRecorder: new DeadlineRecorder(this.#deps, term, leaderChanged),
-      recordTimeUntilMs: Number.NEGATIVE_INFINITY,
+      logClusterTimeUntilMs: Number.NEGATIVE_INFINITY,
     };
     this.#leadership = leadership;
-    this.#expiryProposalCount = 0;
+    this.#expiryProposalsInFlight = 0;
     this.#queueInheritedLeases(leadership, this.#deps.applier.state.leases.entries());
   }
 
@@ -183,12 +183,12 @@ export class LeaderLeases {
    * Proposes the expiry of overdue leases, and deadlines for long leases that lack one. Call
    * periodically.
    */
-  expire(): void {
+  proposeExpiriesAndDeadlines(): void {
     const leadership = this.#currentLeadership();
     if (leadership === null) return;
     const nowMs = this.#deps.awakeMs();
     for (const id of leadership.queue.takeDue(nowMs)) leadership.dueLeases.push(id);
-    if (this.#expiryProposalCount >= entriesMax) return;
+    if (this.#expiryProposalsInFlight >= entriesMax) return;
     const over: Lease[] = [];
     const ends = new Map<LeaseId, number>();
     for (const id of leadership.dueLeases.splice(0, checksMax)) {
@@ -205,14 +205,14 @@ export class LeaderLeases {
       }
       leadership.queue.add(id, endMs);
       if (this.#lacksDeadline(lease)) ends.set(id, endMs);
-      if (this.#needsTimeEntries(lease))
-        leadership.recordTimeUntilMs = nowMs + 2 * checkIntervalMsMax;
+      if (this.#needsClusterTimeLogged(lease))
+        leadership.logClusterTimeUntilMs = nowMs + 2 * checkIntervalMsMax;
     }
     // If the write fails, it is retried when these leases are next checked.
-    if (ends.size > 0 || this.#isTimeEntryDue(leadership, nowMs)) {
+    if (ends.size > 0 || this.#isClusterTimeEntryDue(leadership, nowMs)) {
       leadership.deadlineRecorder.record(ends, 'background', () => {});
     }
-    while (over.length > 0 && this.#expiryProposalCount < entriesMax) {
+    while (over.length > 0 && this.#expiryProposalsInFlight < entriesMax) {
       this.#proposeExpiry(leadership, takeBatch(over), nowMs);
     }
     for (const { id } of over) leadership.dueLeases.push(id);
@@ -249,7 +249,7 @@ export class LeaderLeases {
    * session without files does not, because nothing waits for it to expire, and an idle cluster
    * should not write.
    */
-  #needsTimeEntries(lease: Lease): boolean {
+  #needsClusterTimeLogged(lease: Lease): boolean {
     const isBareSession =
       lease.session !== null && !isSingleFileLease(lease) && lease.files.size === 0;
     return !isBareSession && this.#isLong(lease);
@@ -259,7 +259,10 @@ export class LeaderLeases {
    * Returns true if the cluster time should be written to the log now. The next leader continues
    * from the last entry's timestamp, so any time after it would not count towards lease deadlines.
    */
-  #isTimeEntryDue({ deadlineRecorder, recordTimeUntilMs }: Leadership, nowMs: number): boolean {
+  #isClusterTimeEntryDue(
+    { deadlineRecorder, logClusterTimeUntilMs: recordTimeUntilMs }: Leadership,
+    nowMs: number,
+  ): boolean {
     const { applier, clusterTime } = this.#deps;
     if (nowMs >= recordTimeUntilMs || !deadlineRecorder.isIdle) return false;
     return clusterTime() - applier.state.clusterTime >= this.#deadlineSlackMs;
@@ -293,8 +296,8 @@ export class LeaderLeases {
         ? leadership.startedAtMs
         : getExpiryMs(leadership, lease);
       leadership.queue.add(lease.id, checkMs);
-      if (this.#needsTimeEntries(lease))
-        leadership.recordTimeUntilMs = leadership.startedAtMs + 2 * checkIntervalMsMax;
+      if (this.#needsClusterTimeLogged(lease))
+        leadership.logClusterTimeUntilMs = leadership.startedAtMs + 2 * checkIntervalMsMax;
     }
     this.#deps.clock.soon(() => this.#queueInheritedLeases(leadership, leases));
   }
@@ -368,11 +371,11 @@ export class LeaderLeases {
   }
 
   #proposeExpiry(leadership: Leadership, leases: readonly LeaseId[], nowMs: number): void {
-    this.#expiryProposalCount++;
+    this.#expiryProposalsInFlight++;
     for (const id of leases) leadership.expiringLeases.add(id);
     const over = (isKnown: boolean): void => {
       if (this.#leadership !== leadership) return;
-      this.#expiryProposalCount--;
+      this.#expiryProposalsInFlight--;
       for (const id of leases) {
         if (isKnown) leadership.expiringLeases.delete(id);
         // Leases that no longer exist are dropped at their next check.

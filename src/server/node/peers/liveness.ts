@@ -12,7 +12,7 @@ const stallMsMin = 100;
 export class PeerLiveness {
   readonly #lastHeard = new Map<NodeId, Timestamp>();
   readonly #tickMs: number;
-  #progressAtMs = Number.NEGATIVE_INFINITY;
+  #linkProgressAtMs = Number.NEGATIVE_INFINITY;
   #stalledMs = 0;
   #lastTickAtMs: number;
   #leadingSince: Timestamp | null = null;
@@ -29,7 +29,7 @@ export class PeerLiveness {
    * Every message that arrived before this time has been read, so messages read from now on are
    * newer.
    */
-  get readThroughMs(): number {
+  get messagesReadThroughMs(): number {
     return this.#lastTickAtMs;
   }
 
@@ -48,7 +48,7 @@ export class PeerLiveness {
    * added is not considered dead, but one that never connects eventually is.
    */
   track(peers: Iterable<NodeId>, nowMs: number): void {
-    for (const peer of peers) if (!this.#lastHeard.has(peer)) this.#record(peer, nowMs);
+    for (const peer of peers) if (!this.#lastHeard.has(peer)) this.#recordHeardFrom(peer, nowMs);
   }
 
   /**
@@ -56,19 +56,19 @@ export class PeerLiveness {
    * number of ids.
    */
   onMessage(peer: NodeId, nowMs: number): void {
-    if (this.#lastHeard.has(peer)) this.#record(peer, nowMs);
+    if (this.#lastHeard.has(peer)) this.#recordHeardFrom(peer, nowMs);
   }
 
   /** Records that a message that is slow to transfer to or from `peer` made progress. */
   onLinkProgress(peer: NodeId, nowMs: number): void {
     if (!this.#lastHeard.has(peer)) return;
-    this.#record(peer, nowMs);
-    this.#progressAtMs = nowMs;
+    this.#recordHeardFrom(peer, nowMs);
+    this.#linkProgressAtMs = nowMs;
   }
 
   /** When a slow message to or from any peer last made progress, or `-Infinity` if none has. */
-  get progressAtMs(): number {
-    return this.#progressAtMs;
+  get linkProgressAtMs(): number {
+    return this.#linkProgressAtMs;
   }
 
   evictNonPeers(isPeer: (id: NodeId) => boolean): void {
@@ -101,7 +101,7 @@ export class PeerLiveness {
     return this.#awakeMsSince(this.#votersChangedAt, nowMs);
   }
 
-  #record(peer: NodeId, nowMs: number): void {
+  #recordHeardFrom(peer: NodeId, nowMs: number): void {
     this.#lastHeard.set(peer, this.#createTimestamp(nowMs));
   }
 

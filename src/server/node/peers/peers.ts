@@ -5,7 +5,7 @@ import type { PeerLinks } from '../../../io/interfaces/index.ts';
 export class Peers {
   readonly #self: NodeId;
   readonly #links: PeerLinks;
-  readonly #lingerMs: number;
+  readonly #removedMemberLingerMs: number;
   #members: ReadonlyMap<NodeId, string> = new Map();
   /** Members that other nodes reported. Used only while this node knows no other members. */
   #reportedMembers: ReadonlyMap<NodeId, string> = new Map();
@@ -22,7 +22,7 @@ export class Peers {
    */
   constructor(self: NodeId, links: PeerLinks, lingerMs: number) {
     this.#self = self;
-    this.#lingerMs = lingerMs;
+    this.#removedMemberLingerMs = lingerMs;
     this.#links = links;
   }
 
@@ -30,14 +30,14 @@ export class Peers {
   setMembers(addresses: ReadonlyMap<NodeId, string>, nowMs: number): void {
     for (const [id, address] of this.#members) {
       if (!addresses.has(id))
-        this.#removedMembers.set(id, { address, untilMs: nowMs + this.#lingerMs });
+        this.#removedMembers.set(id, { address, untilMs: nowMs + this.#removedMemberLingerMs });
     }
     const members = new Map(addresses);
     this.#ownAddress = members.get(this.#self);
     members.delete(this.#self);
     for (const id of members.keys()) this.#removedMembers.delete(id);
     this.#members = members;
-    this.#dial();
+    this.#updateDialledPeers();
   }
 
   /**
@@ -46,13 +46,13 @@ export class Peers {
    */
   setReportedMembers(addresses: ReadonlyMap<NodeId, string>): void {
     this.#reportedMembers = addresses;
-    this.#dial();
+    this.#updateDialledPeers();
   }
 
   /** Closes and reopens all outgoing links. */
   redial(): void {
     this.#links.setPeers(new Map());
-    this.#dial();
+    this.#updateDialledPeers();
   }
 
   ids(): Iterable<NodeId> {
@@ -80,7 +80,7 @@ export class Peers {
    * Stops dialling removed members once their grace period has passed. With `shouldRedial`, also
    * reconnects so that peers send their boot histories again.
    */
-  expire(nowMs: number, shouldRedial = false): void {
+  expireRemovedMembers(nowMs: number, shouldRedial = false): void {
     if (shouldRedial) this.redial();
     let ended = false;
     for (const [id, { untilMs }] of this.#removedMembers) {
@@ -88,10 +88,10 @@ export class Peers {
       this.#removedMembers.delete(id);
       ended = true;
     }
-    if (ended) this.#dial();
+    if (ended) this.#updateDialledPeers();
   }
 
-  #dial(): void {
+  #updateDialledPeers(): void {
     const dialled = new Map(this.#members.size === 0 ? this.#reportedMembers : this.#members);
     for (const [id, { address }] of this.#removedMembers) dialled.set(id, address);
     if (this.#ownAddress !== undefined) dialled.set(this.#self, this.#ownAddress);

@@ -16,11 +16,11 @@ type ConfirmedBarrier = {
  */
 export class Reads {
   readonly #pendingMax: number;
-  #waiting: PendingRead[] = [];
+  #awaitingBarrier: PendingRead[] = [];
   /**
    * Barriers in flight, indexed by the reference given to the core. Completed barriers are `null`.
    */
-  readonly #inFlight = new Ring<{ waiting: readonly PendingRead[] }>(1);
+  readonly #barriersInFlight = new Ring<{ waiting: readonly PendingRead[] }>(1);
   /**
    * Read barriers that a quorum has confirmed but whose index is not applied yet, sorted by index.
    */
@@ -32,8 +32,8 @@ export class Reads {
   }
 
   /** The number of reads that have no barrier yet. */
-  get waiting(): number {
-    return this.#waiting.length;
+  get awaitingBarrierCount(): number {
+    return this.#awaitingBarrier.length;
   }
 
   get isFull(): boolean {
@@ -44,22 +44,22 @@ export class Reads {
     return this.#pendingCount >= 2 * this.#pendingMax;
   }
 
-  get hasWaiting(): boolean {
-    return this.#waiting.length > 0;
+  get needsBarrier(): boolean {
+    return this.#awaitingBarrier.length > 0;
   }
 
   add(waiter: ViewWaiter, deadlineMs: number, isUrgent = false): void {
     const isFull = isUrgent ? this.isFullForUrgent : this.isFull;
     assert(!isFull, 'N3: pending reads must not exceed their limit');
     this.#pendingCount++;
-    this.#waiting.push({ waiter, deadlineMs });
+    this.#awaitingBarrier.push({ waiter, deadlineMs });
   }
 
   /** Groups all queued reads under a new barrier, and returns its reference for `onBarrierResult`. */
   startBarrier(): number {
-    const ref = this.#inFlight.endIndex;
-    this.#inFlight.push({ waiting: this.#waiting });
-    this.#waiting = [];
+    const ref = this.#barriersInFlight.endIndex;
+    this.#barriersInFlight.push({ waiting: this.#awaitingBarrier });
+    this.#awaitingBarrier = [];
     return ref;
   }
 
@@ -68,12 +68,12 @@ export class Reads {
    * `index` is `null`.
    */
   onBarrierResult(ref: number, index: LogIndex | null): void {
-    const pendingRead = this.#inFlight.at(ref);
+    const pendingRead = this.#barriersInFlight.at(ref);
     if (pendingRead === null) return;
     this.#removeBarrier(ref);
     const { waiting } = pendingRead;
     if (index === null) {
-      this.#waiting = [...waiting, ...this.#waiting];
+      this.#awaitingBarrier = [...waiting, ...this.#awaitingBarrier];
       return;
     }
     this.#confirmedBarriers.push({ ref, index, waiting });
@@ -98,16 +98,27 @@ export class Reads {
 
   expire(nowMs: number, errorFor: () => ClusterError): void {
     const expired: PendingRead[] = [];
-    this.#waiting = this.#filterExpired(this.#waiting, nowMs, expired) as PendingRead[];
-    for (let ref = this.#inFlight.firstIndex; ref < this.#inFlight.endIndex; ref++) {
-      const pendingRead = this.#inFlight.at(ref);
+    this.#awaitingBarrier = this.#splitOffExpired(
+      this.#awaitingBarrier,
+      nowMs,
+      expired,
+    ) as PendingRead[];
+    for (
+      let ref = this.#barriersInFlight.firstIndex;
+      ref < this.#barriersInFlight.endIndex;
+      ref++
+    ) {
+      const pendingRead = this.#barriersInFlight.at(ref);
       if (pendingRead === null) continue;
-      pendingRead.waiting = this.#filterExpired(pendingRead.waiting, nowMs, expired);
+      pendingRead.waiting = this.#splitOffExpired(pendingRead.waiting, nowMs, expired);
       if (pendingRead.waiting.length === 0) this.#removeBarrier(ref);
     }
     if (this.#confirmedBarriers.length > 0) {
       this.#confirmedBarriers = this.#confirmedBarriers
-        .map((round) => ({ ...round, waiting: this.#filterExpired(round.waiting, nowMs, expired) }))
+        .map((round) => ({
+          ...round,
+          waiting: this.#splitOffExpired(round.waiting, nowMs, expired),
+        }))
         .filter((round) => round.waiting.length > 0);
     }
     this.#pendingCount -= expired.length;
@@ -120,7 +131,7 @@ export class Reads {
   }
 
   #removeBarrier(ref: number): void {
-    const pendingRead = this.#inFlight;
+    const pendingRead = this.#barriersInFlight;
     pendingRead.clearAt(ref);
     while (
       pendingRead.firstIndex < pendingRead.endIndex &&
@@ -133,7 +144,7 @@ export class Reads {
    * Returns the reads that have not timed out and adds the others to `expired`. Deadlines are
    * unordered, because failed barriers requeue their reads.
    */
-  #filterExpired(
+  #splitOffExpired(
     waiting: readonly PendingRead[],
     nowMs: number,
     expired: PendingRead[],

@@ -95,7 +95,7 @@ export class Scheduler {
   /** The task queues of connections with unfinished tasks, in the order in which they run next. */
   readonly #waitingLanes = new Set<Set<Task>>();
   /** The time slices that new tasks have used in this event loop iteration. */
-  #startedSlices = 0;
+  #slicesUsedByNewTasks = 0;
   #isRunning = false;
   #isScheduled = false;
 
@@ -117,10 +117,10 @@ export class Scheduler {
   }
 
   #start(tasks: Set<Task>, task: Task): void {
-    const hasTime = !this.#isRunning && this.#startedSlices < limits.scanSlices;
+    const hasTime = !this.#isRunning && this.#slicesUsedByNewTasks < limits.scanSlices;
     const runsNow = hasTime && tasks.size === 0;
     this.#enqueue(tasks, task);
-    if (runsNow) this.#startedSlices += this.#run(tasks);
+    if (runsNow) this.#slicesUsedByNewTasks += this.#runLaneSlice(tasks);
   }
 
   #enqueue(tasks: Set<Task>, task: Task): void {
@@ -131,7 +131,7 @@ export class Scheduler {
   /**
    * Runs one time slice for a connection's task queue, and returns how much of the slice was used.
    */
-  #run(tasks: Set<Task>): number {
+  #runLaneSlice(tasks: Set<Task>): number {
     const slice = new Slice(this.#clock, this.#sliceSteps);
     this.#isRunning = true;
     try {
@@ -158,10 +158,10 @@ export class Scheduler {
 
   #iterate(): void {
     this.#isScheduled = false;
-    this.#startedSlices = 0;
+    this.#slicesUsedByNewTasks = 0;
     let used = 0;
     for (const tasks of this.#waitingLanes) {
-      used += this.#run(tasks);
+      used += this.#runLaneSlice(tasks);
       if (used >= limits.scanSlices) break;
     }
     if (this.#waitingLanes.size > 0) this.#schedule();

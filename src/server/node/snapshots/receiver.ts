@@ -135,7 +135,7 @@ export class SnapshotReceiver {
   }
 
   /** Returns the received snapshot, which the core has decided to install at `index`. */
-  install(index: LogIndex): ReceivedSnapshot {
+  claimForInstall(index: LogIndex): ReceivedSnapshot {
     const received = this.#received;
     assert(
       received !== null && this.#wasPassedToCore,
@@ -156,7 +156,7 @@ export class SnapshotReceiver {
    * Discards a snapshot that was passed to the core in the previous loop iteration, whether or not
    * it was installed.
    */
-  discardPassedSnapshot(): void {
+  discardIfPassedToCore(): void {
     if (this.#wasPassedToCore && this.#pendingRaftInput === null) this.#received = null;
     this.#wasPassedToCore = false;
   }
@@ -165,9 +165,9 @@ export class SnapshotReceiver {
    * Takes the received snapshot if it can replace a diverged state. `upTo` is the last committed
    * index given to the applier.
    */
-  takeReplacement(upTo: LogIndex): ReceivedSnapshot | null {
+  takeDivergedStateReplacement(upTo: LogIndex): ReceivedSnapshot | null {
     const received = this.#received;
-    if (received === null || this.#isAwaited) return null;
+    if (received === null || this.#isReservedForCore) return null;
     const { index } = received.meta;
     if (index < this.#deps.applier.applied.index || index > upTo) return null;
     this.#received = null;
@@ -177,15 +177,15 @@ export class SnapshotReceiver {
   /**
    * True if the core is about to be notified of the snapshot, or may install it in this iteration.
    */
-  get #isAwaited(): boolean {
+  get #isReservedForCore(): boolean {
     return this.#pendingRaftInput !== null || this.#wasPassedToCore;
   }
 
   /**
    * Aborts a stalled transfer, which would otherwise keep this node from writing its own snapshots.
    */
-  expire(nowMs: number): void {
-    if (this.#isAwaited || nowMs - this.#progressAtMs < idleMsMax) return;
+  discardIfStalled(nowMs: number): void {
+    if (this.#isReservedForCore || nowMs - this.#progressAtMs < idleMsMax) return;
     this.#received = null;
     if (this.#transfer !== null) this.#enqueue(() => this.#abort());
   }
@@ -298,7 +298,7 @@ export class SnapshotReceiver {
   ): Promise<IncomingTransfer | null> {
     if (position !== 0 || meta === null || meta.index === this.#tooLargeIndex) return null;
     await this.#abort();
-    if (this.#deps.snapshotWriter.isBusy || this.#isAwaited) return null;
+    if (this.#deps.snapshotWriter.isBusy || this.#isReservedForCore) return null;
     this.#received = null;
     this.#isActive = true;
     const sink = await this.#deps.snapshotStore.begin(meta);

@@ -38,7 +38,7 @@ class OutgoingTransfer {
    * The Raft message to send after the last chunk, or `null` if the core did not request this
    * stream.
    */
-  message: SnapshotMessage | null;
+  finalRaftMessage: SnapshotMessage | null;
   /** The snapshot being sent, once it is open. */
   meta: SnapshotMeta | null = null;
   ackedBytes = 0;
@@ -52,7 +52,7 @@ class OutgoingTransfer {
   #wake: (() => void) | null = null;
 
   constructor(message: SnapshotMessage | null) {
-    this.message = message;
+    this.finalRaftMessage = message;
   }
 
   ack(position: number): void {
@@ -106,7 +106,7 @@ export class SnapshotSender {
   send(to: NodeId, message: SnapshotMessage): void {
     const stream = this.#streams.get(to);
     // A leader that was deposed and re-elected continues its running stream.
-    if (stream !== undefined) stream.message = message;
+    if (stream !== undefined) stream.finalRaftMessage = message;
     else this.#start(to, message, noIndex);
   }
 
@@ -129,7 +129,11 @@ export class SnapshotSender {
     });
   }
 
-  #onStreamEnded(to: NodeId, { message, meta }: OutgoingTransfer, isDelivered: boolean): void {
+  #onStreamEnded(
+    to: NodeId,
+    { finalRaftMessage: message, meta }: OutgoingTransfer,
+    isDelivered: boolean,
+  ): void {
     if (message === null) return;
     const { links, owner } = this.#deps;
     if (isDelivered && meta !== null) {
@@ -143,7 +147,7 @@ export class SnapshotSender {
    * from a snapshot, and the size of the largest such snapshot. `progress` is the leader's
    * replication progress.
    */
-  oldestNeededSnapshot(progress: readonly ProgressView[]): SentSnapshot | null {
+  logRetentionForFollowers(progress: readonly ProgressView[]): SentSnapshot | null {
     let index: LogIndex | null = null;
     let bytes = 0;
     for (const [id, sentSnapshot] of this.#lastSentByFollower) {
@@ -190,7 +194,7 @@ export class SnapshotSender {
     try {
       const source = await snapshotStore.openLatest();
       if (source === null) {
-        if (stream.message === null) snapshotWriter.writeFresh();
+        if (stream.finalRaftMessage === null) snapshotWriter.writeFresh();
         return false;
       }
       try {

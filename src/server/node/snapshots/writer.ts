@@ -128,7 +128,7 @@ export class SnapshotWriter {
    * The approximate log bytes that a snapshot would cover now. After a restart, much of the log may
    * not be applied yet.
    */
-  get coverableBytes(): number {
+  get appliedLogTailBytes(): number {
     return this.#bytesThrough(this.#deps.applier.applied.index) - this.#coveredBytes;
   }
 
@@ -158,7 +158,7 @@ export class SnapshotWriter {
 
   /** A snapshot is due when the log has grown enough. */
   get isDue(): boolean {
-    const hasGrown = this.coverableBytes >= this.#intervalBytes;
+    const hasGrown = this.appliedLogTailBytes >= this.#intervalBytes;
     return hasGrown && this.#mayWrite && !this.#isBackingOff;
   }
 
@@ -177,7 +177,7 @@ export class SnapshotWriter {
    * than the tree and is being replaced.
    */
   replaceIfShrunk(): boolean {
-    if (this.#hasShrunk && this.#mayWrite && !this.#isBackingOff) this.write();
+    if (this.#hasShrunk && this.#mayWrite && !this.#isBackingOff) this.startWrite();
     return this.isBusy && (this.#startedAfterShrinking || this.#hasShrunk);
   }
 
@@ -207,7 +207,7 @@ export class SnapshotWriter {
    * Starts writing the current state, unless nothing was applied since the last snapshot and no
    * repair is needed.
    */
-  write(): void {
+  startWrite(): void {
     const { applier, owner } = this.#deps;
     const meta = applier.snapshotMeta();
     const isNeeded = this.#isRewriteDue || this.#repairIndex !== noIndex;
@@ -217,7 +217,7 @@ export class SnapshotWriter {
     this.#startedAtMs = this.#deps.clock.now();
     this.#startedAfterShrinking = this.#hasShrunk;
     this.#peakTreeBytes = stateUsage(applier.state);
-    this.#runningWrite = this.#write(applier.state, meta, this.#repairIndex)
+    this.#runningWrite = this.#writeAndCompactLog(applier.state, meta, this.#repairIndex)
       .catch(owner.onFatalError)
       .finally(() => {
         this.#runningWrite = null;
@@ -228,7 +228,7 @@ export class SnapshotWriter {
 
   /** Starts a snapshot if possible, for a caller that needs a newer one and will retry. */
   writeFresh(): void {
-    if (this.#mayWrite) this.write();
+    if (this.#mayWrite) this.startWrite();
     this.#isAwaited = this.isBusy;
   }
 
@@ -255,7 +255,7 @@ export class SnapshotWriter {
 
   get #isSnapshotCheaperThanLog(): boolean {
     const { applier, options } = this.#deps;
-    const bytes = this.coverableBytes;
+    const bytes = this.appliedLogTailBytes;
     const first = this.#logMarks.find((mark) => mark.bytes > this.#coveredBytes);
     // Compaction retains `logKeptBytes`, and a member that can start from the log gets no snapshot.
     if (first === undefined || bytes < 2 * options.logKeptBytes) return false;
@@ -292,7 +292,7 @@ export class SnapshotWriter {
 
   /** Writes the snapshot that `requestRepair` or `rewrite` requested, if that is possible now. */
   repairIfNeeded(): void {
-    if (this.#isRewriteDue && this.#mayWrite && !this.#isBackingOff) this.write();
+    if (this.#isRewriteDue && this.#mayWrite && !this.#isBackingOff) this.startWrite();
     const isApplied = this.#deps.applier.applied.index >= this.#repairIndex;
     if (this.#repairIndex !== noIndex && isApplied && !this.#isBackingOff) this.writeFresh();
   }
@@ -320,7 +320,11 @@ export class SnapshotWriter {
     await this.#savingDiverged;
   }
 
-  async #write(state: TreeState, meta: SnapshotMeta, minIndex: LogIndex): Promise<void> {
+  async #writeAndCompactLog(
+    state: TreeState,
+    meta: SnapshotMeta,
+    minIndex: LogIndex,
+  ): Promise<void> {
     const { log, logger, counters, owner } = this.#deps;
     const { index } = meta;
     const snapshot = new LocalSnapshot(this.#deps.values, state);
@@ -332,7 +336,7 @@ export class SnapshotWriter {
     counters.snapshotsWritten += 1;
     counters.latestSnapshotBytes = stats.bytes;
     logger.info({ index, ...stats }, 'snapshot written');
-    const compactThrough = this.#compactThrough(index);
+    const compactThrough = this.#chooseCompactionIndex(index);
     owner.queueRaftInput({ kind: 'compacted', meta, compactThrough });
     await log.compact(compactThrough > minIndex ? compactThrough : minIndex);
   }
@@ -410,9 +414,9 @@ export class SnapshotWriter {
    * Returns the index through which to compact. Retains `logKeptBytes` for lagging followers, and
    * the entries that a joining node still needs.
    */
-  #compactThrough(index: LogIndex): LogIndex {
+  #chooseCompactionIndex(index: LogIndex): LogIndex {
     const { raft, options, snapshotSender } = this.#deps;
-    const pinned = snapshotSender.oldestNeededSnapshot(raft.followerProgress);
+    const pinned = snapshotSender.logRetentionForFollowers(raft.followerProgress);
     const pinnedBytesMax = options.snapshotEveryBytes * pinnedSnapshotsMax + (pinned?.bytes ?? 0);
     let through: LogIndex = noIndex;
     let dropped = 0;

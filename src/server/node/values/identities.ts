@@ -29,7 +29,7 @@ export function* listValues(state: TreeState, history: History): Generator<Named
   }
   if (etcd !== null) {
     for (const kv of etcd.keys) yield nameVersion(kv);
-    for (let at = etcd.history.start; at < etcd.history.end; at += changesPerStep) {
+    for (let at = etcd.history.startPosition; at < etcd.history.endPosition; at += changesPerStep) {
       for (const { previous } of etcd.history.slice(at, at + changesPerStep))
         if (previous !== null) yield nameVersion(previous);
     }

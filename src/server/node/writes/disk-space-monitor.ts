@@ -18,7 +18,7 @@ export class DiskSpaceMonitor {
   #space: DiskSpace = { isFull: false, freeBytes: null };
   #checking: Promise<void> | null = null;
   #checkAtMs: number;
-  #transferAtMs = 0;
+  #nextLeadershipTransferAtMs = 0;
   #isTransferring = false;
   /** True if no other voter has taken over leadership since the disk filled up. */
   #hasNoSuccessor = false;
@@ -41,13 +41,13 @@ export class DiskSpaceMonitor {
     return this.isFull && this.#hasNoSuccessor;
   }
 
-  tick(nowMs: number): void {
+  checkSpaceIfDue(nowMs: number): void {
     const { diskMaintenance } = this.#deps.log;
     if (diskMaintenance === undefined || this.#isStopped) return;
     if (nowMs < this.#checkAtMs || this.#checking !== null) return;
     this.#checkAtMs = nowMs + limits.diskCheckMs;
     this.#checking = diskMaintenance
-      .checkSpace()
+      .checkSpaceAndRefillReserve()
       .then((space) => this.#onChecked(space))
       .catch((error: unknown) => {
         if (!this.#isStopped) this.#deps.owner.onFatalError(error);
@@ -75,18 +75,24 @@ export class DiskSpaceMonitor {
       logger.error({ freeBytes, lowBytes: limits.diskLowBytes, advice }, 'disk is full');
     } else if (wasFull && !isFull) {
       logger.info({ freeBytes }, 'disk has free space again');
-      this.#transferAtMs = 0;
+      this.#nextLeadershipTransferAtMs = 0;
       this.#hasNoSuccessor = false;
     }
     snapshotWriter.repairIfNeeded();
     if (!isFull) return;
-    if (snapshotWriter.coverableBytes >= snapshotBytesMin) snapshotWriter.requestLogCompaction();
+    if (snapshotWriter.appliedLogTailBytes >= snapshotBytesMin)
+      snapshotWriter.requestLogCompaction();
     if (raft.role !== 'leader') {
       this.#hasNoSuccessor = false;
-      this.#transferAtMs = 0;
+      this.#nextLeadershipTransferAtMs = 0;
     }
-    if (raft.role !== 'leader' || clock.now() < this.#transferAtMs || this.#isTransferring) return;
-    this.#transferAtMs = clock.now() + limits.diskTransferMs;
+    if (
+      raft.role !== 'leader' ||
+      clock.now() < this.#nextLeadershipTransferAtMs ||
+      this.#isTransferring
+    )
+      return;
+    this.#nextLeadershipTransferAtMs = clock.now() + limits.diskTransferMs;
     this.#isTransferring = true;
     void this.#transferLeadership().finally(() => {
       this.#isTransferring = false;

@@ -34,7 +34,7 @@ export class ForwardTracker {
    * Returns `new` the first time a batch arrives. For a duplicate, returns the original rejection,
    * or `repeat` if there was none.
    */
-  classify(
+  recordAndClassify(
     from: NodeId,
     boot: BootNumber,
     { term, batch }: Forward,
@@ -70,7 +70,7 @@ export class ForwardTracker {
     return open;
   }
 
-  refused({ from, term, batch }: PendingForward, reason: RefusalReason): void {
+  recordRefusal({ from, term, batch }: PendingForward, reason: RefusalReason): void {
     const history = this.#histories.get(from);
     if (history?.term === term && history.refusalByBatch.has(batch))
       history.refusalByBatch.set(batch, reason);

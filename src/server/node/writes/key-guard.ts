@@ -72,7 +72,7 @@ export class KeyGuard {
   /** Key spaces that have issued at least half of the keys that a restore would skip. */
   readonly #spacesRunningLow = new Map<string, GuardedSpace>();
   #heldReplies: HeldReply[] = [];
-  #hasHeld = false;
+  #hasEverHeldReply = false;
   #backedUpIndex = 0;
   /**
    * When the wait for a needed backup upload started, or `null` if no upload is needed. Reset
@@ -137,7 +137,7 @@ export class KeyGuard {
     if (space.pendingCeilings.length >= marksMax)
       space.pendingCeilings = space.pendingCeilings.filter((_, i) => i % 2 === 0);
     space.pendingCeilings.push({ index, safeKeyCeiling });
-    this.#update(name, space);
+    this.#refreshSafeCeiling(name, space);
     this.#requestUploadIfNeeded();
   }
 
@@ -148,7 +148,7 @@ export class KeyGuard {
   onBackedUp(index: number): void {
     if (index <= this.#backedUpIndex) return;
     this.#backedUpIndex = index;
-    for (const [name, space] of this.#spacesAwaitingBackup) this.#update(name, space);
+    for (const [name, space] of this.#spacesAwaitingBackup) this.#refreshSafeCeiling(name, space);
     this.#waitingSinceMs = null;
     this.#requestUploadIfNeeded();
     const safe = this.#heldReplies.filter((reply) => this.#isSafe(reply));
@@ -202,7 +202,7 @@ export class KeyGuard {
       failed: (error) => waiter.onFailed(error),
       isApplied: false,
     });
-    this.#hasHeld = true;
+    this.#hasEverHeldReply = true;
     if (this.#heldReplies.length === 1) this.#requestUpload();
     this.#requestUploadIfNeeded();
   }
@@ -229,7 +229,7 @@ export class KeyGuard {
         };
         if (this.#isSafe(held)) return release();
         this.#heldReplies.push(held);
-        this.#hasHeld = true;
+        this.#hasEverHeldReply = true;
         this.#requestUploadIfNeeded();
       },
     };
@@ -256,7 +256,7 @@ export class KeyGuard {
     );
   }
 
-  #update(name: string, space: GuardedSpace): void {
+  #refreshSafeCeiling(name: string, space: GuardedSpace): void {
     const last = space.pendingCeilings.findLastIndex(({ index }) => index <= this.#backedUpIndex);
     space.safeKeyCeiling =
       space.pendingCeilings.splice(0, last + 1).at(-1)?.safeKeyCeiling ?? space.safeKeyCeiling;
@@ -271,7 +271,7 @@ export class KeyGuard {
   #requestUploadIfNeeded(): void {
     // After startup, every key space looks at risk until the first backup report arrives. Do not
     // request an early upload for that reason alone.
-    const isProgressKnown = this.#backedUpIndex > 0 || this.#hasHeld;
+    const isProgressKnown = this.#backedUpIndex > 0 || this.#hasEverHeldReply;
     if (this.#waitingSinceMs !== null || this.#spacesRunningLow.size === 0 || !isProgressKnown)
       return;
     this.#waitingSinceMs = this.#deps.clock.now();

@@ -78,7 +78,7 @@ export class Quota {
       this.#quotaBytes = bytes;
       this.#limitedBy = member;
     }
-    this.#recordLeaseBytes();
+    this.#updateLeaseBytesWhenFull();
   }
 
   /**
@@ -97,7 +97,7 @@ export class Quota {
     if (growth > 0 && (used >= limit || used + growth > limit + margin))
       return this.createExceededError();
     const retained = inSession.session === noSession ? 0 : replyGrowth(state, command);
-    this.#recordLeaseBytes();
+    this.#updateLeaseBytesWhenFull();
     const isSessionBudgetSpent = state.leaseBytes >= this.#leaseBytesWhenFull + margin;
     if (isSessionBudgetSpent && (retained > 0 || growsSession(command, inSession))) {
       return sessionsFull();
@@ -139,7 +139,7 @@ export class Quota {
    * sessions to delete files, so sessions get a reserve above that amount, even if leases filled
    * the quota.
    */
-  #recordLeaseBytes(): void {
+  #updateLeaseBytesWhenFull(): void {
     const { state } = this.#deps.applier;
     this.#leaseBytesWhenFull =
       treeUsage(state) < this.#quotaBytes

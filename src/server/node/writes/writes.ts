@@ -123,7 +123,7 @@ export class Writes {
   readonly #forwardTracker = new ForwardTracker();
   readonly #groupCommit: GroupCommit;
   #receivedForwards: ReceivedForward[] = [];
-  #receivedBytes = 0;
+  #receivedForwardBytes = 0;
   #forwardedBatches: ForwardedBatch[] = [];
   #lastProposalRef = 0;
   #retryAtMs = 0;
@@ -250,8 +250,8 @@ export class Writes {
   /** Queues a batch from a node that considers this node the leader. */
   onForward(from: NodeId, boot: BootNumber, forward: Forward): void {
     // The queue fills up only while this node's disk is stalled. The sender will resend the batch.
-    if (this.#receivedBytes >= this.#deps.memory.forwardedWriteBytes) return;
-    for (const bytes of forward.commands) this.#receivedBytes += bytes.length;
+    if (this.#receivedForwardBytes >= this.#deps.memory.forwardedWriteBytes) return;
+    for (const bytes of forward.commands) this.#receivedForwardBytes += bytes.length;
     this.#receivedForwards.push({ from, boot, forward });
   }
 
@@ -271,7 +271,7 @@ export class Writes {
     if (raft.role !== 'leader') return true;
     let waiting = this.#proposals.unsentCount;
     for (const { forward } of this.#receivedForwards) waiting += forward.commands.length;
-    const bytes = this.#receivedBytes + this.#proposals.unsentBytes;
+    const bytes = this.#receivedForwardBytes + this.#proposals.unsentBytes;
     return this.#groupCommit.shouldFlush(
       waiting,
       bytes,
@@ -349,7 +349,7 @@ export class Writes {
    *
    * @param progressAtMs  when a slow message to or from a peer last made progress.
    */
-  expire(nowMs: number, term: Term, progressAtMs = Number.NEGATIVE_INFINITY): void {
+  expireAndResend(nowMs: number, term: Term, progressAtMs = Number.NEGATIVE_INFINITY): void {
     this.#deps.quota.refresh();
     const { requestTimeoutMs } = this.#deps.options;
     const isTransferring = nowMs - progressAtMs < requestTimeoutMs;
@@ -468,10 +468,10 @@ export class Writes {
   #submitReceivedForwards(nowMs: number): void {
     const arrived = this.#receivedForwards;
     this.#receivedForwards = [];
-    this.#receivedBytes = 0;
+    this.#receivedForwardBytes = 0;
     for (const { from, boot, forward } of arrived) {
       if (forward.commands.length === 0 || this.#isStale(from, forward.term)) continue;
-      const result = this.#forwardTracker.classify(from, boot, forward);
+      const result = this.#forwardTracker.recordAndClassify(from, boot, forward);
       if (result === 'new') this.#append(from, forward, nowMs);
       else if (result !== 'repeat') this.#sendRefusal(from, forward, result.refused);
     }
@@ -507,7 +507,7 @@ export class Writes {
 
   #refuse(forward: PendingForward, reason: RefusalReason, nowMs: number): void {
     if (forward.from === this.#deps.id) return this.onBatchRefused(forward.batch, reason, nowMs);
-    this.#forwardTracker.refused(forward, reason);
+    this.#forwardTracker.recordRefusal(forward, reason);
     this.#sendRefusal(forward.from, forward, reason);
   }
 

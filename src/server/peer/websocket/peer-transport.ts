@@ -50,7 +50,7 @@ export class PeerTransport extends Links {
         if (socket === null) return null;
         const offered = rejectedNewSecret.delete(address) ? proofs.slice(1) : proofs;
         const onDown: LinkEvents['onDown'] = (_, reason, isExpected) => {
-          const hasFallback = link.isProofRefused && offered.length > 1;
+          const hasFallback = link.wasOwnProofRefused && offered.length > 1;
           if (hasFallback && rejectedNewSecret.size < limits.peerAddressesMax)
             rejectedNewSecret.add(address);
           events.onDown(link, reason, isExpected || hasFallback);
@@ -77,7 +77,7 @@ export class PeerTransport extends Links {
    */
   handleUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): string | null {
     const from = request.socket.remoteAddress ?? 'somewhere';
-    const events = this.inboundEvents(from);
+    const events = this.createInboundEvents(from);
     // Attempts with a wrong secret are throttled, but their address is never blocked, because a
     // real peer may share it.
     if (this.isFull) return '503 too many links to this node';
@@ -233,7 +233,7 @@ function createProvers(
 const createProver = (key: Uint8Array, isOldSecret: boolean): SecretProver => ({
   isOldSecret,
   createProof: (by, hellos) => computeProof(key, by, hellos),
-  isSame: (a, b) => a.length === b.length && timingSafeEqual(a, b),
+  areProofsEqual: (a, b) => a.length === b.length && timingSafeEqual(a, b),
 });
 
 /**

@@ -114,7 +114,7 @@ export class RecordBatch {
       const headSum = crc32(this.#stagingBuffer.subarray(at + 4, restAt), this.#checksumSeed);
       this.#chainChecksum = crc32(rest, headSum);
       this.#writeOffset = restAt;
-      this.#flush();
+      this.#emitStagedBytes();
       this.#buffers.push(rest);
       const padding = at + total - end;
       if (padding > 0) this.#buffers.push(new Uint8Array(padding));
@@ -127,20 +127,20 @@ export class RecordBatch {
   finish(last: Position): EncodedBatch {
     assert(!this.isEmpty, 'a sync must contain at least one record');
     this.addBodilessRecord({ kind: commitKind, index: last.index, term: last.term });
-    this.#flush();
+    this.#emitStagedBytes();
     return { buffers: this.#buffers, bytes: this.#bytes, chainChecksum: this.#chainChecksum };
   }
 
   #ensureCapacity(bytes: number): void {
     if (this.#writeOffset + bytes <= this.#stagingBuffer.length) return;
-    this.#flush();
+    this.#emitStagedBytes();
     this.#stagingBuffer = new Uint8Array(stageBytes);
     this.#view = toDataView(this.#stagingBuffer);
     this.#unflushedOffset = 0;
     this.#writeOffset = 0;
   }
 
-  #flush(): void {
+  #emitStagedBytes(): void {
     if (this.#writeOffset > this.#unflushedOffset)
       this.#buffers.push(this.#stagingBuffer.subarray(this.#unflushedOffset, this.#writeOffset));
     this.#unflushedOffset = this.#writeOffset;

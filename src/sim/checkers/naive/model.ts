@@ -65,7 +65,7 @@ export class ReferenceModel {
   readonly leases = new Map<number, NaiveLease>();
   /** The name of the requesting client, or `null` for the cluster itself. */
   #clientName: string | null = null;
-  readonly #hasLease = (id: number): boolean => this.#findUsableLease(id) !== null;
+  readonly #mayUseLease = (id: number): boolean => this.#findUsableLease(id) !== null;
 
   /**
    * Applies the command to the model and returns the expected reply.
@@ -140,7 +140,7 @@ export class ReferenceModel {
       case 'delete':
       case 'create':
       case 'count': {
-        const outcome = write(this.tree, this.#hasLease, command);
+        const outcome = write(this.tree, this.#mayUseLease, command);
         if (outcome.code !== null) return this.#rollBackAndReject(outcome.code);
         const { value } = outcome;
         return value === null
@@ -151,7 +151,7 @@ export class ReferenceModel {
         this.tree.nop();
         return this.#createAppliedReply();
       case 'transaction': {
-        const outcome = transact(this.tree, this.#hasLease, command);
+        const outcome = transact(this.tree, this.#mayUseLease, command);
         if (outcome.code !== null) return this.#rollBackAndReject(outcome.code);
         const { succeeded, results } = outcome;
         return { kind: 'decided', revision: this.#revision, succeeded, results };
@@ -159,9 +159,9 @@ export class ReferenceModel {
       case 'grant':
         return this.#grant(at, command, actual);
       case 'enqueue':
-        return this.#enqueue(at, command, actual);
+        return this.#applyEnqueueCommand(at, command, actual);
       case 'revoke':
-        if (!this.#hasLease(command.lease)) return this.#createRefusedReply('ERR_NO_LEASE');
+        if (!this.#mayUseLease(command.lease)) return this.#createRefusedReply('ERR_NO_LEASE');
         this.#endLease(command.lease);
         return this.#createAppliedReply();
       case 'expire':
@@ -217,7 +217,7 @@ export class ReferenceModel {
     return { kind: 'granted', revision: this.#revision, lease: index } as Reply;
   }
 
-  #enqueue(
+  #applyEnqueueCommand(
     at: EntryPosition,
     { prefix, body, lengthMs }: Extract<Command, { kind: 'enqueue' }>,
     actual: Reply,

@@ -20,6 +20,6 @@ it('limits retries to a fifth of the requests, plus an initial burst', () => {
   let repeats = 0;
   while (service.tryChargeRetry()) repeats++;
   expect(repeats).toBe(limits.proxyRetryBurstMax);
-  for (let i = 0; i < 2 * limits.proxyRequestsPerRetry; i++) service.recordCompletion();
+  for (let i = 0; i < 2 * limits.proxyRequestsPerRetry; i++) service.creditRetryBudget();
   expect([1, 2, 3].map(() => service.tryChargeRetry())).toEqual([true, true, false]);
 });

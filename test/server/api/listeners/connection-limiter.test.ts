@@ -28,7 +28,7 @@ function createSocket(remoteAddress: string): Socket {
 const enter = (limiter: ConnectionLimiter, ...addresses: string[]) =>
   addresses.map((address) => {
     const socket = createSocket(address);
-    return limiter.register(socket) ? limiter.admitClient(socket) : 'closed';
+    return limiter.tryRegister(socket) ? limiter.admitClient(socket) : 'closed';
   });
 
 test('limits each address separately, whatever its notation', () => {
@@ -46,9 +46,9 @@ test('limits each address separately, whatever its notation', () => {
 test('does not count peers or closed connections', () => {
   const limiter = new ConnectionLimiter({ perAddressMax: 1 });
   const [peer, client] = [createSocket('10.0.0.7'), createSocket('10.0.0.7')];
-  limiter.register(peer);
+  limiter.tryRegister(peer);
   limiter.markAsNonClient(peer);
-  limiter.register(client);
+  limiter.tryRegister(client);
   expect(limiter.admitClient(client)).toBeNull();
   client.emit('close');
   peer.emit('close');
@@ -58,7 +58,7 @@ test('does not count peers or closed connections', () => {
 test('admits exactly the limit from a burst of connections', () => {
   const limiter = new ConnectionLimiter({ perAddressMax: 2 });
   const sockets = Array.from({ length: 5 }, () => createSocket('10.0.0.7'));
-  for (const socket of sockets) limiter.register(socket);
+  for (const socket of sockets) limiter.tryRegister(socket);
   const staying = sockets.filter((socket) => limiter.admitClient(socket) === null);
   expect(staying).toEqual(sockets.slice(3));
 });
@@ -68,7 +68,7 @@ test('evicts the oldest idle connection when the spare capacity is used up, but 
   const sockets = Array.from({ length: limiter.totalConnectionsMax }, () =>
     createSocket('10.0.0.7'),
   );
-  for (const socket of sockets) limiter.register(socket);
+  for (const socket of sockets) limiter.tryRegister(socket);
   limiter.markAsNonClient(sockets[1]);
   expect(enter(limiter, '10.0.0.8')).toEqual(['This node has 1 connections and takes no more']);
   expect(sockets.filter(({ destroyed }) => destroyed)).toEqual([sockets[2]]);
@@ -79,7 +79,7 @@ test('rejects connections when peers use all the spare capacity above the client
   const limiter = new ConnectionLimiter({ connectionsMax: 1 });
   for (let i = 0; i < limiter.totalConnectionsMax; i++) {
     const socket = createSocket('10.0.0.7');
-    limiter.register(socket);
+    limiter.tryRegister(socket);
     if (i > 0) limiter.markAsNonClient(socket);
   }
   expect(enter(limiter, '10.0.0.8')).toEqual(['closed']);

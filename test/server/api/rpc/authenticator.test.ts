@@ -103,6 +103,6 @@ test('counts guesses per machine and bounds the number of tracked machines', () 
   expect(guesses.recordFailure('::ffff:10.0.0.1', 0), 'the same machine').toBe(2 * first);
   for (let i = 0; i < limits.wrongSecretAddressesMax + 10; i++)
     guesses.recordFailure(`host-${i}`, 0);
-  expect(guesses.size).toBe(limits.wrongSecretAddressesMax);
+  expect(guesses.trackedAddressCount).toBe(limits.wrongSecretAddressesMax);
   expect(guesses.recordFailure('10.0.0.1', 0), 'forgotten').toBe(first);
 });

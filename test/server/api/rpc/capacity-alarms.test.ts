@@ -17,7 +17,7 @@ function setUp(behaviourVersion = 5, hostFields: Partial<Host> = {}) {
   const monitor = new AlarmMonitor({ node, clock, host });
   const check = (): string[] => {
     node.state = driver.state;
-    monitor.check();
+    monitor.updateAlarms();
     return host.alarms.active.map(({ name }) => name);
   };
   return { driver, host, check };
@@ -94,7 +94,7 @@ test('counts the instances of many services over several checks', () => {
   let { directories } = driver.state;
   for (const [path] of driver.state.directories.entries()) {
     if (!path.startsWith('/service/')) continue;
-    directories = directories.withCount(path, (0.8 * limits.serviceFilesMax) / services);
+    directories = directories.withChildCount(path, (0.8 * limits.serviceFilesMax) / services);
   }
   driver.state = { ...driver.state, directories };
   expect([check(), check(), check(), check()]).toEqual([[], ...Array(3).fill(['instances-low'])]);

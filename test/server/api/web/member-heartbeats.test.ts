@@ -10,7 +10,7 @@ test('a member with nothing new to report is never overdue', () => {
   const node = new FakeNode();
   const heartbeats = new MemberHeartbeats();
   const observe = (nowMs: number, work: number) => {
-    heartbeats.poll(node.view(), revision(work), [id], nowMs);
+    heartbeats.updateFromAppliedFiles(node.view(), revision(work), [id], nowMs);
     return heartbeats.get(id, nowMs);
   };
   const say = () => node.set(`/ctl/node/${id}/applied`, String(node.state.revision));

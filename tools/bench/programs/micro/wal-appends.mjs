@@ -16,7 +16,7 @@ export async function walAppends(folder, measure) {
   for (const batchSize of [1, 64]) {
     const disk = await openDisk(join(folder, `wal-${batchSize}`));
     const wal = await openWal({ disk, checksum, logger: quiet });
-    await wal.createIdentity({ nodeId: node, lineage, clusterName: 'local' });
+    await wal.initialiseDirectory({ nodeId: node, lineage, clusterName: 'local' });
     await wal.recover();
     let index = 1;
     const append = async () => {

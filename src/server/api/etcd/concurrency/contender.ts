@@ -105,16 +105,16 @@ class Contender {
     call.onEnd(() => {
       if (this.#mayRemoveKey) this.#removeKey(1);
     });
-    this.#checkPosition();
+    this.#acquireOrWaitForPredecessor();
   }
 
   /** Must run on a current state: right after the put, or after a read barrier. */
-  #checkPosition(): void {
+  #acquireOrWaitForPredecessor(): void {
     const { name, keyLostError, onAcquired } = this.#candidacy;
     const etcd = this.#context.etcdState();
     const own = etcd.keys.get(this.#key);
     if (own === undefined) return this.#call.fail(keyLostError);
-    this.#call.scan(scanQueue(etcd, name, own.createRevision), (predecessor) => {
+    this.#call.runScanInSlices(scanQueue(etcd, name, own.createRevision), (predecessor) => {
       this.#mayRemoveKey = predecessor !== null;
       if (predecessor === null) onAcquired(own, etcd.revision);
       else this.#waitForDeletion([predecessor.key, own.key], etcd.revision + 1);
@@ -124,7 +124,7 @@ class Contender {
   #waitForDeletion(keys: readonly string[], startRevision: number): void {
     const wake = () => {
       this.#watches.clear();
-      this.#call.afterReadBarrier(() => this.#checkPosition());
+      this.#call.afterReadBarrier(() => this.#acquireOrWaitForPredecessor());
     };
     const eventOptions = EventOption.noPut;
     for (const key of keys) {

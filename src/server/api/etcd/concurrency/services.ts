@@ -81,7 +81,7 @@ export const electionService: ServiceFactory = (context) => [
   unary(methods.leader, (call, { name }) =>
     readQueue(call, name, () => {
       const etcd = context.etcdState();
-      call.scan(scanQueue(etcd, name), (kv) =>
+      call.runScanInSlices(scanQueue(etcd, name), (kv) =>
         kv === null
           ? call.fail(noLeader)
           : call.respond({ header: context.header(etcd.revision), kv }),
@@ -93,7 +93,7 @@ export const electionService: ServiceFactory = (context) => [
     methods.observe,
     (call, { name }) => {
       if (!countAsWatch(call)) return;
-      readQueue(call, name, () => new LeaderObserver(context, call, name).findLeader());
+      readQueue(call, name, () => new LeaderObserver(context, call, name).findAndFollowLeader());
     },
     longLived,
   ),
@@ -122,36 +122,40 @@ class LeaderObserver {
     call.onPermissionsChanged = () => this.#checkPermission();
   }
 
-  findLeader(): void {
+  findAndFollowLeader(): void {
     const etcd = this.#context.etcdState();
     this.#watches.clear();
-    this.#call.scan(scanQueue(etcd, this.#name), (leader) => {
+    this.#call.runScanInSlices(scanQueue(etcd, this.#name), (leader) => {
       if (leader !== null) return this.#follow(leader, etcd.revision);
       const range = toQueueRange(this.#name);
-      this.#watch({ ...range, eventOptions: EventOption.noDelete }, etcd.revision, ([first]) => {
-        if (first?.kv) this.#follow(first.kv, first.kv.modRevision);
-      });
+      this.#replaceWatch(
+        { ...range, eventOptions: EventOption.noDelete },
+        etcd.revision,
+        ([first]) => {
+          if (first?.kv) this.#follow(first.kv, first.kv.modRevision);
+        },
+      );
     });
   }
 
   #follow(leader: KeyValue, revision: number): void {
     this.#send(leader, revision);
-    this.#watch({ key: leader.key, rangeEnd: '', eventOptions: 0 }, revision, (events) => {
+    this.#replaceWatch({ key: leader.key, rangeEnd: '', eventOptions: 0 }, revision, (events) => {
       for (const { type, kv } of events) {
-        if (type === 'DELETE' || kv === null) return this.findLeader();
+        if (type === 'DELETE' || kv === null) return this.findAndFollowLeader();
         this.#send(kv, kv.modRevision);
       }
     });
   }
 
-  #watch(
+  #replaceWatch(
     spec: Pick<WatchSpec, 'key' | 'rangeEnd' | 'eventOptions'>,
     afterRevision: number,
     onEvents: WatchSpec['onEvents'],
   ): void {
     this.#watches.clear();
     if (this.#call.isEnded) return;
-    const onCompacted = () => this.findLeader();
+    const onCompacted = () => this.findAndFollowLeader();
     this.#watches.add({ ...spec, startRevision: afterRevision + 1, onEvents, onCompacted });
   }
 

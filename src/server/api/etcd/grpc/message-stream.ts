@@ -84,7 +84,7 @@ export class GrpcMessageStream implements StreamHandler, MessageStream {
 
   send(message: unknown): void {
     const writer = this.#writer;
-    if (!writer.mayQueueMessage()) return;
+    if (!writer.admitMessageOrDisconnect()) return;
     try {
       const { response } = this.method;
       this.#stream.send(
@@ -100,7 +100,7 @@ export class GrpcMessageStream implements StreamHandler, MessageStream {
 
   *sendInSlices(message: unknown): Scan<void> {
     const parts = yield* scanProtobufParts(this.method.response, message);
-    if (!this.#writer.mayQueueMessage()) return;
+    if (!this.#writer.admitMessageOrDisconnect()) return;
     this.#stream.send(parts);
     this.#writer.updateBudget();
   }

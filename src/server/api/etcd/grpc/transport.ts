@@ -138,7 +138,7 @@ export class GrpcTransport implements Connection {
 
   readonly #parseChunk = (chunk: Uint8Array): void => {
     const http2 = this.#http2;
-    const completedBefore = http2.completedInputCount;
+    const completedBefore = http2.completedMessageAndHeaderCount;
     try {
       http2.receive(chunk);
     } catch (error) {
@@ -146,8 +146,8 @@ export class GrpcTransport implements Connection {
     }
     if (this.#receivedChunks.isClosed) return;
     this.#partialFrame.setBufferedBytes(
-      http2.partialBytes,
-      http2.completedInputCount !== completedBefore,
+      http2.bufferedInputBytes,
+      http2.completedMessageAndHeaderCount !== completedBefore,
     );
     if (http2.hasOnlyPingAck) this.#writer.delayPingAck();
     const { error } = http2;

@@ -42,7 +42,7 @@ export class GrpcWriter {
   readonly blockedStreams = new Set<{ readonly onDrain: () => void }>();
   readonly #deps: GrpcWriterDeps;
   /** This connection's share of the budget. It is 0 unless the client is behind. */
-  #countedBytes = 0;
+  #bytesChargedToBudget = 0;
   /** Runs while the acknowledgement of a PING is delayed. */
   #pingTimer: Timer | null = null;
   #bytesSincePing = 0;
@@ -62,14 +62,16 @@ export class GrpcWriter {
   /** True if this client is behind, and the backlogs of all clients exceed the budget. */
   get isCongested(): boolean {
     const { unsent } = this.#deps;
-    return this.#countedBytes > 0 && unsent.usedBytes > unsent.bytesMax;
+    return this.#bytesChargedToBudget > 0 && unsent.usedBytes > unsent.bytesMax;
   }
 
   /** Returns whether another message may be queued. Closes the connection at twice the budget. */
-  mayQueueMessage(): boolean {
+  admitMessageOrDisconnect(): boolean {
     const { unsent } = this.#deps;
-    if (this.#countedBytes > 0 && unsent.usedBytes > 2 * unsent.bytesMax) {
-      this.#deps.disconnect(`the client has not read ${this.#countedBytes} bytes of responses`);
+    if (this.#bytesChargedToBudget > 0 && unsent.usedBytes > 2 * unsent.bytesMax) {
+      this.#deps.disconnect(
+        `the client has not read ${this.#bytesChargedToBudget} bytes of responses`,
+      );
     }
     return !this.#isClosed;
   }
@@ -82,8 +84,8 @@ export class GrpcWriter {
       ? 0
       : http2.unsentBytes + (wire.isSendBufferFull ? wire.unsentBytes : 0);
     const bytes = backlog > limits.http2StreamUnsentBytes ? backlog : 0;
-    unsent.usedBytes += bytes - this.#countedBytes;
-    this.#countedBytes = bytes;
+    unsent.usedBytes += bytes - this.#bytesChargedToBudget;
+    this.#bytesChargedToBudget = bytes;
   }
 
   /** Schedules one write for all the responses that the current task produces. */
@@ -124,7 +126,7 @@ export class GrpcWriter {
   };
 
   /** Counts the queued responses, and returns true if they may overtake the acknowledgement. */
-  #holdsPingAck(): boolean {
+  #tryOvertakePingAck(): boolean {
     if (this.#pingTimer === null) return false;
     this.#bytesSincePing += this.#deps.http2.unsentBytes;
     return this.#bytesSincePing < pingAckDelayBytes;
@@ -133,7 +135,7 @@ export class GrpcWriter {
   #write(): void {
     const { http2, wire } = this.#deps;
     if (!wire.isSendBufferFull) {
-      const chunks = http2.takeOutput(undefined, this.#holdsPingAck());
+      const chunks = http2.takeOutput(undefined, this.#tryOvertakePingAck());
       if (this.#isClosed) return;
       if (chunks.length > 0) wire.write(chunks);
       if (http2.isFinished) {

@@ -31,7 +31,7 @@ export class LongReadLimiter {
     createScan: () => Scan<SizedResult<T>>,
     done: (read: SizedResult<T>) => void,
   ): void {
-    call.scan(scanIfShort(createScan()), (read) => {
+    call.runScanInSlices(scanIfShort(createScan()), (read) => {
       if (read !== null) done(read);
       else this.#runLong(call, createScan, done);
     });
@@ -67,7 +67,7 @@ export class LongReadLimiter {
     done: (read: SizedResult<T>) => void,
   ): void {
     this.acquire(call, (release) =>
-      call.scan(createScan(), (read) => {
+      call.runScanInSlices(createScan(), (read) => {
         // A call that goes on waiting, such as Lock, does not send what it has read.
         if (call.handler.isLongLived) release();
         else call.respondsInSlices = true;

@@ -20,7 +20,7 @@ import { scanResultBytes } from './responses.ts';
 
 /**
  * One transaction, from its validation to its response. The compares decide which operations run:
- * in the state machine (`#onApplied`) or, if the transaction is read-only, in `#decideLocally`.
+ * in the state machine (`#onApplied`) or, if the transaction is read-only, in `#executeReadOnly`.
  * Either way, the results are then read from the history.
  */
 export class TxnExecution<Response> {
@@ -50,19 +50,19 @@ export class TxnExecution<Response> {
     if (!isReadOnlyEtcdTxn(this.#txn)) {
       return call.propose(this.#txn, (outcome, revision) => this.#onApplied(outcome, revision));
     }
-    if (isSerializable) this.#decideLocally();
-    else call.afterReadBarrier(() => this.#decideLocally());
+    if (isSerializable) this.#executeReadOnly();
+    else call.afterReadBarrier(() => this.#executeReadOnly());
   }
 
   /** The state machine decides a transaction that may write. */
   #onApplied(outcome: EtcdOutcome, revision: number): void {
     assert(outcome.kind === 'decided', 'a transaction ends with a decision');
     this.#wasApplied = true;
-    this.#readResults(outcome, revision);
+    this.#readResultsAndRespond(outcome, revision);
   }
 
   /** A read-only transaction is not proposed, so its permissions are checked here. */
-  #decideLocally(): void {
+  #executeReadOnly(): void {
     const call = this.#call;
     const { scope } = call.client;
     if (scope !== null && scope.checkCommand({ kind: 'etcd', action: this.#txn }) !== null) {
@@ -72,10 +72,10 @@ export class TxnExecution<Response> {
     if (etcd.importId !== 0) return call.reject('importing');
     const decision = decideEtcdTxn(etcd, this.#txn);
     if (typeof decision === 'string') return call.reject(decision);
-    this.#readResults(decision, etcd.revision);
+    this.#readResultsAndRespond(decision, etcd.revision);
   }
 
-  #readResults(decision: EtcdDecision, revision: number): void {
+  #readResultsAndRespond(decision: EtcdDecision, revision: number): void {
     const etcd = this.#context.etcdState();
     this.#context.longReadLimiter.run(
       this.#call,
@@ -93,7 +93,8 @@ export class TxnExecution<Response> {
     if (!this.#wasApplied) {
       return call.fail(result === null ? etcdErrors.compacted : responseTooLargeError);
     }
-    if (result !== null) call.logLimit(`a response may have ${limits.etcdResponseBytesMax} bytes`);
+    if (result !== null)
+      call.logExceededLimit(`a response may have ${limits.etcdResponseBytesMax} bytes`);
     // Any other error would deny that the transaction was applied.
     call.fail(etcdErrors.timedOut);
   }

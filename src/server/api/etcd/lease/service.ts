@@ -45,7 +45,7 @@ export const leaseService: ServiceFactory = (context) => {
         const lease = findLease(context, call, id);
         if (lease === null) return call.fail(etcdErrors.leaseNotFound);
         if (lease.owner !== importedLeaseOwner) return revoke();
-        call.scan(scanMayDelete(call, lease), (isAllowed) =>
+        call.runScanInSlices(scanMayDelete(call, lease), (isAllowed) =>
           isAllowed ? revoke() : call.fail(call.permissionError),
         );
       });
@@ -65,7 +65,7 @@ export const leaseService: ServiceFactory = (context) => {
           const ttl = Math.floor(confirmed.leftMs / 1000);
           const response = { header, id, ttl, grantedTtl: lease.lengthMs / 1000 };
           if (!wantsKeys) return call.respond(response);
-          call.scan(scanKeys(call, lease), (keys) =>
+          call.runScanInSlices(scanKeys(call, lease), (keys) =>
             keys === null ? call.fail(call.permissionError) : call.respond({ ...response, keys }),
           );
         });
@@ -78,7 +78,7 @@ export const leaseService: ServiceFactory = (context) => {
       if (refusal !== null) return call.fail(refusal);
       call.afterReadBarrier(() => {
         const header = context.header();
-        call.scan(scanLeases(call, context.node.view()), (leases) =>
+        call.runScanInSlices(scanLeases(call, context.node.view()), (leases) =>
           call.respond({ header, leases }),
         );
       });

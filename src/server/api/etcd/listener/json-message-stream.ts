@@ -93,8 +93,10 @@ export class JsonMessageStream implements MessageStream {
     this.#call = call;
     if (this.#isEnded) return;
     if (request.headers.expect !== undefined) response.writeContinue();
-    request.on('data', (chunk: Buffer) => this.#parse(() => this.#onData(call, chunk)));
-    request.once('end', () => this.#parse(() => this.#onEnd(call)));
+    request.on('data', (chunk: Buffer) =>
+      this.#runInputTaskGuarded(() => this.#onData(call, chunk)),
+    );
+    request.once('end', () => this.#runInputTaskGuarded(() => this.#onBodyEnd(call)));
     if (!this.method.streamsResponses) return;
     response.on('drain', () => {
       request.resume();
@@ -108,10 +110,10 @@ export class JsonMessageStream implements MessageStream {
 
   send(message: unknown): void {
     if (this.#isEnded) return;
-    this.#write(() => {
+    this.#runWriteTaskGuarded(() => {
       const text = encodeJson(this.method.response, message as never);
       if (!this.method.streamsResponses) return sendText(this.#response, 200, text, json);
-      this.#startStream(200);
+      this.#writeHeadOnce(200);
       // Clients parse each chunk as one message.
       this.#response.write(`{"result":${text}}\n`);
     });
@@ -120,8 +122,8 @@ export class JsonMessageStream implements MessageStream {
   *sendInSlices(message: unknown): Scan<void> {
     const parts = yield* scanJsonParts(this.method.response, message);
     if (this.#isEnded) return;
-    this.#write(() => {
-      this.#startStream(200);
+    this.#runWriteTaskGuarded(() => {
+      this.#writeHeadOnce(200);
       if (this.method.streamsResponses) {
         this.#response.write(Buffer.concat([utf8('{"result":'), ...parts, utf8('}\n')]));
         return;
@@ -134,10 +136,10 @@ export class JsonMessageStream implements MessageStream {
   end(error: EtcdError | null): void {
     const response = this.#response;
     if (!this.#markEnded() || response.writableEnded) return;
-    this.#write(() => {
+    this.#runWriteTaskGuarded(() => {
       if (error !== null && !this.method.streamsResponses) return sendError(response, error);
       discardBody(response.req);
-      this.#startStream(error === null ? 200 : toHttpStatus(error));
+      this.#writeHeadOnce(error === null ? 200 : toHttpStatus(error));
       response.end(error === null ? '' : `${encodeJsonStreamError(error)}\n`);
     });
   }
@@ -151,13 +153,13 @@ export class JsonMessageStream implements MessageStream {
       this.#chunks.push(chunk);
       return this.#deps.partialFrame.setBufferedBytes(this.#bodyBytes, false);
     }
-    const objects = splitter.push(chunk);
+    const objects = splitter.pushAndTakeObjects(chunk);
     this.#deps.partialFrame.setBufferedBytes(splitter.pendingBytes, objects.length > 0);
     for (const object of objects) this.#deliver(call, object);
     if (!this.#isEnded && !this.hasCapacity()) this.#response.req.pause();
   }
 
-  #onEnd(call: CallInput): void {
+  #onBodyEnd(call: CallInput): void {
     if (this.#splitter === null) {
       const body = Buffer.concat(this.#chunks);
       this.#releaseBody();
@@ -175,7 +177,7 @@ export class JsonMessageStream implements MessageStream {
     call.message(decodeJson(this.method.request, bytes));
   }
 
-  #parse(task: () => void): void {
+  #runInputTaskGuarded(task: () => void): void {
     if (this.#isEnded || this.#response.req.socket.destroyed) return;
     this.#deps.runGuarded(() => {
       try {
@@ -208,12 +210,12 @@ export class JsonMessageStream implements MessageStream {
     this.#deps.partialFrame.setBufferedBytes(0, false);
   }
 
-  #startStream(status: number): void {
+  #writeHeadOnce(status: number): void {
     if (this.#response.headersSent) return;
     this.#response.writeHead(status, { 'content-type': json, 'cache-control': 'no-store' });
   }
 
-  #write(task: () => void): void {
+  #runWriteTaskGuarded(task: () => void): void {
     this.#deps.beforeWrite();
     if (this.#response.req.socket.destroyed) return;
     this.#deps.runGuarded(task);

@@ -45,7 +45,7 @@ export class JsonTransport {
         if (this.#unsentBytes > 0 && unsentBudget.usedBytes > 2 * unsentBudget.bytesMax)
           dropConnection();
       },
-      afterWrite: () => this.#countUnsent(),
+      afterWrite: () => this.#updateUnsentBudget(),
       runGuarded: (task) => deps.errors.runCatching('etcd', 'JSON gateway', task, dropConnection),
     };
   }
@@ -78,7 +78,7 @@ export class JsonTransport {
   }
 
   onDrained(): void {
-    this.#countUnsent();
+    this.#updateUnsentBudget();
   }
 
   stopReadingRequests(): void {
@@ -95,18 +95,18 @@ export class JsonTransport {
     this.#queue.length = 0;
     this.#streamDeps.dispatcher.close();
     this.#streamDeps.partialFrame.close();
-    this.#countUnsent();
+    this.#updateUnsentBudget();
   }
 
   #startNext(): void {
     this.#queue.shift();
-    this.#countUnsent();
+    this.#updateUnsentBudget();
     const [next] = this.#queue;
     if (next !== undefined) this.#streamDeps.runGuarded(() => next.start());
     else if (this.#isEnding) this.#socket.end();
   }
 
-  #countUnsent(): void {
+  #updateUnsentBudget(): void {
     const { destroyed, writableLength, writableNeedDrain } = this.#socket;
     const bytes = writableNeedDrain && !destroyed ? writableLength : 0;
     this.#deps.unsentBudget.usedBytes += bytes - this.#unsentBytes;

@@ -137,7 +137,7 @@ export class EtcdWatchHub {
     if (etcd === undefined) return null;
     if (from < etcd.compactRevision) {
       this.#revision = etcd.compactRevision - 1;
-      return this.#dropSubscribers(from, this.#revision);
+      return this.#markSubscribersBehind(from, this.#revision);
     }
     const batch = readBatch(etcd, from, etcd.revision);
     this.#revision = batch.through;
@@ -148,9 +148,10 @@ export class EtcdWatchHub {
     const matches = new Map<SubscriberGroup, SharedChange[]>();
     let count = 0;
     for (const change of changes) {
-      const groups = this.#index.find(change.kv.key);
+      const groups = this.#index.findAllContaining(change.kv.key);
       count += groups.length;
-      if (count > limits.etcdWatchMatchesMax) return yield* this.#dropSubscribers(from, through);
+      if (count > limits.etcdWatchMatchesMax)
+        return yield* this.#markSubscribersBehind(from, through);
       let shared: SharedChange | undefined;
       for (const group of groups) {
         shared ??= new SharedChange(change);
@@ -174,7 +175,7 @@ export class EtcdWatchHub {
   }
 
   /** Leaves these revisions to the subscribers, which read the history or find it compacted. */
-  *#dropSubscribers(from: number, through: number): Scan<void> {
+  *#markSubscribersBehind(from: number, through: number): Scan<void> {
     for (const group of this.#groups) {
       for (const subscriber of group) {
         if (subscriber.nextRevision <= through) subscriber.fallBehind(from);

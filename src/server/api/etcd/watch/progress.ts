@@ -62,7 +62,7 @@ export class ProgressReporter {
   }
 
   /** Handles a progress request. Requests that have to wait share one response. */
-  request(): void {
+  handleProgressRequest(): void {
     if (this.#watchCount === 0) return;
     this.#requestedAtRevision = this.#deps.context.etcdState().revision;
     this.sendDue();

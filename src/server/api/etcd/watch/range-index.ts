@@ -20,7 +20,7 @@ type Subtree<T> = RangeNode<T> | null;
  * testing each one. An `end` of `null` means the single key `start`.
  */
 export class RangeIndex<T> {
-  readonly #keys = new Map<string, T>();
+  readonly #valueBySingleKey = new Map<string, T>();
   readonly #random: () => number;
   #root: Subtree<T> = null;
 
@@ -30,7 +30,7 @@ export class RangeIndex<T> {
   }
 
   get(start: string, end: string | null): T | undefined {
-    if (end === null) return this.#keys.get(start);
+    if (end === null) return this.#valueBySingleKey.get(start);
     let node = this.#root;
     while (node !== null && (node.start !== start || node.end !== end)) {
       node = isBefore(start, end, node) ? node.left : node.right;
@@ -41,7 +41,7 @@ export class RangeIndex<T> {
   /** Adds a range that is not in the index yet. */
   add(start: string, end: string | null, value: T): void {
     if (end === null) {
-      this.#keys.set(start, value);
+      this.#valueBySingleKey.set(start, value);
       return;
     }
     const priority = this.#random();
@@ -50,13 +50,13 @@ export class RangeIndex<T> {
   }
 
   delete(start: string, end: string | null): void {
-    if (end === null) this.#keys.delete(start);
+    if (end === null) this.#valueBySingleKey.delete(start);
     else this.#root = remove(this.#root, start, end);
   }
 
   /** Returns the values of all keys and ranges that contain `key`. */
-  find(key: string): T[] {
-    const exact = this.#keys.get(key);
+  findAllContaining(key: string): T[] {
+    const exact = this.#valueBySingleKey.get(key);
     const found = exact === undefined ? [] : [exact];
     collect(this.#root, key, found);
     return found;

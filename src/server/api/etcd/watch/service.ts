@@ -73,18 +73,18 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
   message({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
     if (createRequest !== null) {
       // An empty key means the lowest one.
-      this.#create({ ...createRequest, key: createRequest.key || '\0' });
+      this.#createWatch({ ...createRequest, key: createRequest.key || '\0' });
     } else if (cancelRequest !== null) {
-      this.#cancel(cancelRequest.watchId);
+      this.#cancelWatch(cancelRequest.watchId);
     } else if (progressRequest !== null) {
-      this.#progress.request();
+      this.#progress.handleProgressRequest();
     }
   }
 
   /** The watches continue. The JSON gateway half-closes every stream after its request body. */
   halfClose(): void {}
 
-  #create(request: WatchCreateRequest): void {
+  #createWatch(request: WatchCreateRequest): void {
     const { client } = this.#call;
     const { key, rangeEnd, startRevision } = request;
     const header = this.#context.header();
@@ -96,7 +96,7 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
         canceled: true,
         cancelReason,
       });
-    const reason = this.#check(request);
+    const reason = this.#getCreateRefusal(request);
     if (reason !== null) return reject(reason);
 
     const id = request.watchId === 0n ? this.#findFreeId() : request.watchId;
@@ -130,7 +130,7 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
   }
 
   /** Returns the reason why the watch cannot be created, or `null`. */
-  #check({ key, rangeEnd, watchId }: WatchCreateRequest): string | null {
+  #getCreateRefusal({ key, rangeEnd, watchId }: WatchCreateRequest): string | null {
     if (Math.max(key.length, rangeEnd.length) > limits.pathBytesMax) {
       return `${etcdErrors.requestTooLarge.message}: a watched key may have ${limits.pathBytesMax} bytes`;
     }
@@ -161,10 +161,10 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
     else this.#endCompacted(entry, through + 1, tooLargeReason);
   }
 
-  #cancel(watchId: bigint): void {
+  #cancelWatch(watchId: bigint): void {
     const entry = this.#watchesById.get(watchId);
     const header = this.#context.header();
-    if (entry !== undefined) this.#end(entry, { header });
+    if (entry !== undefined) this.#endWatch(entry, { header });
     else if (this.#compactedIds.delete(watchId))
       this.#responses.send({ header, watchId, canceled: true });
   }
@@ -173,7 +173,7 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
     const ids = this.#compactedIds.add(entry.id);
     const [oldest = entry.id] = ids;
     if (ids.size > compactedIdsMax) ids.delete(oldest);
-    this.#end(entry, { compactRevision, cancelReason });
+    this.#endWatch(entry, { compactRevision, cancelReason });
   }
 
   /** Returns true if the client has lost the permission to read the range. */
@@ -184,12 +184,12 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
     entry.checkedScope = scope;
     const { key, rangeEnd } = entry.watch.spec;
     if (call.mayRead(key, rangeEnd)) return false;
-    this.#end(entry, { cancelReason: formatDenial(call.permissionError) });
+    this.#endWatch(entry, { cancelReason: formatDenial(call.permissionError) });
     return true;
   }
 
   /** By default the response has no revision, so that no client resumes after missed events. */
-  #end(entry: StreamWatch, fields: Parameters<WatchResponseQueue['send']>[0]): void {
+  #endWatch(entry: StreamWatch, fields: Parameters<WatchResponseQueue['send']>[0]): void {
     this.#watchesById.delete(entry.id);
     this.#watches.delete(entry.watch);
     this.#progress.delete(entry);

@@ -76,7 +76,7 @@ export class ClientAccounts {
   /**
    * True if this node has been without a leader for so long that it may have missed a revocation.
    */
-  get isStale(): boolean {
+  get isLeaderContactStale(): boolean {
     const { clock, node } = this.#deps;
     const nowMs = clock.now();
     const ageMs = node.stateAgeMs();
@@ -101,7 +101,7 @@ export class ClientAccounts {
     name: string,
     matches: (hash: SecretHash) => boolean,
   ): ClientPermissions | ClusterError | null {
-    if (this.isStale) return staleAccountsError();
+    if (this.isLeaderContactStale) return staleAccountsError();
     const hash = this.#findEntry(name)?.secrets.find(matches);
     return hash === undefined ? null : this.#getCachedPermissions(name, hash);
   }
@@ -196,7 +196,7 @@ class AccountPermissions implements ClientPermissions {
 
   readonly getAccessError = (): ClusterError | null => {
     if (this.isRevoked) return permissionDenied('a valid secret');
-    return this.#accounts.isStale ? staleAccountsError() : null;
+    return this.#accounts.isLeaderContactStale ? staleAccountsError() : null;
   };
 
   readonly recordSeen = (address = this.#lastSeenAddress): void => {

@@ -185,7 +185,7 @@ export class Scope {
       case 'nop':
       case 'grant':
       case 'revoke':
-        return this.#checkCanWrite();
+        return this.#checkCanWriteAnyPath();
       case 'etcd':
         return this.#checkEtcd(command.action);
       case 'deleteTree':
@@ -223,7 +223,7 @@ export class Scope {
     return permissionDenied(`permission to write all of "${truncateForMessage(prefix)}**"`);
   }
 
-  #checkCanWrite(): ClusterError | null {
+  #checkCanWriteAnyPath(): ClusterError | null {
     return this.canWriteAny ? null : permissionDenied('permission to write at least one path');
   }
 
@@ -249,7 +249,7 @@ export class Scope {
         return this.#checkRange('write', { key: '\0', rangeEnd: '\0' });
       case 'grant':
       case 'revoke':
-        return this.#checkCanWrite();
+        return this.#checkCanWriteAnyPath();
       default:
         return permissionDenied(operatorRequirementText);
     }

@@ -70,12 +70,12 @@ export class AlarmMonitor {
   start(): void {
     if (this.#isStopped) return;
     this.#timer = this.#deps.clock.after(checkIntervalMs, () => {
-      this.check();
+      this.updateAlarms();
       this.start();
     });
   }
 
-  check(): void {
+  updateAlarms(): void {
     const { node, clock, host } = this.#deps;
     const nowMs = clock.now();
     const status = node.status();

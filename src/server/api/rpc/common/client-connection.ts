@@ -229,7 +229,7 @@ export class ClientConnection {
    * Replaces the client's permissions with those of its latest secret. An operator keeps its
    * permissions.
    */
-  setPermissions(permissions: ClientPermissions): void {
+  setPermissionsUnlessOperator(permissions: ClientPermissions): void {
     if (this.operatorNode !== null) return;
     this.#permissions = permissions;
     this.#author = { name: permissions.name, address: this.#author.address };

@@ -44,7 +44,7 @@ export class FeedReaders {
     this.#deps = deps;
   }
 
-  handle(request: FeedRequest, node: NodeHandle): void {
+  startReader(request: FeedRequest, node: NodeHandle): void {
     const { client, registerWait, unregisterWait, sendError, replicas } = this.#deps;
     const { tag } = request;
     const { feedReadersMax: readersMax } = limits;
@@ -85,7 +85,7 @@ export class FeedReaders {
     if (reader instanceof NativeSnapshotStream) reader.addCredits(more);
   }
 
-  close(): void {
+  unregisterReplica(): void {
     this.#deps.replicas.delete(this.#deps.client);
   }
 

@@ -42,7 +42,7 @@ export function getNodeHealth(
     protocol: nativeProtocol.newest,
     changePending: status.raft.isMembershipChanging,
     serves: node.isServing(),
-    members: getMembersHealth(status, slots.holderBySlot),
+    members: getMembersHealth(status, slots.slotByMemberId),
     emptySlots: slots.emptySlots,
     alarms: listAlarms(node, host, status).map(truncateAlarm),
     diskFreeBytes: disk.freeBytes,
@@ -127,7 +127,7 @@ const truncateAlarm = ({ name, cause, next }: Alarm): Alarm => ({
 });
 
 export type VoterSlots = {
-  readonly holderBySlot: ReadonlyMap<string, string>;
+  readonly slotByMemberId: ReadonlyMap<string, string>;
   readonly emptySlots: readonly string[];
 };
 
@@ -136,17 +136,17 @@ export type VoterSlots = {
  * any number of slot files.
  */
 export function readSlots(view: UnfilteredView): VoterSlots {
-  const holderBySlot = new Map<string, string>();
+  const slotByMemberId = new Map<string, string>();
   const emptySlots: string[] = [];
   for (const name of children(view, slotsDirectory)) {
     const file = fileAt(view, slotPath(name));
     if (file === null) continue;
     const holder = decodeUtf8(file.body);
-    if (holder !== '') holderBySlot.set(holder, name);
+    if (holder !== '') slotByMemberId.set(holder, name);
     else emptySlots.push(name);
-    if (holderBySlot.size + emptySlots.length >= limits.membersMax) break;
+    if (slotByMemberId.size + emptySlots.length >= limits.membersMax) break;
   }
-  return { holderBySlot, emptySlots };
+  return { slotByMemberId, emptySlots };
 }
 
 function getMembersHealth(

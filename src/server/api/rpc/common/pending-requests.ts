@@ -204,7 +204,7 @@ export function awaitEvent<R>(
   }
   return new WaitingRequest(responder, request).start((wait) => {
     const watcher: EventWatcher & ErrorBoundary = {
-      onEvent: (event) => wait.event(event),
+      onEvent: (event) => wait.respondWithEvent(event),
       onCompacted: (now) => wait.onFailed(compactedError(from, now)),
       onException: (error) => wait.onException(error),
     };
@@ -260,19 +260,19 @@ export class PendingRequest<R> implements ProposalWaiter, ViewWaiter, ErrorBound
   readonly #responder: Responder<R>;
   readonly #request: R;
   /** The effect to report after an exception. A proposal may already be in the log by then. */
-  readonly #effect: Effect;
+  readonly #effectOnException: Effect;
   #isDone = false;
 
   constructor(responder: Responder<R>, request: R, effect: Effect) {
     this.#responder = responder;
     this.#request = request;
-    this.#effect = effect;
+    this.#effectOnException = effect;
     responder.client.beginRequest();
   }
 
   onApplied(reply: Reply): void {
     try {
-      if (this.#end()) this.#responder.onWrite(this.#request, reply);
+      if (this.#tryEnd()) this.#responder.onWrite(this.#request, reply);
     } catch (error) {
       this.onException(error);
     }
@@ -280,7 +280,7 @@ export class PendingRequest<R> implements ProposalWaiter, ViewWaiter, ErrorBound
 
   onReady(view: View): void {
     try {
-      if (this.#end()) this.#responder.onRead(this.#request, view);
+      if (this.#tryEnd()) this.#responder.onRead(this.#request, view);
     } catch (error) {
       this.onException(error);
     }
@@ -296,19 +296,19 @@ export class PendingRequest<R> implements ProposalWaiter, ViewWaiter, ErrorBound
    */
   finish(respond: () => void): void {
     try {
-      if (this.#end()) respond();
+      if (this.#tryEnd()) respond();
     } catch (error) {
       this.onException(error);
     }
   }
 
   onException(error: unknown): void {
-    this.#end();
-    this.#responder.onException(this.#request, error, this.#effect);
+    this.#tryEnd();
+    this.#responder.onException(this.#request, error, this.#effectOnException);
   }
 
   /** Returns false if the request has already failed or the client is gone. */
-  #end(): boolean {
+  #tryEnd(): boolean {
     if (this.#isDone) return false;
     this.#isDone = true;
     this.#responder.client.endRequest();
@@ -347,15 +347,15 @@ class WaitingRequest<R> implements ViewWaiter, AbandonableWait, ErrorBoundary {
   }
 
   onReady(view: View): void {
-    if (this.#end()) this.runGuarded(() => this.#responder.onRead(this.#request, view));
+    if (this.#tryEnd()) this.runGuarded(() => this.#responder.onRead(this.#request, view));
   }
 
-  event(event: Event): void {
-    if (this.#end()) this.runGuarded(() => this.#responder.onEvent(this.#request, event));
+  respondWithEvent(event: Event): void {
+    if (this.#tryEnd()) this.runGuarded(() => this.#responder.onEvent(this.#request, event));
   }
 
   onFailed(error: ClusterError): void {
-    if (this.#end()) this.runGuarded(() => this.#responder.onError(this.#request, error));
+    if (this.#tryEnd()) this.runGuarded(() => this.#responder.onError(this.#request, error));
   }
 
   runGuarded(task: () => void): void {
@@ -367,16 +367,16 @@ class WaitingRequest<R> implements ViewWaiter, AbandonableWait, ErrorBoundary {
   }
 
   onException(error: unknown): void {
-    this.#end();
+    this.#tryEnd();
     this.#responder.onException(this.#request, error, 'none');
   }
 
   abandon(): void {
-    this.#end();
+    this.#tryEnd();
   }
 
   /** Returns false if the wait had already ended. */
-  #end(): boolean {
+  #tryEnd(): boolean {
     if (this.#isDone) return false;
     this.#isDone = true;
     this.#responder.client.unregisterWait(this);

@@ -67,10 +67,10 @@ export class ReadQueue<R, A> {
    * @param rev A readable revision, or `null` for the latest revision at the time the read starts.
    */
   add(request: R, rev: number | null): void {
-    const read = new QueuedRead(this.#deps, request, rev, (done) => this.#remove(done));
+    const read = new QueuedRead(this.#deps, request, rev, (done) => this.#removeAndStartNext(done));
     if (this.#running.size < this.#deps.concurrency) this.#start(read);
     else this.#waiting.add(read);
-    read.pin();
+    read.pinRevision();
   }
 
   /** Ends the reads that `matches` selects, without a response, and returns their requests. */
@@ -85,7 +85,7 @@ export class ReadQueue<R, A> {
     this.#deps.responder.client.lane.start(read);
   }
 
-  #remove(read: QueuedRead<R, A>): void {
+  #removeAndStartNext(read: QueuedRead<R, A>): void {
     if (this.#waiting.delete(read)) return;
     this.#running.delete(read);
     const { lane } = this.#deps.responder.client;
@@ -133,7 +133,7 @@ class QueuedRead<R, A> implements Task {
    * Pins the revision, so that it stays readable while this read waits. The node also accounts for
    * the memory that a pinned revision retains.
    */
-  pin(): void {
+  pinRevision(): void {
     if (this.#isDone || this.#revision === null) return;
     this.#deps.responder.client.node.pin(this.#revision, this.#isPinned ? 'continue' : 'begin');
     this.#isPinned = true;
@@ -152,7 +152,7 @@ class QueuedRead<R, A> implements Task {
   runSlice(slice: Slice): boolean {
     const { responder, clock } = this.#deps;
     try {
-      const scan = this.#resumeScan();
+      const scan = this.#getOrRestartScan();
       if (scan instanceof ClusterError) {
         this.end();
         responder.onError(this.request, scan);
@@ -163,7 +163,7 @@ class QueuedRead<R, A> implements Task {
         this.#respond(step.value);
         return false;
       }
-      this.pin();
+      this.pinRevision();
       this.#isPastDeadline = clock.now() - this.#startedAtMs >= responder.client.limits.pageMs;
       return true;
     } catch (error) {
@@ -177,7 +177,7 @@ class QueuedRead<R, A> implements Task {
    * Returns the scan to continue, or an error. The node's state and the client's permissions may
    * have changed since the previous time slice.
    */
-  #resumeScan(): Scan<A> | ClusterError {
+  #getOrRestartScan(): Scan<A> | ClusterError {
     const { responder, cursors, handler } = this.#deps;
     const { node, scope } = responder.client;
     const error = handler.checkPermission(this.request);
@@ -189,7 +189,7 @@ class QueuedRead<R, A> implements Task {
       this.#stopScan();
       this.#revision = null;
       this.#isPinned = false;
-      return this.#resumeScan();
+      return this.#getOrRestartScan();
     }
     if (typeof view === 'string') return compactedError(this.#revision ?? 0, node.oldestRevision());
     // Before the first write there is no revision to pin.

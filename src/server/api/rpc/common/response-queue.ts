@@ -80,7 +80,7 @@ export class ResponseQueue<A> {
     this.#pinnedBytesPerResponse = appended(this.#pinnedBytesPerResponse, pinBytes);
     this.#pinnedBytes += pinBytes;
     if (this.#isBlocked) {
-      this.#checkOverrun();
+      this.#closeIfOverrun();
     } else if (!this.#isFlushScheduled) {
       this.#isFlushScheduled = true;
       // A microtask runs after all responses of this iteration are queued, and before the event
@@ -128,7 +128,7 @@ export class ResponseQueue<A> {
     this.#isFlushScheduled = false;
     const hadCapacity = this.hasCapacity;
     this.#flush();
-    if (this.#isBlocked) this.#checkOverrun();
+    if (this.#isBlocked) this.#closeIfOverrun();
     // A transport that accepted everything at once emits no drain event.
     else if (!hadCapacity && !this.#isClosed && this.hasCapacity) this.#deps.onDrained();
   };
@@ -185,7 +185,7 @@ export class ResponseQueue<A> {
     assert(sharedBudget.usedBytes >= 0, 'N3: the total of unsent bytes must not be negative');
   }
 
-  #checkOverrun(): void {
+  #closeIfOverrun(): void {
     this.#updateBudget();
     const { sharedBudget, unsentBytesMax } = this.#deps;
     const isWithin = this.#pinnedBytes + this.#wireUnsentBytes <= 2 * unsentBytesMax;

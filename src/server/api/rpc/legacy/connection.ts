@@ -48,11 +48,11 @@ export class LegacyConnection implements Connection {
       {
         sendResponse: (response, pinBytes) => {
           this.#responses.enqueue(response, pinBytes);
-          if (this.#isHalfClosed) this.#endSoon();
+          if (this.#isHalfClosed) this.#endSoonIfAllAnswered();
         },
         dropConnection: (reason) => this.#drop(reason),
         onWaitStarted: () => {
-          if (this.#isHalfClosed) this.#endSoon();
+          if (this.#isHalfClosed) this.#endSoonIfAllAnswered();
         },
       },
       () => this.#requests.wake(),
@@ -113,11 +113,11 @@ export class LegacyConnection implements Connection {
    */
   onHalfClosed(): void {
     this.#isHalfClosed = true;
-    this.#endSoon();
+    this.#endSoonIfAllAnswered();
   }
 
   /** Uses a microtask so that the responses of the current iteration are written first. */
-  #endSoon(): void {
+  #endSoonIfAllAnswered(): void {
     void Promise.resolve().then(() => {
       const isAnswered =
         this.#session.client.pendingRequestCount === 0 && this.#responses.queuedCount === 0;
@@ -145,7 +145,7 @@ export class LegacyConnection implements Connection {
 
   onDrained(): void {
     this.#responses.onDrained();
-    if (this.#isHalfClosed) this.#endSoon();
+    if (this.#isHalfClosed) this.#endSoonIfAllAnswered();
   }
 
   onClosed(): void {
@@ -164,7 +164,7 @@ export class LegacyConnection implements Connection {
       this.#onException(error);
     }
     // The last request may be a WAIT, which produces no response yet.
-    if (this.#isHalfClosed) this.#endSoon();
+    if (this.#isHalfClosed) this.#endSoonIfAllAnswered();
   }
 
   /**

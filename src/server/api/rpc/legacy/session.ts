@@ -106,8 +106,8 @@ export class LegacySession implements Responder<DoozerRequest> {
     });
     this.#sink = deps.sink;
     this.#requestCounts = deps.requestCounts;
-    this.#sequencer = new ReplySequencer((response) => this.#sendResponse(response));
-    this.#unsubscribeDiverged = this.client.node.onDiverged(() => this.#dropConnection());
+    this.#sequencer = new ReplySequencer((response) => this.#endRequestAndSend(response));
+    this.#unsubscribeDiverged = this.client.node.onDiverged(() => this.#dropBecauseDiverged());
     this.client.onRevoked = (error) => this.#sink.dropConnection(error.message);
   }
 
@@ -124,7 +124,7 @@ export class LegacySession implements Responder<DoozerRequest> {
   #dispatch(request: DoozerRequest): void {
     this.#requestCounts.countLegacy(request.verb);
     this.client.requestCount += 1;
-    if (!this.client.node.isServing()) return this.#dropConnection();
+    if (!this.client.node.isServing()) return this.#dropBecauseDiverged();
     switch (request.verb) {
       case doozerVerbs.GET:
         return this.#handleGet(request);
@@ -165,7 +165,7 @@ export class LegacySession implements Responder<DoozerRequest> {
    * Closes the connection instead of sending an error. A legacy client treats any error as final,
    * whereas a closed connection makes it try another node.
    */
-  #dropConnection(): void {
+  #dropBecauseDiverged(): void {
     if (!this.client.isClosed) this.#sink.dropConnection('the state of this node is condemned');
   }
 
@@ -265,7 +265,7 @@ export class LegacySession implements Responder<DoozerRequest> {
         return this.#rejectAfterDelay(request, result.delayMs);
       case 'accepted':
         // An empty secret grants nothing beyond what the client already has.
-        if (given.length > 0) this.client.setPermissions(result.permissions);
+        if (given.length > 0) this.client.setPermissionsUnlessOperator(result.permissions);
         return this.#respondInOrder(okResponse(request.tag));
     }
   }
@@ -356,7 +356,7 @@ export class LegacySession implements Responder<DoozerRequest> {
     this.#sequencer.reserve(response);
   }
 
-  #sendResponse(response: DoozerResponse): void {
+  #endRequestAndSend(response: DoozerResponse): void {
     this.client.endRequest();
     if (!this.client.isClosed) this.#sink.sendResponse(response, 0);
   }

@@ -172,17 +172,17 @@ export class NativeConnection implements Connection {
     try {
       return encodeReplies(replies, this.#protocolVersion);
     } catch {
-      return encodeReplies(replies.map(this.#toEncodable), this.#protocolVersion);
+      return encodeReplies(replies.map(this.#replaceIfUnencodable), this.#protocolVersion);
     }
   };
 
-  readonly #toEncodable = (reply: NativeReply): NativeReply => {
+  readonly #replaceIfUnencodable = (reply: NativeReply): NativeReply => {
     try {
       encodeReplies([reply], this.#protocolVersion);
       return reply;
     } catch (error) {
       this.#deps.server.errors.report('native', error, `${reply.kind} reply`);
-      this.#session?.abandon(reply.tag);
+      this.#session?.abandonWait(reply.tag);
       const { code, effect, message } = internalError(
         readOnlyReplyKinds.has(reply.kind) ? 'none' : 'unknown',
       );

@@ -24,7 +24,9 @@ export class ProgressNotifier {
 
   /** Starts the timer unless it is running. Call this after adding a watch. */
   start(): void {
-    this.#timer ??= this.#clock.after(limits.watchProgressCheckMs, () => this.#tick());
+    this.#timer ??= this.#clock.after(limits.watchProgressCheckMs, () =>
+      this.#notifyWatchesAndReschedule(),
+    );
   }
 
   stop(): void {
@@ -32,7 +34,7 @@ export class ProgressNotifier {
     this.#timer = null;
   }
 
-  #tick(): void {
+  #notifyWatchesAndReschedule(): void {
     this.#timer = null;
     if (this.#watchByTag.size === 0) return;
     const { watchProgressChecks, watchProgressRevisions } = limits;

@@ -355,7 +355,7 @@ export class NativeReadQueue {
     });
   }
 
-  add(request: NativeRequest, view: View): void {
+  respondOrEnqueue(request: NativeRequest, view: View): void {
     const { tag } = request;
     if (request.kind === 'rev')
       return this.#respond({ kind: 'revision', tag, revision: view.revision });

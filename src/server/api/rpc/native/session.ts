@@ -182,7 +182,8 @@ export class NativeSession implements Responder<NativeRequest> {
       case 'state': {
         // The log contains all data regardless of permissions, so only operators may read it.
         const node = this.#requireOperator(request);
-        if (node !== null && !this.#isTagTaken(request)) this.#feedReaders.handle(request, node);
+        if (node !== null && !this.#rejectIfTagTaken(request))
+          this.#feedReaders.startReader(request, node);
         return;
       }
       case 'relay':
@@ -254,7 +255,7 @@ export class NativeSession implements Responder<NativeRequest> {
     this.#unsubscribeDiverged();
     this.#unsubscribeMembers();
     this.#progressNotifier.stop();
-    this.#feedReaders.close();
+    this.#feedReaders.unregisterReplica();
     this.client.close();
     this.#readQueue.cancel();
     this.#waitByTag.clear();
@@ -297,12 +298,12 @@ export class NativeSession implements Responder<NativeRequest> {
   }
 
   #wait(request: OfKind<'wait'>): void {
-    const glob = this.#validateWaitGlob(request);
+    const glob = this.#admitWaitAndCompileGlob(request);
     if (glob !== null) this.#registerWait(request, awaitEvent(this, request, glob, request.rev));
   }
 
   #watch(request: OfKind<'watch'>): void {
-    const glob = this.#validateWaitGlob(request);
+    const glob = this.#admitWaitAndCompileGlob(request);
     if (glob === null) return;
     const { client } = this;
     const { tag, previous: includesPrevious } = request;
@@ -332,16 +333,16 @@ export class NativeSession implements Responder<NativeRequest> {
     stream.addCredits(request.credits);
   }
 
-  #validateWaitGlob(request: OfKind<'wait'> | OfKind<'watch'>): Glob | null {
+  #admitWaitAndCompileGlob(request: OfKind<'wait'> | OfKind<'watch'>): Glob | null {
     if (!this.#authorize(request, 'read')) return null;
-    if (this.#isTagTaken(request)) return null;
+    if (this.#rejectIfTagTaken(request)) return null;
     const glob = checkGlob(request.glob, this.client.limits);
     const reason = glob instanceof ClusterError ? glob : checkReadable(this.client.scope, request);
     if (reason !== null) this.onError(request, reason);
     return reason === null ? (glob as Glob) : null;
   }
 
-  #isTagTaken(request: NativeRequest): boolean {
+  #rejectIfTagTaken(request: NativeRequest): boolean {
     if (!this.#waitByTag.has(request.tag)) return false;
     const message = `Cannot wait: tag ${request.tag} is in use by another wait`;
     this.onError(request, new ClusterError('ERR_BAD_ARGUMENT', message));
@@ -351,7 +352,7 @@ export class NativeSession implements Responder<NativeRequest> {
   #cancel({ tag, isQuiet }: OfKind<'cancel'>): void {
     const isRead = this.#readQueue.cancel((request) => request.tag === tag).length > 0;
     if (!isRead && !this.#waitByTag.has(tag)) return;
-    this.abandon(tag);
+    this.abandonWait(tag);
     if (isQuiet) return;
     const error = new ClusterError('ERR_CANCELLED', 'The wait was cancelled by the client');
     // Waits and reads change nothing, so the effect is known.
@@ -435,7 +436,7 @@ export class NativeSession implements Responder<NativeRequest> {
     if (request.kind === 'members') {
       return this.#respond(membersReply(request.tag, this.client.node.status()));
     }
-    this.#readQueue.add(request, view);
+    this.#readQueue.respondOrEnqueue(request, view);
   }
 
   onEvent(request: NativeRequest, event: Event): void {
@@ -462,13 +463,13 @@ export class NativeSession implements Responder<NativeRequest> {
       // A `credit` request carries the tag of the watch that it resumes, so its failure also
       // ends that watch.
       const isOwn = this.#waitByTag.get(request.tag)?.request === request;
-      if (isOwn || request.kind === 'credit') this.abandon(request.tag);
+      if (isOwn || request.kind === 'credit') this.abandonWait(request.tag);
       if (!this.client.isClosed) this.onError(request, internalError(effect));
     });
   }
 
   /** Ends the wait or watch with this tag, if there is one, without a response. */
-  abandon(tag: number): void {
+  abandonWait(tag: number): void {
     const open = this.#waitByTag.get(tag);
     if (open === undefined) return;
     this.#unregisterWait(open.request);

@@ -42,7 +42,7 @@ export class NativeSnapshotStream implements AbandonableWait {
     let source: SnapshotSource | null = null;
     try {
       source = await node.snapshotReaders.open(() => !this.#isDone);
-      await this.#send(source);
+      await this.#sendAllChunks(source);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       if (this.#isDone) return;
@@ -70,7 +70,7 @@ export class NativeSnapshotStream implements AbandonableWait {
     this.#deps.onEnded();
   }
 
-  async #send({ meta, sizeBytes: size, read }: SnapshotSource): Promise<void> {
+  async #sendAllChunks({ meta, sizeBytes: size, read }: SnapshotSource): Promise<void> {
     const { sendReply, clock, tag } = this.#deps;
     for (let position = 0; position < size; ) {
       await this.#waitForReader();

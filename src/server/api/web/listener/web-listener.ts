@@ -87,7 +87,7 @@ export class WebListener {
   readonly #tickets: TicketStore;
   readonly #liveView: LiveView;
   readonly #sockets: WebViewSockets;
-  readonly #api: ConsoleApi | null;
+  readonly #consoleApi: ConsoleApi | null;
 
   constructor(deps: WebListenerDeps) {
     this.#deps = deps;
@@ -116,12 +116,12 @@ export class WebListener {
     });
     const { editingBudgets: bufferBudgets = null, allowedHosts = [] } = deps;
     const admitClient = (socket: Socket) => this.#port.admitClient(socket);
-    this.#api =
+    this.#consoleApi =
       bufferBudgets && new ConsoleApi({ server, clock, allowedHosts, bufferBudgets, admitClient });
     const httpServer = createHttpServer({
       errors,
       findApiHandler: (path) =>
-        path.startsWith(`${consoleApiPath}/v1/`) ? this.#api?.onRequest : undefined,
+        path.startsWith(`${consoleApiPath}/v1/`) ? this.#consoleApi?.onRequest : undefined,
       upgradeHandlerByPath: new Map(),
       findPageUpgradeHandler: this.#sockets.findUpgradeHandler,
       getNotReadyReason: () => deps.server.notReadyReason(),
@@ -159,7 +159,7 @@ export class WebListener {
     this.#sockets.stop();
     this.#port.close();
     this.#port.destroyAll();
-    this.#api?.stop();
+    this.#consoleApi?.stop();
   }
 
   /**
@@ -197,22 +197,22 @@ export class WebListener {
   /** Wraps a handler so that it runs only for an authenticated request. */
   #withAuthentication(handler: PageHandler): RequestHandler {
     return (request, response) => {
-      const isSignedIn = this.#api !== null && 'doozer-console' in request.headers;
+      const isSignedIn = this.#consoleApi !== null && 'doozer-console' in request.headers;
       const then = (permissions: ClientPermissions) => handler(request, response, permissions);
       authenticateRequest(this.#deps, request, response, then, isSignedIn ? 'Bearer' : 'Basic');
     };
   }
 
   /** Wraps the handler of a file that the sign-in form needs, and that contains no data. */
-  #publicIfEditing(handler: RequestHandler): RequestHandler {
-    return this.#api === null ? this.#withAuthentication(handler) : handler;
+  #withAuthenticationUnlessEditable(handler: RequestHandler): RequestHandler {
+    return this.#consoleApi === null ? this.#withAuthentication(handler) : handler;
   }
 
   /** Returns the handler for a path, or `null` if there is none. */
   #findHandler(path: string, wantsPlain: boolean): RequestHandler | null {
     if (path.startsWith(assetsPath)) {
       const name = path.slice(assetsPath.length);
-      return this.#publicIfEditing((request, response) =>
+      return this.#withAuthenticationUnlessEditable((request, response) =>
         this.#assets.serve(request, response, name),
       );
     }
@@ -233,12 +233,14 @@ export class WebListener {
         this.#sendPlainPage(request, response, path, node),
       );
     }
-    return this.#publicIfEditing((request, response) => this.#sendShell(request, response, path));
+    return this.#withAuthenticationUnlessEditable((request, response) =>
+      this.#sendShell(request, response, path),
+    );
   }
 
   #sendTicket(response: ServerResponse, permissions: ClientPermissions): void {
     const writable = permissions.scope()?.writableGlobs ?? null;
-    const session = toSessionFacts(this.#api !== null, permissions.name, writable);
+    const session = toSessionFacts(this.#consoleApi !== null, permissions.name, writable);
     const text = `${JSON.stringify({ ticket: this.#tickets.issue(permissions), session })}\n`;
     sendText(response, 200, text, 'application/json');
   }
@@ -249,7 +251,7 @@ export class WebListener {
    */
   #sendShell(request: IncomingMessage, response: ServerResponse, path: string): void {
     const { server } = this.#deps;
-    const isPublic = this.#api !== null && server.requiresSecret;
+    const isPublic = this.#consoleApi !== null && server.requiresSecret;
     const clusterName = isPublic ? '' : server.node.status().clusterName;
     const subject = viewPattern.exec(path)?.[0].slice(2) ?? decodeOrKeep(path);
     send(
@@ -275,7 +277,8 @@ export class WebListener {
       const cancel = runScan(
         scheduler.createLane(),
         scanEntries(view, directory),
-        (names) => send(request, response, pageHeaders, this.#renderHtml(directory, view, names)),
+        (names) =>
+          send(request, response, pageHeaders, this.#renderPlainPage(directory, view, names)),
         (error) => {
           errors.report('web', error, 'page');
           if (response.headersSent) response.destroy();
@@ -286,7 +289,7 @@ export class WebListener {
     }
   }
 
-  #renderHtml(path: string, view: View, names: readonly PageEntry[]): string {
+  #renderPlainPage(path: string, view: View, names: readonly PageEntry[]): string {
     const { server, nodeAddress } = this.#deps;
     const status = server.node.status();
     return renderPlainPage({

@@ -94,8 +94,8 @@ export class OpenReports {
     if (all.length === 0) this.#cancel();
   }
 
-  recordChange(event: Event): void {
-    if (this.#serviceCache?.recordChange(event) === false) this.#serviceCache = null;
+  recordServiceChange(event: Event): void {
+    if (this.#serviceCache?.tryRecordChange(event) === false) this.#serviceCache = null;
   }
 
   /** Discards all cached state after changes were missed. */
@@ -105,7 +105,7 @@ export class OpenReports {
   }
 
   /** Starts computing the report that is most overdue. The caller must be recording changes. */
-  refresh(): void {
+  refreshMostOverdue(): void {
     if (this.#runningScan !== null || this.#reportByQuery.size === 0) return;
     const { clock, errors, lane, node } = this.#deps;
     const startMs = clock.now();
@@ -126,7 +126,7 @@ export class OpenReports {
       this.#pausedUntilMs = startMs + (clock.now() - startMs) * limits.webTickShare;
       if (!node.isServing()) return;
       this.#send(report, result);
-      this.#sendLeaseTimes(report, listLeases(result));
+      this.#fetchAndSendLeaseTimes(report, listLeases(result));
     };
     running.cancel = runScan(lane, this.#compute(report), done, (error) => {
       errors.report('web', error, 'report');
@@ -163,20 +163,20 @@ export class OpenReports {
       if (last === message || viewer.seenRevision > scannedRevision || !viewer.hasCapacity)
         continue;
       lastMessageByViewer.set(viewer, message);
-      viewer.send(message);
+      viewer.queueMessage(message);
       viewer.flush();
     }
   }
 
   /** Only the leader knows when a lease expires. The request does not renew the leases. */
-  #sendLeaseTimes(report: SharedReport, leases: readonly LeaseId[]): void {
+  #fetchAndSendLeaseTimes(report: SharedReport, leases: readonly LeaseId[]): void {
     if (leases.length === 0 || report.isFetchingLeaseTimes) return;
     report.isFetchingLeaseTimes = true;
     const send = (leftMs: LeaseTimesMessage['leftMs']): void => {
       report.isFetchingLeaseTimes = false;
       const message = encodeWebMessage({ kind: 'leaseTimes', leftMs });
       for (const viewer of report.lastMessageByViewer.keys())
-        if (viewer.hasCapacity) viewer.send(message);
+        if (viewer.hasCapacity) viewer.queueMessage(message);
     };
     const waiter: LeaseWaiter & ErrorBoundary = {
       onRemainingMs: (times: readonly number[]) =>

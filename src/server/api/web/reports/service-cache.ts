@@ -19,7 +19,7 @@ export class ServiceCache {
   }
 
   /** Returns false if too many files have changed, in which case the cache must be discarded. */
-  recordChange({ kind, path, body }: Event): boolean {
+  tryRecordChange({ kind, path, body }: Event): boolean {
     if (!path.startsWith(prefix)) return true;
     const isSmall = kind === 'set' && body.length <= limits.serviceFileBytesMax;
     this.#changedBodyByPath.set(path, isSmall ? body : (this.#changedBodyByPath.get(path) ?? null));
@@ -33,7 +33,7 @@ export class ServiceCache {
     this.#changedBodyByPath = new Map();
     if (!this.#isLoaded) yield* this.#load(view);
     for (const [path, body] of changed) {
-      if (!this.#read(view, path)) {
+      if (!this.#loadFileIntoTable(view, path)) {
         // An instance that reported "draining" just before its deletion is not a fallback.
         if (body !== null) table.set({ path, body, lease: null, atMs: null });
         table.delete(path, nowMs);
@@ -46,13 +46,13 @@ export class ServiceCache {
   *#load(view: View): Scan<void> {
     for (const path of view.files.scan(servicesDirectory, true, prefix)) {
       if (path !== null && !path.startsWith(prefix)) break;
-      if (path !== null) this.#read(view, path);
+      if (path !== null) this.#loadFileIntoTable(view, path);
       yield scanStepsPerParse;
     }
     this.#isLoaded = true;
   }
 
-  #read(view: View, path: Path): boolean {
+  #loadFileIntoTable(view: View, path: Path): boolean {
     const file = view.files.get(path);
     if (file === undefined) return false;
     const { body, by, lease, wallSeconds } = file;

@@ -24,7 +24,7 @@ test('finds the same ranges as testing each one, while ranges are added and dele
         const expected = [...model]
           .filter(([, [from, to]]) => (to === null ? probe === from : from <= probe && probe < to))
           .map(([each]) => each);
-        expect(index.find(probe).sort()).toEqual(expected.sort());
+        expect(index.findAllContaining(probe).sort()).toEqual(expected.sort());
       }
     }),
   );
