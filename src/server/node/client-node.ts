@@ -8,6 +8,7 @@ import type { NodeHandle } from './node.ts';
 export type ClientNode = Pick<
   NodeHandle,
   | 'id'
+  | 'values'
   | 'propose'
   | 'read'
   | 'keepAlive'

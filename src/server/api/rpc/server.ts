@@ -198,9 +198,20 @@ export class Server {
    * @param onCapacity Called when the connection can accept requests again. It must only schedule work.
    * @param address The client's address without the port.
    */
-  openLegacySession(sink: LegacySink, onCapacity: () => void, address = ''): LegacySession {
+  openLegacySession(
+    sink: LegacySink,
+    onCapacity: () => void,
+    address = '',
+    memory?: ClientMemory,
+  ): LegacySession {
     return new LegacySession({
-      client: this.createClient(this.#authenticator.anonymousPermissions, onCapacity, address),
+      client: this.createClient(
+        this.#authenticator.anonymousPermissions,
+        onCapacity,
+        address,
+        '',
+        memory,
+      ),
       authenticator: this.#authenticator,
       cursors: this.#cursors,
       requestCounts: this.requestCounts,
@@ -213,12 +224,15 @@ export class Server {
   /**
    * Checks a native client's hello (version, cluster name and secret, in that order) and opens a
    * session.
+   *
+   * @param memory The memory of the connection, which may outlive the session. The caller closes it.
    */
   openNativeSession(
     hello: ClientHello,
     sink: NativeSink,
     onCapacity: () => void,
     address = '',
+    memory?: ClientMemory,
   ): HandshakeResult {
     const status = this.#deps.node.status();
     if (hello.version < nativeProtocol.oldest) {
@@ -250,7 +264,7 @@ export class Server {
       return rejectHandshake(result.error.code, result.error.message);
     const permissions =
       result.kind === 'accepted' ? result.permissions : this.#authenticator.anonymousPermissions;
-    const client = this.createClient(permissions, onCapacity, address, hello.client);
+    const client = this.createClient(permissions, onCapacity, address, hello.client, memory);
     const { clock, nodeInfo, random } = this.#deps;
     const maySeeMembers = client.getRefusal('inspect') === null;
     const members = maySeeMembers ? [...status.raft.membership.addresses] : [];

@@ -62,6 +62,10 @@ export class AuthorizedNode implements ClientNode {
     return this.#node.id;
   }
 
+  get values(): ClientNode['values'] {
+    return this.#node.values;
+  }
+
   view(): ReturnType<ClientNode['view']> {
     const state = this.#node.view();
     return { ...this.#filterView(state), limits: state.limits };

@@ -41,6 +41,9 @@ export type MemoryAccountDeps = {
  */
 export class MemoryAccount {
   readonly pools: Readonly<Record<Stage, MemoryPool>>;
+  /** The requests of closed connections, for as long as the node still works on them. */
+  readonly abandonedRequests: MemoryShare;
+  stalledClientCount = 0;
   readonly #deps: MemoryAccountDeps;
   readonly #stallByClient = new Map<ClientMemory, StallDetector>();
   #timer: Timer | null = null;
@@ -64,6 +67,7 @@ export class MemoryAccount {
       responses: createPool('responses'),
       streams: createPool('streams'),
     };
+    this.abandonedRequests = new MemoryShare(this.pools.requests);
   }
 
   get usedBytes(): number {
@@ -78,6 +82,7 @@ export class MemoryAccount {
   }
 
   logStalled(address: string | undefined, heldBytes: number, reason = unreadReason): void {
+    this.stalledClientCount += 1;
     const fields = { from: address ?? null, heldBytes, reason };
     this.#deps.logger.info(fields, 'disconnecting a stalled client');
   }
@@ -90,12 +95,19 @@ export class MemoryAccount {
   #check(): void {
     this.#timer = null;
     this.#checkNumber += 1;
-    const contended = stages.filter((stage) => stage !== 'streams' && this.pools[stage].isFull);
+    const contended = stages.filter(
+      (stage) => stage !== 'streams' && this.pools[stage].isContended,
+    );
     if (contended.length === 0) return;
     this.#scheduleCheck();
+    // Clients that hold little are spared, unless there are enough of them to keep a pool full.
+    const isCrowded = contended.some(
+      (stage) => this.pools[stage].lightBytes >= this.pools[stage].bytesMax / 2,
+    );
+    const sparedBytes = isCrowded ? 0 : limits.guaranteedClientBytes;
     for (const [client, stall] of this.#stallByClient) {
       const heldBytes = contended.reduce((sum, stage) => sum + client[stage].usedBytes, 0);
-      if (heldBytes <= limits.guaranteedClientBytes) continue;
+      if (heldBytes <= sparedBytes) continue;
       const disconnect = (): void => {
         const reason = stall.check(this.#checkNumber);
         if (reason === null) return;

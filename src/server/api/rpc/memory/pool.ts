@@ -55,6 +55,10 @@ export class MemoryPool {
     return this.usedBytes >= this.bytesMax;
   }
 
+  get isContended(): boolean {
+    return this.isFull || this.#queue.length > 0;
+  }
+
   onCharged(): void {
     if (this.isFull) this.#deps.onContended();
   }
@@ -66,8 +70,10 @@ export class MemoryPool {
     this.schedule();
   }
 
-  remove(share: MemoryShare): void {
+  /** Removes a share that was queued for `bytes`. A cancelled wait does not delay its next one. */
+  remove(share: MemoryShare, bytes: number): void {
     this.#queue.splice(this.#queue.indexOf(share, this.#findPosition(share.turn)), 1);
+    share.turn -= bytes;
   }
 
   /** Grants in a later iteration, because memory is released in the middle of other work. */
@@ -118,7 +124,8 @@ export class MemoryShare {
   readonly #pool: MemoryPool;
   #usedBytes = 0;
   #waiters: Set<Waiter> | null = null;
-  #isQueued = false;
+  /** The first waiter, while this share is in the pool's queue. */
+  #queuedWaiter: Waiter | null = null;
   #isClosed = false;
 
   constructor(pool: MemoryPool) {
@@ -138,13 +145,27 @@ export class MemoryShare {
     return this.#isAtLimit || this.#pool.isFull;
   }
 
+  /** True if this share is not light, and holds at least as much as its pool has left. */
+  get exceedsFreeSpace(): boolean {
+    const freeBytes = this.#pool.bytesMax - this.#pool.usedBytes;
+    return this.#usedBytes > limits.lightClientBytes && this.#usedBytes >= freeBytes;
+  }
+
+  /**
+   * Returns true if the pool stays below half of its limit with `bytes` more. Memory that is only
+   * taken on this condition cannot make another connection wait.
+   */
+  hasSpare(bytes: number): boolean {
+    return this.#pool.usedBytes + bytes < this.#pool.bytesMax / 2 && !this.#isAtLimit;
+  }
+
   /** Returns true if `tryReserve` would succeed. */
   canReserve(bytes: number): boolean {
     if (this.#waiters !== null) return false;
     const pool = this.#pool;
     const total = this.#usedBytes + bytes;
     if (total <= limits.guaranteedClientBytes) return true;
-    if (!pool.isFull && pool.waitingCount === 0 && !this.#isAtLimit) return true;
+    if (!pool.isContended && !this.#isAtLimit) return true;
     return total <= limits.lightClientBytes && pool.lightBytes + bytes <= pool.bytesMax / 4;
   }
 
@@ -191,21 +212,16 @@ export class MemoryShare {
 
   /** Reserves the memory of the first waiter, and returns that waiter. Only the pool calls this. */
   grantFirst(): Waiter {
-    const waiter = this.#firstWaiter;
-    assert(waiter !== undefined, 'a share in the queue must have a waiter');
-    this.#isQueued = false;
+    const waiter = this.#queuedWaiter;
+    assert(waiter !== null, 'a share in the queue must have a waiter');
+    this.#queuedWaiter = null;
     this.#add(waiter.bytes);
     this.#cancel(waiter);
-    this.#enqueue();
     return waiter;
   }
 
   get #isAtLimit(): boolean {
     return this.#usedBytes >= this.#pool.shareBytesMax;
-  }
-
-  get #firstWaiter(): Waiter | undefined {
-    return this.#waiters?.values().next().value;
   }
 
   #add(bytes: number): void {
@@ -218,21 +234,22 @@ export class MemoryShare {
   }
 
   #enqueue(): void {
-    if (this.#isQueued || this.#isAtLimit) return;
-    const waiter = this.#firstWaiter;
+    if (this.#queuedWaiter !== null || this.#isAtLimit) return;
+    const waiter = this.#waiters?.values().next().value;
     if (waiter === undefined) return;
-    this.#isQueued = true;
+    this.#queuedWaiter = waiter;
     this.#pool.enqueue(this, waiter.bytes);
   }
 
   #dequeue(): void {
-    if (this.#isQueued) this.#pool.remove(this);
-    this.#isQueued = false;
+    if (this.#queuedWaiter !== null) this.#pool.remove(this, this.#queuedWaiter.bytes);
+    this.#queuedWaiter = null;
   }
 
   #cancel(waiter: Waiter): void {
-    if (this.#waiters?.delete(waiter) !== true || this.#waiters.size > 0) return;
-    this.#waiters = null;
-    this.#dequeue();
+    if (this.#waiters?.delete(waiter) !== true) return;
+    if (this.#waiters.size === 0) this.#waiters = null;
+    if (waiter === this.#queuedWaiter) this.#dequeue();
+    this.#enqueue();
   }
 }

@@ -46,6 +46,7 @@ import type {
   ViewWaiter,
 } from '../../../../../src/server/node/index.ts';
 import { checkVersion } from '../../../../../src/server/node/refusals.ts';
+import { Values } from '../../../../../src/server/values/index.ts';
 
 const withoutSession: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
 
@@ -65,6 +66,7 @@ type Future = { readonly at: Revision; readonly waiter: ViewWaiter };
  */
 export class FakeNode implements NodeHandle {
   readonly id = fakeId;
+  values: NodeHandle['values'] = new Values();
   state: TreeState = emptyTree();
   /** The state and event of each revision, indexed by revision. */
   readonly states: TreeState[] = [this.state];
