@@ -24,6 +24,11 @@ export type ClientBudget = {
 export type MemoryBudget = {
   /** The cluster rejects writes that add data once the tree's estimated usage reaches this. */
   readonly quotaBytes: number;
+  /**
+   * The quota for all data, including the values on disk. If `null`, those values count towards
+   * `quotaBytes`.
+   */
+  readonly diskQuotaBytes: number | null;
   /** A replica stops reading the log once its tree is this large. */
   readonly replicaTreeBytesMax: number;
   /** The limit for the combined size of the current tree and a snapshot that is being received. */
@@ -86,6 +91,7 @@ export function memoryBudget(
   const writeBytes = 4 * limits.valueBytesMax;
   return {
     quotaBytes: quota,
+    diskQuotaBytes: null,
     replicaTreeBytesMax: 2 * Math.max(quota, defaultQuota),
     treeAndSnapshotBytes: Math.max(3 * quota, 0.75 * buffers),
     historyBytes: share(Math.min(heap / 8, buffers / 12), limits.historyBytesMax, writeBytes),

@@ -35,7 +35,7 @@ groups:
       - alert: DoozerNoWrites
         expr: |
           doozer_alarm{job="doozer",alarm="no-commit"} == 1
-          or doozer_alarm{job="doozer",alarm=~"disk-full|memory-full"} and on (job, instance) doozer_role{role="leader"} == 1
+          or doozer_alarm{job="doozer",alarm=~"disk-full|disk-quota-full|memory-full"} and on (job, instance) doozer_role{role="leader"} == 1
         labels: { severity: critical }
         annotations:
           {

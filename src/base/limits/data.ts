@@ -21,6 +21,12 @@ export const dataLimits = {
   quotaBytesMin: mib,
   quotaBytesMax: 1024 * 1024 * mib,
   /**
+   * The default disk quota, and the largest share of the disk that it may have. The history adds up
+   * to half of the quota, and replaced values can double the sum.
+   */
+  diskQuotaBytes: 8192 * mib,
+  diskQuotaPercent: 25,
+  /**
    * An idle watch is checked every `watchProgressCheckMs`. It gets a progress notification once the
    * revision has advanced by `watchProgressRevisions` since its last message. If the revision has
    * advanced by less, it gets one every `watchProgressChecks` checks.

@@ -112,11 +112,17 @@ export const etcdLimits = {
   /** The increase of the etcd revision at an import, a restore or a new epoch. */
   etcdRevisionJump: 1_000_000_000,
   /**
-   * The limit of the etcd history when the API is enabled, and the largest share of the memory quota
-   * that it may have. Beyond the limit, the oldest history is compacted.
+   * The initial limit of the etcd history without a disk quota, and the largest share of the memory
+   * quota that it may have. Beyond the limit, the oldest history is compacted.
    */
   etcdHistoryBytes: 256 * mib,
   etcdHistoryQuotaPercent: 25,
+  /** The leader compacts a history that exceeds this share of the memory or disk quota. */
+  etcdHistoryQuotaPercentMax: 50,
+  /** The history that a leader with a full disk retains, so that deletes free space. */
+  etcdHistoryBytesOnFullDisk: 32 * mib,
+  /** kube-apiserver expects this much history. `doozer status` warns if a limit leaves less. */
+  etcdHistoryExpectedMs: 300_000,
   /** The smallest history limit that an operator can set. */
   etcdHistoryBytesMin: mib,
 } as const;

@@ -21,13 +21,13 @@ export const du: Subcommand = {
       validate: numberValidator('depth'),
     },
   ],
-  summary: 'show which files and directories use the memory quota',
-  help: `Prints how much memory <path> (default /) and each of its entries use, largest first. A directory includes everything
+  summary: 'show which files and directories use the quota',
+  help: `Prints how much space <path> (default /) and each of its entries use, largest first. A directory includes everything
 below it, and its name ends with a slash. Only files that you may read are counted. The keys of the etcd API are below
 /etcd. Their history has its own limit and is not counted; see "doozer etcd history-limit".
 
-  SIZE    the bytes that count towards the memory quota: values, paths and a fixed overhead per file
-  QUOTA   that size as a share of the quota
+  SIZE    the bytes that count towards the quota: values, paths and a fixed overhead per file
+  QUOTA   that size as a share of the disk quota, or of the memory quota if there is none
   VALUES  the size of the values alone
 
 The node does the counting, in pages that each read the latest state. Exit status 1 if <path> does not exist.
@@ -49,8 +49,8 @@ With --json, each line is {"path", "kind", "bytes", "valueBytes", "files"}, wher
     const entries = found.toSorted((a, b) => b.bytes - a.bytes || compareText(a.path, b.path));
     if (isJson) await writeBuffered(terminal, entries.map(formatJson));
     else {
-      const { memory = null } = await client.admin.health();
-      await writeBuffered(terminal, formatLines(entries, total, memory));
+      const { disk, memory = null } = await client.admin.health();
+      await writeBuffered(terminal, formatLines(entries, total, disk ?? memory));
     }
     return status.done;
   },

@@ -30,7 +30,7 @@ The file member/snap/db of a stopped etcd has no checksum, and needs --skip-hash
 With --json: {"keys", "leases", "expiredKeys", "sourceRevision", "revision", "users", "roles"}.
 
 "history-limit" prints the size of the etcd history, and the limit beyond which its oldest revisions are compacted. With
-a SIZE such as 512M, from 1M to half the memory quota, it first changes the limit; a lower one compacts at once.
+a SIZE such as 512M, from 1M to half the quota, it first changes the limit; a lower one compacts at once.
 With --json: {"historyBytes", "historyBytesMax", "compactRevision", "revision"}.`,
   run: async (context, [action = '', file = null]) => {
     if (action === 'history-limit') {

@@ -91,6 +91,7 @@ function createFrontEnd(settings: Settings): OptionFrontEnd {
 const hints: Partial<Record<OptionName, string>> = {
   data: ', or "none" to keep the data in memory',
   web: ', or false for no web view',
+  diskQuotaBytes: '; a size without a unit is in bytes',
   quotaBytes: '; a size without a unit is in bytes',
 };
 

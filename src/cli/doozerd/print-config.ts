@@ -9,6 +9,7 @@ const valueWidth = 40;
 const automatic: Readonly<Record<string, string>> = {
   advertise: '(derived from listen)',
   history: `(${limits.historyRevisions} revisions, a day of events)`,
+  'disk-quota': '(derived from the disk)',
   quota: '(derived from the memory)',
 };
 

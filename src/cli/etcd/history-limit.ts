@@ -9,13 +9,14 @@ import type { CommandContext } from '../subcommand.ts';
 export async function runHistoryLimit(context: CommandContext, size: string | null): Promise<void> {
   const bytes = size === null ? null : parseLimit(size);
   const client = await context.connect();
-  const { etcd, memory } = await readHealth(client);
+  const { disk, etcd, memory } = await readHealth(client);
   if (bytes !== null) {
-    // The history is not part of the quota, and a node's memory has room for only this much more.
-    const bytesMax = Math.floor((memory?.quotaBytes ?? Number.POSITIVE_INFINITY) / 2);
+    // The history is not part of the quota, and a node has room for only this much more.
+    const quotaBytes = (disk ?? memory)?.quotaBytes ?? Number.POSITIVE_INFINITY;
+    const bytesMax = Math.floor((quotaBytes * limits.etcdHistoryQuotaPercentMax) / 100);
     if (bytes > bytesMax && bytes > etcd.historyBytesMax) {
       throw new CliError(
-        `doozer: a history of ${formatByteSize(bytes)} may not fit in memory: the limit is half the quota, ${formatByteSize(bytesMax)}; raise -quota on every member first`,
+        `doozer: a history of ${formatByteSize(bytes)} may not fit ${disk ? 'on disk' : 'in memory'}: the limit is half the quota, ${formatByteSize(bytesMax)}; raise ${disk ? '--disk-quota' : '--quota'} on every member first`,
       );
     }
     await setLimit(client, bytes);
@@ -39,8 +40,8 @@ function parseLimit(size: string): number {
 async function readHealth(client: Client) {
   // Pass a read barrier first, because the node reports its local state.
   await client.rev();
-  const { etcd = null, memory = null } = await client.health();
-  if (etcd !== null) return { etcd, memory };
+  const { disk = null, etcd = null, memory = null } = await client.health();
+  if (etcd !== null) return { disk, etcd, memory };
   throw new CliError('doozer: the etcd API is not enabled; start a node with -etcd');
 }
 

@@ -2,7 +2,7 @@
 import { ClusterError, formatByteSize, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { etcdDirectory, etcdKeyToPath, etcdLeaseKeysMax } from '../../core/paths/index.ts';
-import { importedRevisionMax, overheadBytes } from '../../core/tree/index.ts';
+import { importedRevisionMax, largePartBytes, overheadBytes } from '../../core/tree/index.ts';
 import {
   EtcdSnapshotReader,
   type KeyValue,
@@ -38,6 +38,8 @@ const consequences = {
   },
 } as const;
 
+type ImportSize = { readonly totalBytes: number; readonly largeValueBytes: number };
+
 export async function importSnapshot(context: CommandContext, path: string): Promise<void> {
   let file: SnapshotFile | undefined;
   let commands: ImportCommands | undefined;
@@ -51,15 +53,15 @@ export async function importSnapshot(context: CommandContext, path: string): Pro
       if (!isFlagOn(context.flags, 'skip-hash-check'))
         opened.verifyHash(progress('verifying', opened.size));
       const snapshot = reader.readSummary((count) => show(() => `${count} changes read`));
-      const { memoryBytes } = checkLimits(snapshot, progress('checking', snapshot.keyCount));
+      const size = checkLimits(snapshot, progress('checking', snapshot.keyCount));
 
       const client = await context.connect();
       // The keys of an unfinished import count as used memory until `begin` has removed them.
       const hasKeys = (await client.stat(etcdDirectory)) !== null;
-      await checkCluster(client, memoryBytes, hasKeys);
+      await checkCluster(client, size, hasKeys);
       commands = new ImportCommands(client);
       await commands.begin();
-      if (hasKeys) await checkCluster(client, memoryBytes, false);
+      if (hasKeys) await checkCluster(client, size, false);
 
       const expiredKeys = await write(commands, snapshot, progress);
       opened.verifyUnchanged();
@@ -78,15 +80,25 @@ export async function importSnapshot(context: CommandContext, path: string): Pro
   }
 }
 
-async function checkCluster(client: Client, bytes: number, ignoresUsage: boolean): Promise<void> {
-  const { memory, replica } = await client.admin.health();
+async function checkCluster(
+  client: Client,
+  { totalBytes, largeValueBytes }: ImportSize,
+  ignoresUsage: boolean,
+): Promise<void> {
+  const { disk, memory, replica } = await client.admin.health();
   if (replica) throw new ImportRejected('the node is a replica; connect to a member with -a');
-  if (!memory) return;
-  const freeBytes = Math.max(0, memory.quotaBytes - (ignoresUsage ? 0 : memory.usedBytes));
-  if (bytes <= freeBytes) return;
-  throw new ImportRejected(
-    `it needs about ${formatByteSize(bytes)}, but the memory quota of node ${memory.limitedBy} leaves ${formatByteSize(freeBytes)}; raise -quota`,
-  );
+  const needs = [
+    ['disk', disk, totalBytes, '--disk-quota'],
+    ['memory', memory, disk ? totalBytes - largeValueBytes : totalBytes, '--quota'],
+  ] as const;
+  for (const [resource, quota, bytes, flag] of needs) {
+    if (!quota) continue;
+    const freeBytes = Math.max(0, quota.quotaBytes - (ignoresUsage ? 0 : quota.usedBytes));
+    if (bytes <= freeBytes) continue;
+    throw new ImportRejected(
+      `it needs about ${formatByteSize(bytes)}, but the ${resource} quota of node ${quota.limitedBy} leaves ${formatByteSize(freeBytes)}; raise ${flag}`,
+    );
+  }
 }
 
 /** Writes all keys and leases. Returns the number of keys whose lease expired in the meantime. */
@@ -194,10 +206,7 @@ const describeKey = (key: string): string =>
  *
  * @throws SnapshotFileError with the keys and leases that exceed a limit.
  */
-function checkLimits(
-  snapshot: SnapshotSummary,
-  onProgress: (keys: number) => void,
-): { readonly memoryBytes: number } {
+function checkLimits(snapshot: SnapshotSummary, onProgress: (keys: number) => void): ImportSize {
   const problems: string[] = [];
   let problemCount = 0;
   const check = (value: number, max: number, describe: () => string): void => {
@@ -207,7 +216,8 @@ function checkLimits(
   const leaseKeys = new Map(snapshot.leases.map(({ id }) => [id, 0]));
   const leaseKeysMax = new Map<bigint, number>();
   const directories = new Set<string>();
-  let memoryBytes = snapshot.leases.length * (overheadBytes.lease + overheadBytes.etcdLease);
+  let largeValueBytes = 0;
+  let totalBytes = snapshot.leases.length * (overheadBytes.lease + overheadBytes.etcdLease);
   let count = 0;
   for (const { key, value, version, lease } of snapshot.keys()) {
     const path = etcdKeyToPath(key);
@@ -219,9 +229,10 @@ function checkLimits(
     if (attached !== undefined) {
       leaseKeys.set(lease, attached + 1);
       if (attached >= etcdLeaseKeysMax(path)) leaseKeysMax.set(lease, etcdLeaseKeysMax(path));
-      memoryBytes += overheadBytes.leasedFile;
+      totalBytes += overheadBytes.leasedFile;
     }
-    memoryBytes += overheadBytes.file + overheadBytes.etcdKey + path.length + bytes;
+    totalBytes += overheadBytes.file + overheadBytes.etcdKey + path.length + bytes;
+    largeValueBytes += largePartBytes(value.length);
     for (let end = path.lastIndexOf('/'); end > 0; end = path.lastIndexOf('/', end - 1)) {
       if (directories.has(path.slice(0, end))) break;
       directories.add(path.slice(0, end));
@@ -241,5 +252,5 @@ function checkLimits(
     const advice = 'it exceeds limits; change the following in etcd and take another snapshot';
     throw new SnapshotFileError([advice, ...problems].join('\n  '));
   }
-  return { memoryBytes: memoryBytes + directories.size * overheadBytes.directory };
+  return { totalBytes: totalBytes + directories.size * overheadBytes.directory, largeValueBytes };
 }

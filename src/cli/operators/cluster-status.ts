@@ -94,6 +94,10 @@ export type ClusterStatus = {
   readonly oldSecrets: readonly OldSecretStatus[];
   /** `null` if the cluster runs a release without a memory quota. */
   readonly memory: NonNullable<Health['memory']> | null;
+  /** `null` if the memory quota counts all data. */
+  readonly disk: NonNullable<Health['disk']> | null;
+  /** The time that the etcd history covers, if a limit has cut it shorter than Kubernetes expects. */
+  readonly shortEtcdHistoryMs: number | null;
 };
 
 /** Combines the responses of all nodes into the status of the cluster. */
@@ -176,6 +180,8 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     memory:
       [freshestHealth, ...healths].find(({ memory, replica }) => memory && !replica)?.memory ??
       null,
+    disk: freshestHealth.disk ?? null,
+    shortEtcdHistoryMs: findShortHistoryMs(freshestHealth),
     oldSecrets: oldSecretsOfNodes(
       healths,
       [...members, ...replicas].map(({ address }) => address),
@@ -420,3 +426,9 @@ const bySlot = (a: MemberStatus, b: MemberStatus): number => {
   const [x, y] = [Number(a.slot), Number(b.slot)];
   return Number.isFinite(x) && Number.isFinite(y) ? x - y : a.slot < b.slot ? -1 : 1;
 };
+
+function findShortHistoryMs({ clockMs, etcdHistoryCutoffMs = null }: Health): number | null {
+  if (clockMs === null || etcdHistoryCutoffMs === null) return null;
+  const coveredMs = Math.max(0, clockMs - etcdHistoryCutoffMs);
+  return coveredMs < limits.etcdHistoryExpectedMs ? coveredMs : null;
+}

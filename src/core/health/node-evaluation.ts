@@ -19,6 +19,7 @@ export type NodeFacts = {
   readonly isEtcdStarting: boolean;
   readonly isDiskFull: boolean;
   readonly isQuotaFull: boolean;
+  readonly isDiskQuotaFull: boolean;
 };
 
 /**
@@ -149,6 +150,13 @@ const conditions: readonly ObstacleRule[] = [
     blocks: 'new-data',
     applies: ({ isQuotaFull }) => isQuotaFull,
     cause: 'the data has reached the memory quota: writes that add data are rejected',
+    next: 'delete files, or raise the quota (docs/operations/memory.md)',
+  },
+  {
+    name: 'disk-quota-full',
+    blocks: 'new-data',
+    applies: ({ isDiskQuotaFull }) => isDiskQuotaFull,
+    cause: 'the data has reached the disk quota: writes that add data are rejected',
     next: 'delete files, or raise the quota (docs/operations/memory.md)',
   },
 ];

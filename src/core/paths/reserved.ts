@@ -52,6 +52,7 @@ export const awaitsSeedsName = 'awaits-seeds';
 export const nodeFileNames = [
   'addr',
   'applied',
+  'disk-quota',
   'hostname',
   'quota',
   'state',

@@ -222,6 +222,7 @@ function finish(
     leasesDigest: draft.leasesDigest,
     leaseCounts: draft.leaseCounts,
     fileBytes: draft.fileBytes,
+    largeValueBytes: draft.largeValueBytes,
     leaseBytes: draft.leaseBytes,
     etcd: draft.getCompactedEtcd(),
   };

@@ -23,8 +23,9 @@ import type { SavedReply } from './saved-replies.ts';
 import { DigestSum, mixFileFields } from './snapshot/digest.ts';
 import type { TreeState } from './state.ts';
 import type { Directories } from './storage/directories.ts';
+import { fileLargePartBytes } from './storage/large-values.ts';
 import type { PathMap } from './storage/path-map.ts';
-import { StoredEvent, WrittenFile } from './storage/stored.ts';
+import { bodyLength, StoredEvent, WrittenFile } from './storage/stored.ts';
 import type { Authorship, Digest, Event, File } from './types.ts';
 import { fileUsage, leaseUsage, overheadBytes } from './usage.ts';
 
@@ -35,6 +36,7 @@ import { fileUsage, leaseUsage, overheadBytes } from './usage.ts';
  */
 export class Draft {
   fileBytes: number;
+  largeValueBytes: number;
   leaseBytes: number;
   leaseCounts: LeaseCounts;
   etcd: EtcdState | null;
@@ -63,6 +65,7 @@ export class Draft {
   constructor(state: TreeState, authorship: Authorship = noAuthorship) {
     const { files, directories, revision, filesDigest, leases, leasesDigest } = state;
     this.fileBytes = state.fileBytes;
+    this.largeValueBytes = state.largeValueBytes;
     this.leaseBytes = state.leaseBytes;
     this.leaseCounts = state.leaseCounts;
     this.etcd = state.etcd;
@@ -139,7 +142,8 @@ export class Draft {
     const file = new WrittenFile(path, body, created, changed, lease, authorship, digest);
     this.#emitEvent('set', path, file, old ?? null);
     this.#files = this.#files.with(path, file);
-    this.fileBytes += fileUsage(path, file) - (old === undefined ? 0 : fileUsage(path, old));
+    this.#countFile(path, file, 1);
+    if (old !== undefined) this.#countFile(path, old, -1);
     this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
     if (old !== undefined) this.#filesDigestSum.subtractFile(path, old);
     else this.#directories = this.#directories.withFile(path);
@@ -165,7 +169,7 @@ export class Draft {
     this.#emitEvent('delete', path, null, old ?? null);
     if (old === undefined) return false;
     this.#files = this.#files.without(path);
-    this.fileBytes -= fileUsage(path, old);
+    this.#countFile(path, old, -1);
     this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
     this.#filesDigestSum.subtractFile(path, old);
     this.#directories = this.#directories.withoutFile(path);
@@ -185,7 +189,7 @@ export class Draft {
       const found = files[i];
       const old = found instanceof WrittenFile ? found : (this.#files.get(path) as File);
       this.#emitEvent('delete', path, null, old);
-      this.fileBytes -= fileUsage(path, old);
+      this.#countFile(path, old, -1);
       this.#filesDigestSum.subtractFile(path, old);
       if (old.lease !== noLease) this.#detachFromLease(path, old.lease);
       this.#updateEtcdIndex(path, null);
@@ -326,5 +330,10 @@ export class Draft {
     this.#revision = nextRevision(this.#revision);
     const event = new StoredEvent(kind, path, this.#revision, file, before, this.#authorship);
     this.#events = appended(this.#events, event);
+  }
+
+  #countFile(path: Path, file: File, sign: 1 | -1): void {
+    this.fileBytes += sign * fileUsage(path, file);
+    this.largeValueBytes += sign * fileLargePartBytes(path, bodyLength(file));
   }
 }

@@ -48,9 +48,18 @@ export function keysInNextEpoch(
   if (draft.files.has(keysDirectory)) draft.delete(keysDirectory);
   if (others === null) holdKeySpaces(draft);
   else advanceKeySpaces(epoch, draft, others);
-  const { directories, events, fileBytes, files, filesDigest, revision } = draft;
+  const { directories, events, fileBytes, files, filesDigest, largeValueBytes, revision } = draft;
   const lastEvent = events.at(-1) ?? state.lastEvent;
-  return { ...state, directories, fileBytes, files, filesDigest, revision, lastEvent };
+  return {
+    ...state,
+    directories,
+    fileBytes,
+    files,
+    filesDigest,
+    largeValueBytes,
+    revision,
+    lastEvent,
+  };
 }
 
 /** Returns the log index at which the epoch starts, or 0 in a cluster's first epoch. */

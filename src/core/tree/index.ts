@@ -88,6 +88,7 @@ export type {
   VisibleLease,
 } from './state.ts';
 export { defaultTreeLimits, emptyTree } from './state.ts';
+export { isLargeValue, isResidentPath, largePartBytes } from './storage/large-values.ts';
 export type { CompactEvent, ValueLocation, ValueSource } from './storage/stored.ts';
 export {
   bodyLength,
@@ -131,7 +132,14 @@ export {
   newestVersion,
   sessionsVersion,
 } from './types.ts';
-export { commandGrowth, overheadBytes, replyGrowth, stateUsage, treeUsage } from './usage.ts';
-export { isLargeValue, isResidentPath, listValuesRead } from './values.ts';
+export {
+  commandGrowth,
+  overheadBytes,
+  replyGrowth,
+  residentUsage,
+  stateUsage,
+  treeUsage,
+} from './usage.ts';
+export { listValuesRead } from './values.ts';
 export type { FileMatch, Stat } from './views.ts';
 export { children, fileAt, isDirectory, stat, walk } from './views.ts';

@@ -7,6 +7,8 @@ import { listSlots } from './slots.ts';
 import { DigestSum, sameDigest, zeroDigest } from './snapshot/digest.ts';
 import type { TreeState } from './state.ts';
 import { directoryAt, listNewDirectories } from './storage/directories.ts';
+import { fileLargePartBytes } from './storage/large-values.ts';
+import { bodyLength } from './storage/stored.ts';
 import { fileUsage, leaseUsage } from './usage.ts';
 
 /**
@@ -82,10 +84,14 @@ function checkLeases({ leases, leasesDigest, appliedIndex }: TreeState): void {
   );
 }
 
-function checkUsage({ files, leases, fileBytes, leaseBytes }: TreeState): void {
+function checkUsage({ files, leases, fileBytes, largeValueBytes, leaseBytes }: TreeState): void {
   let sum = 0;
   for (const [path, file] of files.entries()) sum += fileUsage(path, file);
   assert(sum === fileBytes, 'fileBytes must equal the sum over all files');
+  let largeSum = 0;
+  for (const [path, file] of files.entries())
+    largeSum += fileLargePartBytes(path, bodyLength(file));
+  assert(largeSum === largeValueBytes, 'largeValueBytes must equal the sum over all files');
   sum = 0;
   for (const [, lease] of leases.entries()) sum += leaseUsage(lease);
   assert(sum === leaseBytes, 'leaseBytes must equal the sum over all leases');

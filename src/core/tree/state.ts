@@ -64,6 +64,8 @@ export type TreeState = {
   /** The sums of `fileUsage` and `leaseUsage`. */
   readonly fileBytes: number;
   readonly leaseBytes: number;
+  /** The part of `fileBytes` that a node with a data directory keeps on disk. */
+  readonly largeValueBytes: number;
   /** The index of the files under /etcd, or `null` until the etcd API is enabled. */
   readonly etcd: EtcdState | null;
 };
@@ -140,6 +142,7 @@ export function emptyTree(): TreeState {
     leasesDigest: zeroDigest,
     leaseCounts: new LeaseCounts(),
     fileBytes: 0,
+    largeValueBytes: 0,
     leaseBytes: 0,
     etcd: null,
   };

@@ -59,6 +59,10 @@ export const treeUsage = ({ fileBytes, leaseBytes, directories, etcd }: TreeStat
 export const stateUsage = (state: TreeState): number =>
   treeUsage(state) + (state.etcd?.history.bytes ?? 0);
 
+/** The part of `stateUsage` that stays in memory on a node that keeps large values on disk. */
+export const residentUsage = (state: TreeState): number =>
+  stateUsage(state) - state.largeValueBytes - (state.etcd?.history.largeValueBytes ?? 0);
+
 /** A counter's value, a generated name and a key space's file are all shorter than this. */
 const smallValueBytes = 128;
 

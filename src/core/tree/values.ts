@@ -1,4 +1,4 @@
-// Which values a node may keep on disk, and which of them a command needs in memory.
+// The values that a command needs in memory.
 import { limits } from '../../base/index.ts';
 import type { EtcdKeys } from './etcd/history.ts';
 import { findRanks } from './etcd/ranges.ts';
@@ -6,16 +6,6 @@ import type { EtcdCompare, EtcdTxn } from './etcd/types.ts';
 import type { TreeState } from './state.ts';
 import { bodyLength } from './storage/stored.ts';
 import type { Command, File, Operation, Relation } from './types.ts';
-
-/** A node reads the files in these directories for its own decisions, so they stay in memory. */
-const residentPrefixes = ['/ctl/', '/service/', '/route/'];
-
-export const isResidentPath = (path: string): boolean =>
-  residentPrefixes.some((prefix) => path.startsWith(prefix));
-
-/** Returns true if a node with a data directory may keep such a value on disk only. */
-export const isLargeValue = (path: string, length: number): boolean =>
-  length >= limits.diskValueBytesMin && !isResidentPath(path);
 
 /** No longer body is a number that a counter accepts. */
 export const counterBytesMax = 32;

@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
 import { statfs } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 
 type StatFs = (path: string) => Promise<{
@@ -33,6 +34,19 @@ export function createFreeSpaceReader(
     fragmentSize ??= readFragmentSize(path);
     return stats.bavail * ((await fragmentSize) ?? stats.bsize);
   };
+}
+
+/** Returns the size of the file system that has or will have `path`, or `null` if unknown. */
+export async function readDiskSize(path: string): Promise<number | null> {
+  const statAsEmpty: StatFs = async () => {
+    const stats = await statfs(path);
+    return Object.assign(stats, { bavail: stats.blocks });
+  };
+  try {
+    return await createFreeSpaceReader(path, statAsEmpty)();
+  } catch {
+    return dirname(path) === path ? null : readDiskSize(dirname(path));
+  }
 }
 
 /** Returns the fragment size, or `null` if unknown. It nearly always equals the block size. */

@@ -9,7 +9,7 @@ export { getBoundAddress, listenOn, parseHostPort } from './address.ts';
 export { systemClock } from './clock.ts';
 export { openDisk } from './disk.ts';
 export { systemErrorCode } from './failure.ts';
-export { createFreeSpaceReader } from './free-space.ts';
+export { createFreeSpaceReader, readDiskSize } from './free-space.ts';
 export { tuneGarbageCollection } from './garbage-collection.ts';
 export {
   formatHostPort,

@@ -362,9 +362,13 @@ export type NodeHealth = {
     readonly historyBytes: number;
     readonly historyBytesMax: number;
   } | null;
+  /** The size of all data, including the values on disk. `null` if the memory quota counts those too. */
+  readonly disk?: MemoryHealth | null;
+  /** When the oldest etcd revision was written, in Unix milliseconds. `null` unless the history is at a limit. */
+  readonly etcdHistoryCutoffMs?: number | null;
 };
 
-/** The data's estimated memory usage, and its quota. */
+/** The data's estimated usage of memory or disk space, and its quota. */
 export type MemoryHealth = {
   readonly usedBytes: number;
   /**

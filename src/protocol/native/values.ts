@@ -313,6 +313,8 @@ const oldSecret: MsgpackCodec<OldSecret> = record({
   users: list(record({ program: text, address: text, connections: whole, agoMs: whole })),
 });
 
+const quota = record({ usedBytes: whole, quotaBytes: whole, limitedBy: nodeId });
+
 const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
   clusterName: text,
   uptimeMs: whole,
@@ -334,7 +336,7 @@ const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
   replica: sinceVersion(9, replica),
   replicas: sinceVersion(9, list(record({ address: text, index: logIndex }))),
   oldSecrets: sinceVersion(10, list(oldSecret)),
-  memory: sinceVersion(11, record({ usedBytes: whole, quotaBytes: whole, limitedBy: nodeId })),
+  memory: sinceVersion(11, quota),
   etcd: sinceVersion(
     11,
     record({
@@ -344,10 +346,19 @@ const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
       historyBytesMax: whole,
     }),
   ),
+  disk: sinceVersion(12, quota),
+  etcdHistoryCutoffMs: sinceVersion(12, whole),
 });
 
-/** `memory` and `etcd` are optional in the public type, so that programs that build a `NodeHealth` still compile. */
+/** The latest fields are optional in the public type, so that programs that build a `NodeHealth` still compile. */
 export const health: MsgpackCodec<NodeHealth> = {
   read: fullHealth.read,
-  write: (to, value) => fullHealth.write(to, { memory: null, etcd: null, ...value }),
+  write: (to, value) =>
+    fullHealth.write(to, {
+      memory: null,
+      etcd: null,
+      disk: null,
+      etcdHistoryCutoffMs: null,
+      ...value,
+    }),
 };

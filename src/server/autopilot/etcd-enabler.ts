@@ -1,14 +1,19 @@
-import { limits, listMembers, type MemoryBudget } from '../../base/index.ts';
+import { limits } from '../../base/index.ts';
 import { etcdDirectory } from '../../core/paths/index.ts';
 import { etcdVersion, type TreeState } from '../../core/tree/index.ts';
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
-import { type NodeHandle, readPublishedQuota } from '../node/index.ts';
+import {
+  findClusterQuotas,
+  historyShareBytes,
+  type NodeHandle,
+  type NodeQuotas,
+} from '../node/index.ts';
 
 export type EtcdEnablerDeps = {
   readonly node: NodeHandle;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly memory?: Pick<MemoryBudget, 'quotaBytes'> | undefined;
+  readonly memory?: NodeQuotas | undefined;
 };
 
 const retryMs = 500;
@@ -63,14 +68,15 @@ export class EtcdEnabler {
       this.#loggedObstacle = obstacle;
       return ended();
     }
-    const quotaBytes = Math.min(
-      memory?.quotaBytes ?? Number.POSITIVE_INFINITY,
-      ...listMembers(state.membership).map((id) => readPublishedQuota(state, id)),
-    );
-    const historyBytesMax = Math.min(
-      limits.etcdHistoryBytes,
-      Math.floor((quotaBytes * limits.etcdHistoryQuotaPercent) / 100),
-    );
+    const [quota] = findClusterQuotas(state, node.id, memory);
+    const quotaBytes = quota?.quotaBytes ?? Number.POSITIVE_INFINITY;
+    const historyBytesMax =
+      quota?.resource === 'disk'
+        ? historyShareBytes(quotaBytes)
+        : Math.min(
+            limits.etcdHistoryBytes,
+            Math.floor((quotaBytes * limits.etcdHistoryQuotaPercent) / 100),
+          );
     const onApplied = (): void => {
       const { etcd } = node.view();
       if (etcd !== null) logger.info({ historyBytes: etcd.historyBytesMax }, 'etcd API enabled');

@@ -1,8 +1,8 @@
-import { isVoter, type MemoryBudget, noLease, sameBytes, utf8 } from '../../base/index.ts';
+import { isVoter, noLease, sameBytes, utf8 } from '../../base/index.ts';
 import { awaitsSeedsName, nameServiceFile, nodeFile } from '../../core/paths/index.ts';
 import { type Command, fileAt } from '../../core/tree/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
-import type { NodeHandle, NodeStatus } from '../node/index.ts';
+import type { NodeHandle, NodeQuotas, NodeStatus } from '../node/index.ts';
 
 export type PublisherDeps = {
   readonly node: NodeHandle;
@@ -11,7 +11,7 @@ export type PublisherDeps = {
   readonly address: string;
   readonly hostname: string;
   readonly version: string;
-  readonly memory?: Pick<MemoryBudget, 'quotaBytes'> | undefined;
+  readonly memory?: NodeQuotas | undefined;
   readonly etcdUrl?: string | undefined;
 };
 
@@ -26,7 +26,7 @@ const initialCheckMs = 100;
 const steadyCheckMs = 1000;
 
 /**
- * Publishes this node's files under /ctl/node/ID: `addr`, `hostname`, `version`, `quota` and `etcd`
+ * Publishes this node's files under /ctl/node/ID: `addr`, `hostname`, `version`, the quotas and `etcd`
  * once it is a member, and `writable` while it is a voter. Like the legacy doozerd, it also writes
  * `applied` at a fixed interval (the pulse), but only if something other than `applied` files has
  * changed since the last write, so that an idle cluster writes nothing.
@@ -89,12 +89,13 @@ export class NodeFilePublisher {
   }
 
   /**
-   * Deletes `writable` after a demotion, `etcd` after a restart without that API, and
+   * Deletes `writable` after a demotion, `etcd` and `disk-quota` after a restart without them, and
    * `awaits-seeds` once the seeds have joined. Returns false if there is nothing to delete.
    */
   #deleteObsoleteFiles({ id, missingVoterCount, raft }: NodeStatus): boolean {
     if (missingVoterCount === 0 && this.#deleteFile(id, awaitsSeedsName)) return true;
     if (!isVoter(raft.membership, id) && this.#deleteFile(id, 'writable')) return true;
+    if (!this.#deps.memory?.diskQuotaBytes && this.#deleteFile(id, 'disk-quota')) return true;
     return this.#deps.etcdUrl === undefined && this.#deleteFile(id, 'etcd');
   }
 
@@ -132,6 +133,8 @@ export class NodeFilePublisher {
     const quotaBytes = memory?.quotaBytes;
     if (Number.isFinite(quotaBytes))
       expected.push({ name: 'quota', body: utf8(String(quotaBytes)) });
+    if (memory?.diskQuotaBytes)
+      expected.push({ name: 'disk-quota', body: utf8(String(memory.diskQuotaBytes)) });
     if (etcdUrl !== undefined) expected.push({ name: 'etcd', body: utf8(etcdUrl) });
     if (isVoter(status.raft.membership, status.id)) {
       expected.push({ name: 'writable', body: utf8('true') });

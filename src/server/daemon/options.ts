@@ -33,6 +33,8 @@ export type DaemonOptions = InstanceOptions & {
   readonly clientsPerAddress?: number;
   /** The memory quota. By default it is derived from `memoryLimits`. */
   readonly quotaBytes?: number;
+  /** The quota for all data, including the values on disk. By default it is derived from the disk's size. */
+  readonly diskQuotaBytes?: number;
   /** The memory that this node may use. Defaults to the limits of the whole process. */
   readonly memoryLimits?: MemoryLimits;
   /** Enables TLS on every port and for all peer connections. `null` for plain TCP. */

@@ -1,16 +1,8 @@
-import {
-  ClusterError,
-  diagnoseSecret,
-  formatByteSize,
-  type MemoryBudget,
-  memoryBudget,
-} from '../../base/index.ts';
-import type { Logger } from '../../io/interfaces/index.ts';
+import { ClusterError, diagnoseSecret } from '../../base/index.ts';
 import {
   getAddressHost,
   getAddressPort,
   LogOutput,
-  memoryLimits,
   openFilesMax,
   type ProcessLogger,
   pinoLogger,
@@ -39,6 +31,7 @@ import {
   startOnNextFreePort,
 } from './address.ts';
 import { openBackupStore } from './backup-store.ts';
+import { type BudgetedOptions, withMemoryBudget } from './budget.ts';
 import { CopierProcess, type CopierReportMessage } from './copier-process.ts';
 import { explainSuspiciousName, rejectMistakenDirectory } from './data-directory.ts';
 import { createSystemEnvironment, type SystemEnvironment } from './environment.ts';
@@ -97,7 +90,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   const host = new ProcessHost({ clock: systemClock(), logger, dataDirectory });
   const tls = openTls(options.tls, address, logger, host);
   setOpenFilesAlarms(host.alarms);
-  const budgeted = withMemoryBudget(options, logger);
+  const budgeted = await withMemoryBudget(options, logger);
   const limiter = new ConnectionLimiter({
     connectionsMax: budgeted.memory.connectionsMax,
     openFilesMax: openFilesMax(),
@@ -421,28 +414,4 @@ class RunningDaemon implements Daemon {
     );
     return webListener;
   }
-}
-
-type BudgetedOptions = DaemonOptions & { readonly memory: MemoryBudget };
-
-/** Adds the memory budget to `options`, and sizes the in-memory log from it. */
-function withMemoryBudget(options: DaemonOptions, logger: Logger): BudgetedOptions {
-  const { quotaBytes, memoryLimits: available = memoryLimits() } = options;
-  const isDiskless = options.dataDirectory === null || options.disk !== undefined;
-  const memory = memoryBudget(available, { quotaBytes, isDiskless });
-  const { quotaBytes: safeBytes } = memoryBudget(available, { isDiskless });
-  if (memory.quotaBytes > safeBytes) {
-    const sizes = {
-      quota: formatByteSize(memory.quotaBytes),
-      default: formatByteSize(safeBytes),
-      heap: formatByteSize(available.heapBytes),
-      memory: formatByteSize(available.processBytes),
-    };
-    logger.info(
-      sizes,
-      'the quota is above the default: this node may run out of memory before it is reached',
-    );
-  }
-  const { snapshotEveryBytes, logKeptBytes } = memory;
-  return { snapshotEveryBytes, logKeptBytes, ...options, memory };
 }

@@ -94,6 +94,11 @@ export type StartNodeOptions = {
    * from half the memory of the container or machine. (--quota)
    */
   readonly quotaBytes?: number;
+  /**
+   * Writes that add data are rejected once all data, including the values on disk, has this size. Default: 8 GiB, or a
+   * quarter of the disk if that is less. If only `quotaBytes` is set, it limits all data. (--disk-quota)
+   */
+  readonly diskQuotaBytes?: number;
   /** Backs up committed data continuously, in a separate process. (--backup) */
   readonly backup?: NodeBackup;
   /** Paths or globs, such as `/config/**`. The node logs which client changed a matching file, but never its contents. (--audit) */

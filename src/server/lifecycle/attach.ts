@@ -8,6 +8,7 @@ import {
 } from '../../base/index.ts';
 import type { Health, Members } from '../../client/index.ts';
 import { pause } from '../../io/async/index.ts';
+import type { NodeQuotas } from '../node/index.ts';
 import { queryWithLeader } from './query.ts';
 import type { InstanceDeps } from './types.ts';
 
@@ -103,9 +104,8 @@ const join = (
     // Send the observed membership index, so that a delayed request cannot add the node again after
     // it has been removed.
     const { membershipAt } = await client.members({ timeoutMs, signal });
-    const quotaBytes = options.memory?.quotaBytes ?? Number.POSITIVE_INFINITY;
-    if (lineage === null && Number.isFinite(quotaBytes)) {
-      checkQuota(quotaBytes, await client.health({ timeoutMs, signal }));
+    if (lineage === null && options.memory && Number.isFinite(options.memory.quotaBytes)) {
+      checkQuotas(options.memory, await client.health({ timeoutMs, signal }));
     }
     const joiner = { nodeId, address, clusterName, lineage, seenAt: membershipAt.index };
     return client.join(joiner, { timeoutMs, signal });
@@ -113,10 +113,20 @@ const join = (
 };
 
 /** The smallest quota of all members applies, so a new member that is too small would stop the cluster's writes. */
-function checkQuota(quotaBytes: number, { memory }: Health): void {
-  if (!memory || quotaBytes >= memory.quotaBytes || quotaBytes > memory.usedBytes) return;
-  throw new ClusterError(
-    'ERR_QUOTA_EXCEEDED',
-    `its data uses ${formatByteSize(memory.usedBytes)} and this node's memory quota is ${formatByteSize(quotaBytes)}; start this node with more memory or a larger --quota`,
+function checkQuotas({ quotaBytes, diskQuotaBytes }: NodeQuotas, { memory, disk }: Health): void {
+  const check = (used: Health['memory'], bytes: number, resource: string, remedy: string): void => {
+    if (!used || bytes >= used.quotaBytes || bytes > used.usedBytes) return;
+    throw new ClusterError(
+      'ERR_QUOTA_EXCEEDED',
+      `its data uses ${formatByteSize(used.usedBytes)} and this node's ${resource} quota is ${formatByteSize(bytes)}; start this node with ${remedy}`,
+    );
+  };
+  const allData = disk ?? memory;
+  check(
+    diskQuotaBytes === null ? allData : memory,
+    quotaBytes,
+    'memory',
+    'more memory or a larger --quota',
   );
+  if (diskQuotaBytes !== null) check(allData, diskQuotaBytes, 'disk', 'a larger --disk-quota');
 }

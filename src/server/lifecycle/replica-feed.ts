@@ -468,7 +468,8 @@ function throwIfReplicaFull(replica: Replica): void {
  *
  * @throws ERR_QUOTA_EXCEEDED if the data does not fit.
  */
-export function checkReplicaMemory(replica: Replica, { memory }: Health): 'follow' | 'reload' {
+export function checkReplicaMemory(replica: Replica, health: Health): 'follow' | 'reload' {
+  const memory = health.disk ?? health.memory;
   const { replicaTreeBytesMax } = replica.memory;
   const state = replica.view();
   const half = replicaTreeBytesMax / 2;

@@ -56,6 +56,7 @@ import { ProposalGate } from './values/proposal-gate.ts';
 import { ValueRepair } from './values/repair.ts';
 import { BackupRelay } from './writes/backup-relay.ts';
 import { DiskSpaceMonitor } from './writes/disk-space-monitor.ts';
+import { HistoryCompactor } from './writes/history-compactor.ts';
 import { KeyGuard } from './writes/key-guard.ts';
 import { MembershipChanges } from './writes/membership-changes.ts';
 import { Quota } from './writes/quota.ts';
@@ -110,6 +111,7 @@ export class Components implements CommonDeps {
   readonly snapshotReaders: SnapshotReaders = new SnapshotReaders(this);
   readonly diskSpace: DiskSpaceMonitor;
   readonly quota: Quota;
+  readonly historyCompactor: HistoryCompactor;
   readonly backupCopier: LocalCopier | null;
   readonly keyGuard: KeyGuard;
   readonly backupRelay: BackupRelay = new BackupRelay(this);
@@ -153,6 +155,7 @@ export class Components implements CommonDeps {
     this.revisionWaiters = new RevisionWaiters((revision) => this.applier.viewAt(revision));
     this.diskSpace = new DiskSpaceMonitor(this);
     this.quota = new Quota(this);
+    this.historyCompactor = new HistoryCompactor(this);
     this.backupCopier = deps.backupCopier ?? null;
     this.keyGuard = new KeyGuard({
       clock,

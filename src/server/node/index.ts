@@ -26,4 +26,5 @@ export type {
   ProposalWaiter,
   ViewWaiter,
 } from './types.ts';
-export { readPublishedQuota } from './writes/quota.ts';
+export type { NodeQuotas } from './writes/cluster-quotas.ts';
+export { findClusterQuotas, historyShareBytes } from './writes/cluster-quotas.ts';

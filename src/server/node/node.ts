@@ -518,6 +518,7 @@ export class Node {
     parts.keepAlives.expireAndResend(nowMs);
     parts.keyGuard.expire(nowMs);
     if (this.isServing()) parts.leases.proposeExpiriesAndDeadlines();
+    if (this.isServing()) parts.historyCompactor.compactIfNeeded();
     parts.snapshotReceiver.discardIfStalled(nowMs);
   }
 

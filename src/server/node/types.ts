@@ -107,7 +107,11 @@ export type NodeStatus = {
   /** True if another cluster was restored from this one's backup, and has replaced it. */
   readonly isSuperseded: boolean;
   /** `null` if no quota applies. */
-  readonly memory: MemoryStatus | null;
+  readonly memory: QuotaStatus | null;
+  /** `null` if no disk quota applies. A replica reports that of the cluster. */
+  readonly disk: QuotaStatus | null;
+  /** When the oldest etcd revision was written. `null` unless the history is at a limit. */
+  readonly etcdHistoryCutoffMs: number | null;
   /**
    * The key space that is running out of unique keys of the `short` form because the backup has
    * stalled, or `null` if there is none.
@@ -139,8 +143,8 @@ export type NodeStatus = {
 
 export type KeysAtRisk = { readonly space: string; readonly isExhausted: boolean };
 
-export type MemoryStatus = {
-  /** The estimated size of the tree. */
+export type QuotaStatus = {
+  /** The estimated size of the data that counts towards this quota. */
   readonly usedBytes: number;
   /** The smallest quota of all members; on a replica, the size at which it stops reading the log. */
   readonly quotaBytes: number;
@@ -155,5 +159,5 @@ export type ReplicaStatus = {
   /** The replicas that relay the log, starting with the source. Empty if the source is a member. */
   readonly relayChain: readonly NodeId[];
   /** The quota that applies to the writes that the replica forwards, or `null` if there is none. */
-  readonly clusterMemory: MemoryStatus | null;
+  readonly clusterMemory: QuotaStatus | null;
 };

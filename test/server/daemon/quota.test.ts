@@ -9,7 +9,10 @@ afterEach(() => nodes.end());
 
 const value = new Uint8Array(mib / 2);
 /** The default quota is 3 MiB, so a replica holds 6 MiB, and 2,048 watches fit. */
-const small = { memoryLimits: { heapBytes: 32 * mib, processBytes: 1024 * mib } };
+const small = {
+  dataDirectory: null,
+  memoryLimits: { heapBytes: 32 * mib, processBytes: 1024 * mib },
+};
 const only = ({ address }) => nodes.clientWith({ addresses: [address], onlyThese: true });
 const hasAlarm = (client, wanted) => async () =>
   (await client.health()).alarms.some(({ name }) => name === wanted);
@@ -43,6 +46,20 @@ test('the smallest member sets the quota, and every interface reports it', async
   for (let i = 0; i < 3; i++) await client.delete(`/data/${i}`, -1);
   await client.set('/more', '');
   await until(async () => !(await hasAlarm(client, 'memory-full')()), 'no alarm');
+});
+
+test('the disk quota has its own alarms and metrics, and keeps out a member that is too small', async () => {
+  const node = await nodes.start('first', { quotaBytes: mib, diskQuotaBytes: 3 * mib });
+  const client = await only(node);
+  await write(client, 0, 5);
+  await until(hasAlarm(client, 'disk-quota-low'), 'the early alarm');
+  await write(client, 5, 6);
+  await until(hasAlarm(client, 'disk-quota-full'), 'the alarm');
+  const metrics = await (await fetch(`http://${node.address}/metrics`)).text();
+  expect(metrics).toMatch(/doozer_disk_quota_used_bytes 31\d{5}\n/);
+  expect(metrics).toMatch(/doozer_memory_used_bytes \d{4,5}\n/);
+  const joining = nodes.start('second', { attach: [node.address], diskQuotaBytes: 2 * mib });
+  await expect(joining).rejects.toThrow("this node's disk quota is 2.0 MiB");
 });
 
 test('a member or replica that is too small for the data does not start', async () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { limits, unlimitedBudget } from '../../../src/base/index.ts';
-import { defaultTreeLimits, treeUsage } from '../../../src/core/tree/index.ts';
+import { defaultTreeLimits, newestVersion, treeUsage } from '../../../src/core/tree/index.ts';
 import { Quota } from '../../../src/server/node/writes/quota.ts';
 import { Driver } from '../../core/tree/driver.ts';
 import { Cluster, idOf, pathOf } from '../../support/cluster.ts';
@@ -113,6 +113,7 @@ test('a node restarts on data above its quota, and a new member catches up by sn
   const options = withQuota(200 * kib);
   Object.assign(options.node, { snapshotEveryBytes: 20 * kib, logKeptBytes: 0 });
   const cluster = await Cluster.of('A', options);
+  await outcomeOf(cluster, 'A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
   await fill(cluster, 'A');
   await cluster.kill('A');
   options.node.memory = budget({ quotaBytes: 50 * kib });
@@ -128,6 +129,7 @@ test('a member rejects a snapshot that does not fit, and catches up once the dat
   const options = withQuota(100 * mib);
   Object.assign(options.node, { snapshotEveryBytes: 2 * mib, logKeptBytes: 0 });
   const cluster = await Cluster.of('A', options);
+  await outcomeOf(cluster, 'A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
   for (let i = 0; i < 5; i++) await outcomeOf(cluster, 'A', set(`/f/${i}`, mib));
   options.node.memory = budget({ treeAndSnapshotBytes: 3 * mib });
   cluster.start('B');
@@ -219,3 +221,47 @@ test('a registered service instance can enlarge its file at the quota, up to a l
     'ERR_QUOTA_EXCEEDED',
   );
 });
+
+const withQuotas = (quotaBytes, diskQuotaBytes) => ({
+  controller: null,
+  node: { memory: budget({ quotaBytes, diskQuotaBytes }) },
+});
+
+test.each([
+  ['disk', withQuotas(50 * kib, 500 * kib), '--disk-quota'],
+  ['memory', withQuotas(30 * kib, 10 * mib), '--quota'],
+])(
+  'with values on disk, the %s quota rejects new data until a delete',
+  async (resource, options, flag) => {
+    const cluster = await Cluster.of('A', options);
+    await outcomeOf(cluster, 'A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
+    expect(await fill(cluster, 'A')).toBe('ERR_QUOTA_EXCEEDED');
+    expect(used(cluster, 'A')).toBeGreaterThan(300 * kib);
+    const { error } = await cluster.write('A', '/new', '');
+    expect(error.message).toMatch(new RegExp(`^${resource} quota exceeded: .* ${flag}$`));
+    expect(await outcomeOf(cluster, 'A', set('/f/1', 200))).toBe('applied');
+    await outcomeOf(cluster, 'A', { kind: 'delete', path: pathOf('/f/0'), guard: -1 });
+    expect(await outcomeOf(cluster, 'A', set('/new', 0))).toBe('applied');
+  },
+);
+
+test.each([
+  ['disk', withQuotas(100 * mib, 2 * mib), 100 * kib, 30, 8, 11],
+  ['memory', withQuotas(2 * mib, 100 * mib), 2 * kib, 1500, 900, 1100],
+])(
+  'the leader compacts the etcd history to half of the %s quota',
+  async (_, options, length, count, min, max) => {
+    const cluster = await Cluster.of('A', options);
+    await outcomeOf(cluster, 'A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
+    await outcomeOf(cluster, 'A', {
+      kind: 'etcd',
+      action: { kind: 'enable', historyBytesMax: 1024 * mib },
+    });
+    for (let i = 0; i < count; i++) await outcomeOf(cluster, 'A', set('/etcd/k', length));
+    await cluster.run(1000);
+    const { revision, compactRevision } = cluster.node('A').view().etcd;
+    expect(revision).toBe(count + 1);
+    expect(revision - compactRevision + 1).toBeGreaterThanOrEqual(min);
+    expect(revision - compactRevision + 1).toBeLessThanOrEqual(max);
+  },
+);

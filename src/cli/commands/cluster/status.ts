@@ -26,12 +26,12 @@ export const clusterStatus: Subcommand = {
   summary: 'print the health of the cluster',
   help: `Queries all members in parallel, with a timeout of two seconds each. The summary shows whether writes are being
 committed, how many more voters can fail, and what to do next. Tables of the members and their machines follow.
-The last line shows how much of the memory quota the data uses. During a secret rotation, the summary also lists the
+The last lines show how much of each quota the data uses. During a secret rotation, the summary also lists the
 clients that still use the old secret.
 
 Exit status 0: healthy. 1: working, but needs attention, because a member is unresponsive or lagging, a slot is empty,
 there are too few voters, a disk is slow, an alarm is raised, a member or replica is not ready, or an access or route
-file is invalid. 2: writes fail, because no leader can serve, too few voters keep up, no node responds, or the memory quota
+file is invalid. 2: writes fail, because no leader can serve, too few voters keep up, no node responds, or a quota
 is reached.
 
   STATE   "ready", or the reason that the member's /readyz gives
@@ -45,7 +45,7 @@ is reached.
 
 With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommitMs", "failureTolerance", "problems", "leader",
 "term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "upgradeBlockers", "members", "replicas",
-"oldSecrets" and "memory".`,
+"oldSecrets", "memory", "disk" and "shortEtcdHistoryMs".`,
   run: async (context) => {
     const surveyed = await surveyCluster(context);
     const nodes = summariseCluster(surveyed);
@@ -100,13 +100,19 @@ function formatStatus(status: ClusterStatus): string {
       : 'nothing';
     rows.push(['next', next]);
   }
+  if (status.shortEtcdHistoryMs !== null) {
+    rows.push([
+      'warning',
+      `the etcd history is at its limit and covers only ${formatElapsed(status.shortEtcdHistoryMs)}, but Kubernetes expects 5 minutes; raise the limit with \`doozer etcd history-limit\`, or the quotas (docs/operations/memory.md)`,
+    ]);
+  }
   const summary = `${wrapText(`cluster ${status.cluster} is ${verdict}`, 0)}\n\n${formatTitledRows(rows)}`;
   if (status.members.length === 0) return summary;
   return `${summary}
 ${wrapText(formatLeader(status), 0)}
 
 ${formatTable([['SLOT', 'NODE', 'ADDRESS', 'PART', 'STATE', 'LAG', 'HEARD'], ...status.members.map(memberRow)])}
-${formatTable([['ADDRESS', 'UP', 'FREE', 'DATA', 'SYNC', 'CLOCK', 'VERSION'], ...status.members.filter(({ reason }) => reason === null).map(machineRow)])}${formatReplicas(status.replicas)}${formatMemory(status)}`;
+${formatTable([['ADDRESS', 'UP', 'FREE', 'DATA', 'SYNC', 'CLOCK', 'VERSION'], ...status.members.filter(({ reason }) => reason === null).map(machineRow)])}${formatReplicas(status.replicas)}${formatQuotas(status)}`;
 }
 
 /**
@@ -125,11 +131,15 @@ export function groupProblems(problems: readonly StatusProblem[]) {
 }
 
 /** Printed last, so that the lines before it stay where scripts expect them. */
-function formatMemory({ memory }: ClusterStatus): string {
-  if (memory === null) return '';
-  const { usedBytes, quotaBytes } = memory;
+function formatQuotas({ disk, memory }: ClusterStatus): string {
+  return memory === null ? '' : `\n${formatQuota('disk', disk)}${formatQuota('memory', memory)}`;
+}
+
+function formatQuota(resource: string, quota: ClusterStatus['memory']): string {
+  if (quota === null) return '';
+  const { usedBytes, quotaBytes } = quota;
   const percent = Math.floor((100 * usedBytes) / quotaBytes);
-  return `\nmemory: the data uses ${formatByteSize(usedBytes)} of the ${formatByteSize(quotaBytes)} quota (${percent} %)\n`;
+  return `${resource}: the data uses ${formatByteSize(usedBytes)} of the ${formatByteSize(quotaBytes)} quota (${percent} %)\n`;
 }
 
 const formatReplicas = (replicas: readonly ReplicaStatus[]): string =>
@@ -137,11 +147,11 @@ const formatReplicas = (replicas: readonly ReplicaStatus[]): string =>
     ? ''
     : `\n${formatTable([['REPLICA', 'READS FROM', 'BEHIND', 'LAG', 'VERSION'], ...replicas.map(replicaRow)])}`;
 
-/** Returns true if the cluster commits and only its memory quota rejects writes. */
+/** Returns true if the cluster commits and only a quota rejects writes. */
 function isOnlyFull({ members, problems }: ClusterStatus): boolean {
   const obstacles = findObstacles(members.find(({ part }) => part === 'leader')?.alarms ?? []);
   return (
-    firstObstacle(obstacles, 'space')?.name === 'memory-full' &&
+    ['memory-full', 'disk-quota-full'].includes(firstObstacle(obstacles, 'space')?.name ?? '') &&
     firstObstacle(obstacles, 'requests') === null &&
     !problems.some(({ name }) => name === 'no-commit')
   );

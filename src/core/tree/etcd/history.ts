@@ -1,3 +1,4 @@
+import { largePartBytes } from '../storage/large-values.ts';
 import type { KeyTree } from './key-tree.ts';
 import type { EtcdKeyValue } from './key-value.ts';
 
@@ -24,6 +25,7 @@ type ChangeChunk = {
   /** The live keys, and the size of all changes ever recorded, before that change. */
   readonly keysBefore: EtcdKeys;
   readonly bytesBefore: number;
+  readonly largeBytesBefore: number;
   readonly versions: EtcdKeyValue[];
   readonly previousVersions: (EtcdKeyValue | null)[];
 };
@@ -47,10 +49,13 @@ const changeBytes = (kv: EtcdKeyValue, previous: EtcdKeyValue | null): number =>
 export class EtcdHistory {
   readonly startPosition: number;
   readonly endPosition: number;
+  /** The part of `bytes` that a node with a data directory keeps on disk. */
+  readonly largeValueBytes: number;
   readonly #list: ChunkList;
-  /** The size of all changes ever recorded before `start`, and before `end`. */
+  /** The size of all changes ever recorded before `startPosition`, and before `endPosition`. */
   readonly #cumulativeBytesAtStart: number;
   readonly #cumulativeBytesAtEnd: number;
+  readonly #cumulativeLargeBytesAtEnd: number;
 
   private constructor(
     list: ChunkList,
@@ -58,19 +63,23 @@ export class EtcdHistory {
     end: number,
     cumulativeBytesAtStart: number,
     cumulativeBytesAtEnd: number,
+    cumulativeLargeBytesAtEnd: number,
+    largeValueBytes: number,
   ) {
     this.startPosition = start;
     this.endPosition = end;
     this.#list = list;
     this.#cumulativeBytesAtStart = cumulativeBytesAtStart;
     this.#cumulativeBytesAtEnd = cumulativeBytesAtEnd;
+    this.#cumulativeLargeBytesAtEnd = cumulativeLargeBytesAtEnd;
+    this.largeValueBytes = largeValueBytes;
   }
 
   static empty(): EtcdHistory {
-    return new EtcdHistory({ chunks: [], lastKeysLookup: null }, 0, 0, 0, 0);
+    return new EtcdHistory({ chunks: [], lastKeysLookup: null }, 0, 0, 0, 0, 0, 0);
   }
 
-  /** The estimated memory of the changes. It is the same on every node. */
+  /** The estimated size of the changes. It is the same on every node. */
   get bytes(): number {
     return this.#cumulativeBytesAtEnd - this.#cumulativeBytesAtStart;
   }
@@ -82,12 +91,15 @@ export class EtcdHistory {
     chunk.versions.push(kv);
     chunk.previousVersions.push(previous);
     const endBytes = this.#cumulativeBytesAtEnd + changeBytes(kv, previous);
+    const largeBytes = largePartBytes(previous?.valueLength ?? 0);
     return new EtcdHistory(
       list,
       this.startPosition,
       this.endPosition + 1,
       this.#cumulativeBytesAtStart,
       endBytes,
+      this.#cumulativeLargeBytesAtEnd + largeBytes,
+      this.largeValueBytes + largeBytes,
     );
   }
 
@@ -99,12 +111,14 @@ export class EtcdHistory {
     const {
       firstPosition: first,
       bytesBefore,
+      largeBytesBefore,
       versions,
       previousVersions,
     } = chunks[0] as ChangeChunk;
-    let bytes = bytesBefore;
+    let [bytes, largeBytes] = [bytesBefore, largeBytesBefore];
     for (let i = 0; i < position - first; i++) {
       bytes += changeBytes(versions[i] as EtcdKeyValue, previousVersions[i] ?? null);
+      largeBytes += largePartBytes(previousVersions[i]?.valueLength ?? 0);
     }
     return new EtcdHistory(
       { chunks, lastKeysLookup: null },
@@ -112,10 +126,12 @@ export class EtcdHistory {
       this.endPosition,
       bytes,
       this.#cumulativeBytesAtEnd,
+      this.#cumulativeLargeBytesAtEnd,
+      this.#cumulativeLargeBytesAtEnd - largeBytes,
     );
   }
 
-  /** Returns the changes with a position in [from, to), which must not start before `start`. */
+  /** Returns the changes with a position in [from, to), which must not start before `startPosition`. */
   slice(from: number, to: number): EtcdChange[] {
     const changes: EtcdChange[] = [];
     const end = Math.min(to, this.endPosition);
@@ -134,7 +150,7 @@ export class EtcdHistory {
     return changes;
   }
 
-  /** Returns the position of the first change at or after `revision`, or `end` if there is none. */
+  /** Returns the position of the first change at or after `revision`, or `endPosition` if there is none. */
   findPosition(revision: number): number {
     if (this.startPosition === this.endPosition) return this.endPosition;
     const nth = this.#findChunk(({ versions }) => (versions[0]?.modRevision ?? 0) < revision);
@@ -167,7 +183,7 @@ export class EtcdHistory {
 
   /**
    * Returns the live keys before the change at `position`, by redoing or undoing at most half a
-   * chunk. `latest` are the live keys at `end`.
+   * chunk. `latest` are the live keys at `endPosition`.
    */
   keysAt(position: number, latest: EtcdKeys): EtcdKeys {
     if (position === this.endPosition) return latest;
@@ -222,6 +238,7 @@ export class EtcdHistory {
       firstPosition: this.endPosition,
       keysBefore,
       bytesBefore,
+      largeBytesBefore: this.#cumulativeLargeBytesAtEnd,
       versions: [],
       previousVersions: [],
     };

@@ -21,6 +21,7 @@ import { AuthorReader } from '../authors.ts';
 import { type EtcdHeader, EtcdIndexReader, readEtcdHeader } from '../etcd/snapshot.ts';
 import { defaultTreeLimits, type TreeState } from '../state.ts';
 import { readFileRecord } from '../storage/file-record.ts';
+import { fileLargePartBytes, isLargeValue, largePartBytes } from '../storage/large-values.ts';
 import type { Namespace } from '../storage/namespace.ts';
 import { NamespaceBuilder } from '../storage/namespace.ts';
 import { packedBytesMax } from '../storage/packed-files.ts';
@@ -37,7 +38,6 @@ import {
   type TreeLimits,
 } from '../types.ts';
 import { etcdIndexUsage, overheadBytes } from '../usage.ts';
-import { isLargeValue } from '../values.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { ChunkWindow } from './chunk-window.ts';
 import { DigestSum, mixEncodedFile, zeroDigest } from './digest.ts';
@@ -76,6 +76,7 @@ type SnapshotHeader = {
     | 'leases'
     | 'leasesDigest'
     | 'fileBytes'
+    | 'largeValueBytes'
     | 'leaseBytes'
     | 'leaseCounts'
     | 'etcd'
@@ -158,6 +159,7 @@ class TreeSnapshotDecoder {
   readonly #filesDigestSum = new DigestSum(zeroDigest);
   #expectedDigest: Uint8Array | null = null;
   #fileBytes = 0;
+  #largeValueBytes = 0;
   #tree: DecodedTree | null = null;
   /** `null` until the first record of the etcd index. */
   #etcdReader: EtcdIndexReader | null = null;
@@ -309,8 +311,10 @@ class TreeSnapshotDecoder {
     const digest = storedDigest ?? mixEncodedFile(path, bodyAt, end, record);
     this.#filesDigestSum.addDigest(digest);
     this.#fileBytes += overheadBytes.file + length + bodyBytes;
-    const mayUnpack = header.etcd !== null || this.#values !== null || bodyBytes > packedBytesMax;
-    const name = mayUnpack ? decodePathBytes(path) : rootPath;
+    const needsName =
+      header.etcd !== null || this.#values !== null || largePartBytes(bodyBytes) > 0;
+    const name = needsName ? decodePathBytes(path) : rootPath;
+    this.#largeValueBytes += fileLargePartBytes(name, bodyBytes);
     // The etcd index refers to its files, and every lookup of a packed file would make a copy.
     const isEtcdFile = header.etcd !== null && isInEtcd(name);
     if (isEtcdFile) this.#etcdFileCount++;
@@ -350,6 +354,7 @@ class TreeSnapshotDecoder {
       etcd,
       filesDigest: this.#filesDigestSum.sum,
       fileBytes: this.#fileBytes,
+      largeValueBytes: this.#largeValueBytes,
       lastEvent: this.#rebuildLastEvent(header, tree.files),
     };
   }

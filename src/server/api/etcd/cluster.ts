@@ -74,11 +74,14 @@ function listEtcdMembers(node: NodeHandle): Member[] {
 
 function listAlarms(context: ServiceContext): AlarmMember[] {
   const status = context.node.status();
-  const limitedBy = getClusterMemory(status)?.limitedBy ?? status.id;
+  const quotaByObstacle = new Map([
+    ['memory-full', getClusterMemory(status)],
+    ['disk-quota-full', status.disk],
+  ]);
   const full = context
     .obstacles()
     .filter(({ blocks }) => blocks === 'new-data')
-    .map(({ name }) => (name === 'memory-full' ? limitedBy : status.id));
+    .map(({ name }) => quotaByObstacle.get(name)?.limitedBy ?? status.id);
   return [...new Set(full)].map((member) => ({ memberId: toEtcdId(member), alarm: 'NOSPACE' }));
 }
 
@@ -101,7 +104,7 @@ function getStatus(context: ServiceContext): StatusResponse {
     storageVersion: etcdApiVersion,
     dbSize: usedBytes,
     dbSizeInUse: usedBytes,
-    dbSizeQuota: status.memory?.quotaBytes ?? 0,
+    dbSizeQuota: (status.disk ?? status.memory)?.quotaBytes ?? 0,
     leader: leader === null ? 0n : toEtcdId(leader),
     raftIndex: status.highestKnownCommit,
     raftTerm: term,

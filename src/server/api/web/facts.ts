@@ -79,6 +79,7 @@ export function toClusterFacts(
     diskFreeBytes: health.diskFreeBytes,
     dataBytes: health.dataBytes,
     memory: status.memory,
+    disk: status.disk,
     backup: toBackupFacts(health, status.hasBackup),
   };
 }

@@ -181,6 +181,7 @@ export type ClusterFacts = {
   readonly diskFreeBytes: number | null;
   readonly dataBytes: number | null;
   readonly memory: { readonly usedBytes: number; readonly quotaBytes: number } | null;
+  readonly disk: { readonly usedBytes: number; readonly quotaBytes: number } | null;
   readonly backup: BackupFacts;
 };
 

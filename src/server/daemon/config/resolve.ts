@@ -20,7 +20,7 @@ export function resolveConfig(
   backupProgram: string,
 ): NodeConfig {
   const values = validate(given, frontEnd);
-  const { advertise, audit = [], listen, quotaBytes, seed = [] } = values;
+  const { advertise, audit = [], diskQuotaBytes, listen, quotaBytes, seed = [] } = values;
   const { flagDefault, default: libraryDefault } = nodeOptions.listen;
   const restoreWaitMs = values['backup.restoreWaitMs'];
   const backup = resolveBackup(values, frontEnd, backupProgram);
@@ -44,6 +44,7 @@ export function resolveConfig(
     dataDirectory: values.data ?? null,
     wal: { readableBytes: values.logKeptBytes ?? nodeOptions.logKeptBytes.default },
     ...(quotaBytes !== undefined && { quotaBytes }),
+    ...(diskQuotaBytes !== undefined && { diskQuotaBytes }),
     minVoters: values.minVoters ?? nodeOptions.minVoters.default,
     clientsPerAddress: values.clientsPerAddress ?? nodeOptions.clientsPerAddress.default,
     secrets: resolveSecrets(values),

@@ -1,16 +1,12 @@
-// The memory quota. Writes are checked before they are proposed and never while they are applied,
+// Enforces the quotas. Writes are checked before they are proposed and never while they are applied,
 // so nodes with different quotas or releases still compute the same state.
 import {
   ClusterError,
-  decodeUtf8,
   fileLeaseWindow,
   formatByteSize,
   limits,
-  listMembers,
-  type NodeId,
   noSession,
 } from '../../../base/index.ts';
-import { nodeFile } from '../../../core/paths/index.ts';
 import {
   type Command,
   commandGrowth,
@@ -18,12 +14,12 @@ import {
   type Operation,
   replyGrowth,
   type TreeState,
-  treeUsage,
 } from '../../../core/tree/index.ts';
 import { decodeEnvelope } from '../../../protocol/index.ts';
 import type { CommonDeps } from '../common.ts';
 import { canGrowTree } from '../refusals.ts';
-import type { MemoryStatus } from '../types.ts';
+import type { QuotaStatus } from '../types.ts';
+import { type ClusterQuota, findClusterQuotas, quotaUsage } from './cluster-quotas.ts';
 
 export type QuotaDeps = Pick<CommonDeps, 'id' | 'memory'> & {
   readonly applier: { readonly state: TreeState };
@@ -40,8 +36,7 @@ const repliesWhenFull = 4;
 
 export class Quota {
   readonly #deps: QuotaDeps;
-  #quotaBytes: number;
-  #limitedBy: NodeId;
+  #quotas: readonly ClusterQuota[] = [];
   /**
    * The lowest usage by leases and sessions since the quota was reached; infinite below the quota.
    */
@@ -49,36 +44,25 @@ export class Quota {
 
   constructor(deps: QuotaDeps) {
     this.#deps = deps;
-    this.#quotaBytes = deps.memory.quotaBytes;
-    this.#limitedBy = deps.id;
     this.refresh();
   }
 
-  status(): MemoryStatus | null {
-    if (!Number.isFinite(this.#quotaBytes)) return null;
-    return {
-      usedBytes: treeUsage(this.#deps.applier.state),
-      quotaBytes: this.#quotaBytes,
-      limitedBy: this.#limitedBy,
-    };
+  get clusterQuotas(): readonly ClusterQuota[] {
+    return this.#quotas;
   }
 
-  /** Every member holds the whole tree, so the smallest quota that a member has published applies. */
+  status(resource: ClusterQuota['resource']): QuotaStatus | null {
+    const quota = this.#findTightest(this.#quotas.filter((one) => one.resource === resource));
+    if (quota === null) return null;
+    const { quotaBytes, limitedBy } = quota;
+    return { usedBytes: quotaUsage(this.#deps.applier.state, quota), quotaBytes, limitedBy };
+  }
+
+  /** Reads the members' quotas again. */
   refresh(): void {
     const { id, memory, applier } = this.#deps;
-    const { membership } = applier.state;
-    this.#quotaBytes = memory.quotaBytes;
-    this.#limitedBy = id;
-    for (const member of listMembers(membership)) {
-      const bytes = member === id ? memory.quotaBytes : readPublishedQuota(applier.state, member);
-      // Break ties by id, so that all nodes name the same member when several have the smallest
-      // quota.
-      if (bytes > this.#quotaBytes || (bytes === this.#quotaBytes && member > this.#limitedBy))
-        continue;
-      this.#quotaBytes = bytes;
-      this.#limitedBy = member;
-    }
-    this.#updateLeaseBytesWhenFull();
+    this.#quotas = findClusterQuotas(applier.state, id, memory);
+    this.#updateLeaseBytesWhenFull(this.#findTightest());
   }
 
   /**
@@ -89,15 +73,16 @@ export class Quota {
    */
   admit(command: Command, inSession: InSession, reserved: number): Admission {
     const { state } = this.#deps.applier;
-    const quota = this.#quotaBytes;
-    const used = treeUsage(state);
-    const margin = this.#marginBytes;
+    const quota = this.#findTightest();
+    if (quota === null) return 0;
+    const used = quotaUsage(state, quota);
+    const margin = marginBytes(quota);
     const growth = commandGrowth(state, command);
-    const limit = growth > 0 ? this.#limitFor(command) : quota;
+    const limit = growth > 0 ? this.#limitFor(quota, command) : quota.quotaBytes;
     if (growth > 0 && (used >= limit || used + growth > limit + margin))
       return this.createExceededError();
     const retained = inSession.session === noSession ? 0 : replyGrowth(state, command);
-    this.#updateLeaseBytesWhenFull();
+    this.#updateLeaseBytesWhenFull(quota);
     const isSessionBudgetSpent = state.leaseBytes >= this.#leaseBytesWhenFull + margin;
     if (isSessionBudgetSpent && (retained > 0 || growsSession(command, inSession))) {
       return sessionsFull();
@@ -114,24 +99,40 @@ export class Quota {
    */
   rejectsForwarded(commands: readonly Uint8Array[]): boolean {
     const { state } = this.#deps.applier;
-    const used = treeUsage(state);
-    if (used < this.#quotaBytes) return false;
+    const quota = this.#findTightest();
+    if (quota === null || freeBytes(state, quota) > 0) return false;
+    const used = quotaUsage(state, quota);
     return commands.some((bytes) => {
       const { command } = decodeEnvelope(bytes);
-      return commandGrowth(state, command) > 0 && used >= this.#limitFor(command);
+      return commandGrowth(state, command) > 0 && used >= this.#limitFor(quota, command);
     });
   }
 
   createExceededError(): ClusterError {
     const { state } = this.#deps.applier;
-    const address = state.membership.addresses.get(this.#limitedBy) ?? this.#limitedBy;
-    const figures = Number.isFinite(this.#quotaBytes)
-      ? `the data uses ${formatByteSize(treeUsage(state))} and the node at ${address} allows ${formatByteSize(this.#quotaBytes)}`
-      : 'the leader rejected the write';
+    const quota = this.#findTightest();
+    const figures =
+      quota === null
+        ? 'the leader rejected the write'
+        : `the data uses ${formatByteSize(quotaUsage(state, quota))} and the node at ${state.membership.addresses.get(quota.limitedBy) ?? quota.limitedBy} allows ${formatByteSize(quota.quotaBytes)}`;
+    const resource = quota?.resource ?? 'memory';
+    const remedy =
+      resource === 'disk' ? 'a larger --disk-quota' : 'more memory or a larger --quota';
     return new ClusterError(
       'ERR_QUOTA_EXCEEDED',
-      `memory quota exceeded: ${figures}; delete files, or restart each node with more memory or a larger --quota`,
+      `${resource} quota exceeded: ${figures}; delete files, or restart each node with ${remedy}`,
     );
+  }
+
+  /** Returns the quota with the least free space. */
+  #findTightest(quotas = this.#quotas): ClusterQuota | null {
+    const { state } = this.#deps.applier;
+    let tightest: ClusterQuota | null = null;
+    for (const quota of quotas) {
+      if (tightest === null || freeBytes(state, quota) < freeBytes(state, tightest))
+        tightest = quota;
+    }
+    return tightest;
   }
 
   /**
@@ -139,29 +140,31 @@ export class Quota {
    * sessions to delete files, so sessions get a reserve above that amount, even if leases filled
    * the quota.
    */
-  #updateLeaseBytesWhenFull(): void {
+  #updateLeaseBytesWhenFull(quota: ClusterQuota | null): void {
     const { state } = this.#deps.applier;
     this.#leaseBytesWhenFull =
-      treeUsage(state) < this.#quotaBytes
+      quota === null || freeBytes(state, quota) > 0
         ? Number.POSITIVE_INFINITY
         : Math.min(this.#leaseBytesWhenFull, state.leaseBytes);
   }
 
-  /** The last write may cross the quota by this much, and each node has at most this much in flight. */
-  get #marginBytes(): number {
-    return Math.max(2 * limits.valueBytesMax, this.#quotaBytes / 16);
-  }
-
   /**
-   * Returns the memory limit for `command`. Updates of a registered service instance get extra
+   * Returns the limit for `command`. Updates of a registered service instance get extra
    * room: reporting `failing` or `draining` enlarges its file, and if that write failed, gateways
    * would keep using the instance.
    */
-  #limitFor(command: Command): number {
+  #limitFor(quota: ClusterQuota, command: Command): number {
     const isReport = updatesInstance(this.#deps.applier.state, command);
-    return isReport ? this.#quotaBytes + 2 * this.#marginBytes : this.#quotaBytes;
+    return quota.quotaBytes + (isReport ? 2 * marginBytes(quota) : 0);
   }
 }
+
+const freeBytes = (state: TreeState, quota: ClusterQuota): number =>
+  quota.quotaBytes - quotaUsage(state, quota);
+
+/** The last write may cross the quota by this much, and each node has at most this much in flight. */
+const marginBytes = ({ quotaBytes }: ClusterQuota): number =>
+  Math.max(2 * limits.valueBytesMax, quotaBytes / 16);
 
 function updatesInstance(state: TreeState, command: Command | Operation): boolean {
   if (command.kind === 'transaction') {
@@ -180,21 +183,11 @@ function updatesInstance(state: TreeState, command: Command | Operation): boolea
 export const mayGrow = (command: Command): boolean =>
   canGrowTree(command) || (command.kind === 'grant' && command.window === fileLeaseWindow);
 
-/**
- * Returns the quota that a node published in its `quota` file. Operators can overwrite the file; a
- * malformed value is ignored until the node publishes it again.
- */
-export function readPublishedQuota({ files }: TreeState, member: NodeId): number {
-  const body = files.get(nodeFile(member, 'quota'))?.body;
-  const text = body === undefined || body.length > 15 ? '' : decodeUtf8(body);
-  return /^[1-9][0-9]*$/.test(text) ? Number(text) : Number.POSITIVE_INFINITY;
-}
-
 const growsSession = (command: Command, { session, seq, ackedBelow }: InSession): boolean =>
   command.kind === 'grant' || (session !== noSession && seq - ackedBelow >= repliesWhenFull);
 
 const sessionsFull = (): ClusterError =>
   new ClusterError(
     'ERR_OVERLOADED',
-    'The memory quota is reached and sessions have used up their reserve; close idle clients, or delete files over HTTP, which needs no session',
+    'The quota is reached and sessions have used up their reserve; close idle clients, or delete files over HTTP, which needs no session',
   );

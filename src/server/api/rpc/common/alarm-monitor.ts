@@ -1,13 +1,11 @@
-import { anyIndex, formatByteSize, limits } from '../../../../base/index.ts';
+import { anyIndex, limits } from '../../../../base/index.ts';
 import { type Alarm, clusterAlarmNames } from '../../../../core/health/index.ts';
 import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
 import { capacityAlarmNames, checkCapacities } from './capacity-alarms.ts';
 import { evaluateClusterHealth, getPeerError } from './health.ts';
-import { isMemoryFull } from './obstacles.ts';
+import { checkQuotas, quotaAlarmNames } from './quota-alarms.ts';
 import { ServiceFileCounter } from './service-file-counter.ts';
-
-const memoryAlarmNames = ['memory-full', 'memory-low', 'memory-too-small'] as const;
 
 /** An alarm that is raised only after its condition has held for `waitMaxMs`. */
 type AlarmCondition = Alarm & { readonly raiseAfterMs: number };
@@ -18,7 +16,7 @@ type AlarmCondition = Alarm & { readonly raiseAfterMs: number };
  */
 export const nodeAlarmNames = [
   ...clusterAlarmNames,
-  ...memoryAlarmNames,
+  ...quotaAlarmNames,
   ...capacityAlarmNames,
   'condemned',
   'disk-full',
@@ -81,7 +79,7 @@ export class AlarmMonitor {
     const status = node.status();
     const state = node.view();
     const limitAlarms = [
-      ...memoryAlarms(status),
+      ...checkQuotas(status),
       ...checkCapacities(state, host, this.#serviceFileCounter.continueCounting(state)),
     ];
     const conditions = [
@@ -258,45 +256,4 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
         )
       : []),
   ];
-}
-
-const enlarge =
-  'restart this node with more memory (`NODE_OPTIONS=--max-old-space-size=MIB`) or a larger --quota';
-
-/**
- * Returns the memory alarms. Their `cause` texts omit the current usage, because every change of
- * that text is logged.
- */
-function memoryAlarms({ isSnapshotTooLarge, membership, memory, replica }: NodeStatus): Alarm[] {
-  const alarm = (name: (typeof memoryAlarmNames)[number], cause: string, next: string): Alarm[] => [
-    { name, cause, next },
-  ];
-  const tooSmall = (cause: string) =>
-    alarm('memory-too-small', cause, `${enlarge}, or delete files`);
-  if (isSnapshotTooLarge) {
-    return tooSmall('this node cannot catch up: the snapshot does not fit into its memory');
-  }
-  if (memory === null) return [];
-  const percent = (100 * memory.usedBytes) / memory.quotaBytes;
-  if (percent < limits.capacityAlarmPercent) return [];
-  const size = formatByteSize(memory.quotaBytes);
-  const over = `the data uses over ${limits.capacityAlarmPercent} % of`;
-  if (replica !== null) {
-    return percent >= 100
-      ? tooSmall(
-          `this replica has stopped reading the log: the data exceeds the ${size} that it can hold`,
-        )
-      : alarm(
-          'memory-low',
-          `${over} the ${size} that this replica can hold`,
-          `${enlarge}, or delete files`,
-        );
-  }
-  const address = membership.addresses.get(memory.limitedBy) ?? memory.limitedBy;
-  const quota = `the memory quota of ${size}, set by the node at ${address}`;
-  const next =
-    'find what uses the memory: `doozer du /`; delete files: `doozer del -recursive PATH`; or restart each node with more memory or a larger --quota (docs/operations/memory.md)';
-  return isMemoryFull(memory)
-    ? alarm('memory-full', `the data has reached ${quota}: writes that add data are rejected`, next)
-    : alarm('memory-low', `${over} ${quota}`, next);
 }

@@ -65,6 +65,8 @@ export function getNodeHealth(
     replicas: [...replicas.values()].slice(0, limits.replicasShownMax),
     oldSecrets: null,
     memory: status.memory,
+    disk: status.disk,
+    etcdHistoryCutoffMs: status.etcdHistoryCutoffMs,
     etcd: etcd && {
       revision: etcd.revision,
       compactRevision: etcd.compactRevision,

@@ -4,8 +4,11 @@ import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
 import { fullThresholdPercent } from './capacity-alarms.ts';
 
 /** Returns true if the data has reached the quota, so that writes that add data are rejected. */
-export const isMemoryFull = (memory: NonNullable<NodeStatus['memory']>): boolean =>
-  100 * memory.usedBytes >= fullThresholdPercent * memory.quotaBytes;
+export const isQuotaReached = ({
+  usedBytes,
+  quotaBytes,
+}: NonNullable<NodeStatus['memory']>): boolean =>
+  100 * usedBytes >= fullThresholdPercent * quotaBytes;
 
 /** Returns the memory quota that limits the writes of this node's clients. */
 export const getClusterMemory = ({ memory, replica }: NodeStatus): NodeStatus['memory'] =>
@@ -32,6 +35,7 @@ export function listObstacles(
     isImporting: (node.view().etcd?.importId ?? 0) !== 0,
     isEtcdStarting,
     isDiskFull: status.isDiskFull,
-    isQuotaFull: memory !== null && isMemoryFull(memory),
+    isDiskQuotaFull: status.disk !== null && isQuotaReached(status.disk),
+    isQuotaFull: memory !== null && isQuotaReached(memory),
   });
 }

@@ -50,6 +50,11 @@ const explanations = [
     'The memory quota of this member, in bytes. The smallest quota of all members applies to the cluster.',
   ],
   [
+    /^\/ctl\/node\/[^/]+\/disk-quota$/,
+    'its disk quota',
+    'The disk quota of this member, in bytes. The smallest quota of all members applies to the cluster.',
+  ],
+  [
     /^\/ctl\/node\/[^/]+\/version$/,
     'its doozerd version',
     'The version of doozerd that this member runs.',

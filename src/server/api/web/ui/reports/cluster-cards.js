@@ -70,20 +70,22 @@ export function renderBackup({ backup }) {
     </section>`;
 }
 
+/** @param {string} resource @param {NonNullable<ClusterFacts['memory']>} quota */
+function renderQuota(resource, { usedBytes, quotaBytes }) {
+  const share = usedBytes / quotaBytes;
+  return html`
+    <p>The data uses <b>${formatSize(usedBytes)}</b> of the ${resource} quota of ${formatSize(quotaBytes)} (${Math.floor(share * 100)}%).
+      ${' '}${share >= 0.8 && renderStatus(share >= 1 ? 'full' : 'nearly full', share >= 1 ? 'bad' : 'warn')}</p>
+    <div class="meter" aria-hidden="true"><div style=${{ width: `${Math.min(1, share) * 100}%` }}></div></div>`;
+}
+
 /** @param {ClusterFacts} cluster @param {number} files */
-export function renderMemory({ memory, dataBytes, diskFreeBytes }, files) {
-  const share = memory === null ? 0 : memory.usedBytes / memory.quotaBytes;
+export function renderMemory({ memory, disk, dataBytes, diskFreeBytes }, files) {
   return html`
     <section class="memory" aria-label="Memory and disk">
       <h2>Memory and disk</h2>
-      ${
-        memory === null
-          ? html`<p>No memory quota is in effect.</p>`
-          : html`
-            <p>The data uses <b>${formatSize(memory.usedBytes)}</b> of the memory quota of ${formatSize(memory.quotaBytes)} (${Math.floor(share * 100)}%).
-              ${' '}${share >= 0.8 && renderStatus(share >= 1 ? 'full' : 'nearly full', share >= 1 ? 'bad' : 'warn')}</p>
-            <div class="meter" aria-hidden="true"><div style=${{ width: `${Math.min(1, share) * 100}%` }}></div></div>`
-      }
+      ${memory === null ? html`<p>No memory quota is in effect.</p>` : renderQuota('memory', memory)}
+      ${disk && renderQuota('disk', disk)}
       ${renderFacts([
         ['files', formatNumber(files)],
         dataBytes !== null && ['data directory', formatSize(dataBytes)],

@@ -1,0 +1,79 @@
+import { limits } from '../../../base/index.ts';
+import { diskValuesVersion, type TreeState } from '../../../core/tree/index.ts';
+import type { CommonDeps } from '../common.ts';
+import { historyFullness } from './cluster-quotas.ts';
+import type { Quota } from './quota.ts';
+
+type HistoryCompactorDeps = Pick<CommonDeps, 'owner' | 'raft'> & {
+  readonly applier: { readonly state: TreeState };
+  readonly diskSpace: { readonly isFull: boolean };
+  readonly quota: Pick<Quota, 'clusterQuotas'>;
+};
+
+/** A compaction leaves this fraction of the limit, so that compactions are rare. */
+const retainedFraction = 7 / 8;
+/** A history that was compacted to its limit is at least this full. */
+const limitedFractionMin = 3 / 4;
+/** The oldest changes that are searched for a timestamp. Deletes have none. */
+const datedChangesMax = 64;
+
+/**
+ * Compacts the etcd history on the leader when it outgrows a quota or the disk. `apply` enforces only
+ * the replicated limit, because it must not depend on the size of a node.
+ */
+export class HistoryCompactor {
+  readonly #deps: HistoryCompactorDeps;
+  #isProposing = false;
+
+  constructor(deps: HistoryCompactorDeps) {
+    this.#deps = deps;
+  }
+
+  compactIfNeeded(): void {
+    const { applier, owner, raft } = this.#deps;
+    const { etcd } = applier.state;
+    if (etcd === null || this.#isProposing || raft.role !== 'leader') return;
+    const fullness = this.#measureFullness();
+    if (fullness <= 1) return;
+    const { history } = etcd;
+    // Changes differ in size, so drop at most a quarter of them, and then measure again.
+    const fraction = Math.min(1 / 4, 1 - retainedFraction / fullness);
+    const position =
+      history.startPosition + Math.floor(fraction * (history.endPosition - history.startPosition));
+    const [lastDropped] = history.slice(position, position + 1);
+    const revision = Math.min((lastDropped?.kv.modRevision ?? 0) + 1, etcd.revision);
+    if (revision <= etcd.compactRevision) return;
+    const onEnded = (): void => {
+      this.#isProposing = false;
+    };
+    this.#isProposing = true;
+    owner.propose(
+      { kind: 'etcd', action: { kind: 'compact', revision } },
+      { onApplied: onEnded, onFailed: onEnded },
+    );
+  }
+
+  /** Returns the Unix time of the oldest change if a limit has cut the history, and otherwise `null`. */
+  findCutoffMs(): number | null {
+    const { etcd } = this.#deps.applier.state;
+    if (etcd === null || etcd.compactRevision === 0) return null;
+    const { history, historyBytesMax } = etcd;
+    if (Math.max(this.#measureFullness(), history.bytes / historyBytesMax) < limitedFractionMin)
+      return null;
+    for (let at = history.startPosition; at < history.startPosition + datedChangesMax; at++) {
+      const wallSeconds = history.slice(at, at + 1)[0]?.kv.file?.wallSeconds ?? 0;
+      if (wallSeconds > 0) return wallSeconds * 1000;
+    }
+    return null;
+  }
+
+  #measureFullness(): number {
+    const { applier, diskSpace, quota } = this.#deps;
+    const { state } = applier;
+    if (state.etcd === null || state.behaviourVersion < diskValuesVersion) return 0;
+    const onFullDisk = diskSpace.isFull
+      ? state.etcd.history.bytes / limits.etcdHistoryBytesOnFullDisk
+      : 0;
+    return Math.max(onFullDisk, historyFullness(state, quota.clusterQuotas));
+  }
+}
