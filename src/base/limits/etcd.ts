@@ -13,11 +13,18 @@ export const etcdLimits = {
    */
   http2HeaderBytesMax: 16 * kib,
   /**
-   * The flow-control windows for HTTP/2 requests. The first is also the most that a client can send
-   * to a paused stream.
+   * The flow-control windows for HTTP/2 requests: the bytes that a client may send before the node
+   * has reserved memory for them. Both grow by the size of each message that is admitted.
    */
-  http2StreamWindowBytes: mib,
-  http2ConnectionWindowBytes: 16 * mib,
+  http2StreamWindowBytes: 32 * kib,
+  http2ConnectionWindowBytes: 512 * kib,
+  /** The window of new streams while more than `lightClientBytes` of their connection's input wait. */
+  http2ThrottledWindowBytes: 512,
+  /**
+   * gRPC calls that wait for admission may hold this multiple of the memory for input. Further ones
+   * fail with `too many requests`.
+   */
+  etcdInputOverdraftFactor: 2,
   /** Unsent bytes on one HTTP/2 stream at which its producer is asked to wait. */
   http2StreamUnsentBytes: 256 * kib,
   /**
@@ -51,18 +58,17 @@ export const etcdLimits = {
   etcdSnapshotsMax: 4,
   /** A `Snapshot` call fails if its client reads nothing for this long. */
   etcdSnapshotStallMs: 60_000,
+  /** One response of the etcd API, as in etcd. A larger read is rejected, and must use pages. */
+  etcdResponseBytesMax: 2048 * mib - 1,
+  /** A larger response is loaded and encoded in parts of about this size, as its client reads them. */
+  etcdResponsePartBytes: 256 * kib,
+  /** The same threshold for the messages of a stream, which JSON clients expect in one chunk. */
+  etcdWholeStreamMessageBytesMax: 4 * mib,
   /**
-   * The keys and values in one response of the etcd API, which is held in memory until it is sent.
-   * A larger read is rejected, and must use pages.
+   * How long a response that its client does not read keeps replaced values on disk. After that, it
+   * fails if one of them is gone.
    */
-  etcdResponseBytesMax: 256 * mib,
-  /** Reads of many etcd keys that one node computes and encodes at once. Further ones wait. */
-  etcdLongReadsMax: 2,
-  /**
-   * Large etcd responses wait while the node has too many unsent bytes. If these do not decrease for
-   * this long, the etcd connection with the most is closed.
-   */
-  etcdBacklogStallMs: 5000,
+  etcdUnreadHoldMs: 600_000,
   /** etcd streams with the header `hasleader` are closed when the node has no leader for this long. */
   etcdLeaderlessMs: 3000,
   /** The interval of progress notifications for an idle etcd watch that asks for them. */

@@ -18,9 +18,16 @@ export { isFromEarlierEpoch, keysInNextEpoch, withoutSessions } from './earlier-
 export type { EtcdChange } from './etcd/history.ts';
 export { importedRevisionMax } from './etcd/import.ts';
 export type { EtcdKeyValue } from './etcd/key-value.ts';
-export { checkEtcdRevision, etcdChangesAt, readEtcdKey, scanEtcdRange } from './etcd/ranges.ts';
+export { scanEtcdDecision } from './etcd/plan.ts';
+export {
+  checkEtcdRevision,
+  countHeldEtcdKeys,
+  etcdChangesAt,
+  readEtcdKey,
+  scanEtcdRange,
+} from './etcd/ranges.ts';
 export type { EtcdRangeResult, EtcdResult, EtcdTxnResult } from './etcd/result-types.ts';
-export { decideEtcdTxn, scanEtcdResults } from './etcd/results.ts';
+export { scanEtcdResults } from './etcd/results.ts';
 export { checkEtcdTxn, emptyEtcdOperation, isReadOnlyEtcdTxn } from './etcd/shape.ts';
 export { scanSort } from './etcd/sort.ts';
 export type { EtcdState } from './etcd/state.ts';
@@ -41,6 +48,7 @@ export type {
   EtcdTxn,
 } from './etcd/types.ts';
 export { etcdLimitReasons } from './etcd/types.ts';
+export type { ValueBatch, ValueScan } from './etcd/value-scans.ts';
 export { checkTree, checkTreeStep } from './invariants.ts';
 export {
   extractKeySpaces,

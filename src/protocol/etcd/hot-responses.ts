@@ -2,6 +2,7 @@
 // measurements). A property test compares them with the library.
 import { noBytes, utf8 } from '../../base/index.ts';
 import * as messages from './messages.ts';
+import { eventBytes, keyValueBytesMax, overheadBytesMax } from './response-size.ts';
 import { ReverseWriter } from './reverse-writer.ts';
 import type { MessageType } from './schema.ts';
 import type * as etcd from './types.ts';
@@ -10,12 +11,6 @@ type Maybe<T> = etcd.Init<T> | null | undefined;
 type List<T> = etcd.Init<readonly T[]> | undefined;
 
 const to = new ReverseWriter();
-
-/** Bounds a key-value pair or a response, apart from its keys, values, text and lists. */
-const overheadBytesMax = 96;
-
-const keyValueBytesMax = (kv: Maybe<etcd.KeyValue>): number =>
-  kv ? overheadBytesMax + (kv.key?.length ?? 0) + (kv.value?.length ?? 0) : 0;
 
 function keyValuesBytesMax(kvs: List<etcd.KeyValue> = []): number {
   let bytes = 0;
@@ -33,10 +28,6 @@ function txnBytesMax({ responses = [] }: etcd.Init<etcd.TxnResponse>): number {
   }
   return bytes;
 }
-
-/** Returns an upper bound, within 200 bytes, on the size of `event` in a watch response. */
-export const eventBytes = (event: etcd.Init<etcd.WatchEvent>): number =>
-  8 + keyValueBytesMax(event.kv) + keyValueBytesMax(event.prevKv);
 
 function watchBytesMax({ events = [], cancelReason = '' }: etcd.Init<etcd.WatchResponse>): number {
   let bytes = 3 * cancelReason.length;

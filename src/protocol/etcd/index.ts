@@ -4,15 +4,17 @@
 // `protocol` does not re-export this directory, so that a node without `--etcd` never loads it.
 export type { EtcdError } from './errors.ts';
 export { etcdErrors, grpcCodes, MessageError, toHttpStatus } from './errors.ts';
-export { encodeWatchParts, eventBytes } from './hot-responses.ts';
+export { encodeWatchParts } from './hot-responses.ts';
 export { decodeJson } from './json-decoder.ts';
 export { encodeJson, encodeJsonError, encodeJsonStreamError } from './json-encoder.ts';
 export { JsonSplitter } from './json-splitter.ts';
-export { scanJsonParts, scanProtobufParts } from './large-responses.ts';
+export type { ResponsePart } from './large-responses.ts';
+export { splitJson, splitProtobuf } from './large-responses.ts';
 export type { Method, MethodName, RequestOf, ResponseOf } from './methods.ts';
 export { findJsonMethod, findMethod, methods } from './methods.ts';
 export { decodeProtobuf } from './protobuf-decoder.ts';
 export { encodeProtobuf } from './protobuf-encoder.ts';
+export { eventBytes, ResponseContents } from './response-size.ts';
 export type { MessageType } from './schema.ts';
 export type { RandomAccessFile } from './snapshot/bolt-reader.ts';
 export { SnapshotFileError } from './snapshot/bolt-reader.ts';

@@ -1,94 +1,214 @@
-// Encodes a response with many keys or events in steps, so that it does not hold the event loop.
+// Splits a large response into parts, each of which is encoded only when it can be sent.
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
-import { utf8 } from '../../base/index.ts';
-import type { Scan } from '../../core/tree/index.ts';
+import { concatBytes, limits, must, utf8 } from '../../base/index.ts';
+import type { File, Scan } from '../../core/tree/index.ts';
 import { type Fields, isAbsent } from './fields.ts';
 import { encodeJson } from './json-encoder.ts';
 import { keyValue, watchEvent } from './messages.ts';
 import { encodeProtobuf } from './protobuf-encoder.ts';
+import {
+  delimitedBytes,
+  eventBytes,
+  keyValueBytesMax,
+  keyValueFieldBytes,
+  overheadBytesMax,
+  ResponseContents,
+  type ResponseKeyValue,
+} from './response-size.ts';
 import type { Field, MessageType } from './schema.ts';
-import type { Init, KeyValue, WatchEvent } from './types.ts';
+import type { Init, WatchEvent } from './types.ts';
 
-const batchBytesMax = 128 * 1024;
-/** Encoding a key's numbers takes about as long as copying this many bytes. */
-const keyOverheadBytes = 256;
-const batchCost = 256;
+/** The concatenation of all parts is the message. */
+export type ResponsePart = {
+  /** The approximate size of the encoding. */
+  readonly bytes: number;
+  /** The files that must be loaded during `encode`. */
+  readonly files: readonly File[];
+  readonly encode: () => Uint8Array;
+};
 
-/** Returns the parts of the protobuf encoding. Their concatenation is the message. */
-export function* scanProtobufParts(type: MessageType, message: unknown): Scan<Uint8Array[]> {
-  const { scalars, nested } = splitFields(type, message as Fields);
-  const parts = [encodeProtobuf(type, scalars)];
-  for (const [field, items] of nested) {
-    if (isBatched(field)) {
-      for (const batch of toBatches(field, items)) {
-        parts.push(encodeProtobuf(type, { [field.name]: batch }));
-        yield batchCost;
-      }
-      continue;
-    }
-    for (const item of items) {
-      const inner = yield* scanProtobufParts(field.type(), item);
-      const length = inner.reduce((sum, part) => sum + part.length, 0);
-      const prefix = new BinaryWriter().tag(field.number, WireType.LengthDelimited).uint32(length);
-      parts.push(prefix.finish(), ...inner);
-      yield 1;
-    }
-  }
-  return parts;
+/** Returns the length of the protobuf encoding, and its parts. Reads no values. */
+export function* splitProtobuf(
+  type: MessageType,
+  message: unknown,
+): Scan<{ readonly length: number; readonly parts: Iterable<ResponsePart> }> {
+  const lengths = new Map<unknown, number>();
+  const length = yield* scanLength(type, message, lengths);
+  return { length, parts: mergeSmallParts(protobufParts(type, message, lengths)) };
 }
 
 /** Returns the parts of the JSON encoding, in UTF-8. */
-export function* scanJsonParts(type: MessageType, message: unknown): Scan<Uint8Array[]> {
-  const { scalars, nested } = splitFields(type, message as Fields);
-  const opening = encodeJson(type, scalars).slice(0, -1);
-  const parts = [utf8(opening)];
-  for (const [field, items] of nested) {
-    const comma = parts.length === 1 && opening === '{' ? '' : ',';
-    parts.push(utf8(`${comma}"${field.protoName}":${field.isRepeated ? '[' : ''}`));
-    const start = parts.length;
-    const inBatches = isBatched(field);
-    for (const item of inBatches ? toBatches(field, items) : items) {
-      if (parts.length > start) parts.push(utf8(','));
-      if (inBatches) parts.push(utf8(encodeJsonItems(field.type(), item as Fields[])));
-      else parts.push(...(yield* scanJsonParts(field.type(), item)));
-      yield inBatches ? batchCost : 1;
+export function* splitJson(type: MessageType, message: unknown): Scan<Iterable<ResponsePart>> {
+  yield 1;
+  return mergeSmallParts(jsonParts(type, message));
+}
+
+/** Returns the length of `message`, and records it and those of its nested messages. */
+function* scanLength(
+  type: MessageType,
+  message: unknown,
+  lengths: Map<unknown, number>,
+): Scan<number> {
+  const { small, large } = splitFields(type, message);
+  let length = encodeProtobuf(type, small).length;
+  for (const [field, items] of large) {
+    if (isNested(field)) {
+      for (const item of items)
+        length += delimitedBytes(yield* scanLength(field.type(), item, lengths));
+      continue;
     }
-    if (field.isRepeated) parts.push(utf8(']'));
+    for (const batch of toBatches(field, items)) {
+      length += measureBatch(type, field, batch);
+      yield 1 + (batch.length >>> 3);
+    }
   }
-  parts.push(utf8('}'));
-  return parts;
+  lengths.set(message, length);
+  yield 1;
+  return length;
 }
 
-const encodeJsonItems = (type: MessageType, items: readonly Fields[]): string =>
-  items.map((item) => encodeJson(type, item)).join(',');
+function measureBatch(type: MessageType, field: Field, batch: readonly unknown[]): number {
+  let length = 0;
+  if (contains(field, keyValue)) {
+    for (const kv of batch as ResponseKeyValue[]) length += keyValueFieldBytes(kv);
+  } else if (contains(field, watchEvent)) {
+    for (const event of batch as Init<WatchEvent>[]) {
+      const typeBytes = event.type === 'DELETE' ? 2 : 0;
+      length += delimitedBytes(
+        typeBytes + keyValueFieldBytes(event.kv) + keyValueFieldBytes(event.prevKv),
+      );
+    }
+  } else {
+    length = encodeProtobuf(type, toMessage(field, batch)).length;
+  }
+  return length;
+}
 
-/** Separates the fields that contain messages from the others. */
-function splitFields(type: MessageType, message: Fields) {
-  const scalars: Fields = {};
-  const nested: [Field, readonly unknown[]][] = [];
+function* protobufParts(
+  type: MessageType,
+  message: unknown,
+  lengths: ReadonlyMap<unknown, number>,
+): Generator<ResponsePart> {
+  const { small, large } = splitFields(type, message);
+  yield createPart(small, () => encodeProtobuf(type, small));
+  for (const [field, items] of large) {
+    if (isNested(field)) {
+      for (const item of items) {
+        const length = must(lengths.get(item), 'every nested message must have been measured');
+        yield createPart({}, () =>
+          new BinaryWriter().tag(field.number, WireType.LengthDelimited).uint32(length).finish(),
+        );
+        yield* protobufParts(field.type(), item, lengths);
+      }
+      continue;
+    }
+    for (const batch of toBatches(field, items)) {
+      const partial = toMessage(field, batch);
+      yield createPart(partial, () => encodeProtobuf(type, partial));
+    }
+  }
+}
+
+function* jsonParts(type: MessageType, message: unknown): Generator<ResponsePart> {
+  const { small, large } = splitFields(type, message);
+  const opening = encodeJson(type, small).slice(0, -1);
+  yield createTextPart(opening);
+  for (const [i, [field, items]] of large.entries()) {
+    if (i > 0 || opening !== '{') yield createTextPart(',');
+    yield* jsonFieldParts(type, field, items);
+  }
+  yield createTextPart('}');
+}
+
+function* jsonFieldParts(
+  type: MessageType,
+  field: Field,
+  items: readonly unknown[],
+): Generator<ResponsePart> {
+  const opening = `"${field.protoName}":${field.isRepeated ? '[' : ''}`;
+  const closing = field.isRepeated ? ']' : '';
+  let separator = opening;
+  for (const item of isNested(field) ? items : toBatches(field, items)) {
+    yield createTextPart(separator);
+    separator = ',';
+    if (isNested(field)) {
+      yield* jsonParts(field.type(), item);
+      continue;
+    }
+    const partial = toMessage(field, item as unknown[]);
+    yield createPart(partial, () =>
+      utf8(encodeJson(type, partial).slice(1 + opening.length, -1 - closing.length)),
+    );
+  }
+  yield createTextPart(closing);
+}
+
+function createPart(message: Fields, encode: () => Uint8Array): ResponsePart {
+  const { bytes, files } = new ResponseContents().add(message);
+  return { bytes, files, encode };
+}
+
+const createTextPart = (text: string): ResponsePart => createPart({}, () => utf8(text));
+
+/** Bounds the memory of a merged part that waits to be sent. */
+const mergedPartsMax = 64;
+
+/** Lets the many small results of a transaction share their reads from disk and their writes. */
+function* mergeSmallParts(parts: Iterable<ResponsePart>): Generator<ResponsePart> {
+  let group: ResponsePart[] = [];
+  let bytes = 0;
+  for (const part of parts) {
+    group.push(part);
+    bytes += part.bytes;
+    if (bytes < limits.etcdResponsePartBytes && group.length < mergedPartsMax) continue;
+    yield group.length === 1 ? part : mergeParts(group, bytes);
+    [group, bytes] = [[], 0];
+  }
+  if (group.length > 0) yield mergeParts(group, bytes);
+}
+
+const mergeParts = (parts: readonly ResponsePart[], bytes: number): ResponsePart => ({
+  bytes,
+  files: parts.flatMap(({ files }) => files),
+  encode: () => concatBytes(parts.map(({ encode }) => encode())),
+});
+
+/** Separates the lists, and the messages other than the header, from the remaining fields. */
+function splitFields(type: MessageType, message: unknown) {
+  const small: Fields = {};
+  const large: [Field, readonly unknown[]][] = [];
   for (const field of type.fields) {
-    const value = message[field.name];
+    const value = (message as Fields)[field.name];
     if (isAbsent(field, value)) continue;
-    if (field.kind !== 'message') scalars[field.name] = value;
-    else nested.push([field, field.isRepeated ? (value as unknown[]) : [value]]);
+    if (field.isRepeated) large.push([field, value as unknown[]]);
+    else if (field.kind === 'message' && field.name !== 'header') large.push([field, [value]]);
+    else small[field.name] = value;
   }
-  return { scalars, nested };
+  return { small, large };
 }
 
-const isBatched = (field: Field): boolean =>
-  field.isRepeated && (field.type() === keyValue || field.type() === watchEvent);
+const contains = (field: Field, type: MessageType): boolean =>
+  field.kind === 'message' && field.type() === type;
 
-const weighKey = (kv: Init<KeyValue> | null | undefined): number =>
-  kv ? keyOverheadBytes + (kv.key?.length ?? 0) + (kv.value?.length ?? 0) : 0;
+/** Returns true for the results of a transaction, each of which may need splitting itself. */
+const isNested = (field: Field): boolean => field.name === 'responses' || field.isOneof;
 
-const weighEvent = ({ kv, prevKv }: Init<WatchEvent>): number => weighKey(kv) + weighKey(prevKv);
+const toMessage = (field: Field, batch: readonly unknown[]): Fields => ({
+  [field.name]: field.isRepeated ? batch : batch[0],
+});
+
+function chooseWeight(field: Field): (item: never) => number {
+  if (contains(field, keyValue)) return keyValueBytesMax;
+  if (contains(field, watchEvent)) return eventBytes;
+  return (item: unknown) => overheadBytesMax + (typeof item === 'string' ? item.length : 0);
+}
 
 function* toBatches(field: Field, items: readonly unknown[]): Generator<readonly unknown[]> {
-  const weigh = field.type() === keyValue ? weighKey : weighEvent;
+  const weigh = chooseWeight(field);
   let [start, bytes] = [0, 0];
   for (let i = 0; i < items.length; i++) {
     bytes += weigh(items[i] as never);
-    if (bytes < batchBytesMax && i < items.length - 1) continue;
+    if (bytes < limits.etcdResponsePartBytes && i < items.length - 1) continue;
     yield items.slice(start, i + 1);
     [start, bytes] = [i + 1, 0];
   }

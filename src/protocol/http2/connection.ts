@@ -1,6 +1,7 @@
 import { limits } from '../../base/index.ts';
 import { FrameReader } from './frame-reader.ts';
 import { ConnectionError, http2Errors } from './frames.ts';
+import { ReceiveWindows } from './receive-windows.ts';
 import { Receiver } from './receiver.ts';
 import { Sender } from './sender.ts';
 import { StreamTable } from './stream.ts';
@@ -11,14 +12,15 @@ const writeBytes = 1024 * 1024;
 
 /** The server side of one connection. If a callback throws, the caller must `close` it. */
 export class GrpcConnection {
-  readonly #streams = new StreamTable();
+  readonly #streams: StreamTable;
   readonly #sender: Sender;
   readonly #receiver: Receiver;
   readonly #reader: FrameReader;
   #error: string | null = null;
 
   constructor(deps: GrpcConnectionDeps) {
-    this.#sender = new Sender(deps.scheduleFlush);
+    this.#sender = new Sender(deps);
+    this.#streams = new StreamTable(new ReceiveWindows(this.#sender.controlFrames));
     this.#receiver = new Receiver(deps, this.#streams, this.#sender);
     this.#reader = new FrameReader(this.#receiver);
   }
@@ -31,6 +33,11 @@ export class GrpcConnection {
   /** True if all output has been taken and no more will follow. The caller then ends the socket. */
   get isFinished(): boolean {
     return this.#isClosedOrDrained && !this.hasOutput;
+  }
+
+  /** True after `shutdown`, until the client has confirmed that no further call is in transit. */
+  get awaitsShutdownAck(): boolean {
+    return this.#receiver.phase === 'announced';
   }
 
   /** The client's violation that ended the connection, or `null`. */
@@ -60,11 +67,23 @@ export class GrpcConnection {
     return this.#sender.queuedBytes + this.#sender.controlFrames.queuedBytes;
   }
 
-  /** The memory that holds incomplete frames, headers and messages, and the input of paused streams. */
+  /** The byte arrays that hold `unsentBytes`. */
+  get unsentPartCount(): number {
+    return this.#sender.queuedPartCount;
+  }
+
+  get sentDataBytes(): number {
+    return this.#sender.sentDataBytes;
+  }
+
+  /** The memory that holds incomplete frames and headers, and input that has not been admitted. */
+  get waitingBytes(): number {
+    return this.#receiver.isClosed ? 0 : this.#reader.partialBytes + this.#streams.waitingBytes;
+  }
+
+  /** `waitingBytes`, and the received part of admitted messages. */
   get bufferedInputBytes(): number {
-    return this.#receiver.isClosed
-      ? 0
-      : this.#reader.partialBytes + this.#streams.bufferedInputBytes;
+    return this.waitingBytes + this.#streams.arrivingBytes;
   }
 
   /** Counts complete messages and header blocks, so that the caller can detect stalled input. */
@@ -81,12 +100,45 @@ export class GrpcConnection {
     return this.#streams.openById.size + this.#streams.closedAwaitingEndCount;
   }
 
+  /**
+   * Returns a number that changes when the client continues a message that the node awaits, or
+   * `null` if there is none. Traffic on other streams does not change it.
+   */
+  getSendProgress(): number | null {
+    let idSum = 0;
+    for (const stream of this.#streams.openById.values())
+      if (stream.awaitsInput) idSum += stream.id;
+    return idSum === 0 ? null : idSum + this.#streams.arrivingBytes;
+  }
+
+  /** Compacts unsent output, and notes which streams the client is not reading. Call it periodically. */
+  checkBacklog(): void {
+    for (const stream of this.#streams.openById.values()) {
+      if (stream.output.unsentBytes === 0) continue;
+      stream.output.compact();
+      if (stream.sendWindow <= 0) stream.blockedCheckCount++;
+    }
+  }
+
+  /** Resets the streams that the client has not read for this many checks, and returns their unsent bytes. */
+  resetUnreadStreams(checkCount: number): number {
+    let bytes = 0;
+    for (const stream of this.#streams.openById.values()) {
+      if (stream.blockedCheckCount < checkCount) continue;
+      bytes += stream.output.unsentBytes;
+      // After this code, unlike CANCEL, etcd's clients resume their watches.
+      stream.reset(http2Errors.internal);
+      this.#sender.scheduleFlush();
+    }
+    return bytes;
+  }
+
   /** Processes bytes from the socket, starting with the connection preface. */
   receive(chunk: Uint8Array): void {
     if (this.#receiver.isClosed) return;
     try {
       this.#reader.push(chunk);
-      this.#receiver.rescheduleIfWindowGrew();
+      this.#receiver.applyInitialWindows();
       this.#enforceControlBacklogLimit();
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;

@@ -30,11 +30,18 @@ export class ControlFrames {
   }
 
   queueSettings(streamsMax: number): void {
-    const settings = [
+    this.#queueSettings([
       [settingIds.maxConcurrentStreams, streamsMax],
       [settingIds.initialWindowSize, limits.http2StreamWindowBytes],
       [settingIds.maxHeaderListSize, limits.http2HeaderBytesMax],
-    ] as const;
+    ]);
+  }
+
+  queueInitialWindow(bytes: number): void {
+    this.#queueSettings([[settingIds.initialWindowSize, bytes]]);
+  }
+
+  #queueSettings(settings: readonly (readonly [id: number, value: number])[]): void {
     let at = this.#add(6 * settings.length, frameTypes.settings, 0, 0);
     for (const [id, value] of settings) {
       this.#bytes[at + 1] = id;

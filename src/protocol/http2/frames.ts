@@ -16,6 +16,7 @@ export const frameFlags = { endStream: 1, ack: 1, endHeaders: 4, padded: 8, prio
 export const http2Errors = {
   none: 0,
   protocol: 1,
+  internal: 2,
   flowControl: 3,
   streamClosed: 5,
   frameSize: 6,

@@ -1,5 +1,5 @@
 import { copyBytes, limits, noBytes } from '../../base/index.ts';
-import { messagePrefixBytes, readUint32 } from './frames.ts';
+import { defaultWindowBytes, messagePrefixBytes, readUint32 } from './frames.ts';
 import { type EncodedStatus, encodeField, encodeStatus, grpcCodes, toStatus } from './responses.ts';
 
 const compressed = encodeStatus(
@@ -7,9 +7,6 @@ const compressed = encodeStatus(
   'compressed requests are not supported; turn off compression in the client',
   { extra: [encodeField('grpc-accept-encoding', 'identity')] },
 );
-
-/** Buffers grow by this factor, so a client must send a part of the memory that it occupies. */
-const growthFactor = 4;
 
 /** Splits the data of one stream into gRPC messages. A message within one frame is not copied. */
 export class MessageReader {
@@ -20,13 +17,29 @@ export class MessageReader {
   #unreadStart = 0;
   #unreadEnd = 0;
   #usesCallerBuffer = false;
+  /** The size of the started message with its prefix, or 0 between messages. */
+  #messageBytes = 0;
 
   get isEmpty(): boolean {
     return this.#unreadStart === this.#unreadEnd;
   }
 
-  get allocatedBytes(): number {
-    return this.#usesCallerBuffer ? 0 : this.#bytes.length;
+  get hasStartedMessage(): boolean {
+    return this.#messageBytes > 0;
+  }
+
+  /** The bytes of the started message that have not arrived. */
+  get missingBytes(): number {
+    return Math.max(0, this.#messageBytes - (this.#unreadEnd - this.#unreadStart));
+  }
+
+  get arrivedBytes(): number {
+    return this.#messageBytes - this.missingBytes;
+  }
+
+  /** The size of our own buffer, apart from the started message. */
+  get waitingBytes(): number {
+    return this.#usesCallerBuffer ? 0 : Math.max(0, this.#bytes.length - this.#messageBytes);
   }
 
   /** Adds data. Call `detachFromCallerBuffer` before the next `push`. */
@@ -43,40 +56,47 @@ export class MessageReader {
     this.#unreadEnd += to - from;
   }
 
-  /** Returns the next complete message, or `null`. */
-  next(): Uint8Array | null {
+  /** Returns the length of the next message, or -1 if its prefix is incomplete or invalid. */
+  peekLength(): number {
+    if (this.#unreadStart + messagePrefixBytes > this.#unreadEnd) return -1;
+    const length = readUint32(this.#bytes, this.#unreadStart + 1);
+    this.error = checkPrefix(this.#bytes[this.#unreadStart] ?? 0, length);
+    return this.error === null ? length : -1;
+  }
+
+  /** Allows a buffer for the whole of the next message. */
+  startMessage(length: number): void {
+    this.#messageBytes = messagePrefixBytes + length;
+  }
+
+  /** Returns the started message, which must be complete. */
+  takeMessage(): Uint8Array {
+    const { buffer, byteOffset } = this.#bytes;
     const from = this.#unreadStart + messagePrefixBytes;
-    if (from > this.#unreadEnd) return null;
-    const bytes = this.#bytes;
-    const length = readUint32(bytes, this.#unreadStart + 1);
-    this.error = checkPrefix(bytes[this.#unreadStart] ?? 0, length);
-    if (this.error !== null || from + length > this.#unreadEnd) return null;
-    this.#unreadStart = from + length;
-    return new Uint8Array(bytes.buffer, bytes.byteOffset + from, length);
+    this.#unreadStart += this.#messageBytes;
+    this.#messageBytes = 0;
+    return new Uint8Array(buffer, byteOffset + from, this.#unreadStart - from);
   }
 
   /** Copies unread data out of the caller's bytes, and frees a buffer that has been read. */
   detachFromCallerBuffer(): void {
     if (this.isEmpty) this.clear();
-    else if (this.#usesCallerBuffer) this.#reallocate(0);
+    else if (this.#usesCallerBuffer || 2 * this.#unreadStart > this.#bytes.length)
+      this.#reallocate(0);
   }
 
   clear(): void {
     this.#bytes = noBytes;
     this.#unreadStart = 0;
     this.#unreadEnd = 0;
+    this.#messageBytes = 0;
   }
 
   #reallocate(extraBytes: number): void {
     const unread = this.#unreadEnd - this.#unreadStart;
-    const needed = unread + extraBytes;
-    const whole =
-      unread < messagePrefixBytes
-        ? 0
-        : messagePrefixBytes + readUint32(this.#bytes, this.#unreadStart + 1);
-    const bytes = new Uint8Array(
-      needed <= whole ? Math.min(whole, growthFactor * needed) : 2 * needed,
-    );
+    const grown = Math.min(2 * unread, defaultWindowBytes);
+    const planned = this.#messageBytes || (extraBytes === 0 ? 0 : grown);
+    const bytes = new Uint8Array(Math.max(planned, unread + extraBytes));
     copyBytes(this.#bytes, this.#unreadStart, this.#unreadEnd, bytes, 0);
     this.#bytes = bytes;
     this.#unreadStart = 0;

@@ -3,7 +3,6 @@ import { settingIds } from './control-frames.ts';
 import type { FrameHandler } from './frame-reader.ts';
 import {
   ConnectionError,
-  defaultWindowBytes,
   frameFlags,
   framePayloadBytesMax,
   http2Errors,
@@ -37,8 +36,6 @@ export class Receiver implements FrameHandler {
   readonly #sender: Sender;
   readonly #hpack = new HpackDecoder();
   #highestStreamId = 0;
-  /** Received bytes that no WINDOW_UPDATE has returned to the client yet. */
-  #unreturnedWindowBytes = 0;
   #hasInitialSendWindowGrown = false;
 
   constructor(deps: GrpcConnectionDeps, streams: StreamTable, sender: Sender) {
@@ -47,10 +44,7 @@ export class Receiver implements FrameHandler {
     this.#streams = streams;
     this.#sender = sender;
     sender.controlFrames.queueSettings(this.#streamsMax);
-    sender.controlFrames.queueWindowUpdate(
-      0,
-      limits.http2ConnectionWindowBytes - defaultWindowBytes,
-    );
+    streams.receiveWindows.openConnectionWindow(0);
   }
 
   get isClosed(): boolean {
@@ -68,11 +62,15 @@ export class Receiver implements FrameHandler {
     this.#sender.controlFrames.queuePing(shutdownPing, 0, 0);
   }
 
-  /** Applies a larger initial window once per chunk, because a chunk can hold thousands of SETTINGS. */
-  rescheduleIfWindowGrew(): void {
+  /** Applies changes of the initial windows once per chunk, which can hold thousands of frames. */
+  applyInitialWindows(): void {
+    const { openById, receiveWindows, waitingBytes } = this.#streams;
+    if (receiveWindows.adapt(waitingBytes)) {
+      for (const stream of openById.values()) stream.openReceiveWindow();
+    }
     if (!this.#hasInitialSendWindowGrown) return;
     this.#hasInitialSendWindowGrown = false;
-    for (const stream of this.#streams.openById.values()) {
+    for (const stream of openById.values()) {
       if (stream.sendWindow > uint31Max) throw windowOverflow();
       this.#sender.schedule(stream);
     }
@@ -87,12 +85,7 @@ export class Receiver implements FrameHandler {
     frameBytes: number,
   ): void {
     const stream = this.#findStream(id);
-    // The connection's window is returned at once, so that a paused stream blocks no other.
-    this.#unreturnedWindowBytes += frameBytes;
-    if (this.#unreturnedWindowBytes >= limits.http2ConnectionWindowBytes / 2) {
-      this.#sender.controlFrames.queueWindowUpdate(0, this.#unreturnedWindowBytes);
-      this.#unreturnedWindowBytes = 0;
-    }
+    this.#streams.receiveWindows.onData(frameBytes);
     stream?.receive(bytes, from, to, isLast, frameBytes);
   }
 
@@ -105,8 +98,8 @@ export class Receiver implements FrameHandler {
       return;
     }
     this.#highestStreamId = id;
-    const { openById, closedAwaitingEndCount: lingeringCount } = this.#streams;
-    if (this.phase === 'draining' || openById.size + lingeringCount >= this.#streamsMax) {
+    const { openById, closedAwaitingEndCount } = this.#streams;
+    if (this.phase === 'draining' || openById.size + closedAwaitingEndCount >= this.#streamsMax) {
       this.#sender.controlFrames.queueReset(id, http2Errors.refusedStream);
       return;
     }

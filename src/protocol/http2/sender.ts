@@ -10,6 +10,7 @@ import {
 import { LinkedQueue } from './linked-queue.ts';
 import { type EncodedStatus, responseHeaders } from './responses.ts';
 import type { Stream } from './stream.ts';
+import type { GrpcConnectionDeps } from './types.ts';
 
 /** All connections share it. No callback runs between the first write and `take`. */
 const writer = new FrameWriter();
@@ -27,6 +28,9 @@ export class Sender {
   initialStreamWindow = defaultWindowBytes;
   /** The size of the messages and trailers that all streams have queued. */
   queuedBytes = 0;
+  queuedPartCount = 0;
+  sentDataBytes = 0;
+  readonly mayBufferOutput: () => boolean;
   /** Set when the client shrinks its HPACK table, which the next header block must confirm. */
   mustShrinkHpackTable = false;
   /** Streams with data and an open window. */
@@ -36,7 +40,8 @@ export class Sender {
   readonly #scheduleFlush: () => void;
   #isFlushScheduled = false;
 
-  constructor(scheduleFlush: () => void) {
+  constructor({ scheduleFlush, mayBufferOutput }: GrpcConnectionDeps) {
+    this.mayBufferOutput = mayBufferOutput;
     this.#scheduleFlush = scheduleFlush;
   }
 
@@ -116,7 +121,8 @@ export class Sender {
     stream.output.writeTo(writer, size);
     stream.sendWindowDelta -= size;
     this.connectionWindow -= size;
-    this.queuedBytes -= size;
+    this.sentDataBytes += size;
+    stream.blockedCheckCount = 0;
   }
 
   #writeStatus(stream: Stream, status: EncodedStatus): void {

@@ -1,17 +1,18 @@
 import { limits } from '../../base/index.ts';
 import type { ControlFrames } from './control-frames.ts';
-import type { FrameWriter } from './frame-writer.ts';
-import { http2Errors, messagePrefixBytes, uint31Max } from './frames.ts';
+import { defaultWindowBytes, http2Errors, uint31Max } from './frames.ts';
 import type { Linked, LinkedQueue } from './linked-queue.ts';
+import { MessageQueue, type QueueTotals } from './message-queue.ts';
 import { MessageReader } from './message-reader.ts';
+import type { ReceiveWindows } from './receive-windows.ts';
 import { type EncodedStatus, encodeStatus, grpcCodes, toStatus } from './responses.ts';
 import type { GrpcStream, StreamHandler } from './types.ts';
 
 /** The part of the connection's `Sender` that a stream uses. */
-type StreamSender = {
+type StreamSender = QueueTotals & {
   readonly controlFrames: ControlFrames;
   readonly initialStreamWindow: number;
-  queuedBytes: number;
+  mayBufferOutput(): boolean;
   schedule(stream: Stream): void;
   scheduleFlush(): void;
 };
@@ -23,8 +24,16 @@ export class StreamTable {
   /** Streams that are closed on the wire, but whose calls have not been ended yet. */
   closedAwaitingEndCount = 0;
   pausedCount = 0;
-  bufferedInputBytes = 0;
+  /** The buffered input that is not part of an admitted message. */
+  waitingBytes = 0;
+  /** The received part of the admitted messages that are incomplete. */
+  arrivingBytes = 0;
   completedMessageAndHeaderCount = 0;
+  readonly receiveWindows: ReceiveWindows;
+
+  constructor(receiveWindows: ReceiveWindows) {
+    this.receiveWindows = receiveWindows;
+  }
 }
 
 const truncated = encodeStatus(grpcCodes.internal, 'the request ended inside a message');
@@ -32,7 +41,7 @@ const truncated = encodeStatus(grpcCodes.internal, 'the request ended inside a m
 /** One call: its input, its unsent output and both of its flow-control windows. */
 export class Stream implements GrpcStream, Linked<Stream> {
   readonly id: number;
-  readonly output = new MessageQueue();
+  readonly output: MessageQueue;
   /** The status to send after `output`. */
   status: EncodedStatus | null = null;
   hasSentHeaders = false;
@@ -40,6 +49,8 @@ export class Stream implements GrpcStream, Linked<Stream> {
   isHalfClosed = false;
   /** The send window relative to the initial one, so that SETTINGS need not change every stream. */
   sendWindowDelta = 0;
+  /** The consecutive checks at which the stream's own window held back its output. */
+  blockedCheckCount = 0;
   queue: LinkedQueue<Stream> | null = null;
   previous: Stream | null = null;
   next: Stream | null = null;
@@ -49,10 +60,12 @@ export class Stream implements GrpcStream, Linked<Stream> {
   #handler: StreamHandler | null = null;
   /** The bytes that `content-length` still announces, or -1 without that header. */
   #contentLengthRemaining: number;
-  /** Received bytes that no WINDOW_UPDATE has returned to the client yet. */
-  #unreturnedWindowBytes = 0;
-  /** This stream's share of `StreamTable.bufferedBytes`. */
-  #bufferedBytes = 0;
+  /** The receive window relative to the initial one. */
+  #receiveWindowDelta = 0;
+  /** This stream's shares of the totals in `StreamTable`. */
+  #waitingBytes = 0;
+  #arrivingBytes = 0;
+  #hasDeliveredMessage = false;
   /** True while the call may send and receive. */
   #isActive = true;
   #isEnded = false;
@@ -64,6 +77,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
 
   constructor(id: number, table: StreamTable, sender: StreamSender, contentLength: number) {
     this.id = id;
+    this.output = new MessageQueue(sender);
     this.#table = table;
     this.#sender = sender;
     this.#contentLengthRemaining = contentLength;
@@ -74,25 +88,45 @@ export class Stream implements GrpcStream, Linked<Stream> {
     return this.#sender.initialStreamWindow + this.sendWindowDelta;
   }
 
+  /** True if the node is ready for a message that the client has begun or must send. */
+  get awaitsInput(): boolean {
+    return !this.#isPaused && (!this.#input.isEmpty || this.#handler?.needsMessage === true);
+  }
+
   get hasCapacity(): boolean {
     const { unsentBytes } = this.output;
     // A stream with nothing queued always has capacity, so that stalled streams cannot block it.
     if (unsentBytes === 0) return true;
-    if (
-      unsentBytes < limits.http2StreamUnsentBytes &&
-      this.#sender.queuedBytes < limits.unsentBytesMax
-    ) {
-      return true;
-    }
+    if (unsentBytes < limits.http2StreamUnsentBytes && this.#sender.mayBufferOutput()) return true;
     this.#needsDrain = true;
     return false;
   }
 
   send(message: Uint8Array | readonly Uint8Array[]): void {
     if (!this.#isActive) return;
-    this.#sender.queuedBytes += this.output.push(message);
-    if (!this.hasCapacity) this.#needsDrain = true;
+    if (ArrayBuffer.isView(message)) {
+      this.output.pushPrefix(message.length);
+      this.output.push(message);
+    } else {
+      this.output.pushPrefix(message.reduce((sum, part) => sum + part.length, 0));
+      for (const part of message) this.output.push(part);
+    }
     this.#sender.schedule(this);
+  }
+
+  beginMessage(length: number): void {
+    if (this.#isActive) this.output.pushPrefix(length);
+  }
+
+  sendPart(bytes: Uint8Array): void {
+    if (!this.#isActive) return;
+    this.output.push(bytes);
+    this.#sender.schedule(this);
+  }
+
+  refuse(): void {
+    this.reset(http2Errors.refusedStream);
+    this.end(grpcCodes.resourceExhausted);
   }
 
   end(code: number, message = ''): void {
@@ -124,10 +158,11 @@ export class Stream implements GrpcStream, Linked<Stream> {
 
   /** Handles DATA, or the END_STREAM flag of HEADERS. `frameBytes` includes padding. */
   receive(bytes: Uint8Array, from: number, to: number, isLast: boolean, frameBytes: number): void {
-    this.#unreturnedWindowBytes += frameBytes;
+    this.#receiveWindowDelta -= frameBytes;
     if (this.isHalfClosed) {
       this.reset(http2Errors.streamClosed);
-    } else if (this.#unreturnedWindowBytes > limits.http2StreamWindowBytes) {
+    } else if (this.#receiveWindowDelta < -defaultWindowBytes) {
+      // A client may use the default window until it has received our SETTINGS.
       this.reset(http2Errors.flowControl);
     } else if (!this.#checkContentLength(to - from, isLast)) {
       this.reset(http2Errors.protocol);
@@ -136,7 +171,27 @@ export class Stream implements GrpcStream, Linked<Stream> {
       if (!this.#isActive) return;
       this.#input.push(bytes, from, to);
       this.#deliverInput();
+      if (this.#waitingBytes > limits.http2ThrottledWindowBytes) this.#handler?.onInputBuffered();
     }
+  }
+
+  /** Lets the client send the rest of the admitted message, and the start of further ones. */
+  openReceiveWindow(): void {
+    if (!this.#isActive || this.#isPaused || this.isHalfClosed) return;
+    const { receiveWindows } = this.#table;
+    const { initialStreamWindow } = receiveWindows;
+    const { missingBytes } = this.#input;
+    const window = initialStreamWindow + this.#receiveWindowDelta;
+    // An established stream, such as one of keep-alives, is not throttled.
+    const spareBytes = this.#hasDeliveredMessage
+      ? limits.http2StreamWindowBytes
+      : initialStreamWindow;
+    if (window >= (missingBytes > 0 ? missingBytes : spareBytes / 2)) return;
+    const increment = missingBytes + spareBytes - window;
+    this.#receiveWindowDelta += increment;
+    this.#sender.controlFrames.queueWindowUpdate(this.id, increment);
+    receiveWindows.openConnectionWindow(missingBytes);
+    this.#sender.scheduleFlush();
   }
 
   addSendCredit(increment: number): void {
@@ -170,7 +225,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
     this.#table.openById.delete(this.id);
     if (!this.#isEnded) this.#table.closedAwaitingEndCount++;
     this.queue?.remove(this);
-    this.#sender.queuedBytes -= this.output.unsentBytes + (this.status?.trailers.length ?? 0);
+    this.#sender.queuedBytes -= this.status?.trailers.length ?? 0;
     this.output.clear();
     this.status = null;
     this.#deactivate();
@@ -188,9 +243,9 @@ export class Stream implements GrpcStream, Linked<Stream> {
     if (this.#isDelivering) return;
     this.#isDelivering = true;
     const input = this.#input;
-    while (!this.#isPaused) {
-      const message = input.next();
-      if (message === null) break;
+    while (!this.#isPaused && this.#startMessage() && input.missingBytes === 0) {
+      const message = input.takeMessage();
+      this.#hasDeliveredMessage = true;
       this.#table.completedMessageAndHeaderCount++;
       this.#handler?.onMessage(message);
     }
@@ -199,7 +254,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
     this.#updateBufferedBytes();
     if (!this.#isActive || this.#isPaused) return;
     if (input.error !== null) this.#queueStatusAndDeactivate(input.error);
-    else if (!this.isHalfClosed) this.#sendWindowUpdateIfDue();
+    else if (!this.isHalfClosed) this.openReceiveWindow();
     else if (!input.isEmpty) this.#queueStatusAndDeactivate(truncated);
     else if (!this.#hasDeliveredEnd) {
       this.#hasDeliveredEnd = true;
@@ -207,11 +262,15 @@ export class Stream implements GrpcStream, Linked<Stream> {
     }
   }
 
-  #sendWindowUpdateIfDue(): void {
-    if (this.#unreturnedWindowBytes < limits.http2StreamWindowBytes / 2) return;
-    this.#sender.controlFrames.queueWindowUpdate(this.id, this.#unreturnedWindowBytes);
-    this.#unreturnedWindowBytes = 0;
-    this.#sender.scheduleFlush();
+  /** Returns true if the next message has been admitted. */
+  #startMessage(): boolean {
+    const input = this.#input;
+    if (input.hasStartedMessage) return true;
+    const length = input.peekLength();
+    if (length < 0) return false;
+    if (this.#handler?.admitMessage(length) === false) this.pause();
+    else if (this.#isActive) input.startMessage(length);
+    return input.hasStartedMessage;
   }
 
   #queueStatusAndDeactivate(status: EncodedStatus): void {
@@ -239,66 +298,10 @@ export class Stream implements GrpcStream, Linked<Stream> {
   }
 
   #updateBufferedBytes(): void {
-    const bytes = this.#input.allocatedBytes;
-    this.#table.bufferedInputBytes += bytes - this.#bufferedBytes;
-    this.#bufferedBytes = bytes;
-  }
-}
-
-/** The unsent messages of one stream. It refers to their bytes instead of copying them. */
-class MessageQueue {
-  /** The unsent bytes, including length prefixes. */
-  unsentBytes = 0;
-  /** A number stands for the prefix of a message of that length. Sent items are replaced by 0. */
-  #items: (Uint8Array | number)[] | null = null;
-  #firstItemIndex = 0;
-  /** The bytes of the first item that have been sent. */
-  #firstItemSentBytes = 0;
-
-  /** Adds a message, and returns its size with the prefix. */
-  push(message: Uint8Array | readonly Uint8Array[]): number {
-    let length = 0;
-    if (ArrayBuffer.isView(message)) {
-      length = message.length;
-      if (this.#items === null) this.#items = [length, message];
-      else this.#items.push(length, message);
-    } else {
-      for (const part of message) length += part.length;
-      this.#items ??= [];
-      this.#items.push(length);
-      for (const part of message) this.#items.push(part);
-    }
-    this.unsentBytes += messagePrefixBytes + length;
-    return messagePrefixBytes + length;
-  }
-
-  /** Removes and writes the first `count` bytes, which must not exceed `size`. */
-  writeTo(writer: FrameWriter, count: number): void {
-    const items = this.#items ?? [];
-    for (let left = count; left > 0; ) {
-      const item = items[this.#firstItemIndex] ?? 0;
-      const length = typeof item === 'number' ? messagePrefixBytes : item.length;
-      const from = this.#firstItemSentBytes;
-      const to = Math.min(length, from + left);
-      if (typeof item !== 'number') writer.writeRange(item, from, to);
-      else for (let i = from; i < to; i++) writer.writeByte(i === 0 ? 0 : item >>> (8 * (4 - i)));
-      left -= to - from;
-      this.#firstItemSentBytes = to === length ? 0 : to;
-      if (to === length) items[this.#firstItemIndex++] = 0;
-    }
-    this.unsentBytes -= count;
-    if (this.unsentBytes === 0) {
-      this.clear();
-    } else if (2 * this.#firstItemIndex > items.length) {
-      this.#items = items.slice(this.#firstItemIndex);
-      this.#firstItemIndex = 0;
-    }
-  }
-
-  clear(): void {
-    this.unsentBytes = 0;
-    this.#items = null;
-    this.#firstItemIndex = 0;
-    this.#firstItemSentBytes = 0;
+    const { waitingBytes, arrivedBytes } = this.#input;
+    this.#table.waitingBytes += waitingBytes - this.#waitingBytes;
+    this.#table.arrivingBytes += arrivedBytes - this.#arrivingBytes;
+    this.#waitingBytes = waitingBytes;
+    this.#arrivingBytes = arrivedBytes;
   }
 }

@@ -21,6 +21,11 @@ export type GrpcStream = {
    * `StreamHandler.onCancel`.
    */
   send(message: Uint8Array | readonly Uint8Array[]): void;
+  /** Starts a message whose `length` bytes follow through `sendPart`. */
+  beginMessage(length: number): void;
+  sendPart(bytes: Uint8Array): void;
+  /** Ends a call that has not started with a reset, which leaves no state behind. */
+  refuse(): void;
   /**
    * Ends the call with a gRPC status, after the queued messages. Every call must be ended, even a
    * cancelled one: it counts against the limit on streams until then. Further calls do nothing.
@@ -34,6 +39,15 @@ export type GrpcStream = {
 
 /** Receives the events of one call. No method is called after `onCancel` or `GrpcStream.end`. */
 export type StreamHandler = {
+  /** True if the call can do nothing until the client sends a message. */
+  readonly needsMessage: boolean;
+  /**
+   * Returns true if the next message may be received. Returning false pauses the stream, which asks
+   * again after `GrpcStream.resume`.
+   */
+  admitMessage(length: number): boolean;
+  /** The stream has buffered more input that is not admitted. Ending the call discards it. */
+  onInputBuffered(): void;
   /** `bytes` is a view of a larger buffer, so copy anything that is retained for long. */
   onMessage(bytes: Uint8Array): void;
   /** The client has sent its last message. */
@@ -55,6 +69,8 @@ export type GrpcConnectionDeps = {
    * of `takeOutput`. It must schedule `takeOutput`, not call it.
    */
   readonly scheduleFlush: () => void;
+  /** While this returns false, only streams without unsent output have capacity. */
+  readonly mayBufferOutput: () => boolean;
   /** Overrides the default limit, for tests. */
   readonly streamsMax?: number | undefined;
 };

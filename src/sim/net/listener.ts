@@ -105,13 +105,13 @@ export class SimListener implements Listener {
       return new NativeConnection({ ...deps, server: tapped(server, net.tap) }, end);
     }
     if (end.kind === 'doozer') return new LegacyConnection({ ...deps, server }, end);
-    this.#etcdServer ??= new EtcdServer({
-      server,
-      unsent: this.#unsentBudget,
-      closeSlowestConnection: () => {},
-    });
-    const dispatcher = this.#etcdServer.createDispatcher({ address: '', commonName: null });
-    return new GrpcTransport({ ...deps, errors: server.errors }, toGrpcWire(end), dispatcher);
+    this.#etcdServer ??= new EtcdServer(server);
+    const etcd = this.#etcdServer;
+    return new GrpcTransport(
+      { ...deps, errors: server.errors, account: server.memory },
+      toGrpcWire(end),
+      (memory) => etcd.createDispatcher({ address: '', commonName: null }, memory),
+    );
   }
 }
 

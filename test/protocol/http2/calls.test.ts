@@ -143,7 +143,7 @@ describe('a call', () => {
     ['compressed', join(1, u32(1), 'x'), '12 grpc-accept-encoding=identity'],
     ['wrongly flagged', join(2, u32(0)), '13'],
     ['truncated', message('abc').subarray(0, 7), '13'],
-    ['oversized', message(Buffer.alloc(limits.grpcMessageBytesMax + 1)).subarray(0, 100_000), '8'],
+    ['oversized', message(Buffer.alloc(limits.grpcMessageBytesMax + 1)).subarray(0, 30_000), '8'],
   ])('fails alone if a message is %s', (_, bytes, status) => {
     const client = connect();
     const output = client.exchange(
@@ -199,20 +199,36 @@ describe('input', () => {
       expect(run([input.subarray(0, at), input.subarray(at)])).toEqual(whole);
   });
 
-  test('occupies memory in proportion to the bytes received, and reports it', () => {
-    const client = connect();
+  test('gets a window for its whole message only once that is admitted', () => {
+    let isAdmitted = false;
+    const client = connect({ admit: () => isAdmitted });
     const bytes = message(Buffer.alloc(limits.grpcMessageBytesMax, 'abc'));
-    client.send(headers(1), data(1, bytes.subarray(0, 100)));
-    expect(client.connection).toMatchObject({
-      bufferedInputBytes: 400,
-      completedMessageAndHeaderCount: 1,
-    });
-    client.send(data(1, bytes.subarray(100)));
-    expect(client.connection).toMatchObject({
-      bufferedInputBytes: 0,
-      completedMessageAndHeaderCount: 2,
-    });
+    const sent = limits.http2StreamWindowBytes;
+    expect(client.exchange(headers(1), data(1, bytes.subarray(0, sent)))).toEqual([]);
+    expect([client.connection.waitingBytes, client.connection.getSendProgress()]).toEqual([
+      sent,
+      null,
+    ]);
+    isAdmitted = true;
+    client.calls[0].stream.resume();
+    expect(client.read()).toEqual([`WINDOW 1 ${bytes.length}`, `WINDOW 0 ${bytes.length}`]);
+    expect(client.connection.waitingBytes).toBe(0);
+    client.send(data(1, bytes.subarray(sent)));
+    expect(client.connection.bufferedInputBytes).toBe(0);
     expect(client.calls[0].events[0] === bytes.toString('latin1', 5)).toBe(true);
+  });
+
+  test('that waits shrinks the window of new streams, but not of established ones', () => {
+    const client = connect({ admit: (length) => length < 100 });
+    const start = message(Buffer.alloc(100_000)).subarray(0, limits.http2StreamWindowBytes);
+    const ids = [3, 5, 7];
+    client.exchange(headers(1), data(1, message('renew')));
+    client.send(...ids.flatMap((id) => [headers(id), data(id, start)]));
+    const { http2StreamWindowBytes: normal, http2ThrottledWindowBytes: throttled } = limits;
+    const output = () => Buffer.concat(client.connection.takeOutput());
+    expect(output()).toEqual(join(setting(4, throttled), windowUpdate(1, normal - throttled + 10)));
+    client.send(...ids.map(reset));
+    expect(output()).toEqual(setting(4, normal));
   });
 
   test('waits while its stream is paused, and other streams continue', () => {
@@ -234,12 +250,15 @@ describe('input', () => {
 
   test('of a paused stream is limited to its window, which reopens on resume', () => {
     const client = connect({ onOpen: ({ stream }) => stream.pause() });
-    const window = message(Buffer.alloc(limits.http2StreamWindowBytes - 5));
-    expect(client.exchange(headers(1), headers(3), data(1, window), data(3, window))).toEqual([]);
+    const window = message(Buffer.alloc(65_535 - 5));
+    expect(client.exchange(headers(1), headers(3), data(1, window), data(3, window))).toEqual([
+      'SETTINGS',
+    ]);
     expect(client.connection.bufferedInputBytes).toBe(2 * window.length);
     expect(client.exchange(frame(DATA, PADDED, 3, 0))).toEqual(['RST 3 FLOW_CONTROL_ERROR']);
     client.calls[0].stream.resume();
-    expect(client.read()).toEqual([`WINDOW 1 ${window.length}`]);
+    const shrunk = limits.http2StreamWindowBytes - limits.http2ThrottledWindowBytes;
+    expect(client.read()).toEqual([`WINDOW 1 ${window.length + shrunk}`]);
   });
 
   test('on a closed stream returns the connection window', () => {
@@ -276,8 +295,9 @@ describe('output', () => {
     const expected = join(message('a'.repeat(300)), message(''), message('bc'));
     for (const parts of [['a'.repeat(300)], [''], ['b', '', 'c']])
       stream.send(parts.map((it) => join(it)));
-    const frames = [...expected].flatMap(() => {
+    const frames = [...expected].flatMap((_, i) => {
       client.send(windowUpdate(1, 1));
+      if (i === 2) client.connection.checkBacklog();
       return client.frames();
     });
     expect(payloadOf(frames, 1)).toEqual(expected);

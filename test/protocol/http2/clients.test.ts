@@ -25,9 +25,12 @@ async function serve() {
     }
     const connection = new GrpcConnection({
       scheduleFlush: () => setImmediate(flush),
+      mayBufferOutput: () => true,
       onCall(stream, head) {
         if (head.path === '/header') stream.send(Buffer.from(head.header('token'), 'latin1'));
         return {
+          admitMessage: () => true,
+          onInputBuffered: () => {},
           onMessage(bytes) {
             stream.send(bytes);
             if (!stream.hasCapacity) stream.pause();

@@ -94,7 +94,7 @@ function summarise({ type, flags, id, payload }) {
 }
 
 /** Records each call's events. `onMessage(call, bytes)` and `onOpen(call)` are optional. */
-export function connect({ handshake = true, streamsMax, onMessage, onOpen } = {}) {
+export function connect({ handshake = true, streamsMax, onMessage, onOpen, admit } = {}) {
   const client = {
     calls: [],
     wakes: 0,
@@ -108,12 +108,15 @@ export function connect({ handshake = true, streamsMax, onMessage, onOpen } = {}
     },
     connection: new GrpcConnection({
       streamsMax,
+      mayBufferOutput: () => true,
       scheduleFlush: () => client.wakes++,
       onCall(stream, head) {
         const call = { stream, head, events: [] };
         client.calls.push(call);
         onOpen?.(call);
         return {
+          admitMessage: (length) => admit?.(length) ?? true,
+          onInputBuffered: () => {},
           onMessage(bytes) {
             call.events.push(Buffer.from(bytes).toString('latin1'));
             onMessage?.(call, bytes);

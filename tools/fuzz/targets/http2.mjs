@@ -118,6 +118,7 @@ function serve(chunks, random) {
   let isAwake = false;
   const connection = new GrpcConnection({
     streamsMax: 4,
+    mayBufferOutput: () => true,
     scheduleFlush() {
       isAwake = true;
     },
@@ -131,6 +132,8 @@ function serve(chunks, random) {
         stream.end(0);
       };
       return {
+        admitMessage: () => !random?.oneIn(4),
+        onInputBuffered: check,
         onMessage(bytes) {
           check();
           call.messages.push(Uint8Array.of(0, ...u32(bytes.length)), bytes.slice());
@@ -156,6 +159,7 @@ function serve(chunks, random) {
     connection.receive(chunk);
     if (random?.oneIn(2)) take(random.size(20_000));
     if (random?.oneIn(2)) random.pick(calls)?.stream.resume();
+    if (random?.oneIn(4)) connection.checkBacklog();
     if (random?.oneIn(50)) connection.shutdown();
   }
   take(Infinity);

@@ -3,9 +3,17 @@ import { limits, unreachable } from '../../../base/index.ts';
 import { matchesRelation, matchesValue } from '../commands/transaction.ts';
 import type { EtcdKeys } from './history.ts';
 import { createTombstone, type EtcdKeyValue } from './key-value.ts';
-import { checkEtcdRevision, findRanks } from './ranges.ts';
+import { checkEtcdRevision, countHeldEtcdKeys, findRanks } from './ranges.ts';
 import type { EtcdState } from './state.ts';
-import type { EtcdCompare, EtcdOperation, EtcdRange, EtcdReason, EtcdTxn } from './types.ts';
+import type {
+  EtcdCompare,
+  EtcdDecision,
+  EtcdOperation,
+  EtcdRange,
+  EtcdReason,
+  EtcdTxn,
+} from './types.ts';
+import { scanEveryValue, type ValueScan } from './value-scans.ts';
 
 export type TxnPlan = {
   readonly branches: boolean[];
@@ -16,6 +24,7 @@ export type TxnPlan = {
 };
 
 const missingKey = createTombstone('', 0);
+const keysPerStep = 64;
 
 /**
  * Evaluates all compares, including nested ones, against the state before the transaction. Returns
@@ -25,6 +34,20 @@ export function planTxn({ keys }: EtcdState, txn: EtcdTxn): TxnPlan | null {
   const plan: TxnPlan = { branches: [], operations: [], compareCost: 0 };
   select(keys, txn, plan);
   return plan.compareCost > limits.etcdCompareWorkMax ? null : plan;
+}
+
+/**
+ * Decides a transaction that `checkEtcdTxn` and `isReadOnlyEtcdTxn` accept, without a log entry.
+ * Unlike `planTxn`, which `apply` uses, it can pause and wait for values.
+ */
+export function* scanEtcdDecision(
+  etcd: EtcdState,
+  txn: EtcdTxn,
+): ValueScan<EtcdDecision | EtcdReason> {
+  const plan: TxnPlan = { branches: [], operations: [], compareCost: 0 };
+  yield* scanSelect(etcd.keys, txn, plan);
+  if (plan.compareCost > limits.etcdCompareWorkMax) return 'compareTooLarge';
+  return checkReads(etcd, plan) ?? { kind: 'decided', branches: plan.branches, deleted: [] };
 }
 
 /** Checks the revisions that the selected operations read, and the size of their results. */
@@ -46,13 +69,9 @@ export function checkReads(etcd: EtcdState, { operations }: TxnPlan): EtcdReason
 }
 
 /** Returns an upper bound on the keys that a range returns, except those that its transaction puts. */
-function estimateReadKeys({ keys, history }: EtcdState, range: EtcdRange): number {
-  if (range.countOnly || range.rangeEnd === '') return 1;
-  const [from, to] = findRanks(keys, range);
-  // Every change since the revision could have deleted a key in the range.
-  const changes =
-    range.revision > 0 ? history.endPosition - history.findPosition(range.revision + 1) : 0;
-  return Math.min(to - from + changes, range.limit > 0 ? range.limit : Number.POSITIVE_INFINITY);
+function estimateReadKeys(etcd: EtcdState, range: EtcdRange): number {
+  const limit = range.limit > 0 ? range.limit : Number.POSITIVE_INFINITY;
+  return Math.min(countHeldEtcdKeys(etcd, range), limit);
 }
 
 function select(keys: EtcdKeys, txn: EtcdTxn, plan: TxnPlan): void {
@@ -68,14 +87,41 @@ function evaluate(keys: EtcdKeys, compare: EtcdCompare, plan: TxnPlan): boolean 
   if (compare.rangeEnd === '') return matches(keys.get(compare.key) ?? missingKey, compare);
   const [from, to] = findRanks(keys, compare);
   if (from === to) return matches(missingKey, compare);
-  const workPerKey = 1 + (compare.kind === 'value' ? compare.operand.length >>> 6 : 0);
-  for (let at = from; at < to; at += 64) {
-    for (const kv of keys.slice(at, Math.min(to, at + 64))) {
-      plan.compareCost += workPerKey;
-      if (plan.compareCost > limits.etcdCompareWorkMax || !matches(kv, compare)) return false;
+  for (let at = from; at < to; at += keysPerStep) {
+    for (const kv of keys.slice(at, Math.min(to, at + keysPerStep))) {
+      if (!matchesWithinLimit(kv, compare, plan)) return false;
     }
   }
   return true;
+}
+
+function* scanSelect(keys: EtcdKeys, txn: EtcdTxn, plan: TxnPlan): ValueScan<void> {
+  let succeeded = true;
+  for (const compare of txn.compares) succeeded &&= yield* scanCompare(keys, compare, plan);
+  plan.branches.push(succeeded);
+  for (const operation of succeeded ? txn.success : txn.failure) {
+    if (operation.kind === 'txn') yield* scanSelect(keys, operation, plan);
+    else plan.operations.push(operation);
+  }
+}
+
+function* scanCompare(keys: EtcdKeys, compare: EtcdCompare, plan: TxnPlan): ValueScan<boolean> {
+  const [from, to] = findRanks(keys, compare);
+  if (from === to) return matches(missingKey, compare);
+  const test = (kv: EtcdKeyValue): boolean =>
+    compare.rangeEnd === '' ? matches(kv, compare) : matchesWithinLimit(kv, compare, plan);
+  for (let at = from; at < to; at += keysPerStep) {
+    const kvs = keys.slice(at, Math.min(to, at + keysPerStep));
+    const holds = compare.kind === 'value' ? yield* scanEveryValue(kvs, test) : kvs.every(test);
+    if (!holds) return false;
+    yield 2;
+  }
+  return true;
+}
+
+function matchesWithinLimit(kv: EtcdKeyValue, compare: EtcdCompare, plan: TxnPlan): boolean {
+  plan.compareCost += 1 + (compare.kind === 'value' ? compare.operand.length >>> 6 : 0);
+  return plan.compareCost <= limits.etcdCompareWorkMax && matches(kv, compare);
 }
 
 function matches(kv: EtcdKeyValue, compare: EtcdCompare): boolean {

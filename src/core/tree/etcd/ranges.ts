@@ -1,13 +1,12 @@
 // Range reads. They use only immutable structures, so later writes and compactions do not affect them.
 import { unreachable } from '../../../base/index.ts';
-import { compareBytes } from '../commands/transaction.ts';
-import type { Scan } from '../scans.ts';
 import type { EtcdChange, EtcdKeys } from './history.ts';
 import { EtcdKeyValue } from './key-value.ts';
 import type { EtcdRangeResult } from './result-types.ts';
 import { scanSort } from './sort.ts';
 import type { EtcdState } from './state.ts';
 import type { EtcdKeyRange, EtcdRange } from './types.ts';
+import { scanSortByValue, type ValueScan } from './value-scans.ts';
 
 /** The number of keys that a scan examines between two yields, and the cost that it reports for them. */
 const batchKeys = 1024;
@@ -52,15 +51,27 @@ export function readEtcdKey({ keys }: EtcdState, range: EtcdRange): EtcdRangeRes
   return { kvs, count: kvs.length, more: false };
 }
 
+/** Returns an upper bound on the keys that reading a range holds at once, in the state `etcd`. */
+export function countHeldEtcdKeys({ keys, history }: EtcdState, range: EtcdRange): number {
+  if (range.countOnly || range.rangeEnd === '') return 1;
+  const [from, to] = findRanks(keys, range);
+  // Every change since the revision could have deleted a key in the range.
+  const changes =
+    range.revision > 0 ? history.endPosition - history.findPosition(range.revision + 1) : 0;
+  const count = to - from + changes;
+  if (range.limit <= 0 || range.sortTarget !== 'key') return count;
+  return Math.min(count, range.limit + (hasFilter(range) ? batchKeys : 1));
+}
+
 /** Reads a range. The caller must have checked its revision with `checkEtcdRevision`. */
-export function* scanEtcdRange(etcd: EtcdState, range: EtcdRange): Scan<EtcdRangeResult> {
+export function* scanEtcdRange(etcd: EtcdState, range: EtcdRange): ValueScan<EtcdRangeResult> {
   const keys = etcdKeysAt(etcd, range.revision);
   if (keys !== etcd.keys) yield pastKeysCost;
   return yield* scanKeys(keys, range);
 }
 
 /** Reads a range from `keys`, ignoring its revision. */
-export function* scanKeys(keys: EtcdKeys, range: EtcdRange): Scan<EtcdRangeResult> {
+export function* scanKeys(keys: EtcdKeys, range: EtcdRange): ValueScan<EtcdRangeResult> {
   const { sortOrder, sortTarget } = range;
   let [from, to] = findRanks(keys, range);
   const count = to - from;
@@ -118,7 +129,7 @@ function sortByTarget(
   kvs: EtcdKeyValue[],
   target: Exclude<EtcdRange['sortTarget'], 'key'>,
   sign: number,
-): Scan<EtcdKeyValue[]> {
+): ValueScan<EtcdKeyValue[]> {
   switch (target) {
     case 'version':
       return scanSort(kvs, (a, b) => sign * (a.version - b.version));
@@ -127,11 +138,7 @@ function sortByTarget(
     case 'mod':
       return scanSort(kvs, (a, b) => sign * (a.modRevision - b.modRevision));
     case 'value':
-      return scanSort(
-        kvs,
-        (a, b) => sign * compareBytes(a.value, b.value),
-        (a, b) => 2 + (Math.min(a.valueLength, b.valueLength) >>> 5),
-      );
+      return scanSortByValue(kvs, sign);
     default:
       return unreachable(target);
   }

@@ -1,20 +1,12 @@
 // Computes the response to a transaction. Only the node that received the request does this.
-import type { Scan } from '../scans.ts';
+
 import type { EtcdKeys } from './history.ts';
 import type { EtcdKeyValue } from './key-value.ts';
-import { checkReads, planTxn } from './plan.ts';
 import { checkEtcdRevision, etcdKeysAt, pastKeysCost, scanKeys } from './ranges.ts';
 import type { EtcdResult, EtcdTxnResult } from './result-types.ts';
 import type { EtcdState } from './state.ts';
-import type { EtcdDecision, EtcdOperation, EtcdReason, EtcdTxn } from './types.ts';
-
-/** Decides a transaction that `checkEtcdTxn` and `isReadOnlyEtcdTxn` accept, without a log entry. */
-export function decideEtcdTxn(etcd: EtcdState, txn: EtcdTxn): EtcdDecision | EtcdReason {
-  const plan = planTxn(etcd, txn);
-  if (plan === null) return 'compareTooLarge';
-  const { branches } = plan;
-  return checkReads(etcd, plan) ?? { kind: 'decided', branches, deleted: [] };
-}
+import type { EtcdDecision, EtcdOperation, EtcdTxn } from './types.ts';
+import type { ValueScan } from './value-scans.ts';
 
 /**
  * Computes the results of a transaction that left the store at `revision`. `etcd` is the state
@@ -25,7 +17,7 @@ export function scanEtcdResults(
   txn: EtcdTxn,
   decision: EtcdDecision,
   revision: number,
-): Scan<EtcdTxnResult | null> {
+): ValueScan<EtcdTxnResult | null> {
   return new TxnReplay(etcd, txn, decision, revision).replayTxn(txn);
 }
 
@@ -59,7 +51,7 @@ class TxnReplay {
         etcd.history.findPosition(revision) < etcd.history.findPosition(revision + 1));
   }
 
-  *replayTxn({ success, failure }: EtcdTxn): Scan<EtcdTxnResult | null> {
+  *replayTxn({ success, failure }: EtcdTxn): ValueScan<EtcdTxnResult | null> {
     const succeeded = this.#branches.next().value === true;
     const results: EtcdResult[] = [];
     for (const operation of succeeded ? success : failure) {
@@ -78,7 +70,7 @@ class TxnReplay {
     return this.#etcd.history.findPosition(this.#revisionBefore + 1) + this.#changeCount;
   }
 
-  *#replayOperation(it: EtcdOperation): Scan<EtcdResult | null> {
+  *#replayOperation(it: EtcdOperation): ValueScan<EtcdResult | null> {
     if (it.kind === 'txn') return yield* this.replayTxn(it);
     if (it.kind === 'range') {
       const keys = this.#keysAt(it.revision);

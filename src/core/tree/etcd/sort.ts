@@ -1,22 +1,14 @@
 import type { Scan } from '../scans.ts';
 
-/** The weight of the comparisons between two yields, and the cost that a sort reports for them. */
-const stepWeight = 2048;
+/** The comparisons between two yields, and the cost that a sort reports for them. */
+const stepComparisons = 2048;
 const stepCost = 64;
 
-/**
- * A stable merge sort that yields regularly. It takes ownership of `items`.
- *
- * @param weigh  the work of one comparison, where 1 is that of comparing two numbers.
- */
-export function* scanSort<T>(
-  items: T[],
-  compare: (a: T, b: T) => number,
-  weigh: (a: T, b: T) => number = () => 1,
-): Scan<T[]> {
+/** A stable merge sort that yields regularly. It takes ownership of `items`. */
+export function* scanSort<T>(items: T[], compare: (a: T, b: T) => number): Scan<T[]> {
   const { length } = items;
   let [source, target] = [items, items.slice()];
-  let weight = 0;
+  let comparisons = 0;
   for (let run = 1; run < length; run *= 2) {
     for (let from = 0; from < length; from += 2 * run) {
       const middle = Math.min(from + run, length);
@@ -25,12 +17,12 @@ export function* scanSort<T>(
         let takesLeft = left < middle;
         if (takesLeft && right < to) {
           takesLeft = compare(source[left] as T, source[right] as T) <= 0;
-          weight += weigh(source[left] as T, source[right] as T);
+          comparisons++;
         }
         target[at] = source[takesLeft ? left++ : right++] as T;
-        if (weight < stepWeight) continue;
-        yield Math.floor(weight / stepWeight) * stepCost;
-        weight = 0;
+        if (comparisons < stepComparisons) continue;
+        yield stepCost;
+        comparisons = 0;
       }
     }
     [source, target] = [target, source];

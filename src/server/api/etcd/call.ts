@@ -1,14 +1,23 @@
 import { assert, ClusterError, errorCodes, internalError } from '../../../base/index.ts';
-import type { EtcdAction, EtcdOutcome, EtcdReason, Reply, Scan } from '../../../core/tree/index.ts';
+import type {
+  EtcdAction,
+  EtcdOutcome,
+  EtcdReason,
+  Reply,
+  ValueScan,
+} from '../../../core/tree/index.ts';
 import {
   type EtcdError,
   etcdErrors,
   grpcCodes,
   type Method,
 } from '../../../protocol/etcd/index.ts';
-import { runScan } from '../../node/index.ts';
 import { type ClientConnection, submit } from '../rpc/index.ts';
 import { cancelledError, toEtcdError } from './errors.ts';
+import { CallMemory } from './flow/call-memory.ts';
+import { etcdEstimates } from './flow/estimates.ts';
+import { canSendNow, measureResponse, ResponseBacklog } from './flow/response-backlog.ts';
+import { type ScanEnvironment, ScanRunner } from './flow/scan-runner.ts';
 import type { CallInput, MessageStream } from './message-stream.ts';
 import { describeLimit, errorsByReason, type LimitLog } from './rejections.ts';
 
@@ -16,12 +25,14 @@ import { describeLimit, errorsByReason, type LimitLog } from './rejections.ts';
 export type RequestReceiver<Request> = {
   readonly message: (request: Request) => void;
   readonly halfClose: () => void;
+  /** While true, requests are paused. Call `EtcdCall.updateRequestFlow` when it becomes false. */
+  readonly isFull?: boolean;
 };
 
 export type HandlerOptions = {
   /**
-   * The call may last indefinitely. It does not delay a shutdown, and it ends when its deadline
-   * passes, its permissions are revoked, or the node can no longer serve it.
+   * The call may last indefinitely. It does not delay a shutdown, and it ends when its
+   * permissions are revoked or the node can no longer serve it.
    */
   readonly isLongLived?: boolean;
   /** The call needs no credentials, and its token is ignored. */
@@ -42,7 +53,9 @@ export type MethodHandler = Required<HandlerOptions> & { readonly method: Method
 
 /** The dispatcher that opened a call. */
 export type CallOwner = {
-  readonly limitLog: LimitLog;
+  readonly context: ScanEnvironment & { readonly limitLog: LimitLog };
+  /** The open calls that have reserved their own memory. */
+  admittedCallCount: number;
   readonly release: (call: EtcdCall<unknown>) => void;
 };
 
@@ -58,14 +71,18 @@ export class EtcdCall<Response> implements CallInput {
   onDrain: (() => void) | null = null;
   /** Called soon after the paths that the client may access have changed. */
   onPermissionsChanged: (() => void) | null = null;
-  /** Set before `respond` if the response is too large to encode at once. */
-  respondsInSlices = false;
+  readonly memory: CallMemory;
+  deadlineMs: number | null = null;
   readonly #stream: MessageStream;
   readonly #owner: CallOwner;
   #receiver: RequestReceiver<unknown> | null = null;
   #cleanups: (() => void)[] | null = null;
+  #backlog: ResponseBacklog | null = null;
+  #finishesAfterBacklog = false;
+  #areRequestsPaused = false;
+  #isAdmitted = false;
   #isEnded = false;
-  #isReleased = false;
+  #isStreamEnded = false;
   /** The proposals and read barriers that the node has yet to complete. */
   #pendingNodeRequests = 0;
   /** The proposals that have taken effect or still may. */
@@ -81,6 +98,7 @@ export class EtcdCall<Response> implements CallInput {
     this.handler = handler;
     this.client = client;
     this.#owner = owner;
+    this.memory = new CallMemory(client.memory, handler.isLongLived);
   }
 
   get isEnded(): boolean {
@@ -104,21 +122,30 @@ export class EtcdCall<Response> implements CallInput {
 
   start(): void {
     const { handler } = this;
-    if (handler.kind !== 'stream') return;
+    if (!handler.isLongLived || !this.#reserveStream() || handler.kind !== 'stream') return;
     this.runGuarded(() => {
       this.#receiver = handler.open(this);
     });
+  }
+
+  admit(messageBytes: number, onAdmitted: () => void): boolean {
+    if (this.#isEnded || !this.memory.reserveRequest(messageBytes, onAdmitted)) return false;
+    this.#markAdmitted();
+    return true;
   }
 
   message(request: unknown): void {
     if (this.#isEnded) return;
     const { handler } = this;
     try {
-      if (handler.kind === 'unary') handler.handle(this, request);
-      else this.#receiver?.message(request);
+      if (handler.kind === 'stream') this.#receiver?.message(request);
+      else if (this.#reserveStream()) handler.handle(this, request);
     } catch (error) {
       this.onException(error);
     }
+    // Nothing may wait for memory that a call holds indefinitely.
+    if (handler.isLongLived) this.memory.releaseRequest();
+    this.updateRequestFlow();
   }
 
   halfClose(): void {
@@ -126,6 +153,8 @@ export class EtcdCall<Response> implements CallInput {
   }
 
   drain(): void {
+    this.#backlog?.runner.resume();
+    this.updateRequestFlow();
     if (this.onDrain !== null) this.runGuarded(this.onDrain);
   }
 
@@ -133,6 +162,48 @@ export class EtcdCall<Response> implements CallInput {
   cancel(): void {
     if (this.#markEndedAndCleanUp() && this.#pendingNodeRequests === 0)
       this.#releaseAndEndStream(cancelledError);
+  }
+
+  // Memory
+
+  /** Pauses a stream of requests while they or their responses pile up, and resumes it afterwards. */
+  updateRequestFlow(): void {
+    // A message that has its memory, or waits for it, must be able to complete.
+    if (this.#receiver === null || this.#isEnded || this.memory.hasRequest) return;
+    const shouldPause = this.#receiver.isFull === true || !this.hasCapacity();
+    if (shouldPause === this.#areRequestsPaused) return;
+    this.#areRequestsPaused = shouldPause;
+    this.#stream.setRequestsPaused(shouldPause);
+  }
+
+  /** Calls `read` once the call may allocate `bytes` for its result, which it holds until it ends. */
+  reserveResult(bytes: number, read: () => void): void {
+    if (this.#isEnded) return;
+    if (bytes <= etcdEstimates.includedResult || this.memory.result.tryGrowTo(bytes)) return read();
+    const releaseHold = this.#owner.context.node.values.hold();
+    this.onEnd(releaseHold);
+    this.memory.result.wait(bytes, () => {
+      this.runGuarded(read);
+      releaseHold();
+    });
+  }
+
+  /** Returns false after failing a long-lived call for which the node has no memory. */
+  #reserveStream(): boolean {
+    if (this.memory.tryReserveStream()) {
+      this.#markAdmitted();
+      return true;
+    }
+    this.logExceededLimit(
+      'watches and other streams have used up their memory; check clients for leaks',
+    );
+    this.fail(etcdErrors.tooManyRequests);
+    return false;
+  }
+
+  #markAdmitted(): void {
+    if (!this.#isAdmitted) this.#owner.admittedCallCount += 1;
+    this.#isAdmitted = true;
   }
 
   // The node
@@ -194,44 +265,58 @@ export class EtcdCall<Response> implements CallInput {
   }
 
   /** Runs `scan` in time slices, taking turns with the other reads of the connection. */
-  runScanInSlices<T>(scan: Scan<T>, done: (result: T) => void): void {
+  runScanInSlices<T>(scan: ValueScan<T>, done: (result: T) => void): void {
     if (this.#isEnded) return;
-    // A long-lived call runs many scans, and a cleanup would retain the state that each has read.
-    let cancel: (() => void) | null = null;
-    let isDone = false;
-    const finish = (result: T): void => {
-      isDone = true;
-      if (cancel !== null) this.offEnd(cancel);
+    const stop = (): void => runner.stop();
+    const runner = new ScanRunner(this.#owner.context, this, scan, (result) => {
+      // A long-lived call runs many scans, and a cleanup would retain the state that each has read.
+      this.offEnd(stop);
       done(result);
-    };
-    cancel = runScan(this.client.lane, scan, finish, (error) => this.onException(error));
-    if (!isDone) this.onEnd(cancel);
+    });
+    this.onEnd(stop);
+    runner.start();
   }
 
   // Responses
 
+  /** A stream must produce responses only while this is true. `onDrain` follows otherwise. */
   hasCapacity(): boolean {
-    return this.#stream.hasCapacity();
+    return this.#backlog?.hasCapacity !== false && this.#stream.hasCapacity();
   }
 
+  /** Sends a response of any size, in order. Its values need not be loaded. */
   send(message: Response): void {
-    if (!this.#isEnded) this.#stream.send(message);
+    if (this.#isEnded) return;
+    const stream = this.#stream;
+    const contents = measureResponse(stream, message);
+    if (this.#backlog !== null) return this.#backlog.push({ message, contents });
+    if (canSendNow(stream, this.client.memory, contents)) return stream.send(message);
+    this.#backlog = new ResponseBacklog(
+      this.#owner.context,
+      this,
+      stream,
+      this.#onBacklogSent.bind(this),
+    );
+    this.#backlog.push({ message, contents });
+    // `onDrain` must not run inside a stream's own `send`.
+    this.#backlog.runner.start(!stream.method.streamsResponses);
   }
 
-  /** Sends a response that is too large to encode at once. Nothing else may be sent before `sent`. */
-  sendInSlices(message: Response, sent: () => void): void {
-    this.runScanInSlices(this.#stream.sendInSlices(message), sent);
+  #onBacklogSent(): void {
+    this.#backlog = null;
+    if (this.#finishesAfterBacklog) this.finish();
+    else this.drain();
   }
 
   /** Sends the last response. */
   respond(message: Response): void {
-    if (this.respondsInSlices) return this.sendInSlices(message, () => this.finish());
     this.send(message);
     this.finish();
   }
 
   finish(): void {
-    if (this.#markEndedAndCleanUp()) this.#releaseAndEndStream(null);
+    if (this.#backlog !== null) this.#finishesAfterBacklog = true;
+    else if (this.#markEndedAndCleanUp()) this.#releaseAndEndStream(null);
   }
 
   /**
@@ -258,7 +343,7 @@ export class EtcdCall<Response> implements CallInput {
   }
 
   logExceededLimit(description: string): void {
-    this.#owner.limitLog.log(this.client, this.handler.method, description);
+    this.#owner.context.limitLog.log(this.client, this.handler.method, description);
   }
 
   /** Registers work to do when the call ends, for whatever reason. */
@@ -306,6 +391,7 @@ export class EtcdCall<Response> implements CallInput {
   #markEndedAndCleanUp(): boolean {
     if (this.#isEnded) return false;
     this.#isEnded = true;
+    this.#backlog?.discard();
     if (this.#cleanups === null) return true;
     for (const cleanup of this.#cleanups) {
       this.client.errors.runCatching('etcd', this.handler.method.name, cleanup, () => {});
@@ -314,9 +400,13 @@ export class EtcdCall<Response> implements CallInput {
   }
 
   #releaseAndEndStream(error: EtcdError | null): void {
-    if (this.#isReleased) return;
-    this.#isReleased = true;
-    this.#owner.release(this);
+    if (this.#pendingNodeRequests === 0) {
+      this.memory.release();
+      this.#owner.release(this);
+    }
+    if (this.#isStreamEnded) return;
+    this.#isStreamEnded = true;
+    if (this.#isAdmitted) this.#owner.admittedCallCount -= 1;
     this.#stream.end(error);
   }
 }

@@ -5,10 +5,8 @@ import type { Clock } from '../../../io/interfaces/index.ts';
 import type { EtcdError, ResponseHeader } from '../../../protocol/etcd/index.ts';
 import type { NodeHandle } from '../../node/index.ts';
 import type { Server } from '../rpc/index.ts';
-import { BacklogGate, type BacklogGateDeps } from './backlog-gate.ts';
 import { divergedError, importingError, notEnabledError, startingError } from './errors.ts';
 import { toEtcdId } from './ids.ts';
-import { LongReadLimiter } from './kv/long-read-limiter.ts';
 import { LimitLog } from './rejections.ts';
 import { StartupGate } from './startup-gate.ts';
 import { EtcdWatchHub } from './watch/hub.ts';
@@ -22,20 +20,16 @@ export class ServiceContext {
   readonly limitLog: LimitLog;
   readonly watchHub: EtcdWatchHub;
   readonly startupGate: StartupGate;
-  readonly backlogGate: BacklogGate;
-  readonly longReadLimiter: LongReadLimiter;
   readonly #memberId: bigint;
   #lineage: Lineage | null = null;
   #clusterId = 0n;
 
-  constructor(server: Server, backlogDeps: BacklogGateDeps) {
+  constructor(server: Server) {
     const { clock, logger } = server.environment;
     this.server = server;
     this.node = server.node;
     this.clock = clock;
     this.limitLog = new LimitLog(clock, logger);
-    this.backlogGate = new BacklogGate(backlogDeps, clock);
-    this.longReadLimiter = new LongReadLimiter(this.backlogGate);
     this.watchHub = new EtcdWatchHub(server);
     this.startupGate = new StartupGate(this.node, clock);
     this.#memberId = toEtcdId(this.node.id);

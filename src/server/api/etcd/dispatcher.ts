@@ -5,14 +5,14 @@ import {
   grpcCodes,
   type Method,
 } from '../../../protocol/etcd/index.ts';
-import type { ClientConnection, ClientPermissions } from '../rpc/index.ts';
+import type { ClientConnection, ClientMemory, ClientPermissions } from '../rpc/index.ts';
 import { CallAuthenticator, CallRejection, etcdClientProgram } from './authenticator.ts';
 import { type CallOwner, EtcdCall, type MethodHandler } from './call.ts';
 import type { ServiceContext } from './context.ts';
-import { deadlineError, toEtcdError } from './errors.ts';
+import { toEtcdError } from './errors.ts';
+import { DeadlineTimer } from './flow/deadlines.ts';
 import type { LeaderMonitor } from './leader-monitor.ts';
 import type { CallInput, EtcdPeer, MessageStream } from './message-stream.ts';
-import type { LimitLog } from './rejections.ts';
 
 export type CallDispatcherDeps = {
   readonly context: ServiceContext;
@@ -24,6 +24,7 @@ export type CallDispatcherDeps = {
 
 const ignore = (): void => {};
 const ignoredInput: CallInput = {
+  admit: () => false,
   message: ignore,
   halfClose: ignore,
   cancel: ignore,
@@ -34,7 +35,10 @@ const ignoredInput: CallInput = {
 export class CallDispatcher implements CallOwner {
   /** The identity of the latest call, or `null` before the first. */
   latestClient: ClientConnection | null = null;
-  readonly limitLog: LimitLog;
+  admittedCallCount = 0;
+  readonly context: ServiceContext;
+  readonly #memory: ClientMemory;
+  readonly #deadlines: DeadlineTimer;
   readonly #deps: CallDispatcherDeps;
   readonly #peer: EtcdPeer;
   readonly #authenticator: CallAuthenticator;
@@ -44,9 +48,11 @@ export class CallDispatcher implements CallOwner {
   #shortLivedCallCount = 0;
   #isStopping = false;
 
-  constructor(deps: CallDispatcherDeps, peer: EtcdPeer) {
+  constructor(deps: CallDispatcherDeps, peer: EtcdPeer, memory: ClientMemory) {
     this.#deps = deps;
-    this.limitLog = deps.context.limitLog;
+    this.context = deps.context;
+    this.#memory = memory;
+    this.#deadlines = new DeadlineTimer(deps.context.clock, this.#calls);
     this.#peer = peer;
     this.#authenticator = new CallAuthenticator(deps.context.server, peer);
   }
@@ -61,17 +67,18 @@ export class CallDispatcher implements CallOwner {
     try {
       call = this.#admit(stream);
     } catch (error) {
-      this.#deps.context.server.errors.report('etcd', error, stream.method.name);
+      this.context.server.errors.report('etcd', error, stream.method.name);
       call = new CallRejection(toEtcdError(internalError('none')));
     }
     if (call instanceof CallRejection) {
       const { error, delayMs } = call;
       if (delayMs === 0) stream.end(error);
-      else this.#deps.context.clock.after(delayMs, () => stream.end(error));
+      else this.context.clock.after(delayMs, () => stream.end(error));
       return ignoredInput;
     }
     this.#calls.add(call);
-    if (call.handler.isLongLived) this.#endOnDeadlineOrLeaderLoss(call, stream.timeoutMs);
+    if (stream.timeoutMs !== null) this.#deadlines.setTimeout(call, stream.timeoutMs);
+    if (call.handler.isLongLived) this.#endOnLeaderLoss(call);
     else this.#shortLivedCallCount += 1;
     call.start();
     return call;
@@ -99,6 +106,9 @@ export class CallDispatcher implements CallOwner {
   close(): void {
     this.rejectNewCalls();
     for (const call of [...this.#calls]) call.cancel();
+    for (const { memory } of this.#calls)
+      memory.moveRequestTo(this.context.server.memory.abandonedRequests);
+    this.#deadlines.stop();
     for (const client of this.#clients.values()) client.close();
     this.#clients.clear();
     this.#deps.onClosed(this);
@@ -129,29 +139,26 @@ export class CallDispatcher implements CallOwner {
       : this.#authenticator.authenticate(stream.token);
     if (permissions instanceof CallRejection) return permissions;
     const client = this.#clients.get(permissions) ?? this.#addClient(permissions);
-    if (
-      !handler.isLongLived &&
-      this.#shortLivedCallCount >= client.limits.requestsPerConnectionMax
-    ) {
-      return new CallRejection(etcdErrors.tooManyRequests);
-    }
     if (!handler.isPublic || this.latestClient === null) this.latestClient = client;
     client.requestCount += 1;
     return new EtcdCall(stream, handler, client, this);
   }
 
-  #endOnDeadlineOrLeaderLoss(call: EtcdCall<unknown>, timeoutMs: number | null): void {
-    const { context, leaderMonitor } = this.#deps;
+  #endOnLeaderLoss(call: EtcdCall<unknown>): void {
+    const { leaderMonitor } = this.#deps;
     if (call.requiresLeader) call.onEnd(leaderMonitor.onLost(() => call.fail(etcdErrors.noLeader)));
-    if (timeoutMs === null || timeoutMs > timerMsMax) return;
-    const timer = context.clock.after(timeoutMs, () => call.fail(deadlineError));
-    call.onEnd(() => timer.cancel());
   }
 
   #addClient(permissions: ClientPermissions): ClientConnection {
     this.#closeUnusedClients();
-    const { server } = this.#deps.context;
-    const client = server.createClient(permissions, ignore, this.#peer.address, etcdClientProgram);
+    const { server } = this.context;
+    const client = server.createClient(
+      permissions,
+      ignore,
+      this.#peer.address,
+      etcdClientProgram,
+      this.#memory,
+    );
     const longLivedCalls = () =>
       [...this.#calls].filter((call) => call.client === client && call.handler.isLongLived);
     client.onRevoked = (reason) => {
@@ -173,9 +180,6 @@ export class CallDispatcher implements CallOwner {
     }
   }
 }
-
-/** Node's timers overflow beyond this, about 25 days. The client enforces such a deadline alone. */
-const timerMsMax = 2 ** 31 - 1;
 
 const toRevocationError = (
   { secretHash }: ClientPermissions,

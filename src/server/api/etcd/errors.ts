@@ -51,6 +51,7 @@ export function toEtcdError(error: Pick<ClusterError, 'code' | 'message' | 'effe
     case 'ERR_CONDEMNED':
       return divergedError;
     case 'ERR_SUPERSEDED':
+    case 'ERR_DISK_CORRUPT':
       return unavailable(error.message);
     case 'ERR_OVERLOADED':
       return etcdErrors.tooManyRequests;

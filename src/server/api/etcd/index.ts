@@ -16,9 +16,13 @@
 // A read-only transaction is not proposed. `TxnExecution` decides it locally, after a read barrier
 // unless it is serializable.
 //
+// `flow` has the backpressure: a call reserves memory before it allocates, and a response that
+// needs memory, the disk or a slow client waits unencoded in a `ResponseBacklog`.
+//
 // A call that may have taken effect fails only with `request timed out`. An unexpected exception
 // fails one call, never the node.
 export { etcdApiVersion } from './cluster.ts';
 export type { CallDispatcher } from './dispatcher.ts';
+export { etcdEstimates } from './flow/estimates.ts';
 export type { CallInput, EtcdPeer, MessageStream } from './message-stream.ts';
 export { EtcdServer } from './server.ts';

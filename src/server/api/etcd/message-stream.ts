@@ -1,5 +1,5 @@
 import type { Scan } from '../../../core/tree/index.ts';
-import type { EtcdError, Method } from '../../../protocol/etcd/index.ts';
+import type { EtcdError, Method, ResponsePart } from '../../../protocol/etcd/index.ts';
 
 /** The remote end of a connection. */
 export type EtcdPeer = {
@@ -20,9 +20,13 @@ export type MessageStream = {
   /** True if the client sent `hasleader: true`. */
   readonly requiresLeader: boolean;
   readonly timeoutMs: number | null;
+  /** Encodes the message and counts it in `responses` before it returns, as does `sendPart`. */
   readonly send: (message: unknown) => void;
-  /** Returns a scan that encodes a large response in steps, and then sends it. */
-  readonly sendInSlices: (message: unknown) => Scan<void>;
+  /** Starts a large response. Its parts follow through `sendPart`, unless the call fails first. */
+  readonly splitResponse: (message: unknown) => Scan<Iterable<ResponsePart>>;
+  readonly sendPart: (bytes: Uint8Array, isLast: boolean) => void;
+  /** Stops or resumes a stream of requests. Resuming may deliver some before it returns. */
+  readonly setRequestsPaused: (isPaused: boolean) => void;
   /** Returns false while the send buffer is full. Call `drain` once it has space again. */
   readonly hasCapacity: () => boolean;
   /**
@@ -37,6 +41,11 @@ export type MessageStream = {
  * Unless the method streams requests, the transport delivers exactly one message or cancels.
  */
 export type CallInput = {
+  /**
+   * Reserves memory for the next message. If it returns false, the transport must wait for
+   * `onAdmitted` or the end of the call before it decodes the message.
+   */
+  readonly admit: (messageBytes: number, onAdmitted: () => void) => boolean;
   readonly message: (request: unknown) => void;
   readonly halfClose: () => void;
   readonly cancel: () => void;

@@ -1,9 +1,8 @@
 import type { Obstacle } from '../../../core/health/index.ts';
 import type { Method } from '../../../protocol/etcd/index.ts';
 import type { Cancel } from '../../node/index.ts';
-import type { Server } from '../rpc/index.ts';
+import type { ClientMemory, Server } from '../rpc/index.ts';
 import { authService } from './auth.ts';
-import type { BacklogGateDeps } from './backlog-gate.ts';
 import type { MethodHandler } from './call.ts';
 import { clusterService } from './cluster.ts';
 import { electionService, lockService } from './concurrency/services.ts';
@@ -37,8 +36,8 @@ export class EtcdServer {
   readonly #dispatchers = new Set<CallDispatcher>();
   readonly #unsubscribeFromDivergence: Cancel;
 
-  constructor({ server, ...backlogDeps }: BacklogGateDeps & { readonly server: Server }) {
-    const context = new ServiceContext(server, backlogDeps);
+  constructor(server: Server) {
+    const context = new ServiceContext(server);
     const handlers = new Map<Method, MethodHandler>(
       services.flatMap((service) => service(context)).map((handler) => [handler.method, handler]),
     );
@@ -58,9 +57,9 @@ export class EtcdServer {
     return this.#dispatcherDeps.context.startupGate;
   }
 
-  /** Creates the dispatcher of a new connection. Its transport must close it. */
-  createDispatcher(peer: EtcdPeer): CallDispatcher {
-    const dispatcher = new CallDispatcher(this.#dispatcherDeps, peer);
+  /** Creates the dispatcher of a new connection. Its transport must close it, and then `memory`. */
+  createDispatcher(peer: EtcdPeer, memory: ClientMemory): CallDispatcher {
+    const dispatcher = new CallDispatcher(this.#dispatcherDeps, peer, memory);
     this.#dispatchers.add(dispatcher);
     return dispatcher;
   }

@@ -13,6 +13,8 @@ export type Wire = {
    * again.
    */
   readonly isSendBufferFull: boolean;
+  /** Changes whenever the client reads, even within one large write. Default: `unsentBytes`. */
+  readonly readProgress?: number | null;
   readonly isClosed: boolean;
   readonly isPaused: () => boolean;
   readonly send: (bytes: Uint8Array) => void;

@@ -7,7 +7,6 @@ import {
   checkEtcdTxn,
   checkTree,
   createSnapshotDecoder,
-  decideEtcdTxn,
   type EtcdCompare,
   type EtcdOperation,
   type EtcdState,
@@ -16,6 +15,7 @@ import {
   etcdChangesAt,
   findEtcdLease,
   isReadOnlyEtcdTxn,
+  scanEtcdDecision,
   scanEtcdRange,
   scanEtcdResults,
   type TreeState,
@@ -143,7 +143,7 @@ class Run {
     if (checkEtcdTxn(request) !== null) return;
     const { etcd } = tree;
     const isLocal = isReadOnlyEtcdTxn(request);
-    const decision = isLocal ? decideEtcdTxn(etcd, request) : tree.act(request);
+    const decision = isLocal ? finish(scanEtcdDecision(etcd, request)) : tree.act(request);
     // The rejecting entry compacts a history that is above its limit.
     if (decision === 'compacted' && etcd.history.bytes > etcd.historyBytesMax) {
       model.compactRevision = tree.etcd.compactRevision;

@@ -113,19 +113,45 @@ test('ends a stream at its deadline, and leaves no timer behind', () => {
   expect(fake.clock.timers).toBe(0);
 });
 
-test('counts a cancelled call against the limit until the node has completed it', () => {
-  const fake = new FakeEtcd({ limits: { requestsPerConnectionMax: 2 } });
+test('makes calls wait for the memory of a cancelled one until the node has completed it', () => {
+  const fake = new FakeEtcd({ clientBudget: { requests: 100_000 } });
   fake.node.holdsWrites = true;
-  const calls = [fake.call('put', { key }), fake.call('put', { key })];
-  for (const { input } of calls) input.cancel();
-  expect(fake.call('range', { key }).status).toBe('too many requests');
+  const write = fake.call('put', { key, value: new Uint8Array(100_000) });
+  write.input.cancel();
+  const read = fake.call('range', { key });
+  expect(read.status).toBe('open');
+  expect(fake.call('leaseKeepAlive', { id: 1n }).responses).toHaveLength(1);
   expect(fake.call('range', { key }, { connection: fake.connect() }).status).toBe('ok');
   fake.node.releaseWrites();
-  expect(calls).toMatchObject([
-    { code: 1, responses: [] },
-    { code: 1, responses: [] },
-  ]);
-  expect(fake.call('range', { key }).responses).toMatchObject([{ kvs: [{ version: 2 }] }]);
+  fake.clock.runAll();
+  expect(write).toMatchObject({ code: 1, responses: [] });
+  expect(read.responses).toMatchObject([{ kvs: [{ version: 1 }] }]);
+});
+
+test('ends unary calls at their deadlines, and never starts one that was still waiting', () => {
+  const fake = new FakeEtcd({ clientBudget: { requests: 100_000 } });
+  fake.node.holdsWrites = true;
+  const request = { key, value: new Uint8Array(100_000) };
+  const calls = [900, 300].map((timeoutMs) => fake.call('put', request, { timeoutMs }));
+  fake.clock.pass(300);
+  expect(calls.map(({ code }) => code)).toEqual([0, 4]);
+  fake.clock.pass(600);
+  expect(calls.map(({ code }) => code)).toEqual([4, 4]);
+  fake.connection.close();
+  expect(fake.server.memory.abandonedRequests.usedBytes).toBeGreaterThan(100_000);
+  fake.node.releaseWrites();
+  fake.clock.runAll();
+  expect([fake.state.revision, fake.server.memory.usedBytes]).toEqual([2, 0]);
+});
+
+test('rejects streams beyond the memory of the node, until others end', () => {
+  const fake = new FakeEtcd({ clientBudget: { streams: 400_000 } });
+  const open = () => fake.call('leaseKeepAlive', {}, { connection: fake.connect() });
+  const streams = Array.from({ length: 100 }, open);
+  expect([streams[30].status, streams[99].status]).toEqual(['open', 'too many requests']);
+  expect(fake.log).toEqual([expect.stringContaining('check clients for leaks')]);
+  streams[0].input.cancel();
+  expect(open().status).toBe('open');
 });
 
 test('fails only the call in which an exception is thrown', () => {

@@ -11,13 +11,14 @@ import {
   methods,
   type RequestOf,
   type ResponseOf,
+  splitProtobuf,
 } from '../../../../src/protocol/etcd/index.ts';
 import {
   type CallDispatcher,
   EtcdServer,
   type MessageStream,
 } from '../../../../src/server/api/etcd/index.ts';
-import { Server, type ServerDeps, UnsentBudget } from '../../../../src/server/api/rpc/index.ts';
+import { Server, type ServerDeps } from '../../../../src/server/api/rpc/index.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { lineLogger } from '../../../support/line-logger.ts';
 import { accessFile, type Patterns, sha256 } from '../rpc/support/accounts.ts';
@@ -27,6 +28,7 @@ type CallOptions = Partial<
   Pick<MessageStream, 'token' | 'requiresLeader' | 'timeoutMs' | 'send'>
 > & {
   readonly connection?: CallDispatcher;
+  readonly capacity?: number;
 };
 
 const roundTrip = (type: Method['request'], message: unknown) =>
@@ -42,8 +44,6 @@ export function createEnabledNode(): FakeNode {
 export class FakeEtcd {
   readonly clock = new FakeClock();
   readonly log: string[] = [];
-  readonly unsent = new UnsentBudget();
-  closeSlowestConnection = (): void => {};
   readonly node: FakeNode;
   readonly server: Server;
   readonly etcd: EtcdServer;
@@ -62,16 +62,15 @@ export class FakeEtcd {
       nodeInfo: { address: () => '127.0.0.1:8046', version: 'test' },
       ...deps,
     });
-    this.etcd = new EtcdServer({
-      server: this.server,
-      unsent: this.unsent,
-      closeSlowestConnection: () => this.closeSlowestConnection(),
-    });
+    this.etcd = new EtcdServer(this.server);
     this.connection = this.connect();
   }
 
   connect(commonName: string | null = null): CallDispatcher {
-    return this.etcd.createDispatcher({ address: '127.0.0.1', commonName });
+    return this.etcd.createDispatcher(
+      { address: '127.0.0.1', commonName },
+      this.server.memory.open(null),
+    );
   }
 
   /** Opens a call and sends one request. `status` is `open`, `ok` or the error's text. */
@@ -81,8 +80,15 @@ export class FakeEtcd {
     options: CallOptions = {},
   ) {
     const method: Method = methods[name];
-    const call = { responses: [] as ResponseOf<Name>[], status: 'open', code: 0, isSliced: false };
-    let capacity = Number.POSITIVE_INFINITY;
+    const call = {
+      responses: [] as ResponseOf<Name>[],
+      status: 'open',
+      code: 0,
+      partCount: 0,
+      isPaused: false,
+    };
+    const parts: Uint8Array[] = [];
+    let capacity = options.capacity ?? Number.POSITIVE_INFINITY;
     const send = (message: unknown) => {
       capacity--;
       call.responses.push(roundTrip(method.response, message) as never);
@@ -95,14 +101,25 @@ export class FakeEtcd {
     const input = (options.connection ?? this.connection).openCall({
       ...{ method, token: '', requiresLeader: false, timeoutMs: null, send, end },
       hasCapacity: () => capacity > 0,
-      *sendInSlices(message) {
-        call.isSliced = true;
-        yield 1_000_000;
-        send(message);
+      *splitResponse(message) {
+        return (yield* splitProtobuf(method.response, message)).parts;
+      },
+      sendPart: (bytes, isLast) => {
+        capacity--;
+        call.partCount++;
+        parts.push(bytes);
+        if (isLast)
+          call.responses.push(
+            decodeProtobuf(method.response, Buffer.concat(parts.splice(0))) as never,
+          );
+      },
+      setRequestsPaused: (isPaused) => {
+        call.isPaused = isPaused;
       },
       ...options,
     });
-    input.message(roundTrip(method.request, request));
+    const deliver = () => input.message(roundTrip(method.request, request));
+    if (input.admit(encodeProtobuf(method.request, request as never).length, deliver)) deliver();
     return Object.assign(call, {
       input,
       send: (next: Init<RequestOf<Name>>) => input.message(roundTrip(method.request, next)),

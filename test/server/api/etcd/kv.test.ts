@@ -61,54 +61,60 @@ describe('long reads', () => {
     return fake;
   }
 
-  test('run a few at a time, at the revision of their request, and do not delay short ones', () => {
+  test('are encoded as fast as the client reads, at the revision of their start', () => {
     const fake = createFilled(5);
-    const reads = Array.from({ length: 6 }, () =>
-      fake.open('range', all, { connection: fake.connect() }),
-    );
-    let lastStatus = '';
-    fake.open('deleteRange', all, { send: () => (lastStatus = reads[5].status) });
-    let mostRunning = 0;
-    for (let turn = 0; turn < 100; turn++) {
-      const running = reads.filter(({ isSliced, status }) => isSliced && status === 'open');
-      mostRunning = Math.max(mostRunning, running.length);
-      if (running.includes(reads[0])) reads[0].input.cancel();
-      fake.clock.turn();
-    }
-    expect(lastStatus).toBe('open');
-    expect(mostRunning).toBe(limits.etcdLongReadsMax);
-    expect(reads.map(({ responses }) => responses[0]?.kvs.length)).toEqual([
-      undefined,
-      5,
-      5,
-      5,
-      5,
-      5,
-    ]);
+    const read = fake.call('range', all, { capacity: 2 });
+    expect(fake.call('deleteRange', all).status).toBe('ok');
+    expect([read.status, read.partCount]).toEqual(['open', 2]);
+    read.setCapacity(3);
+    fake.clock.runAll();
+    expect([read.status, read.responses[0].kvs.length]).toEqual(['ok', 5]);
+    expect(fake.server.memory.usedBytes).toBe(0);
   });
 
-  test('wait while the node has too many unsent bytes, and displace a client that reads nothing', () => {
-    const fake = createFilled(5);
-    fake.unsent.usedBytes = fake.unsent.bytesMax + 1;
-    fake.closeSlowestConnection = () => (fake.unsent.usedBytes = 0);
-    const read = fake.call('range', all);
-    expect(fake.call('range', { key: '/0' }).status).toBe('ok');
-    fake.clock.pass(limits.etcdBacklogStallMs - 100);
+  function createWithKeys(deps) {
+    const fake = new FakeEtcd(deps);
+    for (let i = 0; i < 20; i++)
+      fake.write(Object.fromEntries(Array.from({ length: 100 }, (_, j) => [`/${i}/${j}`, ''])));
+    return fake;
+  }
+
+  test('wait for memory before they start, and do not delay short ones', () => {
+    const fake = createWithKeys({ clientBudget: { results: 100_000 } });
+    const requestRange = { ...all, keysOnly: true };
+    const first = fake.call('range', requestRange, { capacity: 0 });
+    const later = [
+      fake.call('range', requestRange),
+      fake.call('txn', { success: [{ requestRange }] }),
+    ];
+    expect([fake.call('put', { key }).status, fake.call('range', { key }).status]).toEqual([
+      'ok',
+      'ok',
+    ]);
+    expect(later.map(({ status }) => status)).toEqual(['open', 'open']);
+    first.input.cancel();
     fake.clock.runAll();
+    expect(later.map(({ responses }) => responses[0].header.revision)).toEqual([22, 22]);
+  });
+
+  test('include the compares of a read-only transaction, which yield to other work', () => {
+    const fake = createWithKeys({});
+    const compare = Array(128).fill({ ...all, target: 'VERSION', version: 1 });
+    const read = fake.open('txn', { compare });
+    fake.write({ '/0/0': 'later' });
     expect(read.status).toBe('open');
-    fake.clock.pass(200);
     fake.clock.runAll();
-    expect(read.responses[0].kvs.length).toBe(5);
+    expect(read.responses).toMatchObject([{ succeeded: true, header: { revision: 21 } }]);
   });
 
   test('are rejected beyond the size limit, as an unknown outcome if they also write', () => {
-    const fake = createFilled(4);
-    const success = Array(limits.etcdResponseBytesMax / 2 ** 22).fill({ requestRange: all });
+    const fake = createFilled(32);
+    const success = Array(64).fill({ requestRange: all });
     const read = fake.call('txn', { success });
     expect([read.code, read.status]).toEqual([8, expect.stringContaining('in pages')]);
     const write = fake.call('txn', { success: [...success, { requestPut: { key } }] });
     expect(write.status).toBe('request timed out');
-    expect(fake.call('txn', { success: success.slice(1) }).status).toBe('ok');
+    expect(fake.call('txn', { success: success.slice(1) }, { capacity: 1 }).partCount).toBe(1);
   });
 
   test('have the same encoding as short ones, over both transports', async () => {

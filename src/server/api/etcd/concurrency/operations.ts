@@ -1,13 +1,12 @@
 // The reads and writes that locks and elections are made of.
 import { noBytes } from '../../../../base/index.ts';
-import {
-  type EtcdKeyRange,
-  type EtcdKeyValue,
-  type EtcdOperation,
-  type EtcdState,
-  type EtcdTxn,
-  type Scan,
-  scanEtcdRange,
+import type {
+  EtcdKeyRange,
+  EtcdKeyValue,
+  EtcdOperation,
+  EtcdState,
+  EtcdTxn,
+  Scan,
 } from '../../../../core/tree/index.ts';
 
 /** Returns the range of the keys that compete for `name`. */
@@ -47,26 +46,24 @@ export const ifRevision = (
   failure: failure === undefined ? [] : [failure],
 });
 
+const keysPerStep = 256;
+
 /** Finds the oldest key of a queue or, given `before`, the newest that was created before that. */
 export function* scanQueue(
   etcd: EtcdState,
   name: string,
   before?: number,
 ): Scan<EtcdKeyValue | null> {
-  // A maximum of 0 would mean no maximum. Only an imported key can be that old.
-  if (before !== undefined && before <= 1) return null;
-  const { kvs } = yield* scanEtcdRange(etcd, {
-    ...toQueueRange(name),
-    limit: 1,
-    revision: 0,
-    sortOrder: before === undefined ? 'ascend' : 'descend',
-    sortTarget: 'create',
-    keysOnly: false,
-    countOnly: false,
-    minModRevision: 0,
-    maxModRevision: 0,
-    minCreateRevision: 0,
-    maxCreateRevision: before === undefined ? 0 : before - 1,
-  });
-  return kvs[0] ?? null;
+  const { key, rangeEnd } = toQueueRange(name);
+  const end = etcd.keys.rank(rangeEnd);
+  const sign = before === undefined ? 1 : -1;
+  let best = null as EtcdKeyValue | null;
+  for (let at = etcd.keys.rank(key); at < end; at += keysPerStep) {
+    for (const kv of etcd.keys.slice(at, Math.min(end, at + keysPerStep))) {
+      if (before !== undefined && kv.createRevision >= before) continue;
+      if (best === null || sign * (kv.createRevision - best.createRevision) < 0) best = kv;
+    }
+    if (at + keysPerStep < end) yield 8;
+  }
+  return best;
 }

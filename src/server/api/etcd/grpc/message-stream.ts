@@ -4,15 +4,24 @@ import {
   type EtcdError,
   encodeProtobuf,
   encodeWatchParts,
+  etcdErrors,
   grpcCodes,
   MessageError,
   type Method,
   methods,
-  scanProtobufParts,
+  type ResponsePart,
+  splitProtobuf,
 } from '../../../../protocol/etcd/index.ts';
 import type { CallHead, GrpcStream, StreamHandler } from '../../../../protocol/http2/index.ts';
 import type { CallDispatcher, CallInput, MessageStream } from '../index.ts';
-import type { GrpcWriter } from './writer.ts';
+import type { ConnectionMemory } from './connection-memory.ts';
+
+export type GrpcMessageStreamDeps = {
+  readonly dispatcher: CallDispatcher;
+  readonly memory: ConnectionMemory;
+  /** Closes the connection. */
+  readonly onException: (error: unknown) => void;
+};
 
 const missingRequestError: EtcdError = {
   code: grpcCodes.internal,
@@ -22,44 +31,53 @@ const missingRequestError: EtcdError = {
 /** Opens the call of one HTTP/2 stream, decodes its requests and encodes its responses. */
 export class GrpcMessageStream implements StreamHandler, MessageStream {
   readonly method: Method;
-  readonly token: string;
+  token: string;
   readonly requiresLeader: boolean;
   readonly timeoutMs: number | null;
   readonly #stream: GrpcStream;
-  readonly #writer: GrpcWriter;
+  readonly #deps: GrpcMessageStreamDeps;
   readonly #call: CallInput;
   #hasRequest = false;
+  /** The length of a split response, until its first part. An error before that leaves no stub. */
+  #unannouncedLength: number | null = null;
 
-  constructor(
-    method: Method,
-    head: CallHead,
-    stream: GrpcStream,
-    writer: GrpcWriter,
-    dispatcher: CallDispatcher,
-  ) {
+  constructor(method: Method, head: CallHead, stream: GrpcStream, deps: GrpcMessageStreamDeps) {
     this.method = method;
     this.token = head.header('token') ?? head.header('authorization') ?? '';
     this.requiresLeader = head.header('hasleader') === 'true';
     this.timeoutMs = head.timeoutMs;
     this.#stream = stream;
-    this.#writer = writer;
-    this.#call = dispatcher.openCall(this);
+    this.#deps = deps;
+    this.#call = deps.dispatcher.openCall(this);
+    // A token can be far larger than the rest of a stream.
+    this.token = '';
+  }
+
+  get needsMessage(): boolean {
+    return !this.#hasRequest && !this.method.streamsRequests;
+  }
+
+  admitMessage(length: number): boolean {
+    if (this.#hasRequest && !this.method.streamsRequests) return false;
+    return this.#call.admit(length, () => this.#resume());
+  }
+
+  onInputBuffered(): void {
+    // After the second error, clients reopen a stream, and do not assume that a call had no effect.
+    const error = this.needsMessage ? etcdErrors.tooManyRequests : etcdErrors.timedOut;
+    if (this.#deps.memory.isInputOverdrawn) this.#reject(error);
   }
 
   onMessage(bytes: Uint8Array): void {
-    const { request: type, streamsRequests } = this.method;
-    if (this.#hasRequest && !streamsRequests) return;
     this.#hasRequest = true;
     let request: unknown;
     try {
-      request = decodeProtobuf(type, bytes);
+      request = decodeProtobuf(this.method.request, bytes);
     } catch (error) {
       if (!(error instanceof MessageError)) throw error;
       return this.#reject(error);
     }
     this.#call.message(request);
-    // Otherwise a client that sends without reading could queue responses without limit.
-    if (streamsRequests && !this.hasCapacity()) this.#stream.pause();
   }
 
   onHalfClose(): void {
@@ -72,19 +90,19 @@ export class GrpcMessageStream implements StreamHandler, MessageStream {
   }
 
   onDrain(): void {
-    this.#stream.resume();
     this.#call.drain();
   }
 
   hasCapacity(): boolean {
-    if (!this.#writer.isCongested) return this.#stream.hasCapacity;
-    this.#writer.blockedStreams.add(this);
-    return false;
+    return this.#stream.hasCapacity;
+  }
+
+  setRequestsPaused(isPaused: boolean): void {
+    if (isPaused) this.#stream.pause();
+    else this.#resume();
   }
 
   send(message: unknown): void {
-    const writer = this.#writer;
-    if (!writer.admitMessageOrDisconnect()) return;
     try {
       const { response } = this.method;
       this.#stream.send(
@@ -92,22 +110,36 @@ export class GrpcMessageStream implements StreamHandler, MessageStream {
           ? encodeWatchParts(message as never)
           : encodeProtobuf(response, message as never),
       );
-      writer.updateBudget();
+      this.#deps.memory.updateOutput();
     } catch (error) {
-      writer.onException(error);
+      this.#deps.onException(error);
     }
   }
 
-  *sendInSlices(message: unknown): Scan<void> {
-    const parts = yield* scanProtobufParts(this.method.response, message);
-    if (!this.#writer.admitMessageOrDisconnect()) return;
-    this.#stream.send(parts);
-    this.#writer.updateBudget();
+  *splitResponse(message: unknown): Scan<Iterable<ResponsePart>> {
+    const { length, parts } = yield* splitProtobuf(this.method.response, message);
+    this.#unannouncedLength = length;
+    return parts;
+  }
+
+  sendPart(bytes: Uint8Array): void {
+    if (this.#unannouncedLength !== null) this.#stream.beginMessage(this.#unannouncedLength);
+    this.#unannouncedLength = null;
+    this.#stream.sendPart(bytes);
+    this.#deps.memory.updateOutput();
   }
 
   end(error: EtcdError | null): void {
-    if (this.#writer.blockedStreams.size > 0) this.#writer.blockedStreams.delete(this);
     this.#stream.end(error?.code ?? 0, error?.message);
+  }
+
+  #resume(): void {
+    try {
+      this.#stream.resume();
+      this.#deps.memory.update();
+    } catch (error) {
+      this.#deps.onException(error);
+    }
   }
 
   #reject(error: EtcdError): void {

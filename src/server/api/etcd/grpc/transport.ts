@@ -7,15 +7,16 @@ import {
   type GrpcStream,
 } from '../../../../protocol/http2/index.ts';
 import {
+  type ClientMemory,
   type Connection,
   type ConnectionUsage,
-  PartialFrame,
-  type PartialFrameBudget,
+  type MemoryAccount,
+  MessageTimeout,
   RequestQueue,
-  type UnsentBudget,
 } from '../../rpc/index.ts';
 import type { CallDispatcher } from '../index.ts';
-import { GrpcMessageStream } from './message-stream.ts';
+import { ConnectionMemory } from './connection-memory.ts';
+import { GrpcMessageStream, type GrpcMessageStreamDeps } from './message-stream.ts';
 import { type GrpcWire, GrpcWriter } from './writer.ts';
 
 export type { GrpcWire };
@@ -24,8 +25,7 @@ export type GrpcTransportDeps = {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly errors: InternalErrors;
-  readonly unsentBudget: UnsentBudget;
-  readonly partialFrameBudget: PartialFrameBudget;
+  readonly account: MemoryAccount;
 };
 
 /** Serves gRPC on one socket, whose owner forwards its events to these methods. */
@@ -37,7 +37,9 @@ export class GrpcTransport implements Connection {
   readonly #http2: GrpcConnection;
   readonly #writer: GrpcWriter;
   readonly #receivedChunks: RequestQueue<Uint8Array>;
-  readonly #partialFrame: PartialFrame;
+  readonly #messageTimeout: MessageTimeout;
+  readonly #memory: ConnectionMemory;
+  readonly #streamDeps: GrpcMessageStreamDeps;
   /** Closes a connection that does not complete its handshake, or stays after an error. */
   #closeTimer: Timer | null;
   #program: string | null = null;
@@ -47,27 +49,29 @@ export class GrpcTransport implements Connection {
   constructor(
     deps: GrpcTransportDeps,
     wire: GrpcWire,
-    dispatcher: CallDispatcher,
+    createDispatcher: (memory: ClientMemory) => CallDispatcher,
     refusal: EtcdError | null = null,
   ) {
-    const { clock, partialFrameBudget, unsentBudget } = deps;
+    const { account, clock } = deps;
     this.#deps = deps;
     this.#wire = wire;
-    this.#dispatcher = dispatcher;
     this.#refusal = refusal;
     const http2 = new GrpcConnection({
       onCall: this.#openStream,
       scheduleFlush: () => this.#writer.scheduleWrite(),
+      mayBufferOutput: (): boolean => !this.#memory.shares.responses.isFull,
     });
     this.#http2 = http2;
-    this.#writer = new GrpcWriter({
-      http2,
-      wire,
-      clock,
-      unsent: unsentBudget,
+    const memory = new ConnectionMemory({
+      ...{ account, clock, http2, wire },
+      getAdmittedCallCount: () => this.#dispatcher.admittedCallCount,
       disconnect: this.#disconnect,
-      onException: this.#onException,
     });
+    const onException = this.#onException;
+    this.#memory = memory;
+    this.#dispatcher = createDispatcher(memory.shares);
+    this.#streamDeps = { dispatcher: this.#dispatcher, memory, onException };
+    this.#writer = new GrpcWriter({ http2, wire, clock, memory, onException });
     // The queue only shares the event loop fairly. Backpressure on the whole connection would also
     // block the WINDOW_UPDATE frames that release its responses.
     const { pause: pauseReading, resume: resumeReading } = wire;
@@ -79,8 +83,10 @@ export class GrpcTransport implements Connection {
       pauseReading,
       resumeReading,
     });
-    const isPaused = () => http2.hasPausedStream;
-    this.#partialFrame = new PartialFrame(partialFrameBudget, {
+    const isPaused = () =>
+      http2.bufferedInputBytes === 0 || (http2.hasPausedStream && http2.getSendProgress() === null);
+    this.#messageTimeout = new MessageTimeout({
+      clock,
       isPaused,
       dropConnection: this.#disconnect,
     });
@@ -107,7 +113,9 @@ export class GrpcTransport implements Connection {
   }
 
   get isIdle(): boolean {
-    return this.#dispatcher.isIdle && this.#writer.unsentBytes === 0;
+    return (
+      !this.#http2.awaitsShutdownAck && this.#dispatcher.isIdle && this.#writer.unsentBytes === 0
+    );
   }
 
   onData(bytes: Uint8Array): void {
@@ -115,11 +123,12 @@ export class GrpcTransport implements Connection {
   }
 
   onDrained(): void {
+    this.#memory.sendBuffer.update();
     this.#writer.scheduleWrite();
   }
 
+  /** Calls that the client starts before it sees the GOAWAY are still served. */
   stopReadingRequests(): void {
-    this.#dispatcher.rejectNewCalls();
     this.#http2.shutdown();
   }
 
@@ -131,9 +140,10 @@ export class GrpcTransport implements Connection {
     this.#closeTimer?.cancel();
     this.#receivedChunks.close();
     this.#writer.close();
-    this.#partialFrame.close();
+    this.#messageTimeout.close();
     this.#dispatcher.close();
     this.#http2.close();
+    this.#memory.close();
   }
 
   readonly #parseChunk = (chunk: Uint8Array): void => {
@@ -145,7 +155,8 @@ export class GrpcTransport implements Connection {
       return this.#onException(error);
     }
     if (this.#receivedChunks.isClosed) return;
-    this.#partialFrame.setBufferedBytes(
+    this.#memory.update();
+    this.#messageTimeout.setBufferedBytes(
       http2.bufferedInputBytes,
       http2.completedMessageAndHeaderCount !== completedBefore,
     );
@@ -162,13 +173,15 @@ export class GrpcTransport implements Connection {
   readonly #openStream = (stream: GrpcStream, head: CallHead): GrpcMessageStream | null => {
     this.#requestCount += 1;
     this.#program ??= sanitiseProgramName(head.header('user-agent') ?? '');
-    const overload = this.#writer.isCongested ? etcdErrors.tooManyRequests : null;
+    const overload = this.#memory.isInputOverdrawn ? etcdErrors.tooManyRequests : null;
     const methodOrError = this.#refusal ?? overload ?? findMethod(head.path);
     if (!('path' in methodOrError)) {
-      stream.end(methodOrError.code, methodOrError.message);
+      // A status would keep the stream until the client reads it.
+      if (overload !== null && this.#wire.isSendBufferFull) stream.refuse();
+      else stream.end(methodOrError.code, methodOrError.message);
       return null;
     }
-    return new GrpcMessageStream(methodOrError, head, stream, this.#writer, this.#dispatcher);
+    return new GrpcMessageStream(methodOrError, head, stream, this.#streamDeps);
   };
 
   /** Closes the socket. It may run inside a call, so the calls end only later, in `onClosed`. */
@@ -176,7 +189,7 @@ export class GrpcTransport implements Connection {
     this.#logClose(reason);
     this.#receivedChunks.close();
     this.#writer.close();
-    this.#partialFrame.close();
+    this.#messageTimeout.close();
     this.#wire.destroy();
   };
 

@@ -1,12 +1,12 @@
-import { limits } from '../../../../base/index.ts';
 import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
 import type { GrpcConnection } from '../../../../protocol/http2/index.ts';
-import type { UnsentBudget, Wire } from '../../rpc/index.ts';
+import type { Wire } from '../../rpc/index.ts';
+import type { ConnectionMemory } from './connection-memory.ts';
 
 /** A TCP or TLS socket, or a simulated connection. */
 export type GrpcWire = Pick<
   Wire,
-  'address' | 'unsentBytes' | 'isSendBufferFull' | 'pause' | 'resume' | 'destroy'
+  'address' | 'unsentBytes' | 'isSendBufferFull' | 'readProgress' | 'pause' | 'resume' | 'destroy'
 > & {
   /** Sends the chunks in one write. */
   readonly write: (chunks: readonly Uint8Array[]) => void;
@@ -18,9 +18,7 @@ export type GrpcWriterDeps = {
   readonly http2: GrpcConnection;
   readonly wire: GrpcWire;
   readonly clock: Clock;
-  readonly unsent: UnsentBudget;
-  /** Closes the connection at once, and logs the reason. */
-  readonly disconnect: (reason: string) => void;
+  readonly memory: ConnectionMemory;
   readonly onException: (error: unknown) => void;
 };
 
@@ -35,14 +33,9 @@ const pingAckDelayMs = 250;
  */
 const pingAckDelayBytes = 32 * 1024;
 
-/** Writes a connection's output in batches, and counts its backlog in the node's budget. */
+/** Writes a connection's output in batches. */
 export class GrpcWriter {
-  readonly onException: (error: unknown) => void;
-  /** The streams that wait for the congestion to end. */
-  readonly blockedStreams = new Set<{ readonly onDrain: () => void }>();
   readonly #deps: GrpcWriterDeps;
-  /** This connection's share of the budget. It is 0 unless the client is behind. */
-  #bytesChargedToBudget = 0;
   /** Runs while the acknowledgement of a PING is delayed. */
   #pingTimer: Timer | null = null;
   #bytesSincePing = 0;
@@ -52,40 +45,10 @@ export class GrpcWriter {
 
   constructor(deps: GrpcWriterDeps) {
     this.#deps = deps;
-    this.onException = deps.onException;
   }
 
   get unsentBytes(): number {
     return this.#deps.http2.unsentBytes + this.#deps.wire.unsentBytes;
-  }
-
-  /** True if this client is behind, and the backlogs of all clients exceed the budget. */
-  get isCongested(): boolean {
-    const { unsent } = this.#deps;
-    return this.#bytesChargedToBudget > 0 && unsent.usedBytes > unsent.bytesMax;
-  }
-
-  /** Returns whether another message may be queued. Closes the connection at twice the budget. */
-  admitMessageOrDisconnect(): boolean {
-    const { unsent } = this.#deps;
-    if (this.#bytesChargedToBudget > 0 && unsent.usedBytes > 2 * unsent.bytesMax) {
-      this.#deps.disconnect(
-        `the client has not read ${this.#bytesChargedToBudget} bytes of responses`,
-      );
-    }
-    return !this.#isClosed;
-  }
-
-  /** Updates the budget. Call it whenever the backlog may have changed. */
-  updateBudget(): void {
-    const { http2, wire, unsent } = this.#deps;
-    // No event reports when a transport that is not full has sent its last bytes.
-    const backlog = this.#isClosed
-      ? 0
-      : http2.unsentBytes + (wire.isSendBufferFull ? wire.unsentBytes : 0);
-    const bytes = backlog > limits.http2StreamUnsentBytes ? backlog : 0;
-    unsent.usedBytes += bytes - this.#bytesChargedToBudget;
-    this.#bytesChargedToBudget = bytes;
   }
 
   /** Schedules one write for all the responses that the current task produces. */
@@ -109,8 +72,6 @@ export class GrpcWriter {
   close(): void {
     this.#isClosed = true;
     this.#pingTimer?.cancel();
-    this.blockedStreams.clear();
-    this.updateBudget();
   }
 
   readonly #flush = (): void => {
@@ -120,7 +81,7 @@ export class GrpcWriter {
     try {
       this.#write();
     } catch (error) {
-      this.onException(error);
+      this.#deps.onException(error);
     }
     this.#isFlushing = false;
   };
@@ -133,22 +94,20 @@ export class GrpcWriter {
   }
 
   #write(): void {
-    const { http2, wire } = this.#deps;
+    const { http2, memory, wire } = this.#deps;
     if (!wire.isSendBufferFull) {
       const chunks = http2.takeOutput(undefined, this.#tryOvertakePingAck());
       if (this.#isClosed) return;
-      if (chunks.length > 0) wire.write(chunks);
+      if (chunks.length > 0) {
+        wire.write(chunks);
+        memory.sendBuffer.onWrite();
+      }
       if (http2.isFinished) {
         this.close();
         return wire.close();
       }
       if (http2.hasOutput && !http2.hasOnlyPingAck && !wire.isSendBufferFull) this.scheduleWrite();
     }
-    this.updateBudget();
-    for (const stream of this.blockedStreams) {
-      if (this.isCongested) break;
-      this.blockedStreams.delete(stream);
-      stream.onDrain();
-    }
+    memory.update();
   }
 }

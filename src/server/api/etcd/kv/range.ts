@@ -6,20 +6,17 @@ import {
   type EtcdRangeResult,
   type EtcdState,
   readEtcdKey,
-  type Scan,
   scanEtcdRange,
+  type ValueScan,
 } from '../../../../core/tree/index.ts';
 import { etcdErrors, type Init, type RangeResponse } from '../../../../protocol/etcd/index.ts';
 import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { responseTooLargeError } from '../errors.ts';
-import type { SizedResult } from './long-read-limiter.ts';
-import { scanKeysBytes, toRangeResponse } from './responses.ts';
+import { type SizedResult, scanKeysBytes, toRangeResponse } from './responses.ts';
+import { estimateRange } from './result-memory.ts';
 
 type RangeCall = EtcdCall<Init<RangeResponse>>;
-
-/** A get of a larger value runs in the scheduler, so that many of them cannot hold the event loop. */
-const immediateValueBytesMax = 4096;
 
 export function executeRange(
   context: ServiceContext,
@@ -28,8 +25,15 @@ export function executeRange(
   isSerializable: boolean,
 ): void {
   if (range.key === '') call.fail(etcdErrors.emptyKey);
-  else if (isSerializable) readRange(context, call, range);
-  else call.afterReadBarrier(() => readRange(context, call, range));
+  else if (isSerializable) admitRange(context, call, range);
+  else call.afterReadBarrier(() => admitRange(context, call, range));
+}
+
+/** A read that has to wait takes the state only afterwards, so that it retains no old one. */
+function admitRange(context: ServiceContext, call: RangeCall, range: EtcdRange): void {
+  call.reserveResult(estimateRange(context.etcdState(), range), () =>
+    readRange(context, call, range),
+  );
 }
 
 function readRange(context: ServiceContext, call: RangeCall, range: EtcdRange): void {
@@ -40,20 +44,14 @@ function readRange(context: ServiceContext, call: RangeCall, range: EtcdRange): 
   if (reason !== null) return call.reject(reason);
   const { revision } = etcd;
   const single = readEtcdKey(etcd, range);
-  if (single !== null && (single.kvs[0]?.valueLength ?? 0) <= immediateValueBytesMax) {
-    return call.respond(toRangeResponse(context.header(revision), single));
-  }
-  context.longReadLimiter.run(
-    call,
-    () => scanRange(etcd, range),
-    ({ result, bytes }) => {
-      if (bytes > limits.etcdResponseBytesMax) call.fail(responseTooLargeError);
-      else call.respond(toRangeResponse(context.header(revision), result));
-    },
-  );
+  if (single !== null) return call.respond(toRangeResponse(context.header(revision), single));
+  call.runScanInSlices(scanRange(etcd, range), ({ result, bytes }) => {
+    if (bytes > limits.etcdResponseBytesMax) call.fail(responseTooLargeError);
+    else call.respond(toRangeResponse(context.header(revision), result));
+  });
 }
 
-function* scanRange(etcd: EtcdState, range: EtcdRange): Scan<SizedResult<EtcdRangeResult>> {
+function* scanRange(etcd: EtcdState, range: EtcdRange): ValueScan<SizedResult<EtcdRangeResult>> {
   const result = yield* scanEtcdRange(etcd, range);
   return { result, bytes: result.kvs.length <= 1 ? 0 : yield* scanKeysBytes(result.kvs) };
 }

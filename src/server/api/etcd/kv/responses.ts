@@ -17,6 +17,9 @@ import type {
   TxnResponse,
 } from '../../../../protocol/etcd/index.ts';
 
+/** The result of a read, and an upper bound on the size of its keys and values. */
+export type SizedResult<T> = { readonly result: T; readonly bytes: number };
+
 /** The most that a key's numbers and framing add to a response. */
 const keyOverheadBytes = 48;
 const keysPerStep = 1024;

@@ -2,21 +2,23 @@
 import { assert, limits } from '../../../../base/index.ts';
 import {
   checkEtcdTxn,
-  decideEtcdTxn,
   type EtcdDecision,
   type EtcdOutcome,
+  type EtcdState,
   type EtcdTxn,
   type EtcdTxnResult,
   isReadOnlyEtcdTxn,
-  type Scan,
+  scanEtcdDecision,
   scanEtcdResults,
+  type ValueScan,
 } from '../../../../core/tree/index.ts';
 import { etcdErrors, type ResponseHeader } from '../../../../protocol/etcd/index.ts';
 import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { responseTooLargeError } from '../errors.ts';
-import type { SizedResult } from './long-read-limiter.ts';
-import { scanResultBytes } from './responses.ts';
+import { etcdEstimates } from '../flow/estimates.ts';
+import { type SizedResult, scanResultBytes } from './responses.ts';
+import { countTxnItems, estimateResults } from './result-memory.ts';
 
 /**
  * One transaction, from its validation to its response. The compares decide which operations run:
@@ -47,18 +49,28 @@ export class TxnExecution<Response> {
     const call = this.#call;
     const reason = checkEtcdTxn(this.#txn);
     if (reason !== null) return call.reject(reason);
+    call.memory.chargeRequest(countTxnItems(this.#txn) * etcdEstimates.txnItem);
     if (!isReadOnlyEtcdTxn(this.#txn)) {
       return call.propose(this.#txn, (outcome, revision) => this.#onApplied(outcome, revision));
     }
-    if (isSerializable) this.#executeReadOnly();
-    else call.afterReadBarrier(() => this.#executeReadOnly());
+    if (isSerializable) this.#admitReadOnly();
+    else call.afterReadBarrier(() => this.#admitReadOnly());
   }
 
   /** The state machine decides a transaction that may write. */
   #onApplied(outcome: EtcdOutcome, revision: number): void {
     assert(outcome.kind === 'decided', 'a transaction ends with a decision');
     this.#wasApplied = true;
-    this.#readResultsAndRespond(outcome, revision);
+    const etcd = this.#context.etcdState();
+    const deletedCount = outcome.deleted.reduce((sum, count) => sum + count, 0);
+    this.#call.reserveResult(estimateResults(etcd, this.#txn, deletedCount), () =>
+      this.#readResultsAndRespond(etcd, outcome, revision),
+    );
+  }
+
+  #admitReadOnly(): void {
+    const bytes = estimateResults(this.#context.etcdState(), this.#txn, 0);
+    this.#call.reserveResult(bytes, () => this.#executeReadOnly());
   }
 
   /** A read-only transaction is not proposed, so its permissions are checked here. */
@@ -70,17 +82,15 @@ export class TxnExecution<Response> {
     }
     const etcd = this.#context.etcdState();
     if (etcd.importId !== 0) return call.reject('importing');
-    const decision = decideEtcdTxn(etcd, this.#txn);
-    if (typeof decision === 'string') return call.reject(decision);
-    this.#readResultsAndRespond(decision, etcd.revision);
+    call.runScanInSlices(scanEtcdDecision(etcd, this.#txn), (decision) => {
+      if (typeof decision === 'string') call.reject(decision);
+      else this.#readResultsAndRespond(etcd, decision, etcd.revision);
+    });
   }
 
-  #readResultsAndRespond(decision: EtcdDecision, revision: number): void {
-    const etcd = this.#context.etcdState();
-    this.#context.longReadLimiter.run(
-      this.#call,
-      () => scanResults(etcd, this.#txn, decision, revision),
-      (read) => this.#respond(read, revision),
+  #readResultsAndRespond(etcd: EtcdState, decision: EtcdDecision, revision: number): void {
+    this.#call.runScanInSlices(scanResults(etcd, this.#txn, decision, revision), (read) =>
+      this.#respond(read, revision),
     );
   }
 
@@ -116,7 +126,7 @@ export function proposeTxn(
 
 function* scanResults(
   ...args: Parameters<typeof scanEtcdResults>
-): Scan<SizedResult<EtcdTxnResult | null>> {
+): ValueScan<SizedResult<EtcdTxnResult | null>> {
   const result = yield* scanEtcdResults(...args);
   return { result, bytes: result === null ? 0 : yield* scanResultBytes(result) };
 }

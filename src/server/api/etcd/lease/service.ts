@@ -15,8 +15,10 @@ import {
   type LeaseReference,
   methods,
 } from '../../../../protocol/etcd/index.ts';
+import { Reservation } from '../../rpc/index.ts';
 import type { EtcdCall, RequestReceiver } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
+import { etcdEstimates } from '../flow/estimates.ts';
 import { type ServiceFactory, stream, unary } from '../handler.ts';
 import { KeepAliveBatcher } from './batcher.ts';
 import { type ConfirmedLease, confirmLeases, findLease, maySeeLease } from './lookup.ts';
@@ -65,9 +67,7 @@ export const leaseService: ServiceFactory = (context) => {
           const ttl = Math.floor(confirmed.leftMs / 1000);
           const response = { header, id, ttl, grantedTtl: lease.lengthMs / 1000 };
           if (!wantsKeys) return call.respond(response);
-          call.runScanInSlices(scanKeys(call, lease), (keys) =>
-            keys === null ? call.fail(call.permissionError) : call.respond({ ...response, keys }),
-          );
+          readKeys(call, lease, (keys) => call.respond({ ...response, keys }));
         });
       if (wantsKeys) call.afterReadBarrier(query);
       else query();
@@ -76,15 +76,35 @@ export const leaseService: ServiceFactory = (context) => {
     unary(methods.leaseLeases, (call) => {
       const refusal = call.client.getRefusal('read');
       if (refusal !== null) return call.fail(refusal);
-      call.afterReadBarrier(() => {
+      const list = (): void => {
         const header = context.header();
         call.runScanInSlices(scanLeases(call, context.node.view()), (leases) =>
           call.respond({ header, leases }),
         );
-      });
+      };
+      call.afterReadBarrier(() =>
+        call.reserveResult(context.etcdState().leases.size * etcdEstimates.sharedKey, list),
+      );
     }),
   ];
 };
+
+function readKeys(call: EtcdCall<never>, lease: Lease, done: (keys: string[]) => void): void {
+  const read = (): void =>
+    call.runScanInSlices(scanKeys(call, lease), (keys) =>
+      keys === null ? call.fail(call.permissionError) : done(keys),
+    );
+  call.runScanInSlices(scanKeysMemory(lease), (bytes) => call.reserveResult(bytes, read));
+}
+
+function* scanKeysMemory({ files }: Lease): Scan<number> {
+  let bytes = 0;
+  for (const [path] of files.entries()) {
+    bytes += etcdEstimates.copiedKey + path.length;
+    yield 1;
+  }
+  return bytes;
+}
 
 /** Returns the keys of a lease, or `null` if the client may not read one of them. */
 function* scanKeys(call: EtcdCall<never>, { files }: Lease): Scan<string[] | null> {
@@ -117,6 +137,9 @@ function* scanLeases(call: EtcdCall<never>, { etcd, leases }: TreeState): Scan<L
   return visible;
 }
 
+/** The renewals that the estimate of a stream includes. They need no reservation. */
+const includedRenewals = 16;
+
 /**
  * Handles the requests of one LeaseKeepAlive call, and responds in their order. One batch is in
  * flight at a time, and the requests that arrive meanwhile form the next.
@@ -126,7 +149,8 @@ class KeepAliveStream implements RequestReceiver<LeaseReference> {
   readonly #call: EtcdCall<Init<LeaseKeepAliveResponse>>;
   readonly #batcher: KeepAliveBatcher;
   readonly #waitingIds: bigint[] = [];
-  #isBatchInFlight = false;
+  readonly #renewalMemory: Reservation;
+  #inFlightCount = 0;
   #isHalfClosed = false;
 
   constructor(
@@ -137,13 +161,23 @@ class KeepAliveStream implements RequestReceiver<LeaseReference> {
     this.#context = context;
     this.#call = call;
     this.#batcher = batcher;
+    this.#renewalMemory = new Reservation(call.client.memory.streams);
     call.onDrain = () => this.#sendNextBatch();
+    call.onEnd(() => this.#renewalMemory.release());
+  }
+
+  get isFull(): boolean {
+    const { length } = this.#waitingIds;
+    return (
+      length >=
+      (this.#call.client.memory.streams.isFull ? includedRenewals : limits.keepAliveLeasesMax)
+    );
   }
 
   message({ id }: LeaseReference): void {
-    // A client may renew every lease of the cluster at once, but has no reason to send more.
-    if (this.#waitingIds.push(id) > limits.leasesMax) this.#call.fail(etcdErrors.tooManyRequests);
-    else this.#sendNextBatch();
+    this.#waitingIds.push(id);
+    this.#countRenewals();
+    this.#sendNextBatch();
   }
 
   halfClose(): void {
@@ -153,7 +187,7 @@ class KeepAliveStream implements RequestReceiver<LeaseReference> {
 
   #sendNextBatch(): void {
     const call = this.#call;
-    if (this.#isBatchInFlight) return;
+    if (this.#inFlightCount > 0) return;
     if (this.#waitingIds.length === 0) return this.#isHalfClosed ? call.finish() : undefined;
     if (!call.hasCapacity()) return;
     const refusal = call.client.getRefusal('write');
@@ -161,12 +195,19 @@ class KeepAliveStream implements RequestReceiver<LeaseReference> {
     const ids = this.#waitingIds.splice(0, limits.keepAliveLeasesMax);
     // The revision is taken first. A client may assume that the lease was alive at that revision.
     const header = this.#context.header();
-    this.#isBatchInFlight = true;
+    this.#inFlightCount = ids.length;
     confirmLeases(this.#context, call, this.#batcher, ids, (leases) => {
       for (const [i, id] of ids.entries()) call.send({ header, id, ttl: this.#toTtl(leases[i]) });
-      this.#isBatchInFlight = false;
+      this.#inFlightCount = 0;
+      this.#countRenewals();
       this.#sendNextBatch();
     });
+    call.updateRequestFlow();
+  }
+
+  #countRenewals(): void {
+    const count = this.#waitingIds.length + this.#inFlightCount - includedRenewals;
+    this.#renewalMemory.setBytes(Math.max(0, count) * etcdEstimates.renewal);
   }
 
   #toTtl(confirmed: ConfirmedLease | null | undefined): number {

@@ -3,7 +3,12 @@ import { limits } from '../../../../base/index.ts';
 import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
 import { getVerifiedCommonName } from '../../../../io/tls/index.ts';
 import { type EtcdError, grpcCodes } from '../../../../protocol/etcd/index.ts';
-import type { BrowserRules, ConnectionRejection } from '../../http/index.ts';
+import {
+  type BrowserRules,
+  type ConnectionRejection,
+  getSocketMemory,
+  SocketState,
+} from '../../http/index.ts';
 import {
   authenticateRequest,
   type ConnectionLimiter,
@@ -15,6 +20,7 @@ import {
   type Metrics,
 } from '../../listeners/index.ts';
 import {
+  type ClientMemory,
   drainAndClose,
   type PartialFrameBudget,
   type Server,
@@ -68,13 +74,9 @@ export class EtcdListener {
 
   constructor(deps: EtcdListenerDeps) {
     this.#deps = deps;
-    const { browserRules, clock, limiter, logger, metrics, server, tls, unsentBudget } = deps;
+    const { browserRules, clock, limiter, logger, metrics, server, tls } = deps;
     const { errors } = server;
-    this.#etcd = new EtcdServer({
-      server,
-      unsent: unsentBudget,
-      closeSlowestConnection: () => this.#closeSlowestConnection(),
-    });
+    this.#etcd = new EtcdServer(server);
     const probes = createProbes(() => this.#etcd.obstacles());
     const gateway = new JsonGateway({
       server,
@@ -140,23 +142,11 @@ export class EtcdListener {
     this.#etcd.close();
   }
 
-  #closeSlowestConnection(): void {
-    let slowest: Socket | null = null;
-    let unsentBytes: number = limits.http2StreamUnsentBytes;
-    for (const [socket, { usage }] of this.#transports) {
-      if (usage.unsentBytes > unsentBytes) [slowest, unsentBytes] = [socket, usage.unsentBytes];
-    }
-    if (slowest === null) return;
-    const fields = { from: slowest.remoteAddress ?? null, unsentBytes };
-    this.#deps.logger.info(fields, 'closing an etcd connection that does not read its responses');
-    slowest.destroy();
-  }
-
-  #createDispatcher(socket: Socket): CallDispatcher {
+  #createDispatcher(socket: Socket, memory: ClientMemory): CallDispatcher {
     // Without --tls-client-auth, a certificate from the CA grants nothing.
     const commonName =
       this.#deps.tls?.clientsCertified === true ? getVerifiedCommonName(socket) : null;
-    return this.#etcd.createDispatcher({ address: socket.remoteAddress ?? '', commonName });
+    return this.#etcd.createDispatcher({ address: socket.remoteAddress ?? '', commonName }, memory);
   }
 
   #track(socket: Socket, transport: GrpcTransport | JsonTransport): void {
@@ -194,12 +184,13 @@ export class EtcdListener {
   };
 
   #serveGrpc(socket: Socket, first: Buffer, rejection: ConnectionRejection | null): void {
-    const deps = { ...this.#deps, errors: this.#deps.server.errors };
+    const { clock, logger, server } = this.#deps;
+    const deps = { clock, logger, errors: server.errors, account: server.memory };
     const refusal = rejection && toRefusal(rejection);
     const transport = new GrpcTransport(
       deps,
       new SocketWire(socket),
-      this.#createDispatcher(socket),
+      (memory) => this.#createDispatcher(socket, memory),
       refusal,
     );
     this.#track(socket, transport);
@@ -213,27 +204,21 @@ export class EtcdListener {
     const rejection = this.#port.admitClient(socket);
     if (rejection !== null) return toRefusal(rejection);
     const deps = { ...this.#deps, errors: this.#deps.server.errors };
-    const transport = new JsonTransport(deps, socket, this.#createDispatcher(socket));
+    const { shares } = getSocketMemory({ memory: deps.server.memory, clock: deps.clock }, socket);
+    const transport = new JsonTransport(deps, socket, this.#createDispatcher(socket, shares));
     this.#track(socket, transport);
     return transport;
   };
 }
 
-class SocketWire implements GrpcWire {
+class SocketWire extends SocketState implements GrpcWire {
   readonly address: string | undefined;
   readonly #socket: Socket;
 
   constructor(socket: Socket) {
+    super(socket);
     this.address = socket.remoteAddress;
     this.#socket = socket;
-  }
-
-  get unsentBytes(): number {
-    return this.#socket.writableLength;
-  }
-
-  get isSendBufferFull(): boolean {
-    return this.#socket.writableNeedDrain;
   }
 
   write(chunks: readonly Uint8Array[]): void {

@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { limits, utf8 } from '../../../../base/index.ts';
+import { limits } from '../../../../base/index.ts';
 import type { Scan } from '../../../../core/tree/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
 import {
@@ -13,7 +13,8 @@ import {
   JsonSplitter,
   MessageError,
   type Method,
-  scanJsonParts,
+  type ResponsePart,
+  splitJson,
   toHttpStatus,
 } from '../../../../protocol/etcd/index.ts';
 import { parseTimeoutMs } from '../../../../protocol/http2/index.ts';
@@ -68,6 +69,7 @@ export class JsonMessageStream implements MessageStream {
   #chunks: Buffer[] = [];
   #bodyBytes = 0;
   #call: CallInput | null = null;
+  #isInsideMessage = false;
   #isEnded = false;
 
   constructor(deps: JsonMessageStreamDeps, method: Method, response: ServerResponse) {
@@ -97,11 +99,7 @@ export class JsonMessageStream implements MessageStream {
       this.#runInputTaskGuarded(() => this.#onData(call, chunk)),
     );
     request.once('end', () => this.#runInputTaskGuarded(() => this.#onBodyEnd(call)));
-    if (!this.method.streamsResponses) return;
-    response.on('drain', () => {
-      request.resume();
-      call.drain();
-    });
+    response.on('drain', () => call.drain());
   }
 
   hasCapacity(): boolean {
@@ -119,23 +117,31 @@ export class JsonMessageStream implements MessageStream {
     });
   }
 
-  *sendInSlices(message: unknown): Scan<void> {
-    const parts = yield* scanJsonParts(this.method.response, message);
-    if (this.#isEnded) return;
+  splitResponse(message: unknown): Scan<Iterable<ResponsePart>> {
+    return splitJson(this.method.response, message);
+  }
+
+  sendPart(bytes: Uint8Array, isLast: boolean): void {
+    const response = this.#response;
+    const { streamsResponses } = this.method;
     this.#runWriteTaskGuarded(() => {
       this.#writeHeadOnce(200);
-      if (this.method.streamsResponses) {
-        this.#response.write(Buffer.concat([utf8('{"result":'), ...parts, utf8('}\n')]));
-        return;
-      }
-      for (const part of parts) this.#response.write(part);
-      this.#response.end();
+      if (streamsResponses && !this.#isInsideMessage) response.write('{"result":');
+      response.write(bytes);
+      if (streamsResponses && isLast) response.write('}\n');
+      this.#isInsideMessage = !isLast;
     });
+  }
+
+  setRequestsPaused(isPaused: boolean): void {
+    if (isPaused) this.#response.req.pause();
+    else this.#response.req.resume();
   }
 
   end(error: EtcdError | null): void {
     const response = this.#response;
     if (!this.#markEnded() || response.writableEnded) return;
+    if (this.#isInsideMessage) return void response.destroy();
     this.#runWriteTaskGuarded(() => {
       if (error !== null && !this.method.streamsResponses) return sendError(response, error);
       discardBody(response.req);
@@ -156,7 +162,6 @@ export class JsonMessageStream implements MessageStream {
     const objects = splitter.pushAndTakeObjects(chunk);
     this.#deps.partialFrame.setBufferedBytes(splitter.pendingBytes, objects.length > 0);
     for (const object of objects) this.#deliver(call, object);
-    if (!this.#isEnded && !this.hasCapacity()) this.#response.req.pause();
   }
 
   #onBodyEnd(call: CallInput): void {

@@ -1,7 +1,7 @@
 import { limits } from '../../../../base/index.ts';
 import type { Timer } from '../../../../io/interfaces/index.ts';
 import type { ServiceContext } from '../context.ts';
-import type { WatchCall, WatchResponseQueue } from './response-queue.ts';
+import type { WatchCall } from './responses.ts';
 import type { RangeWatch, WatchSet } from './watch-set.ts';
 
 /** The id in a response that concerns all watches of a stream, or one that was not created. */
@@ -19,7 +19,6 @@ export type TrackedWatch = {
 export type ProgressDeps = {
   readonly context: ServiceContext;
   readonly call: WatchCall;
-  readonly responses: WatchResponseQueue;
   readonly watches: WatchSet;
 };
 
@@ -70,10 +69,10 @@ export class ProgressReporter {
 
   /** Sends the responses that are due, if that is safe now. Otherwise tries again after each round. */
   readonly sendDue = (): void => {
-    const { context, call, responses } = this.#deps;
+    const { context, call } = this.#deps;
     const hub = context.watchHub;
     call.runGuarded(() => {
-      if (hub.isBetweenRounds && responses.hasCapacity()) {
+      if (hub.isBetweenRounds && call.hasCapacity()) {
         if (this.#isIntervalOver) this.#notifyIdleWatches(hub.revision);
         this.#answerRequest(hub.revision);
       }
@@ -84,7 +83,7 @@ export class ProgressReporter {
   };
 
   #answerRequest(revision: number): void {
-    const { context, responses, watches } = this.#deps;
+    const { context, call, watches } = this.#deps;
     if (
       this.#requestedAtRevision === null ||
       revision < this.#requestedAtRevision ||
@@ -96,18 +95,18 @@ export class ProgressReporter {
       this.#aheadOfHub.delete(tracked);
     }
     this.#requestedAtRevision = null;
-    responses.send({ header: context.header(revision), watchId: noWatchId });
+    call.send({ header: context.header(revision), watchId: noWatchId });
   }
 
   #notifyIdleWatches(revision: number): void {
-    const { context, responses, watches } = this.#deps;
+    const { context, call, watches } = this.#deps;
     const header = context.header(revision);
     this.#isIntervalOver = false;
     for (const tracked of this.#withProgressNotify) {
       const { id, watch, progressRevisionMin, isIdle } = tracked;
       tracked.isIdle = true;
       if (isIdle && revision >= progressRevisionMin && !watches.isBehind(watch)) {
-        responses.send({ header, watchId: id });
+        call.send({ header, watchId: id });
       }
     }
   }

@@ -9,10 +9,11 @@ import {
 } from '../../../../protocol/etcd/index.ts';
 import type { RequestReceiver } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
+import { etcdEstimates } from '../flow/estimates.ts';
 import { type ServiceFactory, stream } from '../handler.ts';
 import { EventOption } from './changes.ts';
 import { noWatchId, ProgressReporter, type TrackedWatch } from './progress.ts';
-import { fitsOneResponse, type WatchCall, WatchResponseQueue } from './response-queue.ts';
+import { fitsOneResponse, sendInFragments, type WatchCall } from './responses.ts';
 import { WatchSet } from './watch-set.ts';
 
 type StreamWatch = TrackedWatch & {
@@ -36,7 +37,6 @@ export const watchService: ServiceFactory = (context) => [
 class EtcdWatchStream implements RequestReceiver<WatchRequest> {
   readonly #context: ServiceContext;
   readonly #call: WatchCall;
-  readonly #responses: WatchResponseQueue;
   readonly #watches: WatchSet;
   readonly #progress: ProgressReporter;
   readonly #watchesById = new Map<bigint, StreamWatch>();
@@ -45,20 +45,17 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
   #nextId = 0n;
 
   constructor(context: ServiceContext, call: WatchCall) {
-    const responses = new WatchResponseQueue(call, context.longReadLimiter);
     const watches = new WatchSet({
       context,
       call,
-      hasCapacity: () => responses.hasCapacity(),
+      hasCapacity: () => call.hasCapacity(),
       onCaughtUp: () => this.#progress.sendDue(),
     });
     this.#context = context;
     this.#call = call;
-    this.#responses = responses;
     this.#watches = watches;
-    this.#progress = new ProgressReporter({ context, call, responses, watches });
+    this.#progress = new ProgressReporter({ context, call, watches });
     call.onDrain = () => {
-      responses.flush();
       watches.resume();
       this.#progress.sendDue();
     };
@@ -89,7 +86,7 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
     const { key, rangeEnd, startRevision } = request;
     const header = this.#context.header();
     const reject = (cancelReason: string) =>
-      this.#responses.send({
+      this.#call.send({
         header,
         watchId: noWatchId,
         created: true,
@@ -117,16 +114,16 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
       // The connection cancels the call before it closes the client.
       abandon: () => {},
     };
-    if (!client.registerWait(entry)) {
+    if (!client.registerWait(entry, etcdEstimates.watch + key.length + rangeEnd.length)) {
       this.#watches.delete(entry.watch);
-      const { watchersPerConnectionMax, watchersMax } = client.limits;
+      const { watchersPerConnectionMax } = client.limits;
       return reject(
-        `${etcdErrors.tooManyRequests.message}: a connection may have ${watchersPerConnectionMax} watches, and this node ${watchersMax}`,
+        `${etcdErrors.tooManyRequests.message}: a connection may have ${watchersPerConnectionMax} watches, and this node as many as its memory allows`,
       );
     }
     this.#watchesById.set(id, entry);
     this.#progress.add(entry, request.progressNotify);
-    this.#responses.send({ header, watchId: id, created: true });
+    this.#call.send({ header, watchId: id, created: true });
   }
 
   /** Returns the reason why the watch cannot be created, or `null`. */
@@ -155,8 +152,8 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
     if (this.#cancelIfDenied(entry)) return;
     const header = this.#context.header(through);
     entry.isIdle = false;
-    if (entry.allowsFragments) this.#responses.sendInFragments(header, entry.id, events);
-    else if (fitsOneResponse(events)) this.#responses.send({ header, watchId: entry.id, events });
+    if (entry.allowsFragments) sendInFragments(this.#call, header, entry.id, events);
+    else if (fitsOneResponse(events)) this.#call.send({ header, watchId: entry.id, events });
     // A compaction is the only result after which every client reloads instead of resuming.
     else this.#endCompacted(entry, through + 1, tooLargeReason);
   }
@@ -166,7 +163,7 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
     const header = this.#context.header();
     if (entry !== undefined) this.#endWatch(entry, { header });
     else if (this.#compactedIds.delete(watchId))
-      this.#responses.send({ header, watchId, canceled: true });
+      this.#call.send({ header, watchId, canceled: true });
   }
 
   #endCompacted(entry: StreamWatch, compactRevision: number, cancelReason = ''): void {
@@ -189,13 +186,13 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
   }
 
   /** By default the response has no revision, so that no client resumes after missed events. */
-  #endWatch(entry: StreamWatch, fields: Parameters<WatchResponseQueue['send']>[0]): void {
+  #endWatch(entry: StreamWatch, fields: Parameters<WatchCall['send']>[0]): void {
     this.#watchesById.delete(entry.id);
     this.#watches.delete(entry.watch);
     this.#progress.delete(entry);
     this.#call.client.unregisterWait(entry);
     const header = this.#context.header(0);
-    this.#responses.send({ header, watchId: entry.id, canceled: true, ...fields });
+    this.#call.send({ header, watchId: entry.id, canceled: true, ...fields });
     this.#progress.sendDue();
   }
 }

@@ -1,9 +1,10 @@
-import { limits } from '../../../../base/index.ts';
 import type { EtcdKeyRange } from '../../../../core/tree/index.ts';
-import { eventBytes, type WatchEvent } from '../../../../protocol/etcd/index.ts';
+import type { WatchEvent } from '../../../../protocol/etcd/index.ts';
 import type { Slice } from '../../../node/index.ts';
+import { Reservation } from '../../rpc/index.ts';
 import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
+import { etcdEstimates } from '../flow/estimates.ts';
 import { readBatch, SharedChange, toEvents } from './changes.ts';
 import { type HubSubscriber, responseSteps } from './hub.ts';
 import { afterAllKeys } from './range-index.ts';
@@ -39,14 +40,17 @@ export class WatchSet {
   readonly #watches = new Set<RangeWatch>();
   /** In the order in which they read next. */
   readonly #watchesBehind = new Set<RangeWatch>();
+  /** The memory for the next delivery, if the set has had to wait for it. */
+  readonly #eventMemory: Reservation;
 
   constructor(deps: WatchSetDeps) {
+    this.#eventMemory = new Reservation(deps.call.client.memory.results);
     this.#deps = deps;
     const release = deps.context.watchHub.retain();
     deps.call.onEnd(() => {
       this.clear();
       deps.call.client.lane.cancel(this);
-      deps.context.backlogGate.cancel(this.resume);
+      this.#eventMemory.release();
       release();
     });
   }
@@ -99,23 +103,22 @@ export class WatchSet {
       for (const watch of this.#watchesBehind) {
         if (!this.#deps.hasCapacity()) return false;
         const steps = this.#catchUp(watch);
-        if (steps === null) {
-          this.#deps.context.backlogGate.wait(this.resume);
-          return false;
-        }
+        if (steps === null) return false;
         slice.spend(steps);
         if (slice.isExhausted && this.#watchesBehind.size > 0) return true;
       }
       this.#deps.onCaughtUp?.();
     } catch (error) {
       this.#deps.call.onException(error);
+    } finally {
+      if (!this.#eventMemory.isWaiting) this.#eventMemory.release();
     }
     return false;
   }
 
   #deliver(watch: RangeWatch, events: readonly WatchEvent[], from: number, through: number): void {
     try {
-      if (this.#deps.hasCapacity() && !this.#mustWaitForBacklog(events))
+      if (this.#deps.hasCapacity() && this.#admitEvents(events))
         watch.spec.onEvents(events, through);
       else this.#fallBehind(watch, from);
     } catch (error) {
@@ -123,10 +126,16 @@ export class WatchSet {
     }
   }
 
-  #mustWaitForBacklog(events: readonly WatchEvent[]): boolean {
-    if (!this.#deps.context.backlogGate.isFull) return false;
-    const bytes = events.reduce((sum, event) => sum + eventBytes(event), 0);
-    return bytes > limits.http2StreamUnsentBytes;
+  /** Returns true if the call may hold `events` until they are sent. Otherwise waits for the memory. */
+  #admitEvents(events: readonly WatchEvent[]): boolean {
+    const { lane, memory } = this.#deps.call.client;
+    const bytes = events.length * etcdEstimates.queuedEvent;
+    if (bytes <= etcdEstimates.includedResult || memory.results.canReserve(bytes)) return true;
+    if (this.#eventMemory.isWaiting) return false;
+    const isGranted = this.#eventMemory.bytes > 0;
+    if (isGranted) this.#eventMemory.release();
+    else this.#eventMemory.wait(bytes, () => lane.enqueue(this));
+    return isGranted;
   }
 
   #fallBehind(watch: RangeWatch, from: number): void {
@@ -140,7 +149,7 @@ export class WatchSet {
    * Delivers one batch, and returns its cost in scan steps. A watch never overtakes the hub, so
    * that the hub's revision is a position from which all watches can resume.
    *
-   * Returns `null` if the batch must wait for the backlog.
+   * Returns `null` if the batch must wait for memory.
    */
   #catchUp(watch: RangeWatch): number | null {
     const { context } = this.#deps;
@@ -161,7 +170,7 @@ export class WatchSet {
       .filter(({ kv }) => (endKey === null ? kv.key === key : kv.key >= key && kv.key < endKey))
       .map((change) => new SharedChange(change));
     const events = toEvents(matched, eventOptions, nextRevision);
-    if (this.#mustWaitForBacklog(events)) return null;
+    if (!this.#admitEvents(events)) return null;
     watch.nextRevision = through + 1;
     this.#watchesBehind.delete(watch);
     if (watch.nextRevision > hub.revision) hub.add(watch);

@@ -1,8 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { InternalErrors, limits } from '../../../../../src/base/index.ts';
+import { limits } from '../../../../../src/base/index.ts';
 import { encodeProtobuf, methods } from '../../../../../src/protocol/etcd/index.ts';
 import { GrpcTransport } from '../../../../../src/server/api/etcd/grpc/index.ts';
-import { PartialFrameBudget, UnsentBudget } from '../../../../../src/server/api/rpc/index.ts';
 import {
   data,
   END,
@@ -11,29 +10,25 @@ import {
   headers,
   join,
   message,
-  openWindows,
   ping,
   preface,
   repeat,
   reset,
   SETTINGS,
 } from '../../../../protocol/http2/support.ts';
-import { FakeClock } from '../../../../support/fake-clock.ts';
+import { FakeEtcd } from '../fake-server.ts';
 
-const mib = 1024 * 1024;
 const handshake = join(preface, frame(SETTINGS, 0, 0));
 const open = (id, name = 'range', more = {}) =>
   headers(id, grpcFields({ ':path': methods[name].path, ...more }));
 const request = (id, flags = END) =>
   data(id, message(encodeProtobuf(methods.range.request, { key: 'a' })), flags);
-const large = { kvs: [{ key: 'a', value: new Uint8Array(mib) }] };
 
 /** A transport between a recording socket and calls that the test answers itself. */
-function connect({ first = handshake, unsentBudget = new UnsentBudget(), refusal = null } = {}) {
-  const clock = new FakeClock();
-  const logger = { debug: () => {}, error: () => {} };
-  const errors = new InternalErrors({ clock, logger });
-  const partialFrameBudget = new PartialFrameBudget({ clock });
+function connect({ first = handshake, refusal = null } = {}) {
+  const { clock, server } = new FakeEtcd({ shouldRethrow: false });
+  const { errors, memory: account } = server;
+  const { logger } = server.environment;
   const writes = [];
   const calls = [];
   const wire = {
@@ -50,19 +45,23 @@ function connect({ first = handshake, unsentBudget = new UnsentBudget(), refusal
     },
   };
   const dispatcher = {
+    admittedCallCount: 0,
     close: () => {},
     openCall: (stream) => {
       const events = [];
-      calls.push({ stream, events });
+      calls.push({ stream, events, metadata: { ...stream } });
       const record = (name) => () => events.push(name);
       const names = ['message', 'halfClose', 'cancel', 'drain'];
-      return Object.fromEntries(names.map((name) => [name, record(name)]));
+      return {
+        ...Object.fromEntries(names.map((name) => [name, record(name)])),
+        admit: () => true,
+      };
     },
   };
   const transport = new GrpcTransport(
-    { clock, logger, errors, unsentBudget, partialFrameBudget },
+    { clock, logger, errors, account },
     wire,
-    dispatcher,
+    () => dispatcher,
     refusal,
   );
   const send = async (...parts) => {
@@ -70,7 +69,7 @@ function connect({ first = handshake, unsentBudget = new UnsentBudget(), refusal
     await clock.quiet();
   };
   transport.onData(first);
-  return { transport, calls, clock, errors, send, partialFrameBudget, wire, writes };
+  return { transport, calls, clock, errors, send, wire, writes };
 }
 
 describe('the acknowledgement of a ping', () => {
@@ -112,7 +111,7 @@ test('passes the token, the leader requirement and the timeout to the call', asy
   const { calls, send } = connect();
   await send(open(1, 'watch', { token: 't', hasleader: 'true', 'grpc-timeout': '3S' }));
   await send(open(3, 'range', { authorization: 'u' }), request(3));
-  expect(calls.map(({ stream }) => stream)).toMatchObject([
+  expect(calls.map(({ metadata }) => metadata)).toMatchObject([
     { method: methods.watch, token: 't', requiresLeader: true, timeoutMs: 3000 },
     { method: methods.range, token: 'u', requiresLeader: false, timeoutMs: null },
   ]);
@@ -135,56 +134,15 @@ test('sends the responses of one task in one write', async () => {
 test('runs a unary call once, and fails it if it has no request', async () => {
   const { calls, send, writes } = connect();
   await send(open(1), request(1, 0), request(1), open(3), frame(0, END, 3));
-  expect(calls.map(({ events }) => events)).toEqual([['message', 'halfClose'], ['cancel']]);
+  expect(calls.map(({ events }) => events)).toEqual([['message'], ['cancel']]);
   expect(writes.join()).toContain('without a request message');
-});
-
-test('stops reading a stream whose responses are not read, and resumes it later', async () => {
-  const { calls, send } = connect();
-  await send(open(1, 'watch'));
-  const [{ events, stream }] = calls;
-  stream.send({ events: [{ kv: large.kvs[0] }] });
-  await send(repeat(3, () => data(1, message(new Uint8Array(0)))));
-  expect(events).toEqual(['message']);
-  await send(openWindows);
-  expect(events).toEqual(['message', 'message', 'message', 'drain']);
-});
-
-test('refuses calls above the unsent budget, and closes the connection at twice the budget', async () => {
-  const unsent = new UnsentBudget(1.5 * mib);
-  const { transport, calls, send, wire, writes } = connect({ unsentBudget: unsent });
-  await send(repeat(5, (i) => join(open(2 * i + 1), request(2 * i + 1))));
-  for (const { stream } of calls.slice(0, 2)) stream.send(large);
-  await send(open(11));
-  expect(writes.join()).toContain('too many requests');
-  expect([calls.length, calls[4].stream.hasCapacity(), wire.isCut]).toEqual([5, false, false]);
-
-  const other = connect({ unsentBudget: unsent });
-  await other.send(openWindows, open(1), request(1));
-  expect(other.calls[0].stream.hasCapacity()).toBe(true);
-
-  for (const { stream } of calls.slice(2)) stream.send(large);
-  expect(wire.isCut).toBe(true);
-  transport.onClosed();
-  expect(unsent.usedBytes).toBe(0);
-});
-
-test('wakes the calls that waited for the unsent budget', async () => {
-  const { calls, send } = connect({ unsentBudget: new UnsentBudget(mib / 2) });
-  await send(open(1), request(1), open(3, 'watch'));
-  calls[0].stream.send(large);
-  expect(calls[1].stream.hasCapacity()).toBe(false);
-  await send(openWindows);
-  expect(calls[1].events).toEqual(['drain']);
 });
 
 test('times out an incomplete handshake or message, but not an idle connection', async () => {
   const [silent, stalled, idle] = [connect({ first: preface }), connect(), connect()];
   await stalled.send(open(1), data(1, message(new Uint8Array(100)).subarray(0, 50)));
-  expect(stalled.partialFrameBudget.bufferedBytes).toBeGreaterThan(0);
   for (const { clock } of [silent, stalled, idle]) clock.pass(2 * limits.partialMessageTimeoutMs);
   expect([silent, stalled, idle].map(({ wire }) => wire.isCut)).toEqual([true, true, false]);
-  expect(stalled.partialFrameBudget.bufferedBytes).toBe(0);
 });
 
 test('tells a rejected client the reason, and then closes', async () => {

@@ -182,7 +182,7 @@ describe('events', () => {
     etcd.write(Object.fromEntries(keys.map((key) => [key, null])));
     etcd.write({ a: '1' });
     etcd.clock.runAll();
-    expect(call.isSliced).toBe(true);
+    expect(call.partCount).toBe(18);
     for (const id of [0n, 1n, 2n]) {
       const events = call.responses.flatMap((r) => (r.watchId === id ? r.events : []));
       expect(events.map(({ kv }) => kv?.modRevision)).toEqual([8, 8, 8, 8, 8, 8, 9]);
@@ -328,12 +328,13 @@ test('delays large events while the node has too many unsent bytes', () => {
   };
   create(all);
   take();
-  etcd.unsent.usedBytes = etcd.unsent.bytesMax + 1;
+  const other = etcd.server.memory.open(null);
+  other.responses.charge(etcd.server.memory.pools.responses.bytesMax);
   etcd.write({ a: 'small' });
   expect(revisions()).toEqual([2]);
   etcd.write({ a: 'x'.repeat(2 ** 20) });
   etcd.write({ a: 'small' });
   expect(revisions()).toEqual([2]);
-  etcd.unsent.usedBytes = 0;
+  other.close();
   expect(revisions()).toEqual([2, 3, 4]);
 });

@@ -1,0 +1,48 @@
+import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
+import type { EtcdCall } from '../call.ts';
+import { deadlineError } from '../errors.ts';
+
+/** Each check visits all calls of the connection. */
+const checkIntervalMsMin = 50;
+
+/** Fails the calls of one connection at their deadlines. A timer per call would be too costly. */
+export class DeadlineTimer {
+  readonly #clock: Clock;
+  readonly #calls: ReadonlySet<EtcdCall<unknown>>;
+  #timer: Timer | null = null;
+  #checkAtMs = Number.POSITIVE_INFINITY;
+
+  constructor(clock: Clock, calls: ReadonlySet<EtcdCall<unknown>>) {
+    this.#clock = clock;
+    this.#calls = calls;
+  }
+
+  setTimeout(call: EtcdCall<unknown>, timeoutMs: number): void {
+    call.deadlineMs = this.#clock.now() + timeoutMs;
+    if (call.deadlineMs + checkIntervalMsMin < this.#checkAtMs) this.#checkAfter(timeoutMs);
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#checkAtMs = Number.POSITIVE_INFINITY;
+  }
+
+  #checkAfter(timeoutMs: number): void {
+    const delayMs = Math.max(Math.ceil(timeoutMs), checkIntervalMsMin);
+    this.stop();
+    this.#checkAtMs = this.#clock.now() + delayMs;
+    this.#timer = this.#clock.after(delayMs, () => this.#check());
+  }
+
+  #check(): void {
+    this.stop();
+    const nowMs = this.#clock.now();
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const call of this.#calls) {
+      if (call.deadlineMs === null) continue;
+      if (call.deadlineMs <= nowMs) call.fail(deadlineError);
+      else nextMs = Math.min(nextMs, call.deadlineMs);
+    }
+    if (nextMs < this.#checkAtMs) this.#checkAfter(nextMs - nowMs);
+  }
+}

@@ -1,0 +1,29 @@
+/**
+ * The bytes that a node holds for each of these things, apart from their keys and values.
+ * test/server/api/etcd/estimates.test.ts compares them with the heap.
+ */
+export const etcdEstimates = {
+  /** An HTTP/2 stream whose call is not admitted yet, or has ended with unsent output. */
+  unadmittedStream: 1792,
+  /** An admitted call, with a result of up to `includedResult`. */
+  call: 3584,
+  /** A call that may last indefinitely, with its stream. */
+  longLivedCall: 6144,
+  includedResult: 1024,
+  /** A compare or an operation of a transaction, with its result. */
+  txnItem: 512,
+  watch: 1536,
+  /** A keep-alive that has no response yet. */
+  renewal: 192,
+  /** A key of a result: shared with the index, copied without its value, or being sorted by value. */
+  sharedKey: 24,
+  copiedKey: 112,
+  sortedKey: 256,
+  /** The part of the index that a read of a past revision rebuilds. */
+  pastIndex: 256 * 1024,
+  /** A response that waits to be encoded, and each of its events. */
+  queuedResponse: 1024,
+  queuedEvent: 96,
+  /** One byte array in the queue of an HTTP/2 stream. */
+  unsentPart: 160,
+} as const;

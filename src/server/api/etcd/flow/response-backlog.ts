@@ -1,0 +1,126 @@
+import { limits } from '../../../../base/index.ts';
+import { isLoaded } from '../../../../core/tree/index.ts';
+import { ResponseContents } from '../../../../protocol/etcd/index.ts';
+import { type ClientMemory, Reservation } from '../../rpc/index.ts';
+import type { MessageStream } from '../message-stream.ts';
+import { etcdEstimates } from './estimates.ts';
+import { type CallScan, type ScanEnvironment, type ScanOwner, ScanRunner } from './scan-runner.ts';
+
+type QueuedResponse = { readonly message: unknown; readonly contents: ResponseContents };
+
+/** A larger unary response is encoded in the scheduler, so that many cannot hold the event loop. */
+const immediateBytesMax = 8 * 1024;
+/** A stream's messages up to this size, such as keep-alives, never wait for memory. */
+const urgentBytesMax = 512;
+/** A response with more values is a list, which must not displace the values that are in use. */
+const cachedValuesMax = 16;
+
+/** Measures a response, but only as far as it could be sent in one piece. */
+export const measureResponse = ({ method }: MessageStream, message: unknown): ResponseContents =>
+  new ResponseContents(
+    method.streamsResponses ? limits.etcdWholeStreamMessageBytesMax : limits.etcdResponsePartBytes,
+  ).add(message);
+
+/** Returns true if a response needs to wait for neither the disk, memory nor the client. */
+export function canSendNow(
+  stream: MessageStream,
+  { responses }: ClientMemory,
+  { bytes, files, exceedsMax }: ResponseContents,
+): boolean {
+  if (exceedsMax || !files.every(isLoaded)) return false;
+  if (!stream.method.streamsResponses)
+    return bytes <= immediateBytesMax && responses.canReserve(bytes);
+  return bytes <= urgentBytesMax || (stream.hasCapacity() && responses.canReserve(bytes));
+}
+
+function estimateQueued({ message }: QueuedResponse): number {
+  const { events = [] } = message as { readonly events?: readonly unknown[] };
+  return etcdEstimates.queuedResponse + events.length * etcdEstimates.queuedEvent;
+}
+
+const toScanSteps = (bytes: number): number => 1 + (bytes >>> 9);
+
+/** The responses of one call that are not encoded yet. It sends them in order, and then ends. */
+export class ResponseBacklog {
+  readonly runner: ScanRunner<void>;
+  readonly #stream: MessageStream;
+  readonly #memory: ClientMemory;
+  readonly #queueMemory: Reservation;
+  readonly #queue: QueuedResponse[] = [];
+  #queuedBytes = 0;
+
+  constructor(
+    environment: ScanEnvironment,
+    call: ScanOwner,
+    stream: MessageStream,
+    onSent: () => void,
+  ) {
+    this.#stream = stream;
+    this.#memory = call.client.memory;
+    // Each kind of call is charged at the stage that stops it from producing further responses.
+    this.#queueMemory = new Reservation(
+      stream.method.streamsResponses ? this.#memory.results : this.#memory.requests,
+    );
+    this.runner = new ScanRunner(environment, call, this.#sendAll(), onSent);
+  }
+
+  /** A short backlog accepts more, so that a read from disk does not make a watch fall behind. */
+  get hasCapacity(): boolean {
+    return this.#queuedBytes < limits.etcdResponsePartBytes && !this.#memory.results.isFull;
+  }
+
+  push(response: QueuedResponse): void {
+    this.#queue.push(response);
+    this.#count(response, 1);
+  }
+
+  discard(): void {
+    this.runner.stop();
+    this.#queueMemory.release();
+    this.#queue.length = 0;
+  }
+
+  #count(response: QueuedResponse, sign: 1 | -1): void {
+    this.#queuedBytes += sign * response.contents.bytes;
+    this.#queueMemory.setBytes(this.#queueMemory.bytes + sign * estimateQueued(response));
+  }
+
+  *#sendAll(): CallScan<void> {
+    for (let [first] = this.#queue; first !== undefined; [first] = this.#queue) {
+      let sentCount = 1;
+      if (first.contents.exceedsMax) yield* this.#sendInParts(first.message);
+      else sentCount = yield* this.#sendWhole();
+      for (const response of this.#queue.splice(0, sentCount)) this.#count(response, -1);
+    }
+  }
+
+  /** Sends the first responses after one read from disk, and returns their number. */
+  *#sendWhole(): CallScan<number> {
+    while (!this.#stream.hasCapacity()) yield 'pause';
+    const batch: QueuedResponse[] = [];
+    let bytes = 0;
+    for (const response of this.#queue) {
+      if (response.contents.exceedsMax || bytes >= limits.etcdResponsePartBytes) break;
+      batch.push(response);
+      bytes += response.contents.bytes;
+    }
+    const files = batch.flatMap(({ contents }) => contents.files);
+    const shouldCache = batch.every(({ contents }) => contents.files.length <= cachedValuesMax);
+    yield { files, bytes, shouldCache };
+    for (const { message } of batch) this.#stream.send(message);
+    yield toScanSteps(bytes);
+    return batch.length;
+  }
+
+  *#sendInParts(message: unknown): CallScan<void> {
+    const parts = (yield* this.#stream.splitResponse(message))[Symbol.iterator]();
+    for (let next = parts.next(); next.done !== true; ) {
+      const part = next.value;
+      while (!this.#stream.hasCapacity()) yield 'pause';
+      yield part;
+      next = parts.next();
+      this.#stream.sendPart(part.encode(), next.done === true);
+      yield toScanSteps(part.bytes);
+    }
+  }
+}

@@ -1,0 +1,130 @@
+import { type ClusterError, limits } from '../../../../base/index.ts';
+import type { ValueBatch } from '../../../../core/tree/index.ts';
+import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
+import type { Cancel, NodeHandle, Slice } from '../../../node/index.ts';
+import { type ClientConnection, Reservation } from '../../rpc/index.ts';
+
+type Batch = ValueBatch & { readonly shouldCache?: boolean };
+type Step = number | Batch | 'pause';
+
+/** A `ValueScan` that may also yield `pause`, to stop until `ScanRunner.resume`. */
+export type CallScan<T> = Generator<Step, T, undefined>;
+
+export type ScanEnvironment = { readonly clock: Clock; readonly node: Pick<NodeHandle, 'values'> };
+
+/** The call for which a scan runs. Both methods must stop the scan. */
+export type ScanOwner = {
+  readonly client: ClientConnection;
+  fail(error: ClusterError): void;
+  onException(error: unknown): void;
+};
+
+/** Runs a scan in its connection's time slices. Reserves memory for each batch, and loads its values. */
+export class ScanRunner<T> {
+  readonly #environment: ScanEnvironment;
+  readonly #owner: ScanOwner;
+  readonly #scan: CallScan<T>;
+  readonly #onDone: (result: T) => void;
+  #batchMemory: Reservation | null = null;
+  #unhandledStep: IteratorResult<Step, T> | null = null;
+  #releaseHold: Cancel | null = null;
+  /** Set while the scan is paused. */
+  #holdTimer: Timer | null = null;
+  #isLoading = false;
+  #isStopped = false;
+
+  constructor(
+    environment: ScanEnvironment,
+    owner: ScanOwner,
+    scan: CallScan<T>,
+    onDone: (result: T) => void,
+  ) {
+    this.#environment = environment;
+    this.#owner = owner;
+    this.#scan = scan;
+    this.#onDone = onDone;
+  }
+
+  start(mayRunAtOnce = true): void {
+    if (mayRunAtOnce) this.#owner.client.lane.start(this);
+    else this.#enqueue();
+    if (!this.#isStopped) this.#releaseHold = this.#environment.node.values.hold();
+  }
+
+  resume(): void {
+    if (this.#holdTimer === null) return;
+    this.#holdTimer.cancel();
+    this.#holdTimer = null;
+    this.#enqueue();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#owner.client.lane.cancel(this);
+    this.#holdTimer?.cancel();
+    this.#releaseHold?.();
+    if (!this.#isLoading) this.#batchMemory?.release();
+  }
+
+  runSlice(slice: Slice): boolean {
+    try {
+      while (!this.#isStopped) {
+        const step = this.#unhandledStep ?? this.#scan.next();
+        this.#unhandledStep = null;
+        if (this.#isStopped || !this.#handleStep(step, slice)) break;
+        if (slice.isExhausted && this.#unhandledStep === null) return true;
+      }
+    } catch (error) {
+      this.#owner.onException(error);
+    }
+    return false;
+  }
+
+  /** Returns true if the scan can continue at once. */
+  #handleStep(step: IteratorResult<Step, T>, slice: Slice): boolean {
+    if (step.done === true) {
+      this.stop();
+      this.#onDone(step.value);
+      return false;
+    }
+    const { value } = step;
+    if (typeof value === 'number') {
+      slice.spend(value);
+      return true;
+    }
+    if (value === 'pause') {
+      const { clock } = this.#environment;
+      this.#holdTimer = clock.after(limits.etcdUnreadHoldMs, () => this.#releaseHold?.());
+      return false;
+    }
+    this.#batchMemory ??= new Reservation(this.#owner.client.memory.responses);
+    if (this.#batchMemory.tryGrowTo(value.bytes)) return this.#runWithValues(value);
+    this.#unhandledStep = step;
+    this.#batchMemory.wait(value.bytes, () => this.#enqueue());
+    return false;
+  }
+
+  /** Returns true if the values were in memory, so that the next step has already run. */
+  #runWithValues({ files }: Batch): boolean {
+    let hasReturned = false;
+    const onLoaded = (error: ClusterError | null): void => {
+      this.#isLoading = false;
+      try {
+        if (error !== null) this.#owner.fail(error);
+        else if (!this.#isStopped) this.#unhandledStep = this.#scan.next();
+      } catch (thrown) {
+        this.#owner.onException(thrown);
+      }
+      this.#batchMemory?.release();
+      if (hasReturned) this.#enqueue();
+    };
+    this.#isLoading = true;
+    this.#environment.node.values.load(files, onLoaded);
+    hasReturned = true;
+    return !this.#isLoading;
+  }
+
+  #enqueue(): void {
+    if (!this.#isStopped) this.#owner.client.lane.enqueue(this);
+  }
+}
