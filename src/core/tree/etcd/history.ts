@@ -90,6 +90,7 @@ export class EtcdHistory {
     const chunk = list.chunks[list.chunks.length - 1] as ChangeChunk;
     chunk.versions.push(kv);
     chunk.previousVersions.push(previous);
+    previous?.markReplaced(this.endPosition);
     const endBytes = this.#cumulativeBytesAtEnd + changeBytes(kv, previous);
     const largeBytes = largePartBytes(previous?.valueLength ?? 0);
     return new EtcdHistory(
@@ -101,6 +102,19 @@ export class EtcdHistory {
       this.#cumulativeLargeBytesAtEnd + largeBytes,
       this.largeValueBytes + largeBytes,
     );
+  }
+
+  /**
+   * Returns whether no change of this history replaces `kv`, or `null` if the caller must look up its
+   * key. A lookup for every version would take nearly half of the time of a snapshot.
+   */
+  isLatest(kv: EtcdKeyValue): boolean | null {
+    const position = kv.replacedAtPosition;
+    if (position < 0) return true;
+    if (position < this.startPosition || position >= this.endPosition) return null;
+    const nth = this.#findChunk(({ firstPosition }) => firstPosition <= position);
+    const { firstPosition, previousVersions } = this.#list.chunks[nth] as ChangeChunk;
+    return previousVersions[position - firstPosition] === kv ? false : null;
   }
 
   /** Drops the changes before `position`. */

@@ -1,5 +1,7 @@
 /** A node with more items or children than this is split. */
 const nodeSizeMax = 32;
+/** The history retains a copy of a node for most changes, so full nodes would cost more memory. */
+const builtNodeSize = 16;
 
 type Keyed = { readonly key: string };
 
@@ -30,6 +32,13 @@ export class KeyTree<T extends Keyed> {
 
   constructor(root: Node<T> = []) {
     this.#root = root;
+  }
+
+  /** Builds a tree in linear time. The keys must be strictly ascending. */
+  static fromSorted<T extends Keyed>(items: readonly T[]): KeyTree<T> {
+    let nodes: Node<T>[] = divide(items);
+    while (nodes.length > 1) nodes = divide(nodes).map(createBranch);
+    return new KeyTree(nodes[0]);
   }
 
   get size(): number {
@@ -80,6 +89,19 @@ export class KeyTree<T extends Keyed> {
     while (root instanceof Branch && root.children.length <= 1) root = root.children[0] ?? [];
     return new KeyTree(root);
   }
+}
+
+const divide = <T>(items: readonly T[]): T[][] =>
+  Array.from({ length: Math.ceil(items.length / builtNodeSize) }, (_, i) =>
+    items.slice(i * builtNodeSize, (i + 1) * builtNodeSize),
+  );
+
+const firstKey = <T extends Keyed>(node: Node<T>): string =>
+  node instanceof Branch ? firstKey(node.children[0] as Node<T>) : (node[0] as T).key;
+
+function createBranch<T extends Keyed>(children: Node<T>[]): Branch<T> {
+  const length = children.reduce((sum, child) => sum + child.length, 0);
+  return new Branch(children, children.slice(1).map(firstKey), length);
 }
 
 const width = <T>(node: Node<T>): number =>

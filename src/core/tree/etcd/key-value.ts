@@ -11,6 +11,7 @@ export class EtcdKeyValue {
   readonly lease: bigint;
   /** Holds the value, which the index therefore shares with the tree. */
   readonly file: File | null;
+  #replacedAtPosition = -1;
 
   constructor(
     key: string,
@@ -26,6 +27,15 @@ export class EtcdKeyValue {
     this.version = version;
     this.lease = lease;
     this.file = file;
+  }
+
+  /** Where a history last recorded a change to this version, or -1. That entry may have been rejected. */
+  get replacedAtPosition(): number {
+    return this.#replacedAtPosition;
+  }
+
+  markReplaced(position: number): void {
+    this.#replacedAtPosition = position;
   }
 
   /** Creates a new view on each access. */

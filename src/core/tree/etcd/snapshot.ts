@@ -1,6 +1,6 @@
 // The etcd index in a snapshot. docs/internals/snapshot-format.md specifies the records.
 
-import { leaseId, limits, noLease, noRevision } from '../../../base/index.ts';
+import { decodeAsciiRange, leaseId, limits, noLease, noRevision } from '../../../base/index.ts';
 import { etcdKeyToPath } from '../../paths/index.ts';
 import { leaseKey } from '../lease.ts';
 import type { ByteReader, ByteWriter } from '../snapshot/bytes.ts';
@@ -16,10 +16,12 @@ import type { TreeState } from '../state.ts';
 import { SlabAllocator } from '../storage/slabs.ts';
 import { bodyLength, StoredFile } from '../storage/stored.ts';
 import type { File } from '../types.ts';
+import { EtcdHistory, type EtcdKeys } from './history.ts';
+import { KeyTree } from './key-tree.ts';
 import { createTombstone, EtcdKeyValue } from './key-value.ts';
 import { readEtcdLeaseId, writeEtcdLeaseId } from './outcomes.ts';
 import type { EtcdState } from './state.ts';
-import { createEtcdState, etcdLeaseId, withChange, withKey, withLease } from './state.ts';
+import { createEtcdState, etcdLeaseId, mixKey, withLease } from './state.ts';
 
 /** The tag after a version's key and `modRevision`. The value of a live version is stored in its file. */
 export const versionKinds = { tombstone: 0, live: 1, replaced: 2 } as const;
@@ -61,7 +63,7 @@ export function* writeEtcdRecords(
   }
   const write = (kv: EtcdKeyValue): void => {
     const from = writer.beginRecord();
-    const isLive = kv.version > 0 && keys.get(kv.key) === kv;
+    const isLive = kv.version > 0 && (history.isLatest(kv) ?? keys.get(kv.key) === kv);
     const file = isLive ? null : kv.file;
     const isReferenced = place !== null && file instanceof StoredFile && place(file, etcdPrefix);
     const flags = isReferenced ? writeReference(writer, file, null) : 0;
@@ -87,7 +89,7 @@ export function* writeEtcdRecords(
 function writeVersion(writer: ByteWriter, kv: EtcdKeyValue, isLive: boolean): void {
   const { key } = kv;
   writer.varint(key.length);
-  for (let i = 0; i < key.length; i++) writer.byte(key.charCodeAt(i));
+  writer.latin1(key);
   writer.varint(kv.modRevision);
   if (kv.version === 0) return writer.byte(versionKinds.tombstone);
   writer.byte(isLive ? versionKinds.live : versionKinds.replaced);
@@ -126,7 +128,14 @@ export class EtcdIndexReader {
   readonly #format: number;
   readonly #values: DecoderValues | null;
   readonly #slabs = new SlabAllocator();
+  /** Has only the leases. */
   #etcd: EtcdState;
+  readonly #baseKeys: EtcdKeyValue[] = [];
+  #keys: EtcdKeys = new KeyTree();
+  #history = EtcdHistory.empty();
+  #lastChangeRevision = 1;
+  readonly #liveKeysDigest = new DigestSum(zeroDigest);
+  #liveKeyBytes = 0;
   /** The keys from before the first change that are still to come, or `null` before their count. */
   #baseKeysLeft: number | null = null;
   #liveKeyCount = 0;
@@ -147,11 +156,19 @@ export class EtcdIndexReader {
 
   /** The part of the index that has been read. */
   get partialState(): EtcdState {
-    return this.#etcd;
+    const digest = new DigestSum(this.#etcd.digest);
+    digest.addDigest(this.#liveKeysDigest);
+    return {
+      ...this.#etcd,
+      keys: this.#keys,
+      history: this.#history,
+      digest,
+      keyBytes: this.#liveKeyBytes,
+    };
   }
 
   get isComplete(): boolean {
-    return this.#baseKeysLeft === 0 && this.#etcd.history.endPosition === this.#header.changeCount;
+    return this.#baseKeysLeft === 0 && this.#history.endPosition === this.#header.changeCount;
   }
 
   /**
@@ -174,7 +191,7 @@ export class EtcdIndexReader {
     }
     const { offset, remainingBytes } = reader;
     const key = readKey(reader, bytes);
-    const previous = this.#etcd.keys.get(key) ?? null;
+    const previous = this.#keys.get(key) ?? null;
     // All versions of a key share one string.
     const kv = this.#readVersion(reader, previous?.key ?? key, reference);
     const file = kv.file instanceof StoredFile && kv.file.created === noRevision ? kv.file : null;
@@ -192,11 +209,11 @@ export class EtcdIndexReader {
   /** Returns the index, or the reason why it does not match the files. */
   finish(etcdFileCount: number): EtcdState | string {
     const { revision, compactRevision, importId } = this.#header;
-    const { size } = this.#etcd.keys;
+    const { size } = this.#keys;
     if (size !== this.#liveKeyCount || size !== etcdFileCount) {
       return 'the etcd keys do not match the files under /etcd';
     }
-    return { ...this.#etcd, revision, compactRevision, importId };
+    return { ...this.partialState, revision, compactRevision, importId };
   }
 
   #readLease(reader: ByteReader): void {
@@ -229,8 +246,11 @@ export class EtcdIndexReader {
     const file = this.#tree.files.get(etcdKeyToPath(key)) ?? reader.fail('an etcd key has no file');
     const lease = etcdLeaseId(this.#etcd, file.lease);
     if (lease === 0n && file.lease !== noLease) reader.fail('the lease of an etcd key has no id');
+    const kv = new EtcdKeyValue(key, created, modRevision, version, lease, file);
     this.#liveKeyCount++;
-    return new EtcdKeyValue(key, created, modRevision, version, lease, file);
+    this.#liveKeyBytes += key.length;
+    this.#liveKeysDigest.addDigest(mixKey(kv));
+    return kv;
   }
 
   #readReplacedValue(reader: ByteReader, reference: ValueReference | null): StoredFile {
@@ -242,14 +262,16 @@ export class EtcdIndexReader {
   }
 
   #addBaseKey(reader: ByteReader, kv: EtcdKeyValue): void {
-    const { keys } = this.#etcd;
-    if (kv.version === 0 || keys.rank(kv.key) < keys.size) reader.fail('etcd keys out of order');
-    this.#etcd = withKey(this.#etcd, kv);
+    const base = this.#baseKeys;
+    if (kv.version === 0 || kv.key <= (base.at(-1)?.key ?? ''))
+      reader.fail('etcd keys out of order');
+    base.push(kv);
+    if (this.#baseKeysLeft === 0) this.#keys = KeyTree.fromSorted(base.splice(0));
   }
 
   #addChange(reader: ByteReader, kv: EtcdKeyValue, previous: EtcdKeyValue | null): void {
     const { modRevision, createRevision, version } = kv;
-    if (modRevision < Math.max(this.#etcd.revision, this.#header.compactRevision)) {
+    if (modRevision < Math.max(this.#lastChangeRevision, this.#header.compactRevision)) {
       reader.fail('etcd changes out of order');
     }
     const isSuccessor =
@@ -259,7 +281,9 @@ export class EtcdIndexReader {
           createRevision === (previous?.createRevision ?? modRevision);
     const replacesLive = previous !== null && previous.file?.created !== noRevision;
     if (!isSuccessor || replacesLive) reader.fail('an etcd change does not follow its key');
-    this.#etcd = withChange(this.#etcd, kv, previous);
+    this.#history = this.#history.with(kv, previous, this.#keys);
+    this.#keys = version === 0 ? this.#keys.without(kv.key) : this.#keys.with(kv);
+    this.#lastChangeRevision = modRevision;
   }
 }
 
@@ -267,5 +291,5 @@ function readKey(reader: ByteReader, bytes: Uint8Array): string {
   const length = reader.varint();
   if (length === 0 || length > limits.pathBytesMax) reader.fail('malformed etcd key');
   const at = reader.skip(length);
-  return String.fromCharCode.apply(null, bytes.subarray(at, at + length) as unknown as number[]);
+  return decodeAsciiRange(bytes, at, length);
 }

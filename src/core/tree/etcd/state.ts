@@ -46,7 +46,8 @@ export const createEtcdState = (historyBytesMax: number): EtcdState => ({
 
 const scratch = new ByteWriter();
 
-function mixKey({ key, createRevision, modRevision, version, lease }: EtcdKeyValue): Digest {
+/** Returns the digest of a live key, in a shared object that the next call overwrites. */
+export function mixKey({ key, createRevision, modRevision, version, lease }: EtcdKeyValue): Digest {
   scratch.clear();
   scratch.text(key);
   scratch.varint(createRevision);

@@ -78,6 +78,14 @@ export class ByteWriter {
     this.#length = at;
   }
 
+  /** Writes one byte per character, without a length. */
+  latin1(text: string): void {
+    this.#reserve(text.length);
+    const [buffer, from] = [this.#buffer, this.#length];
+    for (let i = 0; i < text.length; i++) buffer[from + i] = text.charCodeAt(i);
+    this.#length += text.length;
+  }
+
   #writeNonAscii(text: string): void {
     const bytes = utf8(text);
     this.varint(bytes.length);

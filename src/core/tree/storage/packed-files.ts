@@ -11,7 +11,7 @@ import { PathMap } from './path-map.ts';
 import { ShardedMap } from './sharded-map.ts';
 import { SlabAllocator } from './slabs.ts';
 import type { PathRun } from './sorted-paths.ts';
-import { SortedPaths } from './sorted-paths.ts';
+import { chunkPathsMax, SortedPaths } from './sorted-paths.ts';
 import { bodyLength, StoredFile } from './stored.ts';
 
 /**
@@ -191,17 +191,23 @@ export type UnpackedFile = { readonly path: Path; readonly file: File };
 /** Builds a `PathMap` of packed files from snapshot records in walk order. */
 export class PackedFilesBuilder {
   readonly #blocks: PackedBlock[] = [];
+  /** One for each path in a block. */
   readonly #hashes: number[] = [];
   /** Files that are not packed. */
   readonly #unpackedFiles = new ShardedMap<File>();
-  /** The indexes of the files in `#unpackedFiles`. */
+  /** The indexes of the paths in blocks whose files are in `#unpackedFiles`. */
   readonly #unpackedIndexes: number[] = [];
+  /** The unpacked files since the end of the last block. A block would only copy their paths. */
+  #leadingPaths: Path[] = [];
+  /** Such lists of paths, each with the index of the packed path that follows it. */
+  readonly #plainChunks: { readonly paths: Path[]; readonly nextIndex: number }[] = [];
   readonly #writer = new ByteWriter();
   #offsets: number[] = [];
   #authors: (Author | null)[] = [];
+  #size = 0;
 
   get size(): number {
-    return this.#hashes.length;
+    return this.#size;
   }
 
   /**
@@ -213,23 +219,27 @@ export class PackedFilesBuilder {
   add(path: PathBytes, file: FileRecord, end: number, unpacked: UnpackedFile | null): void {
     const { bytes, offset, length } = path;
     if (this.#authors.length === filesPerBlock) this.#endBlock();
+    this.#size++;
+    if (unpacked !== null) this.#unpackedFiles.set(unpacked.path, unpacked.file);
+    if (unpacked !== null && this.#authors.length === 0) {
+      if (this.#leadingPaths.push(unpacked.path) === chunkPathsMax) this.#endPlainChunk();
+      return;
+    }
+    this.#endPlainChunk();
     const from = this.#writer.length;
     this.#offsets.push(from, from + length);
     this.#writer.raw(bytes, offset, unpacked === null ? end : offset + length);
-    if (unpacked !== null) {
-      this.#unpackedFiles.set(unpacked.path, unpacked.file);
-      this.#unpackedIndexes.push(this.size);
-    }
+    if (unpacked !== null) this.#unpackedIndexes.push(this.#hashes.length);
     this.#authors.push(file.by);
     this.#hashes.push(hashPathBytes(bytes, offset, length));
   }
 
   /** Returns the map. No files may be added afterwards. */
   finish(hasAuthors: boolean): PathMap<File> {
-    const { size } = this;
-    if (size === 0) return PathMap.empty<File>(bodyLength);
-    this.#endBlock();
-    const gone = new Uint8Array(size);
+    if (this.size === 0) return PathMap.empty<File>(bodyLength);
+    this.#endPlainChunk();
+    if (this.#authors.length > 0) this.#endBlock();
+    const gone = new Uint8Array(this.#hashes.length);
     for (const index of this.#unpackedIndexes) {
       gone[index] = 1;
       const block = this.#blocks[Math.floor(index / filesPerBlock)];
@@ -240,8 +250,24 @@ export class PackedFilesBuilder {
     for (const index of overflowIndexes) {
       if (!files.isRemoved(index)) this.#unpackedFiles.set(files.path(index), files.take(index));
     }
-    const order = new SortedPaths([new PackedRun(files, 0, size)]);
-    return PathMap.of(this.#unpackedFiles, order, files, bodyLength);
+    return PathMap.of(this.#unpackedFiles, this.#buildOrder(files), files, bodyLength);
+  }
+
+  #buildOrder(files: PackedFiles): SortedPaths<File> {
+    const chunks: (Path[] | PackedRun)[] = [];
+    let first = 0;
+    for (const { paths, nextIndex } of this.#plainChunks) {
+      chunks.push(new PackedRun(files, first, nextIndex), paths);
+      first = nextIndex;
+    }
+    chunks.push(new PackedRun(files, first, this.#hashes.length));
+    return new SortedPaths(chunks.filter(({ length }) => length > 0));
+  }
+
+  #endPlainChunk(): void {
+    if (this.#leadingPaths.length === 0) return;
+    this.#plainChunks.push({ paths: this.#leadingPaths.slice(), nextIndex: this.#hashes.length });
+    this.#leadingPaths = [];
   }
 
   #endBlock(): void {
@@ -262,7 +288,7 @@ export class PackedFilesBuilder {
    * `overflowIndexes` lists the files that found no free slot within `probesMax`.
    */
   #buildHashTable(): { hashTable: Int32Array; overflowIndexes: number[] } {
-    const mask = 2 ** Math.ceil(Math.log2(2 * this.size)) - 1;
+    const mask = 2 ** Math.ceil(Math.log2(2 * Math.max(1, this.#hashes.length))) - 1;
     const hashTable = new Int32Array(mask + 1);
     const overflowIndexes: number[] = [];
     for (let index = 0; index < this.#hashes.length; index++) {
