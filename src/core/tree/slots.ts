@@ -22,9 +22,9 @@ export type Slot = { readonly path: Path; readonly memberId: string };
 /** Returns all slots, in walk order. */
 export function listSlots(files: PathMap<File>): Slot[] {
   const slots: Slot[] = [];
-  for (const [path, { body }] of files.entries(slotsDirectory)) {
+  for (const [path, file] of files.entries(slotsDirectory)) {
     if (!isInSlots(path)) break;
-    slots.push({ path, memberId: decodeUtf8(body) });
+    slots.push({ path, memberId: decodeUtf8(file.body) });
   }
   return slots;
 }

@@ -1,8 +1,9 @@
 // Reads many ranges of files in a worker thread. The thread pool would cost a round trip through the
 // event loop for each range, and would make the log's syncs wait behind the reads.
 import { Worker } from 'node:worker_threads';
+import { assert } from '../../base/index.ts';
 import type { FileRange } from '../interfaces/index.ts';
-import type { SystemFile } from './file.ts';
+import { SystemFile } from './file.ts';
 
 /** With two threads, a short read does not wait for a long one. */
 const threadsMax = 2;
@@ -78,7 +79,8 @@ export class RangeReader {
     const numbers = new Float64Array(3 * ranges.length);
     let totalBytes = 0;
     for (const [i, { file, position, length }] of ranges.entries()) {
-      numbers[3 * i] = (file as SystemFile).descriptor;
+      assert(file instanceof SystemFile, 'a range must be in a file that this disk opened');
+      numbers[3 * i] = file.descriptor;
       numbers[3 * i + 1] = position;
       numbers[3 * i + 2] = length;
       totalBytes += length;

@@ -33,26 +33,30 @@ export async function checkDataDirectory(
   }
 }
 
-const withReadCounter = (disk: Disk, onRead: (bytes: number) => void): Disk => ({
-  ...disk,
-  open: async (path, how) => {
-    const file = await disk.open(path, how);
-    if (file === null) return null;
-    const read: typeof file.read = async (position, length) => {
-      const bytes = await file.read(position, length);
-      onRead(bytes.length);
-      return bytes;
-    };
-    return {
-      read,
-      size: () => file.size(),
-      write: (position, parts) => file.write(position, parts),
-      sync: () => file.sync(),
-      truncate: (size) => file.truncate(size),
-      close: () => file.close(),
-    };
-  },
-});
+function withReadCounter(disk: Disk, onRead: (bytes: number) => void): Disk {
+  const { readRanges } = disk;
+  return {
+    ...disk,
+    open: async (path, how) => {
+      const file = await disk.open(path, how);
+      if (file === null) return null;
+      const readUncounted = file.read.bind(file);
+      const read: typeof file.read = async (position, length) => {
+        const bytes = await readUncounted(position, length);
+        onRead(bytes.length);
+        return bytes;
+      };
+      // `readRanges` needs the disk's own object, so a wrapper would not do.
+      return Object.assign(file, { read });
+    },
+    ...(readRanges && {
+      readRanges: (ranges) => {
+        onRead(ranges.reduce((sum, { length }) => sum + length, 0));
+        return readRanges(ranges);
+      },
+    }),
+  };
+}
 
 /** Opens a directory that must already exist. `openDisk` alone would create it. */
 export async function openExistingDirectory(directory: string): Promise<Disk> {

@@ -1,4 +1,4 @@
-import { ClusterError, errorMessage, isDiskFull, must } from '../../base/index.ts';
+import { assert, ClusterError, errorMessage, isDiskFull, must } from '../../base/index.ts';
 import type { StoredFile } from '../../core/tree/index.ts';
 import { computeChecksum, type ValueFile, type ValueFiles, valuesDirectory } from './files.ts';
 
@@ -6,6 +6,7 @@ import { computeChecksum, type ValueFile, type ValueFiles, valuesDirectory } fro
 const batchBytesMax = 1024 * 1024;
 /** Syncing in steps keeps the last sync before a snapshot from delaying the log. */
 const syncEveryBytes = 8 * 1024 * 1024;
+const queuedBatchesMax = 4;
 
 /** Consecutive values for one file. */
 type Batch = {
@@ -21,11 +22,13 @@ type Batch = {
 type AppenderEvents = {
   /** Called for each value that can now be read from its new location. */
   readonly onWritten: (owner: StoredFile) => void;
+  /** Called when the disk is full. The values that were not written have lost their new location. */
+  readonly onDiskFull: (error: unknown) => void;
   /** Called when a write fails for a reason other than a full disk. */
   readonly onDiskError: (error: unknown) => void;
 };
 
-/** Writes values to files of its own, in the background. */
+/** Writes values to files of its own, in the background. It ends at its first failure. */
 export class ValueAppender {
   readonly #files: ValueFiles;
   readonly #events: AppenderEvents;
@@ -52,6 +55,7 @@ export class ValueAppender {
    * refer to it. One that moves keeps its old location until the new one is readable.
    */
   append(owner: StoredFile, body: Uint8Array): void {
+    if (this.#failure !== null) return;
     const files = this.#files;
     if (this.#current === null) {
       this.#current = files.allocate();
@@ -90,16 +94,15 @@ export class ValueAppender {
    * @throws ERR_DISK_FAILED
    */
   async drain(): Promise<void> {
-    if (this.#queue.length > 4) await this.#write();
+    if (this.#queue.length > queuedBatchesMax || this.#failure !== null) await this.#write();
   }
 
   /** Makes all values appended so far durable. @throws ERR_DISK_FAILED */
   async flush(): Promise<void> {
     this.#submit();
-    const last = this.#queue.at(-1);
-    while (last !== undefined && this.#queue.includes(last) && !this.#isStopped)
-      await this.#write();
+    await this.#write();
     await this.#exclusively(() => this.#sync());
+    assert(!this.#isStopped, 'V3: a stopped appender cannot make values durable');
   }
 
   /** Drops what is not written yet, and waits for the write in progress. */
@@ -115,10 +118,9 @@ export class ValueAppender {
     if (this.#writing === null) void this.#writeInBackground();
   }
 
-  /** After a full disk the values stay in memory, and the next batch or flush tries again. */
   async #writeInBackground(): Promise<void> {
     try {
-      while (this.#queue.length > 0 && !this.#isStopped) await this.#write();
+      if (!this.#isStopped) await this.#write();
     } catch (error) {
       if (!isDiskFull(error) && !this.#isStopped) this.#events.onDiskError(error);
     }
@@ -128,7 +130,13 @@ export class ValueAppender {
   #write(): Promise<void> {
     return this.#exclusively(async () => {
       for (let left = this.#queue.length; left > 0 && !this.#isStopped; left--) {
-        await this.#writeBatch(must(this.#queue[0], 'the batch must still be queued'));
+        const batch = must(this.#queue[0], 'the batch must still be queued');
+        try {
+          await this.#writeBatch(batch);
+        } catch (error) {
+          if (isDiskFull(error)) await this.#abandonFrom(batch, error);
+          throw error;
+        }
         this.#queue.shift();
       }
     });
@@ -142,7 +150,7 @@ export class ValueAppender {
       this.#writing = null;
     });
     await this.#writing.catch((error: unknown) => {
-      if (!isDiskFull(error)) this.#failure ??= { error };
+      this.#failure ??= { error };
       throw error;
     });
     if (this.#queue.length > 0 && this.#writing === null) void this.#writeInBackground();
@@ -152,15 +160,10 @@ export class ValueAppender {
     const { disk } = this.#files;
     if (file.handle === null) {
       await disk.makeDirectory(valuesDirectory);
-      // A crash may have left the directory's own entry, or an earlier attempt this file, behind.
+      // A crash may have left the directory's own entry unsynced.
       await disk.syncDirectory('');
-      await disk.remove(file.path);
-      const handle = must(await disk.open(file.path, 'create'), 'a new file must be open');
-      await disk.syncDirectory(valuesDirectory).catch(async (error: unknown) => {
-        await handle.close();
-        throw error;
-      });
-      file.handle = handle;
+      file.handle = must(await disk.open(file.path, 'create'), 'a new file must be open');
+      await disk.syncDirectory(valuesDirectory);
     }
     if (bytes > 0) await file.handle.write(offset, bodies);
     this.#unsynced = file;
@@ -175,6 +178,27 @@ export class ValueAppender {
       this.#events.onWritten(owner);
     }
     file.isSealed = isLast;
+  }
+
+  /**
+   * Drops the unwritten values after a full disk. If they stayed queued, no snapshot could finish,
+   * and deleting data would free nothing.
+   */
+  async #abandonFrom(failed: Batch, error: unknown): Promise<void> {
+    await failed.file.handle?.truncate(failed.offset).catch(() => {});
+    await this.#sync();
+    if (this.#openBatch !== null) this.#queue.push(this.#openBatch);
+    for (const { file, offset, owners, bytes } of this.#queue.splice(0)) {
+      for (const owner of owners)
+        if (owner.source === file && owner.offset >= offset) owner.source = null;
+      this.#files.addBytes(file, -bytes);
+      file.unwrittenBytes = 0;
+      file.isSealed = true;
+    }
+    this.#current = null;
+    this.#openBatch = null;
+    this.#failure = { error };
+    this.#events.onDiskFull(error);
   }
 
   async #sync(): Promise<void> {

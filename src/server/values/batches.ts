@@ -16,3 +16,6 @@ export function* batchByBytes<T>(
   }
   if (batch.length > 0) yield batch;
 }
+
+export const sumLengths = (values: readonly { readonly length: number }[]): number =>
+  values.reduce((sum, { length }) => sum + length, 0);

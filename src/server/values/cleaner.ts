@@ -1,12 +1,13 @@
-import { isDiskFull, must } from '../../base/index.ts';
+import { isDiskFull, limits, must } from '../../base/index.ts';
 import type { StoredFile } from '../../core/tree/index.ts';
-import { batchByBytes } from './batches.ts';
+import { batchByBytes, sumLengths } from './batches.ts';
 import type { ValueFile, ValueFiles } from './files.ts';
 import type { ValueCensus } from './snapshots.ts';
 import type { Values } from './values.ts';
 
 /** Live values are moved until the dead ones take at most this share of their size. */
-const garbageShareMax = 0.4;
+const garbageShareMax = 0.5;
+const garbageShareMaxOnFullDisk = 0.02;
 /** Each restart leaves a short file. With more than this many, they are merged. */
 const shortFilesMax = 8;
 
@@ -37,19 +38,32 @@ export class ValueCleaner {
     }
   }
 
-  async moveLiveValues(census: ValueCensus): Promise<void> {
+  /** Returns the size of the files that it emptied. */
+  async moveLiveValues(census: ValueCensus, isShortOfSpace: boolean): Promise<number> {
+    const shareMax = isShortOfSpace ? garbageShareMaxOnFullDisk : garbageShareMax;
+    const verifyWrites = this.#values.guardWrites();
+    let emptiedBytes = 0;
     try {
-      for (const usage of this.#selectFiles(census)) {
-        const freeBytes = (await this.#files.disk.getFreeBytes?.()) ?? Infinity;
-        if (freeBytes < 2 * usage.liveBytes || !(await this.#moveFrom(usage))) break;
+      for (const usage of this.#selectFiles(census, shareMax)) {
+        if (!(await this.#hasSpaceFor(usage)) || !(await this.#moveFrom(usage))) break;
+        await this.#values.flush();
+        verifyWrites();
+        const { file, live } = usage;
+        if (live.every(({ source }) => source !== file)) emptiedBytes += file.bytes;
       }
-      await this.#values.flush();
     } catch (error) {
       if (!isDiskFull(error)) throw error;
     }
+    return emptiedBytes;
   }
 
-  #selectFiles(census: ValueCensus): Usage[] {
+  /** The copies must leave room for the snapshot that releases the originals. */
+  async #hasSpaceFor({ liveBytes }: Usage): Promise<boolean> {
+    const freeBytes = (await this.#files.disk.getFreeBytes?.()) ?? Infinity;
+    return freeBytes >= liveBytes + this.#values.snapshotBytes + limits.diskLowBytes;
+  }
+
+  #selectFiles(census: ValueCensus, shareMax: number): Usage[] {
     const usages = [...census].map(([file, live]) => ({ file, live, liveBytes: sumLengths(live) }));
     census.clear();
     usages.sort((a, b) => a.liveBytes / a.file.bytes - b.liveBytes / b.file.bytes);
@@ -61,7 +75,7 @@ export class ValueCleaner {
     const isShort = ({ file }: Usage) => file.bytes < this.#files.options.valueFileBytesMin / 4;
     const mergesShortFiles = usages.filter(isShort).length > shortFilesMax;
     return usages.filter((usage) => {
-      if (deadBytes <= garbageShareMax * liveBytes) return mergesShortFiles && isShort(usage);
+      if (deadBytes <= shareMax * liveBytes) return mergesShortFiles && isShort(usage);
       deadBytes -= usage.file.bytes - usage.liveBytes;
       return true;
     });
@@ -70,6 +84,7 @@ export class ValueCleaner {
   /** Returns false if it was told to stop. */
   async #moveFrom({ file, live }: Usage): Promise<boolean> {
     const remaining = live.filter(({ source }) => source === file);
+    remaining.sort((a, b) => a.offset - b.offset);
     for (const batch of batchByBytes(remaining, ({ length }) => length)) {
       const bodies = await this.#values.readCopies(batch);
       for (const [i, owner] of batch.entries()) {
@@ -83,6 +98,3 @@ export class ValueCleaner {
     return true;
   }
 }
-
-const sumLengths = (files: readonly StoredFile[]): number =>
-  files.reduce((sum, { length }) => sum + length, 0);

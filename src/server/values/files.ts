@@ -1,7 +1,7 @@
 // The value files of a directory. A file is a plain sequence of values, written once by one appender.
 import { crc32 } from 'node:zlib';
 import { assert, ClusterError, limits } from '../../base/index.ts';
-import type { ValueLocation, ValueSource } from '../../core/tree/index.ts';
+import type { ValueLocation, ValueReference, ValueSource } from '../../core/tree/index.ts';
 import type { Disk, DiskFile, FileRange } from '../../io/interfaces/index.ts';
 
 export const valuesDirectory = 'values';
@@ -14,12 +14,15 @@ export type ValueOptions = {
   readonly diskValueBytesMin: number;
   /** See `limits.valueFileBytesMin`. */
   readonly valueFileBytesMin: number;
+  /** The pause between two verifications of all values. */
+  readonly valueScrubIntervalMs: number;
 };
 
 export const valueDefaults: ValueOptions = {
   valueCacheBytes: limits.valueCacheBytes,
   diskValueBytesMin: limits.diskValueBytesMin,
   valueFileBytesMin: limits.valueFileBytesMin,
+  valueScrubIntervalMs: limits.scrubPassIntervalMs,
 };
 
 export const computeChecksum = (bytes: Uint8Array): number => crc32(bytes) | 0;
@@ -54,11 +57,16 @@ export class ValueFile implements ValueSource {
     this.path = `${valuesDirectory}/${String(number).padStart(8, '0')}.val`;
   }
 
+  /** Returns true unless the value at `offset` is still waiting to be written. */
+  hasWritten(offset: number): boolean {
+    return this.unwrittenBytes === 0 || offset < this.bytes - this.unwrittenBytes;
+  }
+
   readBlocking(location: ValueLocation): Uint8Array {
     this.#owner.blockingReadCount++;
     if (this.handle === null) throw this.createError(location);
     const { handle } = this;
-    assert(handle.readBlocking !== undefined, 'a value must be loaded before it is read');
+    assert(handle.readBlocking !== undefined, 'V2: a value must be loaded before it is read');
     const bytes = handle.readBlocking(location.offset, location.length);
     if (matchesLocation(bytes, location)) return bytes;
     throw this.createError(location);
@@ -122,6 +130,11 @@ export class ValueFiles {
     return [...this.#byNumber.values()].filter(({ deletedAtMs }) => deletedAtMs === null);
   }
 
+  /** Returns true if the node uses this file, even if it is missing from the disk. */
+  has(number: number): boolean {
+    return this.#byNumber.get(number)?.deletedAtMs === null;
+  }
+
   /** Returns a file by its number. If there is no such file, all its values are damaged. */
   get(number: number): ValueFile {
     let file = this.#byNumber.get(number);
@@ -131,6 +144,10 @@ export class ValueFiles {
       this.#nextNumber = Math.max(this.#nextNumber, number + 1);
     }
     return file;
+  }
+
+  resolve({ fileNumber, offset, length, checksum }: ValueReference): ValueRead {
+    return { file: this.get(fileNumber), offset, length, checksum };
   }
 
   /** Returns a new, unsealed file, which the caller creates on disk. */
@@ -178,6 +195,7 @@ export class ValueFiles {
   /** Removes a file from the directory. `closeDeleted` frees its space once no reader needs it. */
   async delete(file: ValueFile, nowMs: number): Promise<void> {
     if (file.deletedAtMs !== null) return;
+    assert(file.isSealed, 'V3: a file that can gain values must not be deleted');
     file.deletedAtMs = nowMs;
     this.bytes -= file.bytes;
     await this.disk.remove(file.path);
@@ -185,6 +203,7 @@ export class ValueFiles {
 
   /** Deletes and closes a file that no reader can need. */
   async discard(file: ValueFile): Promise<void> {
+    file.isSealed = true;
     await this.delete(file, 0);
     await this.#close(file);
   }
@@ -196,14 +215,18 @@ export class ValueFiles {
     return () => void this.#holds.delete(hold);
   }
 
-  /** Closes the deleted files whose grace period is over, unless they are held. */
-  async closeDeleted(nowMs: number): Promise<void> {
+  /** Closes the deleted files whose grace period is over, unless they are held. Returns their size. */
+  async closeDeleted(nowMs: number): Promise<number> {
+    let freedBytes = 0;
     for (const file of [...this.#byNumber.values()]) {
       if (file.deletedAtMs === null || nowMs < file.deletedAtMs + limits.valueFileGraceMs) continue;
       file.lastHold ??= this.#lastHold;
       const [oldestHold = Number.POSITIVE_INFINITY] = this.#holds;
-      if (oldestHold > file.lastHold && file.readsInProgress === 0) await this.#close(file);
+      if (oldestHold <= file.lastHold || file.readsInProgress > 0) continue;
+      freedBytes += file.bytes;
+      await this.#close(file);
     }
+    return freedBytes;
   }
 
   async close(): Promise<void> {

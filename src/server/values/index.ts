@@ -14,6 +14,7 @@ export { findDamagedValues } from './check.ts';
 export { ValueCleaner } from './cleaner.ts';
 export type { ValueFile, ValueOptions } from './files.ts';
 export {
+  computeChecksum,
   isValueFileName,
   matchesLocation,
   ValueFiles,

@@ -6,9 +6,10 @@ import {
   recordLength,
   referenceBytes,
   referenceLength,
+  type ValueReference,
 } from '../../core/tree/index.ts';
 import type { SnapshotSource } from '../../io/interfaces/index.ts';
-import type { ValueFiles, ValueRead } from './files.ts';
+import type { ValueRead } from './files.ts';
 import type { Values } from './values.ts';
 
 const portableFormat = Uint8Array.of(3);
@@ -53,20 +54,16 @@ export async function listSections(source: SnapshotSource): Promise<Section[]> {
 /** Returns the records of a section, and the values that they refer to. */
 export async function readSection(
   source: SnapshotSource,
-  files: ValueFiles,
   { localFrom, localTo }: Section,
-): Promise<{ readonly records: Uint8Array; readonly reads: ValueRead[] }> {
+): Promise<{ readonly records: Uint8Array; readonly references: ValueReference[] }> {
   const records = await source.read(localFrom, localTo - localFrom);
-  const reads: ValueRead[] = [];
+  const references: ValueReference[] = [];
   for (let at = 0; at < records.length; ) {
     const prefix = readUint32LE(records, at);
-    if (referenceLength(prefix) > 0) {
-      const { fileNumber, offset, length, checksum } = readReference(records, at + prefixBytes);
-      reads.push({ file: files.get(fileNumber), offset, length, checksum });
-    }
+    if (referenceLength(prefix) > 0) references.push(readReference(records, at + prefixBytes));
     at += prefixBytes + recordLength(prefix);
   }
-  return { records, reads };
+  return { records, references };
 }
 
 /** Returns `source` itself unless it is a local snapshot. Closes it on failure. */
@@ -141,7 +138,8 @@ class PortableSnapshot implements SnapshotSource {
   async #expand(nth: number): Promise<Uint8Array> {
     const section = must(this.#sections[nth], 'the section must exist');
     const files = must(this.#values.files, 'a local snapshot needs value files');
-    const { records, reads } = await readSection(this.#source, files, section);
+    const { records, references } = await readSection(this.#source, section);
+    const reads = references.map((reference) => files.resolve(reference));
     const found = await files.read(reads);
     const expanded = new Uint8Array(section.to - section.from);
     const view = new DataView(expanded.buffer);

@@ -26,6 +26,8 @@ export class LocalSnapshot {
   readonly #values: Values;
   readonly #state: TreeState;
   readonly #isLocalForm: boolean;
+  #verifyWrites = (): void => {};
+  #bytes = 0;
 
   /** Create it before a later state exists, whose values the census would take for dead. */
   constructor(values: Values, state: TreeState) {
@@ -41,24 +43,29 @@ export class LocalSnapshot {
    * @throws ERR_DISK_CORRUPT if the previous value of the last event is damaged.
    */
   async encode(): Promise<Iterable<Uint8Array>> {
+    this.#bytes = 0;
     if (!this.#isLocalForm) return encodeSnapshot(this.#state);
     for (const live of this.census.values()) live.length = 0;
     const lastEvent = await this.#loadLastEvent();
+    this.#verifyWrites = this.#values.guardWrites();
     return encodeSnapshot({ ...this.#state, lastEvent }, (file, path) => {
-      if (this.#values.isLarge(path, file.length)) this.#values.adopt(file);
+      if (file.source === null && this.#values.isLarge(path, file.length)) this.#values.adopt(file);
       this.census.get(file.source as ValueFile)?.push(file);
       return file.source !== null;
     });
   }
 
   async write(sink: SnapshotSink, chunk: Uint8Array): Promise<void> {
+    this.#bytes += chunk.length;
     await sink.write(chunk);
     await this.#values.drain();
   }
 
   async finish(sink: SnapshotSink): Promise<void> {
     await this.#values.flush();
+    this.#verifyWrites();
     await sink.finish();
+    this.#values.snapshotBytes = this.#bytes;
   }
 
   /** Writes the whole snapshot, for a process that has nothing else to do. */
@@ -89,6 +96,7 @@ export class IncomingSnapshot {
   /** `null` if the snapshot is small enough to stay in memory. */
   readonly #appender: ValueAppender | null;
   readonly #createdFiles: ValueFile[] = [];
+  #storedBytes = 0;
 
   /**
    * @param sink  receives the snapshot in the form in which this node stores it.
@@ -111,6 +119,7 @@ export class IncomingSnapshot {
   async push(bytes: Uint8Array): Promise<void> {
     this.decoder.push(bytes);
     const stored = this.#appender === null ? bytes : this.decoder.takeCopy();
+    this.#storedBytes += stored.length;
     await this.#sink?.write(stored);
     await this.#appender?.drain();
   }
@@ -124,7 +133,9 @@ export class IncomingSnapshot {
     }
     // From here on a stored snapshot may refer to the files.
     this.#createdFiles.length = 0;
-    await this.#sink?.finish();
+    if (this.#sink === null) return;
+    await this.#sink.finish();
+    this.#values.snapshotBytes = this.#storedBytes;
   }
 
   async abort(): Promise<void> {
@@ -159,7 +170,7 @@ export async function loadSnapshot(
   source: SnapshotSource | null,
   onProgress?: (loadedBytes: number, totalBytes: number) => void,
 ): Promise<TreeState | null> {
-  const found = values.files?.list() ?? [];
+  const found = values.files?.list().filter(({ isSealed }) => isSealed) ?? [];
   const referenced = new Set<ValueFile>();
   let state: TreeState | null = null;
   if (source !== null) {
@@ -180,6 +191,7 @@ export async function loadSnapshot(
       onProgress?.(offset, sizeBytes);
     }
     state = decoder.finish();
+    values.snapshotBytes = sizeBytes;
   }
   for (const file of found) if (!referenced.has(file)) await values.files?.discard(file);
   return state;

@@ -1,4 +1,4 @@
-import { ClusterError, must, Ring } from '../../base/index.ts';
+import { assert, ClusterError, must, Ring } from '../../base/index.ts';
 import {
   diskValuesVersion,
   type Event,
@@ -10,6 +10,7 @@ import {
 } from '../../core/tree/index.ts';
 import { ValueAppender } from './appender.ts';
 import type { ValueFile, ValueFiles, ValueRead } from './files.ts';
+import { SharedReads } from './shared-reads.ts';
 
 /** The memory of a cached value besides its bytes: a buffer, or a share of one. */
 const cachedValueOverheadBytes = 160;
@@ -43,6 +44,12 @@ export class Values {
   /** New values and moved ones go to separate files, because the latter tend to live longer. */
   #newValues: ValueAppender | null = null;
   #movedValues: ValueAppender | null = null;
+  readonly #sharedReads = new SharedReads((files) => this.readCopies(files));
+  #lastDiskFullError: unknown = null;
+  /** True from a full disk until `resumeAdoption`. New values then stay in memory and in snapshots. */
+  #isAdoptionPaused = false;
+  /** The size of the stored snapshot, or 0 if there is none. */
+  snapshotBytes = 0;
 
   constructor(files: ValueFiles | null = null) {
     this.files = files;
@@ -51,6 +58,12 @@ export class Values {
   /** True if some value may be evicted. */
   get isInUse(): boolean {
     return this.files !== null && !this.files.isEmpty;
+  }
+
+  /** The disk space that a snapshot and the cleaning of one file need before they free any. */
+  get workingSpaceBytes(): number {
+    if (this.files === null || !this.isInUse) return 0;
+    return Math.ceil(1.25 * this.snapshotBytes + this.files.fileBytesMax);
   }
 
   counts(): ValueCounts {
@@ -84,11 +97,16 @@ export class Values {
     }
   }
 
-  /** Gives a loaded file a copy on disk, unless it has one. */
+  /** Gives a loaded file a copy on disk, unless it has one or the disk is full. */
   adopt(file: StoredFile): void {
-    if (file.source !== null) return;
+    if (file.source !== null || this.#isAdoptionPaused) return;
     this.#newValues ??= this.createAppender();
     this.#newValues.append(file, file.body);
+  }
+
+  /** Call when the disk has space. The next snapshot adopts the values that were left in memory. */
+  resumeAdoption(): void {
+    this.#isAdoptionPaused = false;
   }
 
   /** Replaces a file's copy on disk with a new one. */
@@ -99,14 +117,25 @@ export class Values {
 
   /** @param caches  true if the appended files are loaded, and are evicted after they are written. */
   createAppender(caches = true): ValueAppender {
-    const appender = new ValueAppender(must(this.files, 'values need a data directory'), {
-      onWritten: (file) => {
-        if (!caches) return;
-        this.#addToCache(file);
-        this.#evict();
+    const appender: ValueAppender = new ValueAppender(
+      must(this.files, 'values need a data directory'),
+      {
+        onWritten: (file) => {
+          if (!caches) return;
+          this.#addToCache(file);
+          this.#evict();
+        },
+        onDiskFull: (error) => {
+          this.#lastDiskFullError = error;
+          this.#appenders.delete(appender);
+          if (appender === this.#movedValues) this.#movedValues = null;
+          if (appender !== this.#newValues) return;
+          this.#newValues = null;
+          this.#isAdoptionPaused = true;
+        },
+        onDiskError: (error) => this.events?.onFatalError(error),
       },
-      onDiskError: (error) => this.events?.onFatalError(error),
-    });
+    );
     this.#appenders.add(appender);
     return appender;
   }
@@ -118,6 +147,8 @@ export class Values {
 
   /** See `ValueAppender.drain`. */
   async drain(): Promise<void> {
+    // Only a node can free space and resume.
+    if (this.#isAdoptionPaused && this.events === null) throw this.#lastDiskFullError;
     await this.#newValues?.drain();
     await this.#movedValues?.drain();
   }
@@ -128,24 +159,41 @@ export class Values {
     await this.#movedValues?.flush();
   }
 
+  /** Returns a function that throws ERR_DISK_FAILED if a full disk has undone a write since this call. */
+  guardWrites(): () => void {
+    const before = this.#lastDiskFullError;
+    return () => {
+      if (this.#lastDiskFullError !== before) throw this.#lastDiskFullError;
+    };
+  }
+
+  /** Ends the files that are being written, so that they can be cleaned. @throws ERR_DISK_FAILED */
+  sealFiles(): Promise<void> {
+    this.#newValues?.endFile();
+    this.#movedValues?.endFile();
+    return this.flush();
+  }
+
   /**
    * Calls `done` once all bodies are in memory, synchronously if they are now. They are only certain
    * to be there during that call, but a body that was read then stays valid.
+   *
+   * @param caches  false for a scan, whose values would only displace more useful ones.
    */
-  load(files: Iterable<File>, done: (error: ClusterError | null) => void): void {
+  load(files: Iterable<File>, done: (error: ClusterError | null) => void, caches = true): void {
     if (!this.isInUse) return done(null);
-    const onDisk = new Set<StoredFile>();
+    const list: StoredFile[] = [];
     let isLoaded = true;
     for (const file of files) {
       if (!(file instanceof StoredFile)) continue;
-      onDisk.add(file);
+      list.push(file);
       isLoaded &&= file.isLoaded;
     }
     if (isLoaded) return done(null);
-    const list = [...onDisk];
-    void this.#readBodies(list)
+    const distinct = [...new Set(list)];
+    void this.#readBodies(distinct)
       .then(
-        (bodies) => this.withBodies(list, bodies, () => done(null)),
+        (bodies) => this.withBodies(distinct, bodies, () => done(null), caches),
         (error: unknown) => {
           if (error instanceof ClusterError) return done(error);
           this.events?.onFatalError(error);
@@ -155,17 +203,27 @@ export class Values {
   }
 
   /** Runs `use` while the files have these bodies, which were taken from them earlier. */
-  withBodies(files: readonly File[], bodies: readonly Uint8Array[], use: () => void): void {
+  withBodies(
+    files: readonly File[],
+    bodies: readonly Uint8Array[],
+    use: () => void,
+    caches = true,
+  ): void {
+    const restored: StoredFile[] = [];
     for (const [i, file] of files.entries()) {
       if (!(file instanceof StoredFile) || file.isLoaded) continue;
       file.restoreBody(must(bodies[i], 'every file must have a body'));
-      this.#addToCache(file);
+      restored.push(file);
     }
     this.#userCount++;
     try {
       use();
     } finally {
       this.#userCount--;
+      for (const file of restored) {
+        if (caches) this.#addToCache(file);
+        else file.evictBody();
+      }
       this.#evict();
     }
   }
@@ -191,7 +249,7 @@ export class Values {
     const bodies = files.map((file) => (file.isLoaded ? file.body : null));
     for (let attempt = 1; ; attempt++) {
       const missing = files.filter((_, i) => bodies[i] === null);
-      const found = await this.readCopies(missing);
+      const found = await this.#sharedReads.read(missing);
       let next = 0;
       for (const i of bodies.keys()) bodies[i] ??= found[next++] ?? null;
       const failed = missing.filter((_, i) => found[i] === null).map(toRead);
@@ -214,6 +272,8 @@ export class Values {
     while (this.#cachedBytes > bytesMax && this.#userCount === 0) {
       const file = must(this.#cache.shift(), 'the cache must hold the bytes that it counts');
       this.#cachedBytes -= file.length + cachedValueOverheadBytes;
+      const source = file.source as ValueFile | null;
+      assert(source?.hasWritten(file.offset) === true, 'V1: an evicted value must be on disk');
       file.evictBody();
     }
   }

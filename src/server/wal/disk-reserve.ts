@@ -2,6 +2,7 @@
 // disk is full.
 import { isDiskFull, limits } from '../../base/index.ts';
 import type { Disk, DiskSpace } from '../../io/interfaces/index.ts';
+import type { Values } from '../values/index.ts';
 import { dataDirNames } from './format/layout.ts';
 import type { OldSegments } from './old-segments.ts';
 import { createZeroFilled, type SegmentPreallocator } from './segment-preallocator.ts';
@@ -21,6 +22,7 @@ export type ReserveDeps = {
   readonly reserveBytes: number;
   /** Returns the size of the next segment. */
   readonly nextSegmentBytes: () => number;
+  readonly values: Pick<Values, 'workingSpaceBytes'>;
 };
 
 /**
@@ -52,7 +54,13 @@ export class DiskReserve {
       freeBytes = (await disk.getFreeBytes?.()) ?? null;
     const lacking = preallocator.failedAllocationBytes;
     const hasSpaceFor = (bytes: number) => freeBytes === null || freeBytes >= bytes;
-    const isLow = !hasSpaceFor(this.#isFull ? limits.diskClearBytes : limits.diskLowBytes);
+    // Deleted values free their space only after some more has been used, which a new segment must
+    // not take away.
+    const { workingSpaceBytes } = this.#deps.values;
+    const keptBytes = workingSpaceBytes === 0 ? 0 : workingSpaceBytes + nextSegmentBytes();
+    const isLow = !hasSpaceFor(
+      keptBytes + (this.#isFull ? limits.diskClearBytes : limits.diskLowBytes),
+    );
     this.#isFull = lacking > 0 || isLow;
     if (lacking > 0 && hasSpaceFor(limits.diskClearBytes)) preallocator.retry(nextSegmentBytes());
     this.#checkCount++;

@@ -10,6 +10,7 @@ import type {
   LogStore,
 } from '../../io/interfaces/index.ts';
 import { encodedEntryLength } from '../../protocol/index.ts';
+import type { Values } from '../values/index.ts';
 import { DiskReserve } from './disk-reserve.ts';
 import { EntryReader } from './entry-reader.ts';
 import type { LogExtent } from './extent.ts';
@@ -36,6 +37,7 @@ export type LogDeps = {
   readonly logger: Logger;
   readonly hardState: HardStateFile;
   readonly snapshots: DiskSnapshotStore;
+  readonly values: Values;
   readonly lineage: () => Lineage | null;
   readonly segmentBytes: number;
   readonly reserveBytes: number;
@@ -100,6 +102,7 @@ export class DiskLog implements LogStore {
       preallocator: this.#preallocator,
       oldSegments: this.#oldSegments,
       reserveBytes: deps.reserveBytes,
+      values: deps.values,
       nextSegmentBytes: () => this.#nextSegmentBytes(),
     });
     this.#batch = new RecordBatch();

@@ -387,6 +387,7 @@ export class Wal {
       clock: this.#clock,
       hardState,
       snapshots,
+      values: this.values,
       lineage: () => this.#identity?.lineage ?? null,
       ...this.#options,
     };

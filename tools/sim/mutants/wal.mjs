@@ -107,8 +107,8 @@ export const wal = [
         file: 'src/server/node/snapshots/writer.js',
         edits: [
           [
-            'const stats = await this.#writeWithRetry(state, meta);',
-            'await log.compact(meta.index);\n        const stats = await this.#writeWithRetry(state, meta);',
+            'const stats = await this.#writeWithRetry(snapshot, meta);',
+            'await log.compact(meta.index);\n        const stats = await this.#writeWithRetry(snapshot, meta);',
           ],
         ],
       },

@@ -59,7 +59,7 @@ export class Quarantine {
   }
 
   /**
-   * Starts the quarantine because the next entry needs a damaged value that no peer still has. The
+   * Starts the quarantine because this node needs a damaged value that no peer still has. The
    * peers' later states do not need it.
    */
   onValueLost(): void {
@@ -67,7 +67,7 @@ export class Quarantine {
     const majorityVoters = raft.membership.voters.filter((voter) => voter !== id);
     if (this.#divergence !== null || majorityVoters.length === 0) return;
     const { index } = applier.applied;
-    logger.error({ index }, 'the next entry needs a damaged value: this node stops serving');
+    logger.error({ index }, 'cannot repair a damaged value: this node replaces its whole state');
     this.#enter({ index, ownDigest: 'damaged', majorityDigest: 'intact', majorityVoters });
   }
 

@@ -151,8 +151,8 @@ export class SnapshotWriter {
    * writes do, as far as the memory for the log allows.
    */
   get #intervalBytes(): number {
-    const { counters, memory, options } = this.#deps;
-    const proportional = Math.min(counters.latestSnapshotBytes, memory.logGrowthBytesMax / 2);
+    const { memory, options, values } = this.#deps;
+    const proportional = Math.min(values.snapshotBytes, memory.logGrowthBytesMax / 2);
     return Math.max(options.snapshotEveryBytes, proportional);
   }
 
@@ -212,7 +212,6 @@ export class SnapshotWriter {
     const meta = applier.snapshotMeta();
     const isNeeded = this.#isRewriteDue || this.#repairIndex !== noIndex;
     if (this.isBusy || (meta.index <= this.#latestSnapshotIndex && !isNeeded)) return;
-    this.#isRewriteDue = false;
     this.#latestSnapshotIndex = meta.index;
     this.#startedAtMs = this.#deps.clock.now();
     this.#startedAfterShrinking = this.#hasShrunk;
@@ -328,7 +327,10 @@ export class SnapshotWriter {
     const { log, logger, counters, owner } = this.#deps;
     const { index } = meta;
     const snapshot = new LocalSnapshot(this.#deps.values, state);
+    const isRewrite = this.#isRewriteDue;
+    this.#isRewriteDue = false;
     const stats = await this.#writeWithRetry(snapshot, meta);
+    this.#isRewriteDue ||= isRewrite && stats === null;
     if (stats === null) return;
     this.#deps.valueMaintenance.onSnapshotWritten(state, snapshot.census);
     this.#coveredBytes = Math.max(this.#coveredBytes, this.#bytesThrough(index));

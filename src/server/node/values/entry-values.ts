@@ -12,7 +12,8 @@ import { toChange } from '../../../protocol/index.ts';
 import type { Values } from '../../values/index.ts';
 import type { CommonDeps } from '../common.ts';
 
-type EntryValuesDeps = Pick<CommonDeps, 'clock' | 'owner'> & {
+type EntryValuesDeps = Pick<CommonDeps, 'clock' | 'logger' | 'owner'> & {
+  readonly valueRepair: { readonly isRunning: boolean };
   readonly values: Values;
   readonly quarantine: { readonly onValueLost: () => void };
 };
@@ -22,6 +23,7 @@ const lookAheadEntries = 64;
 const lookAheadBytes = 4 * 1024 * 1024;
 /** After this many failed attempts, each of which waited for a repair, the value counts as lost. */
 const attemptsMax = 3;
+const advice = 'start the other members; without one, restore the cluster from a backup';
 
 /** Loads the values that applying an entry reads, so that `apply` never waits for the disk. */
 export class EntryValues {
@@ -77,7 +79,7 @@ export class EntryValues {
   }
 
   #load(files: File[]): void {
-    const { clock, owner, quarantine, values } = this.#deps;
+    const { clock, logger, owner, quarantine, valueRepair, values } = this.#deps;
     const pending = {};
     this.#pending = pending;
     const resume = (): void => {
@@ -92,7 +94,10 @@ export class EntryValues {
         this.#loaded = { files, bodies: files.map(({ body }) => body) };
         return resume();
       }
-      if (++this.#failureCount >= attemptsMax) quarantine.onValueLost();
+      if (++this.#failureCount === attemptsMax)
+        logger.error({ error: error.message, advice }, 'the next entry needs a damaged value');
+      // Repairing a large tree takes a while, but far less than replacing it.
+      if (this.#failureCount >= attemptsMax && !valueRepair.isRunning) quarantine.onValueLost();
       clock.after(this.#failureCount === 1 ? 0 : limits.valueRepairWaitMs, resume);
     });
   }

@@ -10,7 +10,11 @@ import {
 import type { History } from '../../../core/watch/index.ts';
 import type { ValueIdentity } from '../../../protocol/index.ts';
 
-export type NamedFile = Omit<ValueIdentity, 'length'> & { readonly file: File | null };
+export type NamedFile = Omit<ValueIdentity, 'length'> & {
+  readonly file: File | null;
+  /** True if the value was found in the node's own history, which no snapshot includes. */
+  readonly isPast?: true;
+};
 
 const changesPerStep = 256;
 
@@ -39,7 +43,14 @@ export function* listValues(state: TreeState, history: History): Generator<Named
     if (typeof event === 'string') continue;
     for (const file of eventFiles(event, true)) {
       const currentAt = file.changed === at ? at : at - 1;
-      yield { isEtcd: false, name: event.path, changed: file.changed, currentAt, file };
+      yield {
+        isEtcd: false,
+        name: event.path,
+        changed: file.changed,
+        currentAt,
+        file,
+        isPast: true,
+      };
     }
   }
 }
@@ -67,7 +78,10 @@ function findVersion({ etcd }: TreeState, { name, changed }: ValueIdentity): Fil
   const { history, keys } = etcd;
   const live = keys.get(name);
   if (live?.modRevision === changed) return live.file;
-  const kv = history.keysAt(history.findPosition(changed + 1), keys).get(name);
+  const changes = history.slice(history.findPosition(changed), history.findPosition(changed + 1));
+  const kv =
+    changes.find((change) => change.kv.key === name && change.kv.file !== null)?.kv ??
+    history.keysAt(history.startPosition, keys).get(name);
   return kv?.modRevision === changed ? kv.file : null;
 }
 

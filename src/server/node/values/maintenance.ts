@@ -1,87 +1,107 @@
-import { ClusterError, limits, must } from '../../../base/index.ts';
+import { isDiskFull } from '../../../base/index.ts';
 import { eventFiles, StoredFile, type TreeState } from '../../../core/tree/index.ts';
-import type { SnapshotStore } from '../../../io/interfaces/index.ts';
 import {
-  findDamagedValues,
   type ValueCensus,
   ValueCleaner,
   type ValueFile,
+  type ValueFiles,
   type Values,
 } from '../../values/index.ts';
 import type { Applier } from '../applier.ts';
 import type { CommonDeps } from '../common.ts';
-import type { BackgroundWork } from './background.ts';
-import type { ValueRepair } from './repair.ts';
+import { ValueScrubber, type ValueScrubberDeps } from './scrubber.ts';
 
-type ValueMaintenanceDeps = CommonDeps & {
-  readonly applier: Applier;
-  readonly snapshotStore: SnapshotStore;
-  readonly snapshotWriter: { readonly isBusy: boolean; readonly rewrite: () => void };
-  readonly valueRepair: ValueRepair;
-  readonly values: Values;
-  readonly valueWork: BackgroundWork;
-};
+type ValueMaintenanceDeps = CommonDeps &
+  ValueScrubberDeps & {
+    readonly applier: Applier;
+    readonly diskSpace: { readonly isFull: boolean };
+    readonly snapshotWriter: { readonly isBusy: boolean };
+    readonly values: Values;
+  };
 
-/** Value files of this many times the size of the data and history call for a snapshot. */
-const garbageFactor = 1.7;
-/** The delay between such snapshots. It doubles while they free nothing. */
-const collectDelayMsMin = 5000;
-const collectDelayMsMax = 600_000;
-/** The scrubber reads about 1 MiB at a time, at the same rate as that of the log. */
-const scrubPauseMs = (limits.scrubPauseMs * 1024 * 1024) / limits.scrubSliceBytes;
+/** A snapshot is written early if this share of the value files has died since the last one. */
+const diedShareMax = 1 / 8;
+/** The cleaner leaves at least this share of the value files alive. */
+const liveShareMin = 2 / 3;
 
-/** Frees the space of dead values after each snapshot, and verifies the live ones periodically. */
+/** Frees the space of dead values after each snapshot, and requests one when many have died. */
 export class ValueMaintenance {
   readonly #deps: ValueMaintenanceDeps;
+  readonly #scrubber: ValueScrubber;
   #isMoving = false;
-  #isScrubbing = false;
-  #scrubAtMs: number | null = null;
-  #collectAtMs = 0;
-  #collectDelayMs = collectDelayMsMin;
+  #isSealing = false;
+  /** The largest size of the data and history since the last snapshot. */
+  #peakLiveBytes: number | null = null;
+  /** What the next snapshot can free, apart from the values that have died since the last one. */
+  #freeableBytes = 0;
 
   constructor(deps: ValueMaintenanceDeps) {
     this.#deps = deps;
+    this.#scrubber = new ValueScrubber(deps);
   }
 
   /** Call once a second. */
   tick(nowMs: number): void {
-    const { snapshotWriter, valueRepair, values, valueWork } = this.#deps;
+    const { applier, diskSpace, snapshotWriter, valueRepair, values, valueWork } = this.#deps;
     const { files } = values;
+    if (!diskSpace.isFull) values.resumeAdoption();
     if (files === null || !values.isInUse) return;
-    valueWork.start(() => files.closeDeleted(nowMs));
+    valueWork.start(async () => {
+      const freedBytes = await files.closeDeleted(nowMs);
+      // The cleaner may have stopped for lack of this space.
+      if (diskSpace.isFull) this.#freeableBytes += freedBytes;
+    });
     valueRepair.tick(nowMs);
-    this.#scrubAtMs ??= nowMs + limits.scrubPassIntervalMs;
-    if (nowMs >= this.#scrubAtMs && !this.#isScrubbing) valueWork.start(() => this.#scrub());
-    if (nowMs < this.#collectAtMs || this.#isMoving || snapshotWriter.isBusy) return;
-    if (files.bytes <= garbageFactor * this.#liveBytesMax + 2 * files.fileBytesMax) return;
-    this.#collectAtMs = nowMs + this.#collectDelayMs;
-    this.#collectDelayMs = Math.min(2 * this.#collectDelayMs, collectDelayMsMax);
-    snapshotWriter.rewrite();
+    this.#scrubber.tick(files, nowMs);
+    const liveBytes = this.#estimateLiveBytes(applier.state);
+    // The previous process may have left any amount of garbage.
+    this.#peakLiveBytes = Math.max(this.#peakLiveBytes ?? liveShareMin * files.bytes, liveBytes);
+    if (this.#isMoving || this.#isSealing || snapshotWriter.isBusy) return;
+    if (this.#freeableBytes + this.#peakLiveBytes - liveBytes >= this.#getGainBytesMin(files))
+      valueWork.start(() => this.#requestSnapshot());
   }
 
   /** Call when the snapshot of `state` is durable. */
   onSnapshotWritten(state: TreeState, census: ValueCensus): void {
     const { snapshotStore, valueWork } = this.#deps;
     // The previous snapshot remains until the log is known to contain this one.
-    if (census.size > 0 && snapshotStore.hasOnly?.(state.appliedIndex) === true)
-      valueWork.start(() => this.#clean(state.revision, census));
+    if (snapshotStore.hasOnly?.(state.appliedIndex) !== true) return;
+    this.#peakLiveBytes = this.#estimateLiveBytes(state);
+    this.#freeableBytes = 0;
+    if (census.size > 0) valueWork.start(() => this.#clean(state.revision, census));
   }
 
-  get #liveBytesMax(): number {
-    const { history, state } = this.#deps.applier;
-    return state.fileBytes + Math.max(state.etcd?.history.bytes ?? 0, history.bytes);
+  #estimateLiveBytes({ fileBytes, etcd }: TreeState): number {
+    const { applier, diskSpace } = this.#deps;
+    return fileBytes + (etcd?.history.bytes ?? 0) + (diskSpace.isFull ? 0 : applier.history.bytes);
+  }
+
+  /** Returns the space that is worth an extra snapshot. */
+  #getGainBytesMin({ bytes, options }: ValueFiles): number {
+    const { diskSpace, values } = this.#deps;
+    if (diskSpace.isFull) return options.valueFileBytesMin / 32;
+    return Math.max(options.valueFileBytesMin, diedShareMax * bytes, values.snapshotBytes);
+  }
+
+  async #requestSnapshot(): Promise<void> {
+    const { snapshotWriter, values } = this.#deps;
+    this.#isSealing = true;
+    await values.sealFiles().catch((error: unknown) => {
+      if (!isDiskFull(error)) throw error;
+    });
+    this.#isSealing = false;
+    if (!snapshotWriter.isBusy) snapshotWriter.rewrite();
   }
 
   async #clean(revision: number, census: ValueCensus): Promise<void> {
-    const { clock, values, valueWork } = this.#deps;
+    const { clock, diskSpace, values, valueWork } = this.#deps;
     if (!(await this.#addRecentValues(revision, census))) return;
     const cleaner = new ValueCleaner(values, () => valueWork.pause());
-    const fileCount = census.size;
     await cleaner.deleteDeadFiles(census, clock.now());
-    if (census.size < fileCount) this.#collectDelayMs = collectDelayMsMin;
     if (this.#isMoving) return;
     this.#isMoving = true;
-    await cleaner.moveLiveValues(census);
+    const emptiedBytes = await cleaner.moveLiveValues(census, diskSpace.isFull);
+    this.#freeableBytes += emptiedBytes;
     this.#isMoving = false;
   }
 
@@ -92,7 +112,9 @@ export class ValueMaintenance {
   async #addRecentValues(revision: number, census: ValueCensus): Promise<boolean> {
     const { applier, valueWork } = this.#deps;
     const recent = new Set<StoredFile>();
-    for (let at = applier.history.oldestEventRevision as number; at <= revision; at++) {
+    // On a full disk, deleting data must free its space before the history expires.
+    const oldest = this.#deps.diskSpace.isFull ? revision : applier.history.oldestEventRevision;
+    for (let at = oldest; at <= revision; at++) {
       const event = applier.history.eventAt(at);
       for (const file of typeof event === 'string' ? [] : eventFiles(event, true))
         if (file instanceof StoredFile && file.source !== null) recent.add(file);
@@ -106,28 +128,5 @@ export class ValueMaintenance {
     }
     for (const file of recent) census.get(file.source as ValueFile)?.push(file);
     return true;
-  }
-
-  async #scrub(): Promise<void> {
-    const { clock, snapshotStore, snapshotWriter, valueRepair, values, valueWork } = this.#deps;
-    this.#isScrubbing = true;
-    try {
-      const source = (await snapshotStore.openStored?.()) ?? null;
-      if (source === null) return;
-      const files = must(values.files, 'only a node with value files scrubs them');
-      const damaged = await findDamagedValues(source, files, () =>
-        valueWork.pause(scrubPauseMs),
-      ).finally(() => source.close());
-      for (const file of damaged.keys()) if (file.deletedAtMs !== null) damaged.delete(file);
-      await Promise.all([...damaged.keys()].map((file) => valueRepair.onDamage(file)));
-      // The stored snapshot refers to them even if the state no longer does.
-      if (damaged.size > 0) snapshotWriter.rewrite();
-    } catch (error) {
-      // The log's scrubber reports and repairs a damaged snapshot.
-      if (!(error instanceof ClusterError)) throw error;
-    } finally {
-      this.#isScrubbing = false;
-      this.#scrubAtMs = clock.now() + limits.scrubPassIntervalMs;
-    }
   }
 }

@@ -9,6 +9,7 @@ import { findValue, listValues, type NamedFile } from './identities.ts';
 
 type ValueRepairDeps = CommonDeps & {
   readonly applier: Applier;
+  readonly quarantine: { readonly onValueLost: () => void };
   readonly snapshotWriter: { readonly rewrite: () => void };
   readonly values: Values;
   readonly valueWork: BackgroundWork;
@@ -58,6 +59,10 @@ export class ValueRepair {
     const losses = [...this.#losses.values()];
     const count = losses.reduce((sum, loss) => sum + loss.count, 0);
     return { count, names: losses.flatMap(({ names }) => names).slice(0, reportedNamesMax) };
+  }
+
+  get isRunning(): boolean {
+    return this.#isRunning;
   }
 
   /** Starts a repair. Resolves when it has ended, or after `limits.valueRepairWaitMs`. */
@@ -121,9 +126,7 @@ export class ValueRepair {
       const { file } = named;
       if (!(file instanceof StoredFile) || file.source === null) continue;
       const source = file.source as ValueFile;
-      const isWritten =
-        source.unwrittenBytes === 0 || file.offset < source.bytes - source.unwrittenBytes;
-      if (!byFile.has(source) || !isWritten || seen.has(file)) continue;
+      if (!byFile.has(source) || !source.hasWritten(file.offset) || seen.has(file)) continue;
       seen.add(file);
       byFile.get(source)?.push({ ...named, file });
     }
@@ -131,24 +134,23 @@ export class ValueRepair {
   }
 
   async #repairFile(suspect: ValueFile, stored: readonly StoredValue[]): Promise<void> {
-    const { clock, counters, logger, snapshotWriter, values, valueWork } = this.#deps;
-    const lost: StoredValue[] = [];
+    const { values, valueWork } = this.#deps;
+    const unrepaired: StoredValue[] = [];
     let repaired = 0;
-    try {
-      for (const batch of batchByBytes(stored, ({ file }) => file.length)) {
-        const copies = await values.readCopies(batch.map(({ file }) => file));
-        const damaged = batch.filter((_, i) => copies[i] === null);
-        const missing = await this.#replace(damaged);
-        repaired += damaged.length - missing.length;
-        lost.push(...missing);
-        await values.drain();
-        if (!(await valueWork.pause(0))) return;
-      }
-      if (repaired > 0) await values.flush();
-    } catch (error) {
-      // The copies that were fetched are written once there is space.
-      if (!isDiskFull(error)) throw error;
+    for (const batch of batchByBytes(stored, ({ file }) => file.length)) {
+      const copies = await values.readCopies(batch.map(({ file }) => file));
+      const damaged = batch.filter((_, i) => copies[i] === null);
+      const missing = damaged.length === 0 ? [] : await this.#replaceDurably(damaged);
+      repaired += damaged.length - missing.length;
+      unrepaired.push(...missing);
+      if (!(await valueWork.pause(0))) return;
     }
+    this.#recordOutcome(suspect, repaired, unrepaired);
+  }
+
+  #recordOutcome(suspect: ValueFile, repaired: number, unrepaired: readonly StoredValue[]): void {
+    const { clock, counters, logger, options, quarantine, snapshotWriter } = this.#deps;
+    const lost = unrepaired.filter(({ isPast }) => isPast !== true);
     const before = this.#losses.get(suspect);
     const names = lost.slice(0, reportedNamesMax).map(({ name }) => name);
     if (repaired > 0 || lost.length !== (before?.count ?? 0))
@@ -159,10 +161,26 @@ export class ValueRepair {
     counters.valuesRepaired += repaired;
     const delayMs = Math.min(before === undefined ? retryMsMin : 2 * before.delayMs, retryMsMax);
     const loss = { names, count: lost.length, delayMs, retryAtMs: clock.now() + delayMs };
-    if (lost.length > 0) this.#losses.set(suspect, loss);
+    if (unrepaired.length > 0 && suspect.deletedAtMs === null) this.#losses.set(suspect, loss);
     else this.#losses.delete(suspect);
     // The stored snapshot still refers to the damaged copies.
     if (repaired > 0) snapshotWriter.rewrite();
+    // A replica has no peers to ask, so it loads a snapshot again.
+    if (lost.length > 0 && options.isLogCommitted === true) quarantine.onValueLost();
+  }
+
+  async #replaceDurably(damaged: readonly StoredValue[]): Promise<readonly StoredValue[]> {
+    const { values } = this.#deps;
+    const verifyWrites = values.guardWrites();
+    try {
+      const missing = await this.#replace(damaged);
+      await values.flush();
+      verifyWrites();
+      return missing;
+    } catch (error) {
+      if (isDiskFull(error)) return damaged;
+      throw error;
+    }
   }
 
   /** Writes new copies, from memory or from a peer. Returns the values that remain damaged. */
