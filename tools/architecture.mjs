@@ -40,7 +40,7 @@ export const modules = {
   'server/peer/websocket':  { kind: 'system', may: ['base', 'protocol', 'io/interfaces', 'io/tls', 'server/peer'], npm: ['ws'] },
   'server/node':            { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'core/watch', 'protocol', 'io/interfaces', 'server/values'], npm: [] },
   'server/autopilot':       { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'io/interfaces', 'server/node'], npm: [] },
-  'server/backup':          { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async'], npm: [] },
+  'server/backup':          { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async', 'server/values'], npm: [] },
   'server/api/rpc':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'server/node'], npm: [] },
   'server/api/http':        { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'protocol', 'io/interfaces', 'io/async', 'io/catalog', 'client', 'server/api/rpc'], npm: [] },
   'server/api/etcd':        { kind: 'ported', may: ['base', 'core/paths', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'server/node', 'server/api/rpc'], npm: [] },

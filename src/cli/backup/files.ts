@@ -20,30 +20,28 @@ import type { BackupAction } from './action.ts';
 import type { ExportedFile } from './exported-files.ts';
 import { parseRestorePoint, throttleProgress } from './restore-point.ts';
 
-/** The number of lines that are buffered for one write. */
-const linesPerWrite = 256;
-
 export const get: BackupAction = {
   argumentNames: ['store', 'glob'],
   run: async (context, [url = '', text = '']) => {
     const glob = compileGlob(text);
     if (glob === null)
       throw invalidInput(`invalid path or glob "${text}": expected one such as /config/**`);
-    const { state, wallMs } = await readBackupState(context, url);
+    const restored = await readBackupState(context, url);
+    const { state, values, wallMs } = restored;
     const { walkRestoredFiles, formatWallTime } = await import('../../server/backup/index.ts');
     const moment = `${formatWallTime(wallMs)}, revision ${state.revision}`;
     const { isJson, printNotice, terminal } = context;
-    let lines: string[] = [];
+    const format = (file: StoredFile) => (isJson ? jsonLine(fileToJson(file)) : `${file.path}\n`);
     let count = 0;
-    for (const file of walkRestoredFiles(state, glob)) {
-      count += 1;
-      if (glob.exactPath !== null && !isJson) await terminal.write(file.body);
-      else lines.push(isJson ? jsonLine(fileToJson(file)) : `${file.path}\n`);
-      if (lines.length < linesPerWrite) continue;
-      await terminal.write(lines.join(''));
-      lines = [];
+    try {
+      for await (const files of walkRestoredFiles(restored, glob)) {
+        count += files.length;
+        if (glob.exactPath === null || isJson) await terminal.write(files.map(format).join(''));
+        else for (const { body } of files) await terminal.write(body);
+      }
+    } finally {
+      await values.close();
     }
-    if (lines.length > 0) await terminal.write(lines.join(''));
     printNotice(
       count > 0 ? `as of ${moment}` : `no file matched ${text} as of ${moment}${hint(glob)}`,
     );

@@ -26,4 +26,5 @@ export { pinoLogger } from './logger.ts';
 export { memoryLimits } from './memory.ts';
 export { openFilesMax, setOpenFilesAlarms } from './open-files.ts';
 export { systemRandom } from './random.ts';
+export { createScratchDisk } from './scratch-disk.ts';
 export { sendText } from './send-text.ts';

@@ -16,10 +16,16 @@ import {
   parseFullCopyName,
   parseIncrementName,
 } from './names.ts';
+import type { ScratchSpace } from './scratch/spool.ts';
 import { corruptObjectError, unseal } from './seal.ts';
 
 /** An object store together with the key that decrypts its objects. */
-export type BackupStore = { readonly store: ObjectStore; readonly key: BackupKey | null };
+export type BackupStore = {
+  /** If absent, a state is held in memory with all its values. */
+  readonly scratchSpace?: ScratchSpace;
+  readonly store: ObjectStore;
+  readonly key: BackupKey | null;
+};
 
 export type StoredIncrement = IncrementName & StoredObject;
 

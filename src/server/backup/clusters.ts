@@ -301,7 +301,7 @@ async function nameInFull(backupStore: BackupStore, full: string): Promise<strin
   const chunk = await readObject(backupStore, chunkName(full, 0), (body) => body);
   const decoder = createSnapshotDecoder();
   if (chunk !== null) decoder.push(chunk);
-  return decoder.clusterName() ?? '';
+  return decoder.header()?.name ?? '';
 }
 
 /**

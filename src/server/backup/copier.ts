@@ -16,7 +16,7 @@ import { type BackupStore, readEpochState } from './catalogue.ts';
 import { noHash } from './entries.ts';
 import { describeSuccessor, enterEpoch, findSuccessor, type SettledEpochs } from './epochs.ts';
 import { checkNoFork, forkError } from './fork.ts';
-import { storeFullCopy } from './full-copy.ts';
+import { storeSnapshot } from './full-copy.ts';
 import { hasOnlyCheckpoints, storeIncrement } from './increment.ts';
 import { checkStore } from './marker.ts';
 import { fullCopyEndName } from './names.ts';
@@ -441,6 +441,8 @@ export class Copier {
       this.#isCopying = false;
       this.#storedLogEnd = null;
     }
+    // One increment per interval could not catch up before the node drops its log.
+    if (this.#storedIndex < response.committed.index && response.entries.length > 0) return 0;
     return Math.max(0, fetchedMs + uploadIntervalMs / 2 - clock.now());
   }
 
@@ -492,11 +494,10 @@ export class Copier {
    */
   async #storeSnapshot(lineage: Lineage): Promise<void> {
     const { wallMs, logger } = this.#deps;
-    const state = await this.#node.downloadSnapshot(this.#expediteController.signal);
-    const { appliedIndex: index, appliedTerm: term, clusterTime } = state;
-    const atMs = this.#node.wallMsAt(clusterTime) ?? wallMs();
-    const origin = { wallMs: atMs, entryHash: noHash, isRestored: false };
-    const full = await storeFullCopy(this.#deps, lineage, state, origin);
+    const { pieces } = await this.#node.openSnapshot(this.#expediteController.signal);
+    const toWallMs = (time: number) => this.#node.wallMsAt(time) ?? wallMs();
+    const stored = await storeSnapshot(this.#deps, lineage, pieces, toWallMs);
+    const { index, term } = stored.meta;
     const after = this.#storedLogEnd?.lastEntry.index ?? 0;
     logger.info(
       { after, index },
@@ -506,8 +507,8 @@ export class Copier {
     this.#setStoredEnd({
       lastEntry,
       previousEntry: lastEntry,
-      wallMs: atMs,
-      objectName: fullCopyEndName(full),
+      wallMs: stored.wallMs,
+      objectName: fullCopyEndName(stored.name),
     });
   }
 

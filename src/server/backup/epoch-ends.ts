@@ -56,7 +56,7 @@ export async function readEpochEnds(
   };
 }
 
-/** Returns the last state of an epoch, or `null` if the epoch has no data. */
+/** Returns the last state of an epoch without its large values, or `null` if the epoch has no data. */
 async function readEpochEnd(
   deps: RestoreDeps,
   epoch: StoredEpoch,
@@ -67,7 +67,9 @@ async function readEpochEnd(
     if (epoch.state !== 'begun' || (await readExtent(deps, epoch)) === null) return null;
     if (known !== null && (await isLatestState(deps, lineage, known))) return known;
     const latest = await unlessArchived(restore(deps, lineage, { kind: 'newest' }));
-    return latest === 'archived' ? latest : latest.state;
+    if (latest === 'archived') return latest;
+    await latest.values.close();
+    return latest.state;
   } catch (error) {
     if (isCorrupt(error)) return 'damaged';
     throw error;

@@ -1,5 +1,7 @@
 import type { Glob, Path } from '../../core/paths/index.ts';
-import { type TreeState, walk } from '../../core/tree/index.ts';
+import { bodyLength, walk } from '../../core/tree/index.ts';
+import { batchByBytes } from '../values/index.ts';
+import type { RestoredState } from './restore.ts';
 
 /** A file in a restored state. */
 export type StoredFile = {
@@ -11,10 +13,19 @@ export type StoredFile = {
   readonly lease: number;
 };
 
-/** Yields the files of a restored state that match `glob`, in walk order. */
-export function* walkRestoredFiles(state: TreeState, glob: Glob): Generator<StoredFile, void> {
-  for (const { path, file } of walk(state, glob)) {
-    const { body, changed, created, lease } = file;
-    yield { path, body, revision: changed, created, lease };
+/** Yields the files of a restored state that match `glob`, in batches and in walk order. */
+export async function* walkRestoredFiles(
+  { state, values }: RestoredState,
+  glob: Glob,
+): AsyncGenerator<StoredFile[], void> {
+  for (const batch of batchByBytes(walk(state, glob), ({ file }) => bodyLength(file))) {
+    const bodies = await values.readBodies(batch.map(({ file }) => file));
+    yield batch.map(({ path, file: { changed, created, lease } }, i) => ({
+      path,
+      body: bodies[i] as Uint8Array,
+      revision: changed,
+      created,
+      lease,
+    }));
   }
 }

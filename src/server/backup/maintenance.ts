@@ -22,6 +22,7 @@ import {
   findRetentionBase,
   type RetentionTimes,
 } from './retention.ts';
+import { ScratchValues } from './scratch/values.ts';
 import { isCorrupt } from './seal.ts';
 import { listEpochs } from './stored-epochs.ts';
 import type { NodeLog, VerificationReport } from './types.ts';
@@ -174,6 +175,10 @@ class MaintenanceRun {
       logger.info({ index, tookMs }, 'the backup was verified by a test restore');
       return { atMs: null, tookMs };
     } catch (error) {
+      if (error instanceof ClusterError && error.code === 'ERR_DISK_FAILED') {
+        logger.error({ error: error.message }, 'cannot verify the backup');
+        return { failedMs: nowMs, trouble: error.message };
+      }
       if (!isCorrupt(error)) throw error;
       const problem = error.message;
       logger.error(
@@ -300,12 +305,15 @@ export async function prune(
 }
 
 async function isReadable(backupStore: BackupStore, { prefix }: StoredFullCopy): Promise<boolean> {
+  const values = await ScratchValues.open(backupStore.scratchSpace);
   try {
-    await readFullState(backupStore, prefix, await readFullCopy(backupStore, prefix));
+    await readFullState(backupStore, prefix, await readFullCopy(backupStore, prefix), values);
     return true;
   } catch (error) {
     if (isCorrupt(error)) return false;
     throw error;
+  } finally {
+    await values.close();
   }
 }
 

@@ -1,6 +1,5 @@
 import { anyIndex, type Lineage, limits, noTerm, sameLineage } from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
-import { createSnapshotDecoder, type TreeState } from '../../core/tree/index.ts';
 import type { ClockPair } from '../../protocol/index.ts';
 import { wallMsAt } from './clocks.ts';
 import { type EntryIdentity, identifyEntry, totalBytes } from './entries.ts';
@@ -64,11 +63,8 @@ export class NodeView {
     return { ...response, entries, committed, digests: [...digests.values()] };
   }
 
-  /** Downloads the node's latest snapshot. */
-  async downloadSnapshot(signal: AbortSignal): Promise<TreeState> {
-    const decoder = createSnapshotDecoder();
-    for await (const chunk of (await this.#node.state({ signal })).pieces) decoder.push(chunk);
-    return decoder.finish();
+  openSnapshot(signal: AbortSignal): ReturnType<NodeLog['state']> {
+    return this.#node.state({ signal });
   }
 
   /** Converts a cluster time to wall time. Returns `null` if no clock pair is known. */

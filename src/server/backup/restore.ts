@@ -6,9 +6,9 @@ import {
   noTerm,
   type Revision,
 } from '../../base/index.ts';
-import { apply, emptyTree, formatStateDigest, type TreeState } from '../../core/tree/index.ts';
+import { emptyTree, formatStateDigest, type TreeState } from '../../core/tree/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import { decodeEntry, decodeIncrement, type Increment, toChange } from '../../protocol/index.ts';
+import { decodeEntry, decodeIncrement, type Increment } from '../../protocol/index.ts';
 import {
   type BackupStore,
   listFullCopies,
@@ -21,6 +21,7 @@ import { ClockStepDetector } from './clock-steps.ts';
 import { wallMsAt } from './clocks.ts';
 import { type EntryIdentity, hashEntry, identifyEntryAt, isSameEntry, noHash } from './entries.ts';
 import { type ProgressListener, readFullCopy, readFullState } from './full-copy.ts';
+import { ScratchValues } from './scratch/values.ts';
 import { corruptObjectError, isCorrupt } from './seal.ts';
 
 /** The state to restore: the latest, the one at a time, or the one at a revision. */
@@ -31,6 +32,8 @@ export type RestoreTarget =
 
 export type RestoredState = {
   readonly state: TreeState;
+  /** Holds the large values of `state`. The receiver must close it. */
+  readonly values: ScratchValues;
   /** When the state's last entry was committed. */
   readonly wallMs: number;
   readonly lastEntry: EntryIdentity;
@@ -87,10 +90,14 @@ export async function restore(
   const earlierFulls = fulls.filter((full) => full.index < index);
   try {
     const replayed = await restoreFrom(deps, lineage, earlierFulls, logs, target);
-    return replayed.clockWarning === null ? result : replayed;
+    const [chosen, other] =
+      replayed.clockWarning === null ? [result, replayed] : [replayed, result];
+    await other.values.close();
+    return chosen;
   } catch (error) {
-    if (!(error instanceof ClusterError) || error.code === 'ERR_STORE_UNREACHABLE') throw error;
-    return result;
+    if (error instanceof ClusterError && error.code !== 'ERR_STORE_UNREACHABLE') return result;
+    await result.values.close();
+    throw error;
   }
 }
 
@@ -101,12 +108,32 @@ async function restoreFrom(
   logs: readonly StoredIncrement[],
   target: RestoreTarget,
 ): Promise<RestoredState> {
-  const damage: string[] = [];
+  const values = await ScratchValues.open(deps.scratchSpace);
+  try {
+    const damage: string[] = [];
+    const start = await findStart({ ...deps, values }, lineage, fulls, logs, target, damage);
+    return await new LogReplay({ ...deps, values }, lineage, logs, start, damage).run(target);
+  } catch (error) {
+    await values.close();
+    throw error;
+  }
+}
+
+type ReplayDeps = RestoreDeps & { readonly values: ScratchValues };
+
+/** Loads the latest usable full copy. Adds the reasons for skipping later ones to `damage`. */
+async function findStart(
+  deps: ReplayDeps,
+  lineage: Lineage,
+  fulls: readonly StoredFullCopy[],
+  logs: readonly StoredIncrement[],
+  target: RestoreTarget,
+  damage: string[],
+): Promise<ReplayStart> {
   for (const full of fulls.toReversed()) {
     if (target.kind === 'time' && full.wallMs > target.wallMs) continue;
     const start = await loadStart(deps, full, target, damage);
-    if (start === null) continue;
-    return new LogReplay(deps, lineage, logs, start, damage).run(target);
+    if (start !== null) return start;
   }
   const [first] = fulls;
   const hasLogFromStart =
@@ -118,7 +145,7 @@ async function restoreFrom(
     throw new ClusterError('ERR_BACKUP_CORRUPT', damage.join('; '));
   }
   if (!hasLogFromStart) throw tooEarlyError(fulls, target);
-  return new LogReplay(deps, lineage, logs, emptyStart, damage).run(target);
+  return emptyStart;
 }
 
 type ReplayStart = {
@@ -138,7 +165,7 @@ const emptyStart: ReplayStart = {
  * damaged, in which case an earlier copy and the log may suffice.
  */
 async function loadStart(
-  deps: RestoreDeps,
+  deps: ReplayDeps,
   { prefix, wallMs }: StoredFullCopy,
   target: RestoreTarget,
   damage: string[],
@@ -146,7 +173,7 @@ async function loadStart(
   try {
     const copy = await readFullCopy(deps, prefix);
     if (target.kind === 'revision' && copy.revision > target.revision) return null;
-    const state = await readFullState(deps, prefix, copy);
+    const state = await readFullState(deps, prefix, copy, deps.values);
     return { state, lastEntry: { ...copy.meta, hash: copy.entryHash }, wallMs };
   } catch (error) {
     if (!isCorrupt(error)) throw error;
@@ -181,7 +208,7 @@ export const formatWallTime = (wallMs: number): string =>
 
 /** Replays the stored log from a starting state. */
 class LogReplay {
-  readonly #deps: RestoreDeps;
+  readonly #deps: ReplayDeps;
   readonly #lineage: Lineage;
   #increments: readonly StoredIncrement[];
   /** The index of the entry whose absence last caused the increments to be listed again. */
@@ -210,9 +237,11 @@ class LogReplay {
    * 100,000 increments.
    */
   #incrementCursor = 0;
+  /** True once a state may be returned, whose values must then stay readable. */
+  #hasCapturedState = false;
 
   constructor(
-    deps: RestoreDeps,
+    deps: ReplayDeps,
     lineage: Lineage,
     increments: readonly StoredIncrement[],
     { state, lastEntry, wallMs }: ReplayStart,
@@ -281,7 +310,9 @@ class LogReplay {
   #currentResult(): RestoredState {
     const [state, lastEntry, wallMs] = [this.#state, this.#lastAppliedEntry, this.#wallMs];
     const [verifiedIndex, damageWarnings] = [this.#verifiedIndex, this.#damageWarnings];
-    return { state, lastEntry, wallMs, verifiedIndex, damageWarnings, clockWarning: null };
+    const { values } = this.#deps;
+    this.#hasCapturedState = true;
+    return { state, values, lastEntry, wallMs, verifiedIndex, damageWarnings, clockWarning: null };
   }
 
   /**
@@ -417,6 +448,7 @@ class LogReplay {
     target: RestoreTarget,
   ): Promise<RestoredState | null> {
     const { before, clocks, entries } = increment;
+    if (!this.#hasCapturedState) await this.#deps.values.cleanIfDue(this.#state);
     for (let at = this.#lastAppliedEntry.index - before.index; at < entries.length; at++) {
       const bytes = entries[at] as Uint8Array;
       const entry = decodeEntry(bytes);
@@ -433,7 +465,7 @@ class LogReplay {
         this.#wallMs = wallMs;
       }
       if (hasReachedRevision(this.#state.revision, target)) return this.#currentResult();
-      this.#state = apply(this.#state, toChange(entry)).state;
+      this.#state = await this.#deps.values.apply(this.#state, entry);
       this.#lastAppliedEntry = { index: entry.index, term: entry.term, hash: noHash };
       this.#checkDigest(entry.index);
       if (at % entriesPerYield === 0) await this.#reportProgressAndYield(entry.index);

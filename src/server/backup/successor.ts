@@ -153,18 +153,18 @@ const restoreInProgressError = ({ clusterName, lineage, address }: EpochClaim): 
 export async function startNextEpoch(
   deps: RestoreDeps,
   cluster: StoredCluster,
-  { state: before, wallMs }: Pick<RestoredState, 'state' | 'wallMs'>,
+  restored: RestoredState,
   claimant: EpochClaimant,
   firstState: (succession: ClaimedEpoch) => TreeState,
 ): Promise<TreeState> {
-  const succession = await claimNextEpoch(deps, cluster, before, claimant);
+  const succession = await claimNextEpoch(deps, cluster, restored.state, claimant);
   const { lineage } = succession.claim;
   if (!claimant.isForced)
     await new Promise<void>((resolve) => deps.clock.after(limits.backupObjectionWaitMs, resolve));
   // Do not upload a full copy for an abandoned claim.
   if ((await readEpochState(deps, lineage)) !== 'given up') {
     const state = firstState(succession);
-    if (await beginEpoch(deps, lineage, state, wallMs, claimant.wallMs)) return state;
+    if (await beginEpoch(deps, lineage, state, restored, claimant.wallMs)) return state;
   }
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
@@ -181,7 +181,7 @@ export async function startNextEpoch(
 export async function startNextEpochUnattended(
   deps: RestoreDeps & { readonly signal: AbortSignal },
   cluster: StoredCluster,
-  { state: before, wallMs }: Pick<RestoredState, 'state' | 'wallMs'>,
+  restored: RestoredState,
   claimant: UnattendedClaimant,
   firstState: (succession: ClaimedEpoch) => TreeState,
 ): Promise<UnattendedOutcome> {
@@ -189,7 +189,7 @@ export async function startNextEpochUnattended(
   let succession: ClaimedEpoch;
   try {
     const own = { address, epochId, isForced: false };
-    succession = await claimNextEpoch(deps, cluster, before, own, claimant);
+    succession = await claimNextEpoch(deps, cluster, restored.state, own, claimant);
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'ERR_BAD_ARGUMENT') throw error;
     return { kind: 'contested', reason: error.message };
@@ -203,7 +203,7 @@ export async function startNextEpochUnattended(
     !(await hasObjection(deps, [...cluster.epochs, { claim, state: 'claimed' }], emptyNodeIds));
   if (isUnopposed) {
     const state = firstState(succession);
-    if (await beginEpoch(deps, lineage, state, wallMs, claimant.wallMs?.())) {
+    if (await beginEpoch(deps, lineage, state, restored, claimant.wallMs?.())) {
       return { kind: 'started', state };
     }
   }
@@ -239,12 +239,18 @@ async function beginEpoch(
   deps: RestoreDeps,
   lineage: Lineage,
   state: TreeState,
-  restoredMs: number,
+  restored: RestoredState,
   nowMs: number | undefined,
 ): Promise<boolean> {
   // Date the new epoch from now, so that times after the restored state still select the previous
   // epoch.
-  const wallMs = Math.max(restoredMs, nowMs ?? (await deps.store.nowMs()));
-  await storeFullCopy(deps, lineage, state, { wallMs, entryHash: noHash, isRestored: false });
+  const wallMs = Math.max(restored.wallMs, nowMs ?? (await deps.store.nowMs()));
+  await storeFullCopy(
+    deps,
+    lineage,
+    state,
+    { wallMs, entryHash: noHash, isRestored: false },
+    restored.values,
+  );
   return (await recordEpochOutcome(deps, lineage, true)) === 'begun';
 }

@@ -24,7 +24,7 @@ export type NodeLog = {
   /** Streams the node's latest snapshot. */
   readonly state: (options: {
     readonly signal: AbortSignal;
-  }) => Promise<{ readonly pieces: AsyncIterable<Uint8Array> }>;
+  }) => Promise<{ readonly bytes: number; readonly pieces: AsyncIterable<Uint8Array> }>;
 };
 
 /** The state of the upload. */

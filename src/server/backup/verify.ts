@@ -1,9 +1,8 @@
 // Verification by test restore. The result is stored as a full copy, which verifies all increments
 // since the previous one.
 import { ClusterError, type Lineage, limits, noBytes } from '../../base/index.ts';
-import { apply, type TreeState } from '../../core/tree/index.ts';
 import type { StoredObject } from '../../io/interfaces/index.ts';
-import { decodeEntry, toChange } from '../../protocol/index.ts';
+import { decodeEntry } from '../../protocol/index.ts';
 import { type BackupStore, listFullCopies, type StoredFullCopy } from './catalogue.ts';
 import { hashEntry, noHash } from './entries.ts';
 import { readFullCopy, storeFullCopy } from './full-copy.ts';
@@ -12,6 +11,7 @@ import { verifiedName, verifiedPrefix } from './names.ts';
 import type { NodeView } from './node-view.ts';
 import { type RestoreDeps, restore } from './restore.ts';
 import { type EpochObjects, finalIncrements } from './retention.ts';
+import { ScratchValues } from './scratch/values.ts';
 import { isCorrupt, seal } from './seal.ts';
 
 /** When the next test restore is due, by the store's clock; `null` if nothing is stored. */
@@ -79,20 +79,30 @@ export async function verifyBackup(
   lineage: Lineage,
 ): Promise<{ readonly index: number; readonly damageWarnings: readonly string[] }> {
   const restored = await restore(deps, lineage, { kind: 'newest' });
-  const { state, wallMs, lastEntry, damageWarnings } = restored;
+  const { state, values, wallMs, lastEntry, damageWarnings } = restored;
   const { store, key } = deps;
-  if (
-    damageWarnings.length === 0 &&
-    (await listFullCopies(store, lineage)).at(-1)?.index === lastEntry.index
-  ) {
-    const name = verifiedName(lineage, Math.floor(await store.nowMs()));
-    await store.create(name, seal(name, noBytes, key));
-  } else {
-    await storeFullCopy(deps, lineage, state, {
-      wallMs,
-      entryHash: lastEntry.hash,
-      isRestored: true,
-    });
+  try {
+    if (
+      damageWarnings.length === 0 &&
+      (await listFullCopies(store, lineage)).at(-1)?.index === lastEntry.index
+    ) {
+      const name = verifiedName(lineage, Math.floor(await store.nowMs()));
+      await store.create(name, seal(name, noBytes, key));
+    } else {
+      await storeFullCopy(
+        deps,
+        lineage,
+        state,
+        {
+          wallMs,
+          entryHash: lastEntry.hash,
+          isRestored: true,
+        },
+        values,
+      );
+    }
+  } finally {
+    await values.close();
   }
   return { index: lastEntry.index, damageWarnings };
 }
@@ -109,27 +119,36 @@ export async function storeNodeState(
 ): Promise<void> {
   const nodeState = await node.readStatus(signal);
   if (nodeState === null) return;
-  let state = await node.downloadSnapshot(signal);
-  let entryHash: Uint8Array = noHash;
-  // Replay the log too, because the snapshot may predate the damage.
-  while (state.appliedIndex < nodeState.committed.index) {
-    const { appliedIndex: index, appliedTerm: term } = state;
-    const { entries = [] } = (await node.readEntriesAfter({ index, term }, 0, signal)) ?? {};
-    const last = entries.at(-1);
-    if (last === undefined) throw compactedError();
-    state = entries.reduce(applyEntry, state);
-    entryHash = hashEntry(last);
+  const values = await ScratchValues.open(backupStore.scratchSpace);
+  try {
+    const { bytes, pieces } = await node.openSnapshot(signal);
+    let state = await values.decodeSnapshot(pieces, bytes);
+    let entryHash: Uint8Array = noHash;
+    // Replay the log too, because the snapshot may predate the damage.
+    while (state.appliedIndex < nodeState.committed.index) {
+      const { appliedIndex: index, appliedTerm: term } = state;
+      const { entries = [] } = (await node.readEntriesAfter({ index, term }, 0, signal)) ?? {};
+      const last = entries.at(-1);
+      if (last === undefined) throw compactedError();
+      for (const entry of entries) state = await values.apply(state, decodeEntry(entry));
+      entryHash = hashEntry(last);
+    }
+    const wallMs = node.wallMsAt(state.clusterTime) ?? nowMs;
+    await storeFullCopy(
+      backupStore,
+      nodeState.lineage,
+      state,
+      {
+        wallMs,
+        entryHash,
+        isRestored: false,
+      },
+      values,
+    );
+  } finally {
+    await values.close();
   }
-  const wallMs = node.wallMsAt(state.clusterTime) ?? nowMs;
-  await storeFullCopy(backupStore, nodeState.lineage, state, {
-    wallMs,
-    entryHash,
-    isRestored: false,
-  });
 }
-
-const applyEntry = (state: TreeState, entry: Uint8Array): TreeState =>
-  apply(state, toChange(decodeEntry(entry))).state;
 
 const compactedError = (): ClusterError =>
   new ClusterError(

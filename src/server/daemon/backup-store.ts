@@ -1,7 +1,13 @@
-import { readFileSync } from 'node:fs';
-import { ClusterError } from '../../base/index.ts';
+import { existsSync, readFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { ClusterError, memoryBudget } from '../../base/index.ts';
 import { openStore } from '../../io/object-store/index.ts';
-import { systemClock, systemErrorCode } from '../../io/system/index.ts';
+import {
+  createScratchDisk,
+  memoryLimits,
+  systemClock,
+  systemErrorCode,
+} from '../../io/system/index.ts';
 import {
   type BackupKey,
   type BackupStore,
@@ -28,18 +34,19 @@ export type BackupStateRequest = {
 };
 
 /**
- * Reads a state from a backup into memory. @throws the errors of `openBackupStore` and
+ * Reads a state from a backup. @throws the errors of `openBackupStore` and
  * `restoreCluster`.
  */
 export async function readBackupState(
   { url, keyFile, cluster, restoreTarget, onProgress }: BackupStateRequest,
   env: Env,
+  dataDirectory?: string,
 ): Promise<{
   readonly backupStore: BackupStore;
   readonly cluster: StoredCluster;
   readonly restored: RestoredState;
 }> {
-  const backupStore = await openBackupStore(url, keyFile, env);
+  const backupStore = await openBackupStore(url, keyFile, env, dataDirectory);
   const deps = { ...backupStore, clock: systemClock(), onProgress };
   return { backupStore, ...(await restoreCluster(deps, cluster, restoreTarget)) };
 }
@@ -47,16 +54,36 @@ export async function readBackupState(
 /**
  * Opens the backup store at `url` with its encryption key. Credentials are read from `env`.
  *
+ * @param dataDirectory  receives temporary files, by default the system's directory for them. With
+ * `null`, none are written.
  * @throws ERR_BAD_ARGUMENT if the URL or the key file is invalid.
  */
 export async function openBackupStore(
   url: string,
   keyFile: string | null,
   env: Env,
+  dataDirectory?: string | null,
 ): Promise<BackupStore> {
   const key = keyFile === null ? null : readKey(keyFile);
-  return { store: await openStore(url, env), key };
+  const store = await openStore(url, env);
+  if (dataDirectory === null) return { store, key };
+  const disk =
+    dataDirectory === undefined
+      ? createScratchDisk(
+          findTemporaryDirectory(env),
+          'set TMPDIR to a directory with room for the data',
+        )
+      : createScratchDisk(dataDirectory, 'this disk needs room for another copy of the data');
+  return {
+    store,
+    key,
+    scratchSpace: { disk, memoryBytesMax: memoryBudget(memoryLimits()).valueCacheBytes },
+  };
 }
+
+/** Prefers /var/tmp, because /tmp is often in memory. */
+const findTemporaryDirectory = ({ TMPDIR }: Env): string =>
+  TMPDIR || (existsSync('/var/tmp') ? '/var/tmp' : tmpdir());
 
 function readKey(file: string): BackupKey {
   let bytes: Uint8Array;

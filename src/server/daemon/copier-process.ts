@@ -19,6 +19,8 @@ export type CopierConfig = {
   /** The node's listening address. `address` is its advertised address. */
   readonly listen: string;
   readonly address: string;
+  /** For temporary files. `null` if the node has no disk. */
+  readonly dataDirectory: string | null;
   readonly clusterName: string;
   readonly secret: string;
   readonly logLevel: string;

@@ -1,4 +1,4 @@
-// Each backup maintenance run uses its own process, because it holds a second tree in memory and is
+// Each backup maintenance run uses its own process, because it holds all keys in memory and is
 // CPU-intensive.
 import { fork } from 'node:child_process';
 import { constants, setPriority } from 'node:os';

@@ -68,7 +68,11 @@ export async function newEpoch(
   const { backup } = request;
   const known = backup && {
     readKnownEpochs: async (from: Lineage, last: Position) =>
-      readKnownEpochs(await openBackupStore(backup.url, backup.keyFile, process.env), from, last),
+      readKnownEpochs(
+        await openBackupStore(backup.url, backup.keyFile, process.env, directory),
+        from,
+        last,
+      ),
   };
   const plan = await startEpoch(
     { disk, random: systemRandom(), logger, ...known },
@@ -107,10 +111,9 @@ async function readKnownEpochs(
       cluster.epochs.findLast(({ state }) => state === 'begun')?.claim.lineage ?? from;
     // Without `--at`, the suggested command would restore a successor's data.
     const deps = { ...backupStore, clock: systemClock() };
-    const at =
-      epoch > from.epoch
-        ? ` --at ${(await restore(deps, from, { kind: 'newest' })).state.revision}`
-        : '';
+    const restored = epoch > from.epoch ? await restore(deps, from, { kind: 'newest' }) : null;
+    await restored?.values.close();
+    const at = restored === null ? '' : ` --at ${restored.state.revision}`;
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
       `Cannot start a new epoch from this data directory: it ends at index ${last.index}, but the backup ends at index ${lastEntry.index}; use the directory of a node that is further ahead, or restore the backup: ${command}${at}`,

@@ -19,6 +19,7 @@ import {
   initStore,
   listIncrements,
   type RestoredState,
+  type ScratchValues,
   type StoredCluster,
   startNextEpoch,
 } from '../backup/index.ts';
@@ -71,8 +72,14 @@ export async function restoreInto(
   request: RestoreRequest,
 ): Promise<RestoreSummary> {
   const random = systemRandom();
+  let values: ScratchValues | undefined;
   const createState = async (nodeId: NodeId) => {
-    const { backupStore, cluster, restored } = await readBackupState(request, process.env);
+    const { backupStore, cluster, restored } = await readBackupState(
+      request,
+      process.env,
+      directory,
+    );
+    values = restored.values;
     if (request.replacesCluster)
       await checkClusterStopped(backupStore, cluster, restored.state, request);
     const id = encodeBase32(random.bytes(idBytes));
@@ -80,7 +87,11 @@ export async function restoreInto(
       const membership = soleMembership(nodeId, request.address);
       const next = { term: restored.state.appliedTerm, membership };
       const lineage = { clusterId: clusterId(id), epoch: 1, epochId: '' };
-      return { restored, state: nextEpoch(restored.state, { ...next, lineage, keySpaces: null }) };
+      return {
+        restored,
+        values,
+        state: nextEpoch(restored.state, { ...next, lineage, keySpaces: null }),
+      };
     }
     await requireStoreOwner(backupStore.store, cluster.clusterId);
     // The nodes of the new epoch need the store's marker object, which may have expired.
@@ -92,7 +103,7 @@ export async function restoreInto(
     const state = await startNextEpoch(deps, cluster, restored, claimant, (succession) =>
       successorState(restored.state, nodeId, address, succession),
     );
-    return { restored, state };
+    return { restored, values, state };
   };
   const nameProblem = explainSuspiciousName(directory);
   if (nameProblem !== null) {
@@ -120,6 +131,8 @@ export async function restoreInto(
     if (!isDiskFull(error)) throw error;
     const message = `Cannot restore into "${directory}": the disk is full; free up space, or choose a directory on another disk`;
     throw new ClusterError('ERR_DISK_FULL', message, { cause: error });
+  } finally {
+    await values?.close();
   }
 }
 

@@ -63,7 +63,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   if ((rw !== '' && rw === oldRw) || (ro !== '' && ro === oldRo)) {
     logger.info({}, 'an old secret equals the new one, so no other secret is accepted');
   }
-  const dataDirectory = options.disk === undefined ? options.dataDirectory : null;
+  const dataDirectory = getRealDirectory(options);
   if (dataDirectory !== null) {
     const oddity = explainSuspiciousName(dataDirectory);
     if (oddity !== null)
@@ -106,6 +106,10 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   await daemon.start();
   return daemon;
 }
+
+/** Returns the data directory, unless the node keeps its data in memory. */
+const getRealDirectory = ({ disk, dataDirectory }: DaemonOptions): string | null =>
+  disk === undefined ? dataDirectory : null;
 
 /** @throws ERR_BAD_ARGUMENT naming the file and the problem. */
 function openTls(
@@ -260,6 +264,7 @@ class RunningDaemon implements Daemon {
         listen: this.#listenAddress,
         address,
         clusterName,
+        dataDirectory: getRealDirectory(this.#options),
         secret: secrets.rw,
         logLevel: this.#logger.level,
         tls: certificates?.getDialCertificates() ?? null,
@@ -331,7 +336,13 @@ class RunningDaemon implements Daemon {
       ...(backup &&
         copier && {
           backup: {
-            openStore: () => openBackupStore(backup.url, backup.keyFile, process.env),
+            openStore: () =>
+              openBackupStore(
+                backup.url,
+                backup.keyFile,
+                process.env,
+                getRealDirectory(this.#options),
+              ),
             flush: () => copier.flush(),
             copier,
           },

@@ -26,6 +26,7 @@ import {
   type StoredCluster,
   startNextEpochUnattended,
 } from '../backup/index.ts';
+import type { Values } from '../values/index.ts';
 import {
   type DiscoveryContext,
   type DiscoveryDecision,
@@ -54,9 +55,14 @@ type RestorableBackup = {
   readonly emptyNodeIds: readonly NodeId[];
 };
 
-/** Looks for an empty node's cluster in the backup store. Its methods can be polled. */
+type SearchContext = Pick<DiscoveryContext, 'deps' | 'nodeId'> & {
+  /** The node's value store, which receives the restored values. */
+  readonly values: Values;
+};
+
+/** Looks for an empty node's cluster in the backup store. Its methods can be polled until `close`. */
 export class BackupSearch {
-  readonly #context: Pick<DiscoveryContext, 'deps' | 'nodeId'>;
+  readonly #context: SearchContext;
   readonly #signal: AbortSignal;
   readonly #nameCache: NameCache = new Map();
   /** The state last read from the backup. It is reused until more data is added to the backup. */
@@ -64,7 +70,7 @@ export class BackupSearch {
   /** Set once an objection is known. It is final, so the store is not read again. */
   #objection: DiscoveryDecision | null = null;
 
-  constructor(context: Pick<DiscoveryContext, 'deps' | 'nodeId'>, signal: AbortSignal) {
+  constructor(context: SearchContext, signal: AbortSignal) {
     this.#context = context;
     this.#signal = signal;
   }
@@ -76,11 +82,24 @@ export class BackupSearch {
    *
    * @throws ERR_CANCELLED if the signal aborts.
    */
-  restore(): Promise<TreeState | DiscoveryDecision | null> {
-    return this.#withBackup(async (found) => {
+  async restore(): Promise<TreeState | DiscoveryDecision | null> {
+    const outcome = await this.#withBackup(async (found) => {
       const result = await this.#decideIfRestorable(found);
       return 'kind' in result ? result : this.#startEpoch(found, result);
     });
+    if (outcome === null || 'kind' in outcome) return outcome;
+    const { deps, values } = this.#context;
+    await withProgressLog(deps.env.clock, deps.logger, 'writing the data directory', async () =>
+      this.#cachedRestore?.restored.values.moveTo(values, outcome),
+    );
+    return outcome;
+  }
+
+  /** Frees the state that was read from the backup. */
+  async close(): Promise<void> {
+    const cached = this.#cachedRestore;
+    this.#cachedRestore = null;
+    await cached?.restored.values.close();
   }
 
   /**
@@ -186,6 +205,7 @@ export class BackupSearch {
     if (isSame && (await isStoredEnd(backupStore, lineage, cached.restored.lastEntry))) {
       return cached.restored;
     }
+    await this.close();
     const { clock } = env;
     const restored = await withProgressLog(clock, logger, 'reading the backup', (onProgress) =>
       restore({ ...backupStore, clock, onProgress }, lineage, { kind: 'newest' }),
@@ -233,15 +253,14 @@ export class BackupSearch {
     );
     if (outcome.kind === 'objected') return this.#giveUpAfterObjection(backupStore);
     if (outcome.kind === 'contested') return waitDecision(`for another restore: ${outcome.reason}`);
-    this.#cachedRestore = null;
     const { revision, files } = restored.state;
     logger.info({ revision, files: files.size }, 'cluster restored from its backup');
     return outcome.state;
   }
 
-  #giveUpAfterObjection(backupStore: BackupStore): DiscoveryDecision {
+  async #giveUpAfterObjection(backupStore: BackupStore): Promise<DiscoveryDecision> {
     const { clusterName } = this.#context.deps.options;
-    this.#cachedRestore = null;
+    await this.close();
     this.#objection = waitDecision(
       `for an operator: cluster "${clusterName}" runs elsewhere and has objected to a restore, so these nodes will not restore it by themselves; give them another --backup, or, if that cluster is permanently gone, stop this node, empty its data directory and run: ${restoreCommand(backupStore, clusterName)}`,
       true,

@@ -52,7 +52,11 @@ export const isLogEmpty = ({ snapshot, entries }: RecoveredState): boolean =>
  * the store with the new contents of the log.
  */
 export async function bootstrapAlone(deps: InstanceDeps, store: NodeStore): Promise<NodeStore> {
-  const restored = await restoreAlone(deps, store);
+  const backup = new BackupSearch(
+    { deps, nodeId: store.nodeId, values: store.values },
+    deps.shutdownSignal,
+  );
+  const restored = await restoreAlone(deps, backup).finally(() => backup.close());
   if (restored !== null) return saveRestored(restored, store);
   return saveFirstEntry(soleMembership(store.nodeId, deps.address), store);
 }
@@ -83,10 +87,9 @@ export async function bootstrapIfPermitted(
  * Restores the cluster from its backup when there are no other nodes to query. Returns `null` if
  * the store has no record of this cluster.
  */
-async function restoreAlone(deps: InstanceDeps, { nodeId }: NodeStore): Promise<TreeState | null> {
+async function restoreAlone(deps: InstanceDeps, backup: BackupSearch): Promise<TreeState | null> {
   const { clock } = deps.env;
   const waitLogger = new WaitLogger(clock, deps.logger);
-  const backup = new BackupSearch({ deps, nodeId }, deps.shutdownSignal);
   for (;;) {
     const result = await backup.restore();
     if (result === null || !('kind' in result)) return result;

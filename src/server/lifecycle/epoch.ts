@@ -44,8 +44,8 @@ import {
   withoutSessions,
 } from '../../core/tree/index.ts';
 import type { Disk, Logger, Random, RecoveredState } from '../../io/interfaces/index.ts';
-import { type EpochClaim, nilOrigin, toChange } from '../../protocol/index.ts';
-import type { ClaimedEpoch, EpochEnds } from '../backup/index.ts';
+import { type EpochClaim, nilOrigin } from '../../protocol/index.ts';
+import { applyWithValues, type ClaimedEpoch, type EpochEnds } from '../backup/index.ts';
 import { LocalSnapshot } from '../values/index.ts';
 import { openWal, type Wal } from '../wal/index.ts';
 import type { NodeStore } from './node-store.ts';
@@ -212,7 +212,8 @@ const unusableDirectoryError = (reason: string): ClusterError =>
  */
 async function replayLog(wal: Wal, recovered: RecoveredState): Promise<TreeState> {
   let state = await loadState({ recovered, snapshots: wal.snapshots, values: wal.values });
-  for (const entry of recovered.entries) state = apply(state, toChange(entry)).state;
+  for (const entry of recovered.entries)
+    state = (await applyWithValues(wal.values, state, entry)).state;
   return state;
 }
 

@@ -67,12 +67,13 @@ export class Joiner {
         await this.#attach(attachTimeoutMs);
         return null;
       case 'discoverBySeeds':
-        return discoverBySeeds(this.#createDiscoveryContext(), signal);
+        return this.#discover((context) => discoverBySeeds(context, signal));
       case 'discoverByBootCluster': {
         if (await this.#tryAttachAddresses()) return null;
         const attachOnly = store.lineage !== null;
-        const context = this.#createDiscoveryContext();
-        return discoverByBootCluster(context, plan.bootCluster, attachOnly, signal);
+        return this.#discover((context) =>
+          discoverByBootCluster(context, plan.bootCluster, attachOnly, signal),
+        );
       }
     }
   }
@@ -113,9 +114,10 @@ export class Joiner {
     return (await tryAttach(() => this.#attach(attachTimeoutMs), signal)) === null;
   }
 
-  #createDiscoveryContext(): DiscoveryContext {
-    const { instanceDeps: deps, node, belongsToCluster, signal } = this.#deps;
-    return {
+  #discover<T>(run: (context: DiscoveryContext) => Promise<T>): Promise<T> {
+    const { instanceDeps: deps, node, store, belongsToCluster, signal } = this.#deps;
+    const backup = new BackupSearch({ deps, nodeId: node.id, values: store.values }, signal);
+    return run({
       deps,
       nodeId: node.id,
       attach: (addresses) => this.#attach(attachAttemptMs, addresses),
@@ -123,8 +125,8 @@ export class Joiner {
       // A non-zero term means that another node treats this one as a member and will replicate to
       // it.
       mayBootstrap: () => node.status().raft.term === 0,
-      backup: new BackupSearch({ deps, nodeId: node.id }, signal),
-    };
+      backup,
+    }).finally(() => backup.close());
   }
 
   /** Returns how long a node that lost contact with its cluster keeps trying to attach. */

@@ -2,6 +2,7 @@
 import type { NodeId } from '../../base/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
 import type { Random } from '../../io/interfaces/index.ts';
+import type { ScratchValues } from '../backup/index.ts';
 import { openWal, type WalDeps } from '../wal/index.ts';
 import { saveState } from './epoch.ts';
 import { generateNodeId } from './removal.ts';
@@ -14,7 +15,9 @@ import { generateNodeId } from './removal.ts';
  * @throws ERR_BAD_ARGUMENT unless the directory is empty; ERR_LOCKED, ERR_DISK_FAILED; any error
  * from `createState`.
  */
-export async function restoreDataDirectory<T extends { readonly state: TreeState }>(
+export async function restoreDataDirectory<
+  T extends { readonly state: TreeState; readonly values?: ScratchValues },
+>(
   deps: WalDeps & { readonly random: Random },
   createState: (nodeId: NodeId) => Promise<T>,
 ): Promise<T> {
@@ -28,6 +31,7 @@ export async function restoreDataDirectory<T extends { readonly state: TreeState
     await wal.recover();
     const { log, snapshots, values } = wal;
     const saveLineage = () => wal.updateIdentity({ isRestoreUnfinished: false });
+    await result.values?.moveTo(values, result.state);
     await saveState({ log, snapshots, values, saveLineage }, result.state);
     return result;
   } finally {

@@ -3,7 +3,7 @@ const batchItemsMax = 4096;
 
 /** Divides `items` into batches whose values are worth one read or one message. */
 export function* batchByBytes<T>(
-  items: readonly T[],
+  items: Iterable<T>,
   getLength: (item: T) => number,
 ): Generator<T[]> {
   let [batch, bytes]: [T[], number] = [[], 0];

@@ -107,8 +107,8 @@ export type SnapshotDecoder = {
   readonly finish: () => TreeState;
   /** Estimated memory of the files, leases and etcd history decoded so far. */
   readonly usageBytes: () => number;
-  /** The cluster's name; `null` until the header has been pushed. */
-  readonly clusterName: () => string | null;
+  /** The fields of the state that precede its files; `null` until they have been pushed. */
+  readonly header: () => SnapshotHeader['state'] | null;
   /**
    * Returns the next part of the snapshot as this node should store it, with references to the values
    * that were adopted. Needs the option `copies`.
@@ -128,7 +128,7 @@ export const createSnapshotDecoder = (options: DecoderOptions = {}): SnapshotDec
     push: (bytes) => decoder.push(bytes),
     finish: () => decoder.finish(),
     usageBytes: () => decoder.usageBytes(),
-    clusterName: () => decoder.clusterName(),
+    header: () => decoder.header(),
     takeCopy: () => decoder.takeCopy(),
   };
 };
@@ -175,8 +175,8 @@ class TreeSnapshotDecoder {
     return copy.takeFirstBytes(copy.length);
   }
 
-  clusterName(): string | null {
-    return this.#header?.state.name ?? null;
+  header(): SnapshotHeader['state'] | null {
+    return this.#header?.state ?? null;
   }
 
   usageBytes(): number {
