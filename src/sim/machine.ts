@@ -492,4 +492,5 @@ const observedLog = (log: LogStore, name: InstanceId, witness: NodeObserver): Lo
   stop: () => log.stop(),
   ...(log.diskMaintenance && { diskMaintenance: log.diskMaintenance }),
   ...(log.read && { read: log.read.bind(log) }),
+  ...(log.estimateBytes && { estimateBytes: log.estimateBytes.bind(log) }),
 });

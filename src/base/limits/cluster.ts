@@ -78,6 +78,13 @@ export const clusterLimits = {
   slotsMax: 256,
   /** Snapshots that a leader sends concurrently. Further followers wait. */
   snapshotStreamsMax: 4,
+  /** How often a node logs its progress while it loads, receives or restores its data. */
+  progressLogMs: 5000,
+  /**
+   * A member that reports that it is loading is not removed until it has been away this long. By
+   * then it probably hangs, or crashes during every start.
+   */
+  memberLoadingMsMax: 1_800_000,
   /** The size of one snapshot chunk on the wire. */
   snapshotChunkBytesMax: 256 * kib,
   /**

@@ -85,7 +85,7 @@ function checkIndexes(raft: RaftState): void {
   assert(raft.appliedIndex <= raft.lastEmittedCommitIndex, 'R1: applied <= handedIndex');
   assert(raft.lastEmittedCommitIndex <= raft.commitIndex, 'R1: handedIndex <= commit');
   assert(raft.commitIndex <= raft.log.lastIndex, 'R1: commit <= last');
-  assert(raft.log.base.index <= raft.snapshot.index, 'R1: the snapshot must cover the log base');
+  assert(raft.log.base.index <= raft.appliedIndex, 'R1: log base <= applied');
 }
 
 function checkMemberships(raft: RaftState): void {

@@ -146,6 +146,12 @@ export class Raft {
     return progressViews(this.#state);
   }
 
+  /** Returns the next index that this leader would send to a follower, or `null` if there is none. */
+  nextIndexFor(id: NodeId): LogIndex | null {
+    const { role } = this.#state;
+    return role.kind === 'leader' ? (role.progressById.get(id)?.next ?? null) : null;
+  }
+
   /** Returns an immutable copy of the publicly visible state. */
   view(): RaftView {
     const state = this.#state;

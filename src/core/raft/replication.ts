@@ -300,7 +300,6 @@ function windowFrom(raft: RaftState, { next }: FollowerProgress): Entry[] {
 function sendSnapshot(raft: RaftState, id: NodeId, progress: FollowerProgress): void {
   if (!isRecentlyActive(progress, raft.options.electionTimeoutTicks)) return;
   const meta = raft.snapshot;
-  assert(meta.index >= raft.log.base.index, 'the snapshot must cover the compacted entries');
   toSnapshot(progress, meta.index, raft.commitIndex);
   queueRequest(raft, id, { kind: 'snapshot', term: raft.term, meta });
 }

@@ -1,6 +1,6 @@
 // Installing a snapshot from the leader, tracking snapshots sent to followers, and compacting the
 // log.
-import type { NodeId } from '../../base/index.ts';
+import type { LogIndex, NodeId } from '../../base/index.ts';
 import { assert, nextIndex } from '../../base/index.ts';
 import { acknowledgeMatched } from './output.ts';
 import { toProbe } from './progress.ts';
@@ -59,12 +59,18 @@ export function onCompacted(raft: RaftState, input: Extract<Input, { kind: 'comp
   assert(meta.index <= raft.appliedIndex, 'R1: snapshot <= applied');
   assert(compactThrough <= meta.index, 'only entries covered by a snapshot can be compacted');
   if (meta.index > raft.snapshot.index) raft.snapshot = meta;
-  if (compactThrough <= raft.log.base.index) return;
-  assert(compactThrough < raft.outbox.firstUnsavedIndex, 'only saved entries can be compacted');
-  raft.log.compact(compactThrough);
+  evictEntries(raft, compactThrough);
+}
+
+/** Drops entries from memory. The driver has them on disk, in its log or in a snapshot. */
+export function evictEntries(raft: RaftState, through: LogIndex): void {
+  if (through <= raft.log.base.index) return;
+  assert(through <= raft.appliedIndex, 'only applied entries can be evicted');
+  assert(through < raft.outbox.firstUnsavedIndex, 'only saved entries can be compacted');
+  raft.log.compact(through);
   const { memberships } = raft;
   let covered = 0;
-  while ((memberships[covered + 1]?.at.index ?? Infinity) <= compactThrough) covered++;
+  while ((memberships[covered + 1]?.at.index ?? Infinity) <= through) covered++;
   memberships.splice(0, covered);
   assert(memberships.length > 0, 'R10: there must be an effective membership');
 }

@@ -18,7 +18,7 @@ import {
   skipTerms,
   tickElection,
 } from './election.ts';
-import { commandBytes, comparePositions } from './log.ts';
+import { commandBytes, comparePositions, minIndex } from './log.ts';
 import { advanceMembershipChange, onChangeMembership } from './membership.ts';
 import { queueReply, recordPersisted, rejectRequest } from './output.ts';
 import { hasQuorum } from './quorum.ts';
@@ -42,7 +42,13 @@ import {
   tickRemovedFollowers,
 } from './replication.ts';
 import { becomeFollower, followLeader } from './roles.ts';
-import { onCompacted, onSnapshot, onSnapshotSent, tickSnapshots } from './snapshots.ts';
+import {
+  evictEntries,
+  onCompacted,
+  onSnapshot,
+  onSnapshotSent,
+  tickSnapshots,
+} from './snapshots.ts';
 import type { RaftState } from './state.ts';
 import { effectiveMembership } from './state.ts';
 import { advanceTransfer, onTransfer, tickTransfer } from './transfer.ts';
@@ -75,6 +81,8 @@ function dispatch(raft: RaftState, input: Input): void {
       return onPersisted(raft, input);
     case 'applied':
       return onApplied(raft, input.through);
+    case 'evict':
+      return evictEntries(raft, minIndex(input.through, raft.durableIndex));
     case 'compacted':
       return onCompacted(raft, input);
     case 'snapshotSent':

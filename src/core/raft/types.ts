@@ -225,6 +225,11 @@ export type Input =
    */
   | { readonly kind: 'compacted'; readonly meta: SnapshotMeta; readonly compactThrough: LogIndex }
   /**
+   * Drops applied entries from memory although no snapshot covers them. The driver must answer a
+   * later `snapshot` message by sending them from its disk.
+   */
+  | { readonly kind: 'evict'; readonly through: LogIndex }
+  /**
    * Reports that the snapshot stream to `to` has ended. `isDelivered` is true if the whole snapshot
    * at `index` was sent.
    */

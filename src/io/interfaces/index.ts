@@ -9,6 +9,7 @@ export type { DiskMaintenance, DiskSpace } from './disk-maintenance.ts';
 export type { Host } from './host.ts';
 export type {
   LogReadResult,
+  LogReadStart,
   LogStore,
   RecoveredState,
   SnapshotSink,

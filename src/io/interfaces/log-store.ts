@@ -1,4 +1,4 @@
-import type { BootNumber, LogIndex } from '../../base/index.ts';
+import type { BootNumber, LogIndex, Term } from '../../base/index.ts';
 import type {
   Entry,
   HardState,
@@ -23,6 +23,9 @@ export type RecoveredState = {
    */
   readonly suspect: Position | null;
 };
+
+/** The position after which to read. A term of `null` matches any entry. */
+export type LogReadStart = { readonly index: LogIndex; readonly term: Term | null };
 
 /**
  * The result of a log read: consecutive entries following the position `after`, as encoded by
@@ -63,7 +66,13 @@ export type LogStore = {
    * entries may still have to replace a stale tail of this log. Reads may run concurrently at any
    * time and never put the log into a failed state. Absent on a node without a disk.
    */
-  readonly read?: (after: Position, through: LogIndex, bytesMax: number) => Promise<LogReadResult>;
+  readonly read?: (
+    after: LogReadStart,
+    through: LogIndex,
+    bytesMax: number,
+  ) => Promise<LogReadResult>;
+  /** Estimates the size of the entries between two indexes. Returns `null` if `read` would not find them. */
+  readonly estimateBytes?: (after: LogIndex, through: LogIndex) => number | null;
   /** Waits for pending operations and closes the files. No method may be called afterwards. */
   readonly stop: () => Promise<void>;
   /** Disk maintenance. Absent on a node without a disk. */

@@ -277,8 +277,6 @@ const withCommand =
     throw new ClusterError(code, `${error.message}: ${command}`);
   };
 
-const logEveryMs = 5000;
-
 /** Runs one phase of an automatic restore, and logs its latest step at intervals, also while a transfer stalls. */
 async function withProgressLog<T>(
   clock: Clock,
@@ -291,9 +289,9 @@ async function withProgressLog<T>(
   const log = () => {
     const seconds = Math.round((clock.now() - startMs) / 1000);
     logger.info({ step, seconds }, 'restoring the cluster from its backup');
-    timer = clock.after(logEveryMs, log);
+    timer = clock.after(limits.progressLogMs, log);
   };
-  let timer = clock.after(logEveryMs, log);
+  let timer = clock.after(limits.progressLogMs, log);
   try {
     return await run((next) => {
       step = next;

@@ -45,6 +45,7 @@ import { Feed } from './reads/feed.ts';
 import { Reads } from './reads/reads.ts';
 import { RevisionWaiters } from './reads/revision-waiters.ts';
 import { StateAge } from './reads/state-age.ts';
+import { LogSender } from './snapshots/log-sender.ts';
 import { SnapshotReaders } from './snapshots/readers.ts';
 import { SnapshotReceiver } from './snapshots/receiver.ts';
 import { SnapshotSender } from './snapshots/sender.ts';
@@ -97,6 +98,7 @@ export class Components implements CommonDeps {
   readonly leases: LeaderLeases = new LeaderLeases(this);
   readonly keepAlives: KeepAliveForwarder = new KeepAliveForwarder(this);
   readonly snapshotSender: SnapshotSender = new SnapshotSender(this);
+  readonly logSender: LogSender = new LogSender(this);
   readonly snapshotReceiver: SnapshotReceiver = new SnapshotReceiver(this);
   readonly snapshotWriter: SnapshotWriter = new SnapshotWriter(this);
   readonly digestExchange: DigestExchange = new DigestExchange(this);

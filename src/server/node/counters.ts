@@ -19,6 +19,7 @@ export class Counters {
   readonly commitSeconds = new Histogram(secondsBounds);
   snapshotsWritten = 0;
   snapshotsInstalled = 0;
+  entriesSentFromDisk = 0;
   valuesRepaired = 0;
   /**
    * The size of the latest snapshot that this node wrote, or 0 if it has written none since it

@@ -10,6 +10,7 @@ import type { Entry, Input, Output } from '../../core/raft/index.ts';
 import { encodedEntryLength, type PeerFrame } from '../../protocol/index.ts';
 import type { Components } from './components.ts';
 import type { Notifications } from './notifications.ts';
+import { DeferredAppends } from './peers/deferred-appends.ts';
 import { isLargeBatch } from './refusals.ts';
 
 /** The delay before retrying a read barrier that no leader could confirm. */
@@ -38,6 +39,7 @@ const writeFirstEntriesMax = 96;
 export class Loop {
   readonly #components: Components;
   readonly #notifications: Notifications;
+  readonly #deferredAppends: DeferredAppends;
   #inbox: Input[] = [];
   #isTickDue = false;
   #isScheduled = false;
@@ -57,6 +59,7 @@ export class Loop {
   constructor(components: Components, notifications: Notifications) {
     this.#components = components;
     this.#notifications = notifications;
+    this.#deferredAppends = new DeferredAppends(components.applier);
     this.#reportedAppliedIndex = components.applier.applied.index;
   }
 
@@ -83,8 +86,11 @@ export class Loop {
       if (message.kind === 'timeoutNow' && diskSpace.isFull) continue;
       // Dropping the request is safe, because the leader will resend the entries.
       if (message.kind === 'appendRequest' && this.#mustWaitForSnapshot(message.entries)) continue;
-      if (message.kind !== 'snapshot')
-        this.queueRaftInput({ kind: 'message', from, boot, message });
+      const input: Input = { kind: 'message', from, boot, message };
+      if (message.kind === 'appendRequest' && this.#deferredAppends.defer(input, message)) continue;
+      if (message.kind === 'appendReply' || message.kind === 'appendRefusal')
+        this.#components.logSender.onResponse(from, message);
+      if (message.kind !== 'snapshot') this.queueRaftInput(input);
       else void snapshotReceiver.onSnapshotMessage(from, boot, message);
     }
     for (const message of nodeMessages) this.#onNodeMessage(from, boot, message);
@@ -218,6 +224,7 @@ export class Loop {
     if (index !== this.#reportedAppliedIndex) raft.step({ kind: 'applied', through: index });
     this.#reportedAppliedIndex = index;
     const inputs = this.#inbox;
+    this.#deferredAppends.releaseInto(inputs);
     this.#inbox = [];
     for (const input of inputs) raft.step(input);
     const snapshot = snapshotReceiver.takeRaftInput();
@@ -237,7 +244,7 @@ export class Loop {
    * notices. Sends its peer requests, or leaves them for `#flushAndApplySlice`.
    */
   #beforePersist(out: Output): void {
-    const { raft, membershipChanges, writes, clock, outbox, snapshotSender } = this.#components;
+    const { raft, membershipChanges, writes, clock, outbox, logSender } = this.#components;
     // Handle receipts first, because a notice may already report the outcome of a leadership
     // transfer that a receipt accepts.
     for (const receipt of out.receipts) {
@@ -251,7 +258,7 @@ export class Loop {
     const entries = persist?.entries.length ?? 0;
     const isWrittenFirst = entries > 0 && entries <= writeFirstEntriesMax;
     for (const { to, message } of out.sendNow) {
-      if (message.kind === 'snapshot') snapshotSender.send(to, message);
+      if (message.kind === 'snapshot') logSender.send(to, message);
       else outbox.addRaftMessage(to, message);
     }
     if (!this.#shouldReplyFirst && !isWrittenFirst) outbox.flush();

@@ -549,6 +549,7 @@ export class Node {
     const { snapshotSender, snapshotWriter, snapshotReceiver } = this.#components;
     await this.#loop.stop();
     await diskSpace.stop();
+    this.#components.logSender.stop();
     await Promise.all([snapshotSender.stop(), snapshotWriter.stop(), snapshotReceiver.stop()]);
     await this.#components.valueWork.stop();
     await rollbackDetector.stop();

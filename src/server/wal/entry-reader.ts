@@ -1,8 +1,7 @@
 // Serves log reads from the segment files. A read error affects only that reader, never the log's
 // writer.
 import { ClusterError, type LogIndex } from '../../base/index.ts';
-import type { Position } from '../../core/raft/index.ts';
-import type { Disk, LogReadResult } from '../../io/interfaces/index.ts';
+import type { Disk, LogReadResult, LogReadStart } from '../../io/interfaces/index.ts';
 import type { LogExtent } from './extent.ts';
 import { withFile } from './files.ts';
 import { RecordReplay } from './recovery/replay.ts';
@@ -33,12 +32,12 @@ export class EntryReader {
     this.#deps = deps;
   }
 
-  async read(after: Position, through: LogIndex, bytesMax: number): Promise<LogReadResult> {
+  async read(after: LogReadStart, through: LogIndex, bytesMax: number): Promise<LogReadResult> {
     const { extent } = this.#deps;
     const upTo = through < extent.lastPosition.index ? through : extent.lastPosition.index;
     if (after.index > upTo) return noEntries;
     const term = extent.termAt(after.index);
-    if (term !== null && term !== after.term) return diverged;
+    if (term !== null && term !== (after.term ?? term)) return diverged;
     if (term !== null && after.index === upTo) return noEntries;
     if (this.#isStopped) return compacted;
     const reading = this.#read(after, upTo, bytesMax);
@@ -52,7 +51,7 @@ export class EntryReader {
     await Promise.allSettled(this.#pendingReads);
   }
 
-  async #read(after: Position, upTo: LogIndex, bytesMax: number): Promise<LogReadResult> {
+  async #read(after: LogReadStart, upTo: LogIndex, bytesMax: number): Promise<LogReadResult> {
     const { sparseIndex } = this.#deps;
     let range = sparseIndex.findRangeAfter(after.index, bytesMax);
     if (range?.isScanned === false) {
@@ -67,7 +66,7 @@ export class EntryReader {
     });
     const term = replay.extent.termAt(after.index);
     if (!isIntact || term === null) return compacted;
-    if (term !== after.term) return diverged;
+    if (term !== (after.term ?? term)) return diverged;
     const count = Math.min(lastIndex, upTo) - after.index;
     return {
       kind: 'entries',

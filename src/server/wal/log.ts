@@ -7,6 +7,7 @@ import type {
   DiskMaintenance,
   Logger,
   LogReadResult,
+  LogReadStart,
   LogStore,
 } from '../../io/interfaces/index.ts';
 import { encodedEntryLength } from '../../protocol/index.ts';
@@ -161,7 +162,11 @@ export class DiskLog implements LogStore {
     return this.#pendingCompaction;
   }
 
-  read(after: Position, through: LogIndex, bytesMax: number): Promise<LogReadResult> {
+  estimateBytes(after: LogIndex, through: LogIndex): number | null {
+    return this.#sparseIndex.estimateBytes(after, through);
+  }
+
+  read(after: LogReadStart, through: LogIndex, bytesMax: number): Promise<LogReadResult> {
     return this.#reader.read(after, through, bytesMax);
   }
 

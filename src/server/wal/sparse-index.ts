@@ -162,6 +162,20 @@ export class SparseIndex {
     return { ...first, lastIndex: last.lastIndex, endMark, endOffset };
   }
 
+  /** See `LogStore.estimateBytes`. Assumes that the entries of a span have the same size. */
+  estimateBytes(after: LogIndex, through: LogIndex): number | null {
+    if (this.#spans.length === 0 || after < this.#earliestReadableIndex) return null;
+    let bytes = 0;
+    for (const [i, { segment, startMark, previousPosition, lastIndex }] of this.#spans.entries()) {
+      const count = Math.min(lastIndex, through) - Math.max(previousPosition.index, after);
+      if (count <= 0) continue;
+      const next = this.#spans[i + 1] ?? { segment, startMark: this.#endMark };
+      const endOffset = next.segment === segment ? next.startMark.offset : segment.fileBytes;
+      bytes += ((endOffset - startMark.offset) * count) / (lastIndex - previousPosition.index);
+    }
+    return bytes;
+  }
+
   isScanned(segment: Segment): boolean {
     return this.#spans.every((span) => span.isScanned || span.segment !== segment);
   }

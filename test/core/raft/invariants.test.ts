@@ -69,7 +69,7 @@ describe('checkRaft()', () => {
       follower,
       (s) => Object.assign(s, { snapshot: createSnapshotMeta(createMembership([1]), 3, 1) }),
     ],
-    ['R1: the snapshot must cover the log base', follower, (s) => s.log.compact(logIndex(2))],
+    ['R1: log base <= applied', follower, (s) => s.log.compact(logIndex(3))],
     ['R2: terms in the log must not exceed', follower, (s) => Object.assign(s, { term: 1 })],
     [
       'R8: the durable index must be within the log',

@@ -216,6 +216,7 @@ const counters: readonly Metric[] = [
   { name: 'doozer_proposals_failed_total', help: 'Client commands that failed without a result from the tree', read: ({ counts }) => counts.proposalsFailed },
   { name: 'doozer_snapshots_written_total', help: 'Snapshots written', read: ({ counts }) => counts.snapshotsWritten },
   { name: 'doozer_snapshots_installed_total', help: 'Snapshots installed from other nodes', read: ({ counts }) => counts.snapshotsInstalled },
+  { name: 'doozer_entries_sent_from_disk_total', help: 'Log entries read from the disk for followers that were behind', read: ({ counts }) => counts.entriesSentFromDisk },
   { name: 'doozer_value_reads_total', help: 'Values read from the disk in the background', read: ({ counts }) => counts.values.reads },
   { name: 'doozer_value_blocking_reads_total', help: 'Values read from the disk while the node waited', read: ({ counts }) => counts.values.blockingReads },
   { name: 'doozer_values_repaired_total', help: 'Damaged values that were replaced with intact copies', read: ({ counts }) => counts.valuesRepaired },

@@ -14,6 +14,7 @@ import type { SnapshotStore } from '../../../io/interfaces/index.ts';
 import type { NodeMessage } from '../../../protocol/index.ts';
 import { IncomingSnapshot, type Values } from '../../values/index.ts';
 import type { CommonDeps } from '../common.ts';
+import { stallMsMax } from './sender.ts';
 
 type SnapshotMessage = Extract<Message, { kind: 'snapshot' }>;
 type SnapshotChunk = Extract<NodeMessage, { kind: 'snapshotPiece' }>;
@@ -38,12 +39,8 @@ type IncomingTransfer = {
   readonly size: number;
   readonly snapshot: IncomingSnapshot;
   receivedBytes: number;
+  loggedAtMs: number;
 };
-
-/**
- * A stalled transfer or an unused snapshot is discarded after this long. Senders time out earlier.
- */
-const idleMsMax = 2 * limits.requestTimeoutMs;
 
 /**
  * Receives the chunks of one snapshot at a time. The core is notified once all bytes have arrived,
@@ -185,6 +182,8 @@ export class SnapshotReceiver {
    * Aborts a stalled transfer, which would otherwise keep this node from writing its own snapshots.
    */
   discardIfStalled(nowMs: number): void {
+    // The sender times out earlier.
+    const idleMsMax = 2 * stallMsMax(this.#transfer?.receivedBytes ?? 0);
     if (this.#isReservedForCore || nowMs - this.#progressAtMs < idleMsMax) return;
     this.#received = null;
     if (this.#transfer !== null) this.#enqueue(() => this.#abort());
@@ -251,6 +250,7 @@ export class SnapshotReceiver {
         return false;
       }
       transfer.receivedBytes += bytes.length;
+      this.#logProgress(transfer);
       if (transfer.receivedBytes < transfer.size) return true;
       const state = transfer.snapshot.decoder.finish();
       verifyPosition(state, transfer.meta);
@@ -266,6 +266,13 @@ export class SnapshotReceiver {
       await this.#abort();
       return false;
     }
+  }
+
+  #logProgress(transfer: IncomingTransfer): void {
+    if (this.#progressAtMs - transfer.loggedAtMs < limits.progressLogMs) return;
+    transfer.loggedAtMs = this.#progressAtMs;
+    const { from, receivedBytes, size: totalBytes } = transfer;
+    this.#deps.logger.info({ from, receivedBytes, totalBytes }, 'receiving a snapshot');
   }
 
   #fitsInMemory({ snapshot: { decoder }, meta: { index } }: IncomingTransfer): boolean {
@@ -303,12 +310,20 @@ export class SnapshotReceiver {
     this.#isActive = true;
     const sink = await this.#deps.snapshotStore.begin(meta);
     const snapshot = new IncomingSnapshot(this.#deps.values, size, sink);
-    this.#transfer = { from, meta, size, snapshot, receivedBytes: 0 };
+    this.#transfer = {
+      from,
+      meta,
+      size,
+      snapshot,
+      receivedBytes: 0,
+      loggedAtMs: this.#deps.clock.now(),
+    };
     return this.#transfer;
   }
 
   async #finish(transfer: IncomingTransfer, state: TreeState): Promise<void> {
     await transfer.snapshot.finish();
+    this.#progressAtMs = this.#deps.clock.now();
     this.#transfer = null;
     this.#isActive = false;
     this.#tooLargeIndex = null;

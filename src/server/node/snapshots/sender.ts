@@ -30,8 +30,13 @@ const windowBytes = 8 * limits.snapshotChunkBytesMax;
  * messages.
  */
 const resendMs = 1000;
-/** A stream is aborted after this many resend intervals without progress. */
-const resendsMax = Math.ceil(limits.requestTimeoutMs / resendMs);
+
+/**
+ * Returns how long a transfer may stall. The more has arrived, the longer the receiver may need for
+ * one step, and the more it would cost to start again.
+ */
+export const stallMsMax = (transferredBytes: number): number =>
+  limits.requestTimeoutMs * Math.min(6, 1 + Math.floor(transferredBytes / 2 ** 29));
 
 class OutgoingTransfer {
   /**
@@ -179,6 +184,10 @@ export class SnapshotSender {
     if (stream !== undefined) stream.hasLinkProgress = true;
   }
 
+  isSending(to: NodeId): boolean {
+    return this.#streams.has(to);
+  }
+
   endAll(): void {
     for (const stream of this.#streams.values()) stream.end();
   }
@@ -223,7 +232,9 @@ export class SnapshotSender {
     const { clock, links } = this.#deps;
     const { meta, sizeBytes: size } = source;
     stream.meta = meta;
-    this.#lastSentByFollower.set(to, { index: meta.index, bytes: size });
+    // As much log as this may stay in memory for the follower.
+    const bytes = Math.min(size, this.#deps.memory.quotaBytes);
+    this.#lastSentByFollower.set(to, { index: meta.index, bytes });
     let position = 0;
     let idleIntervals = 0;
     while (stream.ackedBytes < size && !stream.isEnded) {
@@ -241,7 +252,7 @@ export class SnapshotSender {
         if (position < stream.ackedBytes) position = stream.ackedBytes;
       } else {
         idleIntervals++;
-        if (idleIntervals >= resendsMax) return false;
+        if (idleIntervals * resendMs >= stallMsMax(stream.ackedBytes)) return false;
         // Do not resend while a slow link still has bytes queued.
         if (links.unsentBytes(to) === 0) position = stream.ackedBytes;
       }

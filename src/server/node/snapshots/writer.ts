@@ -58,7 +58,7 @@ const attemptsMax = 3;
  * Applying a byte of the log costs about as much as writing and loading a snapshot costs per byte
  * of the tree's memory. Each entry adds the cost of this many bytes.
  */
-const entryCostBytes = 1000;
+export const entryCostBytes = 1000;
 
 /** A new member waits at most this long for a snapshot, well within the timeout of its request. */
 const newMemberWaitMs = 2000;
