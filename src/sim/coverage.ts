@@ -15,6 +15,7 @@ export const coverageMinimums: Readonly<Record<string, number>> = {
   removals: 20,
   replacements: 5,
   installs: 50,
+  entriesFromDisk: 50,
   truncations: 50,
   suspects: 5,
   operations: 20_000,

@@ -339,7 +339,9 @@ export class Machine {
   #stopObserving(): void {
     const watched = this.#observedInstance;
     this.#observedInstance = null;
-    if (watched !== null) this.#deps.observer.onEnded(watched.instanceId);
+    if (watched === null) return;
+    this.#deps.observer.onEntriesSentFromDisk?.(watched.node.counts().entriesSentFromDisk);
+    this.#deps.observer.onEnded(watched.instanceId);
   }
 
   // The node's environment

@@ -53,6 +53,7 @@ export function getNodeOptions({ seed, shape, steps, loss, etcd }: Plan): Instan
     wal: steps.some(({ kind }) => kind === 'overrule') ? largeSegments : smallSegments,
     // A run has too few entries to reach the default.
     packedEntries: 5,
+    prefersLogToSnapshot: seed % 5 < 2,
     serverLimits: readLimits[seed % readLimits.length] ?? {},
     ...(shape.smallLogs && { snapshotEveryBytes: 4000, logKeptBytes: 400 }),
     ...(etcd && { etcdUrl: 'http://sim' }),

@@ -57,6 +57,8 @@ export type NodeObserver = {
    * from the cluster.
    */
   readonly onDataSetAside: (instance: InstanceId) => void;
+  /** An instance that is ending has sent this many entries from its disk to followers. */
+  readonly onEntriesSentFromDisk?: (count: number) => void;
 };
 
 /** A broken rule. Checkers throw it, which ends the run. */

@@ -26,6 +26,7 @@ type ComponentOptions = Pick<NodeOptions, 'clusterName' | 'historyRevisions'> &
       | 'historySeconds'
       | 'snapshotEveryBytes'
       | 'logKeptBytes'
+      | 'prefersLogToSnapshot'
       | 'memory'
       | 'packedEntries'
       | 'timing'

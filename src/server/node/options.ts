@@ -53,6 +53,8 @@ export type NodeOptions = {
   readonly snapshotEveryBytes: number;
   /** How many log bytes before a snapshot's position are retained for lagging followers. */
   readonly logKeptBytes: number;
+  /** Sends followers the log from disk whatever it costs. For the simulator, whose trees are tiny. */
+  readonly prefersLogToSnapshot?: boolean;
   /** How many applied entries share one buffer. Default: `limits.packedEntries`. */
   readonly packedEntries?: number;
   readonly requestTimeoutMs: number;

@@ -271,6 +271,10 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
     this.#membershipChecker.onDataSetAside(this.clusterModel.getNode(instanceId.node));
   };
 
+  readonly onEntriesSentFromDisk = (count: number): void => {
+    this.counts.entriesFromDisk += count;
+  };
+
   // Client history
 
   /**

@@ -10,6 +10,7 @@ export const countNames = [
   'demotions',
   'shrinks',
   'installs',
+  'entriesFromDisk',
   'truncations',
   'suspects',
   'restarts',

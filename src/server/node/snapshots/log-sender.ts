@@ -84,12 +84,12 @@ export class LogSender {
 
   /** Entries after the snapshot do not count, because the follower needs them either way. */
   #isLogCheaper(after: LogIndex, snapshotIndex: LogIndex): boolean {
-    const { applier, log } = this.#deps;
+    const { applier, log, options } = this.#deps;
     if (after >= snapshotIndex) return true;
     const bytes = after === 0 ? null : (log.estimateBytes?.(after, snapshotIndex) ?? null);
-    return (
-      bytes !== null && bytes + (snapshotIndex - after) * entryCostBytes < stateUsage(applier.state)
-    );
+    if (bytes === null) return false;
+    const cost = bytes + (snapshotIndex - after) * entryCostBytes;
+    return options.prefersLogToSnapshot === true || cost < stateUsage(applier.state);
   }
 
   /** @param start  the last index at which the two logs may agree. */
