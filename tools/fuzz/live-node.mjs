@@ -5,7 +5,7 @@ import { load } from './load.mjs';
 
 const { Node, defaultNodeOptions } = await load('server/node/index');
 const { decodeEntry, encodeEntry } = await load('protocol/index');
-const { Server, PartialFrameBudget, UnsentBudget } = await load('server/api/rpc/index');
+const { Server } = await load('server/api/rpc/index');
 const { createMemoryLog } = await load('server/wal/index');
 
 const state = applyAll(entriesOf());
@@ -132,11 +132,7 @@ export async function serve(Connection, messages) {
   while (!server.isReady()) await clock.advance(10);
 
   const wire = recordingWire();
-  const shared = {
-    unsentBudget: new UnsentBudget(),
-    partialFrameBudget: new PartialFrameBudget({ clock }),
-  };
-  const connection = new Connection({ server, clock, logger, ...shared }, wire);
+  const connection = new Connection({ server, clock, logger }, wire);
   for (const bytes of messages) {
     if (wire.isClosed) break;
     connection.onData(bytes);

@@ -38,6 +38,10 @@ export const connectionsLimits = {
   guaranteedClientBytes: 4 * kib,
   /** Connections that hold at most this much at a stage do not wait behind those that hold more. */
   lightClientBytes: 64 * kib,
+  /** The part of a native or legacy message that a node reads without waiting for memory. */
+  smallMessageBytes: 16 * kib,
+  /** Keep-alives in flight on one native connection. Further ones wait like other requests. */
+  urgentKeepAlivesMax: 16,
   /** Waiting reservations that one stage grants before it yields to the event loop. */
   memoryGrantsPerSlice: 1024,
   /**

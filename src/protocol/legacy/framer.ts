@@ -44,15 +44,30 @@ export class DoozerFramer {
    */
   push(chunk: Uint8Array): readonly Uint8Array[] {
     const frames: Uint8Array[] = [];
-    let at = this.#partialFrameBytes > 0 ? this.#continuePartialFrame(chunk, frames) : 0;
-    while (this.#error === null && chunk.length - at >= lengthBytes) {
-      const end = at + lengthBytes + this.#readAndCheckLength(chunk, at);
-      if (this.#error !== null || end > chunk.length) break;
-      frames.push(chunk.subarray(at + lengthBytes, end));
-      at = end;
-    }
-    if (this.#error === null && at < chunk.length) this.#append(chunk, at, chunk.length);
+    const nextFrame = this.pushLazily(chunk);
+    for (let frame = nextFrame(); frame !== null; frame = nextFrame()) frames.push(frame);
     return frames;
+  }
+
+  /**
+   * Like `push`, but returns a function that returns one frame per call. It must have returned `null`
+   * before the next chunk is pushed.
+   */
+  pushLazily(chunk: Uint8Array): () => Uint8Array | null {
+    const completed: Uint8Array[] = [];
+    let at = this.#partialFrameBytes > 0 ? this.#continuePartialFrame(chunk, completed) : 0;
+    return () => {
+      const frame = completed.pop();
+      if (frame !== undefined) return frame;
+      if (this.#error !== null || at === chunk.length) return null;
+      const start = at + lengthBytes;
+      const end = start > chunk.length ? start : start + this.#readAndCheckLength(chunk, at);
+      if (this.#error !== null) return null;
+      const isComplete = end <= chunk.length;
+      if (!isComplete) this.#append(chunk, at, chunk.length);
+      at = Math.min(end, chunk.length);
+      return isComplete ? chunk.subarray(start, end) : null;
+    };
   }
 
   /**

@@ -139,23 +139,24 @@ export const countedList = <T>(
 });
 
 /**
- * Splits a message that is one list into a function per item, each of which decodes it. They must be called in order.
+ * Returns a function that decodes the next item of a message that is one list, or returns `null`
+ * after the last.
  *
- * @throws ERR_BAD_FRAME, as do the functions.
+ * @throws ERR_BAD_FRAME, as does the function.
  */
 export function unpackLazily<T>(
   bytes: Uint8Array,
   what: string,
   { read }: MsgpackCodec<T>,
   lengthMax: number,
-): (() => T)[] {
+): () => T | null {
   const from = new Unpacker(bytes, what);
   const length = from.enterRootList(lengthMax);
   if (length === 0) from.expectEnd();
-  const next = (): T => {
+  return () => {
+    if (from.valuesLeftInList === 0) return null;
     const value = read(from);
     if (from.valuesLeftInList === 0) from.expectEnd();
     return value;
   };
-  return Array.from({ length }, () => next);
 }

@@ -269,8 +269,8 @@ export const decodeRequests = (bytes: Uint8Array): readonly NativeRequest[] =>
   unpack(bytes, 'a request', message.read);
 
 /**
- * Like `decodeRequests`, but returns one decoding function per request. They must be called in
- * order and may throw ERR_BAD_FRAME.
+ * Like `decodeRequests`, but returns a function that decodes the next request, or returns `null`
+ * after the last. It may throw ERR_BAD_FRAME.
  */
-export const decodeRequestsLazily = (bytes: Uint8Array): readonly (() => NativeRequest)[] =>
+export const decodeRequestsLazily = (bytes: Uint8Array): (() => NativeRequest | null) =>
   unpackLazily(bytes, 'a request', request, limits.requestsPerConnectionMax);

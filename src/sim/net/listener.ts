@@ -134,16 +134,17 @@ const toGrpcWire = (end: Endpoint): GrpcWire => ({
 function tapped(
   server: Server,
   tap: NativeTap | null,
-): Pick<Server, 'openNativeSession' | 'errors'> {
+): Pick<Server, 'openNativeSession' | 'errors' | 'memory'> {
   if (tap === null) return server;
   return {
     errors: server.errors,
-    openNativeSession: (hello, sink, room, address) => {
-      const answer: typeof sink.sendReply = (reply, pinBytes) => {
+    memory: server.memory,
+    openNativeSession: (hello, sink, ...rest) => {
+      const answer: typeof sink.sendReply = (reply) => {
         tap.onReply(sink, reply);
-        sink.sendReply(reply, pinBytes);
+        sink.sendReply(reply);
       };
-      const opened = server.openNativeSession(hello, { ...sink, sendReply: answer }, room, address);
+      const opened = server.openNativeSession(hello, { ...sink, sendReply: answer }, ...rest);
       const { session } = opened;
       if (session === null) return opened;
       const handle = session.handle.bind(session);

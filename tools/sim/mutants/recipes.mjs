@@ -23,8 +23,8 @@ export const recipes = [
         'this.#send([event]);\n        this.#nextRevision = event.revision;',
       ],
       [
-        "assert(event.revision >= this.#nextRevision, 'W2: a watch must not receive a duplicate or older event');\n        this.#nextRevision = event.revision;\n        if (this.#eventCredits === 0 || !this.#deps.sink.hasCapacity()) {",
-        'if (this.#eventCredits === 0 || !this.#deps.sink.hasCapacity()) {',
+        "assert(event.revision >= this.#nextRevision, 'W2: a watch must not receive a duplicate or older event');\n        this.#nextRevision = event.revision;\n        if (this.#eventCredits === 0",
+        'if (this.#eventCredits === 0',
       ],
     ],
   },

@@ -11,12 +11,12 @@ import {
   emptyDoozerResponse,
   encodeDoozerResponse,
 } from '../../../protocol/legacy/index.ts';
+import { SocketState } from '../http/index.ts';
 import {
   type Connection,
   closeCodes,
   LegacyConnection,
   NativeConnection,
-  PartialFrame,
   PartialFrameBudget,
   type Server,
   UnsentBudget,
@@ -29,7 +29,6 @@ export type ClientConnectionsDeps = {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Overrides for tests. */
-  readonly unsentBytesMax?: number | undefined;
   readonly unsentTotalBytesMax?: number | undefined;
   readonly partialMessageBytesMax?: number | undefined;
   readonly partialMessageTimeoutMs?: number | undefined;
@@ -49,6 +48,7 @@ export class ClientConnections {
     perMessageDeflate: false,
     maxPayload: limits.frameBytesMax,
     clientTracking: false,
+    autoPong: false,
   });
 
   constructor(deps: ClientConnectionsDeps) {
@@ -64,13 +64,13 @@ export class ClientConnections {
   /** Handles an upgrade request for the native protocol. */
   readonly handleUpgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
     this.#webSocketServer.handleUpgrade(request, socket, head, (webSocket) => {
-      const wire = overWebSocket(webSocket, socket, request.socket.remoteAddress);
-      const connection = new NativeConnection(
-        { ...this.#deps, unsentBudget: this.unsentBudget },
-        wire,
-      );
+      const connection = new NativeConnection(this.#deps, overWebSocket(webSocket, request.socket));
       this.#track(connection, socket, webSocket);
-      this.#reportAndLimitPartialMessages(connection, webSocket, socket);
+      answerPings(webSocket, socket);
+      observeProgress(webSocket, socket, {
+        now: () => this.#deps.clock.now(),
+        onPendingBytes: (bytes) => connection.onPartialMessage(bytes),
+      });
       webSocket.on('message', (data, isBinary) => {
         // With the default `binaryType`, a message is a single Buffer.
         if (isBinary) connection.onData(data as Buffer);
@@ -87,39 +87,12 @@ export class ClientConnections {
    * Takes over the socket of a legacy client. `first` contains the bytes that were already read.
    */
   acceptLegacyClient(socket: Socket, first: Uint8Array): void {
-    const shared = { unsentBudget: this.unsentBudget, partialFrameBudget: this.partialFrameBudget };
-    const connection = new LegacyConnection({ ...this.#deps, ...shared }, overTcp(socket));
+    const connection = new LegacyConnection(this.#deps, overTcp(socket));
     this.#track(connection, socket, socket);
     socket.allowHalfOpen = true;
     socket.once('end', () => connection.onHalfClosed());
     socket.on('data', (chunk: Buffer) => connection.onData(chunk));
     connection.onData(first);
-  }
-
-  /**
-   * Tells the client how much of a slowly arriving request has been received, and limits the memory
-   * and time that incomplete messages may use.
-   */
-  #reportAndLimitPartialMessages(
-    connection: NativeConnection,
-    webSocket: WebSocket,
-    socket: Duplex,
-  ): void {
-    const partialFrame = new PartialFrame(this.partialFrameBudget, {
-      isPaused: () => webSocket.isPaused,
-      dropConnection: (reason) => {
-        partialFrame.close();
-        connection.drop(closeCodes.refused, reason);
-        // Skip the closing handshake, because the client's close frame would be queued behind the
-        // rest of its message.
-        webSocket.terminate();
-      },
-    });
-    observeProgress(webSocket, socket, {
-      now: () => this.#deps.clock.now(),
-      onPendingBytes: (bytes) => partialFrame.setBufferedBytes(bytes, false),
-    });
-    webSocket.once('close', () => partialFrame.close());
   }
 
   #track(connection: Connection, socket: Duplex, closes: WebSocket | Socket): void {
@@ -132,30 +105,26 @@ export class ClientConnections {
   }
 }
 
-/** The write state of a socket, independent of the protocol. */
-class SocketState implements Pick<Wire, 'unsentBytes' | 'isSendBufferFull' | 'isClosed'> {
-  readonly #socket: Duplex;
-
-  constructor(socket: Duplex) {
-    this.#socket = socket;
-  }
-
-  get unsentBytes(): number {
-    return this.#socket.writableLength;
-  }
-
-  get isSendBufferFull(): boolean {
-    return this.#socket.writableNeedDrain;
-  }
-
-  get isClosed(): boolean {
-    return this.#socket.destroyed;
-  }
+/**
+ * While the send buffer is full, only the latest ping gets a response (RFC 6455, 5.5.3). Otherwise
+ * pongs would pile up for a client that does not read.
+ */
+function answerPings(webSocket: WebSocket, socket: Duplex): void {
+  let unanswered: Buffer | null = null;
+  const answer = (): void => {
+    if (unanswered !== null) webSocket.pong(unanswered);
+    unanswered = null;
+  };
+  webSocket.on('ping', (payload) => {
+    unanswered = Buffer.from(payload);
+    if (!socket.writableNeedDrain) answer();
+  });
+  socket.on('drain', answer);
 }
 
-const overWebSocket = (webSocket: WebSocket, socket: Duplex, address: string | undefined): Wire =>
+const overWebSocket = (webSocket: WebSocket, socket: Socket): Wire =>
   Object.assign(new SocketState(socket), {
-    address,
+    address: socket.remoteAddress,
     isPaused: () => webSocket.isPaused,
     send: (bytes: Uint8Array) => webSocket.send(bytes),
     pause: () => webSocket.pause(),

@@ -20,7 +20,7 @@ export type { ClientPort, OpenConnection } from './common/open-connections.ts';
 export { PartialFrame, PartialFrameBudget } from './common/partial-frames.ts';
 export { submit } from './common/pending-requests.ts';
 export { RequestQueue } from './common/request-queue.ts';
-export { ResponseQueue, UnsentBudget } from './common/response-queue.ts';
+export { UnsentBudget } from './common/response-queue.ts';
 export { type Connection, type ConnectionUsage, drainAndClose, type Wire } from './connections.ts';
 export { LegacyConnection } from './legacy/connection.ts';
 export type { LegacySession, LegacySink } from './legacy/session.ts';

@@ -338,6 +338,7 @@ export class Server {
       address,
       waitCounter,
       memory,
+      abandonedRequests: this.memory.abandonedRequests,
       lane: this.scheduler.createLane(),
       watchPermissions,
       logger,

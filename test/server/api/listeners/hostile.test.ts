@@ -147,29 +147,20 @@ describe('an incomplete frame', () => {
     await expectHealthy(served);
   });
 
-  test('is dropped when incomplete frames exceed their total budget, while small ones continue', async () => {
-    const served = await ServedNode.open({ partialMessageBytesMax: 100_000 });
-    const small = await served.dial();
-    const frame = encodeDoozerRequest(request('SELF', { tag: 1 }));
-    small.write(frame.subarray(0, 6));
-    const greedy = await Promise.all([served.dial(), served.dial(), served.dial()]);
-    const begun = Buffer.alloc(40_000, 'x');
-    begun.writeInt32BE(80_000);
-    for (const client of greedy) client.write(begun);
-    for (const client of greedy) client.write(begun);
-    await until(() => greedy.some((client) => client.closed));
-    small.write(frame.subarray(6));
-    expect(await small.got(1)).toHaveLength(1);
-    for (const client of [small, ...greedy]) client.socket.destroy();
-    await expectHealthy(served);
-    // The closed connections no longer count towards the budget.
-    const next = await served.dial();
-    const whole = encodeDoozerRequest(
-      request('SET', { tag: 3, path: '/a', value: 'x'.repeat(90_000), rev: 0 }),
+  test('waits when incomplete frames exceed their memory, and is then served', async () => {
+    const served = await ServedNode.open({ clientBudget: { input: 100_000 } });
+    const { input } = served.server.memory.pools;
+    const large = await Promise.all([served.dial(), served.dial(), served.dial()]);
+    const set = encodeDoozerRequest(
+      request('SET', { tag: 3, path: '/a', value: 'x'.repeat(90_000), rev: -1 }),
     );
-    next.write(whole.subarray(0, 80_000));
-    await served.dial();
-    next.write(whole.subarray(80_000));
-    expect(await next.got(1)).toHaveLength(1);
+    for (const client of large) client.write(set.subarray(0, 80_000));
+    await until(() => input.waitingCount === 2);
+    const small = await served.dial();
+    small.write(encodeDoozerRequest(request('SELF', { tag: 1 })));
+    expect(await small.got(1)).toHaveLength(1);
+    for (const client of large) client.write(set.subarray(80_000));
+    for (const client of large) expect(await client.got(1)).toHaveLength(1);
+    expect(input.usedBytes).toBe(0);
   });
 });

@@ -149,8 +149,7 @@ test('stops reading from a connection at the in-flight limit, until responses ar
 });
 
 test('sends all responses to a client that reads late, with bounded memory', async () => {
-  const unsentBytesMax = 256 * 1024;
-  const served = await ServedNode.open({ unsentBytesMax });
+  const served = await ServedNode.open({ clientBudget: { responses: 512 * 1024 } });
   const size = 100_000;
   served.node.set('/big', 'x'.repeat(size));
   const client = await served.dial();
@@ -172,25 +171,25 @@ test('sends all responses to a client that reads late, with bounded memory', asy
   expect(client.bytes.length).toBeGreaterThan(count * size);
 });
 
-test('closes a client that never reads its events, before they exhaust memory', async () => {
-  const served = await ServedNode.open({ unsentBytesMax: 64 * 1024 });
+test('keeps only the revisions of the events that a client does not read', async () => {
+  const responses = 1024 * 1024;
+  const served = await ServedNode.open({ clientBudget: { responses } });
   const client = await served.dial();
   client.socket.pause();
-  const count = 2000;
+  const count = 400;
   for (let tag = 1; tag <= count; tag++) {
     client.write(frame('WAIT', { tag, path: '/a', rev: tag }));
   }
   await until(() => served.node.watches.size === count);
-  // Up to 100 MB of events, far more than the kernel can buffer.
-  for (let i = 0; i < count && served.listener.connectionCount > 0; i++) {
+  // 20 MB of events, more than the kernel can buffer.
+  for (let i = 0; i < count; i++) {
     served.node.set('/a', 'x'.repeat(50_000));
     await new Promise((resolve) => setImmediate(resolve));
+    expect(served.server.memory.pools.responses.usedBytes).toBeLessThan(responses);
   }
-  expect(served.listener.connectionCount).toBe(0);
-  expect(served.node.watches.size).toBe(0);
   client.socket.resume();
-  await client.until(() => client.closed);
-  expect(client.responses.length).toBeLessThan(count);
+  await client.until(() => client.closed || client.responses.length === count);
+  expect(client.responses.filter(({ tag, rev }) => tag === rev)).toHaveLength(count);
 });
 
 test('stop() completes in-flight requests, accepts no new ones and cancels WAITs', async () => {

@@ -172,7 +172,7 @@ test('streams the events of a watch, and cancels it when the connection closes',
 });
 
 test('a slow reader receives every event from the history, without gaps or duplicates', async () => {
-  const served = await ServedNode.open({ unsentBytesMax: 64 * 1024 });
+  const served = await ServedNode.open({ clientBudget: { responses: 128 * 1024 } });
   const client = await Client.greet(served);
   client.ask(request('watch', { glob: '/a', credits: 1_000_000 }));
   await until(() => served.node.watches.size === 1);

@@ -136,7 +136,7 @@ class Fixture {
     this.native = session;
     const sendResponse = (response: DoozerResponse) => record(told(response));
     this.doozer = this.#server.openLegacySession(
-      { sendResponse, dropConnection: record },
+      { sendResponse, dropConnection: record, hasCapacity: () => true },
       () => {},
     );
     this.doozer.handle(asked('ACCESS', { value: 'app.one' }));

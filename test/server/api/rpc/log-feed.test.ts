@@ -130,8 +130,9 @@ test('requires the read-write secret to read the log', async () => {
 });
 
 test('defers responses to a client that is not reading', async () => {
-  const { cluster, node } = await startCluster(20);
-  const client = node.client('', 500);
+  const { cluster } = await startCluster(20);
+  const node = new ServedNode(cluster, 'A', undefined, { responses: 1000 });
+  const client = node.client();
   await node.settle(client.open());
   const [line] = node.lines;
   if (line === undefined) throw new Error('no connection');
@@ -139,6 +140,7 @@ test('defers responses to a client that is not reading', async () => {
   const after = { ...beginning, index: 1, term: 1 };
   const requests = [1, 2, 3].map(() => client.admin.entries(after, { timeoutMs: 10_000 }));
   await cluster.run(1000);
+  expect(node.server.waitCounter.waitCount).toBe(2);
   line.drain();
   for (const answer of requests)
     expect((await node.settle(answer)).entries.length).toBeGreaterThan(20);

@@ -13,8 +13,10 @@ import type { Cancel, ClientNode, Lane, NodeHandle } from '../../../node/index.t
 import { audit } from '../auth/audit.ts';
 import type { ClientPermissions } from '../auth/permissions.ts';
 import { operatorRequirementText, permissionDenied, type Scope } from '../auth/scope.ts';
+import type { ResponseGate } from '../flow/response-gate.ts';
 import type { ClientMemory } from '../memory/account.ts';
 import { estimates } from '../memory/estimates.ts';
+import type { MemoryShare } from '../memory/pool.ts';
 
 /**
  * The limits that a server enforces on clients. The defaults come from `limits`; flags and tests
@@ -51,8 +53,12 @@ export type AbandonableWait = { readonly abandon: () => void };
  */
 export type Responder<R> = {
   readonly client: ClientConnection;
+  readonly responseGate: ResponseGate;
+  /** Returns the memory that the request holds while it is in flight. */
+  readonly estimateRequest: (request: R) => number;
   readonly onWrite: (request: R, reply: Reply) => void;
   readonly onRead: (request: R, view: View) => void;
+  /** The event's value is in memory during this call. */
   readonly onEvent: (request: R, event: Event) => void;
   readonly onError: (request: R, error: ClusterError) => void;
   /**
@@ -75,11 +81,13 @@ export type ClientConnectionDeps = {
   /** The client's address without the port, or an empty string if it is unknown. */
   readonly address: string;
   readonly limits: ServerLimits;
-  /** Called when the connection is no longer at capacity. It must only schedule work. */
+  /** Called when the connection may accept requests again. It must only schedule work. */
   readonly onCapacity: () => void;
   readonly waitCounter: WaitCounter;
   /** The memory of the transport's connection, which its owner closes. */
   readonly memory: ClientMemory;
+  /** See `MemoryAccount.abandonedRequests`. */
+  readonly abandonedRequests: MemoryShare;
   readonly lane: Lane;
   readonly logger: Logger;
   readonly errors: InternalErrors;
@@ -112,6 +120,7 @@ export class ClientConnection {
   /** The number of requests received so far, excluding pings. */
   requestCount = 0;
   #pendingRequestCount = 0;
+  #pendingRequestBytes = 0;
   #isStalled = false;
   #isClosed = false;
 
@@ -249,15 +258,23 @@ export class ClientConnection {
   }
 
   /** Counts a request as in flight. The node guarantees that it completes or times out. */
-  beginRequest(): void {
+  beginRequest(bytes: number = estimates.request): void {
     this.#pendingRequestCount += 1;
+    this.#pendingRequestBytes += bytes;
+    this.#requestShare.charge(bytes);
   }
 
-  endRequest(): void {
+  endRequest(bytes: number = estimates.request): void {
     assert(this.#pendingRequestCount > 0, 'endRequest must follow a matching beginRequest');
-    const wasFull = this.isAtCapacity;
+    const mayBeBlocked = this.isAtCapacity || this.#pendingRequestBytes > limits.lightClientBytes;
     this.#pendingRequestCount -= 1;
-    if (wasFull && !this.isAtCapacity && !this.#isClosed) this.#deps.onCapacity();
+    this.#pendingRequestBytes -= bytes;
+    this.#requestShare.release(bytes);
+    if (mayBeBlocked && !this.isAtCapacity && !this.#isClosed) this.#deps.onCapacity();
+  }
+
+  get #requestShare(): MemoryShare {
+    return this.#isClosed ? this.#deps.abandonedRequests : this.memory.requests;
   }
 
   /** Stops accepting requests until `unstall`, to throttle the client. */
@@ -300,6 +317,8 @@ export class ClientConnection {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.memory.requests.release(this.#pendingRequestBytes);
+    this.#deps.abandonedRequests.charge(this.#pendingRequestBytes);
     this.#unwatchPermissions?.();
     const waiting = [...this.#openWaits.keys()];
     for (const wait of waiting) this.unregisterWait(wait);

@@ -6,9 +6,11 @@ import type {
   ReplicaReader,
 } from '../../../../protocol/native/index.ts';
 import type { Lane, NodeHandle } from '../../../node/index.ts';
+import type { ResponseGate } from '../flow/response-gate.ts';
 import { LogReader } from '../native/log-reader.ts';
 import { NativeSnapshotStream } from '../native/snapshot-stream.ts';
 import type { AbandonableWait, ClientConnection } from './client-connection.ts';
+import { tooManyWaitsError } from './pending-requests.ts';
 
 type FeedRequest = Extract<NativeRequest, { readonly kind: 'entries' | 'state' }>;
 
@@ -19,12 +21,11 @@ export type FeedReadersDeps = {
   readonly replicas: ReplicaByConnection;
   readonly clock: Clock;
   readonly lane: Lane;
-  /** Returns false while the connection's send buffer is full. */
-  readonly hasCapacity: () => boolean;
+  readonly responseGate: ResponseGate;
   /** Registers the request so that it can be cancelled, until `unregisterWait` is called. */
   readonly registerWait: (request: NativeRequest, wait: AbandonableWait) => void;
   readonly unregisterWait: (request: NativeRequest) => void;
-  readonly sendReply: (reply: NativeReply, pinBytes: number) => void;
+  readonly sendReply: (reply: NativeReply) => void;
   readonly sendError: (request: NativeRequest, error: ClusterError) => void;
   readonly onException: (request: NativeRequest, error: unknown) => void;
 };
@@ -66,10 +67,11 @@ export class FeedReaders {
             ...request,
             sendError: (error) => sendError(request, error),
           });
-    if (this.#readerByTag.size >= readersMax || !client.registerWait(reader)) {
+    if (this.#readerByTag.size >= readersMax) {
       const message = `Cannot read the log: ${readersMax} such requests are open on this connection`;
       return sendError(request, new ClusterError('ERR_OVERLOADED', message));
     }
+    if (!client.registerWait(reader)) return sendError(request, tooManyWaitsError(client));
     this.#readerByTag.set(tag, reader);
     if (request.kind === 'entries' && request.replica !== null) {
       replicas.set(client, { address: request.replica, index: request.after.index });
@@ -87,10 +89,5 @@ export class FeedReaders {
 
   unregisterReplica(): void {
     this.#deps.replicas.delete(this.#deps.client);
-  }
-
-  /** Resumes all readers after the send buffer has drained. */
-  resume(): void {
-    for (const reader of this.#readerByTag.values()) reader.resume();
   }
 }

@@ -6,18 +6,9 @@ import {
   type Revision,
   revision,
 } from '../../../../base/index.ts';
-import type { Glob } from '../../../../core/paths/index.ts';
-import type { Command, Event, InSession, Reply, Scan, View } from '../../../../core/tree/index.ts';
+import type { Command, Event, InSession, Reply, View } from '../../../../core/tree/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
-import {
-  type Cancel,
-  type ClientNode,
-  type EventWatcher,
-  type PastEventSearch,
-  type ProposalWaiter,
-  runScan,
-  type ViewWaiter,
-} from '../../../node/index.ts';
+import type { Cancel, ClientNode, ProposalWaiter, ViewWaiter } from '../../../node/index.ts';
 import {
   mayChangeAccounts,
   mayChangeControlFiles,
@@ -26,6 +17,7 @@ import {
 } from '../auth/audit.ts';
 import { getMissingAccountPrerequisite } from '../auth/client-accounts.ts';
 import { permissionDenied } from '../auth/scope.ts';
+import { estimates } from '../memory/estimates.ts';
 import type { AbandonableWait, ClientConnection, Responder } from './client-connection.ts';
 import { checkKeySpace } from './validation.ts';
 
@@ -53,6 +45,9 @@ export const readsLatestState = (node: ClientNode, rev: number | null): boolean 
 export const scanStepsPerRevision = 2;
 export const scanStepsPerEvent = 16;
 
+export const estimateWait = <R>(responder: Responder<R>, request: R): number =>
+  responder.estimateRequest(request) - estimates.request + estimates.wait;
+
 export const tooManyWaitsError = ({
   limits,
   waitCount,
@@ -61,7 +56,7 @@ export const tooManyWaitsError = ({
     'ERR_OVERLOADED',
     waitCount >= limits.watchersPerConnectionMax
       ? `Cannot wait: this connection has reached its limit of ${limits.watchersPerConnectionMax} waits`
-      : `Cannot wait: this node has ${limits.watchersMax} watches, the most that its memory allows; use another node or fewer watches`,
+      : 'Cannot wait: this node has as many watches as its memory allows; use another node or fewer watches',
   );
 
 /** Proposes `command` and responds once its outcome is known. */
@@ -183,76 +178,6 @@ const catchUpTimeoutError = (node: ClientNode, minRevision: number): ClusterErro
   );
 
 /**
- * Responds with the first matching event at or after `rev`. As with the legacy WAIT, `rev` must
- * still be readable, even though older events may be retained.
- *
- * @returns The wait, or `null` if the request has already completed.
- */
-export function awaitEvent<R>(
-  responder: Responder<R>,
-  request: R,
-  glob: Glob,
-  rev: number,
-): AbandonableWait | null {
-  const { client } = responder;
-  const { lane, node } = client;
-  const from = clampRevision(rev);
-  const oldest = node.oldestRevision();
-  if (from < oldest) {
-    responder.onError(request, compactedError(from, oldest));
-    return null;
-  }
-  return new WaitingRequest(responder, request).start((wait) => {
-    const watcher: EventWatcher & ErrorBoundary = {
-      onEvent: (event) => wait.respondWithEvent(event),
-      onCompacted: (now) => wait.onFailed(compactedError(from, now)),
-      onException: (error) => wait.onException(error),
-    };
-    if (from > node.view().revision) return node.watch(glob, from, watcher);
-    // The search counts as a request, so that a half-closed connection still gets a past event.
-    client.beginRequest();
-    let isSearching = true;
-    let cancelWatch: Cancel | null = null;
-    const endSearch = (): void => {
-      if (isSearching) client.endRequest();
-      isSearching = false;
-    };
-    const onSearchDone = (past: PastEventSearch): void => {
-      endSearch();
-      if (past.kind === 'found') watcher.onEvent(past.event);
-      else if (past.kind === 'compacted') watcher.onCompacted(past.oldestRevision);
-      else {
-        cancelWatch = node.watch(glob, past.nextRevision, watcher);
-        responder.onWaitStarted?.();
-      }
-    };
-    const cancelSearch = runScan(lane, scanHistory(node, glob, from), onSearchDone, (error) =>
-      wait.onException(error),
-    );
-    return () => {
-      endSearch();
-      cancelSearch();
-      cancelWatch?.();
-    };
-  });
-}
-
-/**
- * Searches the history for the first match. Returns `none` if there is no match up to the latest
- * revision.
- */
-function* scanHistory(node: ClientNode, glob: Glob, from: Revision): Scan<PastEventSearch> {
-  for (let next = from; ; ) {
-    const past = node.findPastEvent(glob, next, limits.catchUpRevisions);
-    if (past.kind !== 'none' || past.nextRevision > node.view().revision) {
-      return past;
-    }
-    yield (past.nextRevision - next) * scanStepsPerRevision;
-    next = past.nextRevision;
-  }
-}
-
-/**
  * A request that the node completes or fails within a bounded time: a proposal, or a read behind a
  * barrier.
  */
@@ -261,13 +186,20 @@ export class PendingRequest<R> implements ProposalWaiter, ViewWaiter, ErrorBound
   readonly #request: R;
   /** The effect to report after an exception. A proposal may already be in the log by then. */
   readonly #effectOnException: Effect;
+  readonly #bytes: number;
   #isDone = false;
 
-  constructor(responder: Responder<R>, request: R, effect: Effect) {
+  constructor(
+    responder: Responder<R>,
+    request: R,
+    effect: Effect,
+    bytes: number = responder.estimateRequest(request),
+  ) {
     this.#responder = responder;
     this.#request = request;
     this.#effectOnException = effect;
-    responder.client.beginRequest();
+    this.#bytes = bytes;
+    responder.client.beginRequest(bytes);
   }
 
   onApplied(reply: Reply): void {
@@ -311,13 +243,13 @@ export class PendingRequest<R> implements ProposalWaiter, ViewWaiter, ErrorBound
   #tryEnd(): boolean {
     if (this.#isDone) return false;
     this.#isDone = true;
-    this.#responder.client.endRequest();
+    this.#responder.client.endRequest(this.#bytes);
     return !this.#responder.client.isClosed;
   }
 }
 
 /** A request that may wait indefinitely, and so counts towards the connection's limit on waits. */
-class WaitingRequest<R> implements ViewWaiter, AbandonableWait, ErrorBoundary {
+export class WaitingRequest<R> implements ViewWaiter, AbandonableWait, ErrorBoundary {
   readonly #responder: Responder<R>;
   readonly #request: R;
   #cancel: Cancel | null = null;
@@ -334,7 +266,7 @@ class WaitingRequest<R> implements ViewWaiter, AbandonableWait, ErrorBoundary {
    */
   start(begin: (wait: this) => Cancel): AbandonableWait | null {
     const { client } = this.#responder;
-    if (!client.registerWait(this)) {
+    if (!client.registerWait(this, estimateWait(this.#responder, this.#request))) {
       this.#responder.onError(this.#request, tooManyWaitsError(client));
       return null;
     }

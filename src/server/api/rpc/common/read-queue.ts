@@ -1,6 +1,8 @@
 import { ClusterError, type Revision } from '../../../../base/index.ts';
 import {
+  bodyLength,
   type CursorCache,
+  type File,
   type Scan,
   scanBuildIndexes,
   type View,
@@ -8,6 +10,8 @@ import {
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import type { Slice, Task } from '../../../node/index.ts';
 import type { Scope } from '../auth/scope.ts';
+import { ResponseSlot } from '../flow/response-gate.ts';
+import { estimates } from '../memory/estimates.ts';
 import type { Responder } from './client-connection.ts';
 import { clampRevision, compactedError } from './pending-requests.ts';
 
@@ -19,11 +23,32 @@ export type ReadContext = {
   readonly isPastDeadline: () => boolean;
 };
 
+/** An outcome that can be built only once the values of its files are in memory. */
+export class UnloadedOutcome<A> {
+  readonly files: readonly File[];
+  readonly build: () => A;
+  readonly bytes: number;
+
+  constructor(files: readonly File[], build: () => A, pathBytes = 0) {
+    this.files = files;
+    this.build = build;
+    this.bytes = files.reduce(
+      (sum, file) => sum + estimates.responseItem + bodyLength(file),
+      pathBytes,
+    );
+  }
+}
+
+export type ReadScan<A> = Scan<A | UnloadedOutcome<A>>;
+
 /** The protocol-specific handling of a read request `R` with the outcome `A`. */
 export type ReadHandler<R, A> = {
   /** Returns why the client may not make this request now, or `null`. */
   readonly checkPermission: (request: R) => ClusterError | null;
-  readonly scan: (request: R, context: ReadContext) => Scan<A>;
+  readonly scan: (request: R, context: ReadContext) => ReadScan<A>;
+  /** Returns the memory that the scan may hold between time slices. */
+  readonly estimateScan: (request: R) => number;
+  readonly estimateOutcome: (outcome: A) => number;
   /** Returns `null` if the request is not a page of a listing. */
   readonly getListingPage: (request: R, outcome: A) => ListingPage | null;
   readonly respond: (request: R, outcome: A) => void;
@@ -49,6 +74,8 @@ export type ReadQueueDeps<R, A> = {
  * Runs the reads of one connection after their read barriers have passed. They run in time slices
  * under the scheduler and count as requests in flight, which bounds their number. The server
  * continues to read from the connection meanwhile, so pings get a response.
+ *
+ * A read that finds no memory for its response discards its scan, waits, and scans again.
  */
 export class ReadQueue<R, A> {
   readonly #deps: ReadQueueDeps<R, A>;
@@ -108,7 +135,9 @@ class QueuedRead<R, A> implements Task {
   readonly #wantsLatest: boolean;
   /** `null` until a read of the latest state starts. */
   #revision: Revision | null;
-  #scan: Scan<A> | null = null;
+  readonly #requestBytes: number;
+  #slot: ResponseSlot | null = null;
+  #scan: ReadScan<A> | null = null;
   #scope: Scope | null = null;
   #isPinned = false;
   #isPastDeadline = false;
@@ -126,7 +155,8 @@ class QueuedRead<R, A> implements Task {
     this.#wantsLatest = rev === null;
     this.#revision = rev === null ? null : clampRevision(rev);
     this.#startedAtMs = deps.clock.now();
-    deps.responder.client.beginRequest();
+    this.#requestBytes = deps.responder.estimateRequest(request);
+    deps.responder.client.beginRequest(this.#requestBytes);
   }
 
   /**
@@ -144,40 +174,82 @@ class QueuedRead<R, A> implements Task {
     this.#isDone = true;
     const { client } = this.#deps.responder;
     this.#onEnded(this);
-    client.endRequest();
+    client.endRequest(this.#requestBytes);
+    this.#slot?.release();
     this.#stopScan();
     if (this.#isPinned && this.#revision !== null) client.node.pin(this.#revision, 'end');
   }
 
   runSlice(slice: Slice): boolean {
-    const { responder, clock } = this.#deps;
+    const { responder, clock, handler } = this.#deps;
     try {
+      const slot = this.#getSlot();
+      // Do not start to scan for a client that is behind.
+      if (this.#scan === null && !slot.reserve(0)) return false;
       const scan = this.#getOrRestartScan();
       if (scan instanceof ClusterError) {
-        this.end();
-        responder.onError(this.request, scan);
+        this.#fail(scan);
         return false;
       }
       const step = slice.run(scan);
       if (step.done === true) {
-        this.#respond(step.value);
+        this.#finish(step.value);
         return false;
       }
+      if (!this.#reserve(handler.estimateScan(this.request))) return false;
       this.pinRevision();
       this.#isPastDeadline = clock.now() - this.#startedAtMs >= responder.client.limits.pageMs;
       return true;
     } catch (error) {
-      this.end();
-      responder.onException(this.request, error, 'none');
+      this.#onException(error);
       return false;
     }
+  }
+
+  #getSlot(): ResponseSlot {
+    const { client, responseGate } = this.#deps.responder;
+    this.#slot ??= new ResponseSlot(responseGate, () => client.lane.enqueue(this));
+    return this.#slot;
+  }
+
+  /** Returns false if the read has to wait for the memory. */
+  #reserve(bytes: number): boolean {
+    if (this.#getSlot().reserve(bytes)) return true;
+    this.#stopScan();
+    this.pinRevision();
+    return false;
+  }
+
+  #finish(outcome: A | UnloadedOutcome<A>): void {
+    if (!(outcome instanceof UnloadedOutcome)) {
+      if (this.#reserve(this.#deps.handler.estimateOutcome(outcome))) this.#respond(outcome);
+      return;
+    }
+    if (!this.#reserve(outcome.bytes)) return;
+    this.#getSlot().load(
+      outcome.files,
+      (error) => (error === null ? this.#respond(outcome.build()) : this.#fail(error)),
+      (error) => this.#onException(error),
+    );
+    // The next page needs this revision, however long the load takes.
+    this.pinRevision();
+  }
+
+  #fail(error: ClusterError): void {
+    this.end();
+    this.#deps.responder.onError(this.request, error);
+  }
+
+  #onException(error: unknown): void {
+    this.end();
+    this.#deps.responder.onException(this.request, error, 'none');
   }
 
   /**
    * Returns the scan to continue, or an error. The node's state and the client's permissions may
    * have changed since the previous time slice.
    */
-  #getOrRestartScan(): Scan<A> | ClusterError {
+  #getOrRestartScan(): ReadScan<A> | ClusterError {
     const { responder, cursors, handler } = this.#deps;
     const { node, scope } = responder.client;
     const error = handler.checkPermission(this.request);

@@ -9,6 +9,7 @@ import { decodeEnvelope } from '../../../../protocol/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
 import type { NodeHandle, ProposalWaiter } from '../../../node/index.ts';
 import { permissionDenied } from '../auth/scope.ts';
+import { estimateValuesRead } from '../native/sizes.ts';
 import { defaultServerLimits, type Responder } from './client-connection.ts';
 import { PendingRequest } from './pending-requests.ts';
 import { checkDeletableTree, checkPath, checkPrefix } from './validation.ts';
@@ -18,7 +19,7 @@ type RelayRequest = Extract<NativeRequest, { readonly kind: 'relay' }>;
 export type RelayDeps = {
   /** See `Authenticator.checkRelayedCommand`. */
   readonly checkRelayedCommand: (author: Author | null, command: Command) => ClusterError | null;
-  readonly sink: { readonly sendReply: (reply: NativeReply, pinBytes: number) => void };
+  readonly sink: { readonly sendReply: (reply: NativeReply) => void };
 };
 
 /**
@@ -39,12 +40,16 @@ export function proposeRelayedWrite(
   const reason =
     validateRelayedCommand(command, request.command.length) ?? checkRelayedCommand(by, command);
   if (reason !== null) return responder.onError(request, reason);
-  const pending = new PendingRequest<NativeRequest>(responder, request, 'unknown');
+  const bytes =
+    responder.estimateRequest(request) + estimateValuesRead(listOperations(command), node);
+  const pending = new PendingRequest<NativeRequest>(responder, request, 'unknown', bytes);
   const waiter: ProposalWaiter = {
     onApplied: (answer) =>
       pending.finish(() => {
         const reply = encodeReply(answer);
-        sink.sendReply({ kind: 'relayed', tag: request.tag, reply }, reply.length);
+        responder.responseGate.sendWhenReady(reply.length, () =>
+          sink.sendReply({ kind: 'relayed', tag: request.tag, reply }),
+        );
       }),
     onFailed: (error) => pending.onFailed(error),
   };
@@ -64,7 +69,7 @@ export function serveReadBarrier(
 ): void {
   const pending = new PendingRequest<NativeRequest>(responder, request, 'none');
   const respond = (): void =>
-    sink.sendReply({ kind: 'index', tag: request.tag, index: node.view().appliedIndex }, 0);
+    sink.sendReply({ kind: 'index', tag: request.tag, index: node.view().appliedIndex });
   try {
     node.read({
       onReady: () => pending.finish(respond),

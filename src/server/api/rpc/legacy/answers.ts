@@ -7,6 +7,7 @@ import {
   doozerFlags,
   emptyDoozerResponse,
 } from '../../../../protocol/legacy/index.ts';
+import { estimates } from '../memory/estimates.ts';
 import { type LegacyRefusal, toLegacyError } from './errors.ts';
 
 /*
@@ -94,6 +95,10 @@ export const errorCodeResponse = (tag: Tag, name: Exclude<DoozerError, 'OTHER'>)
 
 export const errorResponse = (tag: Tag, error: ClusterError): DoozerResponse =>
   refusalResponse(tag, toLegacyError(error));
+
+/** Returns the memory of a response until it is encoded. */
+export const estimateResponse = ({ errDetail, path, value }: DoozerResponse): number =>
+  estimates.responseItem + (path?.length ?? 0) + (value?.length ?? 0) + (errDetail?.length ?? 0);
 
 function getEventFlags(event: Event): number {
   switch (event.kind) {

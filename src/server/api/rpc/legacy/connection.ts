@@ -2,30 +2,24 @@ import { type InternalErrors, limits } from '../../../../base/index.ts';
 import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
 import {
   DoozerFramer,
+  type DoozerRequest,
   type DoozerResponse,
   decodeDoozerRequest,
   encodeDoozerResponses,
 } from '../../../../protocol/legacy/index.ts';
-import { PartialFrame, type PartialFrameBudget } from '../common/partial-frames.ts';
-import { RequestQueue } from '../common/request-queue.ts';
-import { ResponseQueue, type UnsentBudget } from '../common/response-queue.ts';
 import type { Connection, ConnectionUsage, Wire } from '../connections.ts';
+import { FlowControl } from '../flow/flow-control.ts';
 import { closeCodes } from '../native/connection.ts';
 import type { Server } from '../server.ts';
+import { estimateResponse } from './answers.ts';
 import type { LegacySession } from './session.ts';
 
 export type LegacyConnectionDeps = {
-  readonly server: Pick<Server, 'openLegacySession' | 'errors'>;
+  readonly server: Pick<Server, 'openLegacySession' | 'errors' | 'memory'>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Overrides the default limit in tests. */
-  readonly unsentBytesMax?: number | undefined;
-  /**
-   * The budget for unsent response bytes. Like the budget for partial frames, it is shared by all
-   * connections.
-   */
-  readonly unsentBudget: UnsentBudget;
-  readonly partialFrameBudget: PartialFrameBudget;
+  readonly partialMessageTimeoutMs?: number | undefined;
 };
 
 /** Handles framing and flow control for a legacy client's connection. */
@@ -35,57 +29,53 @@ export class LegacyConnection implements Connection {
   readonly #errors: InternalErrors;
   readonly #framer = new DoozerFramer();
   readonly #session: LegacySession;
-  readonly #responses: ResponseQueue<DoozerResponse>;
-  readonly #requests: RequestQueue<Uint8Array>;
-  readonly #partialFrame: PartialFrame;
+  readonly #flow: FlowControl<DoozerRequest, DoozerResponse>;
   #isHalfClosed = false;
 
   constructor(deps: LegacyConnectionDeps, wire: Wire) {
     this.#wire = wire;
     this.#logger = deps.logger;
     this.#errors = deps.server.errors;
+    this.#flow = new FlowControl<DoozerRequest, DoozerResponse>({
+      account: deps.server.memory,
+      clock: deps.clock,
+      wire,
+      requests: {
+        decode: (chunk) => this.#decode(chunk),
+        getAdmissionBytes: (request) => this.#session.estimateRequest(request),
+        handle: (request) => this.#handle(request),
+        canHandleRequest: () => !this.#session.client.isAtCapacity,
+        onError: (error) => this.#onException(error),
+      },
+      responses: {
+        write: (responses, first) => writeFrames(wire, responses, first),
+        onDrained: () => this.#session.responseGate.onDrained(),
+        onException: (error) => this.#onException(error),
+      },
+      messageTimeoutMs: deps.partialMessageTimeoutMs,
+      onStalled: (reason) => this.#drop(reason),
+    });
     this.#session = deps.server.openLegacySession(
       {
-        sendResponse: (response, pinBytes) => {
-          this.#responses.enqueue(response, pinBytes);
+        sendResponse: (response) => {
+          this.#flow.responses.enqueue(response, estimateResponse(response));
           if (this.#isHalfClosed) this.#endSoonIfAllAnswered();
         },
+        hasCapacity: () => this.#flow.responses.hasCapacity,
         dropConnection: (reason) => this.#drop(reason),
         onWaitStarted: () => {
           if (this.#isHalfClosed) this.#endSoonIfAllAnswered();
         },
       },
-      () => this.#requests.wake(),
+      () => this.#flow.requests.wake(),
       wire.address,
+      this.#flow.memory,
     );
-    this.#responses = new ResponseQueue<DoozerResponse>({
-      wire,
-      write: (responses, first, bytesMax) => writeFrames(wire, responses, first, bytesMax),
-      unsentBytesMax: deps.unsentBytesMax ?? limits.unsentBytesMax,
-      sharedBudget: deps.unsentBudget,
-      onDrained: () => this.#requests.wake(),
-      onOverrun: () => this.#drop('the client is not reading its responses'),
-      onException: (error) => this.#onException(error),
-    });
-    this.#requests = new RequestQueue<Uint8Array>({
-      clock: deps.clock,
-      handle: (frame) => this.#handle(frame),
-      canHandleRequest: () => !this.#session.client.isAtCapacity && this.#responses.hasCapacity,
-      pauseReading: () => wire.pause(),
-      resumeReading: () => {
-        this.#partialFrame.restartTimeout();
-        wire.resume();
-      },
-    });
-    this.#partialFrame = new PartialFrame(deps.partialFrameBudget, {
-      isPaused: wire.isPaused,
-      dropConnection: (reason) => this.#drop(reason),
-    });
   }
 
   get usage(): ConnectionUsage {
     const { client } = this.#session;
-    const { unsentBytes } = this.#responses;
+    const { unsentBytes } = this.#flow.responses;
     return {
       protocol: 'doozer',
       client,
@@ -96,15 +86,7 @@ export class LegacyConnection implements Connection {
   }
 
   onData(chunk: Uint8Array): void {
-    if (this.#requests.isClosed) return;
-    try {
-      const frames = this.#framer.push(chunk);
-      this.#partialFrame.setBufferedBytes(this.#framer.allocatedBytes, frames.length > 0);
-      this.#requests.enqueue(frames);
-      if (this.#framer.error !== null) this.#drop(this.#framer.error);
-    } catch (error) {
-      this.#onException(error);
-    }
+    this.#flow.requests.push(chunk);
   }
 
   /**
@@ -120,49 +102,57 @@ export class LegacyConnection implements Connection {
   #endSoonIfAllAnswered(): void {
     void Promise.resolve().then(() => {
       const isAnswered =
-        this.#session.client.pendingRequestCount === 0 && this.#responses.queuedCount === 0;
-      const isDone = isAnswered && this.#requests.isEmpty;
-      if (isDone && !this.#requests.isClosed) this.end();
+        this.#session.client.pendingRequestCount === 0 && this.#flow.responses.isFlushed;
+      const isDone = isAnswered && this.#flow.requests.isEmpty;
+      if (isDone && !this.#flow.requests.isClosed) this.end();
     });
   }
 
   get isIdle(): boolean {
-    return this.#session.client.pendingRequestCount === 0 && this.#responses.isEmpty;
+    return this.#session.client.pendingRequestCount === 0 && this.#flow.responses.unsentBytes === 0;
   }
 
   stopReadingRequests(): void {
-    this.#requests.close();
-    this.#wire.pause();
+    this.#flow.stopReading();
   }
 
   /** Ends all waits and closes after flushing buffered output. */
   end(): void {
-    this.onClosed();
-    // Read and discard further input; otherwise the client's close would go unnoticed.
-    this.#wire.resume();
+    this.#flow.end();
+    this.#session.close();
     this.#wire.close(closeCodes.goingAway, 'the node is shutting down');
   }
 
   onDrained(): void {
-    this.#responses.onDrained();
+    this.#flow.responses.onDrained();
     if (this.#isHalfClosed) this.#endSoonIfAllAnswered();
   }
 
   onClosed(): void {
-    this.#partialFrame.close();
-    this.#requests.close();
-    this.#responses.close();
+    this.#flow.close();
     this.#session.close();
   }
 
-  #handle(frame: Uint8Array): void {
-    try {
+  #decode(chunk: Uint8Array): () => DoozerRequest | null {
+    const framer = this.#framer;
+    const nextFrame = framer.pushLazily(chunk);
+    let hasCompletedFrame = false;
+    return () => {
+      const frame = nextFrame();
+      if (frame === null) {
+        if (framer.error !== null) this.#drop(framer.error);
+        else this.#flow.setPartialBytes(framer.allocatedBytes, hasCompletedFrame);
+        return null;
+      }
+      hasCompletedFrame = true;
       const request = decodeDoozerRequest(frame);
       if (request === null) this.#drop('cannot decode a request');
-      else this.#session.handle(request);
-    } catch (error) {
-      this.#onException(error);
-    }
+      return request;
+    };
+  }
+
+  #handle(request: DoozerRequest): void {
+    this.#session.handle(request);
     // The last request may be a WAIT, which produces no response yet.
     if (this.#isHalfClosed) this.#endSoonIfAllAnswered();
   }
@@ -179,9 +169,7 @@ export class LegacyConnection implements Connection {
   /** Closes without a response, as the original doozerd does. Unsent responses are lost. */
   #drop(reason: string): void {
     this.#logger.debug({ reason }, 'doozer connection closed');
-    this.#partialFrame.close();
-    this.#requests.close();
-    this.#responses.close();
+    this.#flow.end();
     this.#wire.destroy();
   }
 }
@@ -191,13 +179,8 @@ export class LegacyConnection implements Connection {
  * `recv` each, so a frame must not be split, and one system call per frame would cost more than
  * encoding it.
  */
-function writeFrames(
-  wire: Wire,
-  responses: readonly DoozerResponse[],
-  first: number,
-  bytesMax: number,
-): number {
-  const { bytes, count } = encodeDoozerResponses(responses, first, bytesMax);
+function writeFrames(wire: Wire, responses: readonly DoozerResponse[], first: number): number {
+  const { bytes, count } = encodeDoozerResponses(responses, first, limits.batchBytesMax);
   wire.send(bytes);
   return count;
 }

@@ -3,7 +3,6 @@ import { compileGlob, parsePath } from '../../../../core/paths/index.ts';
 import {
   fileAt,
   listMatches,
-  type Scan,
   scanChild,
   scanIsDirectory,
   scanItem,
@@ -15,7 +14,12 @@ import {
   doozerVerbs,
 } from '../../../../protocol/legacy/index.ts';
 import { clampRevision } from '../common/pending-requests.ts';
-import type { ListingPage, ReadContext } from '../common/read-queue.ts';
+import {
+  type ListingPage,
+  type ReadContext,
+  type ReadScan,
+  UnloadedOutcome,
+} from '../common/read-queue.ts';
 import {
   errorCodeResponse,
   errorResponse,
@@ -28,7 +32,10 @@ import {
 const getdirErrors = { noEntry: 'NOENT', notDirectory: 'NOTDIR', range: 'RANGE' } as const;
 
 /** Computes the response to GET, STAT, GETDIR or WALK. An invalid path is treated as missing, as in doozerd. */
-export function* scanLegacyRead(request: DoozerRequest, read: ReadContext): Scan<DoozerResponse> {
+export function* scanLegacyRead(
+  request: DoozerRequest,
+  read: ReadContext,
+): ReadScan<DoozerResponse> {
   const { cursors, scope, view } = read;
   const { tag } = request;
   const path = parsePath(request.path ?? '');
@@ -36,7 +43,8 @@ export function* scanLegacyRead(request: DoozerRequest, read: ReadContext): Scan
   switch (request.verb) {
     case doozerVerbs.GET: {
       const file = path === null ? null : fileAt(view, path);
-      if (path === null || file !== null) return fileResponse(tag, file);
+      if (file !== null) return new UnloadedOutcome([file], () => fileResponse(tag, file));
+      if (path === null) return fileResponse(tag, null);
       if (yield* scanIsDirectory(view, path)) return errorCodeResponse(tag, 'ISDIR');
       const denial = scope?.checkRead(path) ?? null;
       return denial === null ? fileResponse(tag, null) : errorResponse(tag, denial);
@@ -59,9 +67,9 @@ export function* scanLegacyRead(request: DoozerRequest, read: ReadContext): Scan
         'the glob of a WALK must have been validated',
       );
       const found = yield* scanItem(listMatches(view, glob), offset, cursors);
-      return found === null
-        ? errorCodeResponse(tag, 'RANGE')
-        : matchResponse(tag, found.path, found.file);
+      if (found === null) return errorCodeResponse(tag, 'RANGE');
+      const build = (): DoozerResponse => matchResponse(tag, found.path, found.file);
+      return new UnloadedOutcome([found.file], build, found.path.length);
     }
   }
 }

@@ -20,14 +20,18 @@ import type { Cancel, ViewWaiter } from '../../../node/index.ts';
 import type { Authenticator } from '../auth/authenticator.ts';
 import { permissionDenied } from '../auth/scope.ts';
 import type { ClientConnection, Responder } from '../common/client-connection.ts';
-import { awaitEvent, propose, readAt, readsLatestState } from '../common/pending-requests.ts';
+import { awaitEvent } from '../common/event-wait.ts';
+import { propose, readAt, readsLatestState } from '../common/pending-requests.ts';
 import { ReadQueue } from '../common/read-queue.ts';
 import type { RequestCounts } from '../common/request-counts.ts';
 import { checkBody, checkGlob, checkPath } from '../common/validation.ts';
+import { ResponseGate } from '../flow/response-gate.ts';
+import { estimateGlob, estimates } from '../memory/estimates.ts';
 import { divergedError } from '../native/answers.ts';
 import {
   errorCodeResponse,
   errorResponse,
+  estimateResponse,
   eventResponse,
   fileResponse,
   okResponse,
@@ -40,8 +44,9 @@ import { getLegacyPage, scanLegacyRead } from './reads.ts';
 
 /** Receives a session's responses. Its callbacks must not re-enter the session. */
 export type LegacySink = {
-  /** `pinBytes` is the memory that only this response retains; see `ResponseQueue`. */
-  readonly sendResponse: (response: DoozerResponse, pinBytes: number) => void;
+  readonly sendResponse: (response: DoozerResponse) => void;
+  /** See `ResponseGate.hasCapacity`. */
+  readonly hasCapacity: () => boolean;
   /**
    * Closes the connection so that the client tries another node. Pending requests get no response.
    */
@@ -71,6 +76,7 @@ export type LegacySessionDeps = {
  */
 export class LegacySession implements Responder<DoozerRequest> {
   readonly client: ClientConnection;
+  readonly responseGate: ResponseGate;
   readonly #authenticator: Authenticator;
   readonly #clock: Clock;
   readonly #address: string;
@@ -84,6 +90,7 @@ export class LegacySession implements Responder<DoozerRequest> {
 
   constructor(deps: LegacySessionDeps) {
     this.client = deps.client;
+    this.responseGate = new ResponseGate(deps.client, deps.sink.hasCapacity);
     this.#authenticator = deps.authenticator;
     this.#clock = deps.clock;
     this.#address = deps.address;
@@ -100,8 +107,10 @@ export class LegacySession implements Responder<DoozerRequest> {
             ? (this.client.getRefusal('read') ?? this.#checkReadable(request))
             : divergedError(),
         scan: scanLegacyRead,
+        estimateScan: () => estimates.scan,
+        estimateOutcome: estimateResponse,
         getListingPage: getLegacyPage,
-        respond: (_, response) => this.#sink.sendResponse(response, 0),
+        respond: (_, response) => this.#sink.sendResponse(response),
       },
     });
     this.#sink = deps.sink;
@@ -109,6 +118,11 @@ export class LegacySession implements Responder<DoozerRequest> {
     this.#sequencer = new ReplySequencer((response) => this.#endRequestAndSend(response));
     this.#unsubscribeDiverged = this.client.node.onDiverged(() => this.#dropBecauseDiverged());
     this.client.onRevoked = (error) => this.#sink.dropConnection(error.message);
+  }
+
+  estimateRequest({ path, value, verb }: DoozerRequest): number {
+    const pathBytes = verb === doozerVerbs.WAIT ? estimateGlob(path ?? '') : (path?.length ?? 0);
+    return estimates.request + pathBytes + (value?.length ?? 0);
   }
 
   handle(request: DoozerRequest): void {
@@ -303,7 +317,7 @@ export class LegacySession implements Responder<DoozerRequest> {
   // Responses
 
   onWrite(request: DoozerRequest, reply: Reply): void {
-    this.#sink.sendResponse(toWriteResponse(request, reply), 0);
+    this.#sink.sendResponse(toWriteResponse(request, reply));
   }
 
   onRead(request: DoozerRequest, view: View): void {
@@ -316,13 +330,14 @@ export class LegacySession implements Responder<DoozerRequest> {
     ) {
       const path = parsePath(request.path ?? '');
       const file = path === null ? undefined : view.files.get(path);
-      if (file !== undefined) return this.#sink.sendResponse(fileResponse(tag, file), 0);
+      if (file !== undefined && this.responseGate.canSendFile(file))
+        return this.#sink.sendResponse(fileResponse(tag, file));
     }
     this.#readQueue.add(request, rev);
   }
 
   onEvent(request: DoozerRequest, event: Event): void {
-    this.#sink.sendResponse(eventResponse(request.tag, event), event.body.length);
+    this.#sink.sendResponse(eventResponse(request.tag, event));
   }
 
   onWaitStarted(): void {
@@ -330,7 +345,7 @@ export class LegacySession implements Responder<DoozerRequest> {
   }
 
   onError(request: DoozerRequest, error: ClusterError): void {
-    this.#sink.sendResponse(errorResponse(request.tag, error), 0);
+    this.#sink.sendResponse(errorResponse(request.tag, error));
   }
 
   onException(request: DoozerRequest, error: unknown, effect: Effect): void {
@@ -348,7 +363,7 @@ export class LegacySession implements Responder<DoozerRequest> {
    */
   #respondInOrder(response: DoozerResponse): void {
     if (this.#sequencer.isEmpty) {
-      this.#sink.sendResponse(response, 0);
+      this.#sink.sendResponse(response);
       return;
     }
     // A queued response counts as in flight, which bounds the queue.
@@ -358,7 +373,7 @@ export class LegacySession implements Responder<DoozerRequest> {
 
   #endRequestAndSend(response: DoozerResponse): void {
     this.client.endRequest();
-    if (!this.client.isClosed) this.#sink.sendResponse(response, 0);
+    if (!this.client.isClosed) this.#sink.sendResponse(response);
   }
 }
 

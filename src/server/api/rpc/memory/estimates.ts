@@ -1,3 +1,6 @@
+import { limits } from '../../../../base/index.ts';
+import { bodyLength, type Event, eventBodyBytes, type File } from '../../../../core/tree/index.ts';
+
 /**
  * The bytes that a node holds for each of these things, apart from their paths and values.
  * test/server/api/rpc/estimates.test.ts compares them with the heap.
@@ -9,6 +12,10 @@ export const estimates = {
   request: 2048,
   /** A wait or a watch. */
   wait: 2560,
+  /** A scan between two time slices, without its results. */
+  scan: 4096,
+  /** One character of a compiled glob. */
+  globCharacter: 16,
   /** A response, or one of its files or events, before it is encoded. */
   responseItem: 320,
   /** One write in a socket's send buffer. */
@@ -16,3 +23,15 @@ export const estimates = {
   /** An HTTP request that waits behind another on its connection. */
   pipelinedRequest: 4096,
 } as const;
+
+/** Returns the memory of a glob. One that is too long is rejected before it is compiled. */
+export const estimateGlob = ({ length }: string): number =>
+  Math.min(length, limits.pathBytesMax) * estimates.globCharacter;
+
+/** Returns the memory of an event in a response. `files` is the result of `eventFiles`. */
+export function estimateEvent(event: Event, files: readonly File[]): number {
+  let bytes = estimates.responseItem + event.path.length;
+  if (files.length === 0 && event.kind === 'set') return bytes + eventBodyBytes(event);
+  for (const file of files) bytes += bodyLength(file);
+  return bytes;
+}

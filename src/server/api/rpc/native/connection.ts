@@ -7,7 +7,6 @@ import {
 import type { Clock, Logger, Timer } from '../../../../io/interfaces/index.ts';
 import {
   decodeClientHello,
-  decodeRequests,
   decodeRequestsLazily,
   encodeReplies,
   encodeServerHello,
@@ -17,20 +16,18 @@ import {
   type ServerHello,
   sizeHint,
 } from '../../../../protocol/native/index.ts';
-import { RequestQueue } from '../common/request-queue.ts';
-import { ResponseQueue, type UnsentBudget } from '../common/response-queue.ts';
 import type { Connection, ConnectionUsage, Wire } from '../connections.ts';
+import { FlowControl } from '../flow/flow-control.ts';
 import type { Server } from '../server.ts';
 import type { NativeSession } from './session.ts';
+import { estimateReply } from './sizes.ts';
 
 export type NativeConnectionDeps = {
-  readonly server: Pick<Server, 'openNativeSession' | 'errors'>;
+  readonly server: Pick<Server, 'openNativeSession' | 'errors' | 'memory'>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Overrides the default limit in tests. */
-  readonly unsentBytesMax?: number | undefined;
-  /** The budget for unsent response bytes, shared with all other connections. */
-  readonly unsentBudget: UnsentBudget;
+  readonly partialMessageTimeoutMs?: number | undefined;
 };
 
 /** WebSocket close codes from RFC 6455. */
@@ -42,9 +39,6 @@ export const closeCodes = {
   internalError: 1011,
 } as const;
 
-/** A request, or a function that decodes it: a large message is decoded as its requests are handled. */
-type ReceivedRequest = NativeRequest | (() => NativeRequest);
-
 /**
  * Handles the handshake, encoding and flow control for a native client's connection. One transport
  * message is one protocol message.
@@ -54,8 +48,7 @@ export class NativeConnection implements Connection {
   readonly #wire: Wire;
   /** First the timeout for the client's hello, then the timer that delays a rejection. */
   #handshakeTimer: Timer;
-  readonly #responses: ResponseQueue<NativeReply>;
-  readonly #requests: RequestQueue<ReceivedRequest>;
+  readonly #flow: FlowControl<NativeRequest, NativeReply>;
   /** `null` until the handshake has succeeded. */
   #session: NativeSession | null = null;
   /** The protocol version negotiated in the handshake. */
@@ -66,32 +59,34 @@ export class NativeConnection implements Connection {
     this.#deps = deps;
     this.#wire = wire;
     this.#handshakeTimer = deps.clock.after(limits.requestTimeoutMs, () => wire.destroy());
-    this.#responses = new ResponseQueue<NativeReply>({
-      wire,
-      write: (replies, first, availableBytes) =>
-        writeMessage(wire, this.#encode, replies, first, availableBytes),
-      unsentBytesMax: deps.unsentBytesMax ?? limits.unsentBytesMax,
-      sharedBudget: deps.unsentBudget,
-      onDrained: () => {
-        this.#requests.wake();
-        this.#session?.onDrained();
-      },
-      onOverrun: () => this.drop(closeCodes.refused, 'the client is not reading its responses'),
-      onException: (error) => this.#onException(error),
-    });
-    this.#requests = new RequestQueue<ReceivedRequest>({
+    this.#flow = new FlowControl<NativeRequest, NativeReply>({
+      account: deps.server.memory,
       clock: deps.clock,
-      handle: (request) => this.#handle(request),
-      canHandleRequest: () =>
-        this.#session?.client.isAtCapacity !== true && this.#responses.hasCapacity,
-      pauseReading: () => wire.pause(),
-      resumeReading: () => wire.resume(),
+      wire,
+      requests: {
+        decode: decodeRequestsLazily,
+        getAdmissionBytes: (request) => this.#session?.getAdmissionBytes(request) ?? 0,
+        handle: (request) => this.#session?.handle(request),
+        canHandleRequest: () => this.#session?.client.isAtCapacity !== true,
+        onError: (error) => this.#onError(error),
+      },
+      responses: {
+        write: (replies, first) => writeMessage(wire, this.#encode, replies, first),
+        onDrained: () => this.#session?.onDrained(),
+        onException: (error) => this.#onException(error),
+      },
+      messageTimeoutMs: deps.partialMessageTimeoutMs,
+      onStalled: (reason) => {
+        this.drop(closeCodes.refused, reason);
+        // A stalled client would not complete the closing handshake.
+        wire.destroy();
+      },
     });
   }
 
   get usage(): ConnectionUsage {
     const client = this.#session?.client ?? null;
-    const { unsentBytes } = this.#responses;
+    const { unsentBytes } = this.#flow.responses;
     const requestCount = client?.requestCount ?? 0;
     return {
       protocol: 'native',
@@ -103,12 +98,14 @@ export class NativeConnection implements Connection {
   }
 
   get isIdle(): boolean {
-    return (this.#session?.client.pendingRequestCount ?? 0) === 0 && this.#responses.isEmpty;
+    return (
+      (this.#session?.client.pendingRequestCount ?? 0) === 0 &&
+      this.#flow.responses.unsentBytes === 0
+    );
   }
 
   stopReadingRequests(): void {
-    this.#requests.close();
-    this.#wire.pause();
+    this.#flow.stopReading();
   }
 
   /** Ends all waits and closes after flushing buffered output. */
@@ -117,40 +114,37 @@ export class NativeConnection implements Connection {
     // node.
     if (this.#session !== null && this.isIdle)
       this.#wire.send(encodeReplies([shutdownReply], this.#protocolVersion));
-    this.onClosed();
-    // A paused transport would never read the client's half of the closing handshake.
-    this.#wire.resume();
+    this.#handshakeTimer.cancel();
+    this.#flow.end();
+    this.#session?.close();
     this.#wire.close(closeCodes.goingAway, 'the node is shutting down');
   }
 
   onDrained(): void {
-    this.#responses.onDrained();
+    this.#flow.responses.onDrained();
   }
 
   onClosed(): void {
     this.#handshakeTimer.cancel();
-    this.#requests.close();
-    this.#responses.close();
+    this.#flow.close();
     this.#session?.close();
   }
 
   onData(bytes: Uint8Array): void {
     try {
-      if (this.#requests.isClosed) return;
+      if (this.#flow.requests.isClosed) return;
       if (this.#session === null) this.#handleHello(bytes);
-      else if (bytes.length <= limits.batchBytesMax) this.#requests.enqueue(decodeRequests(bytes));
-      else this.#requests.enqueue(decodeRequestsLazily(bytes));
+      else this.#flow.requests.push(bytes);
     } catch (error) {
       this.#onError(error);
     }
   }
 
-  #handle(request: ReceivedRequest): void {
-    try {
-      this.#session?.handle(typeof request === 'function' ? request() : request);
-    } catch (error) {
-      this.#onError(error);
-    }
+  /** Call after each chunk with the size of the incomplete message, or 0 if there is none. */
+  onPartialMessage(bytes: number): void {
+    // The input of a closing connection is no longer counted, so it must stay small.
+    if (this.#flow.requests.isClosed && bytes > limits.smallMessageBytes) this.#wire.pause();
+    this.#flow.setPartialBytes(bytes, bytes === 0);
   }
 
   #onError(error: unknown): void {
@@ -196,11 +190,12 @@ export class NativeConnection implements Connection {
     const opened = this.#deps.server.openNativeSession(
       hello,
       {
-        sendReply: (reply, pinBytes) => this.#responses.enqueue(reply, pinBytes),
-        hasCapacity: () => this.#responses.hasCapacity,
+        sendReply: (reply) => this.#flow.responses.enqueue(reply, estimateReply(reply)),
+        hasCapacity: () => this.#flow.responses.hasCapacity,
       },
-      () => this.#requests.wake(),
+      () => this.#flow.requests.wake(),
       this.#wire.address,
+      this.#flow.memory,
     );
     this.#handshakeTimer.cancel();
     if (opened.session === null) {
@@ -214,7 +209,7 @@ export class NativeConnection implements Connection {
 
   /** Stops reading and sends the rejection after `afterMs`, unless the client disconnects first. */
   #rejectHello(hello: Extract<ServerHello, { kind: 'refused' }>, afterMs: number): void {
-    this.#requests.close();
+    this.#flow.requests.close();
     const answer = () => {
       this.#wire.send(encodeServerHello(hello));
       this.drop(closeCodes.refused, hello.detail);
@@ -227,10 +222,7 @@ export class NativeConnection implements Connection {
   drop(code: number, reason: string): void {
     this.#deps.logger.debug({ reason }, 'native connection closed');
     this.#handshakeTimer.cancel();
-    this.#requests.close();
-    this.#responses.close();
-    // A paused transport would never read the client's half of the closing handshake.
-    this.#wire.resume();
+    this.#flow.end();
     this.#wire.close(code, reason);
   }
 }
@@ -262,11 +254,9 @@ function writeMessage(
   encode: (replies: readonly NativeReply[]) => Uint8Array,
   replies: readonly NativeReply[],
   first: number,
-  availableBytes: number,
 ): number {
-  const bytesMax = Math.min(availableBytes, limits.batchBytesMax);
   let end = first;
-  for (let bytes = 0; end < replies.length && bytes < bytesMax; end++) {
+  for (let bytes = 0; end < replies.length && bytes < limits.batchBytesMax; end++) {
     if (end - first === limits.batchRepliesMax) break;
     bytes += sizeHint(replies[end] as NativeReply);
   }

@@ -4,6 +4,7 @@ import type { NativeReply, NativeRequest } from '../../../../protocol/native/ind
 import type { Cancel, FeedChunk, Lane, NodeHandle, Slice, Task } from '../../../node/index.ts';
 import type { AbandonableWait } from '../common/client-connection.ts';
 import { supportsBehaviourVersion } from '../common/releases.ts';
+import { type ResponseGate, ResponseSlot } from '../flow/response-gate.ts';
 
 export type LogReaderDeps = {
   readonly node: NodeHandle;
@@ -12,57 +13,47 @@ export type LogReaderDeps = {
   readonly clock: Clock;
   readonly lane: Lane;
   readonly request: Extract<NativeRequest, { readonly kind: 'entries' }>;
-  /** `pinBytes` is the memory that only this reply retains. */
-  readonly sendReply: (reply: NativeReply, pinBytes: number) => void;
+  readonly sendReply: (reply: NativeReply) => void;
   readonly sendError: (error: ClusterError) => void;
   /** Fails the request after an unexpected exception. */
   readonly onException: (error: unknown) => void;
-  /** Returns false while the connection's send buffer is full. */
-  readonly hasCapacity: () => boolean;
+  readonly responseGate: ResponseGate;
   /** Called exactly once when the request ends, before any response is sent. */
   readonly onEnded: () => void;
 };
 
 /**
  * A long poll for the log entries after a given position. It responds once: with entries as soon as
- * some exist and the send buffer has space, or with none on timeout. Entries are read only when
- * they can be sent.
+ * some exist and there is memory for them, or with none on timeout.
  */
 export class LogReader implements AbandonableWait, Task {
   readonly #deps: LogReaderDeps;
   #timer: Timer | null = null;
-  /**
-   * What the reader is waiting for: buffer space or new entries. `null` if it waits for neither.
-   */
-  #waitsFor: 'capacity' | 'entries' | null = null;
+  readonly #slot: ResponseSlot;
+  #waitsForEntries = false;
   #cancelEntryWait: Cancel | null = null;
   #isTimedOut = false;
   #isDone = false;
 
   constructor(deps: LogReaderDeps) {
     this.#deps = deps;
+    this.#slot = new ResponseSlot(deps.responseGate, () => deps.lane.start(this));
   }
 
   start(): void {
     const { clock, request, lane } = this.#deps;
     this.#timer = clock.after(Math.min(request.waitMs, limits.feedWaitMsMax), () => {
       this.#isTimedOut = true;
-      if (this.#waitsFor === 'entries') this.#runGuarded(() => this.#respond(emptyChunk));
+      if (this.#waitsForEntries) this.#runGuarded(() => this.#respond(emptyChunk));
     });
     lane.start(this);
-  }
-
-  /** Called when the send buffer may have space again. */
-  resume(): void {
-    if (this.#waitsFor !== 'capacity') return;
-    this.#waitsFor = null;
-    this.#deps.lane.start(this);
   }
 
   abandon(): void {
     if (this.#isDone) return;
     this.#isDone = true;
     this.#timer?.cancel();
+    this.#slot.release();
     this.#deps.lane.cancel(this);
     this.#cancelEntryWait?.();
     this.#deps.onEnded();
@@ -84,19 +75,18 @@ export class LogReader implements AbandonableWait, Task {
   }
 
   #read(): void {
-    const { node, request, hasCapacity, lane } = this.#deps;
-    if (!hasCapacity()) {
-      this.#waitsFor = 'capacity';
-      return;
-    }
-    const { after, epochId, bytesMax } = request;
+    const { node, request, lane } = this.#deps;
+    if (!this.#slot.reserve(0)) return;
+    const { after, epochId } = request;
+    const bytesMax = Math.min(request.bytesMax, this.#slot.reservedBytes || Infinity);
     const chunk = node.feed.readAfter({ ...after, epochId }, bytesMax, () => !this.#isDone);
     if (chunk instanceof Promise)
       return void this.#respondLater(chunk).catch(this.#deps.onException);
     if (chunk !== null || this.#isTimedOut) return this.#respond(chunk ?? emptyChunk);
-    this.#waitsFor = 'entries';
+    this.#slot.release();
+    this.#waitsForEntries = true;
     this.#cancelEntryWait = node.feed.waitForEntryAfter(after.index, () => {
-      this.#waitsFor = null;
+      this.#waitsForEntries = false;
       lane.start(this);
     });
   }
@@ -114,6 +104,9 @@ export class LogReader implements AbandonableWait, Task {
 
   #respond({ outcome, entries, clock }: FeedChunk): void {
     if (this.#isDone) return;
+    const bytes = entries.reduce((sum, entry) => sum + entry.length, 0);
+    // A second read may slightly exceed the size of the first. It must not wait again.
+    if (bytes > 0 && this.#slot.reservedBytes === 0 && !this.#slot.reserve(bytes)) return;
     const { node, request, sendReply, sendError, protocolVersion } = this.#deps;
     this.abandon();
     // Check the reader's version only now, because `finish-upgrade` may have raised the behaviour
@@ -131,8 +124,7 @@ export class LogReader implements AbandonableWait, Task {
     const via = replica === null ? [] : [id, ...replica.relayChain];
     const cluster = { clusterName, lineage, leads: node.isLeader(), leader: raft.leader, via };
     const state = { committed, digests: agreedDigests, clock, ageMs: age, ...cluster };
-    const bytes = entries.reduce((sum, entry) => sum + entry.length, 0);
-    sendReply({ kind: 'entries', tag: request.tag, outcome, entries, ...state }, bytes);
+    sendReply({ kind: 'entries', tag: request.tag, outcome, entries, ...state });
   }
 }
 

@@ -39,10 +39,11 @@ import { resumablePagesVersion } from '../../../../protocol/native/index.ts';
 import type { Scope } from '../auth/scope.ts';
 import type { Responder, ServerLimits } from '../common/client-connection.ts';
 import { readsLatestState } from '../common/pending-requests.ts';
-import type { ListingPage, ReadContext } from '../common/read-queue.ts';
-import { ReadQueue } from '../common/read-queue.ts';
+import type { ListingPage, ReadContext, ReadScan } from '../common/read-queue.ts';
+import { ReadQueue, UnloadedOutcome } from '../common/read-queue.ts';
 import { divergedError, writtenBy } from './answers.ts';
 import { scanLeasePage, scanUsagePage } from './inventory.ts';
+import { estimateNativeScan, estimateReply } from './sizes.ts';
 
 type OfKind<Kind extends NativeRequest['kind']> = Extract<NativeRequest, { readonly kind: Kind }>;
 type Outcome = NativeReply | ClusterError;
@@ -84,7 +85,10 @@ export function checkReadable(scope: Scope | null, request: NativeRequest): Clus
 }
 
 /** Computes the response to a read. An invalid path is treated as missing. */
-export function* scanNativeRead(request: NativeRequest, read: NativeReadContext): Scan<Outcome> {
+export function* scanNativeRead(
+  request: NativeRequest,
+  read: NativeReadContext,
+): ReadScan<Outcome> {
   switch (request.kind) {
     case 'get':
       return yield* scanGet(request, read);
@@ -140,14 +144,16 @@ export const valueReply = (
 function* scanGet(
   request: OfKind<'get'>,
   { getViewAgeMs, scope, view }: NativeReadContext,
-): Scan<Outcome> {
+): ReadScan<Outcome> {
   const path = parsePath(request.path);
   const file = path === null ? null : fileAt(view, path);
-  if (path === null || file !== null) return valueReply(request.tag, view, file, getViewAgeMs());
+  const build = (): NativeReply => valueReply(request.tag, view, file, getViewAgeMs());
+  if (file !== null) return new UnloadedOutcome([file], build);
+  if (path === null) return build();
   if (yield* scanIsDirectory(view, path)) {
     return new ClusterError('ERR_IS_DIRECTORY', `Cannot get "${path}": it is a directory`);
   }
-  return scope?.checkRead(path) ?? valueReply(request.tag, view, null, getViewAgeMs());
+  return scope?.checkRead(path) ?? build();
 }
 
 function* statReply(
@@ -211,19 +217,29 @@ function* scanList(request: OfKind<'list'>, read: NativeReadContext): Scan<Outco
   return { kind: 'names', tag, at: view.revision, names: items, more, ageMs: read.getViewAgeMs() };
 }
 
-function* scanWalk(request: OfKind<'walk'>, read: NativeReadContext): Scan<Outcome> {
+function* scanWalk(request: OfKind<'walk'>, read: NativeReadContext): ReadScan<Outcome> {
   const { view } = read;
   const glob = must(compileGlob(request.glob), 'the glob of a walk must have been validated');
   const after = request.after === null ? null : parsePath(request.after);
   if (request.after !== null && after === null) return badAfterError(request);
   const sizeOf = ({ path, file }: FileMatch): number => path.length + bodyLength(file);
   const { items, more } = yield* readPage(listMatches(view, glob), request, after, read, sizeOf);
-  const list = items.map(({ path, file }): NativeFile => {
-    const { body, changed, created, lease } = file;
-    return { path, body, revision: changed, created, lease, by: writtenBy(file) };
-  });
   const { tag } = request;
-  return { kind: 'files', tag, at: view.revision, files: list, more, ageMs: read.getViewAgeMs() };
+  const build = (): NativeReply => {
+    const files = items.map(toNativeFile);
+    return { kind: 'files', tag, at: view.revision, files, more, ageMs: read.getViewAgeMs() };
+  };
+  const pathBytes = items.reduce((sum, { path }) => sum + path.length, 0);
+  return new UnloadedOutcome(
+    items.map(({ file }) => file),
+    build,
+    pathBytes,
+  );
+}
+
+function toNativeFile({ path, file }: FileMatch): NativeFile {
+  const { body, changed, created, lease } = file;
+  return { path, body, revision: changed, created, lease, by: writtenBy(file) };
 }
 
 /** Reads one page. A slow scan ends it early, so that the client's request does not time out. */
@@ -348,6 +364,9 @@ export class NativeReadQueue {
             entriesMax: client.limits.pageEntriesMax,
             ...context,
           }),
+        estimateScan: estimateNativeScan,
+        estimateOutcome: (outcome) =>
+          outcome instanceof ClusterError ? 0 : estimateReply(outcome),
         getListingPage: getNativePage,
         respond: (request, outcome) =>
           outcome instanceof ClusterError ? session.onError(request, outcome) : answer(outcome),
@@ -364,7 +383,7 @@ export class NativeReadQueue {
     if (request.kind === 'get' && readsLatestState(node, request.rev)) {
       const path = parsePath(request.path);
       const file = path === null ? undefined : view.files.get(path);
-      if (file !== undefined) {
+      if (file !== undefined && this.#session.responseGate.canSendFile(file)) {
         const ageMs = request.least === null ? null : node.stateAgeMs();
         return this.#respond(valueReply(tag, view, file, ageMs === null ? null : Math.ceil(ageMs)));
       }

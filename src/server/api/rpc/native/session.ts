@@ -16,10 +16,11 @@ import {
   describeClusterChange,
   performClusterChange,
 } from '../common/cluster-changes.ts';
+import { awaitEvent } from '../common/event-wait.ts';
 import { FeedReaders, type ReplicaByConnection } from '../common/feed-readers.ts';
 import {
-  awaitEvent,
   clampRevision,
+  estimateWait,
   propose,
   readAt,
   readAtLeast,
@@ -28,6 +29,7 @@ import {
 import { proposeRelayedWrite, type RelayDeps, serveReadBarrier } from '../common/relay.ts';
 import type { RequestCounts } from '../common/request-counts.ts';
 import { checkGlob } from '../common/validation.ts';
+import { ResponseGate } from '../flow/response-gate.ts';
 import {
   compactedReply,
   dependsOnTree,
@@ -38,7 +40,7 @@ import {
   toWriteReply,
   unsolicitedTag,
 } from './answers.ts';
-import { keepAlive } from './keep-alive.ts';
+import { KeepAliveHandler } from './keep-alive.ts';
 import {
   getRequiredPermission,
   handleLocalRequest,
@@ -47,14 +49,15 @@ import {
 } from './local-requests.ts';
 import { ProgressNotifier } from './progress-notifier.ts';
 import { checkReadable, NativeReadQueue } from './reads.ts';
+import { estimateNativeRequest, estimateReply } from './sizes.ts';
 import { NativeWatchStream } from './watch-stream.ts';
 import { toCommand, type WriteRequest } from './writes.ts';
 
 /** Receives a session's replies. Its callbacks must not re-enter the session. */
 export type NativeSink = {
-  /** `pinBytes` is the memory that only this reply retains; see `ResponseQueue`. */
-  readonly sendReply: (reply: NativeReply, pinBytes: number) => void;
-  /** Returns false while the send buffer is full. Watches then pause until `onDrained`. */
+  /** The sink must count what it retains in the connection's `responses`. */
+  readonly sendReply: (reply: NativeReply) => void;
+  /** Returns false while the send buffer is full. Reads and watches then pause until `onDrained`. */
   readonly hasCapacity: () => boolean;
 };
 
@@ -75,6 +78,15 @@ type OpenWait = { readonly request: NativeRequest; readonly wait: AbandonableWai
 type OfKind<Kind extends NativeRequest['kind']> = Extract<NativeRequest, { readonly kind: Kind }>;
 type ReadRequest = OfKind<'get' | 'stat' | 'list' | 'walk'>;
 
+/** Requests that complete synchronously, and so hold no memory. */
+const urgentKinds: ReadonlySet<NativeRequest['kind']> = new Set([
+  'ping',
+  'credit',
+  'cancel',
+  'health',
+  'status',
+]);
+
 /** The first version of the protocol whose clients know `ERR_QUOTA_EXCEEDED`. */
 const quotaVersion = 11;
 
@@ -84,6 +96,8 @@ const quotaVersion = 11;
  */
 export class NativeSession implements Responder<NativeRequest> {
   readonly client: ClientConnection;
+  readonly responseGate: ResponseGate;
+  readonly #keepAlives: KeepAliveHandler;
   readonly #protocolVersion: number;
   readonly #readQueue: NativeReadQueue;
   readonly #deps: NativeSessionDeps;
@@ -97,13 +111,16 @@ export class NativeSession implements Responder<NativeRequest> {
 
   constructor(deps: NativeSessionDeps) {
     this.client = deps.client;
+    this.responseGate = new ResponseGate(deps.client, deps.sink.hasCapacity);
+    this.#keepAlives = new KeepAliveHandler(this, deps.sink.sendReply);
     this.#protocolVersion = deps.protocolVersion;
     this.#readQueue = new NativeReadQueue(this, deps, (reply) => this.#respond(reply));
     this.#deps = deps;
     this.#progressNotifier = new ProgressNotifier(deps.clock, deps.client.node, this.#watchByTag);
     this.#feedReaders = new FeedReaders({
       ...deps,
-      ...deps.sink,
+      sendReply: deps.sink.sendReply,
+      responseGate: this.responseGate,
       lane: deps.client.lane,
       registerWait: (request, wait) => this.#registerWait(request, wait),
       unregisterWait: (request) => this.#unregisterWait(request),
@@ -115,6 +132,17 @@ export class NativeSession implements Responder<NativeRequest> {
       this.#runGuarded('members', () => this.#pushMembers()),
     );
     this.client.onRevoked = (reason) => this.#endWaits(reason);
+  }
+
+  estimateRequest(request: NativeRequest): number {
+    return estimateNativeRequest(request, this.client.node);
+  }
+
+  /** Returns the memory to wait for before `handle`. Keep-alives and health checks need none. */
+  getAdmissionBytes(request: NativeRequest): number {
+    const isUrgent =
+      request.kind === 'keepAlive' ? this.#keepAlives.isNextUrgent : urgentKinds.has(request.kind);
+    return isUrgent ? 0 : this.estimateRequest(request);
   }
 
   handle(request: NativeRequest): void {
@@ -164,7 +192,7 @@ export class NativeSession implements Responder<NativeRequest> {
         return this.#write(request);
       case 'keepAlive':
         if (this.#authorize(request, request.renew ? 'write' : 'read'))
-          keepAlive(this, request, this.#deps.sink);
+          this.#keepAlives.handle(request);
         return;
       case 'members':
         if (this.#authorize(request, 'inspect')) readAt(this, request, null);
@@ -220,7 +248,9 @@ export class NativeSession implements Responder<NativeRequest> {
       case 'connections':
       case 'disconnect':
         if (this.#authorize(request, getRequiredPermission(request))) {
-          this.#respond(handleLocalRequest(request, this.client, this.#deps));
+          const reply = handleLocalRequest(request, this.client, this.#deps);
+          if (reply.kind === 'connections') this.#respondWhenReady(reply);
+          else this.#respond(reply);
         }
         return;
       default: {
@@ -244,10 +274,9 @@ export class NativeSession implements Responder<NativeRequest> {
     this.#respond(membersReply(unsolicitedTag, node.status()));
   }
 
-  /** Resumes watches and log readers after the send buffer has drained. */
+  /** Resumes reads, watches and log readers after the send buffer has drained. */
   onDrained(): void {
-    for (const watch of this.#watchByTag.values()) watch.resume();
-    this.#feedReaders.resume();
+    this.responseGate.onDrained();
   }
 
   /** Releases the session, its waits and its watches after the connection has closed. */
@@ -256,6 +285,7 @@ export class NativeSession implements Responder<NativeRequest> {
     this.#unsubscribeMembers();
     this.#progressNotifier.stop();
     this.#feedReaders.unregisterReplica();
+    this.responseGate.close();
     this.client.close();
     this.#readQueue.cancel();
     this.#waitByTag.clear();
@@ -310,6 +340,7 @@ export class NativeSession implements Responder<NativeRequest> {
     const stream = new NativeWatchStream({
       node: client.node,
       lane: client.lane,
+      responseGate: this.responseGate,
       glob,
       fromRevision: clampRevision(request.from),
       includesPrevious,
@@ -320,11 +351,14 @@ export class NativeSession implements Responder<NativeRequest> {
           this.#unregisterWait(request);
           this.#respond(compactedReply(tag, next, oldest));
         },
-        hasCapacity: this.#deps.sink.hasCapacity,
+        onError: (error) => {
+          client.unregisterWait(stream);
+          this.onError(request, error);
+        },
         onException: (error) => this.onException(request, error, 'none'),
       },
     });
-    if (!client.registerWait(stream)) {
+    if (!client.registerWait(stream, estimateWait<NativeRequest>(this, request))) {
       return this.onError(request, tooManyWaitsError(client));
     }
     this.#registerWait(request, stream);
@@ -426,7 +460,9 @@ export class NativeSession implements Responder<NativeRequest> {
   /** Acknowledges a write to the client, once it is committed and applied on this node. */
   onWrite(request: NativeRequest, reply: Reply): void {
     assert('session' in request, 'only write requests may be proposed');
-    this.#respond(toWriteReply(request, reply));
+    const response = toWriteReply(request, reply);
+    if (response.kind === 'decided') this.#respondWhenReady(response);
+    else this.#respond(response);
   }
 
   onRead(request: NativeRequest, view: View): void {
@@ -441,11 +477,7 @@ export class NativeSession implements Responder<NativeRequest> {
 
   onEvent(request: NativeRequest, event: Event): void {
     this.#unregisterWait(request);
-    const { body } = event;
-    this.#deps.sink.sendReply(
-      { kind: 'event', tag: request.tag, event: toNativeEvent(event, false) },
-      body.length,
-    );
+    this.#respond({ kind: 'event', tag: request.tag, event: toNativeEvent(event, false) });
   }
 
   onError(request: NativeRequest, error: ClusterError): void {
@@ -486,14 +518,14 @@ export class NativeSession implements Responder<NativeRequest> {
 
   #sendEvents(tag: number, events: readonly Event[], progress: Revision, previous: boolean): void {
     const all = events.map((event) => toNativeEvent(event, previous));
-    const bytes = all.reduce(
-      (sum, event) => sum + event.body.length + (event.previous?.length ?? 0),
-      0,
-    );
-    this.#deps.sink.sendReply({ kind: 'events', tag, progress, events: all }, bytes);
+    this.#respond({ kind: 'events', tag, progress, events: all });
+  }
+
+  #respondWhenReady(reply: NativeReply): void {
+    this.responseGate.sendWhenReady(estimateReply(reply), () => this.#respond(reply));
   }
 
   #respond(reply: NativeReply): void {
-    this.#deps.sink.sendReply(reply, 0);
+    this.#deps.sink.sendReply(reply);
   }
 }

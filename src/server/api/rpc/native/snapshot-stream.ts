@@ -4,6 +4,7 @@ import { encodeSnapshotMeta } from '../../../../protocol/index.ts';
 import type { NativeReply } from '../../../../protocol/native/index.ts';
 import type { NodeHandle } from '../../../node/index.ts';
 import type { AbandonableWait } from '../common/client-connection.ts';
+import { type ResponseGate, ResponseSlot } from '../flow/response-gate.ts';
 
 export type NativeSnapshotStreamDeps = {
   readonly node: NodeHandle;
@@ -11,11 +12,10 @@ export type NativeSnapshotStreamDeps = {
   readonly tag: number;
   /** The number of chunks that may be sent before the reader grants more credits. */
   readonly credits: number;
-  readonly sendReply: (reply: NativeReply, pinBytes: number) => void;
+  readonly sendReply: (reply: NativeReply) => void;
   /** Ends the stream with an error. */
   readonly sendError: (error: ClusterError) => void;
-  /** Returns false while the connection's send buffer is full. */
-  readonly hasCapacity: () => boolean;
+  readonly responseGate: ResponseGate;
   /** Called exactly once when the stream ends, before the final response. */
   readonly onEnded: () => void;
 };
@@ -23,10 +23,11 @@ export type NativeSnapshotStreamDeps = {
 /**
  * Streams a snapshot to a reader. The file stays open until the last chunk is sent, the reader
  * disconnects, or it times out. At most one chunk is read per event loop iteration, and only if
- * there is a credit and buffer space for it.
+ * there is a credit and memory for it.
  */
 export class NativeSnapshotStream implements AbandonableWait {
   readonly #deps: NativeSnapshotStreamDeps;
+  readonly #slot: ResponseSlot;
   #chunkCredits: number;
   #isDone = false;
   /** Rechecks whether a chunk can be sent. */
@@ -34,6 +35,7 @@ export class NativeSnapshotStream implements AbandonableWait {
 
   constructor(deps: NativeSnapshotStreamDeps) {
     this.#deps = deps;
+    this.#slot = new ResponseSlot(deps.responseGate, () => this.#recheckCanSend?.());
     this.#chunkCredits = deps.credits;
   }
 
@@ -54,18 +56,15 @@ export class NativeSnapshotStream implements AbandonableWait {
   }
 
   addCredits(more: number): void {
+    const hadCredits = this.#chunkCredits > 0;
     this.#chunkCredits = Math.min(this.#chunkCredits + more, Number.MAX_SAFE_INTEGER);
-    this.resume();
-  }
-
-  /** Called when the send buffer may have space again. */
-  resume(): void {
-    this.#recheckCanSend?.();
+    if (!hadCredits) this.#recheckCanSend?.();
   }
 
   abandon(): void {
     if (this.#isDone) return;
     this.#isDone = true;
+    this.#slot.release();
     this.#recheckCanSend?.();
     this.#deps.onEnded();
   }
@@ -78,9 +77,10 @@ export class NativeSnapshotStream implements AbandonableWait {
       const bytes = await read(position, limits.snapshotChunkBytesMax);
       if (this.#isDone) return;
       this.#chunkCredits -= 1;
+      this.#slot.release();
       const encodedMeta = position === 0 ? encodeSnapshotMeta(meta) : null;
       if (position + bytes.length >= size) this.abandon();
-      sendReply({ kind: 'piece', tag, position, size, meta: encodedMeta, bytes }, bytes.length);
+      sendReply({ kind: 'piece', tag, position, size, meta: encodedMeta, bytes });
       position += bytes.length;
       await new Promise<void>((resolve) => clock.soon(resolve));
     }
@@ -93,7 +93,7 @@ export class NativeSnapshotStream implements AbandonableWait {
    */
   #waitForReader(): Promise<void> {
     return new Promise((resolve, reject) => {
-      const { clock, hasCapacity } = this.#deps;
+      const { clock } = this.#deps;
       const { feedIdleTimeoutMs } = limits;
       const timer = clock.after(feedIdleTimeoutMs, () => {
         reject(
@@ -104,7 +104,11 @@ export class NativeSnapshotStream implements AbandonableWait {
         );
       });
       this.#recheckCanSend = () => {
-        if (!this.#isDone && (this.#chunkCredits === 0 || !hasCapacity())) return;
+        if (
+          !this.#isDone &&
+          (this.#chunkCredits === 0 || !this.#slot.reserve(limits.snapshotChunkBytesMax))
+        )
+          return;
         this.#recheckCanSend = null;
         timer.cancel();
         resolve();

@@ -1,27 +1,30 @@
 import {
   assert,
+  type ClusterError,
   type ErrorBoundary,
   limits,
   type Revision,
   revision,
 } from '../../../../base/index.ts';
 import type { Glob } from '../../../../core/paths/index.ts';
-import type { Event } from '../../../../core/tree/index.ts';
+import { type Event, eventFiles, type File, isLoaded } from '../../../../core/tree/index.ts';
 import type { Cancel, ClientNode, EventWatcher, Lane, Slice, Task } from '../../../node/index.ts';
 import type { AbandonableWait } from '../common/client-connection.ts';
 import { scanStepsPerEvent, scanStepsPerRevision } from '../common/pending-requests.ts';
+import { type ResponseGate, ResponseSlot } from '../flow/response-gate.ts';
+import { estimateEvent, estimates } from '../memory/estimates.ts';
 
 /** Receives the output of a watch stream. */
 export type WatchStreamSink = {
   /**
    * Delivers the remaining events up to revision `progress`. An empty list is a progress
-   * notification.
+   * notification. The events' values are in memory during this call.
    */
   readonly onEvents: (events: readonly Event[], progress: Revision) => void;
   /** Ends the stream: it needed revision `next`, but the history before `oldest` was compacted. */
   readonly onCompacted: (next: Revision, oldest: Revision) => void;
-  /** Returns false while the connection's send buffer is full. */
-  readonly hasCapacity: () => boolean;
+  /** Ends the stream because a value cannot be read. */
+  readonly onError: (error: ClusterError) => void;
   /** Ends the stream after an unexpected exception. */
   readonly onException: (error: unknown) => void;
 };
@@ -29,6 +32,7 @@ export type WatchStreamSink = {
 export type NativeWatchStreamDeps = {
   readonly node: ClientNode;
   readonly lane: Lane;
+  readonly responseGate: ResponseGate;
   readonly glob: Glob;
   readonly fromRevision: Revision;
   /** If true, each event includes the previous value, which counts towards its size. */
@@ -36,12 +40,23 @@ export type NativeWatchStreamDeps = {
   readonly sink: WatchStreamSink;
 };
 
+/** Consecutive events from the history, and the revision after them. */
+type EventBatch = {
+  readonly events: Event[];
+  readonly files: File[];
+  bytes: number;
+  nextRevision: Revision;
+};
+
+/** Why a batch ends. A revision is the oldest one in a history that no longer has the next event. */
+type BatchEnd = 'full' | 'noCredits' | 'caughtUp' | Revision;
+
 /**
  * A continuous watch with flow control. It delivers every matching event from revision `from` on,
  * exactly once and in order, or ends with `compacted`, which says where to resume (invariant W1).
  *
  * The client grants one credit per event. The stream is live until an event arrives without a
- * credit or buffer space. It then unsubscribes from the node and keeps only the next revision. When
+ * credit or memory for it. It then unsubscribes from the node and keeps only the next revision. When
  * resumed, it reads the history in slices until it has caught up. A slow client therefore costs
  * almost no memory, and an idle watch never falls behind.
  */
@@ -52,8 +67,9 @@ export class NativeWatchStream implements AbandonableWait, Task {
   #reportedRevision: number;
   #eventCredits = 0;
   #liveSubscription: LiveSubscription | null = null;
-  /** True while the stream is scheduled to read a slice of history. */
+  /** True while the stream reads history, or waits for the memory or the values of a batch. */
   #isReadingHistory = false;
+  #slot: ResponseSlot | null = null;
   #isDone = false;
 
   constructor(deps: NativeWatchStreamDeps) {
@@ -65,11 +81,6 @@ export class NativeWatchStream implements AbandonableWait, Task {
   /** Grants credits for `count` more events. */
   addCredits(count: number): void {
     this.#eventCredits = Math.min(this.#eventCredits + count, Number.MAX_SAFE_INTEGER);
-    this.resume();
-  }
-
-  /** Continues if the stream was paused for lack of credits or buffer space. */
-  resume(): void {
     if (this.#isDone || this.#liveSubscription !== null || this.#isReadingHistory) return;
     this.#isReadingHistory = true;
     this.#deps.lane.start(this);
@@ -79,6 +90,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
   abandon(): void {
     this.#isDone = true;
     this.#deps.lane.cancel(this);
+    this.#slot?.release();
     this.#liveSubscription?.stop();
     this.#liveSubscription = null;
   }
@@ -100,7 +112,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
 
   #sendProgress(latest: Revision, revisionsMin: number): void {
     if (this.#liveSubscription === null || latest - this.#reportedRevision < revisionsMin) return;
-    if (!this.#deps.sink.hasCapacity()) return;
+    if (!this.#deps.responseGate.canSend(estimates.responseItem)) return;
     assert(latest >= this.#reportedRevision, 'W2: the progress revision must not decrease');
     this.#nextRevision = revision(latest + 1);
     this.#reportedRevision = latest;
@@ -112,53 +124,96 @@ export class NativeWatchStream implements AbandonableWait, Task {
    * switches to live events, or pauses.
    */
   runSlice(slice: Slice): boolean {
-    const [from, credits] = [this.#nextRevision, this.#eventCredits];
     try {
-      this.#readSlice();
+      const batch: EventBatch = {
+        events: [],
+        files: [],
+        bytes: 0,
+        nextRevision: this.#nextRevision,
+      };
+      const end = this.#fillBatch(batch);
+      const revisions = Math.min(batch.nextRevision - this.#nextRevision, limits.catchUpRevisions);
+      slice.spend(revisions * scanStepsPerRevision + batch.events.length * scanStepsPerEvent);
+      if (!this.#trySendBatch(batch) || this.#isDone) return false;
+      if (end === 'full') return true;
+      this.#isReadingHistory = false;
+      this.#slot = null;
+      if (end === 'caughtUp') this.#goLive();
+      else if (end !== 'noCredits') this.#endCompacted(end);
     } catch (error) {
       this.onException(error);
     }
-    const revisions = Math.min(Math.max(this.#nextRevision - from, 0), limits.catchUpRevisions);
-    slice.spend(
-      revisions * scanStepsPerRevision + (credits - this.#eventCredits) * scanStepsPerEvent,
-    );
-    return this.#isReadingHistory && !this.#isDone;
+    return false;
   }
 
-  #readSlice(): void {
-    this.#isReadingHistory = false;
-    if (this.#isDone) return;
-    const { node, glob, includesPrevious } = this.#deps;
-    const events: Event[] = [];
-    let [bytes, work, left] = [0, 0, limits.catchUpRevisions as number];
-    while (left > 0 && events.length < limits.catchUpEvents && bytes < limits.batchBytesMax) {
-      const past = node.findPastEvent(glob, this.#nextRevision, left);
-      if (past.kind === 'compacted') return this.#endCompacted(events, past.oldestRevision);
+  #fillBatch(batch: EventBatch): BatchEnd {
+    const { node, glob, includesPrevious, responseGate } = this.#deps;
+    const { events } = batch;
+    // For a client that is behind, it is enough to find the next event.
+    const bytesMax = this.#slot?.reservedBytes || (responseGate.hasCapacity() ? Infinity : 0);
+    let [work, left] = [0, limits.catchUpRevisions as number];
+    while (left > 0 && events.length < limits.catchUpEvents && work < limits.watchSearchWork) {
+      const past = node.findPastEvent(glob, batch.nextRevision, left);
+      if (past.kind === 'compacted') return past.oldestRevision;
       if (past.kind === 'none') {
-        this.#nextRevision = past.nextRevision;
-        if (past.nextRevision > node.view().revision) return this.#goLive(events);
-        break;
+        batch.nextRevision = past.nextRevision;
+        return past.nextRevision > node.view().revision ? 'caughtUp' : 'full';
       }
       const { event } = past;
-      left -= event.revision - this.#nextRevision + 1;
-      this.#nextRevision = event.revision;
-      // Pause until there are credits and buffer space.
-      if (events.length >= this.#eventCredits || !this.#deps.sink.hasCapacity())
-        return this.#send(events);
+      left -= event.revision - batch.nextRevision + 1;
+      batch.nextRevision = event.revision;
+      if (events.length >= this.#eventCredits) return 'noCredits';
+      const files = eventFiles(event, includesPrevious);
+      const bytes = batch.bytes + estimateEvent(event, files);
+      if (events.length > 0 && bytes > bytesMax) break;
       events.push(event);
-      bytes += event.body.length + (includesPrevious ? (event.previous?.length ?? 0) : 0);
-      this.#nextRevision = revisionAfter(event);
+      batch.files.push(...files);
+      batch.bytes = bytes;
+      batch.nextRevision = revisionAfter(event);
       work += past.matchCost;
-      if (work >= limits.watchSearchWork) break;
+      if (bytes >= limits.batchBytesMax) break;
     }
-    this.#send(events);
-    if (this.#isDone) return;
-    this.#isReadingHistory = true;
+    return 'full';
   }
 
-  #goLive(events: readonly Event[]): void {
-    this.#send(events);
-    if (this.#isDone) return;
+  /** Returns false if the stream continues later, once it has the memory or the values. */
+  #trySendBatch(batch: EventBatch): boolean {
+    const [first] = batch.events;
+    if (first !== undefined) {
+      this.#nextRevision = first.revision;
+      const slot = this.#getSlot();
+      if (!slot.reserve(batch.bytes)) return false;
+      if (!batch.files.every(isLoaded)) {
+        slot.load(
+          batch.files,
+          (error) => this.#onLoaded(batch, error),
+          (error) => this.onException(error),
+        );
+        return false;
+      }
+    }
+    this.#slot?.release();
+    this.#nextRevision = batch.nextRevision;
+    this.#send(batch.events);
+    return true;
+  }
+
+  #onLoaded(batch: EventBatch, error: ClusterError | null): void {
+    if (error !== null) {
+      this.abandon();
+      return this.#deps.sink.onError(error);
+    }
+    this.#nextRevision = batch.nextRevision;
+    this.#send(batch.events);
+    if (!this.#isDone) this.#deps.lane.enqueue(this);
+  }
+
+  #getSlot(): ResponseSlot {
+    this.#slot ??= new ResponseSlot(this.#deps.responseGate, () => this.#deps.lane.start(this));
+    return this.#slot;
+  }
+
+  #goLive(): void {
     // This runs synchronously after the last history read, so no event can be missed.
     this.#liveSubscription = new LiveSubscription(this);
     this.#liveSubscription.start(this.#deps.node, this.#deps.glob, this.#nextRevision);
@@ -171,13 +226,16 @@ export class NativeWatchStream implements AbandonableWait, Task {
    * paused.
    */
   trySendEvent(event: Event): boolean {
+    const { includesPrevious, lane, responseGate } = this.#deps;
     assert(
       event.revision >= this.#nextRevision,
       'W2: a watch must not receive a duplicate or older event',
     );
     this.#nextRevision = event.revision;
-    if (this.#eventCredits === 0 || !this.#deps.sink.hasCapacity()) {
+    if (this.#eventCredits === 0 || !responseGate.canSendEvent(event, includesPrevious)) {
       this.#liveSubscription = null;
+      this.#isReadingHistory = this.#eventCredits > 0;
+      if (this.#isReadingHistory && this.#getSlot().reserve(0)) lane.enqueue(this);
       return false;
     }
     this.#send([event]);
@@ -188,7 +246,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
   /** Called only by `LiveSubscription`. */
   onCompacted(oldest: Revision): void {
     this.#liveSubscription = null;
-    this.#endCompacted([], oldest);
+    this.#endCompacted(oldest);
   }
 
   #send(events: readonly Event[]): void {
@@ -200,8 +258,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
     this.#deps.sink.onEvents(events, last.revision);
   }
 
-  #endCompacted(events: readonly Event[], oldest: Revision): void {
-    this.#send(events);
+  #endCompacted(oldest: Revision): void {
     if (this.#isDone) return;
     this.abandon();
     this.#deps.sink.onCompacted(this.#nextRevision, oldest);

@@ -31,16 +31,10 @@ export const realClock: Clock = {
 export type ServedNodeOptions = Partial<
   Pick<
     ClientListenerDeps,
-    | 'browserRules'
-    | 'handlePeerUpgrade'
-    | 'places'
-    | 'unsentBytesMax'
-    | 'partialMessageBytesMax'
-    | 'partialMessageTimeoutMs'
-    | 'metricSources'
+    'browserRules' | 'handlePeerUpgrade' | 'places' | 'partialMessageTimeoutMs' | 'metricSources'
   >
 > &
-  Partial<Pick<ServerDeps, 'secrets' | 'limits' | 'shouldRethrow'>> & {
+  Partial<Pick<ServerDeps, 'secrets' | 'limits' | 'shouldRethrow' | 'clientBudget'>> & {
     readonly host?: Host;
     readonly clock?: Clock;
   };
@@ -66,6 +60,7 @@ export class ServedNode {
         version: 'test',
         ...(options.host && { host: options.host }),
       },
+      clientBudget: options.clientBudget,
       limits: options.limits ?? {},
     });
     this.listener = new ClientListener({
@@ -77,10 +72,6 @@ export class ServedNode {
       ...(options.metricSources && { metricSources: options.metricSources }),
       ...(options.browserRules && { browserRules: options.browserRules }),
       ...(options.limiter && { limiter: options.limiter }),
-      ...(options.unsentBytesMax !== undefined && { unsentBytesMax: options.unsentBytesMax }),
-      ...(options.partialMessageBytesMax !== undefined && {
-        partialMessageBytesMax: options.partialMessageBytesMax,
-      }),
       ...(options.partialMessageTimeoutMs !== undefined && {
         partialMessageTimeoutMs: options.partialMessageTimeoutMs,
       }),

@@ -78,6 +78,7 @@ export class LegacyConversation {
     this.session = this.server.openLegacySession(
       {
         sendResponse: (response) => this.answers.push(describe(response)),
+        hasCapacity: () => true,
         dropConnection: (reason) => this.answers.push(`dropped: ${reason}`),
       },
       () => {

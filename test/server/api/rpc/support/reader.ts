@@ -2,12 +2,7 @@ import { createPrng } from '../../../../../src/base/index.ts';
 import { Client } from '../../../../../src/client/index.ts';
 import type { Socket } from '../../../../../src/io/interfaces/index.ts';
 import { systemRandom } from '../../../../../src/io/system/index.ts';
-import {
-  NativeConnection,
-  Server,
-  UnsentBudget,
-  type Wire,
-} from '../../../../../src/server/api/rpc/index.ts';
+import { NativeConnection, Server, type Wire } from '../../../../../src/server/api/rpc/index.ts';
 import type { Cluster } from '../../../../support/cluster.ts';
 import { silentLogger } from './silent.ts';
 
@@ -24,7 +19,7 @@ export class MemoryConnection {
   readonly #connection: NativeConnection;
   readonly socket: Socket;
 
-  constructor(cluster: Cluster, server: Server, unsentBytesMax?: number) {
+  constructor(cluster: Cluster, server: Server) {
     const { clock } = cluster;
     const line = this;
     const over = (reason: string) => {
@@ -56,14 +51,7 @@ export class MemoryConnection {
       close: (_, reason) => over(reason),
       destroy: () => over('cut'),
     };
-    const parts = {
-      server,
-      clock,
-      logger: silentLogger,
-      unsentBudget: new UnsentBudget(),
-      unsentBytesMax,
-    };
-    this.#connection = new NativeConnection(parts, wire);
+    this.#connection = new NativeConnection({ server, clock, logger: silentLogger }, wire);
     this.socket = {
       send: (bytes) =>
         clock.soon(() => line.#isClosed || line.#connection.onData(Uint8Array.from(bytes))),
@@ -94,7 +82,7 @@ export class ServedNode {
   readonly server: Server;
   readonly lines: MemoryConnection[] = [];
 
-  constructor(cluster: Cluster, letter = 'A', secrets = { rw: '', ro: '' }) {
+  constructor(cluster: Cluster, letter = 'A', secrets = { rw: '', ro: '' }, clientBudget = {}) {
     this.#cluster = cluster;
     this.server = new Server({
       node: cluster.node(letter),
@@ -102,13 +90,14 @@ export class ServedNode {
       random: systemRandom(),
       logger: silentLogger,
       secrets,
+      clientBudget,
       nodeInfo: { address: () => 'a:1', version: 'test' },
     });
   }
 
-  client(secret = '', unsentBytesMax?: number): Client {
+  client(secret = ''): Client {
     const connect = async () => {
-      const line = new MemoryConnection(this.#cluster, this.server, unsentBytesMax);
+      const line = new MemoryConnection(this.#cluster, this.server);
       this.lines.push(line);
       return line.socket;
     };

@@ -1,0 +1,117 @@
+import type { Clock } from '../../../../io/interfaces/index.ts';
+import { MessageTimeout } from '../common/message-timeout.ts';
+import type { Wire } from '../connections.ts';
+import type { ClientMemory, MemoryAccount } from '../memory/account.ts';
+import { PartialMessage } from './partial-message.ts';
+import { type RequestHandler, RequestReader } from './request-reader.ts';
+import { type ResponseHandler, ResponseWriter } from './response-writer.ts';
+
+export type FlowControlDeps<R, A> = {
+  readonly account: MemoryAccount;
+  readonly clock: Clock;
+  readonly wire: Wire;
+  readonly requests: RequestHandler<R>;
+  readonly responses: ResponseHandler<A>;
+  /** Overrides the default limit in tests. */
+  readonly messageTimeoutMs: number | undefined;
+  /** Must close the connection without waiting for the client. */
+  readonly onStalled: (reason: string) => void;
+};
+
+/** Connects a transport with requests `R` and responses `A` to the memory account. */
+export class FlowControl<R, A> {
+  readonly memory: ClientMemory;
+  readonly requests: RequestReader<R>;
+  readonly responses: ResponseWriter<A>;
+  readonly #wire: Wire;
+  readonly #partialMessage: PartialMessage;
+  readonly #timeout: MessageTimeout;
+  #chunkCount = 0;
+  #isPaused = false;
+
+  constructor(deps: FlowControlDeps<R, A>) {
+    const { account, clock, onStalled, requests, responses, wire } = deps;
+    this.#wire = wire;
+    const memory = account.open({
+      address: wire.address,
+      getReadProgress: () =>
+        wire.unsentBytes === 0 ? null : (wire.readProgress ?? wire.unsentBytes),
+      getSendProgress: () => (this.#timeout.progress === null ? null : this.#chunkCount),
+      onStalled,
+    });
+    this.memory = memory;
+    this.responses = new ResponseWriter({
+      wire,
+      clock,
+      share: memory.responses,
+      write: responses.write,
+      onException: responses.onException,
+      onDrained: () => {
+        this.requests.wake();
+        responses.onDrained();
+      },
+    });
+    this.requests = new RequestReader({
+      clock,
+      memory,
+      onBlockedChanged: this.#updatePause,
+      ...requests,
+      canHandleRequest: () => this.responses.acceptsSmallResponses && requests.canHandleRequest(),
+    });
+    this.#partialMessage = new PartialMessage(memory.input, this.#updatePause);
+    this.#timeout = new MessageTimeout({
+      clock,
+      timeoutMs: deps.messageTimeoutMs,
+      isPaused: () => this.#isPaused,
+      dropConnection: (reason) => {
+        account.logStalled(wire.address, memory.input.usedBytes, reason);
+        onStalled(reason);
+      },
+    });
+  }
+
+  /**
+   * Call after each chunk with the size of the incomplete message. `isNew` is true if the chunk
+   * completed the previous one.
+   */
+  setPartialBytes(bytes: number, isNew: boolean): void {
+    if (this.requests.isClosed) return;
+    this.#chunkCount += 1;
+    this.#timeout.setBufferedBytes(bytes, isNew);
+    if (isNew) this.#partialMessage.release();
+    if (bytes > 0) this.#partialMessage.growTo(bytes);
+    this.#updatePause();
+  }
+
+  stopReading(): void {
+    this.requests.close();
+    this.#timeout.close();
+    this.#wire.pause();
+  }
+
+  /** Discards requests and responses from now on. Buffered bytes count until `close`. */
+  end(): void {
+    this.requests.close();
+    this.responses.end();
+    this.#timeout.close();
+    // A paused transport would never notice that the client has closed its side.
+    this.#wire.resume();
+  }
+
+  /** Call once the transport has closed. */
+  close(): void {
+    this.requests.close();
+    this.responses.close();
+    this.#timeout.close();
+    this.memory.close();
+  }
+
+  readonly #updatePause = (): void => {
+    const shouldPause = this.requests.isBlocked || this.#partialMessage.isWaiting;
+    if (shouldPause === this.#isPaused || this.requests.isClosed) return;
+    this.#isPaused = shouldPause;
+    if (shouldPause) return this.#wire.pause();
+    this.#timeout.restart();
+    this.#wire.resume();
+  };
+}

@@ -1,0 +1,43 @@
+import { limits } from '../../../../base/index.ts';
+import type { MemoryShare } from '../memory/pool.ts';
+import { Reservation } from '../memory/reservation.ts';
+
+/**
+ * The memory of a message that is still arriving, and whose size is unknown.
+ *
+ * It grows with the message while the pool has memory to spare. After that it waits once, for the
+ * rest of the largest possible message. If it waited for each chunk instead, incomplete messages
+ * could fill the pool, and none of them could finish.
+ */
+export class PartialMessage {
+  readonly #share: MemoryShare;
+  readonly #onGranted: () => void;
+  readonly #received: Reservation;
+  readonly #rest: Reservation;
+
+  constructor(share: MemoryShare, onGranted: () => void) {
+    this.#share = share;
+    this.#onGranted = onGranted;
+    this.#received = new Reservation(share);
+    this.#rest = new Reservation(share);
+  }
+
+  /** True while the transport must not be read. */
+  get isWaiting(): boolean {
+    return this.#rest.isWaiting;
+  }
+
+  growTo(bytes: number): void {
+    if (this.#rest.bytes > 0 || this.isWaiting) return;
+    if (this.#share.hasSpare(bytes - this.#received.bytes)) return this.#received.setBytes(bytes);
+    // A small message, such as a keep-alive, may be split between two chunks.
+    if (bytes <= limits.smallMessageBytes) return;
+    const restBytes = limits.frameBytesMax - this.#received.bytes;
+    if (!this.#rest.tryGrowTo(restBytes)) this.#rest.wait(restBytes, this.#onGranted);
+  }
+
+  release(): void {
+    this.#rest.release();
+    this.#received.release();
+  }
+}

@@ -1,0 +1,146 @@
+import { type ClusterError, limits } from '../../../../base/index.ts';
+import {
+  bodyLength,
+  type Event,
+  eventFiles,
+  type File,
+  isLoaded,
+} from '../../../../core/tree/index.ts';
+import type { ClientConnection } from '../common/client-connection.ts';
+import { estimateEvent, estimates } from '../memory/estimates.ts';
+import { Reservation } from '../memory/reservation.ts';
+
+/**
+ * Lets a session produce values, pages and events only as fast as its client reads them, and only
+ * while there is memory for them.
+ */
+export class ResponseGate {
+  readonly client: ClientConnection;
+  /** Returns false while the client is behind. `onDrained` must follow. */
+  readonly hasCapacity: () => boolean;
+  /** The slots that wait for the client to read, oldest first. */
+  readonly blockedSlots = new Set<ResponseSlot>();
+  readonly #heldResponseReleasers = new Set<() => void>();
+
+  constructor(client: ClientConnection, hasCapacity: () => boolean) {
+    this.client = client;
+    this.hasCapacity = hasCapacity;
+  }
+
+  /** Returns true if a response of this size may be sent now, without a slot. */
+  canSend(bytes: number): boolean {
+    return this.hasCapacity() && this.client.memory.responses.canReserve(bytes);
+  }
+
+  canSendFile(file: File): boolean {
+    return isLoaded(file) && this.canSend(estimates.responseItem + bodyLength(file));
+  }
+
+  canSendEvent(event: Event, includesPrevious: boolean): boolean {
+    const files = eventFiles(event, includesPrevious);
+    return files.every(isLoaded) && this.canSend(estimateEvent(event, files));
+  }
+
+  /**
+   * Sends a response that cannot be produced again, such as the result of a transaction. A small
+   * one never waits. A waiting one counts as a request, which holds back further ones.
+   */
+  sendWhenReady(bytes: number, send: () => void): void {
+    if (bytes <= limits.guaranteedClientBytes || this.canSend(bytes)) return send();
+    const release = (): void => {
+      this.#heldResponseReleasers.delete(release);
+      slot.release();
+      this.client.endRequest(estimates.request + bytes);
+    };
+    const trySend = (): void => {
+      if (!slot.reserve(bytes)) return;
+      release();
+      send();
+    };
+    const slot = new ResponseSlot(this, trySend);
+    this.client.beginRequest(estimates.request + bytes);
+    this.#heldResponseReleasers.add(release);
+    trySend();
+  }
+
+  onDrained(): void {
+    for (const slot of this.blockedSlots) {
+      if (!this.hasCapacity()) return;
+      this.blockedSlots.delete(slot);
+      slot.onRetry();
+    }
+  }
+
+  /** Discards the responses of `sendWhenReady`. The owners of other slots release them. */
+  close(): void {
+    for (const release of this.#heldResponseReleasers) release();
+  }
+}
+
+/**
+ * The memory for the next response of one read or stream. If `reserve` fails, the owner discards
+ * what it has collected and starts again in `onRetry`, so it holds nothing while it waits.
+ */
+export class ResponseSlot {
+  readonly onRetry: () => void;
+  readonly #gate: ResponseGate;
+  readonly #reservation: Reservation;
+  #loadState: 'idle' | 'loading' | 'cancelled' = 'idle';
+
+  constructor(gate: ResponseGate, onRetry: () => void) {
+    this.onRetry = onRetry;
+    this.#gate = gate;
+    this.#reservation = new Reservation(gate.client.memory.responses);
+  }
+
+  get reservedBytes(): number {
+    return this.#reservation.bytes;
+  }
+
+  /** Returns true if at least `bytes` are reserved. Otherwise `onRetry` is called later. */
+  reserve(bytes: number): boolean {
+    if (this.reservedBytes === 0 && this.#blockIfBehind()) return false;
+    if (this.#reservation.tryGrowTo(bytes)) return true;
+    this.#reservation.wait(bytes, () => {
+      if (!this.#blockIfBehind()) this.onRetry();
+    });
+    return false;
+  }
+
+  /**
+   * Loads the files' values, releases the slot and calls `send`, synchronously if they are in
+   * memory. `send` must read the values before it returns.
+   */
+  load(
+    files: readonly File[],
+    send: (error: ClusterError | null) => void,
+    onException: (error: unknown) => void,
+  ): void {
+    this.#loadState = 'loading';
+    this.#gate.client.node.values.load(files, (loadError) => {
+      const isCancelled = this.#loadState === 'cancelled';
+      this.#loadState = 'idle';
+      this.release();
+      if (isCancelled) return;
+      try {
+        send(loadError);
+      } catch (error) {
+        onException(error);
+      }
+    });
+  }
+
+  /** Cancels a wait or a load, and releases the memory once no read from disk needs it. */
+  release(): void {
+    this.#gate.blockedSlots.delete(this);
+    if (this.#loadState === 'idle') this.#reservation.release();
+    else this.#loadState = 'cancelled';
+  }
+
+  #blockIfBehind(): boolean {
+    if (this.#gate.hasCapacity()) return false;
+    this.#reservation.release();
+    this.#gate.blockedSlots.add(this);
+    return true;
+  }
+}
