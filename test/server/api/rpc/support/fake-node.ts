@@ -265,6 +265,7 @@ export class FakeNode implements NodeHandle {
       proposalsWaiting: 0,
       readsWaiting: 0,
       logTailBytes: 0,
+      values: new Values().counts(),
     };
   }
 
@@ -312,7 +313,9 @@ export class FakeNode implements NodeHandle {
       isDataDirectoryOutdated: false,
       replica: null,
       keysAtRisk: null,
+      lostValues: { count: 0, names: [] },
       hasBackup: false,
+      disk: null,
       memory: { usedBytes: 2048, quotaBytes: 1024 * 1024, limitedBy: this.id },
       digestComparison: { ownDivergence: null, divergedPeers: [], dispute: null },
     };
