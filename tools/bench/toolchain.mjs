@@ -40,7 +40,7 @@ export async function prepareLoadTools({ scratch, peers, load }) {
   const withGo = load !== 'node' && hasGo;
   const withEtcd = hasGo && existsSync(join(goPath, 'src/go.etcd.io/etcd/clientv3'));
   if (load === 'go' && !withGo) throw new Error('--load go requires Go, which is not installed');
-  if (withGo || withEtcd) await buildGo(program, withEtcd);
+  if (withGo || withEtcd) await buildGo(scratch, 'peerload', withEtcd);
   if (peers) await buildJava(scratch);
   return {
     doozer: withGo
@@ -64,11 +64,13 @@ const nodeProgram = (name) => ({
   words: [fileOf(`./programs/${name}.mjs`)],
 });
 
-async function buildGo(program, withEtcd) {
-  const folder = fileOf('./peers/peerload');
+/** Builds a program of the `peers` directory into `scratch`, and returns its path. */
+export async function buildGo(scratch, name, withEtcd) {
+  const [folder, program] = [fileOf(`./peers/${name}`), join(scratch, name)];
   const tags = withEtcd ? ['-tags', 'etcd'] : [];
   const env = { GO111MODULE: 'off', GOPATH: goPath, GOFLAGS: '' };
   await runForOutput('go', ['build', ...tags, '-o', program, '.'], { cwd: folder, env });
+  return program;
 }
 
 async function buildJava(scratch) {

@@ -8,6 +8,7 @@ import { growthCases } from './growth.mjs';
 import { httpWatchesCase } from './http-watches.mjs';
 import { idleCase } from './idle.mjs';
 import { keysCase } from './keys.mjs';
+import { kubernetesCases } from './kubernetes.mjs';
 import { largeCases } from './large.mjs';
 import { leasesCase } from './leases.mjs';
 import { lockCases } from './locks.mjs';
@@ -42,6 +43,7 @@ export const cases = [
   deleteTreeCase,
   newMemberCase,
   ...etcdApiCases,
+  ...kubernetesCases,
   ...stalledCases,
   stallsCase,
   ...backupCases,

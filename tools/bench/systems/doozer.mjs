@@ -28,6 +28,11 @@ export async function startDoozer(plan) {
     for (const [index, member] of members.entries())
       await waitUntilServing(member, addresses[index]);
   };
+  const addMember = async () => {
+    addresses.push(await freeAddress());
+    if (plan.etcd) etcdAddresses.push(await freeAddress());
+    members.push(startMember(members.length));
+  };
   return await killOnFailure(members, async () => {
     members.push(startMember(0));
     await waitUntilServing(members[0], addresses[0]);
@@ -37,7 +42,7 @@ export async function startDoozer(plan) {
     const leader = () => findLeader(addresses);
     for (const address of etcdAddresses) await waitForEtcdApi(address);
     const parts = { addresses, etcdAddresses, members, leader, healthy, startMember };
-    return createCluster({ system: 'doozer', ...parts });
+    return createCluster({ system: 'doozer', addMember, ...parts });
   });
 }
 

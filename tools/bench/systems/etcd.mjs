@@ -1,4 +1,4 @@
-// Starts three members of etcd on loopback with default settings. Like doozer, etcd syncs
+// Starts an etcd cluster on loopback with default settings. Like doozer, etcd syncs
 // every write.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,23 +15,28 @@ export async function readEtcdVersion(program) {
   return version;
 }
 
-export async function startEtcd({ folder, program, args: more = [] }) {
+export async function startEtcd({ folder, program, args: more = [], voters = memberCount }) {
   mkdirSync(folder, { recursive: true });
   const addresses = [];
   const peers = [];
-  while (addresses.length < memberCount) {
+  while (addresses.length < voters) {
     addresses.push(await freeAddress());
     peers.push(await freeAddress());
   }
-  const initialCluster = peers.map((peer, index) => `m${index}=http://${peer}`).join(',');
   const startMember = (index) => {
+    const initialCluster = peers.map((peer, i) => `m${i}=http://${peer}`).join(',');
     const args = [
       ...['--name', `m${index}`, '--data-dir', join(folder, `m${index}`)],
       ...['--listen-client-urls', `http://${addresses[index]}`],
       ...['--advertise-client-urls', `http://${addresses[index]}`],
       ...['--listen-peer-urls', `http://${peers[index]}`],
       ...['--initial-advertise-peer-urls', `http://${peers[index]}`],
-      ...['--initial-cluster', initialCluster, '--initial-cluster-state', 'new'],
+      ...[
+        '--initial-cluster',
+        initialCluster,
+        '--initial-cluster-state',
+        index < voters ? 'new' : 'existing',
+      ],
       ...['--logger', 'zap', '--log-level', 'error'],
       ...more,
     ];
@@ -54,10 +59,20 @@ export async function startEtcd({ folder, program, args: more = [] }) {
     return addresses.indexOf(leaderStatus?.Endpoint);
   };
   const members = [];
+  const addMember = async () => {
+    const [index, peer] = [members.length, await freeAddress()];
+    // etcd rejects a new member until the others have been connected for five seconds.
+    await until('etcd does not accept a new member', () =>
+      etcdctl('member', 'add', `m${index}`, `--peer-urls=http://${peer}`).catch(() => false),
+    );
+    peers.push(peer);
+    addresses.push(await freeAddress());
+    members.push(startMember(index));
+  };
   return await killOnFailure(members, async () => {
-    for (let index = 0; index < memberCount; index++) members.push(startMember(index));
+    for (let index = 0; index < voters; index++) members.push(startMember(index));
     await healthy();
     const parts = { addresses, etcdAddresses: addresses, members, leader, healthy, startMember };
-    return createCluster({ system: 'etcd', etcdctl, ...parts });
+    return createCluster({ system: 'etcd', etcdctl, addMember, ...parts });
   });
 }

@@ -13,7 +13,7 @@ let started = 0;
 export function startCluster({ contender, scratch, options }, more = {}) {
   const folder = join(scratch, `${contender.name}-${++started}`);
   if (contender.system === 'etcd') {
-    return startEtcd({ folder, program: options.etcd, args: more.etcdArgs });
+    return startEtcd({ folder, program: options.etcd, args: more.etcdArgs, voters: more.voters });
   }
   if (contender.system === 'zookeeper') return startZooKeeper({ folder });
   const { doozerd, nodeArgs, env } = getLaunchOptions(contender);
