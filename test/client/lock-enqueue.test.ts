@@ -33,12 +33,12 @@ async function expectNothingLeft(): Promise<void> {
 }
 
 describe('a lock', () => {
-  it('takes one write to acquire, one to release, and no read', async () => {
+  it('takes one write to acquire, one to release, and no watch if it is brief', async () => {
     const client = (await connect()).namespace('/l');
     const kinds = await listRequests(() =>
       client.withLock('/a', ({ path }) => expect(entries()).toEqual([`/l${path}`])),
     );
-    expect(kinds).toEqual(['enqueue', 'watch', 'revoke', 'cancel']);
+    expect(kinds).toEqual(['enqueue', 'revoke', 'get']);
     await expectNothingLeft();
   });
 
@@ -90,6 +90,22 @@ describe('a lock', () => {
       await expectNothingLeft();
     },
   );
+
+  it('deletes a file that was moved off its lease before the watch started', async () => {
+    const client = await connect();
+    const { path, release } = await client.lock('/l');
+    await client.set(path, 'no lease');
+    await release();
+    expect([entries(), world.of('watch')]).toEqual([[], []]);
+  });
+
+  it('is lost if its file was deleted before the watch started', async () => {
+    const client = await connect();
+    const lock = await client.lock('/l');
+    await client.delete(lock.path, -1);
+    await world.settle();
+    expect(lock.isLost).toBe(true);
+  });
 
   it('is not reported as released before a file that was just moved off its lease is deleted', async () => {
     const client = await connect();

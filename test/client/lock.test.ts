@@ -354,7 +354,7 @@ describe('a long queue', () => {
       for (let i = 0; i < writes; i++) cluster.nop();
       await waiter();
       await settle();
-      expect(world.of('watch').at(-1)?.glob).toBe(paths.at(-1));
+      expect(world.of('watch').at(-2)?.glob).toBe(paths.at(-1));
       const read = world.of('walk').reduce((sum, { limit }) => sum + limit, 0);
       expect(read).toBeLessThanOrEqual(200);
       expect(world.of('walk').every(({ offset }) => offset === 0)).toBe(true);
@@ -366,7 +366,7 @@ describe('a long queue', () => {
     const { outcome, held } = await waiter();
     for (const path of paths.reverse()) {
       expect(outcome.of()).toBe('pending');
-      expect(world.of('watch').at(-1)?.glob).toBe(path);
+      expect(world.of('watch').findLast(({ glob }) => paths.includes(glob))?.glob).toBe(path);
       cluster.delete(path);
       await settle();
     }

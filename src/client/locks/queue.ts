@@ -1,13 +1,13 @@
 import { ClusterError } from '../../base/index.ts';
 import { sequencePath } from '../../core/paths/index.ts';
 import { forwardAbort, offAbort, onAbort } from '../../io/async/index.ts';
-import type { Clock } from '../../io/interfaces/index.ts';
+import type { Clock, Timer } from '../../io/interfaces/index.ts';
 import { bindMethods } from '../bind-methods.ts';
 import type { Event } from '../data/bodies.ts';
 import { type Compare, del, when } from '../data/transaction.ts';
 import type { Lease } from '../leases/lease.ts';
 import { isRetryable } from '../transport/reply-errors.ts';
-import type { CallOptions, Created, Reading, WatchOptions } from '../types.ts';
+import type { CallOptions, Created, Reading, ReadOptions, WatchOptions } from '../types.ts';
 import type { Enqueued, EnqueueOptions, JoinLimiter } from './enqueuer.ts';
 import { childPath, findPredecessor, readQueueHead, type SeenEntry } from './queue-search.ts';
 import { createEntry, forgetEntry, type QueueEntryClient } from './shared-lease.ts';
@@ -18,7 +18,7 @@ export type QueueClient = QueueEntryClient & {
   readonly joinLimiter: JoinLimiter;
   enqueue(prefix: string, options: EnqueueOptions): Promise<Enqueued | null>;
   grant(lengthMs: number, options?: CallOptions): Promise<Lease>;
-  read(path: string, options?: CallOptions): Promise<Reading>;
+  read(path: string, options?: ReadOptions): Promise<Reading>;
   watch(glob: string, options?: WatchOptions): AsyncIterable<Event>;
 };
 
@@ -99,6 +99,8 @@ export type QueueBlocker = {
 type FindBlocker = (options: CallOptions) => Promise<QueueBlocker | null | 'missing'>;
 
 const defaultLengthMs = 10_000;
+/** Most locks are released sooner, and then need no watch. It still starts at the lock's revision. */
+const watchDelayMs = 100;
 
 /**
  * An entry in a queue: a sequentially named file on a lease. The entry with the lowest name is
@@ -128,6 +130,8 @@ export class QueueEntry implements Lock {
   #endsWithLease: boolean;
   /** The deletion of a file that was found to be off its lease after the release had started. */
   #lateDeletion: Promise<void> | undefined;
+  /** Starts the watch on the entry's own file. `null` once it has fired. */
+  #watchTimer: Timer | null;
   #isReleased = false;
   /** The release that is under way or has succeeded. */
   #releasePromise: Promise<void> | null = null;
@@ -147,8 +151,11 @@ export class QueueEntry implements Lock {
     this.#ownsLease = ownsLease;
     this.#endsWithLease = ownsLease;
     bindMethods(this);
+    this.#watchTimer = client.clock.after(watchDelayMs, () => {
+      this.#watchTimer = null;
+      void this.#watchOwnFile();
+    });
     onAbort(lease.lost, this.#onLeaseLost);
-    void this.#watchOwnFile();
   }
 
   /**
@@ -280,9 +287,11 @@ export class QueueEntry implements Lock {
     this.#isReleased = true;
     offAbort(this.lease.lost, this.#onLeaseLost);
     forgetEntry(this.lease, this.path);
-    // The watch continues until the file is gone, in case a concurrent write moves it off the lease.
+    // A watch continues until the file is gone, in case a concurrent write moves it off the lease.
     if (this.#endsWithLease) {
+      const wasWatched = this.#watchTimer === null;
       await this.lease.release();
+      if (!wasWatched) await this.#checkUnwatchedFile();
       return this.#lateDeletion;
     }
     const deleted = this.#deleteFile();
@@ -291,7 +300,19 @@ export class QueueEntry implements Lock {
     if (file.status === 'rejected' && lease.status === 'rejected') throw file.reason;
   }
 
+  /** Deletes the file if it has outlived its lease. */
+  async #checkUnwatchedFile(): Promise<void> {
+    this.#watchTimer?.cancel();
+    // A local read is never older than the revocation.
+    const mayExist = await this.#client.read(this.path, { local: true }).then(
+      ({ file }) => file !== null,
+      () => true,
+    );
+    if (mayExist) this.#onDetachedFromLease();
+  }
+
   #deleteFile(): Promise<void> {
+    this.#watchTimer?.cancel();
     this.#watchController.abort();
     return this.#client.cleanups.runWithBackgroundRetries(this.path, () =>
       this.#client.transact({ compares: [this.guard], ifTrue: [del(this.path)] }),
@@ -394,6 +415,7 @@ export class QueueEntry implements Lock {
     if (this.#isReleased || this.#lostController.signal.aborted) return;
     const text = `The lock or leadership "${this.path}" is lost: ${reason}`;
     this.#lostController.abort(new ClusterError('ERR_LOCK_LOST', text, { cause }));
+    this.#watchTimer?.cancel();
     this.#watchController.abort();
     this.#endsWithLease = false;
     // Release the lease, or it would keep its other files alive; if the release fails, the lease
