@@ -33,15 +33,15 @@ const writeFirstEntriesMax = 96;
  * saves, sends, applies and replies. Inputs that arrive during an iteration wait for the next, so
  * an iteration is one group commit: many proposals, one sync, and one frame per peer.
  *
- * An iteration steps at most one tick, after its messages. So after this process stalls, the core
- * receives the messages queued in the sockets first, and its time advances by only one tick.
+ * An iteration steps only the latest batch of ticks, after its messages. So after this process stalls,
+ * the core receives the messages queued in the sockets first, and its time hardly advances.
  */
 export class Loop {
   readonly #components: Components;
   readonly #notifications: Notifications;
   readonly #deferredAppends: DeferredAppends;
   #inbox: Input[] = [];
-  #isTickDue = false;
+  #dueTickCount = 0;
   #isScheduled = false;
   #isIterating = false;
   /** True if `wake` was called during the current iteration. */
@@ -125,8 +125,8 @@ export class Loop {
     this.wake();
   }
 
-  queueTick(): void {
-    this.#isTickDue = true;
+  queueTicks(count: number): void {
+    this.#dueTickCount = count;
     this.wake();
   }
 
@@ -235,8 +235,7 @@ export class Loop {
     if (reads.needsBarrier && nowMs >= this.#readRetryAtMs) {
       raft.step({ kind: 'read', requestId: reads.startBarrier() });
     }
-    if (this.#isTickDue) raft.step({ kind: 'tick' });
-    this.#isTickDue = false;
+    for (; this.#dueTickCount > 0; this.#dueTickCount--) raft.step({ kind: 'tick' });
   }
 
   /**

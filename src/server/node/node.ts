@@ -17,7 +17,6 @@ import {
   type View,
 } from '../../core/tree/index.ts';
 import type { EventWatcher, PastEventSearch, PinStep } from '../../core/watch/index.ts';
-import type { Timer } from '../../io/interfaces/index.ts';
 import { type BackupProgress, peerVersionFor } from '../../protocol/index.ts';
 import type { Values } from '../values/index.ts';
 import { Components } from './components.ts';
@@ -36,6 +35,7 @@ import {
 } from './refusals.ts';
 import type { SnapshotReaders } from './snapshots/readers.ts';
 import { createNodeStatus } from './status.ts';
+import { Ticker } from './ticker.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
 
 /** Far more terms than a cluster could go through while one node is down. */
@@ -77,7 +77,8 @@ export class Node {
   #shutdownPhase: 'draining' | 'stopped' | null = null;
   #acceptsWrites = true;
   #supersededError: ClusterError | null = null;
-  #ticker: Timer | null = null;
+  readonly #ticker: Ticker;
+  #appliedIndexAtLastTick = 0;
   #nextHistorySweepAtMs = 0;
   #nextTimeoutCheckAtMs = 0;
   #stopping: Promise<void> | null = null;
@@ -107,12 +108,12 @@ export class Node {
     const recoveredThrough = entries.at(-1)?.index ?? snapshot.index;
     this.#notifications = new Notifications(this.#components, deps.events, recoveredThrough);
     this.#loop = new Loop(this.#components, this.#notifications);
+    this.#ticker = new Ticker(deps.clock, this.#components.timing, (count) => this.#onTicks(count));
   }
 
   /** Opens the peer links and starts the loop. */
   start(): void {
-    const { raft, applier, clock, rollbackDetector, links, log, snapshotWriter, timing } =
-      this.#components;
+    const { raft, applier, rollbackDetector, links, log, snapshotWriter } = this.#components;
     this.#components.values.events = {
       onDamage: this.#components.valueRepair.onDamage,
       onFatalError: (error) => this.#onFatalError(error),
@@ -122,18 +123,17 @@ export class Node {
         if (this.#shutdownPhase !== 'stopped') this.#loop.onFrame(from, boot, frame);
       },
       onFrameProgress: (peer, direction) => this.#loop.onLinkProgress(peer, direction),
-      onLinkClosed: (peer) => this.#loop.onLinkClosed(peer),
+      onLinkClosed: (peer) => {
+        this.#ticker.markBusy();
+        this.#loop.onLinkClosed(peer);
+      },
       createHandshakeReport: (peer, isLinkedElsewhere) =>
         rollbackDetector.encodeReport(peer, isLinkedElsewhere),
       onHandshakeReport: (peer, ...what) => rollbackDetector.onReport(peer, ...what),
     });
     this.#notifications.onMembershipAppended(raft.membership);
     this.#notifications.onTreeStateChanged(applier.state);
-    const tick = () => {
-      this.#ticker = clock.after(timing.tickMs, tick);
-      this.#tick();
-    };
-    this.#ticker = clock.after(timing.tickMs, tick);
+    this.#ticker.start();
     log.diskMaintenance?.startScrubbing((through) => snapshotWriter.requestRepair(through));
     this.#loop.wake();
   }
@@ -468,7 +468,7 @@ export class Node {
     this.#events.onOutdatedDataDirectory();
   }
 
-  #tick(): void {
+  #onTicks(count: number): void {
     const {
       liveness,
       applier,
@@ -480,6 +480,8 @@ export class Node {
       diskSpace,
     } = this.#components;
     const nowMs = this.#components.clock.now();
+    if (!this.#isIdle(nowMs)) this.#ticker.markBusy();
+    this.#appliedIndexAtLastTick = applier.applied.index;
     // Deferred, so that messages queued in the sockets are read first.
     this.#components.clock.soon(() => liveness.onTick(nowMs));
     if (nowMs >= this.#nextTimeoutCheckAtMs) {
@@ -502,7 +504,16 @@ export class Node {
     if (!rollbackDetector.mayParticipate) return;
     if (digestExchange.runRoundIfDue(nowMs, applier.state)) quarantine.onDigestRound();
     diskSpace.checkSpaceIfDue(nowMs);
-    this.#loop.queueTick();
+    this.#loop.queueTicks(count);
+  }
+
+  /** Returns true if nothing was applied since the last tick, and no election is near. */
+  #isIdle(nowMs: number): boolean {
+    const { applier, liveness, raft, reads, timing } = this.#components;
+    if (raft.leader === null || reads.needsBarrier) return false;
+    if (applier.applied.index !== this.#appliedIndexAtLastTick) return false;
+    const silentMs = raft.leader === this.id ? 0 : (liveness.silentMs(raft.leader, nowMs) ?? 0);
+    return silentMs < 2 * timing.heartbeatTicks * timing.tickMs;
   }
 
   #checkTimeouts(nowMs: number): void {
@@ -536,7 +547,7 @@ export class Node {
 
   async #stop(): Promise<void> {
     this.#shutdownPhase = 'stopped';
-    this.#ticker?.cancel();
+    this.#ticker.stop();
     const {
       diskSpace,
       rollbackDetector,
@@ -570,7 +581,7 @@ export class Node {
     this.#components.logger.error({ error: text }, 'node stopped after a fatal error');
     if (this.#shutdownPhase === 'stopped') return;
     this.#shutdownPhase = 'stopped';
-    this.#ticker?.cancel();
+    this.#ticker.stop();
     void this.#loop.stop();
     this.#events.onFatalError(error);
   }

@@ -32,7 +32,7 @@ test('enabling waits for the upgrade and for /etcd to be removed, logs each reas
   await run(cluster, 'A', { kind: 'publish', node: idOf('A'), files });
   const log = [];
   const node = cluster.node('B');
-  const memory = { quotaBytes: 8_000_000 };
+  const memory = { quotaBytes: 8_000_000, diskQuotaBytes: null };
   void new EtcdEnabler({ node, clock: cluster.clock, logger: lineLogger(log), memory }).start();
   await cluster.run(2000);
   await upgrade(cluster);

@@ -88,7 +88,7 @@ class LoopHarness {
       snapshotReceiver: {
         discardIfPassedToCore: () => note('begin'),
         takeRaftInput: () => null,
-        install: () => ({ state: emptyTree(), meta: metaAt(10, 1) }),
+        claimForInstall: () => ({ state: emptyTree(), meta: metaAt(10, 1) }),
       },
       snapshotWriter: { isDue: false, onApplied: () => {}, onCommitted: () => {} },
       revisionWaiters: { onRevisionReached: () => {} },
@@ -120,7 +120,7 @@ const nameOf = (input: Input): string => {
 test('an iteration steps inputs, submits writes, ticks, sends, saves, applies, reports the save and acknowledges, in that order', async () => {
   const harness = new LoopHarness();
   harness.outputs.push(outputWith({ persist: persist(5) }));
-  harness.loop.queueTick();
+  harness.loop.queueTicks(1);
   harness.read(1);
   harness.read(2);
   const before = ['begin', 'step read 1', 'step read 2', 'submit', 'step tick'];
@@ -135,7 +135,7 @@ test('N1: the core receives no input between the start of a save and the report 
   harness.read(1);
   await harness.seen();
   harness.read(2);
-  harness.loop.queueTick();
+  harness.loop.queueTicks(1);
   harness.loop.wake();
   expect(await harness.seen()).toEqual([]);
   harness.saves[0]?.resolve();
@@ -180,7 +180,7 @@ test('sends acknowledgements immediately if there is nothing to save', async () 
 
 test('after a stall, many ticks collapse into one that follows the queued messages', async () => {
   const harness = new LoopHarness();
-  for (let i = 0; i < 50; i++) harness.loop.queueTick();
+  for (let i = 0; i < 50; i++) harness.loop.queueTicks(1);
   harness.read(1);
   const seen = await harness.seen();
   expect(seen.filter((what) => what === 'step tick').length).toBe(1);
@@ -219,7 +219,7 @@ test('a failed save is fatal: nothing is reported or acknowledged, and the loop 
   harness.read(2);
   expect(await harness.seen()).toEqual([]);
   expect(harness.failures).toEqual([refused]);
-  harness.loop.queueTick();
+  harness.loop.queueTicks(1);
   expect(await harness.seen()).toEqual([]);
 });
 

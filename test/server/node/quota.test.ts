@@ -3,6 +3,7 @@ import { limits, unlimitedBudget } from '../../../src/base/index.ts';
 import { defaultTreeLimits, newestVersion, treeUsage } from '../../../src/core/tree/index.ts';
 import { Quota } from '../../../src/server/node/writes/quota.ts';
 import { Driver } from '../../core/tree/driver.ts';
+import { put, txn } from '../../core/tree/etcd/support.ts';
 import { Cluster, idOf, pathOf } from '../../support/cluster.ts';
 
 const kib = 1024;
@@ -257,7 +258,11 @@ test.each([
       kind: 'etcd',
       action: { kind: 'enable', historyBytesMax: 1024 * mib },
     });
-    for (let i = 0; i < count; i++) await outcomeOf(cluster, 'A', set('/etcd/k', length));
+    for (let i = 0; i < count; i++)
+      await outcomeOf(cluster, 'A', {
+        kind: 'etcd',
+        action: txn(put('k', 'x'.repeat(length))),
+      });
     await cluster.run(1000);
     const { revision, compactRevision } = cluster.node('A').view().etcd;
     expect(revision).toBe(count + 1);

@@ -131,9 +131,21 @@ export class Metrics {
 /** The process metrics, shared by all nodes in the process. */
 let sharedProcessRegistry: Registry | null = null;
 
+/** At the default interval, sampling is a large part of an idle node's CPU time. */
+const eventLoopSampleMs = 50;
+const defaultEventLoopSampleMs = 10;
+
 function createProcessRegistry(): Registry {
   const register = new Registry();
-  collectDefaultMetrics({ register });
+  collectDefaultMetrics({ register, eventLoopMonitoringPrecision: eventLoopSampleMs });
+  // Node includes the sampling interval in the lag. Existing alerts expect the default interval.
+  const excess = seconds(eventLoopSampleMs - defaultEventLoopSampleMs);
+  for (const name of ['min', 'max', 'mean', 'p50', 'p90', 'p99']) {
+    const gauge = register.getSingleMetric(`nodejs_eventloop_lag_${name}_seconds`);
+    if (!(gauge instanceof Gauge)) continue;
+    const setLag = gauge.set.bind(gauge);
+    Object.assign(gauge, { set: (_: unknown, lag: number) => setLag(Math.max(0, lag - excess)) });
+  }
   return register;
 }
 
