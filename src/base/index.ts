@@ -6,6 +6,7 @@ export { isAbortSignal } from './abort-signal.ts';
 export { AssertionError, assert, must, unreachable } from './assert.ts';
 export { AuthThrottle, unmapIpv4Address } from './auth-throttle.ts';
 export { backoffMs } from './backoff.ts';
+export { ByteCollector } from './byte-collector.ts';
 export {
   compareText,
   concatBytes,

@@ -148,8 +148,8 @@ export const connectionsLimits = {
    * connections.
    */
   httpKeepAliveMs: 75_000,
-  /** How long an HTTP request waits for memory. It must end before the idle timeout. */
-  httpMemoryWaitMs: 20_000,
+  /** An HTTP body up to this size is received and parsed at once. A larger one waits its turn. */
+  httpSmallBodyBytes: 8 * kib,
   /** Pipelined requests on one HTTP connection. More close the connection. */
   httpPipelinedMax: 64,
   /**

@@ -37,10 +37,12 @@ export class Catalog {
   readonly #filterIds = new WeakMap<ServiceFilter, number>();
   /** In order of last use. */
   readonly #cachedResults = new Map<string, CachedResult>();
+  readonly #cacheBytesMax: number;
   #cachedBytes = 0;
   #logicalTime = 0;
 
-  constructor(source: CatalogSource) {
+  constructor(source: CatalogSource, cacheBytesMax: number = limits.catalogCacheBytesMax) {
+    this.#cacheBytesMax = cacheBytesMax;
     this.#source = source;
   }
 
@@ -110,9 +112,9 @@ export class Catalog {
     this.#evict(key);
     this.#cachedResults.set(key, cached);
     this.#cachedBytes += getSize(key, cached);
-    if (this.#cachedBytes <= limits.catalogCacheBytesMax) return;
+    if (this.#cachedBytes <= this.#cacheBytesMax) return;
     for (const oldest of this.#cachedResults.keys()) {
-      if (oldest === key || this.#cachedBytes <= limits.catalogCacheBytesMax) break;
+      if (oldest === key || this.#cachedBytes <= this.#cacheBytesMax) break;
       this.#evict(oldest);
     }
   }

@@ -24,6 +24,12 @@ export type CatalogCall = {
   readonly stalenessMs: () => number | null;
   /** Ends the wait of a blocking query early. */
   readonly signal?: AbortSignal;
+  /** Counts the result, which stays in memory until the client has read it. The caller releases it. */
+  readonly reservation?: {
+    readonly tryGrowTo: (bytes: number) => boolean;
+    readonly wait: (bytes: number, onGranted: () => void) => void;
+    readonly setBytes: (bytes: number) => void;
+  };
 };
 
 /** Evaluates one blocking query again, and ends its wait if the result has changed. */
@@ -45,9 +51,10 @@ export class CatalogServer {
     source: CatalogSource,
     clock: Clock,
     requestsMax: number = limits.catalogRequestsMax,
+    cacheBytesMax: number = limits.catalogCacheBytesMax,
   ) {
     this.#clock = clock;
-    this.#catalog = new Catalog(source);
+    this.#catalog = new Catalog(source, cacheBytesMax);
     this.#queue = new WorkQueue(clock);
     this.#requestsMax = requestsMax;
     const runRound = async (): Promise<void> => {
@@ -75,16 +82,40 @@ export class CatalogServer {
     }
     this.#activeRequestCount += 1;
     try {
-      const changes = this.#changeCount;
-      let result = await this.#evaluate(call, this.#catalog.nextLogicalTime());
-      if (isKnown(call, result) && !isClosed(call.response) && call.signal?.aborted !== true) {
-        if (changes !== this.#changeCount) this.#roundScheduler.notifyChange();
-        result = await this.#waitForChange(call);
-      }
-      await this.#send(call, result);
+      const result = await this.#findResult(call).then((found) => this.#reserve(call, found));
+      if (result !== null) await this.#send(call, result);
     } finally {
       this.#activeRequestCount -= 1;
     }
+  }
+
+  async #findResult(call: CatalogCall): Promise<CatalogResult> {
+    const changes = this.#changeCount;
+    const result = await this.#evaluate(call, this.#catalog.nextLogicalTime());
+    if (!isKnown(call, result) || isClosed(call.response) || call.signal?.aborted === true)
+      return result;
+    if (changes !== this.#changeCount) this.#roundScheduler.notifyChange();
+    return this.#waitForChange(call);
+  }
+
+  async #reserve(call: CatalogCall, result: CatalogResult): Promise<CatalogResult | null> {
+    if (isClosed(call.response)) return null;
+    if (call.reservation?.tryGrowTo(result.byteCount) !== false) return result;
+    return this.#waitForMemory(call, result.byteCount);
+  }
+
+  /** Holds no result while it waits. Resolves with a new one, or with `null` if the client has gone. */
+  async #waitForMemory(call: CatalogCall, bytes: number): Promise<CatalogResult | null> {
+    const { reservation, response } = call;
+    const since = this.#catalog.nextLogicalTime();
+    await new Promise<void>((resolve) => {
+      response.once('close', resolve);
+      reservation?.wait(bytes, resolve);
+    });
+    if (isClosed(response)) return null;
+    const result = await this.#evaluate(call, since);
+    reservation?.setBytes(result.byteCount);
+    return result;
   }
 
   async #evaluate({ authorize, query }: CatalogCall, since: number): Promise<CatalogResult> {

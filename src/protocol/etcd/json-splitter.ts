@@ -1,4 +1,4 @@
-import { concatBytes, limits } from '../../base/index.ts';
+import { ByteCollector, limits } from '../../base/index.ts';
 import { etcdErrors, MessageError, malformed } from './errors.ts';
 
 const [quote, backslash, openBrace, closeBrace, space] = [0x22, 0x5c, 0x7b, 0x7d, 0x20];
@@ -7,19 +7,19 @@ const utf8Bom = [0xef, 0xbb, 0xbf];
 /** Splits the body of a streaming request into its consecutive JSON objects. */
 export class JsonSplitter {
   readonly #bytesMax: number;
-  #parts: Uint8Array[] = [];
-  #pendingBytes = 0;
+  readonly #pending: ByteCollector;
   #depth = 0;
   #isInString = false;
   #isEscaped = false;
 
   constructor(bytesMax: number = limits.etcdJsonBytesMax) {
     this.#bytesMax = bytesMax;
+    this.#pending = new ByteCollector(bytesMax);
   }
 
   /** The size of the incomplete object. If it is not 0 at the end, the body is truncated. */
   get pendingBytes(): number {
-    return this.#pendingBytes;
+    return this.#pending.length;
   }
 
   /** Returns the objects that `chunk` completes. @throws MessageError */
@@ -34,9 +34,7 @@ export class JsonSplitter {
         start = at + 1;
       } else if (this.#consumeByte(byte)) {
         this.#append(chunk.subarray(start, at + 1));
-        objects.push(concatBytes(this.#parts));
-        this.#parts = [];
-        this.#pendingBytes = 0;
+        objects.push(this.#pending.take());
         start = at + 1;
       }
     }
@@ -55,8 +53,8 @@ export class JsonSplitter {
   }
 
   #append(part: Uint8Array): void {
-    this.#pendingBytes += part.length;
-    if (this.#pendingBytes > this.#bytesMax) throw new MessageError(etcdErrors.requestTooLarge);
-    this.#parts.push(part);
+    if (this.#pending.length + part.length > this.#bytesMax)
+      throw new MessageError(etcdErrors.requestTooLarge);
+    this.#pending.append(part);
   }
 }

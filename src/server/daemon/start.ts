@@ -403,7 +403,7 @@ class RunningDaemon implements Daemon {
         logger: this.#logger,
         nodeAddress: () => this.address,
         allowedHosts: this.#options.browsers?.hosts ?? [],
-        editingBudgets: webEdit ? (this.#environment?.getBufferBudgets() ?? null) : null,
+        allowsEditing: webEdit,
         saveSeconds: this.#environment?.logWriteSeconds ?? null,
         limiter: this.#connectionLimiter,
         tls: this.#tls,

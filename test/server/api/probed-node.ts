@@ -88,7 +88,7 @@ export class ProbedNode {
   webStatus() {
     const [server, node] = [this.#server, this.node];
     const live = new LiveView({
-      ...{ node, errors: server.errors, scheduler: server.scheduler },
+      ...{ node, errors: server.errors, memory: server.memory, scheduler: server.scheduler },
       clock: server.environment.clock,
       health: () => server.health(),
       obstacles: () => server.obstacles(),

@@ -1,11 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { limits } from '../../../base/index.ts';
-import type { HttpConnection } from './connection.ts';
+import { ByteCollector, limits } from '../../../base/index.ts';
 import { Problem } from './problem.ts';
+import { getRequestMemory, reserve } from './socket-memory.ts';
 
 /**
- * Reads the whole request body. If the upload is interrupted, the promise never settles, so a
- * partial body is never used.
+ * Reads the whole request body, and waits for its admission. If the upload is interrupted, the
+ * promise never settles, so a partial body is never used.
  *
  * @throws Problem as soon as the body is known to exceed `bytesMax`, or if it is compressed or
  * partial.
@@ -13,7 +13,6 @@ import { Problem } from './problem.ts';
 export function readBody(
   request: IncomingMessage,
   response: ServerResponse,
-  connection: HttpConnection,
   bytesMax: number,
 ): Promise<Uint8Array> {
   const { headers } = request;
@@ -38,26 +37,50 @@ export function readBody(
     response.writeContinue();
     response.shouldKeepAlive = !/\bclose\b/i.test(headers.connection ?? '');
   }
+  const memory = getRequestMemory(request);
   return new Promise((resolve, reject) => {
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    request.on('data', (chunk: Buffer) => {
-      if (bytes > bytesMax) return;
-      bytes += chunk.length;
-      if (bytes > bytesMax) {
-        chunks.length = 0;
-        connection.setBufferedBytes(0);
-        return reject(tooLarge('more'));
-      }
-      chunks.push(chunk);
-      connection.setBufferedBytes(bytes);
-    });
-    request.once('end', () => {
-      connection.setBufferedBytes(0);
-      if (bytes <= bytesMax)
-        resolve(chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks));
+    receiveBody(request, bytesMax, (body) => {
+      if (body === null) return reject(tooLarge('more'));
+      reserve(memory.admittedBody, body.length, () => {
+        memory.releaseBody();
+        resolve(body);
+      });
     });
   });
+}
+
+/**
+ * Receives a body as fast as the memory account allows, and passes it to `onBody`, which must
+ * release it. It passes `null` if the body exceeds `bytesMax`. Returns a function that cancels.
+ */
+export function receiveBody(
+  request: IncomingMessage,
+  bytesMax: number,
+  onBody: (body: Uint8Array | null) => void,
+): () => void {
+  const memory = getRequestMemory(request);
+  const fullBytes = Math.min(Number(request.headers['content-length'] ?? bytesMax), bytesMax);
+  const body = new ByteCollector(fullBytes);
+  const resume = (): void => void request.resume();
+  const stop = (): Uint8Array => {
+    request.off('data', onData).off('end', onEnd);
+    return body.take();
+  };
+  const onData = (chunk: Buffer): void => {
+    if (body.length + chunk.length > fullBytes) {
+      stop();
+      return onBody(null);
+    }
+    body.append(chunk);
+    if (body.length < fullBytes && !memory.continueBody(body.length, fullBytes, resume))
+      request.pause();
+  };
+  const onEnd = (): void => {
+    memory.completeBody(body.length);
+    onBody(stop());
+  };
+  request.on('data', onData).on('end', onEnd);
+  return stop;
 }
 
 /**

@@ -30,7 +30,7 @@ export class NodeCatalog {
   #idleTimer: Timer | null = null;
   #isStopped = false;
 
-  constructor({ errors, node }: Pick<Server, 'errors' | 'node'>, clock: Clock) {
+  constructor({ errors, memory, node }: Pick<Server, 'errors' | 'memory' | 'node'>, clock: Clock) {
     this.#node = node;
     this.#clock = clock;
     this.#mirror = new ServiceMirror({
@@ -39,20 +39,22 @@ export class NodeCatalog {
       errors,
       onChange: () => this.#server.notifyChange(),
     });
-    this.#server = new CatalogServer(this.#mirror, clock);
+    const cacheBytesMax = Math.min(limits.catalogCacheBytesMax, memory.pools.results.bytesMax);
+    this.#server = new CatalogServer(this.#mirror, clock, limits.catalogRequestsMax, cacheBytesMax);
   }
 
   async respond(exchange: Exchange, query: CatalogQuery): Promise<void> {
     const { connection, response, session } = exchange;
     const ended = new AbortController();
+    this.#authorize(session.client, query);
+    if (query.consistency !== 'stale' || !this.#hasPassedReadBarrier) {
+      // This never settles if the connection closes, so the request is counted only afterwards.
+      await session.request({ kind: 'rev', tag: session.nextTag() });
+      this.#hasPassedReadBarrier = true;
+    }
     this.#pendingRequestCount += 1;
     this.#idleTimer?.cancel();
     try {
-      this.#authorize(session.client, query);
-      if (query.consistency !== 'stale' || !this.#hasPassedReadBarrier) {
-        await session.request({ kind: 'rev', tag: session.nextTag() });
-        this.#hasPassedReadBarrier = true;
-      }
       if (!(await this.#mirror.catchUp())) throw notLoaded();
       const authorize = (): ServiceFilter | null => {
         if (!this.#mirror.isLoaded) throw notLoaded();
@@ -60,7 +62,14 @@ export class NodeCatalog {
       };
       if (query.blockingIndex > 0) connection.setWatchCanceller(() => ended.abort());
       const stalenessMs = () => this.#node.stateAgeMs();
-      await this.#server.respond({ query, response, authorize, stalenessMs, signal: ended.signal });
+      await this.#server.respond({
+        query,
+        response,
+        authorize,
+        stalenessMs,
+        signal: ended.signal,
+        reservation: connection.memory.result,
+      });
     } finally {
       connection.setWatchCanceller(null);
       if (--this.#pendingRequestCount === 0) this.#scheduleMirrorRelease();

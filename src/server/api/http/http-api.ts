@@ -7,7 +7,7 @@ import type { Server } from '../rpc/index.ts';
 import { discardBody } from './body.ts';
 import { type BrowserRules, checkHost, checkOrigin } from './browsers.ts';
 import { getConsulToken, NodeCatalog } from './catalog.ts';
-import { type ConnectionDeps, HttpConnection, type QueuedRequest } from './connection.ts';
+import { type ConnectionDeps, HttpConnection } from './connection.ts';
 import { removeFileOrTree } from './delete-tree.ts';
 import type { Exchange } from './exchange.ts';
 import { Problem } from './problem.ts';
@@ -25,8 +25,8 @@ import {
 } from './watch-formats.ts';
 import { put, revokeLease, takeKeys } from './write.ts';
 
-export type HttpApiDeps = Omit<ConnectionDeps, 'server' | 'eventTextCache' | 'errors'> & {
-  readonly server: Pick<Server, 'openNativeSession' | 'node' | 'requiresSecret' | 'errors'>;
+export type HttpApiDeps = Omit<ConnectionDeps, 'eventTextCache'> & {
+  readonly server: Pick<Server, 'memory' | 'requiresSecret'>;
   readonly browserRules: BrowserRules;
   /** Called once per connection. Returns the reason to reject it, or `null` to accept it. */
   readonly admitClient: (socket: Socket) => ConnectionRejection | null;
@@ -123,28 +123,35 @@ export class HttpApi {
       const refusal = this.#deps.admitClient(socket);
       if (refusal !== null) return rejectConnection(request, response, refusal);
       connection = new HttpConnection(
-        { ...this.#deps, eventTextCache: this.#eventTextCache, errors: this.#deps.server.errors },
-        socket,
-        this.#handle,
+        { ...this.#deps, eventTextCache: this.#eventTextCache },
+        request,
       );
       this.#connections.set(socket, connection);
       socket.once('close', () => this.#connections.delete(socket));
     }
-    connection.enqueue({ request, response });
+    this.#handle(request, response, connection).catch((error: unknown) =>
+      connection.abortWithError(error),
+    );
   };
 
-  readonly #handle = async (call: QueuedRequest, connection: HttpConnection): Promise<void> => {
-    const { request, response } = call;
+  async #handle(
+    request: IncomingMessage,
+    response: ServerResponse,
+    connection: HttpConnection,
+  ): Promise<void> {
+    connection.beginRequest(request);
     try {
-      await this.#dispatch(call, connection);
+      await this.#dispatch(request, response, connection);
     } catch (error) {
       const problem = this.#toProblem(request, error, 'none');
       // The headers are already sent, so close the connection to show that the response is
       // incomplete.
       if (response.headersSent) return void request.socket.destroy();
       sendProblem(request, response, problem);
+    } finally {
+      connection.endRequest();
     }
-  };
+  }
 
   #toProblem(request: IncomingMessage, error: unknown, effect: Effect): Problem {
     if (error instanceof Problem) return error;
@@ -156,7 +163,11 @@ export class HttpApi {
     return new Problem(code, message);
   }
 
-  async #dispatch({ request, response }: QueuedRequest, connection: HttpConnection): Promise<void> {
+  async #dispatch(
+    request: IncomingMessage,
+    response: ServerResponse,
+    connection: HttpConnection,
+  ): Promise<void> {
     const { browserRules, extractSecret, server } = this.#deps;
     const target = parseTarget(request);
     checkOrigin(request, response, target.host, browserRules);

@@ -3,14 +3,19 @@
 // Start at `HttpApi`. Every request runs through a native-protocol session, so both protocols share
 // permission checks and limits. A request is authorised before its parameters and body are parsed,
 // and only status 504 means that a write may have been applied.
-export { discardBody } from './body.ts';
+// `RequestPipeline` and `SocketMemory` put the HTTP/1 requests of every port on the memory account.
+export { discardBody, receiveBody } from './body.ts';
 export { type BrowserRules, checkOrigin, getHostRefusal } from './browsers.ts';
 export { type ConnectionRejection, HttpApi } from './http-api.ts';
+export { MeteredResponse, RequestPipeline } from './pipeline.ts';
 export { Problem } from './problem.ts';
 export {
+  getRequestMemory,
   getSocketMemory,
+  reserve,
   type SocketMemory,
   type SocketMemoryDeps,
   SocketState,
 } from './socket-memory.ts';
 export { parseTarget } from './target.ts';
+export { runInTurn } from './turns.ts';

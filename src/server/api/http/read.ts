@@ -157,14 +157,16 @@ async function walk(
  * `format`.
  */
 export async function writePages(
-  { session }: Exchange,
+  { connection, session }: Exchange,
   glob: string,
   at: number,
   format: (file: NativeFile) => string,
   write: (lines: string) => Promise<void> | null,
 ): Promise<void> {
   let after: string | null = null;
-  for (let more = true; more; ) {
+  let more = true;
+  // A function of its own, so that no page stays in memory while the client or the next page is slow.
+  const writePage = async (): Promise<unknown> => {
     const pageRequest = {
       glob,
       offset: 0,
@@ -180,6 +182,9 @@ export async function writePages(
     });
     after = page.files.at(-1)?.path ?? after;
     more = page.more;
-    if (page.files.length > 0) await write(page.files.map(format).join(''));
-  }
+    if (page.files.length === 0) return null;
+    const { bytes } = connection.memory.unwrittenOutput;
+    return connection.runInTurn(bytes, () => write(page.files.map(format).join('')));
+  };
+  while (more) await writePage();
 }

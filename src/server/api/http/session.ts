@@ -5,8 +5,9 @@ import {
   type NativeRequest,
   nativeProtocol,
 } from '../../../protocol/native/index.ts';
-import type { NativeSession, Server } from '../rpc/index.ts';
+import { estimates, type NativeSession, type Reservation, type Server } from '../rpc/index.ts';
 import { Problem } from './problem.ts';
+import type { SocketMemory } from './socket-memory.ts';
 
 /** Maps each request kind that the HTTP API uses to its reply kind. */
 type ReplyKinds = {
@@ -47,8 +48,7 @@ export const authChallengeHeaders = {
 } as const;
 
 /**
- * Authenticates `secret` and opens a session. `hasCapacity` reports whether watches may send more
- * events.
+ * Authenticates `secret` and opens a session.
  *
  * @throws Problem if authentication fails, after the delay that the server imposes.
  */
@@ -56,20 +56,21 @@ export async function openSession(
   { server, clock }: HttpSessionDeps,
   secret: string,
   { address, program }: { readonly address: string; readonly program: string },
-  hasCapacity: () => boolean,
+  connection: { readonly hasCapacity: boolean; readonly memory: SocketMemory },
 ): Promise<HttpSession> {
   const handlers: ReplyHandlers = new Map();
   const sink = {
     sendReply: (reply: NativeReply) => handlers.get(reply.tag)?.(reply),
-    hasCapacity,
+    hasCapacity: () => connection.hasCapacity,
   };
   const { newest: version } = nativeProtocol;
   const hello = { version, clusterName: null, secret, client: program || 'http' };
-  const opened = server.openNativeSession(hello, sink, () => {}, address);
+  const { shares, unwrittenOutput } = connection.memory;
+  const opened = server.openNativeSession(hello, sink, () => {}, address, shares);
   const session =
     opened.session === null
       ? null
-      : new HttpSession(clock, secret, opened.session, handlers, server.node);
+      : new HttpSession(clock, secret, opened.session, handlers, server.node, unwrittenOutput);
   if (session !== null) return session;
   const { delayMs = 0, hello: refused } = opened as Extract<typeof opened, { session: null }>;
   if (delayMs > 0) await new Promise<void>((resolve) => void clock.after(delayMs, resolve));
@@ -87,6 +88,7 @@ export class HttpSession {
   readonly #clock: Clock;
   readonly #nativeSession: NativeSession;
   readonly #replyHandlerByTag: ReplyHandlers;
+  readonly #unwrittenOutput: Reservation;
   readonly #node: Server['node'];
   #cachedClusterEpochId = '';
   #lastTag = 0;
@@ -102,12 +104,14 @@ export class HttpSession {
     nativeSession: NativeSession,
     replyHandlerByTag: ReplyHandlers,
     node: Server['node'],
+    unwrittenOutput: Reservation,
   ) {
     this.secret = secret;
     this.#clock = clock;
     this.#nativeSession = nativeSession;
     this.#replyHandlerByTag = replyHandlerByTag;
     this.#node = node;
+    this.#unwrittenOutput = unwrittenOutput;
   }
 
   /**
@@ -142,9 +146,12 @@ export class HttpSession {
   /** @throws Problem if the request is rejected or its outcome is unknown. */
   request<Q extends SessionRequest>(request: Q): Promise<Reply<Q['kind']>> {
     if ('session' in request) this.sentWriteCount += 1;
+    // The session may wait for this memory.
+    this.#unwrittenOutput.release();
     return new Promise((resolve, reject) => {
       this.#replyHandlerByTag.set(request.tag, (reply) => {
         this.#replyHandlerByTag.delete(request.tag);
+        this.#unwrittenOutput.setBytes(estimateReply(reply));
         if (reply.kind === 'error') reject(toProblem(reply));
         else resolve(reply as Reply<Q['kind']>);
       });
@@ -159,7 +166,8 @@ export class HttpSession {
     request: Q,
   ): Promise<Reply<Q['kind']>> {
     const { rev, tag } = request;
-    if (rev === null) return this.request(request);
+    // A read of a past revision can only be waiting for memory.
+    if (rev === null || rev <= this.#node.view().revision) return this.request(request);
     const { requestTimeoutMs } = limits;
     const end = this.#clock.after(requestTimeoutMs, () => this.cancel(tag));
     try {
@@ -192,7 +200,7 @@ export class HttpSession {
     this.#nativeSession.handle({ kind: 'cancel', tag, isQuiet: false });
   }
 
-  /** Resumes watches after the socket has drained. */
+  /** Resumes reads and watches after the socket has drained. */
   onDrain(): void {
     this.#nativeSession.onDrained();
   }
@@ -201,6 +209,17 @@ export class HttpSession {
     this.#replyHandlerByTag.clear();
     this.#nativeSession.close();
   }
+}
+
+/** Returns the memory of a read's reply, until the handler has written it. */
+function estimateReply(reply: NativeReply): number {
+  if (reply.kind === 'value') return reply.body.length;
+  if (reply.kind === 'names') return reply.names.reduce((sum, name) => sum + name.length + 16, 0);
+  if (reply.kind !== 'files') return 0;
+  return reply.files.reduce(
+    (sum, { path, body }) => sum + estimates.responseItem + path.length + body.length,
+    0,
+  );
 }
 
 export const toProblem = ({ code, detail, effect, oldest: oldestRevision }: ErrorReply): Problem =>

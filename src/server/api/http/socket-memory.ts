@@ -1,15 +1,21 @@
+import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { limits } from '../../../base/index.ts';
+import { limits, must } from '../../../base/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
 import {
   type ClientMemory,
   type MemoryAccount,
-  type Reservation,
+  MessageTimeout,
+  Reservation,
   SendBufferMeter,
 } from '../rpc/index.ts';
-import { Problem } from './problem.ts';
 
-export type SocketMemoryDeps = { readonly memory: MemoryAccount; readonly clock: Clock };
+export type SocketMemoryDeps = {
+  readonly memory: MemoryAccount;
+  readonly clock: Clock;
+  /** Overrides the default limit in tests. */
+  readonly partialMessageTimeoutMs?: number | undefined;
+};
 
 /**
  * Returns a number that changes whenever the other side reads, or `null` if nothing is unsent. Only
@@ -30,67 +36,114 @@ export function getSocketMemory(deps: SocketMemoryDeps, socket: Socket): SocketM
   return memory;
 }
 
-/** Connects a socket to the memory account until it closes. */
+/** Returns the memory of the connection of a request that a `RequestPipeline` has started. */
+export const getRequestMemory = ({ socket }: IncomingMessage): SocketMemory =>
+  must(memoryBySocket.get(socket), 'a request must pass through a pipeline');
+
+/** Calls `onGranted` once `reservation` has `bytes`, or never if the connection closes first. */
+export function reserve(reservation: Reservation, bytes: number, onGranted: () => void): void {
+  if (reservation.tryGrowTo(bytes)) onGranted();
+  else reservation.wait(bytes, onGranted);
+}
+
+/**
+ * Connects a socket to the memory account until it closes. The reservations belong to the request
+ * that is running, and end with its response.
+ */
 export class SocketMemory {
   readonly shares: ClientMemory;
   readonly sendBuffer: SendBufferMeter;
-  /** True while the node waits for the rest of a request's body. */
-  isReceivingBody = false;
-  readonly #deps: SocketMemoryDeps;
+  readonly admittedBody: Reservation;
+  readonly result: Reservation;
+  /** Covers output until the next write, which moves it to the send buffer. */
+  readonly unwrittenOutput: Reservation;
+  readonly #arrivingBody: Reservation;
+  readonly #bodyTimeout: MessageTimeout;
+  readonly #account: MemoryAccount;
   readonly #socket: Socket;
 
-  constructor(deps: SocketMemoryDeps, socket: Socket) {
-    this.#deps = deps;
-    this.#socket = socket;
-    this.shares = deps.memory.open({
+  constructor({ clock, memory, partialMessageTimeoutMs }: SocketMemoryDeps, socket: Socket) {
+    const destroy = (): void => void socket.destroy();
+    const shares = memory.open({
       address: socket.remoteAddress,
       getReadProgress: () => getReadProgress(socket),
-      getSendProgress: () => (this.isReceivingBody ? socket.bytesRead : null),
-      onStalled: () => void socket.destroy(),
+      getSendProgress: () => this.#bodyTimeout.progress,
+      onStalled: destroy,
     });
-    this.sendBuffer = new SendBufferMeter(
-      new SocketState(socket),
-      this.shares.responses,
-      deps.clock,
-    );
+    this.#account = memory;
+    this.#socket = socket;
+    this.shares = shares;
+    this.sendBuffer = new SendBufferMeter(new SocketState(socket), shares.responses, clock);
+    this.#arrivingBody = new Reservation(shares.input);
+    this.admittedBody = new Reservation(shares.requests);
+    this.result = new Reservation(shares.results);
+    this.unwrittenOutput = new Reservation(shares.responses);
+    this.#bodyTimeout = new MessageTimeout({
+      clock,
+      timeoutMs: partialMessageTimeoutMs,
+      isPaused: () => this.isWaiting || socket.isPaused(),
+      dropConnection: destroy,
+    });
     const close = (): void => {
+      this.#bodyTimeout.close();
       this.sendBuffer.close();
-      this.shares.close();
+      shares.close();
     };
     if (socket.destroyed) close();
-    socket.on('drain', () => this.sendBuffer.update());
-    socket.once('close', close);
+    // The other listeners continue to write, and must see the free space.
+    socket.prependListener('drain', () => this.sendBuffer.update());
+    socket.on('close', close);
+  }
+
+  get isWaiting(): boolean {
+    const { input, requests, results, responses } = this.shares;
+    return input.isWaiting || requests.isWaiting || results.isWaiting || responses.isWaiting;
   }
 
   /**
-   * Waits until `reservation` has `bytes`.
-   *
-   * @throws Problem after `limits.httpMemoryWaitMs`, or when the connection closes.
+   * Records that a message of up to `bytesMax` has begun to arrive. Returns false if the caller
+   * must stop reading until `onGranted`. The whole message is reserved at once, because uploads
+   * that each held a part could wait for each other forever.
    */
-  waitFor(reservation: Reservation, bytes: number): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const stopWaiting = (): void => {
-        timer.cancel();
-        this.#socket.off('close', giveUp);
-      };
-      const giveUp = (): void => {
-        stopWaiting();
-        reservation.release();
-        const detail = `This node had no memory for the request within ${limits.httpMemoryWaitMs} ms: retry, or use another node`;
-        reject(new Problem('ERR_OVERLOADED', detail));
-      };
-      const timer = this.#deps.clock.after(limits.httpMemoryWaitMs, giveUp);
-      this.#socket.once('close', giveUp);
-      reservation.wait(bytes, () => {
-        stopWaiting();
-        resolve();
-      });
-    });
+  continueBody(receivedBytes: number, bytesMax: number, onGranted: () => void): boolean {
+    this.#bodyTimeout.setBufferedBytes(receivedBytes, false);
+    if (receivedBytes <= limits.httpSmallBodyBytes) return true;
+    if (this.#arrivingBody.tryGrowTo(bytesMax)) return true;
+    this.#arrivingBody.wait(bytesMax, onGranted);
+    return false;
+  }
+
+  /** Counts a message that has arrived, until `releaseBody`. */
+  completeBody(bytes: number): void {
+    this.releaseBody();
+    this.#arrivingBody.setBytes(bytes);
+  }
+
+  releaseBody(): void {
+    this.#bodyTimeout.setBufferedBytes(0, false);
+    this.#arrivingBody.release();
+  }
+
+  /** Waits until about `bytes` may be encoded and written. */
+  reserveOutput(bytes: number): Promise<void> {
+    return new Promise((resolve) => reserve(this.unwrittenOutput, bytes, resolve));
+  }
+
+  onWrite(): void {
+    this.unwrittenOutput.setBytes(0);
+    this.sendBuffer.onWrite();
+  }
+
+  onResponseEnded(): void {
+    this.releaseBody();
+    this.admittedBody.release();
+    this.result.release();
+    this.onWrite();
   }
 
   /** Closes the connection of a client that has stopped reading, and logs its address. */
-  disconnectUnread(): void {
-    this.#deps.memory.logStalled(this.#socket.remoteAddress, this.shares.responses.usedBytes);
+  disconnectUnread(reason?: string): void {
+    this.#account.logStalled(this.#socket.remoteAddress, this.shares.responses.usedBytes, reason);
     this.#socket.destroy();
   }
 }

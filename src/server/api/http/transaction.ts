@@ -27,15 +27,8 @@ import { withoutSession } from './write.ts';
  */
 export async function transact(exchange: Exchange): Promise<void> {
   const { connection, request, response, session } = exchange;
-  const bytes = await readBody(request, response, connection, limits.httpJsonBytesMax);
-  const fields = new JsonFieldReader(parseJsonBody(bytes), 'the transaction');
-  const compares = fields.list('compares', parseCompare);
-  const [ifTrue, ifFalse] = [
-    fields.list('ifTrue', parseOperation),
-    fields.list('ifFalse', parseOperation),
-  ];
-  fields.rejectUnreadFields();
-  const branches = { compares, ifTrue, ifFalse };
+  const bytes = await readBody(request, response, limits.httpJsonBytesMax);
+  const branches = await connection.runInTurn(bytes.length, () => parseTransaction(bytes));
   const decided = await session.request({
     kind: 'transact',
     tag: session.nextTag(),
@@ -43,11 +36,37 @@ export async function transact(exchange: Exchange): Promise<void> {
     ...withoutSession,
   });
   const { revision, succeeded } = decided;
-  const results = (succeeded ? ifTrue : ifFalse).map((operation, i) =>
-    resultJson(operation, decided.results[i]),
+  const { memory } = connection;
+  const resultBytes = decided.results.reduce(
+    (sum, result) => sum + (result.kind === 'read' ? (result.file?.body.length ?? 0) : 0),
+    0,
   );
-  const text = `{"succeeded":${succeeded},"revision":${revision},"results":[${results.join()}]}\n`;
-  send(response, 200, mediaTypes.json, text);
+  memory.result.setBytes(resultBytes);
+  await memory.reserveOutput(resultBytes);
+  await connection.runInTurn(resultBytes, () => {
+    const results = (succeeded ? branches.ifTrue : branches.ifFalse).map((operation, i) =>
+      resultJson(operation, decided.results[i]),
+    );
+    const text = `{"succeeded":${succeeded},"revision":${revision},"results":[${results.join()}]}\n`;
+    send(response, 200, mediaTypes.json, text);
+  });
+}
+
+type Transaction = {
+  readonly compares: readonly NativeCompare[];
+  readonly ifTrue: readonly NativeOperation[];
+  readonly ifFalse: readonly NativeOperation[];
+};
+
+function parseTransaction(bytes: Uint8Array): Transaction {
+  const fields = new JsonFieldReader(parseJsonBody(bytes), 'the transaction');
+  const transaction = {
+    compares: fields.list('compares', parseCompare),
+    ifTrue: fields.list('ifTrue', parseOperation),
+    ifFalse: fields.list('ifFalse', parseOperation),
+  };
+  fields.rejectUnreadFields();
+  return transaction;
 }
 
 /** Counts the commas outside strings. Parsing takes far longer for many small values than for a few large ones. */

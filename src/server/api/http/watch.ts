@@ -140,7 +140,7 @@ class HttpWatch {
       const writeFiles = (files: string) => {
         const text = next + files;
         next = '';
-        return this.#write(text);
+        return this.#output.write(text);
       };
       try {
         await writePages(this.#exchange, this.#glob, revision, this.#format.formatFile, writeFiles);
@@ -151,7 +151,7 @@ class HttpWatch {
       this.#sentRevision = revision;
       if (this.#longPollTimeoutMs === null)
         next += this.#format.formatControlEvent({ event: 'current', revision }, this.#resumeId);
-      await this.#write(next);
+      await this.#output.write(next);
       return;
     }
   }
@@ -170,7 +170,7 @@ class HttpWatch {
       const isOver = this.#finish === noop;
       // Confirm that the watch has started, and send its position.
       if (!isOver && this.#longPollTimeoutMs === null && !response.headersSent) {
-        void this.#write(this.#format.formatHeartbeat(this.#resumeId));
+        void this.#output.write(this.#format.formatHeartbeat(this.#resumeId));
       }
     });
     session.unwatch(tag);
@@ -189,17 +189,18 @@ class HttpWatch {
     const texts = changes.map((event) =>
       connection.eventTextCache.format(this.#format, event, session),
     );
-    void this.#write(texts.join(''));
+    void this.#output.write(texts.join(''));
     if (this.#longPollTimeoutMs !== null) this.#finish(null);
   };
 
   readonly #sendHeartbeatOrDropStalled = (): void => {
-    const { connection, request } = this.#exchange;
+    const { connection } = this.#exchange;
     this.#blockedHeartbeatCount = connection.hasCapacity ? 0 : this.#blockedHeartbeatCount + 1;
-    if (this.#blockedHeartbeatCount >= missedHeartbeatsMax) return void request.socket.destroy();
+    if (this.#blockedHeartbeatCount >= missedHeartbeatsMax)
+      return connection.memory.disconnectUnread();
     try {
       if (this.#longPollTimeoutMs === null && connection.hasCapacity)
-        void this.#write(this.#format.formatHeartbeat(this.#resumeId));
+        void this.#output.write(this.#format.formatHeartbeat(this.#resumeId));
     } catch (error) {
       return connection.abortWithError(error);
     }
@@ -208,12 +209,6 @@ class HttpWatch {
       this.#sendHeartbeatOrDropStalled,
     );
   };
-
-  #write(text: string): Promise<void> | null {
-    const written = this.#output.write(text);
-    this.#exchange.connection.updateUnsentBytes();
-    return written;
-  }
 
   get #resumeId(): string {
     return this.#exchange.session.formatResumeId(this.#sentRevision);

@@ -39,11 +39,11 @@ const attemptsMax = 16;
 type PutResult = { readonly revision: number; readonly isNew: boolean };
 
 export async function put(exchange: Exchange, path: string): Promise<void> {
-  const { connection, parameters, request, response, session } = exchange;
+  const { parameters, request, response, session } = exchange;
   const { leaseLengthMsMax, leaseLengthMsMin } = limits;
   const lengthMs = parameters.duration('length', leaseLengthMsMin, leaseLengthMsMax);
   const conditions = new Preconditions(request.headers);
-  const body = await readBody(request, response, connection, valueBytesMaxAt(path));
+  const body = await readBody(request, response, valueBytesMaxAt(path));
   if (lengthMs !== null) checkInstance(path, body);
   const { revision, isNew } =
     lengthMs === null
@@ -252,11 +252,13 @@ function validateInstance(
 }
 
 /** The number of keys per response chunk. */
-const keysPerChunk = 10_000;
+const keysPerChunk = 2000;
+/** No key is longer than this in JSON. */
+const keyTextBytes = 40;
 
 /** Handles POST /v1/keys/SPACE. Responds with one key per line, or with JSON. */
 export async function takeKeys(exchange: Exchange, space: string): Promise<void> {
-  const { parameters, request, response, session } = exchange;
+  const { connection, parameters, request, response, session } = exchange;
   const { headers } = request;
   if (Number(headers['content-length'] ?? 0) > 0 || headers['transfer-encoding'] !== undefined) {
     const detail = 'This request takes no body: pass parameters in the URL, as in "?n=1000"';
@@ -276,9 +278,11 @@ export async function takeKeys(exchange: Exchange, space: string): Promise<void>
   const textAt = (index: number) => (isJson ? JSON.stringify(keyAt(index)) : `${keyAt(index)}\n`);
   for (let at = 0; at < set.count; at += keysPerChunk) {
     const length = Math.min(keysPerChunk, set.count - at);
-    const texts = Array.from({ length }, (_, i) => textAt(at + i));
+    await connection.memory.reserveOutput(length * keyTextBytes);
     const before = isJson ? (at === 0 ? '{"keys":[' : ',') : '';
-    await parts.write(before + texts.join(isJson ? ',' : ''));
+    const format = (): string =>
+      Array.from({ length }, (_, i) => textAt(at + i)).join(isJson ? ',' : '');
+    await connection.runInTurn(length * keyTextBytes, () => parts.write(before + format()));
   }
   parts.end(isJson ? ']}\n' : '');
 }

@@ -53,9 +53,8 @@ export class ClientListener {
     this.#deps = deps;
     const { server, clock, logger } = deps;
     this.#clients = new ClientConnections(deps);
-    const { partialFrameBudget, unsentBudget } = this.#clients;
     this.#httpApi = new HttpApi({
-      ...{ server, clock, partialFrameBudget, unsentBudget, extractSecret },
+      ...{ server, clock, extractSecret },
       browserRules: deps.browserRules ?? { origins: [], hosts: [], webPort: () => null },
       admitClient: (socket) => this.#port.admitClient(socket),
     });
@@ -64,6 +63,9 @@ export class ClientListener {
       ? new Metrics({ server, getConnectionCounts, ...deps.metricSources })
       : null;
     this.#http = createHttpServer({
+      clock,
+      memory: server.memory,
+      partialMessageTimeoutMs: deps.partialMessageTimeoutMs,
       errors: server.errors,
       upgradeHandlerByPath: new Map<string, UpgradeHandler>([
         ['/peer', (request, socket, head) => this.#upgradePeer(request, socket, head)],

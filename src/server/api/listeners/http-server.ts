@@ -5,10 +5,16 @@ import {
   type ServerOptions,
   type ServerResponse,
 } from 'node:http';
+import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type InternalErrors, internalError, limits } from '../../../base/index.ts';
 import { sendText } from '../../../io/system/index.ts';
-import { parseTarget } from '../http/index.ts';
+import {
+  MeteredResponse,
+  parseTarget,
+  RequestPipeline,
+  type SocketMemoryDeps,
+} from '../http/index.ts';
 import type { Metrics } from './metrics.ts';
 
 /** Takes over a connection that requested a protocol upgrade. */
@@ -16,7 +22,7 @@ export type UpgradeHandler = (request: IncomingMessage, socket: Duplex, head: Bu
 
 export type RequestHandler = (request: IncomingMessage, response: ServerResponse) => void;
 
-export type HttpServerDeps = {
+export type HttpServerDeps = SocketMemoryDeps & {
   readonly errors: InternalErrors;
   /** Upgrade handlers by path. Other paths get a 404. */
   readonly upgradeHandlerByPath: ReadonlyMap<string, UpgradeHandler>;
@@ -47,6 +53,7 @@ const isWebSocketUpgrade = ({ headers }: IncomingMessage): boolean =>
  * request.
  */
 const options: ServerOptions & { shouldUpgradeCallback: typeof isWebSocketUpgrade } = {
+  ServerResponse: MeteredResponse,
   maxHeaderSize: headerBytesMax,
   shouldUpgradeCallback: isWebSocketUpgrade,
 };
@@ -57,33 +64,41 @@ const options: ServerOptions & { shouldUpgradeCallback: typeof isWebSocketUpgrad
  */
 export function createHttpServer(deps: HttpServerDeps): Server {
   const server = createServer(options);
-  const pending = new PendingResponses();
+  const pipelines = new WeakMap<Duplex, RequestPipeline>();
   // The idle timeout. It no longer applies after a WebSocket upgrade.
   server.timeout = limits.httpIdleTimeoutMs;
   server.keepAliveTimeout = limits.httpKeepAliveMs;
   // Limits clients that send their headers very slowly.
   server.headersTimeout = limits.httpIdleTimeoutMs;
-  const guarded = (request: IncomingMessage, response: ServerResponse): void => {
+  const handle = (response: ServerResponse): void => {
     try {
-      routeRequest(deps, request, response);
+      routeRequest(deps, response.req, response);
     } catch (error) {
       fail(deps, response, error);
     }
   };
+  const enqueue: RequestHandler = ({ socket }, response) => {
+    if (!pipelines.has(socket)) pipelines.set(socket, new RequestPipeline(deps, socket, handle));
+    pipelines.get(socket)?.add(response as MeteredResponse);
+  };
   server.on('request', (request, response) => {
-    pending.add(response);
     // After a declined upgrade, Node 26 drops the data that follows the request.
     if (request.headers.upgrade !== undefined) response.shouldKeepAlive = false;
-    guarded(request, response);
+    enqueue(request, response);
   });
   server.on('checkContinue', (request, response) => {
-    pending.add(response);
     // A rejected client may or may not send its body, so the next bytes would be ambiguous.
     response.shouldKeepAlive = false;
-    guarded(request, response);
+    enqueue(request, response);
+  });
+  server.on('timeout', (socket: Socket) => {
+    const pipeline = pipelines.get(socket);
+    if (pipeline === undefined) socket.destroy();
+    else pipeline.onTimeout();
   });
   const upgrade: UpgradeHandler = (request, socket, head) => {
-    if (pending.findOldest(socket) !== undefined) return void socket.destroy();
+    // A client would mistake any other output for the response to its pending request.
+    if (pipelines.get(socket)?.currentResponse !== undefined) return void socket.destroy();
     if (!isWebSocketUpgrade(request)) return replayWithoutUpgrade(server, request, socket, head);
     // Node removes its own timeout listener on an upgrade, so add one.
     socket.on('timeout', () => socket.destroy());
@@ -102,32 +117,12 @@ export function createHttpServer(deps: HttpServerDeps): Server {
     deps.errors.runCatching('connection', 'upgrade', () => upgrade(request, socket, head), cut);
   });
   server.on('clientError', (error: NodeJS.ErrnoException & { rawPacket?: Buffer }, socket) => {
-    const response = pending.findOldest(socket);
+    const response = pipelines.get(socket)?.currentResponse;
     const isLater = response !== undefined && (response.headersSent || response.req.complete);
     if (isLater) socket.destroy();
     else rejectSocket(socket, statusFor(error));
   });
   return server;
-}
-
-/**
- * Tracks the pending responses of each connection. A client would mistake any other output for the
- * response to a pending request.
- */
-class PendingResponses {
-  readonly #responsesBySocket = new WeakMap<Duplex, Set<ServerResponse>>();
-
-  add(response: ServerResponse): void {
-    const { socket } = response.req;
-    const all = this.#responsesBySocket.get(socket) ?? new Set();
-    this.#responsesBySocket.set(socket, all.add(response));
-    response.once('close', () => all.delete(response));
-  }
-
-  /** Returns the oldest pending response. */
-  findOldest(socket: Duplex): ServerResponse | undefined {
-    return this.#responsesBySocket.get(socket)?.values().next().value;
-  }
 }
 
 /** Maps an error from Node's HTTP parser to a status line. */
@@ -216,7 +211,7 @@ function fail(
 }
 
 async function sendMetrics(metrics: Metrics, response: ServerResponse): Promise<void> {
-  sendText(response, 200, await metrics.render(), metrics.contentType);
+  sendText(response, 200, await metrics.scrape(), metrics.contentType);
 }
 
 /**

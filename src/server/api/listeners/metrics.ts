@@ -76,6 +76,7 @@ type Metric = {
 export class Metrics {
   readonly #deps: MetricsDeps;
   readonly #registry = new Registry();
+  #nextResult: Promise<Uint8Array> | null = null;
   #scrape: Scrape;
 
   constructor(deps: MetricsDeps) {
@@ -92,6 +93,15 @@ export class Metrics {
 
   get contentType(): string {
     return this.#registry.contentType;
+  }
+
+  /** The scrapes of one iteration of the event loop share a result, so they need no reservation. */
+  scrape(): Promise<Uint8Array> {
+    this.#nextResult ??= new Promise(setImmediate).then(async () => {
+      this.#nextResult = null;
+      return Buffer.from(await this.render());
+    });
+    return this.#nextResult;
   }
 
   async render(): Promise<string> {
@@ -206,6 +216,9 @@ const gauges: readonly Metric[] = [
   { name: 'doozer_disk_quota_bytes', help: 'Smallest disk quota among the members', read: ({ status }) => valueOrNone(status.disk?.quotaBytes) },
   { name: 'doozer_disk_free_bytes', help: 'Free space on the disk of the data directory', read: ({ deps }) => valueOrNone(deps.server.host?.diskUsage().freeBytes) },
   { name: 'doozer_disk_full', help: '1 if the disk is too full to accept set requests', read: ({ status }) => (status.isDiskFull ? 1 : 0) },
+  { name: 'doozer_client_memory_bytes', help: 'Estimated memory that clients hold, by the stage of their requests', labels: ['stage'], read: ({ deps }) => byStage(deps, 'usedBytes') },
+  { name: 'doozer_client_memory_limit_bytes', help: 'Memory of a stage at which clients wait, or new streams are rejected', labels: ['stage'], read: ({ deps }) => byStage(deps, 'bytesMax') },
+  { name: 'doozer_client_memory_waiting', help: 'Connections that are waiting for memory', labels: ['stage'], read: ({ deps }) => byStage(deps, 'waitingCount') },
   { name: 'doozer_connections', help: 'Open client connections', read: ({ deps }) => sumPorts(deps, 'connections') },
   { name: 'doozer_waits', help: 'Active client waits and watches', read: ({ deps }) => deps.server.waitCounter.waitCount },
   { name: 'doozer_peer_links', help: 'Number of members that this node is connected to', read: ({ deps }) => valueOrNone(deps.getPeerLinkStats()?.linked) },
@@ -260,6 +273,12 @@ const histograms: readonly {
     of: ({ deps }) => deps.saveSeconds,
   },
 ];
+
+const byStage = (
+  { server }: MetricsDeps,
+  field: 'usedBytes' | 'bytesMax' | 'waitingCount',
+): LabelledValues =>
+  Object.entries(server.memory.pools).map(([stage, pool]) => [{ stage }, pool[field]]);
 
 /** Omits the sample if the value is unknown. */
 const valueOrNone = (value: number | null | undefined): LabelledValues =>

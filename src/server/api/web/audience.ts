@@ -8,7 +8,13 @@ import {
 } from '../../../base/index.ts';
 import { compileGlob, type Path } from '../../../core/paths/index.ts';
 import type { Scan, View } from '../../../core/tree/index.ts';
-import { fileAt, isSingleFileLease, leaseKey } from '../../../core/tree/index.ts';
+import {
+  bodyLength,
+  fileAt,
+  isLoaded,
+  isSingleFileLease,
+  leaseKey,
+} from '../../../core/tree/index.ts';
 import { formatWrittenBy } from '../../../protocol/native/index.ts';
 import {
   type Cancel,
@@ -18,8 +24,9 @@ import {
   runScan,
 } from '../../node/index.ts';
 import type { FileCard } from './messages.ts';
-import { type LiveList, OpenLists } from './open-lists.ts';
+import { type ListTotals, type LiveList, OpenLists } from './open-lists.ts';
 import type { OpenReports } from './reports/open-reports.ts';
+import type { ValueLoader } from './value-loader.ts';
 import { encodeWebMessage, type Viewer } from './viewer.ts';
 
 /**
@@ -37,6 +44,8 @@ export class ViewerGroup {
   readonly #errors: InternalErrors;
   readonly #onTreeChanged: () => void;
   readonly #changedFiles = new Set<Path>();
+  readonly #loadValues: ValueLoader;
+  readonly #viewersAwaitingValue = new Set<Viewer>();
   readonly #lane: Lane;
   #cancelWatch: Cancel | null = null;
   #cancelUpdatePass: Cancel | null = null;
@@ -47,7 +56,8 @@ export class ViewerGroup {
   /** @param onTreeChanged Called when the tree changes. */
   constructor(
     node: ClientNode,
-    openLists: { count: number },
+    listTotals: ListTotals,
+    loadValues: ValueLoader,
     reports: OpenReports,
     errors: InternalErrors,
     lane: Lane,
@@ -55,7 +65,8 @@ export class ViewerGroup {
   ) {
     this.#lane = lane;
     this.node = node;
-    this.lists = new OpenLists(openLists);
+    this.lists = new OpenLists(listTotals);
+    this.#loadValues = loadValues;
     this.reports = reports;
     this.#errors = errors;
     this.#onTreeChanged = onTreeChanged;
@@ -117,13 +128,8 @@ export class ViewerGroup {
       }
     }
     const view = this.node.view();
-    for (const viewer of this.#viewersNotAheadOf(view)) {
-      for (const list of viewer.takePendingListings(lists)) {
-        const listing = list.toListing(view.revision);
-        viewer.queueMessage(listing);
-        yield listing.rows.length;
-      }
-    }
+    for (const viewer of this.#viewersNotAheadOf(view))
+      yield* viewer.queueListings(lists, view.revision);
   }
 
   *#sendList(list: LiveList): Scan<void> {
@@ -142,14 +148,31 @@ export class ViewerGroup {
     for (const viewer of this.#viewersNotAheadOf(this.node.view())) {
       const { selectedPath, needsSelectedFileSent: needsFile } = viewer;
       if (selectedPath === null || !(needsFile || changed.has(selectedPath))) continue;
-      if (!viewer.hasCapacity || !this.node.isServing()) {
-        viewer.needsSelectedFileSent = true;
-        continue;
-      }
-      viewer.queueMessage(createFileCard(this.node.view(), selectedPath));
-      viewer.needsSelectedFileSent = false;
+      viewer.needsSelectedFileSent = true;
+      this.#sendFile(viewer);
       yield cardSteps;
     }
+  }
+
+  /** Sends the selected file, unless that has to wait for its value or for a later pass. */
+  #sendFile(viewer: Viewer): void {
+    const { selectedPath: path } = viewer;
+    if (path === null || !this.node.isServing() || this.#viewersAwaitingValue.has(viewer)) return;
+    const view = this.node.view();
+    const file = fileAt(view, path);
+    if (!viewer.canSend(Math.min(bodyLength(file), limits.webBodyBytesMax))) return;
+    if (file === null || isLoaded(file)) {
+      viewer.needsSelectedFileSent = false;
+      return viewer.queueMessage(createFileCard(view, path));
+    }
+    this.#viewersAwaitingValue.add(viewer);
+    this.#loadValues([file], (error) => {
+      this.#viewersAwaitingValue.delete(viewer);
+      if (viewer.selectedPath !== path || !this.viewers.has(viewer)) return;
+      if (error === null) return this.#sendFile(viewer);
+      viewer.needsSelectedFileSent = fileAt(this.node.view(), path) !== file;
+      viewer.refuse(`Cannot show ${path}: ${error.message}`);
+    });
   }
 
   /** Yields the viewers that have not already seen a revision newer than `view`. */

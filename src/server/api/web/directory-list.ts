@@ -1,6 +1,13 @@
 import { compareText, limits } from '../../../base/index.ts';
 import { endOfSubtree, joinPath, type Path } from '../../../core/paths/index.ts';
-import { listNames, type Scan, scanEach, scanStat, type View } from '../../../core/tree/index.ts';
+import {
+  bodyLength,
+  listNames,
+  type Scan,
+  scanEach,
+  scanStat,
+  type View,
+} from '../../../core/tree/index.ts';
 import type { ListChanges, Listing, ListRow } from './messages.ts';
 import { RowWindow } from './row-window.ts';
 
@@ -127,7 +134,7 @@ export class DirectoryList {
 function* readRow(view: View, path: Path, name: string, touched: number): Scan<ListRow | null> {
   const file = view.files.get(path);
   if (file !== undefined) {
-    return { name, revision: file.changed, bytes: file.body.length, lease: file.lease };
+    return { name, revision: file.changed, bytes: bodyLength(file), lease: file.lease };
   }
   const stat = yield* scanStat(view, path, null);
   return stat.kind === 'directory' ? { name, entries: stat.childCount, touched } : null;

@@ -1,6 +1,6 @@
 import { limits } from '../../../base/index.ts';
 import { comparePaths, type Glob, type Path } from '../../../core/paths/index.ts';
-import { listMatches, type Scan, type View } from '../../../core/tree/index.ts';
+import { bodyLength, listMatches, type Scan, type View } from '../../../core/tree/index.ts';
 import type { ListChanges, Listing, RemainingRows } from './messages.ts';
 import { RowWindow } from './row-window.ts';
 
@@ -132,8 +132,8 @@ export class GlobList {
   #putRow(view: View, path: Path): boolean {
     const file = view.files.get(path);
     if (file === undefined) return false;
-    const { changed, body, lease } = file;
-    this.#rows.put({ name: path, revision: changed, bytes: body.length, lease });
+    const { changed, lease } = file;
+    this.#rows.put({ name: path, revision: changed, bytes: bodyLength(file), lease });
     return true;
   }
 }

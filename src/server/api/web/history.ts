@@ -6,7 +6,7 @@ import {
   isBelow,
   type Path,
 } from '../../../core/paths/index.ts';
-import { type Event, type Scan, wasLeased } from '../../../core/tree/index.ts';
+import { type Event, eventFiles, type Scan, wasLeased } from '../../../core/tree/index.ts';
 import type { ClientNode } from '../../node/index.ts';
 
 export type HistoryEntry = {
@@ -33,6 +33,10 @@ const everything = must(compileGlob('/**'), '/** is a valid glob');
 const isAtOrBelow = (path: Path, directory: Path): boolean =>
   path === directory || isBelow(path, directory);
 
+/** Unlike `event.previous`, this never reads from the disk. */
+const hasPrevious = (event: Event): boolean =>
+  eventFiles(event, true).length > eventFiles(event, false).length;
+
 /** Returns the event at `revision`, or `null` if it was compacted or the client may not read it. */
 export function findEvent(node: ClientNode, revision: number): Event | null {
   const past = node.findPastEvent(everything, revision as Revision, 1);
@@ -52,7 +56,7 @@ export function* scanHistory(
   // The members' heartbeats under /ctl would crowd out everything else in the root's history.
   const includesControl = isAtOrBelow(path, controlDirectory);
   const isShown = (event: Event): boolean =>
-    (event.kind === 'set' || event.previous !== null) &&
+    (event.kind === 'set' || hasPrevious(event)) &&
     isAtOrBelow(event.path, path) &&
     (includesControl || !isAtOrBelow(event.path, controlDirectory));
   const to = Math.min(range.max, node.view().revision);
@@ -93,17 +97,19 @@ function* scanWindow(
     }
     next = past.kind === 'none' ? past.nextRevision : past.event.revision + 1;
     if (past.kind === 'found' && isShown(past.event)) window.entries.push(toEntry(past.event));
+    // One entry beyond a page shows that there are more.
+    if (window.entries.length > limits.webPastEvents + 1) window.entries.shift();
     yield next - before;
   }
   return window;
 }
 
 function toEntry(event: Event): HistoryEntry {
-  const { by, kind, path, previous, revision, wallSeconds } = event;
+  const { by, kind, path, revision, wallSeconds } = event;
   return {
     revision,
     path,
-    kind: kind === 'delete' ? 'deleted' : previous === null ? 'created' : 'changed',
+    kind: kind === 'delete' ? 'deleted' : hasPrevious(event) ? 'changed' : 'created',
     by: by && { name: by.name, address: by.address, timeMs: wallSeconds * 1000 },
     wasLeased: wasLeased(event),
   };

@@ -7,15 +7,24 @@ import {
   utf8,
 } from '../../../base/index.ts';
 import { compileGlob, type Glob, type Path } from '../../../core/paths/index.ts';
-import { type Event, listMatches } from '../../../core/tree/index.ts';
+import {
+  bodyLength,
+  type Event,
+  eventFiles,
+  type File,
+  isLoaded,
+  listMatches,
+} from '../../../core/tree/index.ts';
 import type { Clock, Timer } from '../../../io/interfaces/index.ts';
 import { type Cancel, type ClientNode, type EventWatcher, Slice } from '../../node/index.ts';
+import type { ValueLoader } from './value-loader.ts';
 import type { WebSink } from './viewer.ts';
 
 export type LegacyEventStreamDeps = {
   readonly node: ClientNode;
   readonly clock: Clock;
   readonly errors: InternalErrors;
+  readonly loadValues: ValueLoader;
   readonly sink: WebSink;
   /**
    * The path after `/$events`: a directory with a trailing slash, as in doozerd. See
@@ -33,8 +42,8 @@ export const compileLegacyGlob = (directory: string): Glob | null => compileGlob
 /**
  * The event stream of the original doozerd: the existing files and then each change, as one JSON
  * object per frame. It preserves the behaviour that dashboards rely on;
- * docs/reference/compatibility.md lists the differences. A dashboard that stops reading is
- * disconnected and must start again.
+ * docs/reference/compatibility.md lists the differences. A slow dashboard continues from the
+ * history. One that stops reading is disconnected and must start again.
  */
 export class LegacyEventStream {
   readonly #deps: LegacyEventStreamDeps;
@@ -64,14 +73,13 @@ export class LegacyEventStream {
     const steps = listMatches(view, glob).stepsAfter(null)[Symbol.iterator]();
     node.pin(revision, 'begin');
     const sendFiles = () => {
-      if (this.#isStopped) return;
       // The node may release the pinned revision, which bounds the memory retained for a dashboard
       // that reads slowly.
       if (revision > 0 && node.viewAt(revision) === 'compacted')
         return this.#end('the client reads too slowly');
       const slice = new Slice(this.#deps.clock, limits.webScanFiles);
       let left: number = limits.webLegacyBatchFiles;
-      while (sink.unsentBytes() <= limits.webUnsentBytesMax) {
+      for (;;) {
         if (left === 0 || slice.isExhausted) return this.#schedule(0, sendFiles);
         const { done, value } = steps.next();
         if (done === true) {
@@ -81,10 +89,12 @@ export class LegacyEventStream {
         slice.spend(1);
         if (value === null || value.item === null) continue;
         const { path, file } = value.item;
-        this.#send({ seqn: 0, path, body: file.body, rev: file.changed, mut: '' });
+        const send = () =>
+          this.#send({ seqn: 0, path, body: file.body, rev: file.changed, mut: '' });
+        if (!this.#canSend(file)) return this.#sendLater(file, send, sendFiles);
+        send();
         left--;
       }
-      this.#schedule(retryMs, sendFiles);
     };
     this.#runGuarded(sendFiles);
   }
@@ -102,7 +112,7 @@ export class LegacyEventStream {
 
   #runGuarded(task: () => void): void {
     try {
-      task();
+      if (!this.#isStopped) task();
     } catch (error) {
       this.#onError(error);
     }
@@ -113,24 +123,64 @@ export class LegacyEventStream {
     this.#end('internal error');
   }
 
+  #hasSpaceFor(file: File | undefined): boolean {
+    const { sink } = this.#deps;
+    // An event contains its body twice.
+    return (
+      sink.unsentBytes() <= limits.webUnsentBytesMax && sink.hasMemoryFor(2 * bodyLength(file))
+    );
+  }
+
+  #canSend(file: File | undefined): boolean {
+    return isLoaded(file) && this.#hasSpaceFor(file);
+  }
+
+  /** Waits for space and for the body of `file`. It then calls `send`, and soon after `resume`. */
+  #sendLater(file: File | undefined, send: () => void, resume: () => void): void {
+    const { clock, loadValues, sink } = this.#deps;
+    const endMs = clock.now() + limits.webUnreadMs;
+    const attempt = (): void => {
+      if (this.#canSend(file)) {
+        send();
+        clock.soon(() => this.#runGuarded(resume));
+      } else if (file !== undefined && this.#hasSpaceFor(file)) {
+        loadValues([file], (error) =>
+          this.#runGuarded(error === null ? attempt : () => this.#end('a value cannot be read')),
+        );
+      } else if (clock.now() > endMs && sink.unsentBytes() > limits.webUnsentBytesMax) {
+        this.#end('the client is not reading');
+      } else {
+        this.#schedule(retryMs, attempt);
+      }
+    };
+    attempt();
+  }
+
   #follow(glob: Glob, from: Event['revision']): void {
-    const { node } = this.#deps;
+    let isPaused = false;
+    const onEvent = (event: Event): void => {
+      const [file] = eventFiles(event, false);
+      if (this.#canSend(file)) return this.#sendEvent(event);
+      isPaused = true;
+      this.#cancelWatch?.();
+      this.#cancelWatch = null;
+      const resume = () => this.#follow(glob, nextRevision(event.revision));
+      this.#sendLater(file, () => this.#sendEvent(event), resume);
+    };
     const watcher: EventWatcher & ErrorBoundary = {
-      onEvent: (event) => this.#runGuarded(() => this.#onEvent(event)),
+      onEvent: (event) => {
+        if (!isPaused) this.#runGuarded(() => onEvent(event));
+      },
       onCompacted: () => this.#end('changes were missed'),
       onException: (error) => this.#onError(error),
     };
-    const cancel = node.watch(glob, from, watcher);
-    if (this.#isStopped) cancel();
+    const cancel = this.#deps.node.watch(glob, from, watcher);
+    if (this.#isStopped || isPaused) cancel();
     else this.#cancelWatch = cancel;
   }
 
-  #onEvent({ kind, path, body, revision }: Event): void {
-    const { node, sink } = this.#deps;
-    if (this.#isStopped) return;
-    if (!node.isServing()) return this.#end('the state of this node is condemned');
-    if (sink.unsentBytes() > limits.webUnsentBytesMax)
-      return this.#end('the client is not reading');
+  #sendEvent({ kind, path, body, revision }: Event): void {
+    if (!this.#deps.node.isServing()) return this.#end('the state of this node is condemned');
     const rev = { set: revision, delete: 0, nop: -3 }[kind];
     const mut =
       kind === 'nop' ? 'nop:' : `-1:${path}${kind === 'set' ? `=${decodeUtf8(body)}` : ''}`;

@@ -13,6 +13,7 @@ import { fileAt, type View } from '../../../core/tree/index.ts';
 import type { Clock, Timer } from '../../../io/interfaces/index.ts';
 import type { NodeHealth } from '../../../protocol/native/index.ts';
 import type { ClientNode, NodeHandle, NodeStatus, Scheduler } from '../../node/index.ts';
+import type { MemoryAccount } from '../rpc/index.ts';
 import { ViewerGroup } from './audience.ts';
 import { isUrgentChange, toClusterFacts, toClusterObservation, toLiveStatus } from './facts.ts';
 import {
@@ -21,16 +22,19 @@ import {
   parseWebRequest,
   type WebRequest,
 } from './messages.ts';
+import type { ListTotals } from './open-lists.ts';
 import type { ViewerAccess } from './reports/context.ts';
 import { OpenReports } from './reports/open-reports.ts';
 import { SampleRing } from './samples.ts';
 import { Timeline } from './timeline.ts';
+import { createValueLoader, type ValueLoader } from './value-loader.ts';
 import { encodeWebMessage, Viewer, type WebSink } from './viewer.ts';
 
 export type LiveViewDeps = {
   readonly node: NodeHandle;
   readonly clock: Clock;
   readonly errors: InternalErrors;
+  readonly memory: MemoryAccount;
   readonly scheduler: Scheduler;
   readonly health: () => NodeHealth;
   readonly obstacles: () => readonly Obstacle[];
@@ -57,12 +61,12 @@ const sampleIntervalMs = 1000;
  * times per second, a pass reads the changed entries and sends them to the pages that show them.
  */
 export class LiveView {
+  readonly loadValues: ValueLoader;
   readonly #deps: LiveViewDeps;
   readonly #viewers = new Set<Viewer>();
   /** Keyed by the permission-filtered node that the pages read from. */
   readonly #viewerGroupByNode = new Map<ClientNode, ViewerGroup>();
-  /** Counted across all pages. */
-  readonly #openListCounter = { count: 0 };
+  readonly #listTotals: ListTotals;
   readonly #samples = new SampleRing();
   readonly #timeline: Timeline;
   readonly #heartbeats = new MemberHeartbeats();
@@ -78,6 +82,10 @@ export class LiveView {
 
   constructor(deps: LiveViewDeps) {
     this.#deps = deps;
+    // Pages share their lists and reports, so all of them count as one client.
+    const { results, streams } = deps.memory.open(null);
+    this.#listTotals = { count: 0, memory: streams };
+    this.loadValues = createValueLoader(deps.node, results, deps.errors);
     this.#timeline = new Timeline(deps.clock.now());
   }
 
@@ -101,7 +109,8 @@ export class LiveView {
       const reports = this.#createReports(access);
       audience = new ViewerGroup(
         node,
-        this.#openListCounter,
+        this.#listTotals,
+        this.loadValues,
         reports,
         errors,
         scheduler.createLane(),
@@ -140,7 +149,14 @@ export class LiveView {
       scope: scope(),
       connections,
     });
-    return new OpenReports({ node, clock, errors, lane: scheduler.createLane(), createContext });
+    return new OpenReports({
+      node,
+      clock,
+      errors,
+      lane: scheduler.createLane(),
+      createContext,
+      loadValues: this.loadValues,
+    });
   }
 
   /** Removes a group of pages with the same permissions once its last page has closed. */
@@ -205,13 +221,15 @@ export class LiveView {
         return this.#requestPass();
       case 'cluster':
         viewer.showsCluster = request.on;
-        if (request.on) this.#sendCluster(viewer);
+        viewer.needsClusterViewSent = request.on;
+        this.#sendCluster(viewer);
     }
   }
 
   #sendCluster(viewer: Viewer): void {
     const { node, health, clock } = this.#deps;
-    if (!node.isServing()) return;
+    if (!viewer.needsClusterViewSent || !viewer.hasCapacity || !node.isServing()) return;
+    viewer.needsClusterViewSent = false;
     viewer.queueMessage(this.#clusterFacts(node.status(), health()));
     viewer.queueMessage(this.#encodeTimeline(clock.now()));
     viewer.queueMessage({ kind: 'samples', all: true, samples: this.#samples.all });
@@ -328,7 +346,8 @@ export class LiveView {
     }
     for (const viewer of this.#viewers) {
       if (!viewer.showsCluster || !viewer.hasCapacity) continue;
-      for (const message of messages) viewer.queueMessage(message);
+      if (viewer.needsClusterViewSent) this.#sendCluster(viewer);
+      else for (const message of messages) viewer.queueMessage(message);
     }
   }
 }

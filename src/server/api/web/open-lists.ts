@@ -1,6 +1,7 @@
 import { limits } from '../../../base/index.ts';
 import { isBelow, type Path, rootPath } from '../../../core/paths/index.ts';
 import type { Scan } from '../../../core/tree/index.ts';
+import { estimates, type MemoryShare } from '../rpc/index.ts';
 import { DirectoryList } from './directory-list.ts';
 import { GlobList } from './glob-list.ts';
 import type { ListName } from './messages.ts';
@@ -8,6 +9,11 @@ import type { ListName } from './messages.ts';
 export type LiveList = DirectoryList | GlobList;
 
 type SharedList = { readonly list: LiveList; subscriberCount: number };
+
+/** The lists of all pages, whatever their permissions. */
+export type ListTotals = { count: number; readonly memory: MemoryShare };
+
+const estimateList = (pages: number): number => pages * limits.webRows * estimates.webRow;
 
 /**
  * The lists that are open in any page. Pages that show the same list share one instance, so each
@@ -20,27 +26,29 @@ export class OpenLists {
   readonly #globLists = new Set<GlobList>();
   /** Changed files that have not been matched against the globs yet. */
   #changedPaths = new Set<Path>();
-  /** The number of open lists across all pages, whatever their permissions. */
-  readonly #openListCounter: { count: number };
+  readonly #totals: ListTotals;
 
-  constructor(openListCounter: { count: number }) {
-    this.#openListCounter = openListCounter;
+  constructor(totals: ListTotals) {
+    this.#totals = totals;
   }
 
   get all(): readonly LiveList[] {
     return [...this.#sharedListByKey.values()].map(({ list }) => list);
   }
 
-  /** Returns `null` if the limit on open lists across all pages is reached. */
-  open(name: ListName, pages: number): LiveList | null {
+  /** Returns the list, or the reason why it cannot be opened. */
+  open(name: ListName, pages: number): LiveList | string {
     const key = `${pages} ${name.id}`;
     const shared = this.#sharedListByKey.get(key);
     if (shared !== undefined) {
       shared.subscriberCount += 1;
       return shared.list;
     }
-    if (this.#openListCounter.count >= limits.webListsTotalMax) return null;
-    this.#openListCounter.count += 1;
+    if (this.#totals.count >= limits.webListsTotalMax)
+      return `No more than ${limits.webListsTotalMax} directories can be open at once in all pages of this node`;
+    if (!this.#totals.memory.tryReserve(estimateList(pages)))
+      return 'This node has no memory for another list: close some directories, or use another node';
+    this.#totals.count += 1;
     const list = this.#createList(name, pages);
     this.#sharedListByKey.set(key, { list, subscriberCount: 1 });
     return list;
@@ -53,7 +61,8 @@ export class OpenLists {
     shared.subscriberCount -= 1;
     if (shared.subscriberCount > 0) return;
     this.#sharedListByKey.delete(key);
-    this.#openListCounter.count -= 1;
+    this.#totals.count -= 1;
+    this.#totals.memory.release(estimateList(pages));
     if (shared.list instanceof GlobList) this.#globLists.delete(shared.list);
     else this.#removeDirectoryList(shared.list);
   }

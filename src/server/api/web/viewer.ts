@@ -1,5 +1,6 @@
 import { limits, utf8 } from '../../../base/index.ts';
 import type { Path } from '../../../core/paths/index.ts';
+import type { Scan } from '../../../core/tree/index.ts';
 import type { ListName, WebMessage } from './messages.ts';
 import type { LiveList, OpenLists } from './open-lists.ts';
 
@@ -9,12 +10,19 @@ export type WebSink = {
   readonly send: (frame: Uint8Array) => void;
   /** Returns the number of bytes passed to `send` that are still buffered. */
   readonly unsentBytes: () => number;
+  /** Returns false while the node lacks the memory for `bytes` more of output. */
+  readonly hasMemoryFor: (bytes: number) => boolean;
+  /** Counts output that is queued for the next `send`. */
+  readonly setQueuedBytes: (bytes: number) => void;
   /** Closes the connection with a human-readable reason. */
   readonly close: (reason: string) => void;
 };
 
 /** Encodes a message, so that it can be serialised once for all pages. */
 export const encodeWebMessage = (message: WebMessage): string => JSON.stringify(message);
+
+/** The size of an encoded row without its name. */
+const rowJsonBytes = 64;
 
 type ListSubscription = {
   readonly name: ListName;
@@ -37,8 +45,10 @@ export class Viewer {
   /** True if the selected file must be sent. */
   needsSelectedFileSent = false;
   showsCluster = false;
+  needsClusterViewSent = false;
   /** The messages for the next frame. */
   #pendingMessages: string[] = [];
+  #pendingBytes = 0;
   /** Since when the send buffer has been full, or `null`. */
   #bufferFullSinceMs: number | null = null;
   #rateWindowRequestCount = 0;
@@ -51,12 +61,17 @@ export class Viewer {
 
   /** False while the send buffer is full. */
   get hasCapacity(): boolean {
-    return this.#sink.unsentBytes() <= limits.webUnsentBytesMax;
+    return this.canSend(0);
+  }
+
+  canSend(bytes: number): boolean {
+    const unsentBytes = this.#sink.unsentBytes() + this.#pendingBytes;
+    return unsentBytes <= limits.webUnsentBytesMax && this.#sink.hasMemoryFor(bytes);
   }
 
   /** Closes the stream if the page has not read for too long. */
   closeIfStalled(nowMs: number): void {
-    if (this.hasCapacity) this.#bufferFullSinceMs = null;
+    if (this.#sink.unsentBytes() <= limits.webUnsentBytesMax) this.#bufferFullSinceMs = null;
     else this.#bufferFullSinceMs ??= nowMs;
     const sinceMs = this.#bufferFullSinceMs ?? nowMs;
     if (nowMs - sinceMs > limits.webUnreadMs) this.closeStream('the client is not reading');
@@ -74,7 +89,10 @@ export class Viewer {
 
   /** Queues a message until `flush`. */
   queueMessage(message: WebMessage | string): void {
-    this.#pendingMessages.push(typeof message === 'string' ? message : encodeWebMessage(message));
+    const text = typeof message === 'string' ? message : encodeWebMessage(message);
+    this.#pendingMessages.push(text);
+    this.#pendingBytes += text.length;
+    this.#sink.setQueuedBytes(this.#pendingBytes);
   }
 
   /** Sends all queued messages as a JSON array in one frame. Returns whether there were any. */
@@ -82,6 +100,7 @@ export class Viewer {
     if (this.#pendingMessages.length === 0) return false;
     this.#sink.send(utf8(`[${this.#pendingMessages.join(',')}]`));
     this.#pendingMessages = [];
+    this.#pendingBytes = 0;
     return true;
   }
 
@@ -107,9 +126,7 @@ export class Viewer {
       }
     }
     const list = this.#lists.open(name, pages);
-    if (list === null) {
-      return `No more than ${limits.webListsTotalMax} directories can be open at once in all pages of this node`;
-    }
+    if (typeof list === 'string') return list;
     this.#subscriptionByListId.set(name.id, { name, pages, list });
     if (before !== undefined) this.#lists.close(before.name, before.pages);
     this.#listIdsNeedingListing.add(name.id);
@@ -144,20 +161,24 @@ export class Viewer {
     const { id } = list;
     if (this.#subscriptionByListId.get(id)?.list !== list || this.#listIdsNeedingListing.has(id))
       return;
-    if (this.hasCapacity) this.queueMessage(change);
+    if (this.canSend(change.length)) this.queueMessage(change);
     else this.#listIdsNeedingListing.add(id);
   }
 
-  /**
-   * Returns the lists in `updated` that need a full listing and marks them as sent. Returns none
-   * while the buffer is full.
-   */
-  takePendingListings(updated: ReadonlySet<LiveList>): readonly LiveList[] {
-    if (this.#listIdsNeedingListing.size === 0 || !this.hasCapacity) return [];
-    const lists = [...this.#listIdsNeedingListing]
-      .flatMap((id) => this.#subscriptionByListId.get(id)?.list ?? [])
-      .filter((list) => updated.has(list));
-    for (const { id } of lists) this.#listIdsNeedingListing.delete(id);
-    return lists;
+  /** Queues the full listings that the page needs among `updated`, as far as they fit. */
+  *queueListings(updated: ReadonlySet<LiveList>, revision: number): Scan<void> {
+    for (const id of [...this.#listIdsNeedingListing]) {
+      if (!this.hasCapacity) return;
+      const list = this.#subscriptionByListId.get(id)?.list;
+      if (list === undefined || !updated.has(list)) continue;
+      const listing = list.toListing(revision);
+      if (
+        this.canSend(listing.rows.reduce((sum, { name }) => sum + name.length + rowJsonBytes, 0))
+      ) {
+        this.#listIdsNeedingListing.delete(id);
+        this.queueMessage(listing);
+      }
+      yield listing.rows.length;
+    }
   }
 }

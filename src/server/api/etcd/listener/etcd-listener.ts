@@ -84,6 +84,8 @@ export class EtcdListener {
       admitSocket: this.#admitJson,
     });
     const httpServer = createHttpServer({
+      clock,
+      memory: server.memory,
       errors,
       upgradeHandlerByPath: new Map(),
       getNotReadyReason: () => explainUnready(this.#etcd.obstacles()),

@@ -21,7 +21,12 @@ export const estimates = {
   /** One write in a socket's send buffer. */
   socketWrite: 512,
   /** An HTTP request that waits behind another on its connection. */
-  pipelinedRequest: 4096,
+  pipelinedRequest: 3072,
+  /** An HTTP request that is running, with its session. */
+  httpRequest: 12_288,
+  httpHeader: 160,
+  /** A row of a list that is open in the web view. */
+  webRow: 256,
 } as const;
 
 /** Returns the memory of a glob. One that is too long is rejected before it is compiled. */

@@ -3,20 +3,16 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
 import { type ConnectionRejection, discardBody, HttpApi } from '../../http/index.ts';
-import type { ClientConnections } from '../../listeners/index.ts';
 import { authenticateRequest, extractSecret } from '../../listeners/index.ts';
 import type { Server } from '../../rpc/index.ts';
 
 /** The prefix of the HTTP API on the web port, where `/v1/` is the URL of a directory in the tree. */
 export const consoleApiPath = '/$api';
 
-export type ClientBudgets = Pick<ClientConnections, 'partialFrameBudget' | 'unsentBudget'>;
-
 export type ConsoleApiDeps = {
   readonly server: Server;
   readonly clock: Clock;
   readonly allowedHosts: readonly string[];
-  readonly bufferBudgets: ClientBudgets;
   readonly admitClient: (socket: Socket) => ConnectionRejection | null;
 };
 
@@ -38,12 +34,10 @@ export class ConsoleApi {
 
   constructor(deps: ConsoleApiDeps) {
     this.#deps = deps;
-    const { server, clock, allowedHosts, bufferBudgets, admitClient } = deps;
+    const { server, clock, allowedHosts, admitClient } = deps;
     this.#api = new HttpApi({
       server,
       clock,
-      partialFrameBudget: bufferBudgets.partialFrameBudget,
-      unsentBudget: bufferBudgets.unsentBudget,
       extractSecret,
       browserRules: { origins: [], hosts: allowedHosts, webPort: () => null },
       admitClient,

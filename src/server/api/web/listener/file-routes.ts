@@ -3,21 +3,34 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { limits, must } from '../../../../base/index.ts';
 import { compileGlob, type Path, parsePath, rootPath } from '../../../../core/paths/index.ts';
-import { fileAt, listMatches, type Scan, scanEach } from '../../../../core/tree/index.ts';
-import { sendText } from '../../../../io/system/index.ts';
+import {
+  eventFiles,
+  type File,
+  fileAt,
+  listMatches,
+  type Scan,
+  scanEach,
+} from '../../../../core/tree/index.ts';
 import { formatWrittenBy } from '../../../../protocol/native/index.ts';
-import { type ClientNode, runScan } from '../../../node/index.ts';
+import type { ClientNode } from '../../../node/index.ts';
 import { Problem, parseTarget } from '../../http/index.ts';
 import type { Server } from '../../rpc/index.ts';
 import { findEvent, scanHistory } from '../index.ts';
+import { respondWithScan, type ScanResult } from './scan-response.ts';
 
-type FileRoute = (node: ClientNode, query: URLSearchParams) => Scan<object>;
+type FileRoute = (node: ClientNode, query: URLSearchParams) => Scan<ScanResult>;
 
 /** The number of paths that the confirmation of a recursive deletion lists. */
 const samplePaths = 8;
 
 const toBase64 = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
+
+/** Creates a result whose JSON is built from the bodies of `files`, in base64. */
+const toJson = (build: (bodies: string[]) => object, files: readonly File[] = []): ScanResult => ({
+  files,
+  render: (bodies) => `${JSON.stringify(build(bodies.map(toBase64)))}\n`,
+});
 
 function readPath(query: URLSearchParams): Path {
   const text = query.get('path') ?? '';
@@ -33,15 +46,15 @@ function readRevision(query: URLSearchParams, name: string, fallback?: number): 
 }
 
 /** Returns the file at a path, or the number of files below it and the first of their paths. */
-function* readFile(node: ClientNode, query: URLSearchParams): Scan<object> {
+function* readFile(node: ClientNode, query: URLSearchParams): Scan<ScanResult> {
   const path = readPath(query);
   const view = node.view();
   const { revision } = view;
   const file = fileAt(view, path);
   if (file !== null) {
-    const { body, by, changed, lease, wallSeconds } = file;
+    const { by, changed, lease, wallSeconds } = file;
     const author = by && formatWrittenBy({ ...by, time: wallSeconds * 1000 });
-    return { revision, file: { body: toBase64(body), changed, lease, by: author } };
+    return toJson(([body]) => ({ revision, file: { body, changed, lease, by: author } }), [file]);
   }
   const glob = must(compileGlob(`${path === rootPath ? '' : path}/**`), 'the glob is valid');
   const paths: string[] = [];
@@ -51,24 +64,32 @@ function* readFile(node: ClientNode, query: URLSearchParams): Scan<object> {
     return ++count <= limits.webCountedFilesMax;
   });
   const isCapped = count > limits.webCountedFilesMax;
-  return { revision, file: null, below: { count: isCapped ? count - 1 : count, isCapped, paths } };
+  const below = { count: isCapped ? count - 1 : count, isCapped, paths };
+  return toJson(() => ({ revision, file: null, below }));
 }
 
-const readHistory: FileRoute = (node, query) =>
-  scanHistory(node, readPath(query), {
+function* readHistory(node: ClientNode, query: URLSearchParams): Scan<ScanResult> {
+  const page = yield* scanHistory(node, readPath(query), {
     min: readRevision(query, 'min', 1),
     max: readRevision(query, 'max', Number.MAX_SAFE_INTEGER),
   });
+  return toJson(() => page);
+}
 
 /** Returns a file's body before and after the change at a revision. */
-function* readChange(node: ClientNode, query: URLSearchParams): Scan<object> {
+function* readChange(node: ClientNode, query: URLSearchParams): Scan<ScanResult> {
   const revision = readRevision(query, 'revision');
   const event = findEvent(node, revision);
   if (event === null)
     throw new Problem('ERR_COMPACTED', `Revision ${revision} is not in this node's history`);
   yield 1;
-  const { body, kind, previous } = event;
-  return { before: previous && toBase64(previous), after: kind === 'set' ? toBase64(body) : null };
+  return toJson(
+    (bodies) => {
+      const after = event.kind === 'set' ? bodies.shift() : null;
+      return { before: bodies[0] ?? null, after };
+    },
+    eventFiles(event, true),
+  );
 }
 
 export const fileRoutes: ReadonlyMap<string, FileRoute> = new Map([
@@ -77,7 +98,15 @@ export const fileRoutes: ReadonlyMap<string, FileRoute> = new Map([
   ['/$change', readChange],
 ]);
 
-/** Runs a route in slices, so that a long history cannot stall the node, and sends its result as JSON. */
+const headers = {
+  'content-type': 'application/json',
+  'cache-control': 'no-store',
+  'x-content-type-options': 'nosniff',
+} as const;
+
+/** Enough for a page of history. */
+const workingBytes = 16 * 1024;
+
 export function serveFileRoute(
   server: Server,
   node: ClientNode,
@@ -85,26 +114,6 @@ export function serveFileRoute(
   request: IncomingMessage,
   response: ServerResponse,
 ): void {
-  // A pipelined request waits for the previous response, so a connection buffers only one body.
-  if (response.socket === null)
-    return void response.once('socket', () =>
-      serveFileRoute(server, node, route, request, response),
-    );
-  const { errors, scheduler } = server;
-  if (!node.isServing())
-    return sendText(response, 503, 'The state of this node is condemned: use another node.\n');
-  function* scan(): Scan<object> {
-    return yield* route(node, new URLSearchParams(parseTarget(request).query));
-  }
-  const cancel = runScan(
-    scheduler.createLane(),
-    scan(),
-    (result) => sendText(response, 200, `${JSON.stringify(result)}\n`, 'application/json'),
-    (error) => {
-      if (error instanceof Problem) return sendText(response, error.status, `${error.message}\n`);
-      errors.report('web', error, 'page');
-      sendText(response, 500, "Internal error: see the node's log.\n");
-    },
-  );
-  response.once('close', cancel);
+  const scan = () => route(node, new URLSearchParams(parseTarget(request).query));
+  respondWithScan(server, response, { headers, workingBytes, scan });
 }

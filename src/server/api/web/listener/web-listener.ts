@@ -18,7 +18,7 @@ import {
 import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
 import { hasVerifiedCertificate } from '../../../../io/tls/index.ts';
-import { type ClientNode, type NodeStatus, runScan } from '../../../node/index.ts';
+import type { NodeStatus } from '../../../node/index.ts';
 import { getHostRefusal, parseTarget } from '../../http/index.ts';
 import type { Metrics } from '../../listeners/index.ts';
 import {
@@ -31,12 +31,13 @@ import {
   type ListenerTls,
   type RequestHandler,
 } from '../../listeners/index.ts';
-import type { ClientPermissions, Server } from '../../rpc/index.ts';
+import { type ClientPermissions, estimates, type Server } from '../../rpc/index.ts';
 import { LiveView, toSessionFacts } from '../index.ts';
 import { Assets, assetsPath } from './assets.ts';
-import { type ClientBudgets, ConsoleApi, consoleApiPath } from './console-api.ts';
+import { ConsoleApi, consoleApiPath } from './console-api.ts';
 import { fileRoutes, serveFileRoute } from './file-routes.ts';
 import { type PageEntry, type PageMember, pageHeaders, renderPlainPage } from './plain-page.ts';
+import { respondWithScan, type ScanResult } from './scan-response.ts';
 import { renderShell, shellHeaders } from './shell.ts';
 import { TicketStore } from './ticket-store.ts';
 import { WebViewSockets } from './web-view-sockets.ts';
@@ -55,8 +56,7 @@ export type WebListenerDeps = {
   readonly saveSeconds?: HistogramView | null;
   /** The names given with `--allow-host`, under which a node without secrets may also be accessed. */
   readonly allowedHosts?: readonly string[];
-  /** Enables editing. Requests then share these budgets with the node's main port. */
-  readonly editingBudgets?: ClientBudgets | null;
+  readonly allowsEditing?: boolean;
   /** The connection limiter, shared with the node's main port. */
   readonly limiter?: ConnectionLimiter;
   /** Defaults to plain TCP. */
@@ -73,7 +73,7 @@ const ticketPath = '/$ticket';
 
 /**
  * Serves the web view: a live view of the tree and the cluster as this node sees them. The port is
- * read-only unless `editingBudgets` is set.
+ * read-only unless `allowsEditing` is set.
  * With `?plain`, each directory is a page without scripts. See docs/operations/web-view.md.
  *
  * Unlike the original doozerd, it serves all resources itself and escapes every name. If a secret
@@ -95,6 +95,7 @@ export class WebListener {
     const { errors } = server;
     this.#tickets = new TicketStore(clock);
     this.#liveView = new LiveView({
+      memory: server.memory,
       scheduler: server.scheduler,
       node: server.node,
       clock,
@@ -114,11 +115,14 @@ export class WebListener {
       limiter,
       tls,
     });
-    const { editingBudgets: bufferBudgets = null, allowedHosts = [] } = deps;
+    const { allowsEditing = false, allowedHosts = [] } = deps;
     const admitClient = (socket: Socket) => this.#port.admitClient(socket);
-    this.#consoleApi =
-      bufferBudgets && new ConsoleApi({ server, clock, allowedHosts, bufferBudgets, admitClient });
+    this.#consoleApi = allowsEditing
+      ? new ConsoleApi({ server, clock, allowedHosts, admitClient })
+      : null;
     const httpServer = createHttpServer({
+      clock,
+      memory: server.memory,
       errors,
       findApiHandler: (path) =>
         path.startsWith(`${consoleApiPath}/v1/`) ? this.#consoleApi?.onRequest : undefined,
@@ -229,8 +233,12 @@ export class WebListener {
     const isView = viewPattern.test(path);
     if (!isView && !path.endsWith('/')) return null;
     if (wantsPlain && !isView) {
-      return this.#withAuthentication((request, response, { node }) =>
-        this.#sendPlainPage(request, response, path, node),
+      return this.#withAuthentication((_, response, { node }) =>
+        respondWithScan(this.#deps.server, response, {
+          headers: pageHeaders,
+          workingBytes: namesMax * estimates.webRow,
+          scan: () => this.#scanPlainPage(node.view(), decodeOrKeep(path)),
+        }),
       );
     }
     return this.#withAuthenticationUnlessEditable((request, response) =>
@@ -262,34 +270,13 @@ export class WebListener {
     );
   }
 
-  #sendPlainPage(
-    request: IncomingMessage,
-    response: ServerResponse,
-    path: string,
-    node: ClientNode,
-  ): void {
-    if (!node.isServing()) {
-      sendText(response, 503, 'The state of this node is condemned: use another node.\n');
-    } else {
-      const { errors, scheduler } = this.#deps.server;
-      const view = node.view();
-      const directory = decodeOrKeep(path);
-      const cancel = runScan(
-        scheduler.createLane(),
-        scanEntries(view, directory),
-        (names) =>
-          send(request, response, pageHeaders, this.#renderPlainPage(directory, view, names)),
-        (error) => {
-          errors.report('web', error, 'page');
-          if (response.headersSent) response.destroy();
-          else sendText(response, 500, "Internal error: see the node's log.\n");
-        },
-      );
-      response.once('close', cancel);
-    }
+  *#scanPlainPage(view: View, directory: string): Scan<ScanResult> {
+    const names = yield* scanEntries(view, directory);
+    const { revision } = view;
+    return { render: () => this.#renderPlainPage(directory, revision, names) };
   }
 
-  #renderPlainPage(path: string, view: View, names: readonly PageEntry[]): string {
+  #renderPlainPage(path: string, revision: number, names: readonly PageEntry[]): string {
     const { server, nodeAddress } = this.#deps;
     const status = server.node.status();
     return renderPlainPage({
@@ -302,7 +289,7 @@ export class WebListener {
       role: status.raft.role,
       lifecycleState: status.phase,
       leader: status.raft.leader,
-      revision: view.revision,
+      revision,
       members: toPageMembers(status),
       alarms: server.host?.alarms.active ?? [],
     });

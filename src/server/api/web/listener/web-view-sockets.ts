@@ -1,9 +1,11 @@
 import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type RawData, type WebSocket, WebSocketServer } from 'ws';
 import { limits, unmapIpv4Address } from '../../../../base/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import { hasVerifiedCertificate } from '../../../../io/tls/index.ts';
+import { getSocketMemory } from '../../http/index.ts';
 import type { ConnectionLimiter } from '../../listeners/index.ts';
 import {
   certificateRequiredMessage,
@@ -61,15 +63,15 @@ export class WebViewSockets {
   /** Returns the upgrade handler for `path`, if there is one. */
   readonly findUpgradeHandler = (path: string): UpgradeHandler | undefined => {
     if (path === livePath) {
-      return this.#createUpgradeHandler(0, (socket, permissions) =>
-        this.#serveLive(socket, permissions),
+      return this.#createUpgradeHandler(0, (socket, sink, permissions) =>
+        this.#serveLive(socket, sink, permissions),
       );
     }
     if (!path.startsWith(legacyPathPrefix)) return undefined;
     const directory = tryDecode(path.slice(legacyPathPrefix.length - 1));
     return this.#createUpgradeHandler(
       this.#legacyStreamCount - limits.webLegacyViewsMax + 1,
-      (socket, permissions) => this.#serveLegacy(socket, permissions, directory ?? ''),
+      (socket, sink, permissions) => this.#serveLegacy(socket, sink, permissions, directory ?? ''),
       () => directory !== null && compileLegacyGlob(directory) !== null,
     );
   };
@@ -88,7 +90,7 @@ export class WebViewSockets {
    */
   #createUpgradeHandler(
     excess: number,
-    onAuthenticated: (socket: WebSocket, permissions: ClientPermissions) => void,
+    onAuthenticated: (socket: WebSocket, sink: WebSink, permissions: ClientPermissions) => void,
     isValid = () => true,
   ): UpgradeHandler {
     return (request, socket, head) => {
@@ -105,7 +107,11 @@ export class WebViewSockets {
           if (!isValid()) return rejectSocket(socket, '400 Bad Request');
           this.#upgrade(request, socket, head, (webSocket) => {
             this.#closeOnPermissionChange(permissions, webSocket, request);
-            onAuthenticated(webSocket, permissions);
+            onAuthenticated(
+              webSocket,
+              createSink(this.#deps, webSocket, request.socket),
+              permissions,
+            );
           });
         });
       }
@@ -172,13 +178,13 @@ export class WebViewSockets {
     webSocket.once('close', cancel);
   }
 
-  #serveLive(webSocket: WebSocket, { node, scope }: ClientPermissions): void {
+  #serveLive(webSocket: WebSocket, sink: WebSink, { node, scope }: ClientPermissions): void {
     const { liveView, server } = this.#deps;
     const connections = function* () {
       for (const port of server.clientPorts)
         for (const { report } of port.listOpenConnections()) yield report;
     };
-    const stream = liveView.open(createSink(webSocket), { node, scope, connections });
+    const stream = liveView.open(sink, { node, scope, connections });
     webSocket.once('close', () => stream.onClosed());
     webSocket.on('message', (data: RawData, isBinary) => {
       if (isBinary || !(data instanceof Buffer))
@@ -187,12 +193,18 @@ export class WebViewSockets {
     });
   }
 
-  #serveLegacy(webSocket: WebSocket, { node }: ClientPermissions, directory: string): void {
+  #serveLegacy(
+    webSocket: WebSocket,
+    sink: WebSink,
+    { node }: ClientPermissions,
+    directory: string,
+  ): void {
     const stream = new LegacyEventStream({
       node,
       clock: this.#deps.clock,
       errors: this.#deps.server.errors,
-      sink: createSink(webSocket),
+      sink,
+      loadValues: this.#deps.liveView.loadValues,
       directory,
     });
     this.#legacyStreamCount += 1;
@@ -204,15 +216,34 @@ export class WebViewSockets {
   }
 }
 
-const createSink = (webSocket: WebSocket): WebSink => ({
-  send: (message) => webSocket.send(message, { binary: false }, () => {}),
-  unsentBytes: () => webSocket.bufferedAmount,
-  close: (reason) => {
-    webSocket.close(policyViolation, reason);
-    // A client that does not read will not complete the closing handshake.
-    if (webSocket.bufferedAmount > limits.webUnsentBytesMax) webSocket.terminate();
-  },
-});
+function createSink(
+  { clock, server }: WebViewSocketsDeps,
+  webSocket: WebSocket,
+  socket: Socket,
+): WebSink {
+  const memory = getSocketMemory({ clock, memory: server.memory }, socket);
+  // Requests and pings have responses, so a client that does not read must not send either.
+  socket.on('data', () => {
+    if (socket.writableNeedDrain) webSocket.pause();
+  });
+  socket.on('drain', () => webSocket.resume());
+  webSocket.on('ping', () => memory.sendBuffer.onWrite());
+  return {
+    send: (message) => {
+      webSocket.send(message, { binary: false }, () => {});
+      memory.onWrite();
+    },
+    unsentBytes: () => webSocket.bufferedAmount,
+    hasMemoryFor: (bytes) => memory.shares.responses.canReserve(bytes),
+    setQueuedBytes: (bytes) => memory.unwrittenOutput.setBytes(bytes),
+    close: (reason) => {
+      webSocket.close(policyViolation, reason);
+      // A client that does not read will not complete the closing handshake.
+      if (socket.writableLength > limits.webUnsentBytesMax && !socket.destroyed)
+        memory.disconnectUnread(reason);
+    },
+  };
+}
 
 function tryDecode(path: string): string | null {
   try {

@@ -1,6 +1,6 @@
 import { limits } from '../../../../base/index.ts';
 import type { Path } from '../../../../core/paths/index.ts';
-import type { Lease, TreeState, View } from '../../../../core/tree/index.ts';
+import type { File, Lease, TreeState, View } from '../../../../core/tree/index.ts';
 import type { ConnectionReport } from '../../../../protocol/native/index.ts';
 import type { ClientNode } from '../../../node/index.ts';
 
@@ -26,6 +26,7 @@ export type ReportContext = {
   /** `null` for an operator. */
   readonly scope: ViewerScope | null;
   readonly connections: () => Iterable<ConnectionReport>;
+  readonly previewValue: (file: File) => string;
 };
 
 /** Shortens text that a client supplied, to bound the size of a row. */

@@ -1,5 +1,4 @@
 // Finds the locks in the tree. Every holder and waiter has a lease, so only leased files are examined.
-import { decodeUtf8, limits } from '../../../../base/index.ts';
 import {
   baseName,
   etcdPathToKey,
@@ -8,7 +7,7 @@ import {
   sequencePath,
 } from '../../../../core/paths/index.ts';
 import { type File, type Lease, leaseKey, type Scan } from '../../../../core/tree/index.ts';
-import { type ReportContext, truncateText } from './context.ts';
+import type { ReportContext } from './context.ts';
 import { scanLeases } from './leases.ts';
 import type { LockEntry, LockKind, LockRow } from './types.ts';
 
@@ -113,14 +112,11 @@ function toPlainKind(directory: string): LockKind {
   return directory.startsWith('/election/') ? 'election' : 'lock';
 }
 
-export const formatValue = ({ body }: File): string =>
-  truncateText(decodeUtf8(body.subarray(0, 4 * limits.webReportTextMax + 1)));
-
 export const formatAuthor = ({ by }: File): string =>
   [by?.name, by?.address].filter(Boolean).join(' at ');
 
 export function toLockEntry(
-  { scope }: ReportContext,
+  { previewValue, scope }: ReportContext,
   queue: LockQueue,
   entry: QueueEntry,
 ): LockEntry {
@@ -135,7 +131,7 @@ export function toLockEntry(
       kind === 'http'
         ? { compare: 'changed', revision: file.changed }
         : { compare: 'created', revision: file.created },
-    value: formatValue(file),
+    value: previewValue(file),
     by: formatAuthor(file),
     sinceMs: file.by === null ? null : file.wallSeconds * 1000,
     lease: scope?.maySeeLease(lease) === false ? null : lease.id,

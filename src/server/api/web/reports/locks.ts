@@ -2,7 +2,6 @@ import type { Scan } from '../../../../core/tree/index.ts';
 import type { ReportContext } from './context.ts';
 import {
   formatAuthor,
-  formatValue,
   type LockQueue,
   type QueueEntry,
   scanLocks,
@@ -12,16 +11,20 @@ import {
 import { Pager, toSortKey } from './pager.ts';
 import type { LockEntry, LockRow, Report, ReportQuery } from './types.ts';
 
-const toSearchTexts = ({ path, file, token }: QueueEntry): string[] => [
+const toSearchTexts = (context: ReportContext, { path, file, token }: QueueEntry): string[] => [
   path,
-  formatValue(file),
+  context.previewValue(file),
   formatAuthor(file),
   String(token),
 ];
 
-function* hasMatch(pager: Pager<LockRow>, { entries }: LockQueue): Scan<boolean> {
+function* hasMatch(
+  context: ReportContext,
+  pager: Pager<LockRow>,
+  { entries }: LockQueue,
+): Scan<boolean> {
   for (const entry of entries) {
-    if (pager.matchesSearch(() => toSearchTexts(entry))) return true;
+    if (pager.matchesSearch(() => toSearchTexts(context, entry))) return true;
     yield 2;
   }
   return false;
@@ -30,7 +33,7 @@ function* hasMatch(pager: Pager<LockRow>, { entries }: LockQueue): Scan<boolean>
 export function* reportLocks(context: ReportContext, query: ReportQuery): Scan<Report> {
   const pager = new Pager<LockRow>(query);
   for (const [id, queue] of yield* scanLocks(context)) {
-    if (!(yield* hasMatch(pager, queue))) continue;
+    if (!(yield* hasMatch(context, pager, queue))) continue;
     pager.add(id, yield* toLockRow(context, queue), queue.first.kind);
   }
   return { name: 'locks', page: pager.toPage((row) => row) };
@@ -41,7 +44,7 @@ export function* reportLock(context: ReportContext, query: ReportQuery): Scan<Re
   const pager = new Pager<LockEntry>(query);
   if (queue === undefined) return { name: 'lock', lock: null, page: pager.toPage((row) => row) };
   for (const entry of queue.entries) {
-    if (pager.matchesSearch(() => toSearchTexts(entry))) {
+    if (pager.matchesSearch(() => toSearchTexts(context, entry))) {
       const row = toLockEntry(context, queue, entry);
       // Keys that one etcd transaction created have the same token.
       pager.add(toSortKey(entry.token) + toSortKey(entry.file.created), row, row.status);

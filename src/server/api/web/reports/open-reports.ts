@@ -13,6 +13,7 @@ import {
   type LeaseWaiter,
   runScan,
 } from '../../../node/index.ts';
+import type { ValueLoader } from '../value-loader.ts';
 import { encodeWebMessage, type Viewer } from '../viewer.ts';
 import { reportCluster } from './cluster.ts';
 import type { ReportContext } from './context.ts';
@@ -22,6 +23,7 @@ import { reportRoutes } from './routes.ts';
 import { ServiceCache } from './service-cache.ts';
 import { reportService, reportServices } from './services.ts';
 import type { LeaseTimesMessage, Report, ReportQuery } from './types.ts';
+import { ValuePreviews } from './value-previews.ts';
 
 export type OpenReportsDeps = {
   /** The node, filtered by the permissions of the pages. */
@@ -29,7 +31,8 @@ export type OpenReportsDeps = {
   readonly clock: Clock;
   readonly errors: InternalErrors;
   readonly lane: Lane;
-  readonly createContext: () => ReportContext;
+  readonly createContext: () => Omit<ReportContext, 'previewValue'>;
+  readonly loadValues: ValueLoader;
 };
 
 type SharedReport = {
@@ -62,6 +65,7 @@ export class OpenReports {
   /** Keyed by the query as JSON. */
   readonly #reportByQuery = new Map<string, SharedReport>();
   #serviceCache: ServiceCache | null = null;
+  #previews = new ValuePreviews();
   #runningScan: { cancel: Cancel | null } | null = null;
   #pausedUntilMs = 0;
 
@@ -122,6 +126,7 @@ export class OpenReports {
     const running: { cancel: Cancel | null } = { cancel: null };
     this.#runningScan = running;
     const done = (result: Report): void => {
+      if (!this.#previews.isComplete) return this.#loadPreviews(report);
       this.#runningScan = null;
       this.#pausedUntilMs = startMs + (clock.now() - startMs) * limits.webTickShare;
       if (!node.isServing()) return;
@@ -138,7 +143,21 @@ export class OpenReports {
     });
   }
 
+  /** Counts as a part of the running scan. The next refresh computes the report again. */
+  #loadPreviews(report: SharedReport): void {
+    const running = this.#runningScan;
+    this.#previews.loadMissing(
+      this.#deps.loadValues,
+      () => this.#runningScan === running,
+      () => {
+        this.#runningScan = null;
+        report.scannedAtMs = never;
+      },
+    );
+  }
+
   #cancel(): void {
+    this.#previews = new ValuePreviews();
     this.#runningScan?.cancel?.();
     this.#runningScan = null;
   }
@@ -146,7 +165,7 @@ export class OpenReports {
   *#compute(report: SharedReport): Scan<Report> {
     const { clock, createContext, errors } = this.#deps;
     const { query } = report;
-    const context = createContext();
+    const context = { ...createContext(), previewValue: this.#previews.get };
     report.scannedRevision = context.view.revision;
     if (!usesServices(query.name)) return yield* otherReports[query.name](context, query);
     const nowMs = clock.now();
@@ -160,7 +179,11 @@ export class OpenReports {
   #send({ query, scannedRevision, lastMessageByViewer }: SharedReport, report: Report): void {
     const message = encodeWebMessage({ kind: 'report', query, report });
     for (const [viewer, last] of lastMessageByViewer) {
-      if (last === message || viewer.seenRevision > scannedRevision || !viewer.hasCapacity)
+      if (
+        last === message ||
+        viewer.seenRevision > scannedRevision ||
+        !viewer.canSend(message.length)
+      )
         continue;
       lastMessageByViewer.set(viewer, message);
       viewer.queueMessage(message);

@@ -19,8 +19,10 @@ export class ServiceCache {
   }
 
   /** Returns false if too many files have changed, in which case the cache must be discarded. */
-  tryRecordChange({ kind, path, body }: Event): boolean {
-    if (!path.startsWith(prefix)) return true;
+  tryRecordChange(event: Event): boolean {
+    // Other bodies may be on disk.
+    if (!event.path.startsWith(prefix)) return true;
+    const { kind, path, body } = event;
     const isSmall = kind === 'set' && body.length <= limits.serviceFileBytesMax;
     this.#changedBodyByPath.set(path, isSmall ? body : (this.#changedBodyByPath.get(path) ?? null));
     return this.#changedBodyByPath.size <= limits.webServiceChangesMax;

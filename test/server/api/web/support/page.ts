@@ -1,6 +1,7 @@
-import { decodeUtf8 } from '../../../../../src/base/index.ts';
+import { decodeUtf8, unlimitedBudget } from '../../../../../src/base/index.ts';
 import { getNodeHealth } from '../../../../../src/server/api/rpc/common/health.ts';
 import { listObstacles } from '../../../../../src/server/api/rpc/common/obstacles.ts';
+import { MemoryAccount } from '../../../../../src/server/api/rpc/memory/account.ts';
 import type { WebMessage } from '../../../../../src/server/api/web/index.ts';
 import { LiveView, type WebSink, type WebStream } from '../../../../../src/server/api/web/index.ts';
 import type { ViewerAccess } from '../../../../../src/server/api/web/reports/context.ts';
@@ -8,6 +9,7 @@ import { Scheduler } from '../../../../../src/server/node/index.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { strictErrors } from '../../../../support/internal-errors.ts';
 import { FakeNode } from '../../rpc/support/fake-node.ts';
+import { silentLogger } from '../../rpc/support/silent.ts';
 
 type Kind = WebMessage['kind'];
 type Of<K extends Kind> = Extract<WebMessage, { kind: K }>;
@@ -18,6 +20,7 @@ export class FakePage {
   frames = 0;
   readonly stream: WebStream;
   unsentBytes = 0;
+  freeMemoryBytes = Infinity;
   /** The amount that each frame adds to `unsentBytes`. */
   frameBytes = 0;
   closedFor: string | null = null;
@@ -30,6 +33,8 @@ export class FakePage {
         this.told.push(...(JSON.parse(decodeUtf8(frame)) as WebMessage[]));
       },
       unsentBytes: () => this.unsentBytes,
+      hasMemoryFor: (bytes) => bytes <= this.freeMemoryBytes,
+      setQueuedBytes: () => {},
       close: (reason) => {
         this.closedFor = reason;
       },
@@ -65,12 +70,19 @@ export class FakePage {
 export class LiveViewFixture {
   readonly node = new FakeNode();
   readonly clock = new FakeClock();
+  readonly memory = new MemoryAccount({
+    budget: unlimitedBudget.clients,
+    clock: this.clock,
+    logger: silentLogger,
+    errors: strictErrors,
+  });
   readonly live: LiveView;
 
   constructor() {
     this.live = new LiveView({
       errors: strictErrors,
       scheduler: new Scheduler(this.clock),
+      memory: this.memory,
       node: this.node,
       clock: this.clock,
       health: () => getNodeHealth(this.node, null),
