@@ -27,6 +27,8 @@ const cleanupMsMax = 30_000;
 const roundMsMax = 180_000;
 /** The time allowed per kill for drills that take `--kills`. */
 const killMsMax = 10_000;
+/** The time allowed for `overload`, whose `--seconds` apply to each of its hundreds of cases. */
+const overloadMsMax = 60 * 60_000;
 /** The exit status for a drill that cannot run here. GNU test runners use 77 for a skipped test. */
 const skippedStatus = 77;
 
@@ -49,6 +51,7 @@ const excludedFromAll: ReadonlySet<string> = new Set([
   'kill-in-snapshot',
   'kubernetes',
   'memory',
+  'overload',
   'patroni',
   'registry-down',
   'replicas',
@@ -74,12 +77,13 @@ const isChild = process.send !== undefined;
 const messageOf = (error: unknown): string =>
   error instanceof Error ? error.message : String(error);
 
-function drillTimeoutMs(argv: readonly string[]): number {
+function drillTimeoutMs(drill: string, argv: readonly string[]): number {
   const given = (name: string): number => {
     const at = argv.indexOf(name);
     const value = at < 0 ? 0 : Number(argv[at + 1]);
     return value >= 1 ? value : 0;
   };
+  if (drill === 'overload') return overloadMsMax * Math.max(1, given('--seconds'));
   const own = given('--rounds') * roundMsMax + given('--kills') * killMsMax;
   return drillMsMax + given('--seconds') * 2000 + own;
 }
@@ -98,10 +102,13 @@ async function runDrill(name: string, argv: readonly string[]): Promise<DrillRes
   const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
   for (const signal of signals) process.on(signal, stop);
   if (isChild) process.on('disconnect', stop);
-  const hung = setTimeout(() => {
-    process.stdout.write(`not ok: ${name} hangs; its directory is ${scratch.folder}\n`);
-    void scratch.cleanUp(true).finally(() => process.exit(1));
-  }, drillTimeoutMs(argv));
+  const hung = setTimeout(
+    () => {
+      process.stdout.write(`not ok: ${name} hangs; its directory is ${scratch.folder}\n`);
+      void scratch.cleanUp(true).finally(() => process.exit(1));
+    },
+    drillTimeoutMs(name, argv),
+  );
   try {
     const module: { drill: Drill } = await import(new URL(`${name}/drill.js`, directory).href);
     await module.drill(scratch, reporter, argv);
@@ -147,7 +154,7 @@ async function runInChild(name: string, argv: readonly string[]): Promise<DrillR
   const hung = setTimeout(() => {
     process.stdout.write(`not ok: ${name} hangs and is being killed\n`);
     if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
-  }, drillTimeoutMs(argv) + cleanupMsMax);
+  }, drillTimeoutMs(name, argv) + cleanupMsMax);
   child.on('message', (row: SummaryRow) => rows.push(row));
   const ended = new Promise<number | null>((resolve) => child.on('exit', resolve));
   const output = child.stdout === null ? '' : await text(child.stdout);

@@ -3,6 +3,7 @@ import { ClusterError, formatByteSize } from '../../src/base/index.ts';
 import { type Client, connect } from '../../src/client/connect/index.ts';
 import { CannotRun } from '../support/cannot-run.ts';
 import { DrillCluster } from '../support/cluster.ts';
+import { limitMemory, statusKib } from '../support/health.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, until } from '../support/wait.ts';
@@ -24,7 +25,7 @@ const scenarios = (): readonly Scenario[] => [
   },
   {
     name: '600 MiB of memory and values of 1 MiB',
-    via: ['sh', '-c', `ulimit -d ${600 * 1024 + reservedKib()} && exec "$0" "$@"`],
+    via: limitMemory(600),
     valueBytes: 1024 * 1024,
     writers: 4,
   },
@@ -154,15 +155,6 @@ async function caughtUp(cluster: DrillCluster, revision: number): Promise<void> 
     );
   }
 }
-
-function statusKib(pid: number, name: string): number {
-  const status = readFileSync(`/proc/${pid}/status`, 'latin1');
-  return Number(new RegExp(`^${name}:\\s+([0-9]+)`, 'm').exec(status)?.[1]);
-}
-
-/** `ulimit -d` also counts pages that Node reserves and never touches: over 500 MiB on recent versions. */
-const reservedKib = (): number =>
-  statusKib(process.pid, 'VmData') - statusKib(process.pid, 'RssAnon');
 
 const peaks = (nodes: readonly Doozerd[]): string =>
   nodes.map(({ pid }) => formatByteSize(statusKib(pid, 'VmHWM') * 1024)).join(', ');

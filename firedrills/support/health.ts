@@ -39,6 +39,22 @@ export function residentBytes(node: Doozerd): number {
   }
 }
 
+export function statusKib(pid: number, name: string): number {
+  const status = readFileSync(`/proc/${pid}/status`, 'latin1');
+  return Number(new RegExp(`^${name}:\\s+([0-9]+)`, 'm').exec(status)?.[1]);
+}
+
+/** `ulimit -d` also counts pages that Node reserves and never touches: over 500 MiB on recent versions. */
+const reservedKib = (): number =>
+  statusKib(process.pid, 'VmData') - statusKib(process.pid, 'RssAnon');
+
+/** Returns the command prefix that limits the memory of a process. */
+export const limitMemory = (limitMib: number): string[] => [
+  'sh',
+  '-c',
+  `ulimit -d ${limitMib * 1024 + reservedKib()} && exec "$0" "$@"`,
+];
+
 export const formatMib = (bytes: number): string => `${Math.round(bytes / mib)} MiB`;
 
 /**

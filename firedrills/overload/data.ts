@@ -1,0 +1,78 @@
+import type { Client } from '../../src/client/connect/index.ts';
+import { encodeJson, type Init, type Method, methods } from '../../src/protocol/etcd/index.ts';
+import { expect } from '../support/wait.ts';
+import { host, type Ports } from './connection.ts';
+
+export const smallValue = Buffer.alloc(100, 'x');
+export const largeValue = Buffer.alloc(1_000_000, 'x');
+/** Together, the large files and keys exceed the value cache. */
+export const largeCount = 32;
+const smallKeyCount = 20_000;
+const smallFileCount = 5000;
+const instanceCount = 500;
+const leaseSeconds = 86_400;
+
+/** The first has the small keys, holds a lock and leads an election. The second waits for those. */
+export const etcdLeases = { holder: 1n, waiter: 2n } as const;
+
+/** The ids that the node assigned to the drill's data. */
+export type DataIds = {
+  readonly lease: number;
+  readonly largeRevision: number;
+  readonly catalogIndex: string;
+};
+
+export async function callEtcd<Request>(
+  ports: Ports,
+  method: Method<string, Request>,
+  request: NoInfer<Init<Request>>,
+): Promise<void> {
+  const url = `http://${host}:${ports.etcd}/v3/${method.jsonPaths[0]}`;
+  const response = await fetch(url, { method: 'POST', body: encodeJson(method.request, request) });
+  expect(response.ok, `${method.name} succeeds: ${await response.text()}`);
+}
+
+export const times = <T>(length: number, create: (i: number) => T): T[] =>
+  Array.from({ length }, (_, i) => create(i));
+
+export async function writeData(client: Client, ports: Ports): Promise<DataIds> {
+  const lease = await client.grant(leaseSeconds * 1000);
+  await client.set('/lock/large', largeValue, { lease });
+  await Promise.all(times(smallFileCount, (i) => client.set(`/many/${i}`, smallValue, { lease })));
+  await Promise.all(
+    times(instanceCount, (i) =>
+      client.set(`/service/web/i-${i}`, `{"address":"${host}:${i + 1}"}`, { lease }),
+    ),
+  );
+  for (const id of Object.values(etcdLeases))
+    await callEtcd(ports, methods.leaseGrant, { id, ttl: leaseSeconds });
+  const held = { value: smallValue, lease: etcdLeases.holder };
+  for (let first = 0; first < smallKeyCount; first += 100) {
+    const success = times(100, (i) => ({ requestPut: { ...held, key: `many/${first + i}` } }));
+    await callEtcd(ports, methods.txn, { success });
+  }
+  await callEtcd(ports, methods.campaign, { ...held, name: 'held', value: largeValue });
+  for (let i = 0; i < largeCount; i++) {
+    await client.set(`/large/${i}`, largeValue);
+    await callEtcd(ports, methods.put, { key: `large/${i}`, value: largeValue });
+  }
+  const catalog = await fetch(`http://${host}:${ports.main}/v1/health/service/web`, {
+    method: 'HEAD',
+  });
+  return {
+    lease: lease.id,
+    largeRevision: await client.set('/large/0', largeValue),
+    catalogIndex: catalog.headers.get('x-consul-index') ?? '',
+  };
+}
+
+/** Changes the file and the key that the streams watch. */
+export async function writeEvents(client: Client, ports: Ports): Promise<void> {
+  const write = (value: Uint8Array): Promise<unknown> =>
+    Promise.all([
+      client.set('/hot/file', value),
+      callEtcd(ports, methods.put, { key: 'hot', value }),
+    ]);
+  await write(largeValue);
+  for (let round = 0; round < 20; round++) await Promise.all(times(20, () => write(smallValue)));
+}

@@ -1,0 +1,96 @@
+import { errorMessage, formatByteSize } from '../../src/base/index.ts';
+import { CannotRun } from '../support/cannot-run.ts';
+import { statusKib } from '../support/health.ts';
+import { parseIntegerOptions, UsageError } from '../support/options.ts';
+import type { Scratch } from '../support/processes.ts';
+import type { Reporter } from '../support/reporter.ts';
+import { expect } from '../support/wait.ts';
+import type { Call } from './connection.ts';
+import type { DataIds } from './data.ts';
+import { listEtcdCalls } from './etcd-calls.ts';
+import { listHttpCalls } from './http-calls.ts';
+import { listLegacyCalls } from './legacy-calls.ts';
+import { listNativeCalls } from './native-calls.ts';
+import { Target } from './target.ts';
+import { type Load, ways } from './ways.ts';
+
+export const listCalls = (ids: DataIds): Call[] => [
+  ...listHttpCalls(ids),
+  ...listEtcdCalls(),
+  ...listNativeCalls(ids),
+  ...listLegacyCalls(),
+];
+
+/** Overloads a small node with every route and call, each in four ways. */
+export async function drill(
+  scratch: Scratch,
+  reporter: Reporter,
+  argv: readonly string[],
+): Promise<void> {
+  if (process.platform !== 'linux') throw new CannotRun('it reads the state of a node from /proc');
+  const { only, ...size } = parseOptions(argv);
+  let target = await Target.start(scratch);
+  let calls = listCalls(target.ids);
+  const cases = calls
+    .flatMap((call, callIndex) =>
+      Object.entries(ways).map(([way, run]) => ({ name: `${call.name}: ${way}`, callIndex, run })),
+    )
+    .filter(({ name }) => only.test(name));
+  const failures: string[] = [];
+  let longestMs = 0;
+  try {
+    if (cases.length === 0) throw new UsageError(`--only ${only.source}: matches no case`);
+    for (const { name, callIndex, run } of cases) {
+      try {
+        const call = calls[callIndex] as Call;
+        const waitedMs = await runCase(run, { ...size, target, call, connections: [] });
+        longestMs = Math.max(longestMs, waitedMs);
+        reporter.log(`${name}: the bystander waited ${waitedMs} ms; peak ${formatPeak(target)}`);
+      } catch (error) {
+        const reason = target.node.isRunning ? errorMessage(error) : 'the node crashed';
+        reporter.log(`${name}: FAILED: ${reason} (${target.node.logFile})`);
+        failures.push(name);
+        await target.stop();
+        target = await Target.start(scratch);
+        calls = listCalls(target.ids);
+      }
+    }
+    expect(failures.length === 0, `all cases pass, but these failed:\n${failures.join('\n')}`);
+    reporter.result(`${cases.length} cases; the bystander waited at most ${longestMs} ms`);
+    reporter.result(`peak resident memory ${formatPeak(target)}`);
+  } finally {
+    await target.stop();
+  }
+}
+
+/** Returns the bystander's longest round. */
+async function runCase(run: (load: Load) => Promise<void>, load: Load): Promise<number> {
+  const { connections, durationMs, target } = load;
+  let waitedMs: number;
+  try {
+    await run(load);
+    await target.waitUntilIdle(durationMs);
+    waitedMs = await target.checkBystander();
+  } finally {
+    for (const connection of connections) connection.close();
+  }
+  await target.checkRecovery();
+  return Math.max(waitedMs, await target.checkBystander());
+}
+
+const formatPeak = ({ node }: Target): string =>
+  formatByteSize(statusKib(node.pid, 'VmHWM') * 1024);
+
+function parseOptions(
+  argv: readonly string[],
+): Pick<Load, 'callCount' | 'durationMs'> & { only: RegExp } {
+  const others = [...argv];
+  const [, pattern = ''] = argv.includes('--only') ? others.splice(argv.indexOf('--only'), 2) : [];
+  const { calls, seconds } = parseIntegerOptions(others, { calls: 2000, seconds: 1 });
+  if (calls < 1) throw new UsageError('--calls 0: must be at least 1');
+  try {
+    return { only: new RegExp(pattern), callCount: calls, durationMs: 1000 * seconds };
+  } catch (error) {
+    throw new UsageError(`--only ${pattern}: ${errorMessage(error)}`);
+  }
+}

@@ -1,0 +1,82 @@
+import {
+  encodeJson,
+  type Init,
+  type Method,
+  type MethodName,
+  methods,
+  type RequestOf,
+} from '../../src/protocol/etcd/index.ts';
+import type { Call, CallTraits } from './connection.ts';
+import { etcdLeases, largeValue, smallValue } from './data.ts';
+import { connectGrpc, encodeGrpcMessage } from './grpc-client.ts';
+import { httpCall } from './http-client.ts';
+
+type Variant<Request> = readonly [
+  request: Request,
+  traits?: CallTraits & { readonly label?: string },
+];
+type Variants<Request> = readonly [Variant<Request>, ...Variant<Request>[]];
+
+const many = { key: 'many/', rangeEnd: 'many0' };
+const large = { key: 'large/', rangeEnd: 'large0' };
+const formerLeader = { name: 'held', key: 'held/9', rev: 1, lease: 9n };
+const waits = { isStream: true, isSilent: true };
+
+// biome-ignore format: one request per line is easier to read.
+const requests: { readonly [Name in MethodName]: Variants<Init<RequestOf<Name>>> } = {
+  range: [
+    [{ key: 'large/0' }],
+    [{ ...many, keysOnly: true }, { label: 'keys' }],
+    [{ ...many, sortOrder: 'DESCEND', sortTarget: 'MOD', limit: 1 }, { label: 'sorted' }],
+    [large, { label: 'list' }],
+  ],
+  put: [
+    [{ key: 'small', value: smallValue }],
+    [{ key: 'written', value: largeValue, prevKv: true }, { label: 'large' }],
+  ],
+  deleteRange: [[{ key: 'missing/', rangeEnd: 'missing0', prevKv: true }]],
+  txn: [
+    [{ compare: [{ ...many, target: 'MOD', result: 'GREATER', modRevision: 1 }] }, { label: 'compare' }],
+    [{ success: [{ requestPut: { key: 'small' } }, { requestRange: many }] }, { label: 'write' }],
+  ],
+  compact: [[{ revision: 1 }, { allowedErrors: /has been compacted/ }]],
+  watch: [
+    [{ createRequest: { key: 'hot', prevKv: true } }, { isStream: true }],
+    [{ createRequest: { ...large, startRevision: 2 } }, { isStream: true, label: 'history' }],
+  ],
+  leaseGrant: [[{ ttl: 5 }]],
+  leaseRevoke: [[{ id: 9n }, { allowedErrors: /lease not found/ }]],
+  leaseKeepAlive: [[{ id: etcdLeases.holder }, { isStream: true }]],
+  leaseTimeToLive: [[{ id: etcdLeases.holder, keys: true }]],
+  leaseLeases: [[{}]],
+  memberList: [[{ linearizable: true }]],
+  alarm: [[{}]],
+  status: [[{}]],
+  defragment: [[{}]],
+  snapshot: [[{}, { isStream: true, allowedErrors: /too many requests/ }]],
+  authenticate: [[{ name: 'root', password: 'none' }, { allowedErrors: /not enabled/ }]],
+  authStatus: [[{}]],
+  lock: [[{ name: 'held', lease: etcdLeases.waiter }, waits]],
+  unlock: [[{ key: formerLeader.key }]],
+  campaign: [[{ name: 'held', lease: etcdLeases.waiter, value: smallValue }, waits]],
+  proclaim: [[{ leader: formerLeader, value: largeValue }, { allowedErrors: /not leader/ }]],
+  leader: [[{ name: 'held' }]],
+  observe: [[{ name: 'held' }, { isStream: true }]],
+  resign: [[{ leader: formerLeader }]],
+};
+
+/** Returns every method twice: over gRPC, and through the JSON gateway. */
+export const listEtcdCalls = (): Call[] =>
+  Object.values(methods).flatMap((method: Method) =>
+    requests[method.name].flatMap(([request, traits]): Call[] => {
+      const name = `${method.name} ${traits?.label ?? ''}`.trim();
+      const message = encodeGrpcMessage(method, request);
+      const body = encodeJson(method.request, request);
+      const json = httpCall('etcd', `POST /v3/${method.jsonPaths[0]}`, { ...traits, body });
+      const connect: Call['connect'] = (ports) => connectGrpc(ports.etcd, method, message);
+      return [
+        { ...traits, name: `grpc ${name}`, isMultiplexed: true, connect },
+        { ...json, name: `json ${name}` },
+      ];
+    }),
+  );

@@ -1,0 +1,86 @@
+import type { WebRequest } from '../../src/server/api/web/index.ts';
+import { reportNames } from '../../src/server/api/web/reports/types.ts';
+import type { Call } from './connection.ts';
+import { type DataIds, largeValue, smallValue, times } from './data.ts';
+import { type HttpTraits, httpCall, webSocketCall } from './http-client.ts';
+
+type Route = readonly [line: string, traits?: HttpTraits];
+
+const toTransaction = (operation: object): string => JSON.stringify({ ifTrue: [operation] });
+
+// biome-ignore format: one route per line is easier to read.
+const mainRoutes: readonly Route[] = [
+  ['GET /livez'],
+  ['GET /readyz'],
+  ['GET /metrics'],
+  ['OPTIONS /v1/tree/'],
+  ['GET /v1/tree/large/{n}'],
+  ['HEAD /v1/tree/large/{n}'],
+  ['GET /v1/tree/many/'],
+  ['GET /v1/tree/many?recursive'],
+  ['GET /v1/tree/large?recursive'],
+  ['PUT /v1/tree/written', { body: largeValue }],
+  ['PUT /v1/tree/leased/{n}?length=60s', { body: smallValue }],
+  ['DELETE /v1/tree/missing'],
+  ['DELETE /v1/tree/many?recursive&guard=1', { allowedErrors: /^412/ }],
+  ['GET /v1/watch?glob=/hot/*', { isStream: true }],
+  ['GET /v1/watch?glob=/large/*&from=0', { isStream: true }],
+  ['GET /v1/watch?glob=/hot/*&wait=60s', { isStream: true }],
+  ['POST /v1/transaction', { body: toTransaction({ operation: 'set', path: '/written', body: `${largeValue}` }) }],
+  ['POST /v1/transaction?', { body: toTransaction({ operation: 'get', path: '/large/0' }) }],
+  ['DELETE /v1/leases/999999999', { allowedErrors: /ERR_NO_LEASE/ }],
+  ['POST /v1/keys/http?n=1000000'],
+  ['GET /v1/agent/self'],
+  ['GET /v1/catalog/datacenters'],
+  ['GET /v1/catalog/services'],
+  ['GET /v1/catalog/service/web'],
+  ['GET /v1/health/service/web'],
+  ['GET /v1/health/checks/web'],
+  ['GET /v1/health/state/any'],
+  ['GET /v1/prometheus/targets'],
+];
+
+const etcdRoutes: readonly Route[] = [['GET /version'], ['GET /health'], ['GET /readyz']];
+
+const webRoutes: readonly Route[] = [
+  ['GET /$cluster'],
+  ['GET /many/?plain'],
+  ['GET /$web/main.js'],
+  ['GET /$ticket'],
+  ['GET /$file?path=/large/{n}'],
+  ['GET /$file?path=/many'],
+  ['GET /$history?path=/'],
+  ['PUT /$api/v1/tree/written', { body: largeValue }],
+];
+
+const pageRequests: Record<Exclude<WebRequest['kind'], 'report'>, readonly object[]> = {
+  hello: [{}],
+  open: times(10, (i) => ({ list: i < 4 ? `g/**/*${i}*` : 'd/many', pages: i + 1 })),
+  close: [{ list: 'd/many' }],
+  look: [{ path: '/large/0' }, { path: '/hot/file' }],
+  cluster: times(20, () => ({ on: true })),
+};
+
+const pageCall = (label: string, requests: readonly object[]): Call =>
+  webSocketCall('/$live', label, [{ kind: 'hello' }, ...requests]);
+
+export const listHttpCalls = ({ largeRevision, catalogIndex }: DataIds): Call[] => [
+  // This one comes first, while the history still has the revision.
+  httpCall('web', `GET /$change?revision=${largeRevision}`),
+  ...webRoutes.map((route) => httpCall('web', ...route)),
+  ...mainRoutes.map((route) => httpCall('main', ...route)),
+  httpCall('main', `GET /v1/health/service/web?index=${catalogIndex}`, {
+    isStream: true,
+    isSilent: true,
+  }),
+  ...etcdRoutes.map((route) => httpCall('etcd', ...route)),
+  ...Object.entries(pageRequests).map(([kind, all]) =>
+    pageCall(
+      kind,
+      all.map((fields) => ({ kind, ...fields })),
+    ),
+  ),
+  ...reportNames.map((name) => pageCall(`report ${name}`, [{ kind: 'report', query: { name } }])),
+  webSocketCall('/$events/large/', '', []),
+  webSocketCall('/$events/hot/', '', []),
+];

@@ -1,0 +1,103 @@
+import { readFileSync } from 'node:fs';
+import { Worker } from 'node:worker_threads';
+import { type Client, connect } from '../../src/client/connect/index.ts';
+import { expectHealthy, limitMemory } from '../support/health.ts';
+import { type Doozerd, freePorts, type Scratch } from '../support/processes.ts';
+import { expect, nowMs, pause, until } from '../support/wait.ts';
+import { host, type Ports } from './connection.ts';
+import { type DataIds, writeData } from './data.ts';
+
+/** Computed before the load enlarges this process, by which `limitMemory` calibrates. */
+const smallMachine =
+  process.platform === 'linux'
+    ? [...limitMemory(1024), 'env', 'NODE_OPTIONS=--max-old-space-size=256']
+    : [];
+const bystanderRoundMsMax = 5000;
+/** The bystander and the drill's own clients hold less than this. */
+const idleAccountBytesMax = 64 * 1024;
+
+/** The node under load, with its data and its bystander. */
+export class Target {
+  readonly node: Doozerd;
+  readonly ports: Ports;
+  readonly client: Client;
+  readonly ids: DataIds;
+  readonly #bystander: Worker;
+  #bystanderError: Error | null = null;
+  #roundsMs: number[] = [];
+
+  private constructor(node: Doozerd, ports: Ports, client: Client, ids: DataIds) {
+    this.node = node;
+    this.ports = ports;
+    this.client = client;
+    this.ids = ids;
+    this.#bystander = new Worker(new URL('bystander.js', import.meta.url), { workerData: ports });
+    this.#bystander.on('message', (ms: number) => this.#roundsMs.push(ms));
+    this.#bystander.on('error', (error) => {
+      this.#bystanderError = error;
+    });
+  }
+
+  static async start(scratch: Scratch): Promise<Target> {
+    const [main = 0, etcd = 0, web = 0] = await freePorts(3);
+    const [ports, address] = [{ main, etcd, web }, `${host}:${main}`];
+    const node = scratch.doozerd(
+      address,
+      ['--listen', address, '--etcd', `${host}:${etcd}`, '--web', `${host}:${web}`, '--web-edit'],
+      smallMachine,
+    );
+    const isHealthy = async () => (await fetch(`http://${host}:${etcd}/health`)).ok || null;
+    await until('the node to start', 20_000, isHealthy);
+    const client = await connect({ addresses: [address] });
+    const target = new Target(node, ports, client, await writeData(client, ports));
+    await target.checkBystander();
+    return target;
+  }
+
+  async stop(): Promise<void> {
+    await this.#bystander.terminate();
+    await this.node.kill();
+    await this.client.close();
+  }
+
+  /** Waits until the node has nothing left to do, or for `withinMs`. */
+  async waitUntilIdle(withinMs: number): Promise<void> {
+    const endMs = nowMs() + withinMs;
+    for (let idleCount = 0; idleCount < 5 && nowMs() < endMs && this.node.isRunning; ) {
+      const isAsleep = readFileSync(`/proc/${this.node.pid}/stat`, 'latin1').includes(') S ');
+      idleCount = isAsleep ? idleCount + 1 : 0;
+      await pause(5);
+    }
+  }
+
+  /** Waits for a new round of the bystander. Returns the longest one since the last call. */
+  async checkBystander(): Promise<number> {
+    const count = this.#roundsMs.length + 2;
+    const isOver = () => this.#roundsMs.length >= count || this.#bystanderError;
+    await until('a round of the bystander', bystanderRoundMsMax, isOver, 5);
+    expect(this.#bystanderError === null, `the bystander succeeds: ${this.#bystanderError}`);
+    const longestMs = Math.round(Math.max(...this.#roundsMs.splice(0)));
+    expect(longestMs < bystanderRoundMsMax, `the bystander is served, but waited ${longestMs} ms`);
+    return longestMs;
+  }
+
+  /** Checks the node after the load's connections have closed. */
+  async checkRecovery(): Promise<void> {
+    expectHealthy(this.node);
+    const { value: metrics } = await until('the memory to be released', 10_000, async () => {
+      const text = await (await fetch(`http://${host}:${this.ports.main}/metrics`)).text();
+      const held = findSamples(text, 'doozer_client_memory_bytes', idleAccountBytesMax);
+      expect(held === '', held);
+      return text;
+    });
+    for (const name of ['doozer_internal_errors_total', 'doozer_value_blocking_reads_total'])
+      expect(findSamples(metrics, name, 0) === '', `${name} is 0`);
+  }
+}
+
+/** Returns the samples of a metric that exceed `max`. */
+function findSamples(metrics: string, name: string, max: number): string {
+  expect(metrics.includes(`# TYPE ${name} `), `the node has the metric ${name}`);
+  const lines = metrics.split('\n').filter((line) => line.startsWith(name));
+  return lines.filter((line) => Number(line.split(' ').at(-1)) > max).join(', ');
+}
