@@ -17,10 +17,9 @@ import { PeerTransport } from '../peer/websocket/index.ts';
 import type { ProcessHost } from './host.ts';
 import { timedLog } from './timed-log.ts';
 
-/** `metrics` and `budgets` return those of the latest instance once it is listening. */
+/** `metrics` returns those of the latest instance once it is listening. */
 export type SystemEnvironment = Environment & {
   readonly metrics: () => Metrics | null;
-  readonly getBufferBudgets: () => ClientListener['bufferBudgets'] | null;
   readonly logWriteSeconds: HistogramView;
 };
 
@@ -98,12 +97,9 @@ export function createSystemEnvironment(
           const { EtcdListener } = await import('../api/etcd/listener/index.ts');
           if (!isStopped) await main.start();
           if (isStopped) return;
-          const { partialFrameBudget, unsentBudget } = main.bufferBudgets;
           etcd = new EtcdListener({
             ...shared,
             address,
-            partialFrameBudget,
-            unsentBudget,
             metrics: main.metrics,
           });
           await etcd.start();
@@ -115,7 +111,6 @@ export function createSystemEnvironment(
       };
     },
     metrics: () => listener?.metrics ?? null,
-    getBufferBudgets: () => listener?.bufferBudgets ?? null,
     logWriteSeconds,
     connect: (options) => connect({ client: 'doozerd', ...options, tls: selectTls(options, tls) }),
     host,

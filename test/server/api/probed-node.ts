@@ -6,7 +6,7 @@ import type { Clock } from '../../../src/io/interfaces/index.ts';
 import { systemRandom } from '../../../src/io/system/index.ts';
 import { EtcdListener } from '../../../src/server/api/etcd/listener/index.ts';
 import { ClientListener, ConnectionLimiter } from '../../../src/server/api/listeners/index.ts';
-import { PartialFrameBudget, Server, UnsentBudget } from '../../../src/server/api/rpc/index.ts';
+import { Server } from '../../../src/server/api/rpc/index.ts';
 import { createNodeReport } from '../../../src/server/api/rpc/native/answers.ts';
 import { LiveView } from '../../../src/server/api/web/index.ts';
 import type { Node } from '../../../src/server/node/index.ts';
@@ -48,8 +48,6 @@ export class ProbedNode {
     this.#etcd = new EtcdListener({
       ...shared,
       limiter: new ConnectionLimiter(),
-      unsentBudget: new UnsentBudget(),
-      partialFrameBudget: new PartialFrameBudget({ clock: realClock }),
       tls: null,
       browserRules: { origins: [], hosts: [], webPort: () => null },
       metrics: null,

@@ -18,4 +18,4 @@ export {
   SocketState,
 } from './socket-memory.ts';
 export { parseTarget } from './target.ts';
-export { runInTurn } from './turns.ts';
+export { runInTurn, waitForTurn } from './turns.ts';

@@ -6,7 +6,11 @@ import type { Server } from '../rpc/index.ts';
  * ready at once, so those take turns in the scheduler's time slices.
  */
 export function runInTurn(scheduler: Server['scheduler'], bytes: number, task: () => void): void {
-  if (bytes <= limits.httpSmallBodyBytes) return task();
+  if (bytes <= limits.httpSmallBodyBytes) task();
+  else waitForTurn(scheduler, task);
+}
+
+export function waitForTurn(scheduler: Server['scheduler'], task: () => void): void {
   scheduler.createLane().enqueue({
     runSlice: () => {
       task();

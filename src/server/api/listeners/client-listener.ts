@@ -110,11 +110,6 @@ export class ClientListener {
     return this.#port.address;
   }
 
-  /** The limits on buffered bytes, which apply to the clients of all ports together. */
-  get bufferBudgets(): Pick<ClientConnections, 'partialFrameBudget' | 'unsentBudget'> {
-    return this.#clients;
-  }
-
   /** The number of open client connections. */
   get connectionCount(): number {
     return this.#port.connectionCount;

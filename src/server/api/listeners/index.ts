@@ -4,7 +4,6 @@
 // Unsent output and incomplete input are bounded too, and an exception fails only the request or
 // connection that caused it.
 export { authenticateRequest, extractSecret } from './authentication.ts';
-export type { ClientConnections } from './client-connections.ts';
 export type { ClientListenerDeps } from './client-listener.ts';
 export { ClientListener } from './client-listener.ts';
 export { ConnectionLimiter } from './connection-limiter.ts';

@@ -148,8 +148,15 @@ class Fixture {
       // Cluster-wide totals are not confidential.
       record(messages.filter(({ kind }) => kind !== 'now'));
     };
-    const web = { send: frames, unsentBytes: () => 0, close: record };
+    const web = {
+      send: frames,
+      unsentBytes: () => 0,
+      hasMemoryFor: () => true,
+      setQueuedBytes: () => {},
+      close: record,
+    };
     const live = new LiveView({
+      memory: this.#server.memory,
       scheduler: this.#server.scheduler,
       errors: strictErrors,
       node: this.node,
@@ -169,6 +176,7 @@ class Fixture {
       errors: strictErrors,
       clock: this.clock,
       sink: web,
+      loadValues: live.loadValues,
       directory: '/',
     }).start();
   }

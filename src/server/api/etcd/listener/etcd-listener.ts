@@ -19,13 +19,7 @@ import {
   type ListenerTls,
   type Metrics,
 } from '../../listeners/index.ts';
-import {
-  type ClientMemory,
-  drainAndClose,
-  type PartialFrameBudget,
-  type Server,
-  type UnsentBudget,
-} from '../../rpc/index.ts';
+import { type ClientMemory, drainAndClose, type Server } from '../../rpc/index.ts';
 import { GrpcTransport, type GrpcWire } from '../grpc/index.ts';
 import { type CallDispatcher, EtcdServer } from '../index.ts';
 import { JsonGateway } from './json-gateway.ts';
@@ -39,8 +33,6 @@ export type EtcdListenerDeps = {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limiter: ConnectionLimiter;
-  readonly unsentBudget: UnsentBudget;
-  readonly partialFrameBudget: PartialFrameBudget;
   readonly tls: ListenerTls | null;
   readonly browserRules: BrowserRules;
   readonly metrics: Metrics | null;
@@ -95,7 +87,7 @@ export class EtcdListener {
       findApiHandler: (path) => (path.startsWith('/v3') ? gateway.onRequest : probes.get(path)),
       pageHandler: null,
     });
-    // The body of a streaming request stays open. `partialFrameBudget` limits the time for each message.
+    // The body of a streaming request stays open. `SocketMemory` limits the time for each message.
     httpServer.requestTimeout = 0;
     this.#port = new ListenerPort({
       ...{ clock, errors, httpServer, limiter, logger, tls },
@@ -153,7 +145,6 @@ export class EtcdListener {
 
   #track(socket: Socket, transport: GrpcTransport | JsonTransport): void {
     this.#transports.set(socket, transport);
-    socket.on('drain', () => transport.onDrained());
     socket.once('close', () => {
       this.#transports.delete(socket);
       transport.onClosed();
@@ -196,6 +187,7 @@ export class EtcdListener {
       refusal,
     );
     this.#track(socket, transport);
+    socket.on('drain', () => transport.onDrained());
     socket.on('data', (chunk: Buffer) => transport.onData(chunk));
     transport.onData(first);
   }
@@ -205,9 +197,9 @@ export class EtcdListener {
     if (known instanceof JsonTransport) return known;
     const rejection = this.#port.admitClient(socket);
     if (rejection !== null) return toRefusal(rejection);
-    const deps = { ...this.#deps, errors: this.#deps.server.errors };
-    const { shares } = getSocketMemory({ memory: deps.server.memory, clock: deps.clock }, socket);
-    const transport = new JsonTransport(deps, socket, this.#createDispatcher(socket, shares));
+    const { clock, server } = this.#deps;
+    const { shares } = getSocketMemory({ memory: server.memory, clock }, socket);
+    const transport = new JsonTransport(server, socket, this.#createDispatcher(socket, shares));
     this.#track(socket, transport);
     return transport;
   };

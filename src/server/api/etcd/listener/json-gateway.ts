@@ -62,7 +62,7 @@ export class JsonGateway {
       : getHostRefusal(host, this.#deps.browsers.hosts);
     if (refusal !== null) return sendError(response, denied(refusal));
     const coding = request.headers['content-encoding'] ?? 'identity';
-    if (coding.toLowerCase() === 'identity') return transport.enqueue(found, response);
+    if (coding.toLowerCase() === 'identity') return transport.startCall(found, response);
     const message = `Content-Encoding "${truncateForMessage(coding)}" is not supported: send the body uncompressed`;
     sendError(response, { code: grpcCodes.unimplemented, message });
   };

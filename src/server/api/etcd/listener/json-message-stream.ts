@@ -3,15 +3,11 @@ import { limits } from '../../../../base/index.ts';
 import type { Scan } from '../../../../core/tree/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
 import {
-  decodeJson,
   type EtcdError,
   encodeJson,
   encodeJsonError,
   encodeJsonStreamError,
   etcdErrors,
-  grpcCodes,
-  JsonSplitter,
-  MessageError,
   type Method,
   type ResponsePart,
   splitJson,
@@ -19,26 +15,18 @@ import {
 } from '../../../../protocol/etcd/index.ts';
 import { parseTimeoutMs } from '../../../../protocol/http2/index.ts';
 import { discardBody } from '../../http/index.ts';
-import type { PartialFrame } from '../../rpc/index.ts';
+import type { Server } from '../../rpc/index.ts';
 import type { CallDispatcher, CallInput, MessageStream } from '../index.ts';
+import { JsonRequestReader } from './json-request-reader.ts';
 
 export type JsonMessageStreamDeps = {
   readonly dispatcher: CallDispatcher;
-  /** Tracks the request message that is being received. */
-  readonly partialFrame: PartialFrame;
-  /** These two enforce the budget for unsent bytes. */
-  readonly beforeWrite: () => void;
-  readonly afterWrite: () => void;
+  readonly scheduler: Server['scheduler'];
   /** Runs a task, and closes the connection if it throws. */
   readonly runGuarded: (task: () => void) => void;
 };
 
 const json = 'application/json';
-
-const truncated: EtcdError = {
-  code: grpcCodes.invalidArgument,
-  message: 'the request body ends inside a JSON object',
-};
 
 /** Returns a header that carries gRPC metadata, or `undefined`. */
 const metadata = ({ headers }: IncomingMessage, name: string): string | undefined =>
@@ -56,7 +44,7 @@ export function sendError(
   sendText(response, status, encodeJsonError(error), json);
 }
 
-/** Opens the call of one HTTP request, decodes its body and encodes its responses. */
+/** Opens the call of one HTTP request, and encodes its responses. */
 export class JsonMessageStream implements MessageStream {
   readonly method: Method;
   readonly token: string;
@@ -64,10 +52,7 @@ export class JsonMessageStream implements MessageStream {
   readonly timeoutMs: number | null;
   readonly #deps: JsonMessageStreamDeps;
   readonly #response: ServerResponse;
-  /** `null` if the body is a single message. */
-  readonly #splitter: JsonSplitter | null;
-  #chunks: Buffer[] = [];
-  #bodyBytes = 0;
+  #reader: JsonRequestReader | null = null;
   #call: CallInput | null = null;
   #isInsideMessage = false;
   #isEnded = false;
@@ -80,14 +65,13 @@ export class JsonMessageStream implements MessageStream {
     this.timeoutMs = parseTimeoutMs(request.headers['grpc-timeout']?.toString() ?? '');
     this.#deps = deps;
     this.#response = response;
-    this.#splitter = method.streamsRequests ? new JsonSplitter() : null;
   }
 
   start(): void {
     const response = this.#response;
     const request = response.req;
     const announcedBytes = Number(request.headers['content-length'] ?? 0);
-    if (this.#splitter === null && announcedBytes > limits.etcdJsonBytesMax) {
+    if (!this.method.streamsRequests && announcedBytes > limits.etcdJsonBytesMax) {
       return this.#reject(etcdErrors.requestTooLarge);
     }
     // The call is authorised before its body is read.
@@ -95,10 +79,15 @@ export class JsonMessageStream implements MessageStream {
     this.#call = call;
     if (this.#isEnded) return;
     if (request.headers.expect !== undefined) response.writeContinue();
-    request.on('data', (chunk: Buffer) =>
-      this.#runInputTaskGuarded(() => this.#onData(call, chunk)),
-    );
-    request.once('end', () => this.#runInputTaskGuarded(() => this.#onBodyEnd(call)));
+    const { runGuarded, scheduler } = this.#deps;
+    this.#reader = new JsonRequestReader({
+      request,
+      method: this.method,
+      call,
+      scheduler,
+      runGuarded,
+      onInvalid: (error) => this.#reject(error),
+    });
     response.on('drain', () => call.drain());
   }
 
@@ -134,8 +123,7 @@ export class JsonMessageStream implements MessageStream {
   }
 
   setRequestsPaused(isPaused: boolean): void {
-    if (isPaused) this.#response.req.pause();
-    else this.#response.req.resume();
+    this.#reader?.setPaused(isPaused);
   }
 
   end(error: EtcdError | null): void {
@@ -150,50 +138,6 @@ export class JsonMessageStream implements MessageStream {
     });
   }
 
-  #onData(call: CallInput, chunk: Buffer): void {
-    const splitter = this.#splitter;
-    if (splitter === null) {
-      this.#bodyBytes += chunk.length;
-      if (this.#bodyBytes > limits.etcdJsonBytesMax)
-        return this.#reject(etcdErrors.requestTooLarge);
-      this.#chunks.push(chunk);
-      return this.#deps.partialFrame.setBufferedBytes(this.#bodyBytes, false);
-    }
-    const objects = splitter.pushAndTakeObjects(chunk);
-    this.#deps.partialFrame.setBufferedBytes(splitter.pendingBytes, objects.length > 0);
-    for (const object of objects) this.#deliver(call, object);
-  }
-
-  #onBodyEnd(call: CallInput): void {
-    if (this.#splitter === null) {
-      const body = Buffer.concat(this.#chunks);
-      this.#releaseBody();
-      this.#deliver(call, body);
-    } else if (this.#splitter.pendingBytes > 0) {
-      return this.#reject(truncated);
-    }
-    call.halfClose();
-  }
-
-  #deliver(call: CallInput, bytes: Uint8Array): void {
-    if (this.#isEnded) return;
-    // A watch or a lock may wait indefinitely. Node restores the idle timeout after the response.
-    this.#response.req.socket.setTimeout(0);
-    call.message(decodeJson(this.method.request, bytes));
-  }
-
-  #runInputTaskGuarded(task: () => void): void {
-    if (this.#isEnded || this.#response.req.socket.destroyed) return;
-    this.#deps.runGuarded(() => {
-      try {
-        task();
-      } catch (error) {
-        if (!(error instanceof MessageError)) throw error;
-        this.#reject(error);
-      }
-    });
-  }
-
   /** Fails the call because of an invalid body. */
   #reject(error: EtcdError): void {
     if (this.#response.headersSent) this.end(error);
@@ -205,14 +149,9 @@ export class JsonMessageStream implements MessageStream {
   #markEnded(): boolean {
     if (this.#isEnded) return false;
     this.#isEnded = true;
-    this.#releaseBody();
+    this.#reader?.stop();
     this.#response.req.resume();
     return true;
-  }
-
-  #releaseBody(): void {
-    this.#chunks = [];
-    this.#deps.partialFrame.setBufferedBytes(0, false);
   }
 
   #writeHeadOnce(status: number): void {
@@ -221,9 +160,6 @@ export class JsonMessageStream implements MessageStream {
   }
 
   #runWriteTaskGuarded(task: () => void): void {
-    this.#deps.beforeWrite();
-    if (this.#response.req.socket.destroyed) return;
-    this.#deps.runGuarded(task);
-    this.#deps.afterWrite();
+    if (!this.#response.req.socket.destroyed) this.#deps.runGuarded(task);
   }
 }
