@@ -124,9 +124,11 @@ export class Stream implements GrpcStream, Linked<Stream> {
     this.#sender.schedule(this);
   }
 
-  refuse(): void {
-    this.reset(http2Errors.refusedStream);
-    this.end(grpcCodes.resourceExhausted);
+  abort(reason: 'refusedStream' | 'cancel'): void {
+    this.end(grpcCodes.internal);
+    if (this.#isClosed) return;
+    this.reset(http2Errors[reason]);
+    this.#sender.scheduleFlush();
   }
 
   end(code: number, message = ''): void {

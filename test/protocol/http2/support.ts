@@ -8,6 +8,7 @@ export const [END, ACK, END_HEADERS, PADDED, HAS_PRIORITY] = [1, 1, 4, 8, 32];
 const errorNames = {
   0: 'NO_ERROR',
   1: 'PROTOCOL_ERROR',
+  2: 'INTERNAL_ERROR',
   3: 'FLOW_CONTROL_ERROR',
   5: 'STREAM_CLOSED',
   6: 'FRAME_SIZE_ERROR',
@@ -67,7 +68,7 @@ export const data = (id, bytes, flags = 0) =>
     return frame(DATA, end >= bytes.length ? flags : 0, id, bytes.subarray(i * 16_384, end));
   });
 
-function parseFrames(bytes) {
+export function parseFrames(bytes) {
   const frames = [];
   for (let at = 0; at < bytes.length; at += 9 + frames.at(-1).payload.length) {
     const payload = bytes.subarray(at + 9, at + 9 + bytes.readUIntBE(at, 3));
@@ -81,7 +82,7 @@ function parseFrames(bytes) {
   return frames;
 }
 
-function summarise({ type, flags, id, payload }) {
+export function summarise({ type, flags, id, payload }) {
   if (type === DATA) return `DATA ${id} ${payload.length}`;
   if (type === RST) return `RST ${id} ${errorNames[payload.readUInt32BE(0)]}`;
   if (type === WINDOW) return `WINDOW ${id} ${payload.readUInt32BE(0)}`;

@@ -4,7 +4,7 @@
  */
 export const etcdEstimates = {
   /** An HTTP/2 stream whose call is not admitted yet, or has ended with unsent output. */
-  unadmittedStream: 1792,
+  unadmittedStream: 2048,
   /** An admitted call, with a result of up to `includedResult`. */
   call: 3584,
   /** A call that may last indefinitely, with its stream. */
@@ -21,9 +21,10 @@ export const etcdEstimates = {
   sortedKey: 256,
   /** The part of the index that a read of a past revision rebuilds. */
   pastIndex: 256 * 1024,
-  /** A response that waits to be encoded, and each of its events. */
-  queuedResponse: 1024,
+  /** A response that waits to be encoded, each of its events, and each value of its next part. */
+  queuedResponse: 2048,
   queuedEvent: 96,
+  queuedValue: 48,
   /** One byte array in the queue of an HTTP/2 stream. */
   unsentPart: 160,
 } as const;

@@ -33,9 +33,10 @@ export function canSendNow(
   return bytes <= urgentBytesMax || (stream.hasCapacity() && responses.canReserve(bytes));
 }
 
-function estimateQueued({ message }: QueuedResponse): number {
+function estimateQueued({ message, contents }: QueuedResponse): number {
   const { events = [] } = message as { readonly events?: readonly unknown[] };
-  return etcdEstimates.queuedResponse + events.length * etcdEstimates.queuedEvent;
+  const { queuedEvent, queuedResponse, queuedValue } = etcdEstimates;
+  return queuedResponse + events.length * queuedEvent + contents.files.length * queuedValue;
 }
 
 const toScanSteps = (bytes: number): number => 1 + (bytes >>> 9);

@@ -105,7 +105,7 @@ export class ScanRunner<T> {
   }
 
   /** Returns true if the values were in memory, so that the next step has already run. */
-  #runWithValues({ files }: Batch): boolean {
+  #runWithValues({ files, shouldCache = false }: Batch): boolean {
     let hasReturned = false;
     const onLoaded = (error: ClusterError | null): void => {
       this.#isLoading = false;
@@ -119,7 +119,7 @@ export class ScanRunner<T> {
       if (hasReturned) this.#enqueue();
     };
     this.#isLoading = true;
-    this.#environment.node.values.load(files, onLoaded);
+    this.#environment.node.values.load(files, onLoaded, shouldCache);
     hasReturned = true;
     return !this.#isLoading;
   }

@@ -1,0 +1,126 @@
+import { expect, test } from 'vitest';
+import { limits } from '../../../../../src/base/index.ts';
+import {
+  ACK,
+  data,
+  frame,
+  message,
+  PING,
+  windowUpdate,
+} from '../../../../protocol/http2/support.ts';
+import { FakeEtcd } from '../fake-server.ts';
+import { RawClient } from './support.ts';
+
+const key = 'a';
+const budget = 200_000;
+const createFake = () =>
+  new FakeEtcd({
+    clientBudget: { input: budget, requests: budget, results: budget, responses: budget },
+  });
+
+test('serves more puts and gets at once than fit into memory, beside a keep-alive', async () => {
+  const fake = createFake();
+  const client = new RawClient(fake);
+  fake.node.holdsWrites = true;
+  const puts = Array.from({ length: 10 }, () =>
+    client.open('put', { key, value: new Uint8Array(20_000) }),
+  );
+  const keepAlive = client.open('leaseKeepAlive', { id: 1n });
+  await fake.clock.quiet();
+  expect(fake.node.heldWrites).toHaveLength(3);
+  expect(client.frames).toContainEqual(expect.stringContaining(`DATA ${keepAlive} `));
+  const calls = [...puts, ...Array.from({ length: 50 }, () => client.open('range', { key }))];
+  fake.node.holdsWrites = false;
+  fake.node.releaseWrites();
+  await fake.clock.quiet();
+  expect(calls.map((id) => client.status(id))).toEqual(calls.map(() => '0'));
+  client.transport.onClosed();
+  expect(fake.server.memory.usedBytes).toBe(0);
+});
+
+test('refuses calls only when too many wait, and still serves other connections', async () => {
+  const fake = createFake();
+  const [flooder, other] = [new RawClient(fake), new RawClient(fake)];
+  fake.node.holdsWrites = true;
+  const ids = Array.from({ length: 400 }, () => flooder.open('put', { key }));
+  const read = other.open('range', { key });
+  await fake.clock.quiet();
+  expect([flooder.status(ids[150]), flooder.status(ids[399]), other.status(read)]).toEqual([
+    undefined,
+    '8',
+    '0',
+  ]);
+});
+
+test('resets a stream that is not read only when its memory is needed, and keeps the connection', async () => {
+  const fake = createFake();
+  const client = new RawClient(fake, 1000);
+  fake.write({ a: 'x'.repeat(30_000), b: 'x'.repeat(90_000) });
+  const unread = client.open('range', { key });
+  await fake.clock.advance(10 * limits.stallMs);
+  expect(fake.log).toEqual([]);
+  const slow = client.open('range', { key: 'b' });
+  for (let i = 0; i < 100; i++) {
+    await fake.clock.advance(500);
+    client.write(windowUpdate(slow, 1000));
+  }
+  expect(client.frames).toContain(`RST ${unread} INTERNAL_ERROR`);
+  expect([client.status(slow), client.isCut]).toEqual(['0', false]);
+  expect(fake.log).toEqual([expect.stringContaining('192.0.2.1')]);
+});
+
+test('disconnects a client that stops inside an admitted message, even if it renews leases', async () => {
+  const fake = createFake();
+  const [stalled, other] = [new RawClient(fake), new RawClient(fake)];
+  stalled.write(data(stalled.open('put'), message(Buffer.alloc(budget)).subarray(0, 100)));
+  const keepAlive = stalled.open('leaseKeepAlive');
+  const put = other.open('put', { key, value: new Uint8Array(32_000) });
+  await fake.clock.quiet();
+  expect(other.status(put)).toBeUndefined();
+  for (let ms = 0; ms < 2 * limits.stallMs; ms += 500) {
+    stalled.send(keepAlive, 'leaseKeepAlive', { id: 1n });
+    await fake.clock.advance(500);
+  }
+  expect([stalled.isCut, other.status(put)]).toEqual([true, '0']);
+});
+
+test('stops reading a stream whose responses are not read, and resumes it later', async () => {
+  const fake = new FakeEtcd();
+  const client = new RawClient(fake);
+  const request = { createRequest: { key } };
+  const id = client.open('watch', request);
+  fake.write({ a: 'x'.repeat(2 ** 20) });
+  await fake.clock.quiet();
+  for (let i = 0; i < 3; i++) client.send(id, 'watch', request);
+  expect(fake.server.waitCounter.waitCount).toBe(2);
+  client.write(windowUpdate(id, 2 ** 21));
+  await fake.clock.quiet();
+  expect(fake.server.waitCounter.waitCount).toBe(4);
+});
+
+test('serves a call that arrives after the first GOAWAY', async () => {
+  const fake = new FakeEtcd();
+  const client = new RawClient(fake);
+  client.transport.stopReadingRequests();
+  await fake.clock.quiet();
+  expect(client.transport.isIdle).toBe(false);
+  const id = client.open('put', { key });
+  client.write(frame(PING, ACK, 0, 'shutdown'));
+  await fake.clock.quiet();
+  expect([client.status(id), client.transport.isIdle]).toEqual(['0', true]);
+});
+
+test('lets the client repeat a range, but not a write, whose response a shutdown cuts short', async () => {
+  const fake = new FakeEtcd();
+  const client = new RawClient(fake);
+  for (const name of 'abc') fake.write({ [name]: 'x'.repeat(2 ** 19) });
+  const [read, write] = ['range', 'deleteRange'].map((name) =>
+    client.open(name, { key, rangeEnd: 'z', prevKv: true }),
+  );
+  await fake.clock.quiet();
+  client.transport.end();
+  client.write(windowUpdate(write, 2 ** 20));
+  await fake.clock.quiet();
+  expect(client.frames).toContain(`RST ${read} REFUSED_STREAM`);
+  expect(client.status(write)).toBe('14');
+});
