@@ -19,9 +19,11 @@ export type { MessageType } from './schema.ts';
 export type { RandomAccessFile } from './snapshot/bolt-reader.ts';
 export { SnapshotFileError } from './snapshot/bolt-reader.ts';
 export type { BoltFile } from './snapshot/bolt-writer.ts';
+export { leafBytesMax } from './snapshot/bolt-writer.ts';
 export type { SnapshotLease } from './snapshot/snapshot-format.ts';
 export type { SnapshotSummary } from './snapshot/snapshot-reader.ts';
 export { EtcdSnapshotReader } from './snapshot/snapshot-reader.ts';
+export type { SnapshotValues } from './snapshot/snapshot-writer.ts';
 export { compareSnapshotLeases, planSnapshot } from './snapshot/snapshot-writer.ts';
 export type {
   AlarmMember,

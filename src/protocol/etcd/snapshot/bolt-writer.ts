@@ -16,8 +16,10 @@ import {
 export interface BoltBucket {
   readonly name: string;
   readonly entryCount: number;
-  /** Returns the entry at `index`, in key order. It is called twice for each index. */
+  /** Returns the entry at `index`, in key order. */
   entryAt(index: number): BoltEntry;
+  /** If present, the layout uses this, and `entryAt` is called only once for each index, in order. */
+  measureAt?(index: number): { readonly key: Uint8Array; readonly valueBytes: number };
 }
 
 export interface BoltFile {
@@ -28,7 +30,7 @@ export interface BoltFile {
 
 const pageSize = 4096;
 /** A leaf spans several pages, because values of 2 KB would leave single pages half empty. */
-const leafBytesMax = 8 * pageSize;
+export const leafBytesMax = 8 * pageSize;
 /** The elements of a branch. With etcd's 17-byte keys, they fit into one page. */
 const branchLengthMax = 120;
 const freeListPage = 2;
@@ -52,6 +54,8 @@ export function* planBoltFile(buckets: readonly BoltBucket[]): Generator<void, B
   return { size: layout.pageCount * pageSize, chunks: layout.encodePages(root) };
 }
 
+const measure = ({ key, value }: BoltEntry) => ({ key, valueBytes: value.length });
+
 class BoltLayout {
   pageCount = freeListPage + 1;
   readonly #pageWriters: (() => Uint8Array)[] = [];
@@ -67,8 +71,8 @@ class BoltLayout {
       leaf = { from: to, bytes: headerBytes, key: noBytes };
     };
     for (let i = 0; i < bucket.entryCount; i++) {
-      const { key, value } = bucket.entryAt(i);
-      const bytes = elementBytes + key.length + value.length;
+      const { key, valueBytes } = bucket.measureAt?.(i) ?? measure(bucket.entryAt(i));
+      const bytes = elementBytes + key.length + valueBytes;
       if (i > leaf.from && leaf.bytes + bytes > leafBytesMax) {
         endLeaf(i);
         yield;

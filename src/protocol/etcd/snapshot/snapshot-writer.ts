@@ -13,10 +13,18 @@ import {
   tombstoneMark,
 } from './snapshot-format.ts';
 
+export interface SnapshotValues {
+  lengthAt(index: number): number;
+  /** Called once for each key, in order. One chunk takes at most `leafBytesMax` bytes, or one key. */
+  takeAt(index: number): Uint8Array;
+}
+
 export interface SnapshotContents {
   readonly revision: number;
   /** The live keys, in ascending order of `modRevision`. */
   readonly keys: readonly KeyValue[];
+  /** Supplies the values of `keys`, if they may not be in memory. */
+  readonly values?: SnapshotValues;
   /** In the order of `compareSnapshotLeases`. */
   readonly leases: readonly SnapshotLease[];
 }
@@ -50,32 +58,48 @@ const toBucket = <T>(
  * etcd's tools take the revision of a snapshot from its last record, so that must have the latest
  * revision. If no live key has it, the bucket ends with a deletion of the empty key.
  */
-function toKeyBucket(keys: readonly KeyValue[], revision: number): BoltBucket {
+function toKeyBucket({ keys, revision, values }: SnapshotContents): BoltBucket {
   const needsMarker = (keys.at(-1)?.modRevision ?? 1) < revision;
+  const encode = (index: number, getValue: (kv: KeyValue) => Uint8Array): BoltEntry => {
+    const kv = keys[index];
+    // The position only has to distinguish the keys of one revision, so the index serves.
+    const key = encodeRevisionKey(kv?.modRevision ?? revision, index);
+    if (kv === undefined) return { key: Uint8Array.of(...key, tombstoneMark), value: noBytes };
+    const { createRevision, modRevision, version, lease } = kv;
+    const fields = {
+      key: kv.key,
+      createRevision,
+      modRevision,
+      version,
+      lease,
+      value: getValue(kv),
+    };
+    return { key, value: encodeProtobuf(keyValue, fields) };
+  };
   return {
     name: 'key',
     entryCount: keys.length + Number(needsMarker),
-    entryAt(index) {
-      const kv = keys[index];
-      // The position only has to distinguish the keys of one revision, so the index serves.
-      const key = encodeRevisionKey(kv?.modRevision ?? revision, index);
-      if (kv === undefined) return { key: Uint8Array.of(...key, tombstoneMark), value: noBytes };
-      return { key, value: encodeProtobuf(keyValue, kv) };
+    entryAt: (index) => encode(index, (kv) => values?.takeAt(index) ?? kv.value),
+    measureAt(index) {
+      const { key, value } = encode(index, () => noBytes);
+      const length = values?.lengthAt(index) ?? keys[index]?.value.length ?? 0;
+      return { key, valueBytes: value.length + valueFieldBytes(length) };
     },
   };
 }
+
+/** The field has a tag and a varint length, and is omitted if it is empty. */
+const valueFieldBytes = (length: number): number =>
+  length === 0 ? 0 : 1 + Math.ceil((32 - Math.clz32(length)) / 7) + length;
 
 /**
  * Lays out an etcd database that is compacted at its latest revision. A snapshot is this file
  * followed by its SHA-256.
  */
-export function planSnapshot({
-  revision,
-  keys,
-  leases,
-}: SnapshotContents): Generator<void, BoltFile> {
+export function planSnapshot(contents: SnapshotContents): Generator<void, BoltFile> {
+  const { revision, leases } = contents;
   return planBoltFile([
-    toKeyBucket(keys, revision),
+    toKeyBucket(contents),
     toBucket('lease', leases, (lease) => ({
       key: encodeLeaseKey(lease.id),
       value: encodeProtobuf(storedLease, lease),

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { limits } from '../../../base/index.ts';
+import { type ClusterError, limits, must, Ring } from '../../../base/index.ts';
 import {
   type EtcdKeyValue,
   leaseKey,
@@ -14,19 +14,23 @@ import {
   etcdErrors,
   grpcCodes,
   type Init,
+  leafBytesMax,
   methods,
   planSnapshot,
   type SnapshotLease,
   type SnapshotResponse,
+  type SnapshotValues,
 } from '../../../protocol/etcd/index.ts';
 import { type Cancel, runScan } from '../../node/index.ts';
 import type { EtcdCall } from './call.ts';
 import type { ServiceContext } from './context.ts';
+import { toEtcdError } from './errors.ts';
 import { type ServiceFactory, unary } from './handler.ts';
 
 /** The cost of building one page of up to 32 KiB, in examined files. */
 const pageCost = 256;
 const keysPerStep = 1024;
+const readAheadBytes = 512 * 1024;
 
 const stalledError = {
   code: grpcCodes.deadlineExceeded,
@@ -48,16 +52,64 @@ export const snapshotService: ServiceFactory = (context) => {
       const unavailable = context.getUnavailableError();
       if (unavailable !== null) return call.fail(unavailable);
       const { revision } = context.etcdState();
-      call.runScanInSlices(scanLayout(context.node.view(), context.etcdState()), (file) =>
-        stream(context, call, file, revision),
+      call.onEnd(context.node.values.hold());
+      call.runScanInSlices(scanLayout(context.node.view(), context.etcdState()), (layout) =>
+        stream(context, call, layout, revision),
       );
     });
   };
   return [unary(methods.snapshot, handle, { isLongLived: true })];
 };
 
-/** The result refers to the stored values instead of copying them. */
-function* scanLayout(state: TreeState, etcd: NonNullable<TreeState['etcd']>): Scan<BoltFile> {
+/** Holds the values of the next few pages. */
+class ValueWindow implements SnapshotValues {
+  readonly #keys: readonly EtcdKeyValue[];
+  /** By the index of their key. */
+  readonly #bodies = new Ring<Uint8Array>(0);
+  #bytes = 0;
+
+  constructor(keys: readonly EtcdKeyValue[]) {
+    this.#keys = keys;
+  }
+
+  get coversNextPage(): boolean {
+    return this.#bytes > leafBytesMax || this.#bodies.endIndex === this.#keys.length;
+  }
+
+  lengthAt(index: number): number {
+    return this.#keys[index]?.valueLength ?? 0;
+  }
+
+  takeAt(index: number): Uint8Array {
+    this.#bytes -= this.#entryBytesMin(index);
+    return must(this.#bodies.shift(), 'the values of a page must be loaded');
+  }
+
+  loadMore({ node }: ServiceContext, done: (error: ClusterError | null) => void): void {
+    const from = this.#bodies.endIndex;
+    let [to, bytes] = [from, 0];
+    while (to < this.#keys.length && bytes < readAheadBytes) bytes += this.#entryBytesMin(to++);
+    const batch = this.#keys.slice(from, to);
+    const files = batch.flatMap(({ file }) => file ?? []);
+    const onLoaded = (error: ClusterError | null): void => {
+      if (error !== null) return done(error);
+      for (const { value } of batch) this.#bodies.push(value);
+      this.#bytes += bytes;
+      done(null);
+    };
+    node.values.load(files, onLoaded, false);
+  }
+
+  /** In a page, each value also has an element header and a revision. */
+  #entryBytesMin(index: number): number {
+    return 32 + this.lengthAt(index);
+  }
+}
+
+type Layout = { readonly file: BoltFile; readonly values: ValueWindow };
+
+/** Reads no values. */
+function* scanLayout(state: TreeState, etcd: NonNullable<TreeState['etcd']>): Scan<Layout> {
   const leases: SnapshotLease[] = [];
   for (const { id, lease } of etcd.leases) {
     const lengthMs = state.leases.get(leaseKey(lease))?.lengthMs ?? 0;
@@ -65,14 +117,17 @@ function* scanLayout(state: TreeState, etcd: NonNullable<TreeState['etcd']>): Sc
   }
   const keys: EtcdKeyValue[] = [];
   for (const kv of etcd.keys) if (keys.push(kv) % keysPerStep === 0) yield pageCost;
+  const sorted = yield* scanSort(keys, (a, b) => a.modRevision - b.modRevision);
+  const values = new ValueWindow(sorted);
   const plan = planSnapshot({
     revision: etcd.revision,
-    keys: yield* scanSort(keys, (a, b) => a.modRevision - b.modRevision),
+    keys: sorted,
+    values,
     leases: yield* scanSort(leases, compareSnapshotLeases),
   });
   for (;;) {
     const step = plan.next();
-    if (step.done === true) return step.value;
+    if (step.done === true) return { file: step.value, values };
     yield pageCost;
   }
 }
@@ -81,7 +136,7 @@ function* scanLayout(state: TreeState, etcd: NonNullable<TreeState['etcd']>): Sc
 function stream(
   context: ServiceContext,
   call: EtcdCall<Init<SnapshotResponse>>,
-  file: BoltFile,
+  { file, values }: Layout,
   revision: number,
 ): void {
   const header = context.header(revision);
@@ -92,6 +147,7 @@ function stream(
 
   function* scanPages(): Scan<void> {
     while (!call.isEnded && call.hasCapacity()) {
+      if (!values.coversNextPage) return values.loadMore(context, onLoaded);
       const step = file.chunks.next();
       if (step.done === true) return call.respond({ header, blob: hash.digest() });
       hash.update(step.value);
@@ -104,7 +160,14 @@ function stream(
     timer = context.clock.after(limits.etcdSnapshotStallMs, () => call.fail(stalledError));
   }
 
+  /** May be called within a scan, so it starts the next one later. */
+  function onLoaded(error: ClusterError | null): void {
+    if (error === null) context.clock.soon(resume);
+    else call.fail(toEtcdError(error));
+  }
+
   function resume(): void {
+    if (call.isEnded) return;
     timer?.cancel();
     call.onDrain = null;
     cancelScan = runScan(

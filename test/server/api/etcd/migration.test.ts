@@ -11,6 +11,12 @@ import { startProgram } from '../../../cli/program.ts';
 import { createKeys, readDatabase, writeDatabase } from '../../../protocol/etcd/support.ts';
 import { etcdVersion, startEtcd } from '../../../support/etcd-process.ts';
 import { until } from '../../../support/until.ts';
+import {
+  blockingReads,
+  readMetric,
+  sampleValue,
+  tinyValueCache,
+} from '../../daemon/support/disk-values.ts';
 import { bytes, EtcdNode, GrpcClient } from './support.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'doozer-migration-'));
@@ -211,4 +217,20 @@ test('streams the state at the start of the call, and limits the number of reade
   const file = Buffer.concat(first.responses.map(({ blob }) => blob));
   expect(file.subarray(-32)).toEqual(sha256(file.subarray(0, -32)));
   expect(readDatabase(file)).toMatchObject({ revision: 7, keyCount: 6 });
+});
+
+test('a snapshot includes the values on disk, without blocking on them', async () => {
+  const node = await EtcdNode.start(
+    {},
+    { ...tinyValueCache, dataDirectory: join(directory, 'evicted') },
+  );
+  onTestFinished(() => node.stop());
+  const client = node.grpc();
+  const lengths = [0, 127, 128, 16_383, 16_384, 600_000, ...Array(60).fill(10_000)];
+  const values = lengths.map((length, i) => sampleValue(i, length));
+  for (const [i, value] of values.entries()) await client.call('put', { key: `k${i}`, value });
+  const { keys } = readDatabase(await download(client));
+  expect(keys.map(({ value }) => sha256(value))).toEqual(values.map(sha256));
+  expect(await readMetric(node.daemon, 'doozer_value_reads_total')).toBeGreaterThan(0);
+  expect(await blockingReads(node.daemon)).toBe(0);
 });
