@@ -142,6 +142,7 @@ export {
 } from './types.ts';
 export {
   commandGrowth,
+  memoryUsage,
   overheadBytes,
   replyGrowth,
   residentUsage,

@@ -1,6 +1,6 @@
 // Estimates the memory that a tree occupies, for the quota. The estimate is a function of the state alone, so
 // all nodes of one release report the same figure. It is not part of snapshots or digests.
-import { fileLeaseWindow, limits, noLease } from '../../base/index.ts';
+import { fileLeaseWindow, limits, type MemoryBudget, noLease } from '../../base/index.ts';
 import {
   etcdKeyToPath,
   isSlot,
@@ -16,7 +16,7 @@ import { resultBytes } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
 import { isDeep, listNewDirectories } from './storage/directories.ts';
 import { bodyLength } from './storage/stored.ts';
-import type { Command, File, Operation } from './types.ts';
+import { type Command, diskValuesVersion, type File, type Operation } from './types.ts';
 
 /** Bytes that each object occupies in addition to its path and value, rounded up from measurements on Node 20. */
 export const overheadBytes = {
@@ -62,6 +62,15 @@ export const stateUsage = (state: TreeState): number =>
 /** The part of `stateUsage` that stays in memory on a node that keeps large values on disk. */
 export const residentUsage = (state: TreeState): number =>
   stateUsage(state) - state.largeValueBytes - (state.etcd?.history.largeValueBytes ?? 0);
+
+/** The memory that `state` occupies on a node with this budget. */
+export const memoryUsage = (
+  state: TreeState,
+  { diskQuotaBytes }: Pick<MemoryBudget, 'diskQuotaBytes'>,
+): number =>
+  diskQuotaBytes !== null && state.behaviourVersion >= diskValuesVersion
+    ? residentUsage(state)
+    : stateUsage(state);
 
 /** A counter's value, a generated name and a key space's file are all shorter than this. */
 const smallValueBytes = 128;

@@ -14,7 +14,7 @@ import {
 } from '../../base/index.ts';
 import type { Client, Health, LogEntries } from '../../client/index.ts';
 import type { Position } from '../../core/raft/index.ts';
-import { stateUsage, treeUsage } from '../../core/tree/index.ts';
+import { memoryUsage, stateUsage, treeUsage } from '../../core/tree/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Clock, Logger, PeerEvents, PeerLinks } from '../../io/interfaces/index.ts';
 import { decodeEntry, decodeSnapshotMeta, type PeerFrame } from '../../protocol/index.ts';
@@ -457,7 +457,7 @@ const tooLargeFor = (replica: Replica, usedBytes: number): ClusterError =>
  * @throws ERR_QUOTA_EXCEEDED if the tree and the etcd history together fill the replica.
  */
 function throwIfReplicaFull(replica: Replica): void {
-  const usedBytes = stateUsage(replica.view());
+  const usedBytes = memoryUsage(replica.view(), replica.memory);
   if (usedBytes >= replica.memory.replicaTreeBytesMax) throw tooLargeFor(replica, usedBytes);
 }
 
@@ -469,13 +469,15 @@ function throwIfReplicaFull(replica: Replica): void {
  * @throws ERR_QUOTA_EXCEEDED if the data does not fit.
  */
 export function checkReplicaMemory(replica: Replica, health: Health): 'follow' | 'reload' {
-  const memory = health.disk ?? health.memory;
+  const memory = (replica.memory.diskQuotaBytes === null ? health.disk : null) ?? health.memory;
   const { replicaTreeBytesMax } = replica.memory;
   const state = replica.view();
   const half = replicaTreeBytesMax / 2;
   // A reload cannot help a replica that is mostly filled by the etcd history.
-  const hasShrunk = memory && memory.usedBytes <= half && treeUsage(state) > half;
-  if (hasShrunk && stateUsage(state) >= replicaTreeBytesMax) return 'reload';
+  const usedBytes = memoryUsage(state, replica.memory);
+  const treeBytes = treeUsage(state) - (usedBytes < stateUsage(state) ? state.largeValueBytes : 0);
+  const hasShrunk = memory && memory.usedBytes <= half && treeBytes > half;
+  if (hasShrunk && usedBytes >= replicaTreeBytesMax) return 'reload';
   throwIfReplicaFull(replica);
   if (state.lineage === null && memory && memory.usedBytes >= replicaTreeBytesMax) {
     throw tooLargeFor(replica, memory.usedBytes);

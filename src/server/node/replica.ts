@@ -15,8 +15,8 @@ import {
   decodeReply,
   type InSession,
   leaseKey,
+  memoryUsage,
   type Reply,
-  stateUsage,
 } from '../../core/tree/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
@@ -169,7 +169,11 @@ export class Replica extends Node {
     const { lineage, raft } = status;
     const source = this.#source;
     const { replicaTreeBytesMax: quotaBytes } = this.memory;
-    const memory = { usedBytes: stateUsage(this.view()), quotaBytes, limitedBy: this.id };
+    const memory = {
+      usedBytes: memoryUsage(this.view(), this.memory),
+      quotaBytes,
+      limitedBy: this.id,
+    };
     return {
       ...status,
       memory: Number.isFinite(quotaBytes) ? memory : null,

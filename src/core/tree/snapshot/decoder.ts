@@ -182,7 +182,9 @@ class TreeSnapshotDecoder {
   usageBytes(): number {
     const etcd = this.#etcdReader?.partialState;
     const etcdBytes = etcd === undefined ? 0 : etcdIndexUsage(etcd) + etcd.history.bytes;
-    return this.#fileBytes + this.#leases.usageBytes + etcdBytes;
+    const diskBytes =
+      this.#values === null ? 0 : this.#largeValueBytes + (etcd?.history.largeValueBytes ?? 0);
+    return this.#fileBytes + this.#leases.usageBytes + etcdBytes - diskBytes;
   }
 
   push(bytes: Uint8Array): void {

@@ -9,7 +9,7 @@ import {
   type Term,
 } from '../../../base/index.ts';
 import type { Input, Message, Position, SnapshotMeta } from '../../../core/raft/index.ts';
-import { stateUsage, type TreeState } from '../../../core/tree/index.ts';
+import { memoryUsage, type TreeState } from '../../../core/tree/index.ts';
 import type { SnapshotStore } from '../../../io/interfaces/index.ts';
 import type { NodeMessage } from '../../../protocol/index.ts';
 import { IncomingSnapshot, type Values } from '../../values/index.ts';
@@ -277,7 +277,7 @@ export class SnapshotReceiver {
 
   #fitsInMemory({ snapshot: { decoder }, meta: { index } }: IncomingTransfer): boolean {
     const { applier, logger, memory } = this.#deps;
-    const freeBytes = Math.max(0, memory.treeAndSnapshotBytes - stateUsage(applier.state));
+    const freeBytes = Math.max(0, memory.treeAndSnapshotBytes - memoryUsage(applier.state, memory));
     if (decoder.usageBytes() <= freeBytes) return true;
     this.#tooLargeIndex = index;
     logger.error({ index, freeBytes }, 'snapshot rejected: it does not fit into memory');
