@@ -317,6 +317,9 @@ export class RollbackChecker implements NodeObserver {
     if (this.shouldCheckInstance(instanceId)) this.#checkers.onStatus(instanceId, status);
   };
 
+  readonly onEntriesSentFromDisk = (count: number): void =>
+    this.#checkers.onEntriesSentFromDisk?.(count);
+
   readonly onDataSetAside = (instanceId: InstanceId): void => {
     // The instance is giving way to another instance with the same node id, which runs on a
     // different copy of the data directory.
