@@ -44,7 +44,7 @@ export const storageLimits = {
   lockSettleMs: 3000,
   /** The size of a WAL segment. */
   segmentBytes: 64 * mib,
-  /** The default and maximum of `--log-kept`: extra log that a node retains for log feed readers. */
+  /** The default and maximum of `--log-kept`: extra log that a node retains for followers and feed readers. */
   logReadableBytes: 1024 * mib,
   logReadableBytesMax: 1024 * 1024 * mib,
   /**

@@ -36,6 +36,8 @@ export type MembershipControllerDeps = {
   readonly node: NodeHandle;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** See `PeerLinks.isLoading`. */
+  readonly isLoading?: (id: NodeId) => boolean;
 };
 
 const checkEveryMs = 100;
@@ -156,9 +158,11 @@ export class MembershipController {
       const since = this.#caughtUpSince.get(id);
       const isResponsive = p !== undefined && p.ticksQuiet < this.#electionTimeoutTicks;
       if (isResponsive) this.#downVotersWithBlockedStateFile.delete(id);
+      const isExcused =
+        (silentMs ?? 0) < limits.memberLoadingMsMax && this.#deps.isLoading?.(id) === true;
       otherMembers.set(id, {
         id,
-        silentMs,
+        silentMs: isExcused ? 0 : silentMs,
         isResponsive,
         caughtUpForMs: since === undefined ? 0 : nowMs - since,
       });

@@ -15,6 +15,7 @@ import {
 import type { Environment, NodeClientOptions } from '../lifecycle/index.ts';
 import { PeerTransport } from '../peer/websocket/index.ts';
 import type { ProcessHost } from './host.ts';
+import type { ListenAddresses } from './loading-listener.ts';
 import { timedLog } from './timed-log.ts';
 
 /** `metrics` returns those of the latest instance once it is listening. */
@@ -22,9 +23,6 @@ export type SystemEnvironment = Environment & {
   readonly metrics: () => Metrics | null;
   readonly logWriteSeconds: HistogramView;
 };
-
-/** The addresses to listen on. `etcd` is absent if the node does not serve that API. */
-type ListenAddresses = { readonly main: string; readonly etcd: string | undefined };
 
 /**
  * Creates the real environment (clock, disk and sockets) for one node instance. TLS applies to all

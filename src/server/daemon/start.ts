@@ -36,6 +36,7 @@ import { CopierProcess, type CopierReportMessage } from './copier-process.ts';
 import { explainSuspiciousName, rejectMistakenDirectory } from './data-directory.ts';
 import { createSystemEnvironment, type SystemEnvironment } from './environment.ts';
 import { ProcessHost } from './host.ts';
+import { LoadingListener } from './loading-listener.ts';
 import type { Daemon, DaemonOptions, DaemonTls } from './options.ts';
 
 /**
@@ -323,9 +324,10 @@ class RunningDaemon implements Daemon {
   ): Promise<NodeInstance | ReplicaInstance> {
     const copier = this.#copier;
     const { backup, disk } = this.#options;
+    const addresses = { main: this.#listenAddress, etcd: this.#options.etcd };
     this.#environment = {
       ...createSystemEnvironment(
-        { main: this.#listenAddress, etcd: this.#options.etcd },
+        addresses,
         this.#host,
         this.#connectionLimiter,
         this.#tls,
@@ -350,8 +352,14 @@ class RunningDaemon implements Daemon {
     };
     // A removed node must rejoin its cluster, not bootstrap another one.
     const { founders: _, ...rejoinOptions } = this.#options;
+    const loading = new LoadingListener({
+      addresses,
+      clock: systemClock(),
+      logger: this.#logger,
+      tls: this.#tls,
+    });
     const deps: InstanceDeps = {
-      env: this.#environment,
+      env: loading.attachTo(this.#environment),
       options: isRejoining ? rejoinOptions : this.#options,
       address: this.address,
       logger: this.#logger,
@@ -360,9 +368,8 @@ class RunningDaemon implements Daemon {
       shutdownSignal: this.#stopController.signal,
     };
     const { onInstanceStarted, isReplica } = this.#options;
-    const instance = await (isReplica === true
-      ? ReplicaInstance.start(deps)
-      : startNodeInstance(deps));
+    const starting = isReplica === true ? ReplicaInstance.start(deps) : startNodeInstance(deps);
+    const instance = await starting.finally(() => loading.stop());
     onInstanceStarted?.(instance.node.id);
     return instance;
   }

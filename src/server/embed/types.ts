@@ -87,7 +87,7 @@ export type StartNodeOptions = {
    * The minimum interval between two writes of this node's own status. Defaults to 1,000. (--status-interval)
    */
   readonly pulseMs?: number;
-  /** How much old log to retain for backups and other readers. Defaults to 1 GiB. (--log-kept) */
+  /** How much old log to retain for returning members and backups. Defaults to 1 GiB. (--log-kept) */
   readonly logKeptBytes?: number;
   /**
    * Writes that add data are rejected once the data uses this much memory. Default: derived from the heap limit and

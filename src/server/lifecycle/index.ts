@@ -49,6 +49,7 @@ export type {
   InstanceOptions,
   LinkIdentity,
   Listener,
+  LoadProgress,
   NodeClientOptions,
 } from './types.ts';
 export { configuredAddresses } from './types.ts';

@@ -97,7 +97,7 @@ export class NodeInstance {
     this.#listener = env.createListener({ server: this.server, logger });
 
     this.#membershipController = new MembershipController(
-      { node, clock, logger },
+      { node, clock, logger, isLoading: (id) => this.#links.isLoading?.(id) === true },
       { promoteAfterMs: limits.promoteAfterMs, ...options },
     );
     this.#alarmMonitor = env.host ? new AlarmMonitor({ node, clock, host: env.host }) : null;

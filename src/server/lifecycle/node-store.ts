@@ -199,7 +199,9 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
   const identity = wal.identity;
   if (identity === null)
     throw new TypeError('the data directory has no identity after one was created');
-  const found = await wal.recover();
+  const { onLoadProgress } = deps.env;
+  onLoadProgress?.({ nodeId: identity.nodeId, step: 'reading the log' });
+  const found = await wal.recover().finally(() => onLoadProgress?.(null));
   checkSoleVoterIntact(identity.nodeId, found);
   return {
     nodeId: identity.nodeId,

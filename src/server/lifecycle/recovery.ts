@@ -1,6 +1,7 @@
 import { emptyTree, type TreeState } from '../../core/tree/index.ts';
 import { loadSnapshot } from '../values/index.ts';
 import type { NodeStore } from './node-store.ts';
+import type { Environment } from './types.ts';
 
 /** Loads the snapshot state from which the log continues. */
 export async function loadState(
@@ -15,4 +16,15 @@ export async function loadState(
   } finally {
     await source?.close();
   }
+}
+
+/** Like `loadState`, and reports the progress of a starting node. */
+export function loadStateAtStart(
+  { onLoadProgress }: Environment,
+  store: NodeStore,
+): Promise<TreeState> {
+  return loadState(store, (loadedBytes, totalBytes) => {
+    const step = `reading the snapshot: ${Math.floor((100 * loadedBytes) / totalBytes)} %`;
+    onLoadProgress?.({ nodeId: store.nodeId, step });
+  }).finally(() => onLoadProgress?.(null));
 }

@@ -8,7 +8,7 @@ import { defaultNodeOptions, Replica } from '../node/index.ts';
 import { createServer } from './create-server.ts';
 import { type NodeStore, openStore } from './node-store.ts';
 import { connectAs, type QueryTarget } from './query.ts';
-import { loadState } from './recovery.ts';
+import { loadStateAtStart } from './recovery.ts';
 import { createRejoinNote } from './removal.ts';
 import { ReplicaFeed } from './replica-feed.ts';
 import { ReplicaUpstream } from './replica-upstream.ts';
@@ -127,7 +127,7 @@ export class ReplicaInstance {
     const store = await openStore(deps);
     let instance: ReplicaInstance | null = null;
     try {
-      const state = await loadState(store);
+      const state = await loadStateAtStart(deps.env, store);
       const logger = deps.logger.child({ replica: store.nodeId });
       instance = new ReplicaInstance({ ...deps, logger }, store, state);
       await instance.#start();

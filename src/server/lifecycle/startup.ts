@@ -4,7 +4,7 @@ import { vetoRestoreEarly } from './cluster-checks.ts';
 import type { BootstrapPermission } from './discovery.ts';
 import { NodeInstance } from './node-instance.ts';
 import { type NodeStore, openStore } from './node-store.ts';
-import { loadState } from './recovery.ts';
+import { loadState, loadStateAtStart } from './recovery.ts';
 import { type JoinPlan, planStart } from './start-plan.ts';
 import type { InstanceDeps } from './types.ts';
 
@@ -44,7 +44,12 @@ async function startFromLog(
   store: NodeStore,
   permission: BootstrapPermission | null = null,
 ): Promise<NodeInstance> {
-  const instance = new NodeInstance(deps, store, await loadState(store), permission);
+  const instance = new NodeInstance(
+    deps,
+    store,
+    await loadStateAtStart(deps.env, store),
+    permission,
+  );
   await instance.startFromLog();
   return instance;
 }

@@ -126,6 +126,8 @@ export type InstanceBackup = {
   readonly copier: LocalCopier;
 };
 
+export type LoadProgress = { readonly nodeId: NodeId; readonly step: string };
+
 /** The node's environment, real or simulated. */
 export type Environment = {
   readonly clock: Clock;
@@ -147,6 +149,8 @@ export type Environment = {
   readonly createListener: (deps: { readonly server: Server; readonly logger: Logger }) => Listener;
   /** Wraps the node's log so that an observer can monitor it. */
   readonly observeLog?: (log: LogStore, identity: LinkIdentity) => LogStore;
+  /** Called while the node reads its data directory, and with `null` after each step. */
+  readonly onLoadProgress?: (progress: LoadProgress | null) => void;
   /** Absent if no backup is configured. */
   readonly backup?: InstanceBackup;
   /** The host process, if there is a real one. */

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import {
   ClusterError,
+  limits,
   logIndex,
   must,
   revision,
@@ -85,7 +86,11 @@ const steady: NodeStatus = {
 /**
  * Returns the changes that the controller requests within one second on a node with this status.
  */
-async function collectChanges(status: NodeStatus, answer: () => Promise<void>): Promise<unknown[]> {
+async function collectChanges(
+  status: NodeStatus,
+  answer: () => Promise<void>,
+  isLoading = () => false,
+): Promise<unknown[]> {
   const changes: unknown[] = [];
   const clock = new FakeClock();
   const view = tree();
@@ -99,7 +104,7 @@ async function collectChanges(status: NodeStatus, answer: () => Promise<void>): 
     },
   } as unknown as NodeHandle;
   const options = { silenceMs: 5000, minVoters: 2, promoteAfterMs: 200 };
-  const controller = new MembershipController({ node, clock, logger: silent }, options);
+  const controller = new MembershipController({ node, clock, logger: silent, isLoading }, options);
   controller.start();
   await clock.advance(1000);
   controller.stop();
@@ -194,4 +199,19 @@ test.each([
   const { to, pauses } = await recordTransfers(answer);
   expect(pauses).toEqual([5, 10, 20, 40, 60, 60]);
   expect(to.slice(0, 4)).toEqual([b, idOf('C'), b, idOf('C')]);
+});
+
+test.each([
+  ['removes a silent member', 60_000, false, 1],
+  ['keeps a member that is loading', 60_000, true, 0],
+  ['removes a member that never finishes loading', limits.memberLoadingMsMax, true, 1],
+])('%s', async (_, silentMs, isLoading, count) => {
+  const status = {
+    ...steady,
+    raft: { ...steady.raft, followerProgress: [] },
+    peers: [{ id: b, address: 'b:1', silentMs }],
+  };
+  expect(await collectChanges(status, never, () => isLoading)).toEqual(
+    Array(count).fill([{ kind: 'remove', id: b }, at]),
+  );
 });

@@ -330,7 +330,7 @@ export const nodeOptions = {
     type: 'bytes',
     flag: 'log-kept',
     placeholder: 'size',
-    help: 'how much old log to retain for backups and other readers, such as 512M, or 0 for none; limited to a tenth of the free disk space',
+    help: 'how much old log to retain for returning members and backups, such as 512M, or 0 for none; limited to a tenth of the free disk space',
     min: 0,
     max: limits.logReadableBytesMax,
     default: limits.logReadableBytes,

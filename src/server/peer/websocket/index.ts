@@ -1,4 +1,4 @@
 // Peer links over WebSocket, optionally with TLS, on the node's single listening port. Start at
 // `PeerTransport`. Peers authenticate with an HMAC over both hellos, so the secret is never sent.
 export type { PeerTls, PeerTransportOptions } from './options.ts';
-export { PeerTransport, peerUrlPath } from './peer-transport.ts';
+export { loadingHeader, PeerTransport, peerUrlPath } from './peer-transport.ts';

@@ -2,7 +2,13 @@ import { createHmac, randomBytes, scryptSync, timingSafeEqual } from 'node:crypt
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { WebSocket, WebSocketServer } from 'ws';
-import { AuthThrottle, limits, noBytes, observeProgress } from '../../../base/index.ts';
+import {
+  AuthThrottle,
+  limits,
+  type NodeId,
+  noBytes,
+  observeProgress,
+} from '../../../base/index.ts';
 import {
   checkPeerCertificate,
   checkPeerName,
@@ -24,12 +30,18 @@ import type { PeerTls, PeerTransportOptions } from './options.ts';
 
 /** The URL path of peer links. */
 export const peerUrlPath = '/peer';
+/** A node that rejects a link because it is loading its data sends its id in this header. */
+export const loadingHeader = 'doozer-loading';
+/** Covers the delay between two attempts to connect, and the pauses of a busy process. */
+const loadingValidMs = 5 * limits.peerRedialMsMax;
 
 /** Peer links over WebSocket, on the node's single listening port. */
 export class PeerTransport extends Links {
   readonly #options: PeerTransportOptions;
   /** Creates the handshake options for a new link. */
   readonly #handshakeOptions: () => ReturnType<typeof createHandshakeOptions>;
+  /** When each node last reported that it is loading. */
+  readonly #loadingAtMsById: Map<string, number>;
   readonly #authThrottle = new AuthThrottle();
   readonly #server = new WebSocketServer({
     noServer: true,
@@ -43,11 +55,17 @@ export class PeerTransport extends Links {
     const proofs = createProvers(options.secret, options.oldSecret ?? '', options.clusterName);
     /** Addresses that just rejected the new secret. The next attempt there uses the old one. */
     const rejectedNewSecret = new Set<string>();
+    const loadingAtMsById = new Map<string, number>();
     super({
       ...options,
       dial: (address, checkHello, events) => {
         const socket = dialSocket(address, tls);
         if (socket === null) return null;
+        socket.once('unexpected-response', (_request, { headers }) => {
+          const id = headers[loadingHeader];
+          if (loadingAtMsById.size >= limits.peerAddressesMax) loadingAtMsById.clear();
+          if (typeof id === 'string') loadingAtMsById.set(id, options.clock.now());
+        });
         const offered = rejectedNewSecret.delete(address) ? proofs.slice(1) : proofs;
         const onDown: LinkEvents['onDown'] = (_, reason, isExpected) => {
           const hasFallback = link.wasOwnProofRefused && offered.length > 1;
@@ -68,7 +86,14 @@ export class PeerTransport extends Links {
       },
     });
     this.#options = options;
+    this.#loadingAtMsById = loadingAtMsById;
     this.#handshakeOptions = () => createHandshakeOptions(options, proofs);
+  }
+
+  isLoading(peer: NodeId): boolean {
+    return (
+      this.#options.clock.now() - (this.#loadingAtMsById.get(peer) ?? -Infinity) < loadingValidMs
+    );
   }
 
   /**

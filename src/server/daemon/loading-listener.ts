@@ -1,0 +1,134 @@
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { createServer as createSecureServer } from 'node:https';
+import type { Socket } from 'node:net';
+import { errorMessage, limits } from '../../base/index.ts';
+import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
+import { listenOn, sendText } from '../../io/system/index.ts';
+import { parseTarget } from '../api/http/index.ts';
+import type { ListenerTls } from '../api/listeners/index.ts';
+import type { Environment, LoadProgress } from '../lifecycle/index.ts';
+import { loadingHeader, peerUrlPath } from '../peer/websocket/index.ts';
+
+/** The addresses to listen on. `etcd` is absent if the node does not serve that API. */
+export type ListenAddresses = { readonly main: string; readonly etcd: string | undefined };
+
+type LoadingListenerDeps = {
+  readonly addresses: ListenAddresses;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly tls: ListenerTls | null;
+};
+
+/** After a quicker start, the ports open only when the node can serve. */
+const listenAfterMs = 2000;
+const connectionsMax = 256;
+const reason = 'the node is loading its data';
+
+/**
+ * Stands in for a node's listeners during a slow start, so that neither an orchestrator nor the
+ * leader takes the node for dead. It passes liveness probes and rejects everything else.
+ */
+export class LoadingListener {
+  readonly #deps: LoadingListenerDeps;
+  readonly #servers: Server[] = [];
+  readonly #sockets = new Set<Socket>();
+  #startedAtMs = 0;
+  /** `null` while this listener is stopped. */
+  #listenTimer: Timer | null = null;
+  #logTimer: Timer | null = null;
+  #listening: Promise<unknown> = Promise.resolve();
+  #progress: LoadProgress | null = null;
+
+  constructor(deps: LoadingListenerDeps) {
+    this.#deps = deps;
+    this.#start();
+  }
+
+  #start(): void {
+    const { addresses, clock } = this.#deps;
+    this.#startedAtMs = clock.now();
+    this.#logTimer = clock.after(limits.progressLogMs, this.#log);
+    this.#listenTimer = clock.after(listenAfterMs, () => {
+      const { main, etcd } = addresses;
+      this.#listening = Promise.all([
+        this.#listen(main, 'main'),
+        etcd && this.#listen(etcd, 'etcd'),
+      ]);
+    });
+  }
+
+  /** Returns an environment that reports to this listener, and takes the ports over from it. */
+  attachTo(env: Environment): Environment {
+    return {
+      ...env,
+      onLoadProgress: (progress) => {
+        this.#progress = progress;
+        // A node that has restored its cluster closes its ports again to load the result.
+        if (progress !== null && this.#listenTimer === null) this.#start();
+      },
+      createListener: (deps) => {
+        const listener = env.createListener(deps);
+        return {
+          start: () => this.stop().then(() => listener.start()),
+          stop: () => this.stop().then(() => listener.stop()),
+        };
+      },
+    };
+  }
+
+  /** Frees the ports. Idempotent. */
+  async stop(): Promise<void> {
+    this.#listenTimer?.cancel();
+    this.#listenTimer = null;
+    this.#logTimer?.cancel();
+    await this.#listening;
+    for (const server of this.#servers.splice(0)) server.close();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  readonly #log = (): void => {
+    const { clock, logger } = this.#deps;
+    const seconds = Math.round((clock.now() - this.#startedAtMs) / 1000);
+    if (this.#progress !== null)
+      logger.info({ step: this.#progress.step, seconds }, 'loading the data directory');
+    this.#logTimer = clock.after(limits.progressLogMs, this.#log);
+  };
+
+  async #listen(address: string, port: keyof ListenAddresses): Promise<void> {
+    const { clock, logger, tls } = this.#deps;
+    const server =
+      tls === null ? createServer() : createSecureServer(tls.certificates.serverOptions());
+    server.maxConnections = connectionsMax;
+    server.on('request', (request, response) => this.#respond(port, request, response));
+    // Clients of other protocols could not parse an HTTP error.
+    server.on('clientError', (_error, socket) => socket.destroy());
+    server.on('connection', (socket: Socket) => {
+      const timeout = clock.after(limits.requestTimeoutMs, () => socket.destroy());
+      this.#sockets.add(socket);
+      socket.once('close', () => {
+        timeout.cancel();
+        this.#sockets.delete(socket);
+      });
+    });
+    // If the address is unusable, the node's own listener fails the start.
+    const onError = (error: unknown) =>
+      logger.debug({ error: errorMessage(error) }, 'cannot answer probes while loading');
+    this.#servers.push(server.on('error', onError));
+    await listenOn(server, address).catch(onError);
+  }
+
+  #respond(port: keyof ListenAddresses, request: IncomingMessage, response: ServerResponse): void {
+    const { path } = parseTarget(request);
+    request.resume();
+    response.shouldKeepAlive = false;
+    if (path === '/livez') return sendText(response, 200, port === 'etcd' ? 'ok\n' : 'live\n');
+    // WebSocket clients report only the status line.
+    response.statusMessage = reason;
+    response.setHeader('retry-after', 1);
+    if (path === peerUrlPath && this.#progress !== null)
+      response.setHeader(loadingHeader, this.#progress.nodeId);
+    if (port === 'etcd' && path === '/health')
+      sendText(response, 503, JSON.stringify({ health: 'false', reason }), 'application/json');
+    else sendText(response, 503, `${reason}\n`);
+  }
+}

@@ -1,0 +1,66 @@
+import { afterEach, expect, test } from 'vitest';
+import { openDisk } from '../../../src/io/system/index.ts';
+import { idOf } from '../../support/cluster.ts';
+import { until } from '../../support/until.ts';
+import { TestPeer } from '../peer/websocket/support.ts';
+import { read, TestNodes } from './support/test-nodes.ts';
+
+const nodes = new TestNodes();
+afterEach(() => nodes.end());
+
+const get = (address, path) =>
+  fetch(`http://${address}${path}`).then(
+    async (response) => `${response.status} ${(await response.text()).trim()}`,
+    () => 'no response',
+  );
+
+test('a node that loads slowly is live but not ready, tells its peers so, and logs its progress', async () => {
+  const first = await nodes.start('a', { etcd: '127.0.0.1:0' });
+  const { address, etcdAddress } = first;
+  const client = await nodes.client(first);
+  await client.set('/a', 'stored', -1);
+  const { nodeId } = await client.status();
+  await client.close();
+  await first.stop();
+
+  const disk = await openDisk(nodes.data('a'));
+  let resume = () => {};
+  const resumed = new Promise((resolve) => {
+    resume = resolve;
+  });
+  const open = async (path, how) => {
+    if (path.startsWith('log/')) await resumed;
+    return disk.open(path, how);
+  };
+  const log = [];
+  const starting = nodes.start('a', {
+    listen: address,
+    etcd: etcdAddress,
+    disk: { ...disk, open },
+    logLevel: 'info',
+    writeLog: (line) => log.push(line.toString()) && line.length,
+  });
+  try {
+    await until(async () => (await get(address, '/livez')) === '200 live', 'the main port opens');
+    await until(async () => (await get(etcdAddress, '/livez')) === '200 ok', 'the etcd port opens');
+    const reason = 'the node is loading its data';
+    expect(await get(address, '/readyz')).toBe(`503 ${reason}`);
+    expect(await get(etcdAddress, '/health')).toBe(`503 {"health":"false","reason":"${reason}"}`);
+
+    const { links } = await new TestPeer(idOf('P')).start();
+    const predecessor = idOf('Q');
+    links.setPeers(
+      new Map([
+        [nodeId, address],
+        [predecessor, address],
+      ]),
+    );
+    await until(() => links.isLoading(nodeId), 'the peer learns that the node is loading');
+    expect(links.isLoading(predecessor)).toBe(false);
+    await links.stop();
+    await until(() => log.join('').includes('reading the log'), 'the progress is logged');
+  } finally {
+    resume();
+  }
+  expect(await read(await nodes.client(await starting), '/a')).toBe('stored');
+});
