@@ -116,7 +116,7 @@ spec:
               value: doozer:?ca=127.0.0.1&sk=$(DOOZERD_SECRET)
           ports:
             - { name: doozer, containerPort: 8046 }
-          # Allows ten minutes for reading a large data directory.
+          # /livez also succeeds while the node reads a large data directory.
           startupProbe:
             httpGet: { path: /livez, port: doozer }
             periodSeconds: 2
