@@ -27,7 +27,7 @@ const retainedBytesMax = 96 * mib;
  * minutes to release it. The drill only requires that it is bounded and does not grow on a second
  * attack.
  */
-const partialFrameBytesMax = 2 * limits.partialMessageBytesMax;
+const partialFrameBytesMax = 2 * limits.clientStageBytesMax;
 const latencyMsMax = 2000;
 
 export async function drill(scratch: Scratch, reporter: Reporter, argv: readonly string[]) {

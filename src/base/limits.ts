@@ -45,10 +45,6 @@ assert(
   'the list of all connections must fit in a frame, even with the longest names',
 );
 assert(
-  limits.frameBytesMax < limits.partialMessageBytesMax,
-  'partialMessageBytesMax must allow one whole frame',
-);
-assert(
   limits.appendBytesMax <= limits.inFlightBytesMax,
   'inFlightBytesMax must allow one append request',
 );

@@ -43,15 +43,12 @@ export type MemoryBudget = {
    * snapshot in progress is complete.
    */
   readonly logGrowthBytesMax: number;
-  /** Limits pending writes and, separately, reads that wait for the leader. */
+  /** The number of proposed writes without an outcome, beyond which further ones wait. */
   readonly pendingRequestsMax: number;
   readonly proposalBytes: number;
   readonly uncommittedBytes: number;
   readonly forwardedWriteBytes: number;
   readonly clients: ClientBudget;
-  readonly unsentBytes: number;
-  readonly partialMessageBytes: number;
-  readonly watchesMax: number;
   readonly connectionsMax: number;
 };
 
@@ -69,9 +66,8 @@ export type BudgetOptions = {
 const idleHeapBytes = 24 * mib;
 const idleProcessBytes = 192 * mib;
 
-/** Approximate heap of one pending write, one watch and one connection. */
+/** Approximate heap of one pending write and one connection. */
 const proposalCost = 2 * kib;
-const watchCost = kib;
 const connectionCost = 12 * kib;
 
 /** Divides a node's memory among its consumers. Each share is capped by its entry in `limits`. */
@@ -115,13 +111,6 @@ export function memoryBudget(
       responses: share(Math.min(heap / 16, buffers / 32), limits.clientStageBytesMax),
       streams: share(both / 4, limits.streamBytesMax),
     },
-    unsentBytes: share(buffers / 32, limits.unsentTotalBytesMax, writeBytes),
-    partialMessageBytes: share(
-      buffers / 16,
-      limits.partialMessageBytesMax,
-      2 * limits.frameBytesMax,
-    ),
-    watchesMax: share(both / 4 / watchCost, limits.watchersMax),
     connectionsMax: share(both / 4 / connectionCost, limits.connectionsMax),
   };
 }

@@ -92,6 +92,7 @@ export class Machine {
     this.address = address;
     this.disk = deps.disk;
     this.#deps = deps;
+    Object.assign(this.memoryBudget, deps.options.memory);
     this.#prng = deps.world.createPrng(`machine ${name}`);
   }
 

@@ -1,4 +1,5 @@
 // The node options that a plan implies.
+import { unlimitedBudget } from '../base/index.ts';
 import type { InstanceOptions } from '../server/lifecycle/index.ts';
 import { machinesMax, type Plan } from './plan.ts';
 
@@ -25,6 +26,12 @@ const readLimits = [
   { scanSliceSteps: 12, pageEntriesMax: 3, pageMs: 0 },
   {},
 ];
+
+/** With this budget, even the few clients of a run wait for memory. */
+const tightBudget = {
+  ...unlimitedBudget,
+  clients: { ...unlimitedBudget.clients, requests: 16_384, responses: 2048 },
+};
 
 /** How long an automatic restore waits. It covers the restart of a simulated machine. */
 export const restoreWaitMs = 8000;
@@ -55,6 +62,7 @@ export function getNodeOptions({ seed, shape, steps, loss, etcd }: Plan): Instan
     packedEntries: 5,
     prefersLogToSnapshot: seed % 5 < 2,
     serverLimits: readLimits[seed % readLimits.length] ?? {},
+    ...(seed % 7 === 3 && { memory: tightBudget }),
     ...(shape.smallLogs && { snapshotEveryBytes: 4000, logKeptBytes: 400 }),
     ...(etcd && { etcdUrl: 'http://sim' }),
     ...(loss && { seeds: firstAddresses.slice(0, shape.voters), restoreWaitMs }),

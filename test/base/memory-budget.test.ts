@@ -20,11 +20,10 @@ test('a node without a data directory gets a smaller quota, and the option overr
   expect(quotaMib(64, 600, { quotaBytes: 500 * mib })).toBe(500);
 });
 
-test('a tiny process can still accept the largest value and frame', () => {
+test('a tiny process can still accept the largest value', () => {
   const budget = memoryBudget({ heapBytes: 16 * mib, processBytes: 64 * mib });
   expect(budget.quotaBytes).toBeGreaterThan(limits.valueBytesMax);
   expect(budget.uncommittedBytes).toBeGreaterThan(2 * limits.valueBytesMax);
-  expect(budget.partialMessageBytes).toBeGreaterThan(limits.frameBytesMax);
   expect(budget.logKeptBytes).toBeLessThan(budget.snapshotEveryBytes);
 });
 

@@ -25,8 +25,6 @@ export const clusterLimits = {
    * iteration. Further writes are dropped and resent.
    */
   forwardedWriteBytesMax: 64 * mib,
-  /** Reads waiting for a read barrier on one node. Further ones are rejected as overloaded. */
-  readsMax: 65_536,
   /**
    * Concurrent membership changes and leadership transfers requested from one node. Further ones
    * are rejected.

@@ -19,17 +19,8 @@ export const connectionsLimits = {
    * too large anyway.
    */
   requestItemsMax: 4096,
-  /**
-   * Unsent response bytes on one client connection. At the limit the node stops reading from it,
-   * and at twice the limit closes it.
-   */
+  /** Unsent response bytes on one client connection. At the limit, further responses wait. */
   unsentBytesMax: 16 * mib,
-  /**
-   * Unsent response bytes on all connections of a node. At the limit, a client that is not reading
-   * gets one response at a time. At twice the limit, such a client is disconnected if more
-   * responses are due.
-   */
-  unsentTotalBytesMax: 256 * mib,
   /** The memory of all clients at one stage of their requests. At the limit, requests wait. */
   clientStageBytesMax: 256 * mib,
   /** The memory of all watches and other streams. At the limit, new ones are rejected. */
@@ -58,12 +49,10 @@ export const connectionsLimits = {
   transferMsMax: 120_000,
   /**
    * The timeout for receiving one client frame, message or body. It is extended by the time that
-   * the transfer would take on the slowest supported link. The second value limits the total size
-   * of all incomplete messages. Exceeding either limit closes the connection. Idle time between
-   * messages is not limited.
+   * the transfer would take on the slowest supported link. Exceeding it closes the connection. Idle
+   * time between messages is not limited.
    */
   partialMessageTimeoutMs: 60_000,
-  partialMessageBytesMax: 256 * mib,
   /**
    * Client connections per node, reduced if the open file limit is lower. Further ones are
    * rejected.

@@ -1,6 +1,6 @@
 import { assert, must, type Revision, Ring } from '../../base/index.ts';
 import type { Path } from '../paths/index.ts';
-import type { Event, TreeState, View } from '../tree/index.ts';
+import type { Event, File, TreeState, View } from '../tree/index.ts';
 import { PastEvents } from './past-events.ts';
 import { PastViews } from './past-views.ts';
 import { type PinStep, Pins } from './pins.ts';
@@ -166,6 +166,14 @@ export class History {
       oldestRevision,
       bytes: this.#readableRevisionsBytes,
     });
+  }
+
+  /**
+   * Yields the replaced files that listings in progress may still read, although their events may
+   * have been evicted. Yields `null` for other work.
+   */
+  *scanPinnedFiles(): Generator<File | null, void> {
+    for (const { files } of this.#pins.views) yield* files.scanReplacedValues();
   }
 
   /** Returns the event at a revision. A revision below 1 is treated as 1. */

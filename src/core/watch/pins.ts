@@ -62,6 +62,10 @@ export class Pins {
     return Math.min(...this.#pins.keys());
   }
 
+  get views(): PastView[] {
+    return [...this.#pins.values()].map(({ view }) => view);
+  }
+
   /** Returns the pinned view of `revision`, and restarts its idle time. */
   viewAt(revision: number): PastView | null {
     const pin = this.#find(revision);

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { createPrng, type HistogramView, type MemoryBudget } from '../../base/index.ts';
+import { createPrng, type HistogramView } from '../../base/index.ts';
 import { type ConnectOptions, connect } from '../../client/connect/index.ts';
 import { openDisk, systemClock, systemRandom } from '../../io/system/index.ts';
 import type { EtcdListener } from '../api/etcd/listener/index.ts';
@@ -34,7 +34,6 @@ export function createSystemEnvironment(
   limiter: ConnectionLimiter,
   tls: ListenerTls | null,
   browserRules: BrowserRules,
-  memory: MemoryBudget,
 ): SystemEnvironment {
   const clock = systemClock();
   const random = systemRandom();
@@ -67,8 +66,6 @@ export function createSystemEnvironment(
       const main = new ClientListener({
         ...shared,
         address: listen.main,
-        unsentTotalBytesMax: memory.unsentBytes,
-        partialMessageBytesMax: memory.partialMessageBytes,
         metricSources: {
           getPeerLinkStats,
           saveSeconds: logWriteSeconds,
@@ -84,7 +81,7 @@ export function createSystemEnvironment(
           used: main.connectionCount + (etcd?.counts().connections ?? 0),
           max: limiter.clientsMax,
         },
-        watches: { used: server.waitCounter.waitCount, max: memory.watchesMax },
+        watches: server.watchUsage,
       });
       const address = listen.etcd;
       if (address === undefined) return main;

@@ -332,7 +332,6 @@ class RunningDaemon implements Daemon {
         this.#connectionLimiter,
         this.#tls,
         this.#browserRules,
-        this.#options.memory,
       ),
       ...(disk && { openDisk: async () => disk }),
       ...(backup &&

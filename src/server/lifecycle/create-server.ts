@@ -19,7 +19,6 @@ export const createServer = (
     auditedGlobs: options.audit,
     ...(options.serverLimits && { limits: options.serverLimits }),
     clientBudget: options.memory?.clients,
-    ...(options.memory && { limits: { watchersMax: options.memory.watchesMax } }),
     shouldRethrow: env.rethrowsInternalErrors,
     ...(env.sha256 && { sha256: env.sha256 }),
     nodeInfo: {

@@ -23,6 +23,34 @@ type UpstreamConnection = {
  * guarantee: they may name this replica, or replicas that read from it.
  */
 export class ReplicaUpstream implements Upstream {
+  readonly #requests: UpstreamChannel;
+  /** A busy source stops reading relayed writes, and keep-alives must not wait behind them. */
+  readonly #keepAlives: UpstreamChannel;
+
+  constructor(deps: ReplicaUpstreamDeps) {
+    this.#requests = new UpstreamChannel(deps);
+    this.#keepAlives = new UpstreamChannel(deps);
+  }
+
+  readonly forwardCommand: Upstream['forwardCommand'] = (command) =>
+    this.#requests.request((client) => client.admin.relay(command));
+
+  readonly fetchRevision: Upstream['fetchRevision'] = () =>
+    this.#requests.request((client) => client.rev());
+
+  readonly fetchAppliedIndex: Upstream['fetchAppliedIndex'] = () =>
+    this.#requests.request((client) => client.admin.barrier());
+
+  readonly fetchLeaseRemainingMs: Upstream['fetchLeaseRemainingMs'] = (leases, renew) =>
+    this.#keepAlives.request((client) => client.admin.leftOf(leases, renew));
+
+  async close(): Promise<void> {
+    await Promise.all([this.#requests.close(), this.#keepAlives.close()]);
+  }
+}
+
+/** A connection to the current source, which is opened on first use. */
+class UpstreamChannel {
   readonly #deps: ReplicaUpstreamDeps;
   #connection: UpstreamConnection | null = null;
   /** All open connections, including replaced ones that still await responses. */
@@ -32,22 +60,11 @@ export class ReplicaUpstream implements Upstream {
     this.#deps = deps;
   }
 
-  readonly forwardCommand: Upstream['forwardCommand'] = (command) =>
-    this.#request((client) => client.admin.relay(command));
-
-  readonly fetchRevision: Upstream['fetchRevision'] = () => this.#request((client) => client.rev());
-
-  readonly fetchAppliedIndex: Upstream['fetchAppliedIndex'] = () =>
-    this.#request((client) => client.admin.barrier());
-
-  readonly fetchLeaseRemainingMs: Upstream['fetchLeaseRemainingMs'] = (leases, renew) =>
-    this.#request((client) => client.admin.leftOf(leases, renew));
-
   async close(): Promise<void> {
     await Promise.all([...this.#connections].map(closeConnection));
   }
 
-  async #request<T>(send: (client: Client) => Promise<T>): Promise<T> {
+  async request<T>(send: (client: Client) => Promise<T>): Promise<T> {
     const connection = this.#getOrOpenConnection();
     connection.pendingRequests++;
     try {

@@ -129,7 +129,7 @@ export class Components implements CommonDeps {
     this.boot = bootNumber;
     this.options = options;
     this.memory = options.memory ?? unlimitedBudget;
-    this.reads = new Reads(this.memory.pendingRequestsMax);
+    this.reads = new Reads();
     this.owner = owner;
     this.clock = clock;
     this.logger = deps.logger;

@@ -88,7 +88,7 @@ export class Node {
     this.#events = deps.events;
     this.#components = new Components(options, deps, {
       propose: (command, waiter) => this.propose(command, waiter),
-      read: (waiter) => this.read(waiter, true),
+      read: (waiter) => this.read(waiter),
       transferLeadership: (to) => this.transferLeadership(to),
       queueRaftInput: (input) => this.#loop.queueRaftInput(input),
       wakeLoop: () => this.#loop.wake(),
@@ -209,16 +209,11 @@ export class Node {
   /**
    * Reads the latest state after a read barrier (linearizable). Fails like `propose`, but never has
    * an effect.
-   *
-   * @param isUrgent  the read confirms a keep-alive, and may exceed the limit on clients' reads.
    */
-  read(waiter: ViewWaiter, isUrgent = false): void {
+  read(waiter: ViewWaiter): void {
     const refusal = this.#unavailabilityError();
     if (refusal !== null) return waiter.onFailed(refusal);
-    const { reads } = this.#components;
-    if (isUrgent ? reads.isFullForUrgent : reads.isFull)
-      return waiter.onFailed(overloadedError('reads', this.#components.memory.pendingRequestsMax));
-    reads.add(waiter, this.#requestDeadlineMs(), isUrgent);
+    this.#components.reads.add(waiter, this.#requestDeadlineMs());
     this.#loop.wake();
   }
 

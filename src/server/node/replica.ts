@@ -23,12 +23,7 @@ import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
 import { Node } from './node.ts';
 import type { NodeDeps, NodeOptions } from './options.ts';
 import { CommitTracker } from './reads/state-age.ts';
-import {
-  checkVersion,
-  nodeDivergedError,
-  overloadedError,
-  proposalTimeoutError,
-} from './refusals.ts';
+import { checkVersion, nodeDivergedError, proposalTimeoutError } from './refusals.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
 
 /**
@@ -77,10 +72,6 @@ export class Replica extends Node {
   #source: SourceStatus | null = null;
   /** Reads that have no barrier yet. */
   #queuedReads: ViewWaiter[] = [];
-  #pendingReadCount = 0;
-  /** Forwarded writes that have no response yet. */
-  #pendingWriteCount = 0;
-  #pendingWriteBytes = 0;
 
   constructor(options: NodeOptions, deps: NodeDeps, upstream: Upstream) {
     super({ ...options, isLogCommitted: true }, deps);
@@ -111,20 +102,8 @@ export class Replica extends Node {
     // The source may run a release that cannot decode the command.
     const unsupported = checkVersion(command, this.view().behaviourVersion);
     if (unsupported !== null) return waiter.onFailed(unsupported);
-    if (this.#pendingWriteCount >= this.memory.pendingRequestsMax) {
-      return waiter.onFailed(overloadedError('proposals', this.memory.pendingRequestsMax));
-    }
-    if (this.#pendingWriteBytes >= this.memory.proposalBytes) {
-      return waiter.onFailed(overloadedError('bytes of writes', this.memory.proposalBytes));
-    }
     const envelope = { origin: nilOrigin, ...inSession, by, wallSeconds: 0, command };
-    const bytes = encodeEnvelope(envelope);
-    this.#pendingWriteCount += 1;
-    this.#pendingWriteBytes += bytes.length;
-    const answered = this.#upstream.forwardCommand(bytes).finally(() => {
-      this.#pendingWriteCount -= 1;
-      this.#pendingWriteBytes -= bytes.length;
-    });
+    const answered = this.#upstream.forwardCommand(encodeEnvelope(envelope));
     answered.then(parseReply).then(
       (reply) => {
         if (reply.kind === 'etcd') return this.#completeEtcd(reply, waiter);
@@ -139,10 +118,6 @@ export class Replica extends Node {
 
   override read(waiter: ViewWaiter): void {
     if (!this.isServing()) return waiter.onFailed(nodeDivergedError());
-    if (this.#pendingReadCount >= this.memory.pendingRequestsMax) {
-      return waiter.onFailed(overloadedError('reads', this.memory.pendingRequestsMax));
-    }
-    this.#pendingReadCount += 1;
     this.#queuedReads.push(waiter);
     if (this.#queuedReads.length === 1) this.#clock.soon(() => this.#requestBarrier());
   }
@@ -192,7 +167,6 @@ export class Replica extends Node {
     const readers = this.#queuedReads;
     this.#queuedReads = [];
     const over = (notify: (reader: ViewWaiter) => void): void => {
-      this.#pendingReadCount -= readers.length;
       for (const reader of readers) notify(reader);
     };
     const ended = (goal: string) => (isReached: boolean) =>

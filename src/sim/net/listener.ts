@@ -7,9 +7,7 @@ import {
   drainAndClose,
   LegacyConnection,
   NativeConnection,
-  PartialFrameBudget,
   type Server,
-  UnsentBudget,
 } from '../../server/api/rpc/index.ts';
 import type { Listener } from '../../server/lifecycle/index.ts';
 import type { SimProcess } from '../process.ts';
@@ -36,15 +34,12 @@ export type SimListenerDeps = {
 export class SimListener implements Listener {
   readonly #deps: SimListenerDeps;
   readonly #connections = new Map<Connection, Endpoint>();
-  readonly #unsentBudget = new UnsentBudget();
-  readonly #partialFrameBudget: PartialFrameBudget;
   /** Created for the first etcd client, so that other runs are not affected. */
   #etcdServer: EtcdServer | null = null;
   #stopped: Promise<void> | null = null;
 
   constructor(deps: SimListenerDeps) {
     this.#deps = deps;
-    this.#partialFrameBudget = new PartialFrameBudget({ clock: deps.process });
   }
 
   get process(): SimProcess {
@@ -95,12 +90,7 @@ export class SimListener implements Listener {
 
   #createConnection(end: Endpoint): NativeConnection | LegacyConnection | GrpcTransport {
     const { logger, net, process, server } = this.#deps;
-    const deps = {
-      logger,
-      clock: process,
-      unsentBudget: this.#unsentBudget,
-      partialFrameBudget: this.#partialFrameBudget,
-    };
+    const deps = { logger, clock: process };
     if (end.kind === 'native') {
       return new NativeConnection({ ...deps, server: tapped(server, net.tap) }, end);
     }

@@ -125,3 +125,21 @@ test('applying one entry copies a bounded number of writes from the undo log, re
   expect(before - lag()).toBeGreaterThan(0);
   expect(before - lag()).toBeLessThanOrEqual(limits.pinDetachWritesMax);
 });
+
+test('lists the replaced files that a pinned revision can still read', () => {
+  const { compact, history, pin, remove, set } = setUp();
+  const listPinned = () =>
+    [...history.scanPinnedFiles()].flatMap((file) => (file ? decodeUtf8(file.body) : []));
+  for (const name of 'abc') set(`/${name}`, name);
+  const at = pin();
+  expect(listPinned()).toEqual([]);
+  set('/a');
+  set('/a');
+  expect(listPinned()).toEqual(['a']);
+  compact();
+  remove('/b');
+  expect(listPinned()).toEqual(['a', 'b']);
+  history.pin(at, 'end');
+  for (let i = 0; i <= limits.pinLingerSeconds; i++) history.sweep();
+  expect(listPinned()).toEqual([]);
+});

@@ -1,6 +1,6 @@
 // Tests lease expiry across elections, stalls and partitions.
 import { describe, expect, test } from 'vitest';
-import { fileLeaseWindow, leaseId, term, unlimitedBudget, utf8 } from '../../../src/base/index.ts';
+import { fileLeaseWindow, leaseId, term, utf8 } from '../../../src/base/index.ts';
 import { fileAt } from '../../../src/core/tree/index.ts';
 import { LeaderLeases, LeaseQueue } from '../../../src/server/node/leases/leases.ts';
 import { Cluster, idOf, pathOf } from '../../support/cluster.ts';
@@ -167,14 +167,6 @@ test('a keep-alive that waits for a leader survives 3 s without one', async () =
   cluster.start('C');
   await cluster.until(() => renewal.calls > 0, 'the keep-alive is answered');
   expect(renewal.value?.[0]).toBeGreaterThan(lengthMs - 200);
-});
-
-test('a keep-alive is served while the reads of clients are at their limit', async () => {
-  const memory = { ...unlimitedBudget, pendingRequestsMax: 1 };
-  const cluster = await Cluster.of('A', { node: { memory } });
-  const lease = await grant(cluster, 'A');
-  cluster.read('A');
-  expect(await keepAlive(cluster, 'A', lease)).toBeGreaterThan(lengthMs - 200);
 });
 
 describe('with a slow read barrier on the leader', () => {

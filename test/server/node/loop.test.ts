@@ -35,7 +35,7 @@ class LoopHarness {
   readonly outputs: Output[] = [];
   readonly failures: unknown[] = [];
   readonly saves: { resolve: () => void; reject: (error: Error) => void }[] = [];
-  readonly reads = new Reads(10);
+  readonly reads = new Reads();
   applies: (() => void) | null = null;
   slices = 0;
   applied = { index: logIndex(0), term: term(1) };

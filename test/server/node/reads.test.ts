@@ -7,12 +7,8 @@ const late = new ClusterError('ERR_NO_LEADER', 'no quorum');
 const view = emptyTree();
 
 class ReadsHarness {
-  readonly reads: Reads;
+  readonly reads = new Reads();
   readonly outcomes: string[] = [];
-
-  constructor(max = 100) {
-    this.reads = new Reads(max);
-  }
 
   add(name: string, deadlineMs = 5000): void {
     const onReady = () => this.outcomes.push(name);
@@ -81,15 +77,14 @@ test('a failed barrier is retried under a new reference', () => {
   expect(harness.applied(9)).toEqual(['a']);
 });
 
-test('reads time out once in every stage and free their capacity', () => {
-  const harness = new ReadsHarness(4);
+test('reads time out once in every stage', () => {
+  const harness = new ReadsHarness();
   harness.add('granted', 100);
   harness.reads.onBarrierResult(harness.reads.startBarrier(), logIndex(50));
   harness.add('asked', 100);
   const ref = harness.reads.startBarrier();
   harness.add('waiting', 100);
   harness.add('in time', 200);
-  expect(harness.reads.isFull).toBe(true);
   harness.reads.expire(100, () => late);
   expect(harness.outcomes.splice(0).sort()).toEqual([
     'asked ERR_NO_LEADER',
@@ -98,9 +93,6 @@ test('reads time out once in every stage and free their capacity', () => {
   ]);
   harness.reads.onBarrierResult(ref, logIndex(1));
   expect(harness.applied(99)).toEqual([]);
-  for (const name of ['x', 'y', 'z']) harness.add(name);
-  expect(harness.reads.isFull).toBe(true);
-  expect(() => harness.add('one too many')).toThrow('N3');
 });
 
 test('requeued reads time out even if their deadlines are out of order', () => {
@@ -117,7 +109,7 @@ test('requeued reads time out even if their deadlines are out of order', () => {
 });
 
 test('a read that is added from a callback waits for a new barrier', () => {
-  const reads = new Reads(10);
+  const reads = new Reads();
   let answers = 0;
   const waiter = {
     onReady: () => {

@@ -74,6 +74,15 @@ test('a write that waits too long, or while its node stops, fails without effect
   expect(codes(stopped)).toEqual(['ERR_STOPPED']);
 });
 
+test('a write that times out on a stalled leader does not report a missing leader', async () => {
+  const cluster = await Cluster.of('A', withBudget({}));
+  const outcomes = proposeMany(cluster, 'A', 3, 10);
+  cluster.clock.jump(limits.requestTimeoutMs + 1000);
+  cluster.clock.pass(0);
+  await settle(cluster, outcomes);
+  expect(codes(outcomes)).toEqual(['ERR_OVERLOADED']);
+});
+
 test('N3: the number of waiting writes is bounded', async () => {
   const cluster = await Cluster.of('A', withBudget({ pendingRequestsMax: 1 }));
   const outcomes = proposeMany(cluster, 'A', limits.waitingWritesMax + 2, 0);

@@ -349,6 +349,16 @@ export class PathMap<V> {
     return this.#latest.writeCount - this.#writeCount - (this.#differences?.writeCount ?? 0);
   }
 
+  /** Yields the values of this version that later writes replaced, and `null` for other work. */
+  *scanReplacedValues(): Generator<V | null, void> {
+    if (this.#isLatest()) return;
+    for (let left = this.laterWriteCount; left > 0; left -= detachStepWrites) {
+      this.detachFromUndoLog(detachStepWrites);
+      yield null;
+    }
+    for (const [, value] of this.#differences?.oldValues ?? []) yield value ?? null;
+  }
+
   /** Estimated memory of what `detachFromUndoLog` has copied. */
   get retainedBytes(): number {
     return this.#differences?.bytes ?? 0;

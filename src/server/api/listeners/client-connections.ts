@@ -17,9 +17,7 @@ import {
   closeCodes,
   LegacyConnection,
   NativeConnection,
-  PartialFrameBudget,
   type Server,
-  UnsentBudget,
   type Wire,
 } from '../rpc/index.ts';
 import { closeGracefully } from './http-server.ts';
@@ -28,9 +26,7 @@ export type ClientConnectionsDeps = {
   readonly server: Server;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Overrides for tests. */
-  readonly unsentTotalBytesMax?: number | undefined;
-  readonly partialMessageBytesMax?: number | undefined;
+  /** Overrides the default limit in tests. */
   readonly partialMessageTimeoutMs?: number | undefined;
 };
 
@@ -38,9 +34,6 @@ export type ClientConnectionsDeps = {
 export class ClientConnections {
   readonly #deps: ClientConnectionsDeps;
   readonly connections = new Map<Duplex, Connection>();
-  /** The budget for unsent response bytes, shared with the HTTP connections. */
-  readonly unsentBudget: UnsentBudget;
-  readonly partialFrameBudget: PartialFrameBudget;
   readonly #webSocketServer = new WebSocketServer({
     noServer: true,
     // Compression costs more than it saves on small messages, and allocates a window per
@@ -53,12 +46,6 @@ export class ClientConnections {
 
   constructor(deps: ClientConnectionsDeps) {
     this.#deps = deps;
-    this.unsentBudget = new UnsentBudget(deps.unsentTotalBytesMax);
-    this.partialFrameBudget = new PartialFrameBudget({
-      clock: deps.clock,
-      bytesMax: deps.partialMessageBytesMax,
-      timeoutMs: deps.partialMessageTimeoutMs,
-    });
   }
 
   /** Handles an upgrade request for the native protocol. */

@@ -34,8 +34,6 @@ export type ClientListenerDeps = {
   /** The connection limiter that is shared with the web view's listener, if there is one. */
   readonly limiter?: ConnectionLimiter;
   /** Overrides for tests. */
-  readonly unsentTotalBytesMax?: number;
-  readonly partialMessageBytesMax?: number;
   readonly partialMessageTimeoutMs?: number;
 };
 

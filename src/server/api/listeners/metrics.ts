@@ -250,6 +250,7 @@ const counters: readonly Metric[] = [
     read: ({ deps }) => deps.server.errors.counts.map(([source, count]) => [{ source }, count]) },
   { name: 'doozer_connections_refused_total', help: 'Connections rejected because the limit per node or per address was reached', labels: ['full'],
     read: ({ deps }) => Object.entries(deps.getConnectionCounts().refused).map(([full, count]) => [{ full }, count]) },
+  { name: 'doozer_stalled_clients_total', help: 'Clients that were disconnected because they stopped reading or sending', read: ({ deps }) => deps.server.memory.stalledClientCount },
   { name: 'doozer_received_bytes_total', help: 'Bytes received from clients', read: ({ deps }) => sumPorts(deps, 'receivedBytes') },
   { name: 'doozer_sent_bytes_total', help: 'Bytes sent to clients', read: ({ deps }) => sumPorts(deps, 'sentBytes') },
   { name: 'doozer_log_lines_lost_total', help: 'Log lines that could not be written', read: ({ deps }) => deps.server.host?.lostLogLines() ?? 0 },

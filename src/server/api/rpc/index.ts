@@ -2,9 +2,10 @@
 // reads, writes and watches. The module does no I/O: a listener wraps each transport in a
 // `NativeConnection` or `LegacyConnection`, which opens a session on the `Server`.
 //
-// Clients other than operators reach the node only through `AuthorizedNode`. The requests, waits
-// and buffered bytes of each connection are bounded (invariant N3). An unexpected exception fails
-// one request or connection, never the node.
+// Clients other than operators reach the node only through `AuthorizedNode`. `memory` has the
+// account that bounds what the clients of all protocols hold (invariant N3), and `flow` connects
+// native and legacy connections to it. An unexpected exception fails one request or connection,
+// never the node.
 export type { AuthResult, Secrets } from './auth/authenticator.ts';
 export type { ClientPermissions } from './auth/permissions.ts';
 export { AlarmMonitor } from './common/alarm-monitor.ts';
@@ -14,14 +15,11 @@ export type {
   ServerLimits,
 } from './common/client-connection.ts';
 export { readSlots } from './common/health.ts';
-export { MessageTimeout } from './common/message-timeout.ts';
 export { getClusterMemory } from './common/obstacles.ts';
 export type { ClientPort, OpenConnection } from './common/open-connections.ts';
-export { PartialFrame, PartialFrameBudget } from './common/partial-frames.ts';
 export { submit } from './common/pending-requests.ts';
-export { RequestQueue } from './common/request-queue.ts';
-export { UnsentBudget } from './common/response-queue.ts';
 export { type Connection, type ConnectionUsage, drainAndClose, type Wire } from './connections.ts';
+export { MessageTimeout } from './flow/message-timeout.ts';
 export { LegacyConnection } from './legacy/connection.ts';
 export type { LegacySession, LegacySink } from './legacy/session.ts';
 export type { ClientMemory, MemoryAccount, MemoryOwner } from './memory/account.ts';

@@ -41,6 +41,7 @@ import type { ClientPort } from './common/open-connections.ts';
 import { RequestCounts } from './common/request-counts.ts';
 import { LegacySession, type LegacySink } from './legacy/session.ts';
 import { type ClientMemory, MemoryAccount } from './memory/account.ts';
+import { estimates } from './memory/estimates.ts';
 import { getLeaderAddress, type NodeInfo } from './native/answers.ts';
 import { NativeSession, type NativeSink } from './native/session.ts';
 
@@ -133,6 +134,15 @@ export class Server {
   /** The services that request handlers in other modules share with this server. */
   get environment(): Pick<ServerDeps, 'clock' | 'random' | 'logger'> {
     return this.#deps;
+  }
+
+  /** The number of watches and waits, and about how many the node has memory for. */
+  get watchUsage(): { readonly used: number; readonly max: number } {
+    const used = this.waitCounter.waitCount;
+    const { bytesMax, usedBytes } = this.memory.pools.streams;
+    const bytesEach = Math.max(estimates.wait, usedBytes / Math.max(used, 1));
+    const freeCount = Math.ceil(Math.max(0, bytesMax - usedBytes) / bytesEach);
+    return { used, max: Math.min(this.#limits.watchersMax, used + freeCount) };
   }
 
   /** Returns the `health` response, for listeners that serve it themselves. */

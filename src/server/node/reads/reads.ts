@@ -1,4 +1,4 @@
-import { assert, type ClusterError, type LogIndex, Ring } from '../../../base/index.ts';
+import { type ClusterError, type LogIndex, Ring } from '../../../base/index.ts';
 import type { View } from '../../../core/tree/index.ts';
 import type { ViewWaiter } from '../types.ts';
 
@@ -13,9 +13,10 @@ type ConfirmedBarrier = {
  * Serves linearizable reads. All reads that are queued when a loop iteration starts share one read
  * barrier, and complete once the tree has applied the barrier's index. A read never joins a barrier
  * that was requested before the read arrived (etcd#20418).
+ *
+ * The callers bound the number of reads: a client's request first waits for memory.
  */
 export class Reads {
-  readonly #pendingMax: number;
   #awaitingBarrier: PendingRead[] = [];
   /**
    * Barriers in flight, indexed by the reference given to the core. Completed barriers are `null`.
@@ -25,33 +26,17 @@ export class Reads {
    * Read barriers that a quorum has confirmed but whose index is not applied yet, sorted by index.
    */
   #confirmedBarriers: ConfirmedBarrier[] = [];
-  #pendingCount = 0;
-
-  constructor(pendingMax: number) {
-    this.#pendingMax = pendingMax;
-  }
 
   /** The number of reads that have no barrier yet. */
   get awaitingBarrierCount(): number {
     return this.#awaitingBarrier.length;
   }
 
-  get isFull(): boolean {
-    return this.#pendingCount >= this.#pendingMax;
-  }
-
-  get isFullForUrgent(): boolean {
-    return this.#pendingCount >= 2 * this.#pendingMax;
-  }
-
   get needsBarrier(): boolean {
     return this.#awaitingBarrier.length > 0;
   }
 
-  add(waiter: ViewWaiter, deadlineMs: number, isUrgent = false): void {
-    const isFull = isUrgent ? this.isFullForUrgent : this.isFull;
-    assert(!isFull, 'N3: pending reads must not exceed their limit');
-    this.#pendingCount++;
+  add(waiter: ViewWaiter, deadlineMs: number): void {
     this.#awaitingBarrier.push({ waiter, deadlineMs });
   }
 
@@ -91,7 +76,6 @@ export class Reads {
     const ready = this.#confirmedBarriers.slice(0, done);
     this.#confirmedBarriers = this.#confirmedBarriers.slice(done);
     for (const { waiting } of ready) {
-      this.#pendingCount -= waiting.length;
       for (const { waiter } of waiting) waiter.onReady(view);
     }
   }
@@ -121,7 +105,6 @@ export class Reads {
         }))
         .filter((round) => round.waiting.length > 0);
     }
-    this.#pendingCount -= expired.length;
     // Notify last, since a waiter may add a new read from its callback.
     for (const { waiter } of expired) waiter.onFailed(errorFor());
   }

@@ -120,6 +120,10 @@ export class ValueMaintenance {
         if (file instanceof StoredFile && file.source !== null) recent.add(file);
       if (valueWork.isSliceOver && !(await valueWork.pause())) return false;
     }
+    for (const file of this.#deps.diskSpace.isFull ? [] : applier.history.scanPinnedFiles()) {
+      if (file instanceof StoredFile && file.source !== null) recent.add(file);
+      if (valueWork.isSliceOver && !(await valueWork.pause())) return false;
+    }
     for (const live of census.values()) {
       for (const file of live) {
         recent.delete(file);

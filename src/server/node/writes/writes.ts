@@ -353,7 +353,8 @@ export class Writes {
     this.#deps.quota.refresh();
     const { requestTimeoutMs } = this.#deps.options;
     const isTransferring = nowMs - progressAtMs < requestTimeoutMs;
-    const isBusy = this.#throttle !== null || this.#isWindowFull;
+    const isBusy =
+      this.#deps.raft.role === 'leader' || this.#throttle !== null || this.#isWindowFull;
     const toError = (sent: boolean): ClusterError =>
       sent
         ? proposalTimeoutError(true, requestTimeoutMs)

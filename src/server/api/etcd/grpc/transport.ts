@@ -12,11 +12,11 @@ import {
   type ConnectionUsage,
   type MemoryAccount,
   MessageTimeout,
-  RequestQueue,
 } from '../../rpc/index.ts';
 import type { CallDispatcher } from '../index.ts';
 import { ConnectionMemory } from './connection-memory.ts';
 import { GrpcMessageStream, type GrpcMessageStreamDeps } from './message-stream.ts';
+import { RequestQueue } from './request-queue.ts';
 import { type GrpcWire, GrpcWriter } from './writer.ts';
 
 export type { GrpcWire };

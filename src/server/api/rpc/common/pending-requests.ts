@@ -56,7 +56,7 @@ export const tooManyWaitsError = ({
     'ERR_OVERLOADED',
     waitCount >= limits.watchersPerConnectionMax
       ? `Cannot wait: this connection has reached its limit of ${limits.watchersPerConnectionMax} waits`
-      : 'Cannot wait: this node has as many watches as its memory allows; use another node or fewer watches',
+      : 'Cannot wait: this node or connection has as many watches as its memory allows; use another node or fewer watches',
   );
 
 /** Proposes `command` and responds once its outcome is known. */

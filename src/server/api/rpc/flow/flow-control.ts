@@ -1,7 +1,7 @@
 import type { Clock } from '../../../../io/interfaces/index.ts';
-import { MessageTimeout } from '../common/message-timeout.ts';
 import type { Wire } from '../connections.ts';
 import type { ClientMemory, MemoryAccount } from '../memory/account.ts';
+import { MessageTimeout } from './message-timeout.ts';
 import { PartialMessage } from './partial-message.ts';
 import { type RequestHandler, RequestReader } from './request-reader.ts';
 import { type ResponseHandler, ResponseWriter } from './response-writer.ts';

@@ -117,7 +117,7 @@ export class ResponseSlot {
     onException: (error: unknown) => void,
   ): void {
     this.#loadState = 'loading';
-    this.#gate.client.node.values.load(files, (loadError) => {
+    const onLoaded = (loadError: ClusterError | null): void => {
       const isCancelled = this.#loadState === 'cancelled';
       this.#loadState = 'idle';
       this.release();
@@ -127,7 +127,9 @@ export class ResponseSlot {
       } catch (error) {
         onException(error);
       }
-    });
+    };
+    // A listing or a watch that catches up would push the frequently read values out of the cache.
+    this.#gate.client.node.values.load(files, onLoaded, files.length === 1);
   }
 
   /** Cancels a wait or a load, and releases the memory once no read from disk needs it. */

@@ -26,7 +26,7 @@ import { ReadQueue } from '../common/read-queue.ts';
 import type { RequestCounts } from '../common/request-counts.ts';
 import { checkBody, checkGlob, checkPath } from '../common/validation.ts';
 import { ResponseGate } from '../flow/response-gate.ts';
-import { estimateGlob, estimates } from '../memory/estimates.ts';
+import { estimates } from '../memory/estimates.ts';
 import { divergedError } from '../native/answers.ts';
 import {
   errorCodeResponse,
@@ -120,9 +120,8 @@ export class LegacySession implements Responder<DoozerRequest> {
     this.client.onRevoked = (error) => this.#sink.dropConnection(error.message);
   }
 
-  estimateRequest({ path, value, verb }: DoozerRequest): number {
-    const pathBytes = verb === doozerVerbs.WAIT ? estimateGlob(path ?? '') : (path?.length ?? 0);
-    return estimates.request + pathBytes + (value?.length ?? 0);
+  estimateRequest({ path, value }: DoozerRequest): number {
+    return estimates.request + estimates.writtenByte * ((path?.length ?? 0) + (value?.length ?? 0));
   }
 
   handle(request: DoozerRequest): void {

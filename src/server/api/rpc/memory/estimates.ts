@@ -1,4 +1,3 @@
-import { limits } from '../../../../base/index.ts';
 import { bodyLength, type Event, eventBodyBytes, type File } from '../../../../core/tree/index.ts';
 
 /**
@@ -14,8 +13,8 @@ export const estimates = {
   wait: 2560,
   /** A scan between two time slices, without its results. */
   scan: 4096,
-  /** One character of a compiled glob. */
-  globCharacter: 16,
+  /** One byte of a write in flight: the request, the encoded command and its unused capacity. */
+  writtenByte: 3,
   /** A response, or one of its files or events, before it is encoded. */
   responseItem: 320,
   /** One write in a socket's send buffer. */
@@ -28,10 +27,6 @@ export const estimates = {
   /** A row of a list that is open in the web view. */
   webRow: 256,
 } as const;
-
-/** Returns the memory of a glob. One that is too long is rejected before it is compiled. */
-export const estimateGlob = ({ length }: string): number =>
-  Math.min(length, limits.pathBytesMax) * estimates.globCharacter;
 
 /** Returns the memory of an event in a response. `files` is the result of `eventFiles`. */
 export function estimateEvent(event: Event, files: readonly File[]): number {

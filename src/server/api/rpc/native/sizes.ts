@@ -10,7 +10,7 @@ import {
   transactionBytes,
 } from '../../../../protocol/native/index.ts';
 import type { ClientNode } from '../../../node/index.ts';
-import { estimateGlob, estimates } from '../memory/estimates.ts';
+import { estimates } from '../memory/estimates.ts';
 
 /** Returns the memory that a request holds while it is in flight. */
 export const estimateNativeRequest = (request: NativeRequest, node: ClientNode): number =>
@@ -20,15 +20,16 @@ function estimatePayload(request: NativeRequest, node: ClientNode): number {
   switch (request.kind) {
     case 'get':
     case 'stat':
+      return request.path.length;
     case 'delete':
     case 'deleteTree':
     case 'count':
-      return request.path.length;
+      return estimates.writtenByte * request.path.length;
     case 'set':
-      return request.path.length + request.body.length;
+      return estimates.writtenByte * (request.path.length + request.body.length);
     case 'create':
     case 'enqueue':
-      return request.prefix.length + request.body.length;
+      return estimates.writtenByte * (request.prefix.length + request.body.length);
     case 'list':
     case 'usage':
       return request.path.length + (request.after?.length ?? 0);
@@ -36,18 +37,19 @@ function estimatePayload(request: NativeRequest, node: ClientNode): number {
       return request.glob.length + (request.after?.length ?? 0);
     case 'wait':
     case 'watch':
-      return estimateGlob(request.glob);
+      return request.glob.length;
     case 'keepAlive':
       return 16 * Math.min(request.leases.length, limits.keepAliveLeasesMax);
     case 'relay':
-      return request.command.length;
+      return estimates.writtenByte * request.command.length;
     case 'transact': {
       const { compares, ifTrue, ifFalse } = request;
       const count = compares.length + ifTrue.length + ifFalse.length;
       // Such a request was not decoded completely, and is rejected.
       if (count > limits.requestItemsMax) return 0;
       const operations = [...ifTrue, ...ifFalse];
-      const bytes = transactionBytes(compares) + transactionBytes(operations);
+      const bytes =
+        estimates.writtenByte * (transactionBytes(compares) + transactionBytes(operations));
       return count * estimates.responseItem + bytes + estimateValuesRead(operations, node);
     }
     default:

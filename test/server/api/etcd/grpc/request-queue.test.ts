@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { limits } from '../../../../src/base/index.ts';
-import { RequestQueue } from '../../../../src/server/api/rpc/index.ts';
+import { limits } from '../../../../../src/base/index.ts';
+import { RequestQueue } from '../../../../../src/server/api/etcd/grpc/request-queue.ts';
 
 function requests(capacity: number) {
   const handled: number[] = [];
