@@ -407,12 +407,14 @@ export class Writes {
       return;
     }
     const proposals = this.#proposals;
-    if (this.#throttle !== null) this.#submitThrottled(this.#throttle, leader, nowMs);
     // A batch that is rejected synchronously is requeued, so check the retry time on every pass.
     while (proposals.hasUnsent && nowMs >= this.#retryAtMs) {
       if (this.#throttle !== null || this.#isWindowFull) {
         const urgent = proposals.takeUrgentBatch(term);
         if (urgent !== null) this.#submitBatch(urgent, leader, nowMs, true);
+        // This comes second, because its rejection would delay the urgent commands every time.
+        if (this.#throttle !== null && proposals.hasUnsent)
+          this.#submitThrottled(this.#throttle, leader, nowMs);
         return;
       }
       this.#submitBatch(proposals.takeBatch(term, batchBytesMax), leader, nowMs);
