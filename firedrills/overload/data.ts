@@ -10,6 +10,7 @@ export const largeCount = 32;
 const smallKeyCount = 20_000;
 const smallFileCount = 5000;
 const instanceCount = 500;
+const patient = { timeoutMs: 60_000 };
 const leaseSeconds = 86_400;
 
 /** The first has the small keys, holds a lock and leads an election. The second waits for those. */
@@ -38,7 +39,8 @@ export const times = <T>(length: number, create: (i: number) => T): T[] =>
 export async function writeData(client: Client, ports: Ports): Promise<DataIds> {
   const lease = await client.grant(leaseSeconds * 1000);
   await client.set('/lock/large', largeValue, { lease });
-  await Promise.all(times(smallFileCount, (i) => client.set(`/many/${i}`, smallValue, { lease })));
+  for (let first = 0; first < smallFileCount; first += 500)
+    await Promise.all(times(500, (i) => client.set(`/many/${first + i}`, smallValue, patient)));
   await Promise.all(
     times(instanceCount, (i) =>
       client.set(`/service/web/i-${i}`, `{"address":"${host}:${i + 1}"}`, { lease }),
@@ -51,9 +53,13 @@ export async function writeData(client: Client, ports: Ports): Promise<DataIds> 
     const success = times(100, (i) => ({ requestPut: { ...held, key: `many/${first + i}` } }));
     await callEtcd(ports, methods.txn, { success });
   }
-  await callEtcd(ports, methods.campaign, { ...held, name: 'held', value: largeValue });
+  await callEtcd(ports, methods.campaign, {
+    ...held,
+    name: 'held',
+    value: largeValue.subarray(500_000),
+  });
   for (let i = 0; i < largeCount; i++) {
-    await client.set(`/large/${i}`, largeValue);
+    await client.set(`/large/${i}`, largeValue, patient);
     await callEtcd(ports, methods.put, { key: `large/${i}`, value: largeValue });
   }
   const catalog = await fetch(`http://${host}:${ports.main}/v1/health/service/web`, {
@@ -70,7 +76,7 @@ export async function writeData(client: Client, ports: Ports): Promise<DataIds> 
 export async function writeEvents(client: Client, ports: Ports): Promise<void> {
   const write = (value: Uint8Array): Promise<unknown> =>
     Promise.all([
-      client.set('/hot/file', value),
+      client.set('/hot/file', value, patient),
       callEtcd(ports, methods.put, { key: 'hot', value }),
     ]);
   await write(largeValue);

@@ -1,4 +1,4 @@
-import { expect, nowMs, pause, until } from '../support/wait.ts';
+import { nowMs, pause, until } from '../support/wait.ts';
 import { type Call, type Connection, ignore } from './connection.ts';
 import { times, writeEvents } from './data.ts';
 import type { Target } from './target.ts';
@@ -12,6 +12,9 @@ export type Load = {
   readonly durationMs: number;
   readonly connections: Connection[];
 };
+
+/** Unlike other failures, this one leaves the node fit for the next case. */
+export class CallFailure extends Error {}
 
 const multiplexedConnectionCount = 20;
 /** The kernel buffers megabytes for each connection that is stuck. */
@@ -60,7 +63,7 @@ async function burst(load: Load): Promise<void> {
   const errors = [...errorByCall.values()].filter(
     (error) => error !== null && call.allowedErrors?.test(error) !== true,
   );
-  expect(errors.length === 0, `no call fails, but ${errors.length} did: ${errors[0]}`);
+  if (errors.length > 0) throw new CallFailure(`${errors.length} calls failed: ${errors[0]}`);
 }
 
 async function unread(load: Load): Promise<void> {

@@ -41,7 +41,8 @@ export function readBody(
   return new Promise((resolve, reject) => {
     receiveBody(request, bytesMax, (body) => {
       if (body === null) return reject(tooLarge('more'));
-      reserve(memory.admittedBody, body.length, () => {
+      // The body is copied when it is parsed or proposed.
+      reserve(memory.admittedBody, 2 * body.length, () => {
         memory.releaseBody();
         resolve(body);
       });

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { sanitiseProgramName } from '../../../base/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
-import type { ConnectionUsage, Server } from '../rpc/index.ts';
+import { type ConnectionUsage, estimates, type Server } from '../rpc/index.ts';
 import { type HttpSession, type HttpSessionDeps, openSession } from './session.ts';
 import { getRequestMemory, type SocketMemory } from './socket-memory.ts';
 import { runInTurn } from './turns.ts';
@@ -31,6 +31,7 @@ export class HttpConnection {
     this.#deps = deps;
     this.#socket = firstRequest.socket;
     this.memory = getRequestMemory(firstRequest);
+    this.memory.shares.streams.charge(estimates.httpSession);
     this.#socket.on('drain', () => this.#session?.onDrain());
     this.#socket.on('close', () => this.closeSession());
   }

@@ -14,7 +14,7 @@ const toCountable = (chunk: unknown): unknown =>
 export class MeteredResponse<
   Request extends IncomingMessage = IncomingMessage,
 > extends ServerResponse<Request> {
-  /** `null` until the request starts. */
+  /** `null` unless the request is running. */
   memory: SocketMemory | null = null;
 
   override write(chunk: unknown, ...rest: unknown[]): boolean {
@@ -26,6 +26,7 @@ export class MeteredResponse<
   override end(chunk?: unknown, ...rest: unknown[]): this {
     super.end(toCountable(chunk), ...(rest as []));
     this.memory?.onResponseEnded();
+    this.memory = null;
     return this;
   }
 }

@@ -100,12 +100,19 @@ async function storeWithLease(
   lengthMs: number,
 ): Promise<PutResult> {
   const request = { kind: 'get', tag: session.nextTag(), path, rev: null, least: null } as const;
-  const found = await session.request(request);
+  // The stored body may be large, and must not stay in memory during the writes.
+  const found = await session
+    .request(request)
+    .then(({ revision, lease, body: stored }) => ({
+      revision,
+      lease,
+      hasSameBody: sameBytes(stored, body),
+    }));
   if (conditions.evaluate(found.revision) !== 'holds')
     throw preconditionFailed(path, found.revision);
   const isOwn =
     found.lease !== noLease && (await tryRenewLease(session, path, found.lease, lengthMs));
-  if (isOwn && sameBytes(found.body, body)) return { revision: found.revision, isNew: false };
+  if (isOwn && found.hasSameBody) return { revision: found.revision, isNew: false };
   const lease = isOwn ? found.lease : await grantLease(session, lengthMs);
   try {
     return await store(session, path, body, conditions, lease);

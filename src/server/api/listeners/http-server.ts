@@ -54,6 +54,8 @@ const isWebSocketUpgrade = ({ headers }: IncomingMessage): boolean =>
  */
 const options: ServerOptions & { shouldUpgradeCallback: typeof isWebSocketUpgrade } = {
   ServerResponse: MeteredResponse,
+  // `routeRequest` checks this and `Expect`, because Node's own responses would bypass the pipeline.
+  requireHostHeader: false,
   maxHeaderSize: headerBytesMax,
   shouldUpgradeCallback: isWebSocketUpgrade,
 };
@@ -91,6 +93,7 @@ export function createHttpServer(deps: HttpServerDeps): Server {
     response.shouldKeepAlive = false;
     enqueue(request, response);
   });
+  server.on('checkExpectation', enqueue);
   server.on('timeout', (socket: Socket) => {
     const pipeline = pipelines.get(socket);
     if (pipeline === undefined) socket.destroy();
@@ -174,6 +177,12 @@ function routeRequest(
   request: IncomingMessage,
   response: ServerResponse,
 ): void {
+  const { expect, host } = request.headers;
+  if (request.httpVersion === '1.1') {
+    if (host === undefined) return void response.writeHead(400, { connection: 'close' }).end();
+    if (expect !== undefined && !/\b100-continue\b/i.test(expect))
+      return sendText(response, 417, '');
+  }
   const path = getRequestPath(request);
   const handler = deps.findApiHandler?.(path);
   if (handler !== undefined) return handler(request, response);

@@ -52,6 +52,7 @@ export class LegacyEventStream {
    */
   readonly #strippedPrefixLength: number;
   #cancelWatch: Cancel | null = null;
+  #releaseValues: Cancel | null = null;
   #timer: Timer | null = null;
   #isStopped = false;
 
@@ -103,6 +104,7 @@ export class LegacyEventStream {
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
+    this.#releaseValues?.();
     this.#cancelWatch?.();
   }
 
@@ -137,10 +139,12 @@ export class LegacyEventStream {
 
   /** Waits for space and for the body of `file`. It then calls `send`, and soon after `resume`. */
   #sendLater(file: File | undefined, send: () => void, resume: () => void): void {
-    const { clock, loadValues, sink } = this.#deps;
+    const { clock, loadValues, node, sink } = this.#deps;
+    this.#releaseValues = node.values.hold();
     const endMs = clock.now() + limits.webUnreadMs;
     const attempt = (): void => {
       if (this.#canSend(file)) {
+        this.#releaseValues?.();
         send();
         clock.soon(() => this.#runGuarded(resume));
       } else if (file !== undefined && this.#hasSpaceFor(file)) {

@@ -21,8 +21,10 @@ export const estimates = {
   socketWrite: 512,
   /** An HTTP request that waits behind another on its connection. */
   pipelinedRequest: 3072,
-  /** An HTTP request that is running, with its session. */
-  httpRequest: 12_288,
+  /** An HTTP request that is running. */
+  httpRequest: 8192,
+  /** The session of an HTTP connection or a page, beyond the cost of any connection. */
+  httpSession: 6144,
   httpHeader: 160,
   /** A row of a list that is open in the web view. */
   webRow: 256,

@@ -14,7 +14,7 @@ import {
   rejectSocket,
   type UpgradeHandler,
 } from '../../listeners/index.ts';
-import type { ClientPermissions, Server } from '../../rpc/index.ts';
+import { type ClientPermissions, estimates, type Server } from '../../rpc/index.ts';
 import { compileLegacyGlob, LegacyEventStream, type LiveView, type WebSink } from '../index.ts';
 import type { TicketStore } from './ticket-store.ts';
 
@@ -222,6 +222,7 @@ function createSink(
   socket: Socket,
 ): WebSink {
   const memory = getSocketMemory({ clock, memory: server.memory }, socket);
+  memory.shares.streams.charge(estimates.httpSession);
   // Requests and pings have responses, so a client that does not read must not send either.
   socket.on('data', () => {
     if (socket.writableNeedDrain) webSocket.pause();
