@@ -111,12 +111,16 @@ export class GrpcConnection {
     return idSum === 0 ? null : idSum + this.#streams.arrivingBytes;
   }
 
-  /** Compacts unsent output, and notes which streams the client is not reading. Call it periodically. */
-  checkBacklog(): void {
+  /**
+   * Compacts unsent output, and notes which streams the client is not reading. Call it periodically.
+   *
+   * @param isSocketFull The client may not have received the data that used up a stream's window.
+   */
+  checkBacklog(isSocketFull: boolean): void {
     for (const stream of this.#streams.openById.values()) {
       if (stream.output.unsentBytes === 0) continue;
       stream.output.compact();
-      if (stream.sendWindow <= 0) stream.blockedCheckCount++;
+      if (stream.sendWindow <= 0 && !isSocketFull) stream.blockedCheckCount++;
     }
   }
 

@@ -124,11 +124,9 @@ export class Stream implements GrpcStream, Linked<Stream> {
     this.#sender.schedule(this);
   }
 
-  abort(reason: 'refusedStream' | 'cancel'): void {
-    this.end(grpcCodes.internal);
-    if (this.#isClosed) return;
-    this.reset(http2Errors[reason]);
-    this.#sender.scheduleFlush();
+  refuse(): void {
+    this.reset(http2Errors.refusedStream);
+    this.end(grpcCodes.resourceExhausted);
   }
 
   end(code: number, message = ''): void {

@@ -24,8 +24,8 @@ export type GrpcStream = {
   /** Starts a message whose `length` bytes follow through `sendPart`. */
   beginMessage(length: number): void;
   sendPart(bytes: Uint8Array): void;
-  /** Ends the call with a reset, which discards its output. Clients may repeat a refused call. */
-  abort(reason: 'refusedStream' | 'cancel'): void;
+  /** Ends a call that has not started with a reset, which leaves no state behind. */
+  refuse(): void;
   /**
    * Ends the call with a gRPC status, after the queued messages. Every call must be ended, even a
    * cancelled one: it counts against the limit on streams until then. Further calls do nothing.

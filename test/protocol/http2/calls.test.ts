@@ -297,7 +297,7 @@ describe('output', () => {
       stream.send(parts.map((it) => join(it)));
     const frames = [...expected].flatMap((_, i) => {
       client.send(windowUpdate(1, 1));
-      if (i === 2) client.connection.checkBacklog();
+      if (i === 2) client.connection.checkBacklog(false);
       return client.frames();
     });
     expect(payloadOf(frames, 1)).toEqual(expected);

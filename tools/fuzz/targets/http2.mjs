@@ -159,7 +159,7 @@ function serve(chunks, random) {
     connection.receive(chunk);
     if (random?.oneIn(2)) take(random.size(20_000));
     if (random?.oneIn(2)) random.pick(calls)?.stream.resume();
-    if (random?.oneIn(4)) connection.checkBacklog();
+    if (random?.oneIn(4)) connection.checkBacklog(false);
     if (random?.oneIn(50)) connection.shutdown();
   }
   take(Infinity);

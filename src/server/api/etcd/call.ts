@@ -1,4 +1,4 @@
-import { assert, ClusterError, errorCodes, internalError } from '../../../base/index.ts';
+import { assert, ClusterError, errorCodes, internalError, limits } from '../../../base/index.ts';
 import type {
   EtcdAction,
   EtcdOutcome,
@@ -16,7 +16,12 @@ import { type ClientConnection, submit } from '../rpc/index.ts';
 import { cancelledError, toEtcdError } from './errors.ts';
 import { CallMemory } from './flow/call-memory.ts';
 import { etcdEstimates } from './flow/estimates.ts';
-import { canSendNow, measureResponse, ResponseBacklog } from './flow/response-backlog.ts';
+import {
+  canSendNow,
+  isUrgentResponse,
+  measureResponse,
+  ResponseBacklog,
+} from './flow/response-backlog.ts';
 import { type ScanEnvironment, ScanRunner } from './flow/scan-runner.ts';
 import type { CallInput, MessageStream } from './message-stream.ts';
 import { describeLimit, errorsByReason, type LimitLog } from './rejections.ts';
@@ -105,6 +110,11 @@ export class EtcdCall<Response> implements CallInput {
     return this.#isEnded;
   }
 
+  /** True if the call has its result, and only its responses are left to send. */
+  get isResponding(): boolean {
+    return this.#finishesAfterBacklog;
+  }
+
   get requiresLeader(): boolean {
     return this.#stream.requiresLeader;
   }
@@ -129,7 +139,10 @@ export class EtcdCall<Response> implements CallInput {
   }
 
   admit(messageBytes: number, onAdmitted: () => void): boolean {
-    if (this.#isEnded || !this.memory.reserveRequest(messageBytes, onAdmitted)) return false;
+    if (this.#isEnded) return false;
+    // The small messages of a stream, such as keep-alives, never wait.
+    if (this.#receiver !== null && messageBytes <= limits.http2ThrottledWindowBytes) return true;
+    if (!this.memory.reserveRequest(messageBytes, onAdmitted)) return false;
     this.#markAdmitted();
     return true;
   }
@@ -290,7 +303,8 @@ export class EtcdCall<Response> implements CallInput {
     const stream = this.#stream;
     const contents = measureResponse(stream, message);
     if (this.#backlog !== null) return this.#backlog.push({ message, contents });
-    if (canSendNow(stream, this.client.memory, contents)) return stream.send(message);
+    const isUrgent = this.handler.isLongLived && isUrgentResponse(contents);
+    if (isUrgent || canSendNow(stream, this.client.memory, contents)) return stream.send(message);
     this.#backlog = new ResponseBacklog(
       this.#owner.context,
       this,

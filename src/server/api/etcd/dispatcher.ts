@@ -92,10 +92,13 @@ export class CallDispatcher implements CallOwner {
     this.#isStopping = true;
   }
 
-  /** Ends all calls, because the node is stopping. */
+  /**
+   * Ends the calls, because the node is stopping. Responses continue until the connection closes:
+   * clients retry after that, but not after a truncated message.
+   */
   endAllCalls(): void {
     this.rejectNewCalls();
-    this.failAllCalls(etcdErrors.stopped);
+    for (const call of [...this.#calls]) if (!call.isResponding) call.fail(etcdErrors.stopped);
   }
 
   failAllCalls(error: EtcdError): void {

@@ -9,6 +9,7 @@ import { type EtcdError, etcdErrors, grpcCodes } from '../../../../protocol/etcd
 import { submit } from '../../rpc/index.ts';
 import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
+import { etcdEstimates } from '../flow/estimates.ts';
 import { EventOption } from '../watch/changes.ts';
 import { WatchSet } from '../watch/watch-set.ts';
 import { ifRevision, put, remove, scanQueue, toQueueRange } from './operations.ts';
@@ -154,17 +155,23 @@ class Contender {
     applied: (reply: Reply) => void,
     failed: (error: ClusterError) => void,
   ): void {
+    const { client } = this.#call;
+    // The proposal can outlive the call and its memory.
+    const bytes =
+      etcdEstimates.call + 3 * (this.#key.length + (this.#candidacy.value?.length ?? 0));
+    client.beginRequest(bytes);
     const onException = (error: unknown) => this.#call.onException(error);
     const guarded =
       <T>(callback: (value: T) => void) =>
       (value: T) => {
         try {
+          client.endRequest(bytes);
           callback(value);
         } catch (error) {
           onException(error);
         }
       };
     const waiter = { onApplied: guarded(applied), onFailed: guarded(failed), onException };
-    submit(this.#call.client, { kind: 'etcd', action }, waiter);
+    submit(client, { kind: 'etcd', action }, waiter);
   }
 }

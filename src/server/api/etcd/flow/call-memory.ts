@@ -1,4 +1,3 @@
-import { limits } from '../../../../base/index.ts';
 import { type ClientMemory, type MemoryShare, Reservation } from '../../rpc/index.ts';
 import { etcdEstimates } from './estimates.ts';
 
@@ -30,12 +29,12 @@ export class CallMemory {
 
   /** Reserves a long-lived call and the request that it has received, if any. Never waits. */
   tryReserveStream(): boolean {
-    return this.#stream?.tryGrowTo(etcdEstimates.longLivedCall + this.#request.bytes) ?? true;
+    const messageBytes = Math.max(0, this.#request.bytes - etcdEstimates.call);
+    return this.#stream?.tryGrowTo(etcdEstimates.longLivedCall + messageBytes) ?? true;
   }
 
-  /** See `CallInput.admit`. The small messages of a stream, such as keep-alives, never wait. */
+  /** See `CallInput.admit`. */
   reserveRequest(messageBytes: number, onReserved: () => void): boolean {
-    if (this.#stream !== null && messageBytes <= limits.http2ThrottledWindowBytes) return true;
     const bytes = etcdEstimates.call + requestCopies * messageBytes;
     if (this.#request.isWaiting) return false;
     if (this.#request.tryGrowTo(bytes)) return true;

@@ -4,6 +4,9 @@ import { deadlineError } from '../errors.ts';
 
 /** Each check visits all calls of the connection. */
 const checkIntervalMsMin = 50;
+const timerMsMax = 2 ** 31 - 1;
+/** Lets the client's own timer fire first, because Go reports a truncated response as an internal error. */
+const respondingGraceMs = 1000;
 
 /** Fails the calls of one connection at their deadlines. A timer per call would be too costly. */
 export class DeadlineTimer {
@@ -28,7 +31,7 @@ export class DeadlineTimer {
   }
 
   #checkAfter(timeoutMs: number): void {
-    const delayMs = Math.max(Math.ceil(timeoutMs), checkIntervalMsMin);
+    const delayMs = Math.min(Math.max(Math.ceil(timeoutMs), checkIntervalMsMin), timerMsMax);
     this.stop();
     this.#checkAtMs = this.#clock.now() + delayMs;
     this.#timer = this.#clock.after(delayMs, () => this.#check());
@@ -40,8 +43,9 @@ export class DeadlineTimer {
     let nextMs = Number.POSITIVE_INFINITY;
     for (const call of this.#calls) {
       if (call.deadlineMs === null) continue;
-      if (call.deadlineMs <= nowMs) call.fail(deadlineError);
-      else nextMs = Math.min(nextMs, call.deadlineMs);
+      const endMs = call.deadlineMs + (call.isResponding ? respondingGraceMs : 0);
+      if (endMs <= nowMs) call.fail(deadlineError);
+      else nextMs = Math.min(nextMs, endMs);
     }
     if (nextMs < this.#checkAtMs) this.#checkAfter(nextMs - nowMs);
   }

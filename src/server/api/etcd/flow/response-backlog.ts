@@ -10,7 +10,6 @@ type QueuedResponse = { readonly message: unknown; readonly contents: ResponseCo
 
 /** A larger unary response is encoded in the scheduler, so that many cannot hold the event loop. */
 const immediateBytesMax = 8 * 1024;
-/** A stream's messages up to this size, such as keep-alives, never wait for memory. */
 const urgentBytesMax = 512;
 /** A response with more values is a list, which must not displace the values that are in use. */
 const cachedValuesMax = 16;
@@ -21,6 +20,10 @@ export const measureResponse = ({ method }: MessageStream, message: unknown): Re
     method.streamsResponses ? limits.etcdWholeStreamMessageBytesMax : limits.etcdResponsePartBytes,
   ).add(message);
 
+/** Keep-alives, acquired locks and other small responses of long-lived calls never wait for memory. */
+export const isUrgentResponse = ({ bytes, files }: ResponseContents): boolean =>
+  bytes <= urgentBytesMax && files.every(isLoaded);
+
 /** Returns true if a response needs to wait for neither the disk, memory nor the client. */
 export function canSendNow(
   stream: MessageStream,
@@ -30,7 +33,7 @@ export function canSendNow(
   if (exceedsMax || !files.every(isLoaded)) return false;
   if (!stream.method.streamsResponses)
     return bytes <= immediateBytesMax && responses.canReserve(bytes);
-  return bytes <= urgentBytesMax || (stream.hasCapacity() && responses.canReserve(bytes));
+  return stream.hasCapacity() && responses.canReserve(bytes);
 }
 
 function estimateQueued({ message, contents }: QueuedResponse): number {

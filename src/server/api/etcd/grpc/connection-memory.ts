@@ -95,7 +95,7 @@ export class ConnectionMemory {
     const { http2 } = this.#deps;
     const { input, requests, results, responses } = this.shares;
     this.#backlogTimer = null;
-    http2.checkBacklog();
+    http2.checkBacklog(this.#deps.wire.isSendBufferFull);
     this.updateOutput();
     const isNeeded = [input, requests, results, responses].some(
       ({ isFull, usedBytes }) => isFull && usedBytes > limits.guaranteedClientBytes,

@@ -38,7 +38,6 @@ export class GrpcMessageStream implements StreamHandler, MessageStream {
   readonly #deps: GrpcMessageStreamDeps;
   readonly #call: CallInput;
   #hasRequest = false;
-  #isInsideResponse = false;
   /** The length of a split response, until its first part. An error before that leaves no stub. */
   #unannouncedLength: number | null = null;
 
@@ -123,8 +122,7 @@ export class GrpcMessageStream implements StreamHandler, MessageStream {
     return parts;
   }
 
-  sendPart(bytes: Uint8Array, isLast: boolean): void {
-    this.#isInsideResponse = !isLast;
+  sendPart(bytes: Uint8Array): void {
     if (this.#unannouncedLength !== null) this.#stream.beginMessage(this.#unannouncedLength);
     this.#unannouncedLength = null;
     this.#stream.sendPart(bytes);
@@ -132,12 +130,6 @@ export class GrpcMessageStream implements StreamHandler, MessageStream {
   }
 
   end(error: EtcdError | null): void {
-    if (this.#isInsideResponse) {
-      // Go reports any status after a truncated message as "unexpected EOF", but maps these resets.
-      if (error?.code === grpcCodes.deadlineExceeded) return this.#stream.abort('cancel');
-      if (error?.code === grpcCodes.unavailable && this.method === methods.range)
-        return this.#stream.abort('refusedStream');
-    }
     this.#stream.end(error?.code ?? 0, error?.message);
   }
 

@@ -177,7 +177,7 @@ export class GrpcTransport implements Connection {
     const methodOrError = this.#refusal ?? overload ?? findMethod(head.path);
     if (!('path' in methodOrError)) {
       // A status would keep the stream until the client reads it.
-      if (overload !== null && this.#wire.isSendBufferFull) stream.abort('refusedStream');
+      if (overload !== null && this.#wire.isSendBufferFull) stream.refuse();
       else stream.end(methodOrError.code, methodOrError.message);
       return null;
     }

@@ -6,6 +6,7 @@ import {
   frame,
   message,
   PING,
+  reset,
   windowUpdate,
 } from '../../../../protocol/http2/support.ts';
 import { FakeEtcd } from '../fake-server.ts';
@@ -110,17 +111,25 @@ test('serves a call that arrives after the first GOAWAY', async () => {
   expect([client.status(id), client.transport.isIdle]).toEqual(['0', true]);
 });
 
-test('lets the client repeat a range, but not a write, whose response a shutdown cuts short', async () => {
+test('does not truncate a response when a shutdown ends the streams', async () => {
   const fake = new FakeEtcd();
   const client = new RawClient(fake);
   for (const name of 'abc') fake.write({ [name]: 'x'.repeat(2 ** 19) });
-  const [read, write] = ['range', 'deleteRange'].map((name) =>
-    client.open(name, { key, rangeEnd: 'z', prevKv: true }),
-  );
+  const [read, watch] = [client.open('range', { key, rangeEnd: 'z' }), client.open('watch')];
   await fake.clock.quiet();
   client.transport.end();
-  client.write(windowUpdate(write, 2 ** 20));
+  client.write(windowUpdate(read, 2 ** 21));
   await fake.clock.quiet();
-  expect(client.frames).toContain(`RST ${read} REFUSED_STREAM`);
-  expect(client.status(write)).toBe('14');
+  expect([client.status(read), client.status(watch)]).toEqual(['0', '14']);
+});
+
+test('makes locks wait for the proposals of cancelled ones', async () => {
+  const fake = createFake();
+  const client = new RawClient(fake);
+  fake.node.holdsWrites = true;
+  for (let i = 0; i < 200; i++) client.write(reset(client.open('lock', { name: key, lease: 1n })));
+  await fake.clock.quiet();
+  expect(fake.node.heldWrites.length).toBeLessThan(50);
+  fake.node.releaseWrites();
+  expect(fake.server.memory.pools.requests.usedBytes).toBe(0);
 });

@@ -338,3 +338,21 @@ test('delays large events while the node has too many unsent bytes', () => {
   other.close();
   expect(revisions()).toEqual([2, 3, 4]);
 });
+
+test('keeps a watch behind while there is no memory for its events, and then delivers all', () => {
+  const { etcd, call, create } = openStream();
+  const countEvents = () => {
+    etcd.clock.runAll();
+    return call.responses.flatMap(({ events }) => events).length;
+  };
+  create(all);
+  const { memory } = etcd.server;
+  const other = memory.open(null);
+  other.results.charge(memory.pools.results.bytesMax);
+  const own = call.input.client.memory.results;
+  own.charge(limits.lightClientBytes);
+  for (let i = 0; i < 600; i++) etcd.write({ a: `${i}` });
+  expect(countEvents()).toBe(0);
+  other.close();
+  expect([countEvents(), own.usedBytes]).toEqual([600, limits.lightClientBytes]);
+});
