@@ -112,3 +112,8 @@ describe('Election', () => {
     expect(candidate).toMatchObject({ responses: [], status: 'election: not leader' });
   });
 });
+
+test('a candidate may have a value as large as that of a put', () => {
+  const value = new Uint8Array(1_500_000);
+  expect(new FakeEtcd().call('campaign', { name: 'e', value }).status).toBe('ok');
+});

@@ -85,7 +85,8 @@ class Contender {
   enqueue(): void {
     const call = this.#call;
     const write = put(this.#key, this.#candidacy.lease, this.#candidacy.value);
-    const txn = ifRevision('create', this.#key, 0, write, write);
+    const isNew = ifRevision('create', this.#key, 0);
+    const txn: EtcdTxn = { kind: 'txn', compares: [], success: [isNew, write], failure: [] };
     const reason = checkEtcdTxn(txn);
     if (reason !== null) return call.reject(reason);
     // `call.propose` would not report a key that is created after the call was cancelled.
@@ -102,7 +103,7 @@ class Contender {
     const { outcome } = reply;
     if (outcome.kind === 'rejected') return call.reject(outcome.reason);
     this.#putRevision = reply.etcdRevision;
-    this.#mayRemoveKey = outcome.kind === 'decided' && outcome.branches[0] === true;
+    this.#mayRemoveKey = outcome.kind === 'decided' && outcome.branches[1] === true;
     call.onEnd(() => {
       if (this.#mayRemoveKey) this.#removeKey(1);
     });

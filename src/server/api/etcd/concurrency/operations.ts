@@ -37,13 +37,12 @@ export const ifRevision = (
   kind: 'create' | 'mod',
   key: string,
   operand: number,
-  success: EtcdOperation,
-  failure?: EtcdOperation,
+  ...success: EtcdOperation[]
 ): EtcdTxn => ({
   kind: 'txn',
   compares: [{ kind, key, rangeEnd: '', relation: 'equal', operand }],
-  success: [success],
-  failure: failure === undefined ? [] : [failure],
+  success,
+  failure: [],
 });
 
 const keysPerStep = 256;
