@@ -1,5 +1,5 @@
 // Tests the package as a user gets it: packed, installed into an empty project, imported and
-// type-checked. Also runs every example in docs/guides/client.md and docs/guides/embedding.md.
+// type-checked. Also runs every example on the library's pages and in docs/guides/embedding.md.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
@@ -13,7 +13,12 @@ import { Project } from './support/project.ts';
 /** The address used in the examples. */
 const writtenAddress = '127.0.0.1:8046';
 
-const examples = readExamples('docs/guides/client.md').map((example, i) => ({ ...example, i }));
+const libraryPages = [
+  'docs/guides/client.md',
+  'docs/guides/locks.md',
+  'docs/reference/client-behaviour.md',
+];
+const examples = libraryPages.flatMap(readExamples).map((example, i) => ({ ...example, i }));
 /** These examples start their own nodes. */
 const embedded = readExamples('docs/guides/embedding.md').map(({ code }, i) => ({
   code,
@@ -110,8 +115,9 @@ test('the examples in docs/guides/embedding.md run in the project', async () => 
   expect(await Promise.all(programs)).toEqual([success, success, success]);
 });
 
-describe('docs/guides/client.md', () => {
-  it('has examples', () => {
+describe("the library's documentation", () => {
+  it('has examples on every page', () => {
+    for (const page of libraryPages) expect(readExamples(page), page).not.toEqual([]);
     expect(examples.length).toBeGreaterThan(10);
   });
 

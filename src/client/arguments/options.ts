@@ -1,4 +1,5 @@
-// Validates and copies the options of a call. docs/guides/client.md, "Arguments and options", states the rule.
+// Validates and copies the options of a call.
+// docs/reference/client-behaviour.md, "Arguments and options", states the rule.
 import { intendedOption, isAbortSignal, optionHint, truncateForMessage } from '../../base/index.ts';
 import { warn } from '../warnings.ts';
 

@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { ClusterError, getErrorCode, limits } from '../../../base/index.ts';
 import type { Logger } from '../../../io/interfaces/index.ts';
 
-/** One finished request. docs/guides/gateway.md describes the fields. */
+/** One finished request. docs/reference/gateway.md describes the fields. */
 export type AccessEntry = Readonly<Record<string, string | number | boolean | null>>;
 
 const writeAsync = promisify(write);

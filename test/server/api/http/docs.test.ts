@@ -1,15 +1,13 @@
-// Runs the shell and Python examples of docs/guides/http.md in order against a real node.
+// Runs the shell and Python examples of the HTTP guide and reference in order against a real node.
 import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { expect, onTestFinished, test } from 'vitest';
 import { TestNodes } from '../../daemon/support/test-nodes.ts';
 
-const page = readFileSync(
-  fileURLToPath(new URL('../../../../docs/guides/http.md', import.meta.url)),
-  'utf8',
-);
+const pages = ['docs/guides/http.md', 'docs/reference/http.md']
+  .map((page) => readFileSync(page, 'utf8'))
+  .join('\n');
 /** The address used in the examples. */
 const writtenAddress = '127.0.0.1:8046';
 const programs: { readonly [language: string]: readonly string[] } = {
@@ -18,7 +16,7 @@ const programs: { readonly [language: string]: readonly string[] } = {
 };
 
 /** Each example with its expected output, which is the code block that follows it. */
-const examples = [...page.matchAll(/^```(sh|python)\n(.*?)^```\n(?:\n```\n(.*?)^```$)?/gms)].map(
+const examples = [...pages.matchAll(/^```(sh|python)\n(.*?)^```\n(?:\n```\n(.*?)^```$)?/gms)].map(
   ([, language = '', code = '', prints = '']) => ({ language, code, prints }),
 );
 
@@ -61,7 +59,7 @@ function runExample(
   });
 }
 
-test('the examples in docs/guides/http.md print the documented output', {
+test('the HTTP examples print the documented output', {
   timeout: 60_000,
 }, async () => {
   expect(examples.length).toBeGreaterThan(8);
