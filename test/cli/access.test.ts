@@ -300,7 +300,7 @@ it('a real node enforces a client\'s permissions until it is removed, and reject
     expect(await at(openUri, 'access', 'add', 'deploy', '-write', '/config/**')).toMatchObject({
       status: 2,
       output: '',
-      errors: expect.stringContaining('needs DOOZER_RWSECRET, set on all nodes'),
+      errors: expect.stringContaining('needs DOOZERD_SECRET, set on all nodes'),
     });
   } finally {
     await testNodes.end();

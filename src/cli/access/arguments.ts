@@ -30,7 +30,7 @@ export function parseClientName(text: string): string {
   if (isAccessName(name)) return name;
   if (name === operatorName) {
     throw invalidArgument(
-      `"${name}" is reserved for clients that use DOOZER_RWSECRET, which have full access; choose another name`,
+      `"${name}" is reserved for clients that use DOOZERD_SECRET, which have full access; choose another name`,
     );
   }
   const near = name.replaceAll(/[^a-z0-9_-]+/g, '-').replaceAll(/^[-_]+|-+$/g, '');
@@ -127,7 +127,7 @@ function parsePattern(right: 'read' | 'write', word: string): string[] {
       : isWithin(controlDirectory) && !isWithin(keysDirectory);
   if (isReserved) {
     throw invalidArgument(
-      `cannot grant permission to ${right} ${path}: it requires DOOZER_RWSECRET`,
+      `cannot grant permission to ${right} ${path}: it requires DOOZERD_SECRET`,
     );
   }
   if (path.endsWith('**') || (hasWildcard(path) && !isDirectory)) return [path];

@@ -168,7 +168,7 @@ async function remove(context: CommandContext, text: string): Promise<void> {
   await context.print(`${name} is removed and no longer has access\n`, { removed: name });
   if (names.length === 1) {
     context.printNotice(
-      'this was the last named client, so clients without a secret can read again, unless DOOZER_ROSECRET is set',
+      'this was the last named client, so clients without a secret can read again, unless DOOZERD_READ_ONLY_SECRET is set',
     );
   }
 }

@@ -49,7 +49,7 @@ export type StartNodeOptions = {
   readonly readOnlySecret?: string;
   /**
    * The previous `secret` and `readOnlySecret`, which are still accepted during a rotation.
-   * (DOOZER_RWSECRET_OLD, DOOZER_ROSECRET_OLD)
+   * (DOOZERD_OLD_SECRET, DOOZERD_OLD_READ_ONLY_SECRET)
    */
   readonly oldSecret?: string;
   readonly oldReadOnlySecret?: string;

@@ -75,7 +75,7 @@ export async function attach(
       if (isFinal(cause)) {
         const hint =
           cause.code === 'ERR_ACCESS_DENIED'
-            ? '; DOOZER_RWSECRET must be the same on all nodes'
+            ? '; DOOZERD_SECRET must be the same on all nodes'
             : '';
         throw new ClusterError(cause.code, `${errorPrefix}: ${lastError}${hint}`, { cause });
       }

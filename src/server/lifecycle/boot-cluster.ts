@@ -207,7 +207,7 @@ function toBootClusterError({ addresses }: BootCluster, error: unknown): unknown
   if (!(error instanceof ClusterError)) return error;
   const hint = {
     ERR_ACCESS_DENIED:
-      "; the secret is taken from the URI's sk parameter, or else from DOOZER_RWSECRET",
+      "; the secret is taken from the URI's sk parameter, or else from DOOZERD_SECRET",
     ERR_UNKNOWN_VERB: '; it runs an older release without leases, which a boot cluster requires',
   }[error.code as string];
   if (hint === undefined) return error;

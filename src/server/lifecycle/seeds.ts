@@ -129,7 +129,7 @@ function findMisconfiguration(
   if (response.kind === 'failed') {
     const { code, message } = response.error;
     if (code === 'ERR_ACCESS_DENIED') {
-      return `${address} rejected this node: ${message}; DOOZER_RWSECRET must be the same on all nodes`;
+      return `${address} rejected this node: ${message}; DOOZERD_SECRET must be the same on all nodes`;
     }
     return code === 'ERR_WRONG_CLUSTER' ? `${address} rejected this node: ${message}` : null;
   }

@@ -24,14 +24,14 @@ test('lists a client of several nodes once, with connected clients first', () =>
     },
   ]);
   expect(found.map(formatOldSecret)).toEqual([
-    'DOOZER_RWSECRET_OLD, used by shop 1.2 at a now, a client at c 5s ago, job at b 3m5s ago; once all of them use the new one, restart the nodes without DOOZER_RWSECRET_OLD, one at a time',
+    'DOOZER_RWSECRET_OLD, used by shop 1.2 at a now, a client at c 5s ago, job at b 3m5s ago; once all of them use the new one, restart the nodes without DOOZERD_OLD_SECRET or DOOZER_RWSECRET_OLD, one at a time',
   ]);
 });
 
 test('advises removing an unused old secret, and reports nothing if there is none', () => {
   const [unused] = oldSecretsOfNodes(healths([{ secret: 'ro', users: [] }], null), []);
   expect(unused && formatOldSecret(unused)).toBe(
-    'DOOZER_ROSECRET_OLD, not used so far; restart the nodes without DOOZER_ROSECRET_OLD, one at a time',
+    'DOOZER_ROSECRET_OLD, not used so far; restart the nodes without DOOZERD_OLD_READ_ONLY_SECRET or DOOZER_ROSECRET_OLD, one at a time',
   );
   expect(oldSecretsOfNodes(healths(null, undefined as never), [])).toEqual([]);
 });

@@ -122,7 +122,7 @@ describe('nodes started with one boot URI', () => {
       startAt(0, { bootUri: `${uri}&sk=wrong`, clusterName: 'x' }),
     ).rejects.toMatchObject({
       code: 'ERR_ACCESS_DENIED',
-      message: expect.stringContaining("the URI's sk parameter, or else from DOOZER_RWSECRET"),
+      message: expect.stringContaining("the URI's sk parameter, or else from DOOZERD_SECRET"),
     });
     const open = await startAt(0, { bootUri: `${uri}&sk=hush`, clusterName: 'x' });
     expect(await (await nodes.client(open)).rev()).toBeGreaterThan(0);

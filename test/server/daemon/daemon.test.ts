@@ -129,7 +129,7 @@ describe('a node that attaches', () => {
     const secrets = { rw, ro: '' };
     await expect(nodes.start('b', { attach, secrets })).rejects.toMatchObject({
       code: 'ERR_ACCESS_DENIED',
-      message: expect.stringContaining('DOOZER_RWSECRET must be the same on all nodes'),
+      message: expect.stringContaining('DOOZERD_SECRET must be the same on all nodes'),
     });
   });
 });

@@ -87,7 +87,7 @@ describe('an empty node with a seed list', () => {
     const responses = { 'b:1': failed('ERR_ACCESS_DENIED', 'denied'), 'c:1': empty('c:1') };
     expect(evaluate('a:1', responses)).toMatchObject({
       needsOperator: true,
-      reason: expect.stringContaining('DOOZER_RWSECRET must be the same'),
+      reason: expect.stringContaining('DOOZERD_SECRET must be the same'),
     });
   });
 

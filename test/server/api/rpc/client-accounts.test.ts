@@ -305,7 +305,7 @@ test('rejects creating an account when the nodes have no secret', () => {
     '1 ERR_ACCESS_DENIED',
   );
   expect(conversation.detail).toBe(
-    'permission denied: this needs DOOZER_RWSECRET, set on all nodes',
+    'permission denied: this needs DOOZERD_SECRET, set on all nodes',
   );
   expect(lines).toEqual([]);
   // An account left over from when the nodes had a secret.

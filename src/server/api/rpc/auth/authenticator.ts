@@ -358,7 +358,7 @@ const clientCommandKinds: ReadonlySet<Command['kind']> = new Set([
 const isClientCommand = ({ kind }: Command): boolean => clientCommandKinds.has(kind);
 
 const noOperatorMessage =
-  'client accounts exist, but this node was started without DOOZER_RWSECRET, so no operator can administer it';
+  'client accounts exist, but this node was started without DOOZERD_SECRET, so no operator can administer it';
 
 const never = (): boolean => false;
 

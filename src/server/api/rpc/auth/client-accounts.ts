@@ -144,7 +144,7 @@ export class ClientAccounts {
 export function getMissingAccountPrerequisite(node: NodeHandle, { name }: Author): string | null {
   // Creating the first account revokes anonymous access, after which only an operator with the
   // read-write secret could remove the account again.
-  if (name === '') return 'DOOZER_RWSECRET, set on all nodes';
+  if (name === '') return 'DOOZERD_SECRET, set on all nodes';
   return node.view().behaviourVersion < authorsVersion ? '`doozer finish-upgrade` first' : null;
 }
 
