@@ -30,8 +30,12 @@ for (const line of faults) console.error(line);
 if (faults.length > 0) process.exit(1);
 console.log(`docs: ${pages.length} pages checked, no problems`);
 
-/** Checks that every relative link points to an existing file and heading. */
+/**
+ * Checks that every relative link points to an existing file and heading, and that pages in the npm
+ * package link only to files in it.
+ */
 function checkLinks() {
+  const packaged = packagedPattern();
   const anchors = new Map();
   const anchorsOf = (file) => {
     if (!anchors.has(file)) anchors.set(file, headingAnchors(read(file)));
@@ -46,12 +50,24 @@ function checkLinks() {
         const to = path === '' ? file : posix.normalize(posix.join(dirname(file), path));
         if (to.startsWith('..') || !existsSync(join(top, to))) {
           fault(where, `broken link "${target}"`);
+        } else if (packaged.test(file) && !packaged.test(to)) {
+          fault(where, `${to} is not in the npm package; name it in a code span instead of a link`);
         } else if (anchor && to.endsWith('.md') && !anchorsOf(to).has(anchor)) {
           fault(where, `${to} has no heading "#${anchor}"`);
         }
       }
     });
   }
+}
+
+/** Matches the paths in `files` of package.json, and those that npm always adds. */
+function packagedPattern() {
+  const { files } = JSON.parse(read('package.json'));
+  const entries = [...files, 'package.json', 'README.md', 'LICENSE'].map((entry) => {
+    if (/[^\w./*-]|\*\*/.test(entry)) fault('package.json', `only "*" is supported in "${entry}"`);
+    return entry.replaceAll('.', '\\.').replaceAll('*', '[^/]*');
+  });
+  return new RegExp(`^(${entries.join('|')})(/|$)`);
 }
 
 /** Checks references from the code to a page and an optional heading: `docs/x.md, "Heading"`. */

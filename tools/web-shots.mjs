@@ -1,5 +1,6 @@
 // Takes the web view screenshots for docs/: `node tools/web-shots.mjs [DIRECTORY]`. Needs a build
 // and Debian's Chromium. Starts a temporary cluster and runs the node-failure drill on it.
+// The npm package includes the images, so shrink them with `pngquant --nofs -f --ext .png`.
 import { mkdirSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
