@@ -135,7 +135,7 @@ function checkNumbers() {
   for (const [, name, newest] of sourceText.matchAll(/(\w+Protocol) = \{ newest: (\d+)/g)) {
     values.set(`${name}.newest`, Number(newest));
   }
-  const units = { KiB: 1024, MiB: 1024 ** 2, ms: 1, s: 1000, minutes: 60_000 };
+  const units = { KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3, ms: 1, s: 1000, minutes: 60_000 };
   const named = /(?:([\d,.]+)(?: ([A-Za-z]+))?\s+)?\(?`((?:limits|\w+Protocol)\.\w+)`/g;
   for (const page of pages) {
     for (const [, number, unit, name] of read(page).matchAll(named)) {
