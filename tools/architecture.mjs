@@ -29,6 +29,7 @@ export const modules = {
   'io/directories':         { kind: 'system', may: [], npm: [] },
   'io/system':              { kind: 'system', may: ['base', 'core/health', 'io/interfaces', 'io/directories'], npm: ['pino'] },
   'io/tls':                 { kind: 'system', may: ['base', 'core/health', 'io/interfaces'], npm: [] },
+  'io/x509':                { kind: 'system', may: [], npm: ['@peculiar/asn1-schema', '@peculiar/asn1-x509'] },
   'io/catalog':             { kind: 'system', may: ['base', 'core/catalog', 'io/interfaces'], npm: [] },
   'io/object-store':        { kind: 'system', may: ['base', 'io/interfaces', 'io/directories'], npm: ['aws4fetch', 'undici'] },
   client:                   { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'protocol', 'io/interfaces', 'io/async'], npm: [] },
@@ -50,13 +51,13 @@ export const modules = {
   'server/api/etcd/grpc':   { kind: 'ported', may: ['base', 'core/tree', 'protocol', 'protocol/http2', 'io/interfaces', 'server/api/rpc', 'server/api/etcd'], npm: [] },
   'server/api/etcd/listener': { kind: 'system', may: ['base', 'core/health', 'core/tree', 'protocol', 'protocol/http2', 'io/interfaces', 'io/system', 'io/tls', 'server/api/rpc', 'server/api/http', 'server/api/listeners', 'server/api/etcd', 'server/api/etcd/grpc'], npm: [] },
   'server/lifecycle':       { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async', 'client', 'client/discovery', 'server/values', 'server/wal', 'server/node', 'server/autopilot', 'server/backup', 'server/api/rpc'], npm: [] },
-  'server/daemon':          { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async', 'io/directories', 'io/system', 'io/tls', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/wal', 'server/peer/websocket', 'server/backup', 'server/api/http', 'server/api/listeners', 'server/api/web/listener', 'server/api/etcd/listener', 'server/lifecycle'], npm: [] },
+  'server/daemon':          { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async', 'io/directories', 'io/system', 'io/tls', 'io/x509', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/wal', 'server/peer/websocket', 'server/backup', 'server/api/http', 'server/api/listeners', 'server/api/web/listener', 'server/api/etcd/listener', 'server/lifecycle'], npm: [] },
   'server/embed':           { kind: 'system', may: ['base', 'io/interfaces', 'io/system', 'client', 'client/discovery', 'client/connect', 'server/daemon'], npm: [] },
   'agent/registration':     { kind: 'system', may: ['base', 'core/services', 'io/async', 'io/system', 'io/tls', 'client', 'client/discovery', 'client/connect'], npm: [] },
   'agent/supervisor':       { kind: 'system', may: ['base', 'io/interfaces', 'io/async', 'io/directories'], npm: [] },
   'agent/gateway/dns-wire': { kind: 'pure',   may: ['base'], npm: [] },
   'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'core/health', 'io/interfaces', 'io/catalog', 'io/async', 'io/directories', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
-  cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'io/directories', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['commander', 'dotenv', 'jsonc-parser', 'properties-file', 'yaml', 'pino'] },
+  cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'io/directories', 'io/tls', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['commander', 'dotenv', 'jsonc-parser', 'properties-file', 'yaml', 'pino', 'koffi'] },
   sim:                      { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'protocol/http2', 'io/interfaces', 'client', 'server/peer', 'server/node', 'server/backup', 'server/api/rpc', 'server/api/etcd', 'server/api/etcd/grpc', 'server/lifecycle'], npm: [] },
 };
 

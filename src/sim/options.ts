@@ -64,7 +64,7 @@ export function getNodeOptions({ seed, shape, steps, loss, etcd }: Plan): Instan
     serverLimits: readLimits[seed % readLimits.length] ?? {},
     ...(seed % 7 === 3 && { memory: tightBudget }),
     ...(shape.smallLogs && { snapshotEveryBytes: 4000, logKeptBytes: 400 }),
-    ...(etcd && { etcdUrl: 'http://sim' }),
+    ...(etcd && { etcdAdvertisedUrls: ['http://sim'] }),
     ...(loss && { seeds: firstAddresses.slice(0, shape.voters), restoreWaitMs }),
   };
 }

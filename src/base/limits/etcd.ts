@@ -71,7 +71,9 @@ export const etcdLimits = {
   etcdUnreadHoldMs: 600_000,
   /** etcd streams with the header `hasleader` are closed when the node has no leader for this long. */
   etcdLeaderlessMs: 3000,
-  /** The interval of progress notifications for an idle etcd watch that asks for them. */
+  /** The interval at which the etcd history is compacted to a number of revisions, as in etcd. */
+  etcdRevisionCompactionMs: 300_000,
+  /** The default interval of progress notifications for an idle etcd watch that asks for them. */
   etcdWatchProgressMs: 5000,
   /**
    * The events that an etcd watch receives in one response, and the size of their keys and values.

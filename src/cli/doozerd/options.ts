@@ -25,15 +25,21 @@ import {
 const wholeNumber = /^[+-]?[0-9]+$/;
 
 /**
+ * `renameFlag` gives the name under which an error asks for a missing option.
+ *
  * @throws CliError with status 2 for a value that cannot be parsed, and with status 1 for any other
  * invalid option.
  */
-export function daemonOptions(settings: Settings, version: string): DaemonOptions {
+export function daemonOptions(
+  settings: Settings,
+  version: string,
+  renameFlag = (flag: string) => flag,
+): DaemonOptions {
   checkFill(settings.get('fill'));
   const values: OptionValues = Object.fromEntries(
     optionEntries.map(([name, spec]) => [name, readOption(name, spec, settings)]),
   );
-  const config = resolveConfig(values, createFrontEnd(settings), process.argv[1] ?? '');
+  const config = resolveConfig(values, createFrontEnd(settings, renameFlag), process.argv[1] ?? '');
   const web = settings.get('web');
   const isDefaultWeb =
     web === undefined || (web.source !== 'flag' && parseSwitch(lastValue(web)) === true);
@@ -61,13 +67,13 @@ const badValue = (setting: Setting, expected: string): Error =>
     `invalid value "${lastValue(setting)}" for ${describeSetting(setting)}: expected ${expected}`,
   );
 
-function createFrontEnd(settings: Settings): OptionFrontEnd {
+function createFrontEnd(settings: Settings, renameFlag: (flag: string) => string): OptionFrontEnd {
   const usesOldVariables = [...settings.values()].some(({ source }) => source === 'old-variable');
   const formatOptionName = (name: OptionName): string => {
     const { flag, secret, variable = '' }: OptionSpec = nodeOptions[name];
     const setting = settings.get(flag);
     if (setting !== undefined) return describeSetting(setting);
-    if (secret !== 'whole') return `--${flag}`;
+    if (secret !== 'whole') return `--${renameFlag(flag)}`;
     return usesOldVariables ? variable : variableName(flag);
   };
   return {
@@ -117,7 +123,7 @@ function readOption(
   return isUnused ? undefined : parseNumber(name, spec.type, setting);
 }
 
-function parseSwitch(text: string): boolean | null {
+export function parseSwitch(text: string): boolean | null {
   const word = text.toLowerCase();
   if (word === 'yes' || word === 'on') return true;
   return word === 'no' || word === 'off' ? false : parseGoBoolean(word);
@@ -152,9 +158,11 @@ function parseNumber(
   setting: Setting,
 ): number | undefined {
   const text = lastValue(setting);
-  // `--history` and `--backup-keep` each stand for two options.
-  if (name === 'historyRevisions') return wholeNumber.test(text) ? Number(text) : undefined;
-  if (name === 'historyMs') return wholeNumber.test(text) ? undefined : parseHistoryMs(setting);
+  // `--history`, `--etcd-history` and `--backup-keep` each stand for two options.
+  if (name === 'historyRevisions' || name === 'etcdHistoryRevisions')
+    return wholeNumber.test(text) ? Number(text) : undefined;
+  if (name === 'historyMs' || name === 'etcdHistoryMs')
+    return wholeNumber.test(text) ? undefined : parseHistoryMs(setting);
   if (name === 'backup.keepMs') return parseRetention(setting).at(0);
   if (name === 'backup.keepDailyMs') return parseRetention(setting).at(-1);
   if (type === 'duration') return parseIntervalMs(setting);

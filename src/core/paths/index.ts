@@ -41,6 +41,7 @@ export {
   dataHoldersDirectory,
   epochFile,
   errorFile,
+  etcdSourceFile,
   heldKeysFile,
   isInKeys,
   isInSlots,

@@ -31,6 +31,8 @@ export const bootDirectory: Path = path('/ctl/boot');
 const dataHoldersRoot: Path = path('/ctl/kept');
 /** Leases granted before the current epoch are not renewed. */
 export const epochFile: Path = path('/ctl/epoch');
+/** Describes the etcd snapshot from which the cluster was bootstrapped. */
+export const etcdSourceFile: Path = path('/ctl/etcd-source');
 export const errorFile: Path = path('/ctl/err');
 /** Only operators can read /ctl/access and /ctl/seen. */
 export const accessDirectory: Path = path('/ctl/access');

@@ -1,6 +1,7 @@
-import type { Server as NetServer } from 'node:net';
+import type { ListenOptions, Server as NetServer } from 'node:net';
 import { assert, ClusterError } from '../../base/index.ts';
 import { formatHostPort } from './host-port.ts';
+import { isSocketPath, prepareSocketPath } from './unix-socket.ts';
 
 export type HostPort = { readonly host: string; readonly port: number };
 
@@ -28,11 +29,8 @@ export function parseHostPort(text: string): HostPort {
  */
 export function getBoundAddress(server: NetServer): string {
   const bound = server.address();
-  assert(
-    bound !== null && typeof bound === 'object',
-    'a listening TCP server must have an address',
-  );
-  return formatHostPort(bound.address, bound.port);
+  assert(bound !== null, 'a listening server must have an address');
+  return typeof bound === 'string' ? bound : formatHostPort(bound.address, bound.port);
 }
 
 const reasons: Readonly<Record<string, string>> = {
@@ -44,13 +42,13 @@ const reasons: Readonly<Record<string, string>> = {
 };
 
 /**
- * Starts listening on `address`.
+ * Starts listening on `address`: host:port, or the path of a Unix socket.
  *
  * @throws ERR_ADDRESS_IN_USE if the address is taken, or ERR_BAD_ARGUMENT for any other failure.
  * Both quote the address as given.
  */
-export function listenOn(server: NetServer, address: string): Promise<void> {
-  const { host, port } = parseHostPort(address);
+export async function listenOn(server: NetServer, address: string): Promise<void> {
+  const options = await prepareToListen(address);
   return new Promise((resolve, reject) => {
     const fail = (cause: NodeJS.ErrnoException) => {
       const reason = reasons[cause.code ?? ''] ?? cause.message;
@@ -67,9 +65,18 @@ export function listenOn(server: NetServer, address: string): Promise<void> {
       );
     };
     server.once('error', fail);
-    server.listen(host === '' ? { port } : { host, port }, () => {
+    server.listen(options, () => {
       server.off('error', fail);
       resolve();
     });
   });
+}
+
+async function prepareToListen(address: string): Promise<ListenOptions> {
+  if (isSocketPath(address)) {
+    await prepareSocketPath(address);
+    return { path: address };
+  }
+  const { host, port } = parseHostPort(address);
+  return host === '' ? { port } : { host, port };
 }

@@ -28,3 +28,4 @@ export { openFilesMax, setOpenFilesAlarms } from './open-files.ts';
 export { systemRandom } from './random.ts';
 export { createScratchDisk } from './scratch-disk.ts';
 export { sendText } from './send-text.ts';
+export { isSocketPath } from './unix-socket.ts';

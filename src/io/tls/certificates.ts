@@ -1,7 +1,10 @@
-import type { TlsOptions } from 'node:tls';
+import { constants } from 'node:crypto';
+import type { Duplex } from 'node:stream';
+import { TLSSocket, type TlsOptions } from 'node:tls';
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Alarms } from '../../core/health/index.ts';
-import type { Clock, Logger, Timer, TlsFiles, TlsTexts } from '../interfaces/index.ts';
+import type { Clock, Logger, Timer, TlsFiles } from '../interfaces/index.ts';
+import { type AdmissionCheck, type AdmissionRules, loadAdmissionCheck } from './admission.ts';
 import { readFilesSignature, readTlsFiles } from './files.ts';
 import {
   type CertificateExpiry,
@@ -9,7 +12,7 @@ import {
   type TlsMaterial,
   validateTlsMaterial,
 } from './material.ts';
-import { serverOptions, toPeerTlsTexts } from './options.ts';
+import { type DialSettings, serverOptions, type TlsProtocol, toPeerTlsTexts } from './options.ts';
 
 export type CertificatesDeps = {
   readonly files: TlsFiles & { readonly certFile: string; readonly keyFile: string };
@@ -20,6 +23,11 @@ export type CertificatesDeps = {
   readonly address: string | null;
   /** True if clients must present a certificate, which any CA in the file may have signed. */
   readonly requiresClientCertificates?: boolean;
+  /** True if the certificate is never presented to a server, so that any CA may have signed it. */
+  readonly isServerOnly?: boolean;
+  readonly admission?: AdmissionRules;
+  readonly protocol?: TlsProtocol | undefined;
+  readonly trustsAnyServer?: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Receives alarms about expiring or rejected certificates. */
@@ -37,8 +45,8 @@ const rejectedAlarm = 'certificate-not-taken';
 const dayMs = 86_400_000;
 
 /**
- * A node's certificate, key and CA, reloaded while it runs. The files are polled, because no
- * notification mechanism covers every way of replacing a file. New files apply to new connections
+ * A node's certificate, key, CA and revocation lists, reloaded while it runs. The files are polled,
+ * because no notification mechanism covers every way of replacing a file. New files apply to new connections
  * only. Invalid files are ignored and reported once.
  */
 export class Certificates {
@@ -46,6 +54,7 @@ export class Certificates {
   readonly #requirements: CertificateRequirements;
   readonly #listeners = new Set<() => void>();
   #material: TlsMaterial;
+  #checkAdmission: AdmissionCheck;
   /**
    * The files' signature (metadata that changes whenever they are modified) at the last check,
    * whether or not they were accepted.
@@ -63,9 +72,13 @@ export class Certificates {
   /** @throws ERR_BAD_ARGUMENT naming the file, the problem and the remedy. */
   constructor(deps: CertificatesDeps) {
     this.#deps = deps;
-    this.#requirements = { address: deps.address, isMutualTls: deps.files.caFile !== undefined };
+    this.#requirements = {
+      address: deps.address,
+      isMutualTls: deps.files.caFile !== undefined && deps.isServerOnly !== true,
+    };
     const read = this.#read();
     this.#material = read.material;
+    this.#checkAdmission = read.checkAdmission;
     this.#filesSignature = read.signature;
   }
 
@@ -98,11 +111,36 @@ export class Certificates {
 
   /** Returns the options for a TLS server. Call it again after `onChange` fires. */
   serverOptions(): TlsOptions {
-    return serverOptions(this.#material);
+    const { admission, protocol } = this.#deps;
+    return {
+      ...serverOptions(this.#material),
+      ...protocol,
+      // A resumed session lacks the client's intermediate certificates, which may be revoked.
+      ...(admission?.revocation && { secureOptions: constants.SSL_OP_NO_TICKET }),
+    };
+  }
+
+  readonly checkAdmission: AdmissionCheck = (certificate) => this.#checkAdmission(certificate);
+
+  /** Returns true if the CA has signed the client's certificate, and no rule excludes it. */
+  admitsClient(socket: Duplex): boolean {
+    if (!(socket instanceof TLSSocket && socket.authorized)) return false;
+    const certificate = socket.getPeerCertificate(true);
+    // A resumed session counts as authorised even if it has no certificate.
+    if (certificate?.raw === undefined) return false;
+    const reason = this.#checkAdmission(certificate);
+    if (reason === null) return true;
+    const fields = { from: socket.remoteAddress ?? null, serial: certificate.serialNumber };
+    this.#deps.logger.info(fields, `rejected a certificate that ${reason}`);
+    return false;
   }
 
   /** Returns the TLS settings for one connection to another node. */
-  readonly getDialCertificates = (): TlsTexts => toPeerTlsTexts(this.#material);
+  readonly getDialCertificates = (): DialSettings => ({
+    ...toPeerTlsTexts(this.#material),
+    ...this.#deps.protocol,
+    ...(this.#deps.trustsAnyServer && { trustsAnyServer: true }),
+  });
 
   /** Calls `then` after each replacement. Returns a function that unsubscribes. */
   onChange(then: () => void): () => void {
@@ -128,7 +166,7 @@ export class Certificates {
   }
 
   #reloadIfChanged(reportImmediately: boolean): void {
-    const sign = readFilesSignature(this.#deps.files);
+    const sign = this.#readSignature();
     if (sign === this.#filesSignature) return;
     try {
       const read = this.#read();
@@ -136,6 +174,7 @@ export class Certificates {
       this.#wasLastReloadRejected = false;
       this.#unconfirmedBadSignature = null;
       this.#material = read.material;
+      this.#checkAdmission = read.checkAdmission;
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       if (!reportImmediately && this.#unconfirmedBadSignature !== sign) {
@@ -157,10 +196,18 @@ export class Certificates {
     for (const then of this.#listeners) then();
   }
 
-  #read(): { readonly material: TlsMaterial; readonly signature: string } {
+  #readSignature(): string {
+    const { admission, files } = this.#deps;
+    const lists = admission?.revocation?.files ?? [];
+    return readFilesSignature([files.caFile, files.certFile, files.keyFile, ...lists]);
+  }
+
+  #read(): { material: TlsMaterial; checkAdmission: AdmissionCheck; signature: string } {
+    // This comes first, so that the next poll notices a change during the read.
+    const signature = this.#readSignature();
     const texts = readTlsFiles(this.#deps.files);
     const material = validateTlsMaterial(texts, this.#requirements, this.#wallMs());
-    return { material, signature: texts.signature };
+    return { material, checkAdmission: loadAdmissionCheck(this.#deps.admission ?? {}), signature };
   }
 
   #wallMs(): number {

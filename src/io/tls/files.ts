@@ -41,12 +41,8 @@ const pemText = (bytes: Buffer): string =>
     .replaceAll(/\ufeff|\u00ef\u00bb\u00bf/g, '')
     .replaceAll(/^[^\S\r\n]+|[^\S\r\n]+$/gm, '');
 
-/**
- * Reads a small file and its signature.
- *
- * @throws ERR_BAD_ARGUMENT with the path and the reason.
- */
-function readWithSignature(path: string): { readonly file: TextFile; readonly signature: string } {
+/** @throws ERR_BAD_ARGUMENT with the path and the reason. */
+function readSmallFile(path: string): Buffer {
   let fd: number;
   try {
     fd = openSync(path, 'r');
@@ -54,11 +50,10 @@ function readWithSignature(path: string): { readonly file: TextFile; readonly si
     throw toReadError(path, error);
   }
   try {
-    const signature = readSignature(fd);
-    if (Number(signature.split(' ')[2]) > limits.tlsFileBytesMax) {
+    if (fstatSync(fd).size > limits.tlsFileBytesMax) {
       throw tlsFileError(path, `it is larger than ${limits.tlsFileBytesMax} bytes`);
     }
-    return { file: { path, text: pemText(readFileSync(fd)) }, signature };
+    return readFileSync(fd);
   } catch (error) {
     throw toReadError(path, error);
   } finally {
@@ -77,19 +72,25 @@ function toReadError(path: string, error: unknown): ClusterError {
  *
  * @throws ERR_BAD_ARGUMENT
  */
-export function readTlsFiles(files: TlsFiles): TlsFileContents & { readonly signature: string } {
-  const read = (path: string | undefined) => (path === undefined ? null : readWithSignature(path));
-  const [ca, cert, key] = [read(files.caFile), read(files.certFile), read(files.keyFile)];
-  const signature = [ca, cert, key].map((each) => each?.signature ?? '').join('|');
-  return { ca: ca?.file ?? null, cert: cert?.file ?? null, key: key?.file ?? null, signature };
+export function readTlsFiles(files: TlsFiles): TlsFileContents {
+  const read = (path: string | undefined) =>
+    path === undefined ? null : { path, text: pemText(readSmallFile(path)) };
+  return { ca: read(files.caFile), cert: read(files.certFile), key: read(files.keyFile) };
+}
+
+/** Returns the DER of each list in a PEM or DER file. @throws ERR_BAD_ARGUMENT */
+export function readRevocationLists(path: string): Uint8Array[] {
+  const bytes = readSmallFile(path);
+  const blocks = [...pemText(bytes).matchAll(/-----BEGIN X509 CRL-----([^-]*)/g)];
+  return blocks.length === 0 ? [bytes] : blocks.map(([, text = '']) => Buffer.from(text, 'base64'));
 }
 
 /**
  * Returns the current signature of the files without reading them. An error code also serves as a
  * signature.
  */
-export function readFilesSignature(files: TlsFiles): string {
-  return [files.caFile, files.certFile, files.keyFile]
+export function readFilesSignature(paths: readonly (string | undefined)[]): string {
+  return paths
     .map((path) => {
       if (path === undefined) return '';
       try {

@@ -1,9 +1,10 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
-import { errorMessage } from '../../base/index.ts';
+import { ClusterError, errorMessage } from '../../base/index.ts';
+import type { TlsFiles } from '../interfaces/index.ts';
 import { findTrustPath, getExpiryMs, withoutRenewed } from './chain.ts';
-import { type TextFile, type TlsFileContents, tlsFileError } from './files.ts';
+import { readTlsFiles, type TextFile, type TlsFileContents, tlsFileError } from './files.ts';
 
 /** PEM strings that have been validated individually and against each other. */
 export type TlsMaterial = {
@@ -109,6 +110,25 @@ export function validateTlsMaterial(
   return { ca: ca?.text ?? null, cert: cert.text, key: key.text, leaf, expiry, earliestCaExpiry };
 }
 
+/** Returns why a node at `address` could not use these files at the given time, or `null`. */
+export function explainUnusableCertificate(
+  files: TlsFiles,
+  address: string,
+  atMs: number,
+): string | null {
+  try {
+    validateTlsMaterial(
+      readTlsFiles(files),
+      { address, isMutualTls: files.caFile !== undefined },
+      atMs,
+    );
+    return null;
+  } catch (error) {
+    if (error instanceof ClusterError) return error.message;
+    throw error;
+  }
+}
+
 const listExpiries = (
   { path }: TextFile,
   authorities: readonly X509Certificate[],
@@ -169,8 +189,10 @@ export const getBareHost = (address: string): string =>
  * Returns true if `leaf` is valid for the host of `address`. As is current practice, only subject
  * alternative names count.
  */
-export function matchesAddress(leaf: X509Certificate, address: string): boolean {
-  const host = getBareHost(address);
+export const matchesAddress = (leaf: X509Certificate, address: string): boolean =>
+  matchesHost(leaf, getBareHost(address));
+
+export function matchesHost(leaf: X509Certificate, host: string): boolean {
   if (isIP(host) !== 0) return leaf.checkIP(host) !== undefined;
   return leaf.checkHost(host, { subject: 'never' }) !== undefined;
 }

@@ -11,7 +11,13 @@ import {
 } from 'node:tls';
 import { limits } from '../../base/index.ts';
 import type { TlsTexts } from '../interfaces/index.ts';
+import type { AdmissionCheck } from './admission.ts';
 import type { TlsMaterial } from './material.ts';
+
+export type TlsProtocol = Pick<TlsOptions, 'ciphers' | 'minVersion' | 'maxVersion'>;
+
+/** The settings of a node's own connections, which pass through the client library unchanged. */
+export type DialSettings = TlsTexts & TlsProtocol & { readonly trustsAnyServer?: boolean };
 
 /** The minimum TLS version for both servers and clients. */
 const minVersion = 'TLSv1.2';
@@ -57,26 +63,34 @@ export function toPeerTlsTexts(material: TlsMaterial): TlsTexts {
 const nextAddressMs = 250;
 
 /**
- * Returns the options for connecting to a node. With TLS, the server's certificate is always
- * verified.
+ * Returns the options for connecting to a node. With TLS, the server's certificate is verified
+ * unless the node runs with `--tls-auto unverified`.
  */
-export function connectionOptions(texts: TlsTexts | null): ConnectionOptions & ClientRequestArgs {
+export function connectionOptions(
+  texts: DialSettings | null,
+  checkAdmission?: AdmissionCheck,
+): ConnectionOptions & ClientRequestArgs {
   const base = {
     lookup: lookupRoundRobin,
     autoSelectFamily: true,
     autoSelectFamilyAttemptTimeout: nextAddressMs,
   };
   if (texts === null) return base;
-  const { ca, certifiedHost: host, ...credentials } = texts;
+  const { ca, certifiedHost: host, trustsAnyServer, ...credentials } = texts;
   return {
     ...base,
     minVersion,
     ...credentials,
-    ...(host !== undefined && {
-      checkServerIdentity: (_: string, cert: PeerCertificate) => checkServerIdentity(host, cert),
+    ...((host ?? checkAdmission) !== undefined && {
+      checkServerIdentity: (dialled: string, cert: PeerCertificate) => {
+        const refusal = checkAdmission?.(cert);
+        return refusal
+          ? new Error(`its certificate ${refusal}`)
+          : checkServerIdentity(host ?? dialled, cert);
+      },
     }),
     ...(ca !== undefined && { ca: typeof ca === 'string' ? ca : [...ca] }),
-    rejectUnauthorized: true,
+    rejectUnauthorized: trustsAnyServer !== true,
   };
 }
 

@@ -1,11 +1,8 @@
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
+import type { AdmissionCheck } from './admission.ts';
 import { allowsUsage, extendedKeyUsageIds, formatAltNames, matchesAddress } from './material.ts';
 import { describeCertificateError } from './reasons.ts';
-
-/** Returns true if the remote side presented a certificate signed by the configured CA. */
-export const hasVerifiedCertificate = (socket: Duplex): boolean =>
-  socket instanceof TLSSocket && socket.authorized && socket.getPeerX509Certificate() !== undefined;
 
 /** Returns the common name of a verified certificate, or `null` if there is not exactly one. */
 export function getVerifiedCommonName(socket: Duplex): string | null {
@@ -19,13 +16,18 @@ export function getVerifiedCommonName(socket: Duplex): string | null {
  * Returns the reason to reject an incoming peer connection, or `null` to accept it. A peer's
  * certificate must be signed by the configured CA and must allow server authentication.
  */
-export function checkPeerCertificate(socket: Duplex): string | null {
+export function checkPeerCertificate(
+  socket: Duplex,
+  checkAdmission: AdmissionCheck,
+): string | null {
   if (!(socket instanceof TLSSocket)) return 'certificate: peer does not use TLS';
   const leaf = socket.getPeerX509Certificate();
   if (leaf === undefined) return 'certificate: peer presented none';
   if (!socket.authorized) {
     return `certificate: peer certificate is ${describeCertificateError(String(socket.authorizationError))}`;
   }
+  const refusal = checkAdmission(socket.getPeerCertificate(true));
+  if (refusal !== null) return `certificate: peer certificate ${refusal}`;
   return allowsUsage(leaf, extendedKeyUsageIds.server)
     ? null
     : 'certificate: peer certificate is for clients only';

@@ -20,6 +20,7 @@ export type { RandomAccessFile } from './snapshot/bolt-reader.ts';
 export { SnapshotFileError } from './snapshot/bolt-reader.ts';
 export type { BoltFile } from './snapshot/bolt-writer.ts';
 export { leafBytesMax } from './snapshot/bolt-writer.ts';
+export { readRestoredMembers } from './snapshot/restored-log.ts';
 export type { SnapshotLease } from './snapshot/snapshot-format.ts';
 export type { SnapshotSummary } from './snapshot/snapshot-reader.ts';
 export { EtcdSnapshotReader } from './snapshot/snapshot-reader.ts';
@@ -77,3 +78,4 @@ export type {
   WatchRequest,
   WatchResponse,
 } from './types.ts';
+export { etcdApiVersion } from './version.ts';

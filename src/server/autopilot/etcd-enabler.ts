@@ -1,4 +1,4 @@
-import { limits } from '../../base/index.ts';
+import { limits, type NodeId } from '../../base/index.ts';
 import { etcdDirectory } from '../../core/paths/index.ts';
 import { etcdVersion, type TreeState } from '../../core/tree/index.ts';
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
@@ -68,15 +68,7 @@ export class EtcdEnabler {
       this.#loggedObstacle = obstacle;
       return ended();
     }
-    const [quota] = findClusterQuotas(state, node.id, memory);
-    const quotaBytes = quota?.quotaBytes ?? Number.POSITIVE_INFINITY;
-    const historyBytesMax =
-      quota?.resource === 'disk'
-        ? historyShareBytes(quotaBytes)
-        : Math.min(
-            limits.etcdHistoryBytes,
-            Math.floor((quotaBytes * limits.etcdHistoryQuotaPercent) / 100),
-          );
+    const historyBytesMax = chooseEtcdHistoryBytes(state, node.id, memory);
     const onApplied = (): void => {
       const { etcd } = node.view();
       if (etcd !== null) logger.info({ historyBytes: etcd.historyBytesMax }, 'etcd API enabled');
@@ -85,6 +77,21 @@ export class EtcdEnabler {
     const action = { kind: 'enable', historyBytesMax } as const;
     node.propose({ kind: 'etcd', action }, { onApplied, onFailed: ended });
   }
+}
+
+export function chooseEtcdHistoryBytes(
+  state: TreeState,
+  id: NodeId,
+  memory: NodeQuotas | undefined,
+): number {
+  const [quota] = findClusterQuotas(state, id, memory);
+  const quotaBytes = quota?.quotaBytes ?? Number.POSITIVE_INFINITY;
+  return quota?.resource === 'disk'
+    ? historyShareBytes(quotaBytes)
+    : Math.min(
+        limits.etcdHistoryBytes,
+        Math.floor((quotaBytes * limits.etcdHistoryQuotaPercent) / 100),
+      );
 }
 
 function findObstacle({ behaviourVersion, directories, files }: TreeState): string | null {

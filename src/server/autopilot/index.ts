@@ -7,9 +7,10 @@
 // own term (R10, R11), and never removes an unresponsive voter below --min-voters.
 export type { MembershipControllerDeps } from './controller.ts';
 export { MembershipController } from './controller.ts';
-export { EtcdEnabler } from './etcd-enabler.ts';
+export { chooseEtcdHistoryBytes, EtcdEnabler } from './etcd-enabler.ts';
+export { type EtcdRetention, RetentionCompactor } from './etcd-retention.ts';
 export { decideMembershipStep } from './policy.ts';
-export type { PublisherDeps } from './publisher.ts';
+export type { EtcdListing, PublisherDeps } from './publisher.ts';
 export { NodeFilePublisher } from './publisher.ts';
 export type {
   ControllerOptions,

@@ -4,6 +4,32 @@ import { type Command, fileAt } from '../../core/tree/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
 import type { NodeHandle, NodeQuotas, NodeStatus } from '../node/index.ts';
 
+/** How a node appears in etcd's member list. */
+export type EtcdListing = {
+  /** Absent or empty if the node does not serve the etcd API. */
+  readonly etcdAdvertisedUrls?: readonly string[] | undefined;
+  /** Default: the node's id. */
+  readonly etcdName?: string | undefined;
+  /** Default: the node's address, with the scheme of its first client URL. */
+  readonly etcdPeerUrls?: readonly string[] | undefined;
+};
+
+/** Returns the text of each file, which is empty if the file must not exist. */
+function listEtcdFiles(listing: EtcdListing = {}): [name: string, text: string][] {
+  const {
+    etcdAdvertisedUrls: [first = '', ...more] = [],
+    etcdName = '',
+    etcdPeerUrls = [],
+  } = listing;
+  // Nodes of 0.3.0 expect a single URL in `etcd`.
+  return [
+    ['etcd', first],
+    ['etcd-more-urls', more.join('\n')],
+    ['etcd-name', etcdName],
+    ['etcd-peer-urls', etcdPeerUrls.join('\n')],
+  ];
+}
+
 export type PublisherDeps = {
   readonly node: NodeHandle;
   readonly clock: Clock;
@@ -12,7 +38,7 @@ export type PublisherDeps = {
   readonly hostname: string;
   readonly version: string;
   readonly memory?: NodeQuotas | undefined;
-  readonly etcdUrl?: string | undefined;
+  readonly etcdListing?: EtcdListing;
 };
 
 type NamedBody = { readonly name: string; readonly body: Uint8Array };
@@ -96,7 +122,9 @@ export class NodeFilePublisher {
     if (missingVoterCount === 0 && this.#deleteFile(id, awaitsSeedsName)) return true;
     if (!isVoter(raft.membership, id) && this.#deleteFile(id, 'writable')) return true;
     if (!this.#deps.memory?.diskQuotaBytes && this.#deleteFile(id, 'disk-quota')) return true;
-    return this.#deps.etcdUrl === undefined && this.#deleteFile(id, 'etcd');
+    return listEtcdFiles(this.#deps.etcdListing).some(
+      ([name, text]) => text === '' && this.#deleteFile(id, name),
+    );
   }
 
   #deleteFile(id: NodeStatus['id'], name: string): boolean {
@@ -124,7 +152,7 @@ export class NodeFilePublisher {
 
   /** Returns the files that are missing or have different contents. */
   #findOutdatedFiles(status: NodeStatus): NamedBody[] {
-    const { address, hostname, version, node, memory, etcdUrl } = this.#deps;
+    const { address, hostname, version, node, memory, etcdListing } = this.#deps;
     const expected: NamedBody[] = [
       { name: 'addr', body: utf8(address) },
       { name: 'hostname', body: utf8(hostname) },
@@ -135,7 +163,8 @@ export class NodeFilePublisher {
       expected.push({ name: 'quota', body: utf8(String(quotaBytes)) });
     if (memory?.diskQuotaBytes)
       expected.push({ name: 'disk-quota', body: utf8(String(memory.diskQuotaBytes)) });
-    if (etcdUrl !== undefined) expected.push({ name: 'etcd', body: utf8(etcdUrl) });
+    for (const [name, text] of listEtcdFiles(etcdListing))
+      if (text !== '') expected.push({ name, body: utf8(text) });
     if (isVoter(status.raft.membership, status.id)) {
       expected.push({ name: 'writable', body: utf8('true') });
     }

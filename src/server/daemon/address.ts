@@ -7,6 +7,7 @@ import {
   getAddressPort,
   getBoundAddress,
   isLoopback,
+  isSocketPath,
   isWildcard,
   listenOn,
   listLocalAddresses,
@@ -30,7 +31,9 @@ export async function resolveFreeAddresses(listens: readonly string[]): Promise<
   try {
     for (const listen of listens) {
       // Reset early connections as if nothing were listening. An open one would block `close`.
-      const server = createServer((socket) => socket.resetAndDestroy());
+      const server = createServer((socket) =>
+        isSocketPath(listen) ? socket.destroy() : socket.resetAndDestroy(),
+      );
       await listenOn(server, listen);
       servers.push(server);
     }

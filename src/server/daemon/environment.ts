@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { createPrng, type HistogramView } from '../../base/index.ts';
+
+import { createPrng, type HistogramView, limits } from '../../base/index.ts';
+
 import { type ConnectOptions, connect } from '../../client/connect/index.ts';
 import { openDisk, systemClock, systemRandom } from '../../io/system/index.ts';
 import type { EtcdListener } from '../api/etcd/listener/index.ts';
@@ -16,6 +18,7 @@ import type { Environment, NodeClientOptions } from '../lifecycle/index.ts';
 import { PeerTransport } from '../peer/websocket/index.ts';
 import type { ProcessHost } from './host.ts';
 import type { ListenAddresses } from './loading-listener.ts';
+import type { DaemonOptions } from './options.ts';
 import { timedLog } from './timed-log.ts';
 
 /** `metrics` returns those of the latest instance once it is listening. */
@@ -25,8 +28,8 @@ export type SystemEnvironment = Environment & {
 };
 
 /**
- * Creates the real environment (clock, disk and sockets) for one node instance. TLS applies to all
- * connections or to none.
+ * Creates the real environment (clock, disk and sockets) for one node instance. `tls` applies to the
+ * main port and to all outgoing connections.
  */
 export function createSystemEnvironment(
   listen: ListenAddresses,
@@ -34,6 +37,7 @@ export function createSystemEnvironment(
   limiter: ConnectionLimiter,
   tls: ListenerTls | null,
   browserRules: BrowserRules,
+  { etcdHosts = [], timing }: DaemonOptions,
 ): SystemEnvironment {
   const clock = systemClock();
   const random = systemRandom();
@@ -56,6 +60,13 @@ export function createSystemEnvironment(
         clock,
         prng: createPrng(random.seed()),
         tls: tls?.certificates ?? null,
+        // A lost link starts an election early, so a silent one must outlast the election timeout.
+        ...(timing && {
+          peerIdleMs: Math.max(
+            limits.peerIdleMs,
+            (timing.electionTimeoutTicks * timing.tickMs) / 2,
+          ),
+        }),
       });
       return transport;
     },
@@ -83,8 +94,7 @@ export function createSystemEnvironment(
         },
         watches: server.watchUsage,
       });
-      const address = listen.etcd;
-      if (address === undefined) return main;
+      if (listen.etcd.length === 0) return main;
       let isStopped = false;
       return {
         start: async () => {
@@ -94,7 +104,8 @@ export function createSystemEnvironment(
           if (isStopped) return;
           etcd = new EtcdListener({
             ...shared,
-            address,
+            endpoints: listen.etcd,
+            browserRules: { ...browserRules, hosts: [...browserRules.hosts, ...etcdHosts] },
             metrics: main.metrics,
           });
           await etcd.start();

@@ -6,12 +6,12 @@
 //
 // Addresses are checked before anything is written, and a failed start leaves nothing running.
 export { tuneGarbageCollection } from '../../io/system/index.ts';
-export type { EpochPlan } from '../lifecycle/index.ts';
+export type { EpochPlan, InitialEtcdData } from '../lifecycle/index.ts';
 export type { DataDirReport } from '../wal/index.ts';
 export { allocateInitialMembers } from './address.ts';
 export { openBackupStore, readBackupState } from './backup-store.ts';
 export { runCopier } from './copier-main.ts';
-export { checkDataDirectory } from './data-directory.ts';
+export { checkDataDirectory, rejectMistakenDirectory } from './data-directory.ts';
 export { type MemberProbe, newEpoch } from './new-epoch.ts';
 export type { Daemon, DaemonOptions, DaemonTls } from './options.ts';
 export { type RestoreRequest, type RestoreSummary, restoreInto } from './restore.ts';

@@ -4,13 +4,14 @@ import type { Socket } from 'node:net';
 import { errorMessage, limits } from '../../base/index.ts';
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
 import { listenOn, sendText } from '../../io/system/index.ts';
+import type { EtcdEndpoint } from '../api/etcd/listener/index.ts';
 import { parseTarget } from '../api/http/index.ts';
 import type { ListenerTls } from '../api/listeners/index.ts';
 import type { Environment, LoadProgress } from '../lifecycle/index.ts';
 import { loadingHeader, peerUrlPath } from '../peer/websocket/index.ts';
 
-/** The addresses to listen on. `etcd` is absent if the node does not serve that API. */
-export type ListenAddresses = { readonly main: string; readonly etcd: string | undefined };
+/** The addresses to listen on. `etcd` is empty if the node does not serve that API. */
+export type ListenAddresses = { readonly main: string; readonly etcd: readonly EtcdEndpoint[] };
 
 type LoadingListenerDeps = {
   readonly addresses: ListenAddresses;
@@ -51,8 +52,8 @@ export class LoadingListener {
     this.#listenTimer = clock.after(listenAfterMs, () => {
       const { main, etcd } = addresses;
       this.#listening = Promise.all([
-        this.#listen(main, 'main'),
-        etcd && this.#listen(etcd, 'etcd'),
+        this.#listen(main, this.#deps.tls, 'main'),
+        ...etcd.map(({ address, tls }) => this.#listen(address, tls, 'etcd')),
       ]);
     });
   }
@@ -94,8 +95,12 @@ export class LoadingListener {
     this.#logTimer = clock.after(limits.progressLogMs, this.#log);
   };
 
-  async #listen(address: string, port: keyof ListenAddresses): Promise<void> {
-    const { clock, logger, tls } = this.#deps;
+  async #listen(
+    address: string,
+    tls: ListenerTls | null,
+    port: keyof ListenAddresses,
+  ): Promise<void> {
+    const { clock, logger } = this.#deps;
     const server =
       tls === null ? createServer() : createSecureServer(tls.certificates.serverOptions());
     server.maxConnections = connectionsMax;

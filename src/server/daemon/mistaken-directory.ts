@@ -19,6 +19,8 @@ const chooseEmpty = 'choose an empty directory';
 export async function explainMistakenDirectory(directory: string): Promise<string | null> {
   const names = await list(directory);
   if (names.some(isNodeFile)) return null;
+  if ((await list(join(directory, 'member/doozer'))).some(isNodeFile))
+    return `it belongs to doozer-etcd; choose "${join(directory, 'member/doozer')}"`;
   const own = await explainEtcd(directory, names);
   if (own !== null) return own;
 
@@ -28,6 +30,8 @@ export async function explainMistakenDirectory(directory: string): Promise<strin
     const path = join(directory, name);
     const children = await list(path);
     if (children.includes('node') && children.includes('state')) nodes.push(name);
+    if (children.includes('member') && (await list(join(path, 'member'))).includes('doozer'))
+      nodes.push(name);
     // Debian's package uses /var/lib/etcd/default, and etcd's own default is NAME.etcd.
     inside ??= await explainEtcd(path, children);
   }

@@ -1,59 +1,75 @@
 import type { LogLevel, MemoryLimits, NodeId } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import type { LogFormat } from '../../io/system/index.ts';
+import type { TlsProtocol } from '../../io/tls/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
 import type { RetentionPolicy } from '../backup/index.ts';
 import type { InstanceOptions } from '../lifecycle/index.ts';
+import type { EndpointUrl } from './config/urls.ts';
+
+/** The node serves the etcd API if `etcd` or `etcdListenUrls` is set. */
+export type EtcdPortOptions = {
+  /** A single host:port, which uses TLS if the node has a certificate. */
+  readonly etcd?: string | undefined;
+  readonly etcdListenUrls?: readonly EndpointUrl[] | undefined;
+  readonly etcdMetricsUrls?: readonly EndpointUrl[] | undefined;
+  /** Host names that JSON requests may use, in addition to `browsers.hosts`. */
+  readonly etcdHosts?: readonly string[] | undefined;
+};
 
 /** The validated configuration of a daemon. */
-export type DaemonOptions = InstanceOptions & {
-  /** The address (host:port) for clients and peers. Port 0 selects a free port. */
-  readonly listen: string;
-  /**
-   * The HOST or HOST:PORT at which other nodes reach this one. Defaults to the listening address.
-   */
-  readonly advertise?: string;
-  /**
-   * The web view's host:port, or `null` to disable it. `default` means the host of `listen` and the
-   * first free port from 8000.
-   */
-  readonly web: string | null;
-  /** True if the operator set `web`. A port conflict is then an error. */
-  readonly isWebAddressExplicit: boolean;
-  /** Lets the web view change data. */
-  readonly webEdit?: boolean;
-  /** The host:port of the etcd API. If absent, the node does not serve it. */
-  readonly etcd?: string;
-  /**
-   * Additional origins that may use the HTTP API, and additional host names of this node that are
-   * safe without a secret.
-   */
-  readonly browsers?: Pick<BrowserRules, 'origins' | 'hosts'>;
-  /** Maximum connections per client address. Defaults to the node's overall limit. */
-  readonly clientsPerAddress?: number;
-  /** The memory quota. By default it is derived from `memoryLimits`. */
-  readonly quotaBytes?: number;
-  /** The quota for all data, including the values on disk. By default it is derived from the disk's size. */
-  readonly diskQuotaBytes?: number;
-  /** The memory that this node may use. Defaults to the limits of the whole process. */
-  readonly memoryLimits?: MemoryLimits;
-  /** Enables TLS on every port and for all peer connections. `null` for plain TCP. */
-  readonly tls: DaemonTls | null;
-  /** Replaces the file system. `dataDirectory` then only names the disk in messages. */
-  readonly disk?: Disk;
-  /** Absent if no backup is configured. */
-  readonly backup?: BackupOptions;
-  readonly logLevel: LogLevel;
-  /** Default: JSON. */
-  readonly logFormat?: LogFormat;
-  /**
-   * Writes log output and returns the number of bytes written, or throws. Defaults to standard
-   * error.
-   */
-  readonly writeLog?: (bytes: Buffer) => number;
-  /** Called with the node's id each time an instance starts. */
-  readonly onInstanceStarted?: (id: NodeId) => void;
-};
+export type DaemonOptions = InstanceOptions &
+  EtcdPortOptions & {
+    /** The address (host:port) for clients and peers. Port 0 selects a free port. */
+    readonly listen: string;
+    /**
+     * The HOST or HOST:PORT at which other nodes reach this one. Defaults to the listening address.
+     */
+    readonly advertise?: string;
+    /**
+     * The web view's host:port, or `null` to disable it. `default` means the host of `listen` and the
+     * first free port from 8000.
+     */
+    readonly web: string | null;
+    /** True if the operator set `web`. A port conflict is then an error. */
+    readonly isWebAddressExplicit: boolean;
+    /** Lets the web view change data. */
+    readonly webEdit?: boolean;
+    /** If true, `clusterName` applies only to a cluster that this node helps to bootstrap. */
+    readonly adoptsClusterName?: boolean;
+    /**
+     * Additional origins that may use the HTTP API, and additional host names of this node that are
+     * safe without a secret.
+     */
+    readonly browsers?: Pick<BrowserRules, 'origins' | 'hosts'>;
+    /** Maximum connections per client address. Defaults to the node's overall limit. */
+    readonly clientsPerAddress?: number;
+    /** The memory quota. By default it is derived from `memoryLimits`. */
+    readonly quotaBytes?: number;
+    /** The quota for all data, including the values on disk. By default it is derived from the disk's size. */
+    readonly diskQuotaBytes?: number;
+    /** The memory that this node may use. Defaults to the limits of the whole process. */
+    readonly memoryLimits?: MemoryLimits;
+    /** Enables TLS on every port and for all peer connections. `null` for plain TCP. */
+    readonly tls: DaemonTls | null;
+    /** Replaces `tls` for the etcd API. */
+    readonly etcdTls?: DaemonTls | undefined;
+    readonly tlsProtocol?: TlsProtocol | undefined;
+    /** Replaces the file system. `dataDirectory` then only names the disk in messages. */
+    readonly disk?: Disk;
+    /** Absent if no backup is configured. */
+    readonly backup?: BackupOptions;
+    readonly logLevel: LogLevel;
+    /** Default: JSON. */
+    readonly logFormat?: LogFormat;
+    /**
+     * Writes log output and returns the number of bytes written, or throws. Defaults to standard
+     * error.
+     */
+    readonly writeLog?: (bytes: Buffer) => number;
+    /** Called with the node's id each time an instance starts. */
+    readonly onInstanceStarted?: (id: NodeId) => void;
+  };
 
 /** Settings for the continuous backup of committed entries. */
 export type BackupOptions = {
@@ -67,10 +83,12 @@ export type BackupOptions = {
   readonly program: string;
 };
 
-/** Paths of PEM files. They are reloaded while the node runs. */
-export type DaemonTls = {
-  readonly certFile: string;
-  readonly keyFile: string;
+type CertificateSource =
+  | { readonly certFile: string; readonly keyFile: string }
+  | { readonly selfSignedYears: number };
+
+/** The TLS settings of a port. Its files are reloaded while the node runs. */
+export type DaemonTls = CertificateSource & {
   /**
    * Peers must present a certificate signed by this CA. Without it, peers authenticate with the
    * secret alone.
@@ -78,6 +96,9 @@ export type DaemonTls = {
   readonly caFile?: string;
   /** Clients must present a certificate too. */
   readonly clientsCertified: boolean;
+  readonly crlFiles?: readonly string[];
+  readonly allowedNames?: readonly string[] | undefined;
+  readonly allowedHosts?: readonly string[] | undefined;
 };
 
 /** A running node. */
@@ -88,6 +109,12 @@ export type Daemon = {
   readonly webAddress: string | null;
   /** The advertised host:port of the etcd API, or `null` if it is disabled. */
   readonly etcdAddress: string | null;
+  /**
+   * Resolves with true once the node serves etcd clients, or with false if it stops first.
+   *
+   * @throws ERR_WRONG_CLUSTER if the cluster did not start from `initialEtcdData`.
+   */
+  readonly waitForEtcd: () => Promise<boolean>;
   /** Reloads the certificate files immediately. */
   readonly reloadCertificates: () => void;
   readonly logLevel: () => LogLevel;

@@ -1,4 +1,4 @@
-import { ClusterError, diagnoseSecret } from '../../base/index.ts';
+import { ClusterError, diagnoseSecret, must } from '../../base/index.ts';
 import {
   getAddressHost,
   getAddressPort,
@@ -9,13 +9,14 @@ import {
   setOpenFilesAlarms,
   systemClock,
 } from '../../io/system/index.ts';
-import { Certificates } from '../../io/tls/index.ts';
 import type { BackupHealth } from '../../protocol/native/index.ts';
+import type { EtcdEndpoint } from '../api/etcd/listener/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
-import { ConnectionLimiter, type ListenerTls } from '../api/listeners/index.ts';
+import { ConnectionLimiter } from '../api/listeners/index.ts';
 import { WebListener } from '../api/web/listener/index.ts';
 import { knowsSuccessor } from '../backup/index.ts';
 import {
+  checkEtcdSource,
   configuredAddresses,
   type InstanceDeps,
   NodeInstance,
@@ -23,7 +24,6 @@ import {
   startNodeInstance,
 } from '../lifecycle/index.ts';
 import {
-  advertisedSecondAddress,
   chooseAdvertisedAddress,
   explainUnreachable,
   resolveAdvertisedAddress,
@@ -32,12 +32,16 @@ import {
 } from './address.ts';
 import { openBackupStore } from './backup-store.ts';
 import { type BudgetedOptions, withMemoryBudget } from './budget.ts';
+import { findClusterName } from './cluster-name.ts';
 import { CopierProcess, type CopierReportMessage } from './copier-process.ts';
 import { explainSuspiciousName, rejectMistakenDirectory } from './data-directory.ts';
 import { createSystemEnvironment, type SystemEnvironment } from './environment.ts';
+import { deriveClientUrls, listEtcdPorts, listUrlHosts, toEtcdEndpoint } from './etcd-ports.ts';
+import { waitForEtcd } from './etcd-readiness.ts';
 import { ProcessHost } from './host.ts';
 import { LoadingListener } from './loading-listener.ts';
-import type { Daemon, DaemonOptions, DaemonTls } from './options.ts';
+import type { Daemon, DaemonOptions } from './options.ts';
+import { NodeCertificates } from './tls.ts';
 
 /**
  * Starts a node: checks its address, recovers its data, and then bootstraps, attaches to or resumes
@@ -74,11 +78,13 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
       );
     await rejectMistakenDirectory(dataDirectory);
   }
-  const { etcd, web } = options;
+  const { web } = options;
   const webAddresses = web === null || web === 'default' ? [] : [web];
-  const etcdAddresses = etcd === undefined ? [] : [etcd];
+  const etcdPorts = listEtcdPorts(options);
+  const etcdAddresses = etcdPorts.map((port) => port.address);
   const claimed = await resolveFreeAddresses([options.listen, ...etcdAddresses, ...webAddresses]);
-  const [listen = options.listen, etcdListen = ''] = claimed;
+  const [listen = options.listen] = claimed;
+  const boundPorts = etcdPorts.map((port, i) => ({ ...port, boundAddress: claimed[i + 1] ?? '' }));
   const { advertise: configured } = options;
   const members = configuredAddresses(options);
   const address =
@@ -89,7 +95,16 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   if (reason !== null)
     logger.error({ address, why: reason }, 'other machines cannot reach this node');
   const host = new ProcessHost({ clock: systemClock(), logger, dataDirectory });
-  const tls = openTls(options.tls, address, logger, host);
+  const etcdAdvertisedUrls =
+    options.etcdAdvertisedUrls ?? deriveClientUrls(boundPorts, { listen, address }, logger);
+  const etcdHosts = listUrlHosts(etcdAdvertisedUrls);
+  const tls = await NodeCertificates.open({
+    options,
+    address,
+    etcdHosts,
+    logger,
+    alarms: host.alarms,
+  });
   setOpenFilesAlarms(host.alarms);
   const budgeted = await withMemoryBudget(options, logger);
   const limiter = new ConnectionLimiter({
@@ -98,12 +113,17 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     alarms: host.alarms,
     perAddressMax: options.clientsPerAddress,
   });
-  const etcdOptions = etcd !== undefined && {
-    etcd: etcdListen,
-    etcdUrl: `${tls === null ? 'http' : 'https'}://${advertisedSecondAddress(etcd, etcdListen, { listen, address })}`,
-  };
-  const resources = { logger, host, limiter, tls };
-  const daemon = new RunningDaemon({ ...budgeted, ...etcdOptions }, resources, listen, address);
+  const clusterName = options.adoptsClusterName
+    ? await findClusterName(options, tls.main)
+    : options.clusterName;
+  const etcdEndpoints = boundPorts.map((port) => toEtcdEndpoint(port, tls, logger));
+  const resources = { logger, host, limiter, tls, etcdEndpoints };
+  const daemon = new RunningDaemon(
+    { ...budgeted, clusterName, etcdAdvertisedUrls },
+    resources,
+    listen,
+    address,
+  );
   await daemon.start();
   return daemon;
 }
@@ -111,26 +131,6 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
 /** Returns the data directory, unless the node keeps its data in memory. */
 const getRealDirectory = ({ disk, dataDirectory }: DaemonOptions): string | null =>
   disk === undefined ? dataDirectory : null;
-
-/** @throws ERR_BAD_ARGUMENT naming the file and the problem. */
-function openTls(
-  tls: DaemonTls | null,
-  address: string,
-  logger: ProcessLogger,
-  { alarms }: ProcessHost,
-): ListenerTls | null {
-  if (tls === null) return null;
-  const { clientsCertified: requiresClientCertificates, ...files } = tls;
-  const certificates = new Certificates({
-    files,
-    address,
-    requiresClientCertificates,
-    clock: systemClock(),
-    logger,
-    alarms,
-  });
-  return { certificates, clientsCertified: requiresClientCertificates };
-}
 
 /** Reported until the copier's first report arrives. */
 const initialBackupHealth: BackupHealth = {
@@ -169,7 +169,8 @@ type ProcessResources = {
   readonly logger: ProcessLogger;
   readonly host: ProcessHost;
   readonly limiter: ConnectionLimiter;
-  readonly tls: ListenerTls | null;
+  readonly tls: NodeCertificates;
+  readonly etcdEndpoints: readonly EtcdEndpoint[];
 };
 
 const keepAliveMs = 60_000;
@@ -184,7 +185,8 @@ class RunningDaemon implements Daemon {
   readonly #connectionLimiter: ConnectionLimiter;
   /** Keeps the process alive. The components' timers do not, and at times no socket is open. */
   readonly #keepAliveTimer = setInterval(() => {}, keepAliveMs);
-  readonly #tls: ListenerTls | null;
+  readonly #tls: NodeCertificates;
+  readonly #etcdEndpoints: readonly EtcdEndpoint[];
   #environment: SystemEnvironment | null = null;
   #web: WebListener | null = null;
   readonly #copier: CopierProcess | null;
@@ -198,7 +200,7 @@ class RunningDaemon implements Daemon {
 
   constructor(
     options: BudgetedOptions,
-    { logger, host, limiter, tls }: ProcessResources,
+    { logger, host, limiter, tls, etcdEndpoints }: ProcessResources,
     listenAddress: string,
     address: string,
   ) {
@@ -209,6 +211,7 @@ class RunningDaemon implements Daemon {
     this.#listenAddress = listenAddress;
     this.address = address;
     this.#tls = tls;
+    this.#etcdEndpoints = etcdEndpoints;
     this.#copier = this.#createCopier(options);
     this.stopped = new Promise((resolve, reject) => {
       this.#resolveStopped = resolve;
@@ -225,22 +228,33 @@ class RunningDaemon implements Daemon {
   }
 
   get etcdAddress(): string | null {
-    return this.#options.etcdUrl?.replace(/^https?:\/\//, '') ?? null;
+    return this.#options.etcdAdvertisedUrls?.[0]?.replace(/^https?:\/\//, '') ?? null;
+  }
+
+  async waitForEtcd(): Promise<boolean> {
+    const getInstance = () => must(this.#instance, 'a started daemon has an instance');
+    const instance = await waitForEtcd(getInstance, this.#stopController.signal);
+    if (instance === null) return false;
+    const { etcdAdvertisedUrls: urls = [], initialEtcdData } = this.#options;
+    if (initialEtcdData) checkEtcdSource(instance.node.view(), initialEtcdData);
+    // Scripts wait for these words of etcd.
+    this.#logger.info({ urls }, 'ready to serve client requests');
+    return true;
   }
 
   reloadCertificates(): void {
-    this.#tls?.certificates.reload();
+    this.#tls.reload();
   }
 
   async start(): Promise<void> {
-    this.#tls?.certificates.start();
+    this.#tls.start();
     try {
       this.#instance = await this.#startInstance([], false);
       this.#web = await this.#startWeb(this.#instance);
       await this.#host.startMeasuringDisk();
     } catch (error) {
       await this.#instance?.stop();
-      this.#tls?.certificates.stop();
+      this.#tls.stop();
       clearInterval(this.#keepAliveTimer);
       throw error;
     }
@@ -248,7 +262,7 @@ class RunningDaemon implements Daemon {
     const cleanUp = () => {
       this.#copier?.stop();
       clearInterval(this.#keepAliveTimer);
-      this.#tls?.certificates.stop();
+      this.#tls.stop();
     };
     this.stopped.then(cleanUp, cleanUp);
     this.#supervising = this.#supervise(this.#instance);
@@ -258,7 +272,7 @@ class RunningDaemon implements Daemon {
     if (backup === undefined) return null;
     this.#host.backupHealth = initialBackupHealth;
     const { address } = this;
-    const certificates = this.#tls?.certificates;
+    const certificates = this.#tls.main?.certificates;
     const copier = new CopierProcess({
       getConfig: () => ({
         backup,
@@ -313,8 +327,7 @@ class RunningDaemon implements Daemon {
     const { browsers = { origins: [], hosts: [] } } = this.#options;
     const webPort = () => (this.webAddress === null ? null : getAddressPort(this.webAddress));
     // etcd clients dial the advertised URL from the member list, often without credentials.
-    const advertised =
-      this.etcdAddress === null ? [] : [getAddressHost(this.etcdAddress).toLowerCase()];
+    const advertised = listUrlHosts(this.#options.etcdAdvertisedUrls ?? []);
     return { ...browsers, hosts: [...browsers.hosts, ...advertised], webPort };
   }
 
@@ -324,14 +337,15 @@ class RunningDaemon implements Daemon {
   ): Promise<NodeInstance | ReplicaInstance> {
     const copier = this.#copier;
     const { backup, disk } = this.#options;
-    const addresses = { main: this.#listenAddress, etcd: this.#options.etcd };
+    const addresses = { main: this.#listenAddress, etcd: this.#etcdEndpoints };
     this.#environment = {
       ...createSystemEnvironment(
         addresses,
         this.#host,
         this.#connectionLimiter,
-        this.#tls,
+        this.#tls.main,
         this.#browserRules,
+        this.#options,
       ),
       ...(disk && { openDisk: async () => disk }),
       ...(backup &&
@@ -355,7 +369,7 @@ class RunningDaemon implements Daemon {
       addresses,
       clock: systemClock(),
       logger: this.#logger,
-      tls: this.#tls,
+      tls: this.#tls.main,
     });
     const deps: InstanceDeps = {
       env: loading.attachTo(this.#environment),
@@ -412,7 +426,7 @@ class RunningDaemon implements Daemon {
         allowsEditing: webEdit,
         saveSeconds: this.#environment?.logWriteSeconds ?? null,
         limiter: this.#connectionLimiter,
-        tls: this.#tls,
+        tls: this.#tls.main,
       });
       await webListener.start();
       return webListener;

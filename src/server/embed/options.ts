@@ -7,8 +7,8 @@ import {
   type OptionFrontEnd,
   type OptionSpec,
   type OptionValues,
-  optionEntries,
   resolveConfig,
+  sharedOptionEntries,
 } from '../daemon/config/index.ts';
 import type { EmbeddedNodeConfig } from './messages.ts';
 import type { StartNodeOptions } from './types.ts';
@@ -21,7 +21,7 @@ type OptionType = OptionSpec['type'] | 'function' | 'object' | 'signal';
 
 /** The type of every option. Nested options have names such as `tls.keyFile`. */
 const types = new Map<string, OptionType>([
-  ...optionEntries.map(([name, { type }]) => [name, type] as const),
+  ...sharedOptionEntries.map(([name, { type }]) => [name, type] as const),
   ['tls', 'object'],
   ['backup', 'object'],
   ['log', 'function'],
@@ -101,7 +101,7 @@ function toValues(options: StartNodeOptions): OptionValues {
   const given = options as Readonly<Record<string, unknown>>;
   const store = backup?.store ?? '';
   return {
-    ...Object.fromEntries(optionEntries.map(([name]) => [name, given[name]])),
+    ...Object.fromEntries(sharedOptionEntries.map(([name]) => [name, given[name]])),
     data: absolute(data),
     ...(tls && {
       'tls.certFile': absolute(tls.certFile ?? ''),

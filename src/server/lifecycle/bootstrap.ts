@@ -33,6 +33,7 @@ import type { NodeHandle } from '../node/index.ts';
 import { BackupSearch } from './auto-restore.ts';
 import { type BootstrapPermission, throwIfAborted } from './discovery.ts';
 import { saveState } from './epoch.ts';
+import { buildStateFromEtcd } from './etcd-bootstrap.ts';
 import type { NodeStore } from './node-store.ts';
 import type { InstanceDeps } from './types.ts';
 import { WaitLogger } from './wait-logger.ts';
@@ -58,7 +59,7 @@ export async function bootstrapAlone(deps: InstanceDeps, store: NodeStore): Prom
   );
   const restored = await restoreAlone(deps, backup).finally(() => backup.close());
   if (restored !== null) return saveRestored(restored, store);
-  return saveFirstEntry(soleMembership(store.nodeId, deps.address), store);
+  return saveNewCluster(deps, store);
 }
 
 /** Writes the first entry of a cluster in which all `founders` are voters from the start. */
@@ -79,8 +80,15 @@ export async function bootstrapIfPermitted(
   // The backup store has decided which node restores, because the permission to bootstrap may
   // expire during a long restore.
   if (restoredState !== undefined) return saveRestored(restoredState, store);
+  return isValid() ? saveNewCluster(deps, store) : null;
+}
+
+async function saveNewCluster(deps: InstanceDeps, store: NodeStore): Promise<NodeStore> {
+  const { initialEtcdData } = deps.options;
   const membership = soleMembership(store.nodeId, deps.address);
-  return isValid() ? saveFirstEntry(membership, store) : null;
+  if (initialEtcdData === undefined) return saveFirstEntry(membership, store);
+  const first = { membership, command: createBootstrapCommand(store.nodeId, deps) };
+  return saveRestored(await buildStateFromEtcd(initialEtcdData, first, deps, store), store);
 }
 
 /**

@@ -16,6 +16,7 @@ export const createServer = (
     random: env.random,
     logger,
     secrets: options.secrets,
+    etcdProgressMs: options.etcdProgressMs,
     auditedGlobs: options.audit,
     ...(options.serverLimits && { limits: options.serverLimits }),
     clientBudget: options.memory?.clients,

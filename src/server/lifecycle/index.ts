@@ -36,6 +36,7 @@ export {
   startEpoch,
   successorState,
 } from './epoch.ts';
+export { checkEtcdSource } from './etcd-bootstrap.ts';
 export { NodeInstance } from './node-instance.ts';
 export { generateNodeId } from './removal.ts';
 export { ReplicaInstance } from './replica-instance.ts';
@@ -43,6 +44,7 @@ export { restoreDataDirectory } from './restore-directory.ts';
 export { startNodeInstance } from './startup.ts';
 export type {
   Environment,
+  InitialEtcdData,
   InstanceBackup,
   InstanceDeps,
   InstanceEnd,

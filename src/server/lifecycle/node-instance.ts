@@ -3,7 +3,12 @@ import type { TreeState } from '../../core/tree/index.ts';
 import { forwardAbort, pause } from '../../io/async/index.ts';
 import type { LogStore, PeerLinks, RecoveredState } from '../../io/interfaces/index.ts';
 import { AlarmMonitor, type Server } from '../api/rpc/index.ts';
-import { EtcdEnabler, MembershipController, NodeFilePublisher } from '../autopilot/index.ts';
+import {
+  EtcdEnabler,
+  MembershipController,
+  NodeFilePublisher,
+  RetentionCompactor,
+} from '../autopilot/index.ts';
 import { defaultNodeOptions, Node } from '../node/index.ts';
 import { keepAddressCurrent } from './address-update.ts';
 import { type Announcer, createAnnouncer } from './announcer.ts';
@@ -46,6 +51,7 @@ export class NodeInstance {
   readonly #membershipController: MembershipController;
   readonly #nodeFilePublisher: NodeFilePublisher;
   readonly #etcdEnabler: EtcdEnabler | null;
+  readonly #retentionCompactor: RetentionCompactor | null;
   readonly #alarmMonitor: AlarmMonitor | null;
   readonly #announcer: Announcer | null;
   #lineage: Lineage | null;
@@ -85,7 +91,7 @@ export class NodeInstance {
     forwardAbort(this.#lifetime, deps.shutdownSignal);
     const { env, options, address } = deps;
     const { clock } = env;
-    const { etcdUrl, memory, pulseMs: heartbeatIntervalMs, version } = options;
+    const { etcdRetention: retention, memory, pulseMs: heartbeatIntervalMs, version } = options;
 
     const identity = this.#createLinkIdentity();
     this.#links = env.createLinks(identity);
@@ -109,10 +115,14 @@ export class NodeInstance {
       hostname: env.hostname,
       version,
       memory,
-      etcdUrl,
+      etcdListing: options,
     });
-    this.#etcdEnabler =
-      etcdUrl === undefined ? null : new EtcdEnabler({ node, clock, logger, memory });
+    this.#etcdEnabler = options.etcdAdvertisedUrls?.length
+      ? new EtcdEnabler({ node, clock, logger, memory })
+      : null;
+    this.#retentionCompactor = retention
+      ? new RetentionCompactor({ node, clock, retention })
+      : null;
     this.#announcer = createAnnouncer(
       this.#deps,
       node,
@@ -176,6 +186,7 @@ export class NodeInstance {
   /** Stops everything except the store. */
   async closeAllButStore(): Promise<void> {
     this.#etcdEnabler?.stop();
+    this.#retentionCompactor?.stop();
     this.#nodeFilePublisher.stop();
     this.#alarmMonitor?.stop();
     this.#membershipController.stop();
@@ -317,6 +328,7 @@ export class NodeInstance {
     this.#nodeFilePublisher.start();
     this.#alarmMonitor?.start();
     this.#announcer?.start();
+    this.#retentionCompactor?.start();
     const etcdEnabled = this.#etcdEnabler?.start();
     // A new cluster serves etcd clients as soon as it has started. Other nodes may lack a quorum.
     const isAlone = votersAtStart.length === 1 && missingVoterCount === 0;

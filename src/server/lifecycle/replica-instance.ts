@@ -115,8 +115,9 @@ export class ReplicaInstance {
     this.#alarmMonitor = env.host
       ? new AlarmMonitor({ node: this.node, clock, host: env.host })
       : null;
-    this.#etcdEnabler =
-      options.etcdUrl === undefined ? null : new EtcdEnabler({ node: this.node, clock, logger });
+    this.#etcdEnabler = options.etcdAdvertisedUrls?.length
+      ? new EtcdEnabler({ node: this.node, clock, logger })
+      : null;
   }
 
   /**

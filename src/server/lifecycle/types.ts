@@ -1,5 +1,6 @@
 import type { BootNumber, Lineage, NodeId } from '../../base/index.ts';
 import type { Client, ClientOptions, Lease } from '../../client/index.ts';
+import type { EtcdImportedKey } from '../../core/tree/index.ts';
 import type {
   Clock,
   Disk,
@@ -11,7 +12,7 @@ import type {
   TlsFiles,
 } from '../../io/interfaces/index.ts';
 import type { Secrets, Server, ServerLimits } from '../api/rpc/index.ts';
-import type { ControllerOptions } from '../autopilot/index.ts';
+import type { ControllerOptions, EtcdListing, EtcdRetention } from '../autopilot/index.ts';
 import type { BackupStore } from '../backup/index.ts';
 import type { LocalCopier, NodeOptions } from '../node/index.ts';
 import type { WalOptions } from '../wal/index.ts';
@@ -35,52 +36,66 @@ type ComponentOptions = Pick<NodeOptions, 'clusterName' | 'historyRevisions'> &
   Partial<Pick<ControllerOptions, 'promoteAfterMs'>>;
 
 /** The options of a node instance. */
-export type InstanceOptions = ComponentOptions & {
-  /**
-   * Addresses (host:port) to attach through. If empty, the node bootstraps, resumes or consults the
-   * boot cluster.
-   */
-  readonly attach: readonly string[];
-  /**
-   * Sorted addresses (host:port) of all initial nodes. The list must be the same on each of them.
-   * Optional.
-   */
-  readonly seeds?: readonly string[];
-  /**
-   * All members of a new in-memory cluster, including this node, with their addresses. Each is a
-   * voter from the start, and the first bootstraps the cluster. If absent, members join one at a
-   * time.
-   */
-  readonly founders?: ReadonlyMap<NodeId, string>;
-  /** How long an automatic restore waits for an objection. Default: `limits.backupRestoreWaitMs`. */
-  readonly restoreWaitMs?: number;
-  /** Overrides for the simulator. */
-  readonly serverLimits?: Partial<ServerLimits>;
-  /**
-   * A replica is not a member and never counts towards a quorum. It reads the log from a node in
-   * `attach`, or from any other node.
-   */
-  readonly isReplica?: boolean;
-  /** The `doozer:` URI of the boot cluster, in which clusters are announced and discovered. */
-  readonly bootUri: string | null;
-  /** Interval between writes of this node's own state to the tree. */
-  readonly pulseMs: number;
-  /**
-   * The data directory as shown to the user, or `null` for an in-memory node, whose data is lost on
-   * exit.
-   */
-  readonly dataDirectory: string | null;
-  /** The node leaves the cluster when it stops, although it has a data directory. */
-  readonly leavesOnStop?: boolean;
-  /** An empty string means no secret. Never logged. */
-  readonly secrets: Secrets;
-  readonly version: string;
-  /** Globs of the files whose changes are logged, in addition to those under `/ctl`. */
-  readonly audit?: readonly string[];
-  /** The advertised URL of this node's etcd API. If absent, the node does not serve that API. */
-  readonly etcdUrl?: string;
-  /** Overrides for the log's segment sizes. */
-  readonly wal?: Partial<WalOptions>;
+export type InstanceOptions = ComponentOptions &
+  EtcdListing & {
+    /**
+     * Addresses (host:port) to attach through. If empty, the node bootstraps, resumes or consults the
+     * boot cluster.
+     */
+    readonly attach: readonly string[];
+    /**
+     * Sorted addresses (host:port) of all initial nodes. The list must be the same on each of them.
+     * Optional.
+     */
+    readonly seeds?: readonly string[];
+    /**
+     * All members of a new in-memory cluster, including this node, with their addresses. Each is a
+     * voter from the start, and the first bootstraps the cluster. If absent, members join one at a
+     * time.
+     */
+    readonly founders?: ReadonlyMap<NodeId, string>;
+    /** How long an automatic restore waits for an objection. Default: `limits.backupRestoreWaitMs`. */
+    readonly restoreWaitMs?: number;
+    /** Overrides for the simulator. */
+    readonly serverLimits?: Partial<ServerLimits>;
+    /**
+     * A replica is not a member and never counts towards a quorum. It reads the log from a node in
+     * `attach`, or from any other node.
+     */
+    readonly isReplica?: boolean;
+    /** The `doozer:` URI of the boot cluster, in which clusters are announced and discovered. */
+    readonly bootUri: string | null;
+    /** Interval between writes of this node's own state to the tree. */
+    readonly pulseMs: number;
+    /**
+     * The data directory as shown to the user, or `null` for an in-memory node, whose data is lost on
+     * exit.
+     */
+    readonly dataDirectory: string | null;
+    /** The node leaves the cluster when it stops, although it has a data directory. */
+    readonly leavesOnStop?: boolean;
+    /** An empty string means no secret. Never logged. */
+    readonly secrets: Secrets;
+    readonly version: string;
+    /** Globs of the files whose changes are logged, in addition to those under `/ctl`. */
+    readonly audit?: readonly string[];
+    readonly etcdRetention?: EtcdRetention;
+    readonly etcdProgressMs?: number | undefined;
+    /** The data with which the cluster starts if this node bootstraps it. */
+    readonly initialEtcdData?: InitialEtcdData;
+    /** Overrides for the log's segment sizes. */
+    readonly wal?: Partial<WalOptions>;
+  };
+
+/** The contents of an etcd snapshot. */
+export type InitialEtcdData = {
+  readonly path: string;
+  /** Equal on all members that have restored the same snapshot. */
+  readonly description: string;
+  readonly revision: number;
+  readonly leases: readonly { readonly id: bigint; readonly ttl: number }[];
+  /** Each chunk must fit into one `importKeys` action. */
+  readonly readChunks: () => Iterable<readonly EtcdImportedKey[]>;
 };
 
 /** The identity that a node's peer links present. */

@@ -7,6 +7,7 @@
 // meaning that it may have lost entries that it acknowledged (D4).
 
 export type { Identity } from './identity.ts';
+export { readIdentity } from './identity.ts';
 export type { MemoryLog } from './memory-log.ts';
 export { createMemoryLog } from './memory-log.ts';
 export type { DataDirProblem, DataDirReport, DataDirVerdict } from './recovery/check.ts';

@@ -48,7 +48,7 @@ export class ProbedNode {
     this.#etcd = new EtcdListener({
       ...shared,
       limiter: new ConnectionLimiter(),
-      tls: null,
+      endpoints: [{ address: shared.address, tls: null, servesApi: true }],
       browserRules: { origins: [], hosts: [], webPort: () => null },
       metrics: null,
     });

@@ -16,7 +16,7 @@ function startPublisher(
     node,
     clock: cluster.clock,
     heartbeatIntervalMs,
-    etcdUrl,
+    etcdListing: { etcdAdvertisedUrls: etcdUrl ? [etcdUrl] : [] },
     ...named,
   });
   it.start();

@@ -4,7 +4,11 @@ import { parseGnuFlags } from '../../../src/cli/arguments/parse.ts';
 import { loadSettings } from '../../../src/cli/doozerd/load-settings.ts';
 import { doozerdFlagTable } from '../../../src/cli/doozerd/names.ts';
 import { daemonOptions } from '../../../src/cli/doozerd/options.ts';
-import { nodeOptions, optionEntries } from '../../../src/server/daemon/config/index.ts';
+import {
+  nodeOptions,
+  optionEntries,
+  sharedOptionEntries,
+} from '../../../src/server/daemon/config/index.ts';
 import { resolveNodeConfig } from '../../../src/server/embed/options.ts';
 
 const hourMs = 3_600_000;
@@ -92,7 +96,7 @@ test('the cases that compare doozerd with startNode cover every option', () => {
       value.constructor === Object ? Object.keys(value).map((key) => `${name}.${key}`) : name,
     ),
   );
-  expect(new Set(covered)).toEqual(new Set(Object.keys(nodeOptions)));
+  expect(new Set(covered)).toEqual(new Set(sharedOptionEntries.map(([name]) => name)));
 });
 
 test.each([

@@ -6,6 +6,7 @@
  * | `key` | revision, `_`, position within the revision, and `t` for a deletion | `KeyValue` |
  * | `lease` | id | `storedLease` |
  * | `meta` | a compaction marker's name | a revision, in the form of the first row |
+ * | `auth` | `authEnabled` | one byte, 0 or 1 |
  * | `authUsers`, `authRoles` | name | not read |
  *
  * Numbers in keys are big-endian u64.

@@ -25,6 +25,7 @@ export interface SnapshotSummary {
   readonly revision: number;
   readonly keyCount: number;
   readonly leases: readonly SnapshotLease[];
+  readonly isAuthEnabled: boolean;
   readonly users: readonly string[];
   readonly roles: readonly string[];
   /** Reads the live keys from the file, in ascending order of `modRevision`. */
@@ -66,6 +67,9 @@ export class EtcdSnapshotReader {
       revision,
       keyCount: lastChanges.size,
       leases: Array.from(leases, ({ value }) => decodeRecord(storedLease, value)),
+      isAuthEnabled: [...(this.#bolt.bucket('auth') ?? [])].some(
+        ({ key, value }) => decodeUtf8(key) === 'authEnabled' && value[0] === 1,
+      ),
       users: this.#listBucketKeys('authUsers'),
       roles: this.#listBucketKeys('authRoles'),
       keys: () => this.#liveKeys(isLive),
@@ -116,7 +120,7 @@ function decodeRevision(key: Uint8Array): number {
   return Number(revision);
 }
 
-function decodeRecord<T>(type: MessageType<T>, bytes: Uint8Array): T {
+export function decodeRecord<T>(type: MessageType<T>, bytes: Uint8Array): T {
   try {
     return decodeProtobuf(type, bytes);
   } catch (error) {

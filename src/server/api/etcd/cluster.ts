@@ -5,6 +5,7 @@ import { treeUsage } from '../../../core/tree/index.ts';
 import {
   type AlarmMember,
   type EtcdError,
+  etcdApiVersion,
   grpcCodes,
   type Member,
   methods,
@@ -15,12 +16,6 @@ import { getClusterMemory } from '../rpc/index.ts';
 import type { ServiceContext } from './context.ts';
 import { type ServiceFactory, unary } from './handler.ts';
 import { toEtcdId } from './ids.ts';
-
-/**
- * The API level that the node reports. It has no suffix, because Patroni parses three numbers.
- * Kubernetes sends no progress requests to older versions.
- */
-export const etcdApiVersion = '3.6.0';
 
 const alarmActivationError: EtcdError = {
   code: grpcCodes.unimplemented,
@@ -63,9 +58,9 @@ function listEtcdMembers(node: NodeHandle): Member[] {
       const scheme = url.startsWith('https:') ? 'https' : 'http';
       return {
         id: toEtcdId(id),
-        name: id,
-        peerUrls: [`${scheme}://${address}`],
-        clientUrls: [url],
+        name: read(id, 'etcd-name') || id,
+        peerUrls: (read(id, 'etcd-peer-urls') || `${scheme}://${address}`).split('\n'),
+        clientUrls: [url, ...read(id, 'etcd-more-urls').split('\n').filter(Boolean)],
         isLearner: !isVoter(membership, id),
       };
     })

@@ -21,7 +21,6 @@
 //
 // A call that may have taken effect fails only with `request timed out`. An unexpected exception
 // fails one call, never the node.
-export { etcdApiVersion } from './cluster.ts';
 export type { CallDispatcher } from './dispatcher.ts';
 export { etcdEstimates } from './flow/estimates.ts';
 export type { CallInput, EtcdPeer, MessageStream } from './message-stream.ts';

@@ -50,7 +50,7 @@ const stripPort = (host: string): string => host.replace(/:[0-9]*$/, '');
 /** Returns why a request without a secret may not use `host`, or `null` if it may. This prevents DNS rebinding. */
 export function getHostRefusal(host: string, allowed: readonly string[]): string | null {
   const name = stripPort(host.toLowerCase()).replace(/\.$/, '');
-  if (isLocalHostName(host) || allowed.includes(name)) return null;
+  if (isLocalHostName(host) || allowed.includes(name) || allowed.includes('*')) return null;
   const reason = `host name "${name.slice(0, 200)}" is not allowed without a secret`;
   return `Refused: ${reason}; to allow it, start the nodes with --allow-host`;
 }

@@ -4,7 +4,6 @@ import { createServer as createTlsServer, type Server as TlsServer } from 'node:
 import { assert, type InternalErrors, limits, unmapIpv4Address } from '../../../base/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { getBoundAddress, listenOn } from '../../../io/system/index.ts';
-import { hasVerifiedCertificate } from '../../../io/tls/index.ts';
 import type { ConnectionRejection } from '../http/index.ts';
 import type { ConnectionUsage, OpenConnection } from '../rpc/index.ts';
 import type { ConnectionLimiter } from './connection-limiter.ts';
@@ -200,7 +199,7 @@ export class ListenerPort {
   /** Admits the socket as a client connection and returns `null`, or returns the reason to reject it. */
   admitClient(socket: Socket): ConnectionRejection | null {
     const { limiter, logger, tls } = this.#deps;
-    if (tls?.clientsCertified === true && !hasVerifiedCertificate(socket)) {
+    if (tls?.clientsCertified === true && !tls.certificates.admitsClient(socket)) {
       logger.debug(
         { from: socket.remoteAddress ?? null },
         'rejected a client without a certificate',

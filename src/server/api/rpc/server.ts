@@ -59,6 +59,8 @@ export type ServerDeps = {
   readonly nodeInfo: NodeInfo;
   /** Changes to files that match these globs are audited, in addition to those below `/ctl`. */
   readonly auditedGlobs?: readonly string[] | undefined;
+  /** Default: `limits.etcdWatchProgressMs`. */
+  readonly etcdProgressMs?: number | undefined;
   /** Overrides of the default limits, from flags or tests. */
   readonly limits?: Partial<ServerLimits>;
   /** Default: that of `unlimitedBudget`. */
@@ -132,7 +134,7 @@ export class Server {
   }
 
   /** The services that request handlers in other modules share with this server. */
-  get environment(): Pick<ServerDeps, 'clock' | 'random' | 'logger'> {
+  get environment(): Pick<ServerDeps, 'clock' | 'random' | 'logger' | 'etcdProgressMs'> {
     return this.#deps;
   }
 

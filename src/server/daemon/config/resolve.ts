@@ -1,6 +1,8 @@
 import { type LogLevel, limits } from '../../../base/index.ts';
-import type { BackupOptions, DaemonOptions, DaemonTls } from '../options.ts';
-import { nodeOptions, type OptionValues } from './table.ts';
+import type { BackupOptions, DaemonOptions } from '../options.ts';
+import { resolveEtcd } from './resolve-etcd.ts';
+import { resolveTls } from './resolve-tls.ts';
+import { nodeOptions, type OptionName, type OptionValues } from './table.ts';
 import { type OptionFrontEnd, validate } from './validate.ts';
 
 /** The part of `DaemonOptions` that the user's options determine. */
@@ -24,6 +26,7 @@ export function resolveConfig(
   const { flagDefault, default: libraryDefault } = nodeOptions.listen;
   const restoreWaitMs = values['backup.restoreWaitMs'];
   const backup = resolveBackup(values, frontEnd, backupProgram);
+  const tls = resolveTls(values, frontEnd);
   return {
     clusterName: values.clusterName ?? nodeOptions.clusterName.default,
     listen: listen ?? (frontEnd.isCommandLine ? flagDefault : libraryDefault),
@@ -36,7 +39,8 @@ export function resolveConfig(
     web: values.web ?? null,
     isWebAddressExplicit: true,
     ...(values.webEdit === true && { webEdit: true }),
-    ...(values.etcd !== undefined && { etcd: values.etcd }),
+    ...resolveEtcd(values, frontEnd, (tls.etcdTls ?? tls.tls) !== null),
+    ...resolveTiming(values, frontEnd),
     browsers: { origins: values.origins ?? [], hosts: values.hosts ?? [] },
     pulseMs: values.pulseMs ?? nodeOptions.pulseMs.default,
     silenceMs: values.silenceMs ?? nodeOptions.silenceMs.default,
@@ -48,7 +52,7 @@ export function resolveConfig(
     minVoters: values.minVoters ?? nodeOptions.minVoters.default,
     clientsPerAddress: values.clientsPerAddress ?? nodeOptions.clientsPerAddress.default,
     secrets: resolveSecrets(values),
-    tls: resolveTls(values),
+    ...tls,
     ...(backup !== null && { backup }),
     ...(restoreWaitMs !== undefined && { restoreWaitMs }),
     ...(audit.length > 0 && { audit }),
@@ -74,11 +78,36 @@ function resolveSecrets(values: OptionValues): NodeConfig['secrets'] {
   return { rw: secret, ro: readOnlySecret, ...(oldRw && { oldRw }), ...(oldRo && { oldRo }) };
 }
 
-function resolveTls(values: OptionValues): DaemonTls | null {
-  const { 'tls.caFile': caFile, 'tls.certFile': certFile, 'tls.keyFile': keyFile } = values;
-  if (certFile === undefined || keyFile === undefined) return null;
-  const clientsCertified = values['tls.clientsCertified'] ?? false;
-  return { certFile, keyFile, ...(caFile !== undefined && { caFile }), clientsCertified };
+function resolveTiming(values: OptionValues, frontEnd: OptionFrontEnd): Pick<NodeConfig, 'timing'> {
+  if ((values.heartbeatMs ?? values.electionTimeoutMs) === undefined) return {};
+  const {
+    heartbeatMs = nodeOptions.heartbeatMs.default,
+    electionTimeoutMs = nodeOptions.electionTimeoutMs.default,
+    silenceMs = nodeOptions.silenceMs.default,
+  } = values;
+  const requireMultiple = (
+    name: OptionName,
+    ms: number,
+    factor: number,
+    base: OptionName,
+    baseMs: number,
+  ): void => {
+    if (ms >= factor * baseMs) return;
+    const describe = (option: OptionName, value: number): string =>
+      `${frontEnd.formatOptionName(option)} (${frontEnd.formatNumber(value, 'duration')})`;
+    throw frontEnd.createError(
+      'range',
+      `${describe(name, ms)} must be at least ${factor} times ${describe(base, baseMs)}`,
+    );
+  };
+  requireMultiple('electionTimeoutMs', electionTimeoutMs, 5, 'heartbeatMs', heartbeatMs);
+  if (silenceMs !== 0)
+    requireMultiple('silenceMs', silenceMs, 2, 'electionTimeoutMs', electionTimeoutMs);
+  const { tickMs } = limits;
+  const heartbeatTicks = Math.floor(heartbeatMs / tickMs);
+  return {
+    timing: { tickMs, heartbeatTicks, electionTimeoutTicks: Math.ceil(electionTimeoutMs / tickMs) },
+  };
 }
 
 function resolveBackup(

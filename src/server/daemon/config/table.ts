@@ -9,57 +9,8 @@ import {
   parseListenAddress,
 } from '../../../client/discovery/index.ts';
 import { compileGlob } from '../../../core/paths/index.ts';
-
-export type ValueFormat = {
-  /** Completes the sentence "the value must be ...". */
-  readonly expected: string;
-  /** Returns the normalised value, or `null` if the text is invalid. */
-  readonly parse: (text: string) => string | null;
-};
-
-export type NumberSpec = {
-  /** Durations are in milliseconds. */
-  readonly type: 'count' | 'bytes' | 'duration';
-  readonly min: number;
-  readonly max: number;
-  /** The maximum in `doozerd`, if it differs. */
-  readonly flagMax?: number;
-  /** If true, 0 is also valid and disables the feature. */
-  readonly zeroDisables?: boolean;
-  readonly default?: number;
-};
-
-type StringSpec = {
-  readonly type: 'string';
-  readonly format?: ValueFormat;
-  readonly default?: string;
-  /** The default in `doozerd`, if it differs. */
-  readonly flagDefault?: string;
-};
-
-type ListSpec = { readonly type: 'list'; readonly format: ValueFormat; readonly maxItems?: number };
-
-export type OptionSpec = (NumberSpec | StringSpec | ListSpec | { readonly type: 'boolean' }) & {
-  /** The name in `doozerd`: its long flag, its configuration key, and its `DOOZERD_` variable. */
-  readonly flag: string;
-  /** Other names of the flag, starting with that of earlier releases. */
-  readonly aliases?: readonly string[];
-  /** The name of the value in the help. */
-  readonly placeholder?: string;
-  /** The description. If two options share a flag, only one of them has it. */
-  readonly help?: string;
-  /** The environment variable of earlier releases. */
-  readonly variable?: string;
-  /**
-   * Set if the value must not be printed, and can be read from the file in `FLAG-file`. A `whole`
-   * secret has no flag of its own, because other users can read the command line.
-   */
-  readonly secret?: 'whole' | 'part';
-  /** Options that must not be set together with this one, each with the reason. */
-  readonly conflicts?: Readonly<Record<string, string>>;
-  /** Options that must be set if this one is, each with the reason. */
-  readonly requires?: Readonly<Record<string, string>>;
-};
+import { doozerdOnlyOptions } from './doozerd-table.ts';
+import { file, matching, type OptionSpec, type ValueFormat } from './spec.ts';
 
 const defaultEtcdPort = 2379;
 const hourMs = 3_600_000;
@@ -68,10 +19,6 @@ const dayMs = 24 * hourMs;
 const interval = { type: 'duration', max: 2 ** 31 - 1, flagMax: 365 * dayMs } as const;
 const retention = { type: 'duration', min: hourMs, max: 3650 * dayMs } as const;
 
-const matching = (expected: string, isValid: (text: string) => boolean): ValueFormat => ({
-  expected,
-  parse: (text) => (isValid(text) ? text : null),
-});
 const lowerCase = ({ expected, parse }: ValueFormat): ValueFormat => ({
   expected,
   parse: (text) => parse(text.toLowerCase()),
@@ -81,7 +28,6 @@ const address = (parse: ValueFormat['parse']): ValueFormat => ({
   parse,
 });
 const reachable = 'HOST or HOST:PORT at which other nodes can reach the node';
-const file = matching('the name of a file', (text) => text !== '');
 
 const membersOnly = 'a replica is not a member';
 const rotation = 'both secrets are needed during a rotation';
@@ -408,11 +354,15 @@ export const nodeOptions = {
     format: { expected: `one of ${logLevels.join(', ')}`, parse: parseLogLevel },
     default: 'info',
   },
+  ...doozerdOnlyOptions,
 } as const satisfies Readonly<Record<string, OptionSpec>>;
 
 export type OptionName = keyof typeof nodeOptions;
 
 export const optionEntries = Object.entries(nodeOptions) as readonly [OptionName, OptionSpec][];
+
+/** The options that `startNode` has too. */
+export const sharedOptionEntries = optionEntries.filter(([name]) => !(name in doozerdOnlyOptions));
 
 type ValueTypes = {
   boolean: boolean;

@@ -1,12 +1,6 @@
 import { parseUri } from '../../../client/discovery/index.ts';
-import {
-  type NumberSpec,
-  type OptionName,
-  type OptionSpec,
-  type OptionValues,
-  optionEntries,
-  type ValueFormat,
-} from './table.ts';
+import type { NumberSpec, OptionSpec, ValueFormat } from './spec.ts';
+import { type OptionName, type OptionValues, optionEntries } from './table.ts';
 
 /** Describes how `doozerd` or `startNode` names options and reports errors. */
 export type OptionFrontEnd = {
@@ -49,7 +43,7 @@ export function validate(given: OptionValues, frontEnd: OptionFrontEnd): OptionV
 
 type Value = OptionValues[OptionName];
 
-const isSet = (value: Value): boolean =>
+export const isSet = (value: Value): boolean =>
   Array.isArray(value) ? value.length > 0 : value !== undefined && value !== '' && value !== false;
 
 function normalise(
@@ -99,14 +93,11 @@ function checkRelations(
   name: OptionName,
   { conflicts = {}, requires = {} }: OptionSpec,
   values: OptionValues,
-  { createError, formatOptionName }: OptionFrontEnd,
+  frontEnd: OptionFrontEnd,
 ): void {
+  const { createError, formatOptionName } = frontEnd;
   for (const [other, reason] of Object.entries(requires) as [OptionName, string][]) {
-    if (isSet(values[other])) continue;
-    throw createError(
-      'usage',
-      `${formatOptionName(name)} requires ${formatOptionName(other)}: ${reason}`,
-    );
+    if (!isSet(values[other])) throw createRequirementError(frontEnd, name, other, reason);
   }
   for (const [other, reason] of Object.entries(conflicts) as [OptionName, string][]) {
     if (!isSet(values[other])) continue;
@@ -116,3 +107,14 @@ function checkRelations(
     );
   }
 }
+
+export const createRequirementError = (
+  { createError, formatOptionName }: OptionFrontEnd,
+  name: OptionName,
+  required: OptionName,
+  reason: string,
+): Error =>
+  createError(
+    'usage',
+    `${formatOptionName(name)} requires ${formatOptionName(required)}: ${reason}`,
+  );

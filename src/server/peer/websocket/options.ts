@@ -1,5 +1,6 @@
 import type { BootNumber, Lineage, NodeId, Prng } from '../../../base/index.ts';
 import type { Clock, Logger, TlsTexts } from '../../../io/interfaces/index.ts';
+import type { AdmissionCheck } from '../../../io/tls/index.ts';
 
 /** The TLS settings for peer links. */
 export type PeerTls = {
@@ -10,6 +11,7 @@ export type PeerTls = {
   readonly getDialCertificates: () => TlsTexts;
   /** If true, an inbound link must present a node certificate. */
   readonly isMutual: boolean;
+  readonly checkAdmission: AdmissionCheck;
 };
 
 export type PeerTransportOptions = {

@@ -110,8 +110,9 @@ export class PeerTransport extends Links {
       socket.destroy();
       return null;
     }
-    const mutual = this.#options.tls?.isMutual === true;
-    const refusal = mutual ? checkPeerCertificate(socket) : null;
+    const { tls } = this.#options;
+    const mutual = tls?.isMutual === true;
+    const refusal = mutual ? checkPeerCertificate(socket, tls.checkAdmission) : null;
     if (refusal !== null) {
       this.linkLogger.logDown(null, refusal, from);
       return `403 ${refusal}`;
@@ -144,7 +145,7 @@ function createHandshakeOptions(options: PeerTransportOptions, provers: readonly
 function dialSocket(address: string, tls: PeerTls | null): WebSocket | null {
   try {
     return new WebSocket(`${tls === null ? 'ws' : 'wss'}://${address}${peerUrlPath}`, {
-      ...connectionOptions(tls?.getDialCertificates() ?? null),
+      ...connectionOptions(tls?.getDialCertificates() ?? null, tls?.checkAdmission),
       perMessageDeflate: false,
       maxPayload: limits.frameBytesMax,
       followRedirects: false,

@@ -3,3 +3,4 @@
 // connection limits and memory account of the node's main port. The daemon imports this module only
 // if the API is enabled.
 export { EtcdListener } from './etcd-listener.ts';
+export type { EtcdEndpoint } from './etcd-port.ts';

@@ -1,8 +1,8 @@
 import type { ServerResponse } from 'node:http';
 import { firstObstacle, formatObstacle, type Obstacle } from '../../../../core/health/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
+import { etcdApiVersion } from '../../../../protocol/etcd/index.ts';
 import type { RequestHandler } from '../../listeners/index.ts';
-import { etcdApiVersion } from '../index.ts';
 
 const sendJson = (response: ServerResponse, status: number, body: object): void =>
   sendText(response, status, JSON.stringify(body), 'application/json');

@@ -112,7 +112,8 @@ export class ProgressReporter {
   }
 
   #startInterval(): Timer {
-    return this.#deps.context.clock.after(limits.etcdWatchProgressMs, () => {
+    const { clock, server } = this.#deps.context;
+    return clock.after(server.environment.etcdProgressMs ?? limits.etcdWatchProgressMs, () => {
       this.#timer = this.#withProgressNotify.size > 0 ? this.#startInterval() : null;
       this.#isIntervalOver = true;
       this.sendDue();

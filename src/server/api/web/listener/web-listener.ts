@@ -17,7 +17,6 @@ import {
 } from '../../../../core/tree/index.ts';
 import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
-import { hasVerifiedCertificate } from '../../../../io/tls/index.ts';
 import type { NodeStatus } from '../../../node/index.ts';
 import { getHostRefusal, parseTarget } from '../../http/index.ts';
 import type { Metrics } from '../../listeners/index.ts';
@@ -190,7 +189,7 @@ export class WebListener {
       sendText(response, 404, '');
     } else if (
       this.#deps.tls?.clientsCertified === true &&
-      !hasVerifiedCertificate(request.socket)
+      !this.#deps.tls.certificates.admitsClient(request.socket)
     ) {
       sendText(response, 403, `${certificateRequiredMessage}\n`);
     } else {

@@ -4,7 +4,6 @@ import type { Duplex } from 'node:stream';
 import { type RawData, type WebSocket, WebSocketServer } from 'ws';
 import { limits, unmapIpv4Address } from '../../../../base/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
-import { hasVerifiedCertificate } from '../../../../io/tls/index.ts';
 import { getSocketMemory } from '../../http/index.ts';
 import type { ConnectionLimiter } from '../../listeners/index.ts';
 import {
@@ -96,7 +95,7 @@ export class WebViewSockets {
     return (request, socket, head) => {
       const { limiter, tls } = this.#deps;
       const isFull = excess > 0 || this.#openSockets.size >= limits.webViewsMax;
-      if (tls?.clientsCertified === true && !hasVerifiedCertificate(request.socket)) {
+      if (tls?.clientsCertified === true && !tls.certificates.admitsClient(request.socket)) {
         rejectSocket(socket, `403 ${certificateRequiredMessage}`);
       } else if (!this.#deps.isHostAllowed(request)) {
         rejectSocket(socket, '403 Forbidden');

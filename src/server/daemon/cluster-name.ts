@@ -1,0 +1,40 @@
+import { decodeUtf8 } from '../../base/index.ts';
+import { connect } from '../../client/connect/index.ts';
+import { clusterNameFile } from '../../core/paths/index.ts';
+import { openDisk } from '../../io/system/index.ts';
+import type { ListenerTls } from '../api/listeners/index.ts';
+import { readIdentity } from '../wal/index.ts';
+import type { DaemonOptions } from './options.ts';
+
+/**
+ * Returns the name in the data directory, or that of the cluster to join, or else the configured one.
+ *
+ * @throws ClusterError if the cluster to join does not respond.
+ */
+export async function findClusterName(
+  { attach, clusterName, dataDirectory, secrets }: DaemonOptions,
+  tls: ListenerTls | null,
+): Promise<string> {
+  // Recovery reports or repairs a damaged directory later.
+  const identity =
+    dataDirectory === null
+      ? null
+      : await openDisk(dataDirectory)
+          .then(readIdentity)
+          .catch(() => null);
+  if (identity !== null) return identity.clusterName;
+  if (attach.length === 0) return clusterName;
+  const client = await connect({
+    addresses: attach,
+    secret: secrets.rw,
+    client: 'doozerd',
+    sessionLengthMs: null,
+    tls: tls?.certificates.getDialCertificates ?? false,
+  });
+  try {
+    const file = await client.get(clusterNameFile);
+    return file === null ? clusterName : decodeUtf8(file.body);
+  } finally {
+    await client.close();
+  }
+}
