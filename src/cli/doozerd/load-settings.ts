@@ -22,7 +22,7 @@ type Environment = Terminal['env'];
  * The variables that Kubernetes sets for a Service, and Docker for a link, whose name starts with
  * "doozerd".
  */
-const serviceLink =
+export const serviceLink =
   /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)(_\w+)?)?)$|^DOOZERD_(NAME$|ENV_)/;
 
 /**
@@ -203,7 +203,7 @@ async function readSecret(
   );
 }
 
-async function readText(path: string, what: string): Promise<string> {
+export async function readText(path: string, what: string): Promise<string> {
   const max = limits.configFileBytesMax;
   let bytes: Uint8Array;
   try {

@@ -5,6 +5,7 @@ import type { Daemon, DaemonOptions } from '../../server/daemon/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { parseGnuFlags } from '../arguments/parse.ts';
 import { suggestName } from '../arguments/suggest-name.ts';
+import type { RunNode } from '../doozer-etcd/main.ts';
 import { CliError } from '../output/cli-error.ts';
 import { oneLine } from '../output/errors.ts';
 import { withEscapedOutput } from '../output/escaping.ts';
@@ -16,12 +17,15 @@ import { releaseVersion } from '../version.ts';
 import { dataDirectoryCommands, runDataDirectoryCommand } from './doozerd-data-directory.ts';
 import { doozerdUsage } from './help.ts';
 import { loadSettings } from './load-settings.ts';
-import { reportMistakes } from './mistakes.ts';
+import { reportEtcdVariables, reportMistakes } from './mistakes.ts';
 import { doozerdFlagTable, settingSpecs, variableName } from './names.ts';
 import { daemonOptions } from './options.ts';
 import { formatSettings } from './print-config.ts';
 import { runRestore } from './restore.ts';
 import { badUsageError } from './setting.ts';
+
+/** bin/doozer-etcd.js passes this first, so that both programs share a bundle and its code cache. */
+const etcdCommand = 'as-etcd';
 
 /**
  * Runs `doozerd` with the given arguments until it is stopped. Calls `onStarted` when the node has
@@ -31,7 +35,7 @@ export async function runDoozerd(argv: readonly string[], onStarted = () => {}):
   ignoreDebugSignal();
   // This must come first, because setting the title also renames the process.
   hideSecrets();
-  nameProcess('doozerd');
+  nameProcess(argv[0] === etcdCommand && argv[1] !== 'copier' ? 'etcd' : 'doozerd');
   const terminal = processTerminal(noSignals);
   process.on('uncaughtException', (error) => {
     terminal.printError(formatFatalError(error));
@@ -40,7 +44,9 @@ export async function runDoozerd(argv: readonly string[], onStarted = () => {}):
   // The clock's timers are unreferenced, and during a restore nothing else may be keeping the
   // process alive.
   const alive = setInterval(() => {}, 60_000);
-  const status = await doozerd(argv, terminal, (options) => runDaemon(options, onStarted));
+  const status = await doozerd(argv, terminal, (options, afterStart) =>
+    runDaemon(options, onStarted, afterStart),
+  );
   clearInterval(alive);
   process.exitCode = status;
   // A failure may have left sockets and timers open, which must not keep the process alive.
@@ -51,14 +57,20 @@ export async function runDoozerd(argv: readonly string[], onStarted = () => {}):
 export async function doozerd(
   argv: readonly string[],
   raw: Terminal,
-  run: (options: DaemonOptions) => Promise<void>,
+  run: RunNode,
 ): Promise<number> {
-  const terminal = withEscapedOutput(raw);
+  const isEtcd = argv[0] === etcdCommand;
+  const terminal = withEscapedOutput(isEtcd ? withEtcdName(raw) : raw);
   try {
     // `doozerd copier` is an internal command: a node starts it to write the backup.
-    if (argv[0] === 'copier') {
+    if (argv[isEtcd ? 1 : 0] === 'copier') {
       const { runCopier } = await import('../../server/daemon/index.ts');
       runCopier();
+      return 0;
+    }
+    if (isEtcd) {
+      const { doozerEtcd } = await import('../doozer-etcd/main.ts');
+      await doozerEtcd(argv.slice(1), terminal, run);
       return 0;
     }
     if (argv[0] === 'restore') return await runRestore(argv.slice(1), terminal);
@@ -83,6 +95,7 @@ export async function doozerd(
     }
     const settings = await loadSettings(flags, terminal);
     const options = daemonOptions(settings, releaseVersion());
+    reportEtcdVariables(terminal);
     reportMistakes(settings, options.dataDirectory, terminal);
     if (isFlagOn(flags, 'print-config')) await terminal.write(formatSettings(settings, options));
     else await run(options);
@@ -97,6 +110,12 @@ export async function doozerd(
   }
 }
 
+const withEtcdName = (terminal: Terminal): Terminal => ({
+  ...terminal,
+  printError: (line) =>
+    terminal.printError(line.replaceAll(/^doozerd|doozerd(?= --help)/g, 'doozer-etcd')),
+});
+
 function explainSecretFlag(unknown: string | undefined): string | null {
   const spec = settingSpecs.find(({ name }) => name === unknown);
   if (spec === undefined) return null;
@@ -104,17 +123,21 @@ function explainSecretFlag(unknown: string | undefined): string | null {
 }
 
 /** Starts the node and waits until a signal or a failure stops it. */
-async function runDaemon(options: DaemonOptions, onStarted: () => void): Promise<void> {
+async function runDaemon(
+  options: DaemonOptions,
+  onStarted: () => void,
+  afterStart?: (daemon: Daemon) => Promise<void>,
+): Promise<void> {
   // Imported lazily, so that help and usage errors print immediately.
   const { startDaemon, tuneGarbageCollection } = await import('../../server/daemon/index.ts');
-  const signals = new DaemonSignals(options.tls !== null);
+  const signals = new DaemonSignals((options.etcdTls ?? options.tls) !== null);
   const logFormat = process.stderr.isTTY ? 'pretty' : 'json';
-  const daemon = await startDaemon({ ...options, logFormat });
+  const daemon = await startDaemon({ logFormat, ...options });
   signals.attachDaemon(daemon);
   onStarted();
   // This comes last, because V8 rejects a code cache that was saved with other flags.
   tuneGarbageCollection();
-  await daemon.stopped;
+  await Promise.all([daemon.stopped, afterStart?.(daemon)]);
 }
 
 /**

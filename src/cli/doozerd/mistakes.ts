@@ -2,6 +2,7 @@
 // them. A node that already has data only warns, because its cluster may depend on the literal value.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { findEtcdVariable } from '../doozer-etcd/flags.ts';
 import type { Terminal } from '../terminal.ts';
 import {
   isPathSetting,
@@ -41,6 +42,17 @@ export function reportMistakes(
       throw badUsageError(mistake);
     printError(`doozerd: warning: ${mistake}`);
   }
+}
+
+export function reportEtcdVariables({
+  env,
+  printError,
+}: Pick<Terminal, 'env' | 'printError'>): void {
+  const names = Object.keys(env).filter((name) => env[name] && findEtcdVariable(name));
+  if (names.length > 0)
+    printError(
+      `doozerd: warning: ignoring ${names.join(', ')}; only doozer-etcd reads the variables of etcd`,
+    );
 }
 
 /** Keeps a command such as `restore` from creating a directory whose name is a mistake. */

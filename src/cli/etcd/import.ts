@@ -135,7 +135,7 @@ async function write(
   return expiredKeys;
 }
 
-function* toChunks(keys: Iterable<KeyValue>): Generator<KeyValue[]> {
+export function* toChunks(keys: Iterable<KeyValue>): Generator<KeyValue[]> {
   let chunk: KeyValue[] = [];
   let bytes = 0;
   for (const kv of keys) {
@@ -206,7 +206,10 @@ const describeKey = (key: string): string =>
  *
  * @throws SnapshotFileError with the keys and leases that exceed a limit.
  */
-function checkLimits(snapshot: SnapshotSummary, onProgress: (keys: number) => void): ImportSize {
+export function checkLimits(
+  snapshot: SnapshotSummary,
+  onProgress: (keys: number) => void,
+): ImportSize {
   const problems: string[] = [];
   let problemCount = 0;
   const check = (value: number, max: number, describe: () => string): void => {

@@ -4,4 +4,6 @@ import { doozerdCommands } from '../doozerd/commands.ts';
 export { runDoozerd as run } from '../doozerd/main.ts';
 
 export const nameCommand = ([first]: readonly string[]): string =>
-  ['copier', ...doozerdCommands.map(({ name }) => name)].find((name) => name === first) ?? 'node';
+  ['copier', 'as-etcd', ...doozerdCommands.map(({ name }) => name)].find(
+    (name) => name === first,
+  ) ?? 'node';

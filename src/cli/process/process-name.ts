@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
  * Sets the process name for `killall` and `top`, on Linux only. Setting `process.title` would also
  * overwrite the arguments that `ps` shows.
  */
-export function nameProcess(name: 'doozer' | 'doozerd'): void {
+export function nameProcess(name: 'doozer' | 'doozerd' | 'etcd'): void {
   if (process.platform !== 'linux') return;
   try {
     writeFileSync('/proc/self/comm', name);

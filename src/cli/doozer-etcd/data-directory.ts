@@ -1,0 +1,105 @@
+// The node keeps its files inside `member`, because scripts test, delete and replace that directory
+// to find, wipe and restore a member of etcd.
+import { existsSync, mkdirSync, renameSync } from 'node:fs';
+import { join } from 'node:path';
+import {
+  EtcdSnapshotReader,
+  type KeyValue,
+  readRestoredMembers,
+  SnapshotFileError,
+} from '../../protocol/etcd/index.ts';
+import type { InitialEtcdData } from '../../server/daemon/index.ts';
+import { unusableOptionError } from '../doozerd/setting.ts';
+import { checkLimits, toChunks } from '../etcd/import.ts';
+import { SnapshotFile } from '../etcd/snapshot-file.ts';
+
+const firstLogName = '0000000000000000-0000000000000000.wal';
+/** Far more than the records that a restore writes. */
+const logHeadBytes = 256 * 1024;
+
+const hasNodeFiles = (path: string): boolean =>
+  ['node', 'rejoin'].some((name) => existsSync(join(path, name)));
+
+/** The directory of `--data-dir`. */
+export class EtcdDataDirectory {
+  /** The node's own data directory. */
+  readonly nodePath: string;
+  readonly hasNode: boolean;
+  /** The URLs of each member, if `etcdutl snapshot restore` has created the directory. */
+  readonly restoredPeerUrls: readonly (readonly string[])[] | undefined;
+  readonly #path: string;
+  readonly #member: string;
+  #database: SnapshotFile | null = null;
+
+  /** @throws CliError if etcd has run in the directory. */
+  constructor(path: string) {
+    this.#path = path;
+    this.#member = join(path, 'member');
+    this.nodePath = hasNodeFiles(path) ? path : join(this.#member, 'doozer');
+    this.hasNode = hasNodeFiles(this.nodePath);
+    const hasEtcdFiles =
+      existsSync(join(this.#member, 'wal')) ||
+      (!this.hasNode && existsSync(join(this.#member, 'snap')));
+    this.restoredPeerUrls = hasEtcdFiles ? this.#readMembers() : undefined;
+  }
+
+  /** Reads and checks the restored database. @throws CliError */
+  readRestoredData(requiresCredentials: boolean): InitialEtcdData {
+    const path = join(this.#member, 'snap', 'db');
+    return explainFailure(path, () => {
+      const file = new SnapshotFile(path);
+      this.#database = file;
+      const snapshot = new EtcdSnapshotReader(file).readSummary();
+      if (snapshot.isAuthEnabled && !requiresCredentials)
+        throw new SnapshotFileError(
+          'it has authentication enabled, but users are not imported; set DOOZERD_SECRET and DOOZERD_READ_ONLY_SECRET, and add the users with "doozer access"',
+        );
+      checkLimits(snapshot, () => {});
+      const { keyCount, leases, revision } = snapshot;
+      const leaseIds = new Set(leases.map(({ id }) => id));
+      // etcd keeps a key for ever if its lease is missing from the database.
+      function* readKeys(): Generator<KeyValue> {
+        for (const kv of snapshot.keys()) yield leaseIds.has(kv.lease) ? kv : { ...kv, lease: 0n };
+      }
+      const description = `revision ${revision}, ${keyCount} keys`;
+      return { path, description, revision, leases, readChunks: () => toChunks(readKeys()) };
+    });
+  }
+
+  /** Moves etcd's files to `member/imported`, so that they are never imported again. */
+  setRestoredFilesAside(): void {
+    this.#database?.close();
+    const aside = join(this.#member, 'imported');
+    mkdirSync(aside, { recursive: true });
+    for (const name of ['wal', 'snap']) renameSync(join(this.#member, name), join(aside, name));
+  }
+
+  #readMembers(): string[][] {
+    const path = join(this.#member, 'wal', firstLogName);
+    const members = existsSync(path)
+      ? explainFailure(path, () => readRestoredMembers(readHead(path)))
+      : null;
+    if (members !== null) return members;
+    throw unusableOptionError(
+      `cannot use "${this.#path}": etcd has run in it, so its database may lack the last writes. Stop the clients, run "etcdctl snapshot save etcd.db" against etcd, and stop all members. Then move each data directory aside, and create a new one with "etcdutl snapshot restore etcd.db"`,
+    );
+  }
+}
+
+function readHead(path: string): Uint8Array {
+  const file = new SnapshotFile(path);
+  try {
+    return file.read(0, Math.min(file.size, logHeadBytes));
+  } finally {
+    file.close();
+  }
+}
+
+function explainFailure<T>(path: string, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    if (!(error instanceof SnapshotFileError)) throw error;
+    throw unusableOptionError(`cannot import "${path}": ${error.message}`);
+  }
+}

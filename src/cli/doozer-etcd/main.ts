@@ -1,0 +1,96 @@
+import type { Daemon, DaemonOptions } from '../../server/daemon/index.ts';
+import { type Flag, isFlagOn, type ParsedFlags } from '../arguments/flags.ts';
+import { parseGnuFlags } from '../arguments/parse.ts';
+import { loadSettings } from '../doozerd/load-settings.ts';
+import { reportMistakes } from '../doozerd/mistakes.ts';
+import { doozerdFlagTable } from '../doozerd/names.ts';
+import { daemonOptions } from '../doozerd/options.ts';
+import { formatSettings } from '../doozerd/print-config.ts';
+import { badUsageError, settingValue } from '../doozerd/setting.ts';
+import type { Terminal } from '../terminal.ts';
+import { releaseVersion } from '../version.ts';
+import { EtcdDataDirectory } from './data-directory.ts';
+import { etcdFlags } from './flags.ts';
+import { collectFlags } from './given.ts';
+import { formatUsage, formatVersion } from './help.ts';
+import { openLogOutputs } from './log-outputs.ts';
+import { notifyReady } from './systemd.ts';
+import { translate } from './translate.ts';
+import { Translation } from './translation.ts';
+
+/** Runs a node until it stops. If `afterStart` fails, so does the process. */
+export type RunNode = (
+  options: DaemonOptions,
+  afterStart?: (daemon: Daemon) => Promise<void>,
+) => Promise<void>;
+
+const flagTable: readonly Flag[] = [
+  ...doozerdFlagTable.filter(({ name }) => ['help', 'version', 'print-config'].includes(name)),
+  ...etcdFlags.flatMap(({ isSwitch, name }) =>
+    [name, `experimental-${name}`].map((spelling) => ({
+      name: spelling,
+      valuePlaceholder: isSwitch ? null : 'value',
+      description: '',
+    })),
+  ),
+];
+
+/** Runs `doozer-etcd`, which starts a normal node from the flags of etcd. @throws CliError */
+export async function doozerEtcd(
+  argv: readonly string[],
+  terminal: Terminal,
+  run: RunNode,
+): Promise<void> {
+  const flags = parseFlags(argv);
+  if (isFlagOn(flags, 'help')) return terminal.write(formatUsage());
+  if (isFlagOn(flags, 'version')) return terminal.write(formatVersion());
+
+  const warn = (message: string): void => terminal.printError(`doozer-etcd: ${message}`);
+  const given = await collectFlags(flags, terminal.env, warn);
+  const t = new Translation(given, await loadSettings({ given: [] }, terminal), warn);
+  const name = t.text('name') ?? 'default';
+  const path = t.text('data-dir') ?? settingValue(t.settings, 'data-dir') ?? `${name}.etcd`;
+  const directory = new EtcdDataDirectory(path);
+  const peer = translate(t, name, directory);
+  const options = daemonOptions(t.settings, releaseVersion(), findEtcdName);
+  const logFormat = t.matching('log-format', /^(json|console)$/, 'json or console');
+  reportMistakes(t.settings, options.dataDirectory, terminal);
+  if (isFlagOn(flags, 'print-config')) return terminal.write(formatSettings(t.settings, options));
+
+  const { rejectMistakenDirectory } = await import('../../server/daemon/index.ts');
+  const initialEtcdData =
+    directory.restoredPeerUrls && directory.readRestoredData(options.secrets.ro !== '');
+  if (!initialEtcdData && !directory.hasNode) await rejectMistakenDirectory(path);
+  const outputs = [...t.list('log-outputs'), ...t.list('log-output')];
+  const extended: DaemonOptions = {
+    ...options,
+    // etcd reads the cluster token only when it bootstraps.
+    adoptsClusterName: true,
+    etcdPeerUrls: [peer.url],
+    logFormat: logFormat === 'console' ? 'pretty' : 'json',
+    ...(outputs.length > 0 && { writeLog: openLogOutputs(outputs) }),
+    ...(initialEtcdData && { initialEtcdData }),
+  };
+  await run(extended, async (daemon) => {
+    if (!(await daemon.waitForEtcd())) return;
+    if (initialEtcdData) directory.setRestoredFilesAside();
+    const socket = terminal.env['NOTIFY_SOCKET'];
+    if (socket) await notifyReady(socket, warn);
+  });
+}
+
+function parseFlags(argv: readonly string[]): ParsedFlags {
+  const flags = parseGnuFlags(argv, flagTable, 'leading');
+  if (flags.kind === 'bad') throw badUsageError(flags.reason);
+  const [stray] = flags.positionals;
+  if (stray === undefined) return flags;
+  const isProxy = stray === 'gateway' || stray === 'grpc-proxy';
+  throw badUsageError(
+    isProxy
+      ? `there is no ${stray}; run etcd's own, or "doozerd --replica --etcd"`
+      : `unexpected argument "${stray}"`,
+  );
+}
+
+const findEtcdName = (option: string): string =>
+  etcdFlags.find((flag) => flag.treatment === 'honoured' && flag.sameAs === option)?.name ?? option;

@@ -1,0 +1,106 @@
+import { explainUnusableCertificate } from '../../io/tls/index.ts';
+import { etcdFlags } from './flags.ts';
+import type { PeerPort } from './translate-members.ts';
+import type { Translation } from './translation.ts';
+
+const clientFlags = [
+  'cert-file',
+  'key-file',
+  'trusted-ca-file',
+  'client-crl-file',
+  'client-cert-allowed-hostname',
+  'client-cert-auth',
+  'auto-tls',
+];
+const peerFlags = [
+  'peer-cert-file',
+  'peer-key-file',
+  'peer-trusted-ca-file',
+  'peer-crl-file',
+  'peer-cert-allowed-cn',
+  'peer-cert-allowed-hostname',
+  'peer-client-cert-auth',
+  'peer-auto-tls',
+];
+
+/** Sets the TLS options of both kinds of port. `hasTlsClients` is true if a client or metrics URL uses TLS. */
+export function translateTls(t: Translation, peer: PeerPort, hasTlsClients: boolean): void {
+  copy(t, ['cipher-suites', 'self-signed-cert-validity']);
+  for (const flag of ['tls-min-version', 'tls-max-version'])
+    t.set(flag, t.matching(flag, /^TLS1\.[23]$/, 'TLS1.2 or TLS1.3')?.replace('TLS', ''), flag);
+
+  if (hasTlsClients) {
+    requireCa(t, '');
+    copy(t, clientFlags);
+    if (t.isOn('auto-tls') && !t.text('cert-file')) t.set('etcd-tls-auto', 'true', 'auto-tls');
+  } else reportUnused(t, clientFlags, 'client');
+
+  if (peer.usesTls) requireCa(t, 'peer-');
+  else reportUnused(t, peerFlags, 'peer');
+  const verifiesPeers = peer.usesTls && t.text('peer-trusted-ca-file') !== undefined;
+  if (t.settings.has('etcd-tls-ca') && !verifiesPeers) protectPeerPort(t, peer);
+  else if (peer.usesTls) translatePeerTls(t);
+}
+
+function translatePeerTls(t: Translation): void {
+  copy(t, peerFlags);
+  // In etcd, a CA alone makes certificates mandatory.
+  if (t.text('peer-trusted-ca-file')) t.set('tls-client-auth', 'true', 'peer-trusted-ca-file');
+  if (t.text('peer-cert-file')) return;
+  if (!t.isOn('peer-auto-tls'))
+    throw t.refuse('listen-peer-urls', 'https needs --peer-cert-file or --peer-auto-tls');
+  t.set('tls-auto', 'unverified', 'peer-auto-tls');
+}
+
+/**
+ * The peer port also serves doozer's client protocols, so it must not stay open while the client port
+ * requires certificates. It takes the client port's settings if they suit a peer.
+ */
+function protectPeerPort(t: Translation, { address, isSoleMember, usesTls }: PeerPort): void {
+  const rule = peerFlags.find((flag) => /crl|allowed/.test(flag) && t.text(flag));
+  if (usesTls && rule !== undefined) throw t.refuse(rule, 'it needs --peer-trusted-ca-file');
+  const [certFile, keyFile, caFile] = ['cert-file', 'key-file', 'trusted-ca-file'].map((flag) =>
+    t.text(flag),
+  );
+  const problem =
+    certFile && keyFile && caFile && !t.text('client-cert-allowed-hostname')
+      ? explainUnusableCertificate({ certFile, keyFile, caFile }, address, Date.now())
+      : 'the settings for clients do not suit peers';
+  const cause = 'clients need a certificate, but peers would not';
+  const remedy = 'https peer URLs with --peer-cert-file and --peer-trusted-ca-file';
+  if (problem === null) {
+    t.warn(`${cause}, so the peer port uses TLS with the certificate and CA of the client port`);
+    t.set('tls-cert', certFile, 'cert-file');
+    t.set('tls-key', keyFile, 'key-file');
+    t.set('tls-ca', caFile, 'trusted-ca-file');
+    t.set('tls-client-auth', 'true', 'trusted-ca-file');
+  } else if (isSoleMember) {
+    t.warn(`${cause}, so the peer port admits only this node; to add members, use ${remedy}`);
+    t.set('tls-auto', 'private', 'trusted-ca-file');
+  } else {
+    throw t.refuse(
+      'trusted-ca-file',
+      `${cause}, and could read all data; use ${remedy} (${problem})`,
+    );
+  }
+}
+
+function copy(t: Translation, names: readonly string[]): void {
+  for (const flag of etcdFlags) {
+    if (flag.treatment === 'honoured' && flag.sameAs && names.includes(flag.name))
+      t.set(flag.sameAs, t.text(flag.name), flag.name);
+  }
+}
+
+function requireCa(t: Translation, prefix: '' | 'peer-'): void {
+  if (t.isOn(`${prefix}client-cert-auth`) && !t.text(`${prefix}trusted-ca-file`))
+    throw t.refuse(`${prefix}client-cert-auth`, `it needs --${prefix}trusted-ca-file`);
+}
+
+function reportUnused(t: Translation, flags: readonly string[], side: 'client' | 'peer'): void {
+  const labels = flags
+    .filter((flag) => (t.text(flag) ?? 'false') !== 'false')
+    .map((flag) => t.label(flag));
+  if (labels.length > 0)
+    t.warn(`no ${side} URL uses TLS, so these have no effect, as in etcd: ${labels.join(', ')}`);
+}

@@ -1,0 +1,191 @@
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { getCiphers } from 'node:tls';
+import { afterAll, expect, test } from 'vitest';
+import { etcdFlags, findEtcdFlag } from '../../../src/cli/doozer-etcd/flags.ts';
+import { doozerd } from '../../../src/cli/doozerd/main.ts';
+import { pemFile } from '../../support/certificates.ts';
+import { FakeTerminal } from '../fake-terminal.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'doozer-etcd-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+async function run(line: string, env = {}) {
+  const terminal = new FakeTerminal('', env);
+  let options = null;
+  const status = await doozerd(
+    ['as-etcd', ...line.split(' ').filter(Boolean)],
+    terminal,
+    async (given) => {
+      options = given;
+    },
+  );
+  return { status, errors: terminal.errors, output: terminal.output, options };
+}
+
+function withFile(text: string | Buffer, line = '') {
+  writeFileSync(join(directory, 'etcd.yml'), text);
+  return run(`--config-file ${join(directory, 'etcd.yml')} ${line}`);
+}
+
+const two = '--name a --initial-cluster a=http://127.0.0.1:2380,b=http://b:2380';
+const certified = (name: string) =>
+  `--listen-client-urls https://127.0.0.1:2379 --cert-file ${pemFile(name)} --key-file ${pemFile(`${name}-key`)} --trusted-ca-file ${pemFile('ca')}`;
+const peerTls =
+  '--listen-peer-urls https://127.0.0.1:2380 --peer-cert-file c --peer-key-file k --peer-trusted-ca-file a';
+
+test.each([
+  [
+    '',
+    {
+      listen: '127.0.0.1:2380',
+      web: null,
+      silenceMs: 0,
+      etcdName: 'default',
+      dataDirectory: 'default.etcd/member/doozer',
+      etcdAdvertisedUrls: ['http://localhost:2379'],
+    },
+  ],
+  [two, { seeds: ['127.0.0.1:2380', 'b:2380'], attach: [] }],
+  [`${two} --initial-cluster-state existing`, { attach: ['b:2380'] }],
+  ['--initial-advertise-peer-urls http://0.0.0.0:2380', { advertise: 'localhost:2380' }],
+  [
+    '-heartbeat-interval=250 -election-timeout 5000',
+    { timing: { heartbeatTicks: 25, electionTimeoutTicks: 500 } },
+  ],
+  ['--auto-compaction-retention 8', { etcdRetention: { ageMs: 8 * 3_600_000 } }],
+  [
+    '--auto-compaction-retention 8 --auto-compaction-mode revision',
+    { etcdRetention: { revisionCount: 8 } },
+  ],
+  ['--experimental-watch-progress-notify-interval 1ms', { etcdProgressMs: 100 }],
+  [
+    '--quota-backend-bytes 8589934592 --log-level warn',
+    { diskQuotaBytes: 2 ** 33, logLevel: 'error' },
+  ],
+  ['--proxy off --enable-v2=false --wal-dir= --auto-compaction-retention 0', { tls: null }],
+  [
+    `${certified('node')} ${peerTls} --client-crl-file r`,
+    { tls: { caFile: 'a', clientsCertified: true, crlFiles: ['r'] } },
+  ],
+])('translates flags (%#)', async (line, options) => {
+  expect(await run(line)).toMatchObject({ status: 0, errors: '', options });
+});
+
+test.each([
+  ['--force-new-cluster', 'new-epoch'],
+  ['--discovery-srv example.com', 'cannot honour --discovery-srv'],
+  ['--feature-gates Unknown=true', 'Unknown=true'],
+  ['--initial-cluster-state existing', 'no other member'],
+  ['--initial-cluster b=http://b:1', 'an entry for the name "default"'],
+  [`${two},c=https://c:1`, 'the same scheme'],
+  [`${two},c=http://b:2380`, 'a different URL'],
+  ['--listen-client-urls 127.0.0.1:2379', 'expected a URL'],
+  ['--listen-client-urls https://127.0.0.1:2379', 'requires --cert-file'],
+  [
+    '--listen-client-urls https://127.0.0.1:2379 --auto-tls --client-cert-auth',
+    'needs --trusted-ca-file',
+  ],
+  ['--listen-peer-urls https://127.0.0.1:2380', 'needs --peer-cert-file'],
+  [
+    `${certified('node')} ${peerTls} --client-cert-allowed-hostname h`,
+    'requires --peer-cert-allowed-hostname',
+  ],
+  ['--heartbeat-interval 500', 'at least 5 times'],
+  ['--cipher-suites TLS_RSA_WITH_RC4_128_SHA', 'AES or ChaCha20'],
+  ['--nmae a', 'did you mean --name? (see "doozer-etcd --help")'],
+])('refuses flags (%#)', async (line, reason) => {
+  const { errors, options } = await run(line);
+  expect(options).toBeNull();
+  expect(errors).toContain(reason);
+});
+
+test('never leaves the peer port open while clients need a certificate', async () => {
+  expect((await run(`${certified('node')} ${two}`)).options.tls).toMatchObject({
+    caFile: pemFile('ca'),
+    clientsCertified: true,
+  });
+  expect((await run(certified('alone'))).options.tls).toEqual({
+    selfSignedYears: 1,
+    clientsCertified: true,
+  });
+  expect((await run(`${certified('alone')} ${two}`)).errors).toContain(
+    'cannot honour --trusted-ca-file',
+  );
+});
+
+test('converts cipher suites to names that OpenSSL knows', async () => {
+  const suites = [
+    'ECDHE_RSA_WITH_CHACHA20_POLY1305',
+    'ECDHE_ECDSA_WITH_AES_256_GCM_SHA384',
+    'RSA_WITH_AES_128_CBC_SHA',
+  ];
+  const { options } = await run(`--cipher-suites ${suites.map((name) => `TLS_${name}`)}`);
+  expect(getCiphers()).toEqual(
+    expect.arrayContaining(options.tlsProtocol.ciphers.toLowerCase().split(':')),
+  );
+});
+
+test('reads variables, reports what it ignores, and lets DOOZERD_ variables override only defaults', async () => {
+  const env = {
+    ETCD_NAME: 'v\r',
+    ETCD_MAX_WALS: '1',
+    ETCD_PORT: 'tcp://a:1',
+    ETCD_PASSWORD: 'hidden',
+    DOOZERD_MEMBER_TIMEOUT: '60',
+  };
+  const { errors, options } = await run('', env);
+  expect(options).toMatchObject({ etcdName: 'v', silenceMs: 60_000 });
+  expect(errors.match(/ETCD_\w+|hidden/g)).toEqual(['ETCD_PASSWORD', 'ETCD_MAX_WALS']);
+  expect((await run('--print-config --name f', env)).output).toMatch(/^etcd-name +f +--name$/m);
+  expect((await run('--name a', { DOOZERD_ETCD_NAME: 'b' })).errors).toContain(
+    'sets the same option',
+  );
+});
+
+test('a configuration file replaces the flags, in any encoding', async () => {
+  const text = `name: 007
+wal-dir:
+discovery: ~
+log-outputs: []
+watch-progress-notify-interval: 2000000000
+listen-peer-urls: https://127.0.0.1:2380
+client-transport-security:
+peer-transport-security: {cert-file: c, key-file: k, trusted-ca-file: a, auto-tls: no, allowed-cn: [x, y]}
+`;
+  const { options } = await run(
+    `--name 007 --watch-progress-notify-interval 2s ${peerTls} --peer-cert-allowed-cn x,y`,
+  );
+  for (const file of [text, Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le')])
+    expect(await withFile(file, '--name other')).toMatchObject({
+      status: 0,
+      options,
+      errors: expect.stringContaining('ignoring --name'),
+    });
+  for (const bad of ['', 'name: [', 'name: {a: b}', 'client-transport-security: {ca-file: a}'])
+    expect((await withFile(bad)).status).toBe(2);
+});
+
+test('doozerd warns about the variables of etcd', async () => {
+  const terminal = new FakeTerminal('', { ETCD_DATA_DIR: '/d', ETCD_ENDPOINTS: 'a' });
+  await doozerd([], terminal, async () => {});
+  expect(terminal.errors).toContain('ignoring ETCD_DATA_DIR; only doozer-etcd');
+});
+
+test('knows every flag of the installed etcd', ({ skip }) => {
+  const { error, stderr, stdout } = spawnSync('etcd', ['--help'], { encoding: 'utf8' });
+  skip(error !== undefined, 'needs etcd');
+  const flags = [...(stdout + stderr).matchAll(/^ +--([\w-]+)(?: '(.*)')?/gm)];
+  expect(flags.length).toBeGreaterThan(70);
+  for (const [, name, byDefault] of flags) {
+    expect(findEtcdFlag(name), name).toBeDefined();
+    if (byDefault) expect(findEtcdFlag(name).isSwitch, name).toBe(/^(true|false)$/.test(byDefault));
+  }
+});
+
+test('the reference names every flag', () => {
+  const page = readFileSync('docs/reference/doozer-etcd.md', 'utf8');
+  expect(etcdFlags.filter(({ name }) => !page.includes(`\`--${name}\``))).toEqual([]);
+});

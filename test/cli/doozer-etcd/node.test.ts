@@ -1,0 +1,240 @@
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
+import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { get as getPlain } from 'node:http';
+import { get as getSecure } from 'node:https';
+import { promisify } from 'node:util';
+import { afterEach, expect, test } from 'vitest';
+import { Authority, readCredentials } from '../../../firedrills/support/authority.ts';
+import { freePorts } from '../../../firedrills/support/processes.ts';
+import { doozerd } from '../../../src/cli/doozerd/main.ts';
+import { ensureSelfSigned } from '../../../src/server/daemon/self-signed.ts';
+import { GrpcClient } from '../../server/api/etcd/support.ts';
+import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { pemFile, pemFiles } from '../../support/certificates.ts';
+import { FakeTerminal } from '../fake-terminal.ts';
+
+const nodes = new TestNodes();
+const clients = [];
+afterEach(async () => {
+  for (const client of clients.splice(0)) client.close();
+  await nodes.end();
+});
+
+const lacks = (program: string) => spawnSync(program, ['version']).status !== 0;
+
+function grpc(daemon, tls?) {
+  clients.push(new GrpcClient(daemon.etcdAddress, tls));
+  return clients.at(-1);
+}
+
+async function start(name: string, flags: Record<string, string> = {}) {
+  const [port] = await freePorts(1);
+  const all = {
+    name,
+    'data-dir': nodes.data(name),
+    'log-level': 'error',
+    'listen-client-urls': 'http://127.0.0.1:0',
+    'listen-peer-urls': `http://127.0.0.1:${port}`,
+    ...flags,
+  };
+  const words = Object.entries(all).map(([flag, value]) => `--${flag}=${value}`);
+  const terminal = new FakeTerminal('', {});
+  let daemon = null;
+  const status = await doozerd(['as-etcd', ...words], terminal, async (options, afterStart) => {
+    daemon = await nodes.start(name, options);
+    await afterStart(daemon);
+  });
+  if (status !== 0) throw new Error(terminal.errors);
+  return daemon;
+}
+
+async function startPair(scheme: string, flags = {}, prepare = async (_cluster, _urls) => {}) {
+  const urls = (await freePorts(2)).map((port) => `${scheme}://127.0.0.1:${port}`).sort();
+  const cluster = `a=${urls[0]},b=${urls[1]}`;
+  await prepare(cluster, urls);
+  const results = await Promise.allSettled(
+    ['a', 'b'].map((name, i) =>
+      start(name, { 'listen-peer-urls': urls[i], 'initial-cluster': cluster, ...flags }),
+    ),
+  );
+  return results.map(({ reason, value }) => value ?? reason);
+}
+
+const statusOf = (url: string, options = {}) =>
+  new Promise((resolve) => {
+    const get = url.startsWith('https') ? getSecure : getPlain;
+    get(url, { agent: false, ...options }, (response) => resolve(response.resume().statusCode)).on(
+      'error',
+      () => resolve('failed'),
+    );
+  });
+
+test('members with self-signed certificates list their names and URLs, and keep their cluster without the token', async () => {
+  const [a, b] = await startPair('https', {
+    'peer-auto-tls': 'true',
+    'initial-cluster-token': 'first',
+  });
+  const { members } = await grpc(b).call('memberList', { linearizable: true });
+  expect(members.find(({ name }) => name === 'b')).toMatchObject({
+    peerUrls: [`https://${b.address}`],
+    clientUrls: [`http://${b.etcdAddress}`],
+    isLearner: false,
+  });
+  await grpc(a).put('k', 'v');
+  await b.stop();
+  const again = await start('b', {
+    'peer-auto-tls': 'true',
+    'listen-peer-urls': `https://${b.address}`,
+  });
+  expect(await grpc(again).get('k')).toBe('v');
+});
+
+test('serves each URL with its own scheme, and no data at a metrics URL', async () => {
+  const [plain, secure, metrics] = ['p', 's', 'm'].map((name) => nodes.data(name));
+  const node = await start('a', {
+    'listen-client-urls': `unix://${plain},unixs://${secure}`,
+    'listen-metrics-urls': `unix://${metrics}`,
+    'auto-tls': 'true',
+    'trusted-ca-file': pemFile('ca'),
+    'tls-min-version': 'TLS1.3',
+  });
+  const ca = readFileSync(nodes.data('a/member/doozer/tls/etcd.pem'));
+  const client = { ...readCredentials(pemFiles('client', 'ca')), ca };
+  expect([
+    await statusOf('http://localhost/v3/kv/range', { socketPath: plain }),
+    await statusOf('http://localhost/v3/kv/range', { socketPath: metrics }),
+    await statusOf('http://localhost/metrics', { socketPath: metrics }),
+    await statusOf('https://localhost/metrics', { socketPath: secure, ca }),
+    await statusOf('https://localhost/metrics', { socketPath: secure, ...client }),
+    await statusOf('https://localhost/metrics', {
+      socketPath: secure,
+      ...client,
+      maxVersion: 'TLSv1.2',
+    }),
+    await statusOf(`https://${node.address}/v1/tree/ctl/name`, {
+      ...client,
+      rejectUnauthorized: false,
+    }),
+  ]).toEqual([405, 404, 200, 403, 200, 'failed', 403]);
+});
+
+test('a revoked certificate or intermediate is rejected on both ports once the list is reloaded', async ({
+  skip,
+}) => {
+  skip(lacks('openssl'), 'needs openssl');
+  // The signature of a list is not checked, so a CA with the same name can stand in.
+  const openssl = (...words) =>
+    execFileSync('openssl', words, { cwd: nodes.folder, stdio: 'pipe' });
+  const { file } = new Authority(nodes.folder, 'doozer test ca');
+  const sign = [
+    'ca',
+    '-config',
+    'conf',
+    '-cert',
+    file,
+    '-keyfile',
+    file.replace('.pem', '-key.pem'),
+  ];
+  writeFileSync(
+    nodes.data('conf'),
+    '[ca]\ndefault_ca=d\n[d]\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=1\n',
+  );
+  writeFileSync(nodes.data('index'), '');
+  writeFileSync(
+    nodes.data('between'),
+    readFileSync(pemFile('chained'), 'utf8').split(/(?=-----BEGIN)/)[1],
+  );
+  openssl(...sign, '-gencrl', '-out', 'crl');
+  const node = await start('a', {
+    'listen-client-urls': 'https://127.0.0.1:0',
+    'cert-file': pemFile('node'),
+    'key-file': pemFile('node-key'),
+    'trusted-ca-file': pemFile('ca'),
+    'client-crl-file': nodes.data('crl'),
+  });
+  const tryAll = () =>
+    Promise.all(
+      ['client', 'chained', 'node-b'].flatMap((name) => [
+        grpc(node, pemFiles(name, 'ca'))
+          .get('k')
+          .catch(({ code }) => code),
+        statusOf(`https://${node.address}/v1/tree/ctl/name`, readCredentials(pemFiles(name, 'ca'))),
+      ]),
+    );
+  expect(await tryAll()).toEqual([null, 200, null, 200, null, 200]);
+  for (const revoked of [pemFile('client'), 'between']) openssl(...sign, '-revoke', revoked);
+  appendFileSync(nodes.data('crl'), openssl(...sign, '-gencrl'));
+  node.reloadCertificates();
+  expect(await tryAll()).toEqual([7, 403, 7, 403, null, 200]);
+  writeFileSync(nodes.data('crl'), 'damaged');
+  node.reloadCertificates();
+  expect(await tryAll()).toEqual([7, 403, 7, 403, null, 200]);
+});
+
+test.each([{ allowedNames: ['doozer test node'] }, { allowedHosts: ['localhost'] }])(
+  '%j applies to peers and clients',
+  async (rule) => {
+    const { address } = await nodes.start('a', {
+      tls: { ...pemFiles('node', 'ca'), clientsCertified: true, ...rule },
+    });
+    const headers = { connection: 'upgrade', upgrade: 'websocket' };
+    const tryBoth = (name: string) => {
+      const files = readCredentials(pemFiles(name, 'ca'));
+      return Promise.all([
+        statusOf(`https://${address}/v1/tree/ctl/name`, files),
+        statusOf(`https://${address}/peer`, { ...files, headers }),
+      ]);
+    };
+    // An admitted peer gets as far as the check of its WebSocket key.
+    expect(await tryBoth('node')).toEqual([200, 400]);
+    expect(await tryBoth('elsewhere')).toEqual([403, 403]);
+  },
+);
+
+test('starts from restored directories at the same revision, unless a member lacks the snapshot', async ({
+  skip,
+}) => {
+  skip(lacks('etcdctl'), 'needs etcdctl');
+  const run = (program, ...words) => promisify(execFile)(program, words, { cwd: nodes.folder });
+  const source = await start('source');
+  await grpc(source).put('k', 'v');
+  await run('etcdctl', '--endpoints', source.etcdAddress, 'snapshot', 'save', 'db');
+  const restore = (indexes: number[]) => async (cluster, urls) => {
+    await run('rm', '-rf', 'a', 'b');
+    for (const i of indexes)
+      await run(
+        lacks('etcdutl') ? 'etcdctl' : 'etcdutl',
+        'snapshot',
+        'restore',
+        'db',
+        `--name=${'ab'[i]}`,
+        `--data-dir=${'ab'[i]}`,
+        `--initial-cluster=${cluster}`,
+        `--initial-advertise-peer-urls=${urls[i]}`,
+      );
+  };
+  const pair = await startPair('http', { 'initial-cluster-state': 'existing' }, restore([0, 1]));
+  expect(await grpc(pair[1]).call('range', { key: 'k' })).toMatchObject({
+    header: { revision: 2 },
+    count: 1,
+  });
+  expect(existsSync(nodes.data('b/member/wal'))).toBe(false);
+  await Promise.all(pair.map((node) => node.stop(true)));
+  const [, error] = await startPair('http', {}, restore([1]));
+  expect(error.message).toContain('did not start from the restored snapshot');
+});
+
+test('a self-signed certificate is replaced only before it expires, or for a new host', async () => {
+  const files = { certFile: nodes.data('c'), keyFile: nodes.data('k') };
+  const ensure = async (host: string, days: number) => {
+    await ensureSelfSigned(files, [host], 1, Date.now() + days * 86_400_000);
+    return readFileSync(files.certFile, 'utf8');
+  };
+  const texts = [
+    await ensure('::1', 0),
+    await ensure('::1', 200),
+    await ensure('::1', 320),
+    await ensure('b', 320),
+  ];
+  expect(texts.map((text) => texts.indexOf(text))).toEqual([0, 0, 2, 3]);
+});
