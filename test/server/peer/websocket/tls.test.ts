@@ -34,8 +34,7 @@ function secured(
     logger: listLogger([]),
     alarms: new Alarms(),
   });
-  const { getDialCertificates, isMutual } = certificates;
-  return new TestPeer(id, { ...options, tls: { getDialCertificates, isMutual } }, (answer) =>
+  return new TestPeer(id, { ...options, tls: certificates }, (answer) =>
     createTlsServer(certificates.serverOptions(), answer),
   );
 }
