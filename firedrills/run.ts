@@ -56,6 +56,7 @@ const excludedFromAll: ReadonlySet<string> = new Set([
   'registry-down',
   'replicas',
   'sizes',
+  'stand-in',
   'systemd',
 ]);
 /** Drills mostly wait, so `all` runs this many concurrently. */
