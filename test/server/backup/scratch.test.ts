@@ -1,6 +1,7 @@
 // Backups of states whose values do not fit into memory, with a real node and real temporary files.
 import { mkdirSync, readdirSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
+import { ClusterError } from '../../../src/base/index.ts';
 import { put, when } from '../../../src/client/connect/index.ts';
 import { compileGlob } from '../../../src/core/paths/index.ts';
 import { fileAt, isLoaded } from '../../../src/core/tree/index.ts';
@@ -13,6 +14,7 @@ import {
 import { Copier, initStore, restore, walkRestoredFiles } from '../../../src/server/backup/index.ts';
 import { verifyBackup } from '../../../src/server/backup/verify.ts';
 import { restoreDataDirectory, successorState } from '../../../src/server/lifecycle/index.ts';
+import { ValueFiles, Values, valueDefaults } from '../../../src/server/values/index.ts';
 import { memoryStore } from '../../io/object-store/support/memory-store.ts';
 import { silentLogger as logger } from '../api/rpc/support/silent.ts';
 import { sampleValue, tinyValueCache } from '../daemon/support/disk-values.ts';
@@ -142,4 +144,15 @@ test('an unusable directory for temporary files is not mistaken for a damaged ba
     code: 'ERR_DISK_FAILED',
     message: `Cannot write temporary files in "${nodes.data('missing')}": ENOENT; make room`,
   });
+});
+
+test('moving the values to a full disk fails', async () => {
+  const { deps, lineage } = await createBackup();
+  const { state, values } = await restore(deps, lineage, newest);
+  const cause = Object.assign(new Error('full'), { code: 'ENOSPC' });
+  const open = () => Promise.reject(new ClusterError('ERR_DISK_FAILED', 'full', { cause }));
+  const options = { ...valueDefaults, valueCacheBytes: 4096 };
+  const target = new Values(await ValueFiles.open({ ...deps.scratchSpace.disk, open }, options));
+  await expect(values.moveTo(target, state)).rejects.toMatchObject({ cause });
+  await values.close();
 });

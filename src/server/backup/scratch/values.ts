@@ -2,6 +2,7 @@ import { limits } from '../../../base/index.ts';
 import type { Entry, SnapshotMeta } from '../../../core/raft/index.ts';
 import {
   apply,
+  encodeSnapshot,
   eventFiles,
   type File,
   listValuesRead,
@@ -129,11 +130,20 @@ export class ScratchValues {
   async #takeCensus(state: TreeState): Promise<ValueCensus> {
     await this.#values.flush();
     const census: ValueCensus = new Map(this.#values.files?.list().map((file) => [file, []]));
-    for (const file of listStoredFiles(state)) census.get(file.source as ValueFile)?.push(file);
+    const add = (file: StoredFile): boolean => {
+      census.get(file.source as ValueFile)?.push(file);
+      return file.source !== null;
+    };
+    // Only the encoder knows every value that a snapshot refers to. Its output is not needed.
+    const chunks = encodeSnapshot({ ...state, lastEvent: null }, add);
+    while (chunks.next().done !== true);
+    for (const file of state.lastEvent === null ? [] : eventFiles(state.lastEvent, true))
+      if (file instanceof StoredFile) add(file);
     return census;
   }
 
   async #evacuate(census: ValueCensus, target: Values): Promise<void> {
+    const verifyWrites = target.guardWrites();
     for (const [file, live] of census) {
       for (const batch of batchByBytes([...new Set(live)], ({ length }) => length)) {
         const bodies = await this.#values.readCopies(batch);
@@ -143,24 +153,13 @@ export class ScratchValues {
           target.move(owner, body);
         }
         await target.drain();
+        verifyWrites();
       }
       await target.flush();
+      verifyWrites();
       await this.#values.files?.discard(file);
     }
   }
-}
-
-/** Yields every file whose value a snapshot of the state includes, some of them twice. */
-function* listStoredFiles({ files, etcd, lastEvent }: TreeState): Generator<StoredFile> {
-  for (const [, file] of files.entries()) if (file instanceof StoredFile) yield file;
-  for (const file of lastEvent === null ? [] : eventFiles(lastEvent, true))
-    if (file instanceof StoredFile) yield file;
-  if (etcd === null) return;
-  for (const { previous } of etcd.history.slice(
-    etcd.history.startPosition,
-    etcd.history.endPosition,
-  ))
-    if (previous?.file instanceof StoredFile) yield previous.file;
 }
 
 /** Applies an entry outside a running node, after loading the values that it reads. */
