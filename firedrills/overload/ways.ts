@@ -18,7 +18,7 @@ export class CallFailure extends Error {}
 
 const multiplexedConnectionCount = 20;
 /** The kernel buffers megabytes for each connection that is stuck. */
-const stuckConnectionCount = 300;
+const countStuck = ({ callCount }: Load): number => Math.ceil(0.15 * callCount);
 const leakFactor = 35;
 /** Stays below the backlog of a listening socket. */
 const connectBatch = 200;
@@ -68,7 +68,7 @@ async function burst(load: Load): Promise<void> {
 
 async function unread(load: Load): Promise<void> {
   const { call, durationMs, target } = load;
-  await connect(load, call.isMultiplexed ? multiplexedConnectionCount : stuckConnectionCount);
+  await connect(load, call.isMultiplexed ? multiplexedConnectionCount : countStuck(load));
   for (const connection of load.connections) connection.stopReading();
   spread(load, (connection) => connection.call(ignore));
   await target.waitUntilIdle(durationMs);
@@ -79,7 +79,7 @@ async function unread(load: Load): Promise<void> {
 async function leaked(load: Load): Promise<void> {
   const { call, connections, durationMs, target } = load;
   if (call.isStream !== true) {
-    await connect(load, stuckConnectionCount);
+    await connect(load, countStuck(load));
     for (const connection of connections) connection.beginCall();
     return;
   }
