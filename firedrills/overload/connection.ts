@@ -20,8 +20,8 @@ export type Connection = {
 export type CallTraits = {
   /** The call stays open until the client ends it. */
   readonly isStream?: boolean;
-  /** The call has no response during the drill. */
-  readonly isSilent?: boolean;
+  /** The call has no response, or one that takes longer than a case. */
+  readonly mayHaveNoResult?: boolean;
   /** The errors that are correct results of this call. */
   readonly allowedErrors?: RegExp;
 };

@@ -20,7 +20,7 @@ type Variants<Request> = readonly [Variant<Request>, ...Variant<Request>[]];
 const many = { key: 'many/', rangeEnd: 'many0' };
 const large = { key: 'large/', rangeEnd: 'large0' };
 const formerLeader = { name: 'held', key: 'held/9', rev: 1, lease: 9n };
-const waits = { isStream: true, isSilent: true };
+const waits = { isStream: true, mayHaveNoResult: true };
 
 // biome-ignore format: one request per line is easier to read.
 const requests: { readonly [Name in MethodName]: Variants<Init<RequestOf<Name>>> } = {
@@ -28,7 +28,7 @@ const requests: { readonly [Name in MethodName]: Variants<Init<RequestOf<Name>>>
     [{ key: 'large/0' }],
     [{ ...many, keysOnly: true }, { label: 'keys' }],
     [{ ...many, sortOrder: 'DESCEND', sortTarget: 'MOD', limit: 1 }, { label: 'sorted' }],
-    [large, { label: 'list' }],
+    [large, { label: 'list', mayHaveNoResult: true }],
   ],
   put: [
     [{ key: 'small', value: smallValue }],

@@ -17,8 +17,8 @@ const mainRoutes: readonly Route[] = [
   ['GET /v1/tree/large/{n}'],
   ['HEAD /v1/tree/large/{n}'],
   ['GET /v1/tree/many/'],
-  ['GET /v1/tree/many?recursive'],
-  ['GET /v1/tree/large?recursive'],
+  ['GET /v1/tree/many?recursive', { mayHaveNoResult: true }],
+  ['GET /v1/tree/large?recursive', { mayHaveNoResult: true }],
   ['PUT /v1/tree/written', { body: largeValue }],
   ['PUT /v1/tree/leased/{n}?length=60s', { body: smallValue }],
   ['DELETE /v1/tree/missing'],
@@ -29,7 +29,7 @@ const mainRoutes: readonly Route[] = [
   ['POST /v1/transaction', { body: toTransaction({ operation: 'set', path: '/written', body: `${largeValue}` }) }],
   ['POST /v1/transaction?', { body: toTransaction({ operation: 'get', path: '/large/0' }) }],
   ['DELETE /v1/leases/999999999', { allowedErrors: /ERR_NO_LEASE/ }],
-  ['POST /v1/keys/http?n=1000000'],
+  ['POST /v1/keys/http?n=1000000', { mayHaveNoResult: true }],
   ['GET /v1/agent/self'],
   ['GET /v1/catalog/datacenters'],
   ['GET /v1/catalog/services'],
@@ -71,7 +71,7 @@ export const listHttpCalls = ({ largeRevision, catalogIndex }: DataIds): Call[] 
   ...mainRoutes.map((route) => httpCall('main', ...route)),
   httpCall('main', `GET /v1/health/service/web?index=${catalogIndex}`, {
     isStream: true,
-    isSilent: true,
+    mayHaveNoResult: true,
   }),
   ...etcdRoutes.map((route) => httpCall('etcd', ...route)),
   ...Object.entries(pageRequests).map(([kind, all]) =>

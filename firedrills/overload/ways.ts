@@ -50,7 +50,7 @@ async function burst(load: Load): Promise<void> {
     connection.call((error) => errorByCall.has(i) || errorByCall.set(i, error)),
   );
   await target.waitUntilIdle(durationMs);
-  if (call.isSilent !== true) {
+  if (call.mayHaveNoResult !== true) {
     const endMs = nowMs() + durationMs;
     if (call.isStream === true) await writeEvents(target.client, target.ports);
     await until(

@@ -139,6 +139,8 @@ export const connectionsLimits = {
   httpKeepAliveMs: 75_000,
   /** An HTTP body up to this size is received and parsed at once. A larger one waits its turn. */
   httpSmallBodyBytes: 8 * kib,
+  /** The encoded events that HTTP watches share. The cache is emptied when it is full. */
+  httpEventCacheBytes: 2 * mib,
   /** Pipelined requests on one HTTP connection. More close the connection. */
   httpPipelinedMax: 64,
   /**

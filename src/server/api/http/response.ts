@@ -57,7 +57,7 @@ export class StreamedResponse {
    * Writes a chunk. Returns a promise that resolves on drain, or `null` if the caller can write
    * again immediately.
    */
-  write(text: string): Promise<void> | null {
+  write(text: string | Uint8Array): Promise<void> | null {
     const response = this.#response;
     if (!response.headersSent) {
       response.writeHead(200, {

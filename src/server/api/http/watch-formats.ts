@@ -1,3 +1,5 @@
+import { limits } from '../../../base/index.ts';
+import { estimates } from '../rpc/index.ts';
 import type { IncomingMessage } from 'node:http';
 import type { NativeEvent, NativeFile } from '../../../protocol/native/index.ts';
 import { formatUnclosedEventJson } from './fields.ts';
@@ -64,18 +66,25 @@ export const eventStreamFormat: WatchFormat = {
 export const selectWatchFormat = ({ headers }: IncomingMessage): WatchFormat =>
   /\btext\/event-stream\b/i.test(headers.accept ?? '') ? eventStreamFormat : jsonLinesFormat;
 
-/** Caches the latest formatted change, so that it is serialised once for all watchers. */
+/** Caches recent changes, so that each is encoded once for all watchers, even if they are not in step. */
 export class EventTextCache {
-  readonly #latestByFormat = new Map<
-    WatchFormat,
-    { readonly revision: number; readonly text: string }
-  >();
+  readonly #textsByFormat = new Map<WatchFormat, Map<number, Uint8Array>>();
+  #bytes = 0;
 
-  format(format: WatchFormat, event: NativeEvent, session: HttpSession): string {
-    const last = this.#latestByFormat.get(format);
-    if (last?.revision === event.revision) return last.text;
-    const text = format.formatChange(event, session.formatResumeId(event.revision));
-    this.#latestByFormat.set(format, { revision: event.revision, text });
+  format(format: WatchFormat, event: NativeEvent, session: HttpSession): Uint8Array {
+    const cached = this.#textsByFormat.get(format)?.get(event.revision);
+    if (cached !== undefined) return cached;
+    if (this.#bytes > limits.httpEventCacheBytes) this.clear();
+    // Not `Buffer.from`, whose small results keep a shared pool in memory.
+    const text = new TextEncoder().encode(format.formatChange(event, session.formatResumeId(event.revision)));
+    const textByRevision = this.#textsByFormat.get(format) ?? new Map<number, Uint8Array>();
+    this.#textsByFormat.set(format, textByRevision.set(event.revision, text));
+    this.#bytes += estimates.responseItem + text.length;
     return text;
+  }
+
+  clear(): void {
+    this.#textsByFormat.clear();
+    this.#bytes = 0;
   }
 }

@@ -62,6 +62,7 @@ class HttpWatch {
   readonly #output: StreamedResponse;
   /** The client has been sent every change up to this revision. */
   #sentRevision = 0;
+  #unwrittenChanges: Uint8Array[] = [];
   #heartbeatTimer: Timer | null = null;
   #blockedHeartbeatCount = 0;
   /** Ends the watch with an error, or with `null` when a long poll is complete. */
@@ -186,11 +187,25 @@ class HttpWatch {
     this.#sentRevision = progress;
     if (changes.length === 0) return;
     const { connection, session } = this.#exchange;
-    const texts = changes.map((event) =>
-      connection.eventTextCache.format(this.#format, event, session),
-    );
-    void this.#output.write(texts.join(''));
+    const { unwrittenOutput } = connection.memory;
+    if (this.#unwrittenChanges.length === 0) queueMicrotask(this.#writeChanges);
+    for (const event of changes) {
+      const text = connection.eventTextCache.format(this.#format, event, session);
+      this.#unwrittenChanges.push(text);
+      unwrittenOutput.setBytes(unwrittenOutput.bytes + text.length);
+    }
     if (this.#longPollTimeoutMs !== null) this.#finish(null);
+  };
+
+  /** Writes the changes of one iteration as one chunk. It runs before any other output of the watch. */
+  readonly #writeChanges = (): void => {
+    const texts = this.#unwrittenChanges;
+    this.#unwrittenChanges = [];
+    try {
+      void this.#output.write(texts.length > 1 ? Buffer.concat(texts) : (texts[0] ?? ''));
+    } catch (error) {
+      this.#exchange.connection.abortWithError(error);
+    }
   };
 
   readonly #sendHeartbeatOrDropStalled = (): void => {
