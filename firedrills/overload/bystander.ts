@@ -1,34 +1,41 @@
 // A well-behaved client of the native and the etcd API. It runs in its own thread, so that the
-// drill's load does not delay it. It posts the duration of each round, or throws.
+// drill's load does not delay it. After each round, it posts the CPU time that the node's main thread
+// used meanwhile, which unlike the duration does not depend on other processes. It throws on failure.
+
 import { once } from 'node:events';
-import { parentPort, workerData } from 'node:worker_threads';
+import { readFileSync } from 'node:fs';
+import { parentPort, threadId, workerData } from 'node:worker_threads';
 import { connect } from '../../src/client/connect/index.ts';
 import { decodeProtobuf, methods } from '../../src/protocol/etcd/index.ts';
-import { expect, nowMs, pause } from '../support/wait.ts';
+import { expect, pause } from '../support/wait.ts';
 import { host, type OnResult, type Ports } from './connection.ts';
-import { callEtcd } from './data.ts';
+import { callEtcd, patient } from './data.ts';
 import { encodeGrpcMessage, openGrpcSession, openGrpcStream } from './grpc-client.ts';
 
 type Round = () => Promise<void>;
 
-const ports = workerData as Ports;
+const { ports, pid } = workerData as { ports: Ports; pid: number };
+const name = `bystander-${threadId}`;
 const leaseSeconds = 10;
-const pauseMs = 50;
+const pauseMs = 40;
+
+const readNodeCpuMs = (): number =>
+  Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, 'latin1'), 10) / 1e6;
 
 async function startNative(): Promise<Round> {
   const client = await connect({ addresses: [`${host}:${ports.main}`] });
   const lease = await client.grant(leaseSeconds * 1000);
-  const watch = client.watch('/bystander', { from: (await client.rev()) + 1 });
+  const watch = client.watch(`/${name}`, { from: (await client.rev()) + 1 });
   const events = watch[Symbol.asyncIterator]();
   return async () => {
-    const revision = await client.set('/bystander', 'alive', { lease });
+    const revision = await client.set(`/${name}`, 'alive', { ...patient, lease });
     expect((await events.next()).value?.revision === revision, 'the watch reports the write');
     expect(!lease.isLost, 'the lease is alive');
   };
 }
 
 async function startGrpc(): Promise<Round> {
-  const [key, id] = ['bystander', 77n];
+  const [key, id] = [name, BigInt(100 + threadId)];
   await callEtcd(ports, methods.leaseGrant, { id, ttl: leaseSeconds });
   const session = await openGrpcSession(ports.etcd);
   const onStreamEnd: OnResult = (error) => expect(false, `a gRPC stream stays open (${error})`);
@@ -58,8 +65,8 @@ async function checkReadiness(): Promise<void> {
 
 const rounds = [await startNative(), await startGrpc(), checkReadiness];
 for (;;) {
-  const startMs = nowMs();
+  const startMs = readNodeCpuMs();
   await Promise.all(rounds.map((round) => round()));
-  parentPort?.postMessage(nowMs() - startMs);
+  parentPort?.postMessage(readNodeCpuMs() - startMs);
   await pause(pauseMs);
 }

@@ -10,7 +10,7 @@ export const largeCount = 32;
 const smallKeyCount = 20_000;
 const smallFileCount = 5000;
 const instanceCount = 500;
-const patient = { timeoutMs: 60_000 };
+export const patient = { timeoutMs: 60_000 };
 const leaseSeconds = 86_400;
 
 /** The first has the small keys, holds a lock and leads an election. The second waits for those. */

@@ -12,7 +12,7 @@ import { listHttpCalls } from './http-calls.ts';
 import { listLegacyCalls } from './legacy-calls.ts';
 import { listNativeCalls } from './native-calls.ts';
 import { Target } from './target.ts';
-import { CallFailure, type Load, ways } from './ways.ts';
+import { type Load, ways } from './ways.ts';
 
 export const listCalls = (ids: DataIds): Call[] => [
   ...listHttpCalls(ids),
@@ -50,7 +50,7 @@ export async function drill(
         const reason = target.node.isRunning ? errorMessage(error) : 'the node crashed';
         reporter.log(`${name}: FAILED: ${reason} (${target.node.logFile})`);
         failures.push(name);
-        if (error instanceof CallFailure && target.node.isRunning) continue;
+        if (await target.tryRecover()) continue;
         await target.stop();
         target = await Target.start(scratch);
         calls = listCalls(target.ids);

@@ -12,7 +12,7 @@ const smallMachine =
   process.platform === 'linux'
     ? [...limitMemory(1024), 'env', 'NODE_OPTIONS=--max-old-space-size=256']
     : [];
-const bystanderRoundMsMax = 5000;
+const bystanderRoundMsMax = 2000;
 /** The bystander and the drill's own clients hold less than this. */
 const idleAccountBytesMax = 64 * 1024;
 
@@ -22,7 +22,7 @@ export class Target {
   readonly ports: Ports;
   readonly client: Client;
   readonly ids: DataIds;
-  readonly #bystander: Worker;
+  #bystander: Worker | null = null;
   #bystanderError: Error | null = null;
   #roundsMs: number[] = [];
 
@@ -31,11 +31,6 @@ export class Target {
     this.ports = ports;
     this.client = client;
     this.ids = ids;
-    this.#bystander = new Worker(new URL('bystander.js', import.meta.url), { workerData: ports });
-    this.#bystander.on('message', (ms: number) => this.#roundsMs.push(ms));
-    this.#bystander.on('error', (error) => {
-      this.#bystanderError = error;
-    });
   }
 
   static async start(scratch: Scratch): Promise<Target> {
@@ -50,12 +45,36 @@ export class Target {
     await until('the node to start', 20_000, isHealthy);
     const client = await connect({ addresses: [address] });
     const target = new Target(node, ports, client, await writeData(client, ports));
-    await target.checkBystander();
+    await target.#startBystander();
     return target;
   }
 
+  async #startBystander(): Promise<void> {
+    await this.#bystander?.terminate();
+    this.#bystanderError = null;
+    this.#roundsMs = [];
+    const workerData = { ports: this.ports, pid: this.node.pid };
+    this.#bystander = new Worker(new URL('bystander.js', import.meta.url), { workerData });
+    this.#bystander.on('message', (ms: number) => this.#roundsMs.push(ms));
+    this.#bystander.on('error', (error) => {
+      this.#bystanderError = error;
+    });
+    await this.checkBystander();
+  }
+
+  /** Prepares for the next case after a failed one. Returns false if that needs a new node. */
+  async tryRecover(): Promise<boolean> {
+    try {
+      await this.checkRecovery();
+      await this.#startBystander();
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
   async stop(): Promise<void> {
-    await this.#bystander.terminate();
+    await this.#bystander?.terminate();
     await this.node.kill();
     await this.client.close();
   }
@@ -70,14 +89,17 @@ export class Target {
     }
   }
 
-  /** Waits for a new round of the bystander. Returns the longest one since the last call. */
+  /** Waits for the bystander to complete a round. Returns the longest one since the last call. */
   async checkBystander(): Promise<number> {
-    const count = this.#roundsMs.length + 2;
+    const count = this.#roundsMs.length + 1;
     const isOver = () => this.#roundsMs.length >= count || this.#bystanderError;
-    await until('a round of the bystander', bystanderRoundMsMax, isOver, 5);
+    await until('a round of the bystander', 10_000, isOver, 5);
     expect(this.#bystanderError === null, `the bystander succeeds: ${this.#bystanderError}`);
     const longestMs = Math.round(Math.max(...this.#roundsMs.splice(0)));
-    expect(longestMs < bystanderRoundMsMax, `the bystander is served, but waited ${longestMs} ms`);
+    expect(
+      longestMs < bystanderRoundMsMax,
+      `the bystander is served, but waited ${longestMs} ms of CPU time`,
+    );
     return longestMs;
   }
 

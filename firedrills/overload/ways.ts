@@ -1,6 +1,6 @@
 import { nowMs, pause, until } from '../support/wait.ts';
 import { type Call, type Connection, ignore } from './connection.ts';
-import { times, writeEvents } from './data.ts';
+import { patient, times, writeEvents } from './data.ts';
 import type { Target } from './target.ts';
 
 /** One call in one way. The drill closes the connections afterwards. */
@@ -13,9 +13,6 @@ export type Load = {
   readonly connections: Connection[];
 };
 
-/** Unlike other failures, this one leaves the node fit for the next case. */
-export class CallFailure extends Error {}
-
 const multiplexedConnectionCount = 20;
 /** The kernel buffers megabytes for each connection that is stuck. */
 const countStuck = ({ callCount }: Load): number => Math.ceil(0.15 * callCount);
@@ -24,7 +21,7 @@ const leakFactor = 35;
 const connectBatch = 200;
 
 async function connect({ target, call, connections }: Load, count: number): Promise<void> {
-  const revision = await target.client.rev();
+  const revision = await target.client.rev(patient);
   for (let left = count; left > 0; left -= connectBatch) {
     const batch = times(Math.min(left, connectBatch), () => call.connect(target.ports, revision));
     connections.push(...(await Promise.all(batch)));
@@ -63,7 +60,7 @@ async function burst(load: Load): Promise<void> {
   const errors = [...errorByCall.values()].filter(
     (error) => error !== null && call.allowedErrors?.test(error) !== true,
   );
-  if (errors.length > 0) throw new CallFailure(`${errors.length} calls failed: ${errors[0]}`);
+  if (errors.length > 0) throw new Error(`${errors.length} calls failed: ${errors[0]}`);
 }
 
 async function unread(load: Load): Promise<void> {

@@ -100,8 +100,8 @@ export function expectHealthy(node: Doozerd): void {
   const log = readFileSync(node.logFile, 'utf8');
   const trace = log
     .split('\n')
-    // A drill that opens too many connections or watches raises these alarms on purpose.
-    .filter((line) => !/"alarm":"(connections|watches)-(low|full)"/.test(line))
+    // A drill that overloads a node raises these alarms on purpose.
+    .filter((line) => !/"alarm":"((connections|watches)-(low|full)|disk-slow)"/.test(line))
     .find((line) => /^\s+at |"stack"|Assertion|"level":"error"/.test(line));
   expect(trace === undefined, `the log of ${node.address} contains no stack trace: ${trace}`);
 }

@@ -100,18 +100,18 @@ export class HttpApi {
   readonly #eventTextCache = new EventTextCache();
   readonly #connections = new Map<Duplex, HttpConnection>();
   readonly #catalog: NodeCatalog;
-readonly #unsubscribeDiverged: () => void;
+  readonly #unsubscribeDiverged: () => void;
 
   constructor(deps: HttpApiDeps) {
     this.#deps = deps;
     this.#catalog = new NodeCatalog(deps.server, deps.clock);
-this.#unsubscribeDiverged = deps.server.node.onDiverged(() => this.#eventTextCache.clear());
+    this.#unsubscribeDiverged = deps.server.node.onDiverged(() => this.#eventTextCache.clear());
   }
 
   /** Frees what outlives the connections. */
   stop(): void {
     this.#catalog.stop();
-this.#unsubscribeDiverged();
+    this.#unsubscribeDiverged();
   }
 
   /** The connections that have sent a request to this API. */

@@ -89,7 +89,7 @@ export class RequestPipeline {
 
   /** Closes an idle connection, unless it is waiting for the node. */
   onTimeout(): void {
-const isNodesTurn = this.#memory.isWaiting || this.currentResponse?.req.complete === true;
+    const isNodesTurn = this.#memory.isWaiting || this.currentResponse?.req.complete === true;
     if (this.#socket.writableLength > 0) this.#memory.disconnectUnread();
     else if (isNodesTurn) this.#socket.setTimeout(limits.httpIdleTimeoutMs);
     else this.#socket.destroy();

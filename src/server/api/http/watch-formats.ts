@@ -1,7 +1,7 @@
-import { limits } from '../../../base/index.ts';
-import { estimates } from '../rpc/index.ts';
 import type { IncomingMessage } from 'node:http';
+import { limits } from '../../../base/index.ts';
 import type { NativeEvent, NativeFile } from '../../../protocol/native/index.ts';
+import { estimates } from '../rpc/index.ts';
 import { formatUnclosedEventJson } from './fields.ts';
 import type { Problem } from './problem.ts';
 import { mediaTypes } from './response.ts';
@@ -76,7 +76,9 @@ export class EventTextCache {
     if (cached !== undefined) return cached;
     if (this.#bytes > limits.httpEventCacheBytes) this.clear();
     // Not `Buffer.from`, whose small results keep a shared pool in memory.
-    const text = new TextEncoder().encode(format.formatChange(event, session.formatResumeId(event.revision)));
+    const text = new TextEncoder().encode(
+      format.formatChange(event, session.formatResumeId(event.revision)),
+    );
     const textByRevision = this.#textsByFormat.get(format) ?? new Map<number, Uint8Array>();
     this.#textsByFormat.set(format, textByRevision.set(event.revision, text));
     this.#bytes += estimates.responseItem + text.length;
