@@ -128,4 +128,4 @@ export {
 export { decodeTextFile } from './text-file.ts';
 export type { Direction } from './transfer-meter.ts';
 export { slowTransferMs, TransferMeter } from './transfer-meter.ts';
-export { observeProgress } from './web-socket-progress.ts';
+export { observeProgress, reportProgress } from './web-socket-progress.ts';

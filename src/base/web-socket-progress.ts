@@ -29,6 +29,13 @@ const progressPayload = utf8('receiving');
 /** The header of a masked control frame. Unmasked frames have four bytes less. */
 const controlHeaderBytes = 6;
 
+/** Tells the other end that its messages are still being received. */
+export function reportProgress(webSocket: WebSocketLike): void {
+  // A report queued behind unsent data would arrive too late, and reports would pile up if the
+  // peer never reads.
+  if (webSocket.bufferedAmount === 0) webSocket.pong(progressPayload);
+}
+
 /**
  * Observes slow messages in both directions. Call it once the WebSocket is open: `ws` must parse
  * each chunk of `stream` before the listener added here sees it.
@@ -57,9 +64,7 @@ export function observeProgress(
     controlBytes = 0;
     onPendingBytes?.(meter.pendingBytes);
     if (!isProgress) return;
-    // A report queued behind unsent data would arrive too late, and reports would pile up if the
-    // peer never reads.
-    if (webSocket.bufferedAmount === 0) webSocket.pong(progressPayload);
+    reportProgress(webSocket);
     onProgress?.('inbound');
   });
 }

@@ -124,11 +124,12 @@ const toGrpcWire = (end: Endpoint): GrpcWire => ({
 function tapped(
   server: Server,
   tap: NativeTap | null,
-): Pick<Server, 'openNativeSession' | 'errors' | 'memory'> {
+): Pick<Server, 'openNativeSession' | 'errors' | 'memory' | 'isReady'> {
   if (tap === null) return server;
   return {
     errors: server.errors,
     memory: server.memory,
+    isReady: () => server.isReady(),
     openNativeSession: (hello, sink, ...rest) => {
       const answer: typeof sink.sendReply = (reply) => {
         tap.onReply(sink, reply);

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
-import { limits, observeProgress } from '../../../base/index.ts';
+import { limits, observeProgress, reportProgress } from '../../../base/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import {
   DoozerFramer,
@@ -115,6 +115,7 @@ const overWebSocket = (webSocket: WebSocket, socket: Socket): Wire =>
     isPaused: () => webSocket.isPaused,
     send: (bytes: Uint8Array) => webSocket.send(bytes),
     pause: () => webSocket.pause(),
+    reportProgress: () => reportProgress(webSocket),
     resume: () => webSocket.resume(),
     close: (code: number, reason: string) => webSocket.close(code, truncateCloseReason(reason)),
     destroy: () => webSocket.terminate(),

@@ -19,6 +19,8 @@ export type Wire = {
   readonly isPaused: () => boolean;
   readonly send: (bytes: Uint8Array) => void;
   readonly pause: () => void;
+  /** Tells the client that the node is alive, although it does not answer pings while it is paused. */
+  readonly reportProgress?: () => void;
   readonly resume: () => void;
   /**
    * Closes after flushing the send buffer. The code and reason follow RFC 6455, if the transport

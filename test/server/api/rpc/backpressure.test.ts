@@ -1,5 +1,5 @@
 // Tests that native and legacy clients wait for memory, and that only stalled ones are disconnected.
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import { request as legacy } from './support/doozer.ts';
 import { request, set } from './support/native.ts';
@@ -124,6 +124,18 @@ test('keep-alives and health checks are served while every pool is full', async 
   client.request([request('rev')]);
   await clock.quiet();
   expect(kinds(client)).toEqual(['leases', 'pong', 'status']);
+});
+
+test('a client whose pings wait behind its requests hears from the node while that is ready', async () => {
+  const { clock, connect, node, server } = createServer(budget);
+  const client = Object.assign(connect(), { reportProgress: vi.fn() });
+  server.memory.open(null).requests.charge(mib);
+  client.request([set(1, '/a', large), request('ping')]);
+  await clock.advance(4 * limits.pausedReportMs);
+  expect(client.reportProgress).toHaveBeenCalledTimes(4);
+  Object.assign(node, { leader: null, isLeading: false });
+  await clock.advance(4 * limits.pausedReportMs);
+  expect(client.reportProgress).toHaveBeenCalledTimes(4);
 });
 
 test('the node stops reading from a client that does not read even its pongs', async () => {

@@ -1,4 +1,5 @@
-import type { Clock } from '../../../../io/interfaces/index.ts';
+import { limits } from '../../../../base/index.ts';
+import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
 import type { Wire } from '../connections.ts';
 import type { ClientMemory, MemoryAccount } from '../memory/account.ts';
 import { MessageTimeout } from './message-timeout.ts';
@@ -14,6 +15,8 @@ export type FlowControlDeps<R, A> = {
   readonly responses: ResponseHandler<A>;
   /** Overrides the default limit in tests. */
   readonly messageTimeoutMs: number | undefined;
+  /** Called every `limits.pausedReportMs` while the transport is not being read. */
+  readonly onStillPaused?: () => void;
   /** Must close the connection without waiting for the client. */
   readonly onStalled: (reason: string) => void;
 };
@@ -23,15 +26,16 @@ export class FlowControl<R, A> {
   readonly memory: ClientMemory;
   readonly requests: RequestReader<R>;
   readonly responses: ResponseWriter<A>;
-  readonly #wire: Wire;
+  readonly #deps: FlowControlDeps<R, A>;
   readonly #partialMessage: PartialMessage;
   readonly #timeout: MessageTimeout;
   #chunkCount = 0;
   #isPaused = false;
+  #pauseTimer: Timer | null = null;
 
   constructor(deps: FlowControlDeps<R, A>) {
     const { account, clock, onStalled, requests, responses, wire } = deps;
-    this.#wire = wire;
+    this.#deps = deps;
     const memory = account.open({
       address: wire.address,
       getReadProgress: () =>
@@ -86,7 +90,7 @@ export class FlowControl<R, A> {
   stopReading(): void {
     this.requests.close();
     this.#timeout.close();
-    this.#wire.pause();
+    this.#deps.wire.pause();
   }
 
   /** Discards requests and responses from now on. Buffered bytes count until `close`. */
@@ -95,7 +99,7 @@ export class FlowControl<R, A> {
     this.responses.end();
     this.#timeout.close();
     // A paused transport would never notice that the client has closed its side.
-    this.#wire.resume();
+    this.#deps.wire.resume();
   }
 
   /** Call once the transport has closed. */
@@ -103,6 +107,7 @@ export class FlowControl<R, A> {
     this.requests.close();
     this.responses.close();
     this.#timeout.close();
+    this.#pauseTimer?.cancel();
     this.memory.close();
   }
 
@@ -110,8 +115,23 @@ export class FlowControl<R, A> {
     const shouldPause = this.requests.isBlocked || this.#partialMessage.isWaiting;
     if (shouldPause === this.#isPaused || this.requests.isClosed) return;
     this.#isPaused = shouldPause;
-    if (shouldPause) return this.#wire.pause();
-    this.#timeout.restart();
-    this.#wire.resume();
+    if (shouldPause) {
+      this.#deps.wire.pause();
+      this.#startPauseTimer();
+    } else {
+      this.#timeout.restart();
+      this.#deps.wire.resume();
+    }
   };
+
+  #startPauseTimer(): void {
+    const { clock, onStillPaused } = this.#deps;
+    if (onStillPaused === undefined) return;
+    this.#pauseTimer ??= clock.after(limits.pausedReportMs, () => {
+      this.#pauseTimer = null;
+      if (!this.#isPaused || this.requests.isClosed) return;
+      onStillPaused();
+      this.#startPauseTimer();
+    });
+  }
 }

@@ -23,7 +23,7 @@ import type { NativeSession } from './session.ts';
 import { estimateReply } from './sizes.ts';
 
 export type NativeConnectionDeps = {
-  readonly server: Pick<Server, 'openNativeSession' | 'errors' | 'memory'>;
+  readonly server: Pick<Server, 'openNativeSession' | 'errors' | 'memory' | 'isReady'>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Overrides the default limit in tests. */
@@ -76,6 +76,10 @@ export class NativeConnection implements Connection {
         onException: (error) => this.#onException(error),
       },
       messageTimeoutMs: deps.partialMessageTimeoutMs,
+      onStillPaused: () => {
+        // The clients of a node that cannot serve should time out and move to another.
+        if (deps.server.isReady()) wire.reportProgress?.();
+      },
       onStalled: (reason) => {
         this.drop(closeCodes.refused, reason);
         // A stalled client would not complete the closing handshake.
