@@ -65,8 +65,8 @@ test('listeners are called once per batch, before a compaction, and not for othe
 test('a follower that installs a snapshot gets the history and the largest value, and notifies its listeners', async () => {
   const cluster = await startEnabled('ABC', { snapshotEveryBytes: 2000, logKeptBytes: 100 });
   await cluster.kill('C');
-  await act(cluster, 'B', txn(put('/big', 'x'.repeat(limits.etcdRequestBytesMax - 100))));
   for (let i = 0; i < 30; i++) await act(cluster, 'A', txn(put('/a', 'x'.repeat(200))));
+  await act(cluster, 'B', txn(put('/big', 'x'.repeat(limits.etcdRequestBytesMax - 100))));
   await cluster.run(1000);
   const node = cluster.start('C');
   let notified = 0;
@@ -77,7 +77,7 @@ test('a follower that installs a snapshot gets the history and the largest value
   expect(node.counts().snapshotsInstalled).toBe(1);
   expect(notified).toBe(32);
   const { history, keys } = node.view().etcd;
-  expect(history.end - history.start).toBe(31);
+  expect(history.endPosition - history.startPosition).toBe(31);
   expect(keys.get('/big').valueLength).toBe(limits.etcdRequestBytesMax - 100);
 });
 

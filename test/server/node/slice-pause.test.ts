@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import type { Clock } from '../../../src/io/interfaces/index.ts';
-import { SlicePause } from '../../../src/server/node/snapshots/writer.ts';
+import { SlicePause } from '../../../src/server/node/snapshots/write-in-slices.ts';
 
 /** Creates a pause with a fake clock whose event loop iterations take a configurable time. */
 function loop() {

@@ -46,7 +46,7 @@ test('the log is retained for a joining node, so one snapshot is enough', async 
   cluster.start('C');
   await cluster.change({ kind: 'add', id: idOf('C'), address: 'C:8046' });
   await cluster.run(200);
-  for (let i = 0; i < 25; i++) await cluster.write('A', `/while/${i}`, body);
+  for (let i = 0; i < 100; i++) await cluster.write('A', `/while/${i}`, body);
   expect(cluster.store(leader).snapshotsWritten).toBeGreaterThan(snapshotsWritten);
   cluster.board.rules.length = 0;
   await cluster.converge();

@@ -69,6 +69,8 @@ export class SnapshotWriter {
   #committedLogBytes = 0;
   /** The part of `#committedLogBytes` that the latest snapshot covers. */
   #coveredBytes = 0;
+  /** The part of `#committedLogBytes` that was dropped from memory without a snapshot. */
+  #evictedBytes = 0;
   /** The log's last index, sampled at regular byte intervals. */
   #logMarks: LogMark[] = [];
   #runningWrite: Promise<void> | null = null;
@@ -133,8 +135,8 @@ export class SnapshotWriter {
   }
 
   /**
-   * True if the log has grown too large while a snapshot is being written. The log's memory is only
-   * freed when the snapshot finishes, so large writes must wait.
+   * True if the log has grown too large while a snapshot is being written. A restart needs memory
+   * for all of it, so large writes must wait.
    */
   get isLogFull(): boolean {
     return this.isBusy && this.logTailBytes >= this.#deps.memory.logGrowthBytesMax;
@@ -144,11 +146,27 @@ export class SnapshotWriter {
   onApplied(): void {
     this.#peakTreeBytes = Math.max(this.#peakTreeBytes, stateUsage(this.#deps.applier.state));
     this.#scheduleIfShrunk();
+    this.#evictLog();
+  }
+
+  /** A large state has a long log between snapshots, which lagging followers can get from the disk. */
+  #evictLog(): void {
+    const { applier, options, owner, values } = this.#deps;
+    const isLarge = values.isInUse || values.snapshotBytes > options.snapshotEveryBytes;
+    if (!isLarge || values.files === null) return;
+    const evictableBytes = this.#committedLogBytes - options.logKeptBytes;
+    if (evictableBytes - this.#evictedBytes < options.logKeptBytes / 4) return;
+    const mark = this.#logMarks.findLast(
+      ({ index, bytes }) => bytes <= evictableBytes && index <= applier.applied.index,
+    );
+    if (mark === undefined || mark.bytes <= this.#evictedBytes) return;
+    this.#evictedBytes = mark.bytes;
+    owner.queueRaftInput({ kind: 'evict', through: mark.index });
   }
 
   /**
    * The log bytes between two snapshots. It grows with their size, so that they cost no more than the
-   * writes do, as far as the memory for the log allows.
+   * writes do, as far as the memory for replaying the log allows.
    */
   get #intervalBytes(): number {
     const { memory, options, values } = this.#deps;
@@ -222,6 +240,8 @@ export class SnapshotWriter {
         this.#runningWrite = null;
         this.#isCancelled = false;
         this.#isAwaited = false;
+        // After a burst of writes, no further entry may come to start it.
+        if (this.isDue) this.startWrite();
       });
   }
 
@@ -381,8 +401,9 @@ export class SnapshotWriter {
     const { clock, snapshotStore } = this.#deps;
     const sink = await snapshotStore.begin(meta);
     const isCancelled = () => this.#isStopped || this.#isCancelled;
-    // Hurry once the log has grown to twice the snapshot interval.
-    const isAwaited = () => this.#isAwaited || this.logTailBytes >= 2 * this.#intervalBytes;
+    // Hurry when the snapshot is overdue, because a restart must replay the whole log.
+    const overdueBytes = this.#intervalBytes + this.#deps.options.snapshotEveryBytes;
+    const isAwaited = () => this.#isAwaited || this.logTailBytes >= overdueBytes;
     try {
       return await writeInSlices(snapshot, sink, clock, isCancelled, isAwaited);
     } catch (error) {
@@ -419,7 +440,7 @@ export class SnapshotWriter {
   #chooseCompactionIndex(index: LogIndex): LogIndex {
     const { raft, options, snapshotSender } = this.#deps;
     const pinned = snapshotSender.logRetentionForFollowers(raft.followerProgress);
-    const pinnedBytesMax = options.snapshotEveryBytes * pinnedSnapshotsMax + (pinned?.bytes ?? 0);
+    const pinnedBytesMax = this.#intervalBytes * pinnedSnapshotsMax + (pinned?.bytes ?? 0);
     let through: LogIndex = noIndex;
     let dropped = 0;
     for (const mark of this.#logMarks) {

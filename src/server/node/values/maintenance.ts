@@ -31,7 +31,8 @@ export class ValueMaintenance {
   #isMoving = false;
   #isSealing = false;
   /** The largest size of the data and history since the last snapshot. */
-  #peakLiveBytes: number | null = null;
+  #peakLiveBytes = 0;
+  #hasCleaned = false;
   /** What the next snapshot can free, apart from the values that have died since the last one. */
   #freeableBytes = 0;
 
@@ -54,8 +55,10 @@ export class ValueMaintenance {
     valueRepair.tick(nowMs);
     this.#scrubber.tick(files, nowMs);
     const liveBytes = this.#estimateLiveBytes(applier.state);
-    // The previous process may have left any amount of garbage.
-    this.#peakLiveBytes = Math.max(this.#peakLiveBytes ?? liveShareMin * files.bytes, liveBytes);
+    this.#peakLiveBytes = Math.max(this.#peakLiveBytes, liveBytes);
+    // An earlier process may have left any amount of garbage.
+    if (!this.#hasCleaned)
+      this.#freeableBytes = Math.max(0, liveShareMin * files.bytes - this.#peakLiveBytes);
     if (this.#isMoving || this.#isSealing || snapshotWriter.isBusy) return;
     if (this.#freeableBytes + this.#peakLiveBytes - liveBytes >= this.#getGainBytesMin(files))
       valueWork.start(() => this.#requestSnapshot());
@@ -68,6 +71,7 @@ export class ValueMaintenance {
     if (snapshotStore.hasOnly?.(state.appliedIndex) !== true) return;
     this.#peakLiveBytes = this.#estimateLiveBytes(state);
     this.#freeableBytes = 0;
+    this.#hasCleaned = true;
     if (census.size > 0) valueWork.start(() => this.#clean(state.revision, census));
   }
 
