@@ -151,6 +151,7 @@ export class SimCluster {
     this.backupStore = plan.loss === undefined ? null : new SimStore(world);
     const { shape } = plan;
     this.checkers = new Checkers({
+      writtenValues: world.writtenValues,
       history: this.history,
       minVoters: shape.silenceMs === 0 ? 1 : shape.minVoters,
       hasOperatorShrunkCluster: () => this.hasOperatorShrunkCluster,

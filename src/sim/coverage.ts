@@ -75,6 +75,9 @@ export const coverageMinimums: Readonly<Record<string, number>> = {
   'disk.sectorsLost': 30,
   'disk.sectorsDropped': 100,
   'disk.namesLost': 5,
+  'disk.valuesRead': 5000,
+  'disk.valueFilesRemoved': 1000,
+  'disk.valueFilesDamaged': 10,
 };
 
 export type CoverageCounts = Readonly<Record<string, number>>;
@@ -87,7 +90,11 @@ export const addCounts = (sum: Record<string, number>, counts: CoverageCounts): 
  * Counters that stay at zero in runs that restore outdated data directories, because those runs
  * inject no other data loss.
  */
-const countersUnusedWithOldCopies: readonly string[] = ['rots', 'foldersLost'];
+const countersUnusedWithOldCopies: readonly string[] = [
+  'rots',
+  'foldersLost',
+  'disk.valueFilesDamaged',
+];
 
 /** Runs with etcd clients have few native clients, so only the floors of these faults apply. */
 const faultsWithEtcd = ['elections', 'installs', 'crashes', 'powerCuts', 'pauses', 'partitions'];

@@ -21,6 +21,7 @@ import {
   startNodeInstance,
 } from '../server/lifecycle/index.ts';
 import type { NodeHandle } from '../server/node/index.ts';
+import { checkStoredValues } from './checkers/values.ts';
 import { createSimCopier } from './copier.ts';
 import type { SimDisk } from './disk/disk.ts';
 import { MountedDisk } from './disk/mounted.ts';
@@ -394,7 +395,7 @@ export class Machine {
 
   #startObserving(process: SimProcess, instanceId: InstanceId, node: NodeHandle): void {
     if (this.#process !== process) return;
-    const { observer } = this.#deps;
+    const { observer, world } = this.#deps;
     // A node that waited for peers and now bootstraps starts again within the same process.
     this.#stopObserving();
     const watched: ObservedInstance = {
@@ -406,6 +407,7 @@ export class Machine {
     this.nodeIds.add(instanceId.node);
     this.dataDirectoryOwner = instanceId.node;
     try {
+      if (!this.disk.wasCorrupted) checkStoredValues(this.disk, node.view());
       observer.onStarted(instanceId, node.status(), node.view());
     } catch (violation) {
       return this.#deps.onViolation(violation);
@@ -414,7 +416,8 @@ export class Machine {
     const follow = (): void => {
       node.watch(everything, node.oldestRevision(), {
         onEvent: (event) => {
-          if (this.#observedInstance === watched) observer.onEvent(instanceId, event);
+          if (this.#observedInstance === watched)
+            observer.onEvent(instanceId, world.writtenValues.detachEvent(event));
         },
         onCompacted: (oldest) => {
           if (this.#observedInstance !== watched) return;

@@ -57,7 +57,10 @@ export function getNodeOptions({ seed, shape, steps, loss, etcd }: Plan): Instan
     // covers every lease.
     timing: seed % 2 === 0 ? shape.timing : { ...shape.timing, longLeaseMsMin: 1000 },
     promoteAfterMs: 200,
-    wal: steps.some(({ kind }) => kind === 'overrule') ? largeSegments : smallSegments,
+    wal: {
+      ...(steps.some(({ kind }) => kind === 'overrule') ? largeSegments : smallSegments),
+      ...shape.values,
+    },
     // A run has too few entries to reach the default.
     packedEntries: 5,
     prefersLogToSnapshot: seed % 5 < 2,

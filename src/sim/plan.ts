@@ -2,6 +2,7 @@
 // separate PRNGs, so omitting a step leaves the rest unchanged.
 import { createPrng, type Prng } from '../base/index.ts';
 import type { Timing } from '../server/node/index.ts';
+import type { ValueOptions } from '../server/values/index.ts';
 import type { DiskSpeed } from './disk/disk.ts';
 import { type EtcdPlan, withEtcd } from './etcd/plan.ts';
 import { drawLossPlan, type LossPlan } from './faults/loss.ts';
@@ -42,6 +43,8 @@ export type StepKind =
   | 'move'
   | 'throttle'
   | 'quota'
+  | 'rotValues'
+  | 'crashInCleaning'
   | 'overrule'
   | 'oldCopy'
   | 'oldCopies'
@@ -67,6 +70,8 @@ export type RunShape = {
   readonly silenceMs: number;
   readonly minVoters: number;
   readonly smallLogs: boolean;
+  /** `null` selects the defaults, with which all values stay in memory. */
+  readonly values: ValueOptions | null;
   readonly historyRevisions: number;
   /** How long events are retained after their state is no longer readable. */
   readonly eventSeconds: number;
@@ -137,6 +142,7 @@ export function drawPlan(
     ...drawOverrule(seed, shape),
     ...drawThrottles(seed, shape),
     ...drawQuotas(seed, shape),
+    ...drawValueFaults(seed, shape),
   ];
   const workloads = [
     ...drawWorkloads(prng, shape),
@@ -164,6 +170,7 @@ function drawShape(prng: Prng, seed: number): RunShape {
     silenceMs,
     minVoters: pick(2, 2, 3),
     smallLogs: oneIn(2),
+    values: drawValueOptions(seed),
     historyRevisions: pick(20, 100, 2000),
     eventSeconds: [0, 2, 15][seed % 3] ?? 0,
     net: drawNet(prng),
@@ -173,6 +180,19 @@ function drawShape(prng: Prng, seed: number): RunShape {
     lengthMs: pick(1000, 2000, 3000, 6000),
     bareCore: oneIn(2),
     halfCut: oneIn(8),
+  };
+}
+
+/** Returns sizes at which a run's few small values are evicted and cleaned, for half of the seeds. */
+function drawValueOptions(seed: number): ValueOptions | null {
+  const { below } = createPrng(seed ^ 0x7a1e5);
+  const pick = (...choices: number[]): number => choices[below(choices.length)] as number;
+  if (below(2) === 0) return null;
+  return {
+    valueCacheBytes: pick(0, 200, 1000),
+    diskValueBytesMin: pick(1, 1, 5),
+    valueFileBytesMin: pick(40, 200, 2000),
+    valueScrubIntervalMs: pick(500, 600_000),
   };
 }
 
@@ -253,6 +273,25 @@ function drawQuotas(seed: number, { lengthMs }: RunShape): PlanStep[] {
   const prng = createPrng(seed ^ 0x9007a);
   const { below } = prng;
   return below(5) > 0 ? [] : [stepAt(prng, below(lengthMs), 'quota', 200 + below(2500))];
+}
+
+/** Adds faults for the value files to the runs that have some. Uses a separate PRNG. */
+function drawValueFaults(seed: number, { bad, lengthMs, values }: RunShape): PlanStep[] {
+  const prng = createPrng(seed ^ 0x7a1fa);
+  const { below } = prng;
+  if (values === null) return [];
+  const steps = Array.from({ length: below(4) }, () => {
+    const kind = drawWeighted([{ crashInCleaning: 2, full: 1 }], prng);
+    const step = stepAt(prng, below(lengthMs), kind, below(800));
+    // For a full disk, `choice` is the free space, which the small values must exhaust.
+    return kind === 'full' ? { ...step, choice: below(50) } : step;
+  });
+  if (bad === null) return steps;
+  // The first files take a while to become durable.
+  return [
+    ...steps,
+    ...[0.4, 0.6, 0.9].map((share) => stepAt(prng, share * lengthMs, 'rotValues', 0)),
+  ];
 }
 
 /** Limits a machine's bandwidth for a while in some runs. Uses a separate PRNG. */

@@ -9,6 +9,7 @@ import { partitionPartly } from './faults/partial-partition.ts';
 import { checkSlowLink } from './faults/slow-links.ts';
 import { executeStep } from './faults/steps.ts';
 import { TotalLoss } from './faults/total-loss.ts';
+import { checkValuesReadable } from './faults/value-repair.ts';
 import { checkLeasesExpire } from './lease-expiry.ts';
 import type { Machine } from './machine.ts';
 import { calmSettings } from './net/network.ts';
@@ -453,6 +454,7 @@ export class Run {
         nodes().some((node) => node.status().digestComparison.dispute !== null);
       return this.#until(isSame, 'all nodes have the same state', drainWithinMs);
     }
+    if (this.#plan.shape.values !== null) await checkValuesReadable(cluster, core);
     await this.#replicas?.awaitCaughtUp(core);
     await checkLeasesExpire(cluster, core);
     if (this.#plan.etcd !== undefined) await drainEtcdWatches(cluster);

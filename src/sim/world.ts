@@ -1,5 +1,6 @@
 import { assert, createPrng, type Prng } from '../base/index.ts';
 import type { Timer } from '../io/interfaces/index.ts';
+import { WrittenValues } from './checkers/written-values.ts';
 
 type ScheduledAction = {
   readonly atMs: number;
@@ -14,6 +15,7 @@ type ScheduledAction = {
  */
 export class World {
   readonly seed: number;
+  readonly writtenValues = new WrittenValues();
   /** A binary min-heap, ordered by time and then by insertion. */
   readonly #actionHeap: ScheduledAction[] = [];
   #nowMs = 0;

@@ -23,6 +23,7 @@ export class ScriptedCluster extends Stage {
       minVoters: 1,
       smallLogs: false,
       net: calmSettings,
+      values: null,
       disks: plan.shape.disks.map(() => ({ slowMs: 0, tailMs: 0 })),
       paces: plan.shape.paces.map(() => steadyPace),
       bad: null,

@@ -33,9 +33,11 @@ import { StateChecker } from './states.ts';
 import { StreamChecker } from './streams.ts';
 import { checkWatch, haveWatchesCaughtUp } from './watches.ts';
 import { WriteChecker } from './writes.ts';
+import type { WrittenValues } from './written-values.ts';
 
 export type CheckersDeps = {
   readonly history: ClientHistory;
+  readonly writtenValues: WrittenValues;
   /** The minimum number of voters that the autopilot keeps. */
   readonly minVoters: number;
   /** Whether an operator requested fewer voters at any time during the run. */
@@ -302,7 +304,9 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
       finalStatesByNode,
       etcd: etcdChecker,
     });
-    commands.replay(this.clusterModel.committedEntries);
+    this.#deps.writtenValues.inspectStates([...finalStatesByNode.values()], () =>
+      commands.replay(this.clusterModel.committedEntries),
+    );
     this.feedChecker.check(this.clusterModel.committedEntries);
     const { getEntryEndRevision } = commands;
     this.#leaseChecker.check();

@@ -11,7 +11,8 @@ const isCritical = (path: string): boolean =>
   path === 'state' || path === 'node' || isSegment(path) || isSnapshot(path);
 
 const isSegment = (path: string): boolean => /^log\/\d+\.seg$/.test(path);
-const isSnapshot = (path: string): boolean => /^snapshots\/.*\.snap$/.test(path);
+export const isValueFile = (path: string): boolean => path.startsWith('values/');
+export const isSnapshot = (path: string): boolean => /^snapshots\/.*\.snap$/.test(path);
 
 type DurableFile = {
   readonly path: string;
@@ -104,9 +105,31 @@ export const truncateSnapshot: Damage = (disk) => {
   return recordDamage(disk, 'snapshotsCut', `${path} from byte ${file.size} of ${oldSize} on`);
 };
 
+/** Damages about half of the value files, each in one way. */
+export const damageValues: Damage = (disk) => {
+  const { below } = disk.prng;
+  const found = listDurableFiles(
+    disk,
+    (path, file) => isValueFile(path) && file.durableSectors().length > 0 && below(2) === 0,
+  );
+  for (const each of found) {
+    const how = below(4);
+    if (how === 0) disk.directoryTree.loseEntry(each.location);
+    else if (how === 1) each.file.unreadablePages.add(0);
+    else flip(disk, each, each.file.durableSectors());
+    recordDamage(disk, 'valueFilesDamaged', `values of ${each.path}`);
+  }
+  return found.length === 0 ? null : 'values';
+};
+
 function recordDamage(
   disk: SimDisk,
-  counter: 'bitsFlipped' | 'pagesUnreadable' | 'entriesVanished' | 'snapshotsCut',
+  counter:
+    | 'bitsFlipped'
+    | 'pagesUnreadable'
+    | 'entriesVanished'
+    | 'snapshotsCut'
+    | 'valueFilesDamaged',
   text: string,
 ): string {
   disk.counts[counter]++;

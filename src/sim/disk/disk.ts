@@ -48,6 +48,10 @@ export class SimDisk {
   /** Counts the faults that occurred. */
   readonly counts = createTally(diskCountNames);
   speed: DiskSpeed;
+  /** True once a fault may have changed durable data. */
+  wasCorrupted = false;
+  /** Called when a snapshot is about to be published, after which values are cleaned. */
+  onSnapshotRenamed: (() => void) | null = null;
   /** `null` means unlimited. Lowering the capacity does not truncate existing files. */
   capacityBytes: number | null = null;
   /** The number of upcoming operations of each kind that will fail with EIO. */

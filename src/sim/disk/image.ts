@@ -25,6 +25,10 @@ export const diskCountNames = [
   'bitsFlipped',
   'pagesUnreadable',
   'misdirected',
+  'valuesWritten',
+  'valuesRead',
+  'valueFilesRemoved',
+  'valueFilesDamaged',
   /** Durable directory entries that vanished. */
   'entriesVanished',
   'snapshotsCut',

@@ -1,5 +1,6 @@
 import type { Disk, DiskFile, DiskLock } from '../../io/interfaces/index.ts';
 import type { SimProcess } from '../process.ts';
+import { isSnapshot, isValueFile } from './damage.ts';
 import { SimDirectory } from './directory-tree.ts';
 import type { SimDisk } from './disk.ts';
 import { createDiskError } from './failure.ts';
@@ -62,6 +63,7 @@ export class MountedDisk implements Disk {
       if (source === null || target === null || !source.directory.visibleEntries.has(source.name))
         throw createDiskError('rename', from, 'ENOENT');
       directoryTree.rename(source, target);
+      if (isSnapshot(to)) this.#disk.onSnapshotRenamed?.();
     });
 
   readonly remove = (path: string): Promise<void> => {
@@ -70,6 +72,7 @@ export class MountedDisk implements Disk {
       if (location?.directory.visibleEntries.has(location.name) === true)
         this.#disk.directoryTree.remove(location, entriesMax);
     };
+    if (isValueFile(path)) this.#disk.counts.valueFilesRemoved++;
     // An interrupted removal may delete only part of a directory.
     return this.#runChange(
       () => remove(),

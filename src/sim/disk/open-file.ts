@@ -1,7 +1,7 @@
 import { assert } from '../../base/index.ts';
 import type { DiskFile } from '../../io/interfaces/index.ts';
 import type { SimProcess } from '../process.ts';
-import { misdirectWrite } from './damage.ts';
+import { isValueFile, misdirectWrite } from './damage.ts';
 import type { SimDisk } from './disk.ts';
 import { createDiskError } from './failure.ts';
 import { type FileImage, sectorBytes } from './image.ts';
@@ -59,6 +59,7 @@ export class OpenFile implements DiskFile {
       this.#disk.failIfInjected('read', 'read', this.#path);
       if (!this.#image.isReadable(position, length))
         throw createDiskError('read', this.#path, 'EIO');
+      if (isValueFile(this.#path)) this.#disk.counts.valuesRead++;
       return this.#image.read(position, length);
     });
 
@@ -151,6 +152,10 @@ export class OpenFile implements DiskFile {
       const fits = Math.max(0, image.size + freeBytes - position);
       image.write(position, takePrefix(parts, disk.prng.below(fits + 1)));
       throw disk.createDiskFullError('write', this.#path);
+    }
+    if (isValueFile(this.#path)) {
+      disk.counts.valuesWritten += parts.length;
+      for (const body of parts) disk.world.writtenValues.record(body);
     }
     if (disk.takePendingMisdirect() && misdirectWrite(disk, image, this.#path, position, parts))
       return;

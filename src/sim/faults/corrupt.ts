@@ -28,6 +28,7 @@ export function corrupt(cluster: SimCluster, damage: (machine: Machine) => strin
   cluster.machinesWithDiskFaults.add(corruptibleMachine);
   for (const each of machines) faultedMachines.add(each);
   if (damage(corruptibleMachine) === null) return false;
+  corruptibleMachine.disk.wasCorrupted = true;
   coverageCounts.rots++;
   cluster.recordDataLoss(corruptibleMachine);
   return true;

@@ -3,7 +3,13 @@ import type { NodeId } from '../../base/index.ts';
 import { slotPath } from '../../core/paths/index.ts';
 import type { MembershipChange } from '../../core/raft/index.ts';
 import type { OldCopy, SimCluster } from '../cluster.ts';
-import { flipBit, loseDirectoryEntry, loseSector, truncateSnapshot } from '../disk/damage.ts';
+import {
+  damageValues,
+  flipBit,
+  loseDirectoryEntry,
+  loseSector,
+  truncateSnapshot,
+} from '../disk/damage.ts';
 import type { FailingOperation } from '../disk/disk.ts';
 import type { PowerCutMode } from '../disk/image.ts';
 import type { Machine } from '../machine.ts';
@@ -198,6 +204,17 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
     });
   },
   rot: (cluster) => corruptDisk(cluster, flipBit),
+  rotValues: (cluster) => corruptDisk(cluster, damageValues),
+  crashInCleaning: (cluster, machine, { choice, forMs }) => {
+    const { disk } = machine;
+    disk.onSnapshotRenamed = () => {
+      disk.onSnapshotRenamed = null;
+      cluster.world.after(((choice >> 2) % 100) * (0.05 + disk.speed.slowMs / 10), () => {
+        if (cluster.haveFaultsStopped || machine.state === 'down') return;
+        cluster.crashAndRestart(machine, choice % 4 === 0 ? 'kill' : 'cutPower', forMs);
+      });
+    };
+  },
   rotTail: (cluster, _, { choice }) => {
     if (cluster.corruptibleMachine === null || !corruptTail(cluster)) return;
     // Restart at once so that the damage is detected. Sometimes restart all machines.

@@ -511,7 +511,11 @@ export class TotalLoss {
       this.#lineage = this.#restoreChecker.firstRestoredState?.lineage ?? null;
       return;
     }
-    const revision = this.#restoreChecker.check(past);
+    const restored = this.#restoreChecker.firstRestoredState;
+    const revision = this.#cluster.world.writtenValues.inspectStates(
+      restored === null ? [] : [restored],
+      () => this.#restoreChecker.check(past),
+    );
     this.#restoredRevision = revision;
     const stored = past.revisionAt(backedUpIndex);
     if (this.#isOlderRestore) return;

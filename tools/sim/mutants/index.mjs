@@ -8,6 +8,7 @@ import { recipes } from './recipes.mjs';
 import { sessions } from './sessions.mjs';
 import { slowLinks } from './slow-links.mjs';
 import { tree } from './tree.mjs';
+import { values } from './values.mjs';
 import { wal } from './wal.mjs';
 import { watch } from './watch.mjs';
 
@@ -20,6 +21,7 @@ export const mutants = [
   ...tree,
   ...life,
   ...wal,
+  ...values,
   ...sessions,
   ...recipes,
   ...slowLinks,
