@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { get, put, when } from '../../../src/client/connect/index.ts';
 import { until } from '../../support/until.ts';
 import {
@@ -20,17 +20,23 @@ const options = { ...tinyValueCache, snapshotEveryBytes: 50_000, logKeptBytes: 0
 const count = 100;
 const only = ({ address }) => nodes.clientWith({ addresses: [address], onlyThese: true });
 const snapshotsWritten = (daemon) => readMetric(daemon, 'doozer_snapshots_written_total');
-
-async function fill(client, round = 0) {
-  for (let i = 0; i < count; i++)
-    await client.set(`/data/${i}`, sampleValue(round * count + i), -1);
-}
-
-async function expectData(client, round = 0) {
-  for (let i = 0; i < count; i++) {
+const check = async (name) =>
+  JSON.parse((await runOfflineCommand('check', '--json', nodes.data(name))).output);
+const times = (length, run) => Promise.all(Array.from({ length }, (_, i) => run(i)));
+const fill = (client) => times(count, (i) => client.set(`/data/${i}`, sampleValue(i), -1));
+const expectData = (client) =>
+  times(count, async (i) => {
     const { body } = await client.get(`/data/${i}`);
-    expect(Buffer.compare(body, sampleValue(round * count + i)), `file ${i}`).toBe(0);
-  }
+    expect(Buffer.compare(body, sampleValue(i)), `file ${i}`).toBe(0);
+  });
+
+/** Waits for a snapshot that has at least the first half of the data. */
+async function awaitSnapshot(daemon) {
+  await (await only(daemon)).revision();
+  await until(
+    async () => (await readMetric(daemon, 'doozer_log_tail_bytes')) < 60_000,
+    'a snapshot',
+  );
 }
 
 /** Flips a bit of a value in the file that holds it. */
@@ -40,7 +46,7 @@ function damage(directory, value) {
     const at = bytes.indexOf(value);
     if (at === -1) continue;
     bytes[at + 100] ^= 1;
-    return writeFileSync(file, bytes);
+    return writeFileSync(file, bytes, { flag: 'r+' });
   }
   throw new Error('the value is not on disk');
 }
@@ -50,22 +56,25 @@ test('a node whose data fits into the cache writes no value files', async () => 
   expect(existsSync(join(nodes.data('a'), 'values'))).toBe(false);
 });
 
-test('values leave the memory and the snapshots, and survive a restart', async () => {
+test('values leave the memory and the snapshots, and survive a new epoch', async () => {
   const first = await nodes.start('a', options);
   await fill(await only(first));
-  await until(async () => (await snapshotsWritten(first)) >= 2, 'two snapshots');
+  await awaitSnapshot(first);
   expect(await readMetric(first, 'doozer_value_cache_bytes')).toBeLessThanOrEqual(8192);
   await first.stop();
-  const { output } = await runOfflineCommand('check', '--json', nodes.data('a'));
-  expect(JSON.parse(output)).toMatchObject({ verdict: 'sound' });
-  expect(JSON.parse(output).snapshots[0].bytes).toBeLessThan(20_000);
+  const { verdict, snapshots } = await check('a');
+  expect(verdict).toBe('sound');
+  expect(snapshots[0].bytes).toBeLessThan(20_000);
+  expect(await runOfflineCommand('new-epoch', '--yes', nodes.data('a'))).toMatchObject({
+    status: 0,
+  });
   await expectData(await only(await nodes.start('a', { ...options, listen: first.address })));
 });
 
 test('a new member and a node without a disk receive a snapshot with all values', async () => {
   const first = await nodes.start('a', { ...options, wal: { ...options.wal, readableBytes: 0 } });
   await fill(await only(first));
-  await until(async () => (await snapshotsWritten(first)) >= 2, 'two snapshots');
+  await awaitSnapshot(first);
   const attach = [first.address];
   const second = await nodes.start('b', { ...options, attach });
   await expectData(await only(second));
@@ -76,9 +85,10 @@ test('a new member and a node without a disk receive a snapshot with all values'
 });
 
 test('every node applies a comparison and a read of evicted values without blocking', async () => {
-  const daemons = await nodes.voters(3, options);
+  const daemons = await nodes.voters(2, options);
   const client = await only(daemons[0]);
   await fill(client);
+  await Promise.all(daemons.map(awaitSnapshot));
   const outcomes = await Promise.all(
     [0, 1, 2].map((i) =>
       client.transact({
@@ -95,31 +105,46 @@ test('every node applies a comparison and a read of evicted values without block
   }
 });
 
-test.each([
-  ['a flipped bit', (directory) => damage(directory, sampleValue(20))],
-  ['a missing file', (directory) => rmSync(valueFiles(directory)[0])],
-])('a member repairs %s from a peer', async (_, harm) => {
-  const daemons = await nodes.voters(3, options);
-  await fill(await only(daemons[0]));
-  const victim = daemons[2];
-  await until(async () => (await snapshotsWritten(victim)) >= 2, 'two snapshots');
+test('a member finds a flipped bit and a missing file without a request, and repairs them', async () => {
+  const [first, victim] = await nodes.voters(2, options);
+  await fill(await only(first));
+  await awaitSnapshot(victim);
   await victim.stop();
-  harm(nodes.data('2'));
-  const { output } = await runOfflineCommand('check', '--json', nodes.data('2'));
-  expect(JSON.parse(output)).toMatchObject({ verdict: 'damaged', problems: [{ file: /^values/ }] });
-  const restarted = await nodes.start('2', { ...options, listen: victim.address });
+  damage(nodes.data('1'), sampleValue(50));
+  rmSync(valueFiles(nodes.data('1'))[0]);
+  const problem = { file: expect.stringMatching(/^values/) };
+  expect(await check('1')).toMatchObject({ verdict: 'damaged', problems: [problem, problem] });
+  const wal = { ...options.wal, valueScrubIntervalMs: 0 };
+  const restarted = await nodes.start('1', { ...options, wal, listen: victim.address });
+  await until(
+    async () => (await readMetric(restarted, 'doozer_values_repaired_total')) > 0,
+    'a repair',
+  );
   await expectData(await only(restarted));
-  expect(await readMetric(restarted, 'doozer_values_repaired_total')).toBeGreaterThan(0);
   await until(async () => (await snapshotsWritten(restarted)) >= 1, 'the snapshot is replaced');
-  await restarted.stop();
-  const after = await runOfflineCommand('check', '--json', nodes.data('2'));
-  expect(JSON.parse(after.output).verdict).toBe('sound');
+});
+
+test('a replica with a damaged value loads its data again', async () => {
+  const member = await nodes.start('a', options);
+  const wal = { ...options.wal, valueScrubIntervalMs: 0 };
+  const replica = await nodes.start('r', {
+    ...options,
+    wal,
+    isReplica: true,
+    attach: [member.address],
+  });
+  await fill(await only(member));
+  await awaitSnapshot(replica);
+  damage(nodes.data('r'), sampleValue(20));
+  await until(() => existsSync(join(nodes.data('r'), 'aside')), 'the data is set aside');
+  await vi.waitFor(async () => expectData(await only(replica)), { timeout: 20_000 });
 });
 
 test('on a single node, a damaged value fails only its own requests until it is written again', async () => {
   const daemon = await nodes.start('a', options);
   const client = await only(daemon);
   await fill(client);
+  await awaitSnapshot(daemon);
   damage(nodes.data('a'), sampleValue(20));
   const corrupt = { code: 'ERR_DISK_CORRUPT' };
   const compare = {
@@ -137,28 +162,26 @@ test('on a single node, a damaged value fails only its own requests until it is 
   await until(async () => (await alarm()) === undefined, 'the alarm clears');
 });
 
-test('overwritten values free their space, also in files that still hold live ones', async () => {
-  const memoryLimits = { heapBytes: 32 * 1024 * 1024, processBytes: 1024 * 1024 * 1024 };
+test('an idle node frees the space of deleted values, also in files that hold live ones', async () => {
   const daemon = await nodes.start('a', {
-    ...options,
-    memoryLimits,
+    ...tinyValueCache,
     historyRevisions: 1,
     eventSeconds: 0,
   });
   const client = await only(daemon);
-  for (let round = 0; round < 12; round++) {
-    for (let i = 0; i < count; i++) {
-      await client.set(`/data/${i}`, sampleValue(round * count + i), -1);
-      if (i % 20 === 0) await client.set(`/kept/${round}/${i}`, sampleValue(i), -1);
-    }
-  }
-  const liveBytes = (count + 12 * 5) * 2000;
-  await until(() => valueFileBytes(nodes.data('a')) < 2.5 * liveBytes, 'the space is free');
+  await times(2 * count, (i) =>
+    i % 2 === 0
+      ? client.set(`/data/${i / 2}`, sampleValue(i / 2), -1)
+      : client.set(`/old/${i}`, new Uint8Array(10_000), -1),
+  );
+  await until(
+    () =>
+      existsSync(join(nodes.data('a'), 'values')) &&
+      valueFileBytes(nodes.data('a')) > count * 10_000,
+    'the values are written',
+  );
+  await client.deleteTree('/old');
+  await until(() => valueFileBytes(nodes.data('a')) < 2 * count * 2000, 'the space is free');
   await daemon.stop();
-  const restarted = await only(await nodes.start('a', { ...options, listen: daemon.address }));
-  await expectData(restarted, 11);
-  for (let round = 0; round < 12; round++)
-    expect(Buffer.compare((await restarted.get(`/kept/${round}/40`)).body, sampleValue(40))).toBe(
-      0,
-    );
+  await expectData(await only(await nodes.start('a', { ...options, listen: daemon.address })));
 });

@@ -37,3 +37,11 @@ it('matches a sorted list while it grows and shrinks, and leaves older versions 
   }
   expect(tree.size).toBe(0);
 });
+
+it.each([0, 1, 17, 257, 600])('is built from %i sorted items', (length) => {
+  const items = Array.from({ length }, (_, i) => ({ key: String(1000 + i) }));
+  const tree = KeyTree.fromSorted(items);
+  expect(items.map(({ key }) => tree.get(key))).toEqual(items);
+  expect(items.map(({ key }) => tree.rank(key))).toEqual([...items.keys()]);
+  expect(items.reduce((rest, { key }) => rest.without(key), tree).size).toBe(0);
+});
