@@ -1,7 +1,7 @@
 // The etcd index in a snapshot. docs/internals/snapshot-format.md specifies the records.
 
 import { decodeAsciiRange, leaseId, limits, noLease, noRevision } from '../../../base/index.ts';
-import { etcdKeyToPath } from '../../paths/index.ts';
+import { comparePaths, etcdKeyToPath } from '../../paths/index.ts';
 import { leaseKey } from '../lease.ts';
 import type { ByteReader, ByteWriter } from '../snapshot/bytes.ts';
 import { crc32 } from '../snapshot/crc32.ts';
@@ -13,6 +13,7 @@ import {
   writeReference,
 } from '../snapshot/references.ts';
 import type { TreeState } from '../state.ts';
+import type { UnpackedFile } from '../storage/packed-files.ts';
 import { SlabAllocator } from '../storage/slabs.ts';
 import { bodyLength, StoredFile } from '../storage/stored.ts';
 import type { File } from '../types.ts';
@@ -120,11 +121,16 @@ export function readEtcdHeader(reader: ByteReader): EtcdHeader {
   return { revision, compactRevision, historyBytesMax, importId, leaseCount, changeCount };
 }
 
+type DecodedFiles = Pick<TreeState, 'files' | 'leases'> & {
+  /** The files under /etcd, in walk order. */
+  readonly etcdFiles: readonly UnpackedFile[];
+};
+
 export class EtcdIndexReader {
   /** The sum of the digests of the versions' records. */
   readonly checksum = new DigestSum(zeroDigest);
   readonly #header: EtcdHeader;
-  readonly #tree: Pick<TreeState, 'files' | 'leases'>;
+  readonly #tree: DecodedFiles;
   readonly #format: number;
   readonly #values: DecoderValues | null;
   readonly #slabs = new SlabAllocator();
@@ -139,11 +145,12 @@ export class EtcdIndexReader {
   /** The keys from before the first change that are still to come, or `null` before their count. */
   #baseKeysLeft: number | null = null;
   #liveKeyCount = 0;
+  #nextFileIndex = 0;
 
   /** @param tree  the files and leases of the snapshot, which precede the index. */
   constructor(
     header: EtcdHeader,
-    tree: Pick<TreeState, 'files' | 'leases'>,
+    tree: DecodedFiles,
     format: number,
     values: DecoderValues | null,
   ) {
@@ -207,10 +214,10 @@ export class EtcdIndexReader {
   }
 
   /** Returns the index, or the reason why it does not match the files. */
-  finish(etcdFileCount: number): EtcdState | string {
+  finish(): EtcdState | string {
     const { revision, compactRevision, importId } = this.#header;
     const { size } = this.#keys;
-    if (size !== this.#liveKeyCount || size !== etcdFileCount) {
+    if (size !== this.#liveKeyCount || size !== this.#tree.etcdFiles.length) {
       return 'the etcd keys do not match the files under /etcd';
     }
     return { ...this.partialState, revision, compactRevision, importId };
@@ -243,7 +250,7 @@ export class EtcdIndexReader {
       return new EtcdKeyValue(key, created, modRevision, version, lease, file);
     }
     if (kind !== versionKinds.live) reader.fail('unknown kind of etcd version');
-    const file = this.#tree.files.get(etcdKeyToPath(key)) ?? reader.fail('an etcd key has no file');
+    const file = this.#findFile(key) ?? reader.fail('an etcd key has no file');
     const lease = etcdLeaseId(this.#etcd, file.lease);
     if (lease === 0n && file.lease !== noLease) reader.fail('the lease of an etcd key has no id');
     const kv = new EtcdKeyValue(key, created, modRevision, version, lease, file);
@@ -251,6 +258,20 @@ export class EtcdIndexReader {
     this.#liveKeyBytes += key.length;
     this.#liveKeysDigest.addDigest(mixKey(kv));
     return kv;
+  }
+
+  /** The base keys are nearly in the order of their files, and a lookup would miss the CPU's cache. */
+  #findFile(key: string): File | undefined {
+    const { etcdFiles, files } = this.#tree;
+    const path = etcdKeyToPath(key);
+    while (this.#baseKeysLeft !== 0 && this.#nextFileIndex < etcdFiles.length) {
+      const next = etcdFiles[this.#nextFileIndex] as UnpackedFile;
+      const order = next.path === path ? 0 : comparePaths(next.path, path);
+      if (order > 0) break;
+      this.#nextFileIndex++;
+      if (order === 0) return next.file;
+    }
+    return files.get(path);
   }
 
   #readReplacedValue(reader: ByteReader, reference: ValueReference | null): StoredFile {

@@ -24,7 +24,7 @@ import { readFileRecord } from '../storage/file-record.ts';
 import { fileLargePartBytes, isLargeValue, largePartBytes } from '../storage/large-values.ts';
 import type { Namespace } from '../storage/namespace.ts';
 import { NamespaceBuilder } from '../storage/namespace.ts';
-import { packedBytesMax } from '../storage/packed-files.ts';
+import { packedBytesMax, type UnpackedFile } from '../storage/packed-files.ts';
 import { SlabAllocator } from '../storage/slabs.ts';
 import { isLoaded, StoredEvent, StoredFile, WrittenFile } from '../storage/stored.ts';
 import {
@@ -163,7 +163,7 @@ class TreeSnapshotDecoder {
   #tree: DecodedTree | null = null;
   /** `null` until the first record of the etcd index. */
   #etcdReader: EtcdIndexReader | null = null;
-  #etcdFileCount = 0;
+  readonly #etcdFiles: UnpackedFile[] = [];
 
   constructor({ values = null, copies = false }: DecoderOptions) {
     this.#values = values;
@@ -263,7 +263,7 @@ class TreeSnapshotDecoder {
     } else if (header.etcd !== null && this.#etcdReader?.isComplete !== true) {
       this.#etcdReader ??= new EtcdIndexReader(
         header.etcd,
-        this.#finishTree(header),
+        { ...this.#finishTree(header), etcdFiles: this.#etcdFiles },
         snapshotFormatFor(header.state.behaviourVersion),
         this.#values,
       );
@@ -319,7 +319,6 @@ class TreeSnapshotDecoder {
     this.#largeValueBytes += fileLargePartBytes(name, bodyBytes);
     // The etcd index refers to its files, and every lookup of a packed file would make a copy.
     const isEtcdFile = header.etcd !== null && isInEtcd(name);
-    if (isEtcdFile) this.#etcdFileCount++;
     const isAdopted = reference === null && this.#values?.shouldAdopt(name, bodyBytes) === true;
     const isLarge =
       reference !== null ||
@@ -336,7 +335,9 @@ class TreeSnapshotDecoder {
       : new StoredFile(body, created, changed, lease, record.by, record.wallSeconds);
     if (reference !== null) this.#values?.attach(file, reference);
     else if (isAdopted) this.#values?.adopt(file);
-    this.#namespace.add(path, record, end, { path: name, file });
+    const unpacked = { path: name, file };
+    if (isEtcdFile) this.#etcdFiles.push(unpacked);
+    this.#namespace.add(path, record, end, unpacked);
     return file;
   }
 
@@ -348,7 +349,7 @@ class TreeSnapshotDecoder {
   #buildState(): TreeState {
     const header = this.#header ?? this.#fail('unexpected end of data');
     const tree = this.#finishTree(header);
-    const etcd = this.#etcdReader?.finish(this.#etcdFileCount) ?? null;
+    const etcd = this.#etcdReader?.finish() ?? null;
     if (typeof etcd === 'string') return this.#fail(etcd);
     return {
       ...header.state,
