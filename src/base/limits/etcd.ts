@@ -59,11 +59,13 @@ export const etcdLimits = {
   /** A `Snapshot` call fails if its client reads nothing for this long. */
   etcdSnapshotStallMs: 60_000,
   /** One response of the etcd API, as in etcd. A larger read is rejected, and must use pages. */
-  etcdResponseBytesMax: 2048 * mib - 1,
-  /** A larger response is loaded and encoded in parts of about this size, as its client reads them. */
-  etcdResponsePartBytes: 256 * kib,
+  etcdResponseBytesMax: 2048 * mib,
+  /** A larger response is loaded and encoded in parts, as its client reads them. */
+  etcdWholeResponseBytesMax: 256 * kib,
   /** The same threshold for the messages of a stream, which JSON clients expect in one chunk. */
   etcdWholeStreamMessageBytesMax: 4 * mib,
+  /** The size at which such a part ends. Each costs a trip to the thread that reads values. */
+  etcdResponsePartBytes: mib,
   /**
    * How long a response that its client does not read keeps replaced values on disk. After that, it
    * fails if one of them is gone.

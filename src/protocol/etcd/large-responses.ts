@@ -150,7 +150,8 @@ function createPart(message: Fields, encode: () => Uint8Array): ResponsePart {
 
 const createTextPart = (text: string): ResponsePart => createPart({}, () => utf8(text));
 
-/** Bounds the memory of a merged part that waits to be sent. */
+/** A merged part ends at either size. Merging copies the bytes, and holds all its parts. */
+const mergedBytesMax = 128 * 1024;
 const mergedPartsMax = 64;
 
 /** Lets the many small results of a transaction share their reads from disk and their writes. */
@@ -160,7 +161,7 @@ function* mergeSmallParts(parts: Iterable<ResponsePart>): Generator<ResponsePart
   for (const part of parts) {
     group.push(part);
     bytes += part.bytes;
-    if (bytes < limits.etcdResponsePartBytes && group.length < mergedPartsMax) continue;
+    if (bytes < mergedBytesMax && group.length < mergedPartsMax) continue;
     yield group.length === 1 ? part : mergeParts(group, bytes);
     [group, bytes] = [[], 0];
   }
@@ -203,12 +204,16 @@ function chooseWeight(field: Field): (item: never) => number {
   return (item: unknown) => overheadBytesMax + (typeof item === 'string' ? item.length : 0);
 }
 
+/** Bounds the time and the heap for a part with small items. */
+const batchItemsMax = 2560;
+
 function* toBatches(field: Field, items: readonly unknown[]): Generator<readonly unknown[]> {
   const weigh = chooseWeight(field);
   let [start, bytes] = [0, 0];
   for (let i = 0; i < items.length; i++) {
     bytes += weigh(items[i] as never);
-    if (bytes < limits.etcdResponsePartBytes && i < items.length - 1) continue;
+    const isFull = bytes >= limits.etcdResponsePartBytes || i + 1 - start === batchItemsMax;
+    if (!isFull && i < items.length - 1) continue;
     yield items.slice(start, i + 1);
     [start, bytes] = [i + 1, 0];
   }

@@ -19,7 +19,7 @@ const join = (parts) => Buffer.concat(parts.map((part) => part.encode()));
 const leases = [0n, -1n, 2n ** 28n - 1n, 2n ** 28n, 2n ** 56n - 1n, 2n ** 56n, 2n ** 63n - 1n];
 const header = { clusterId: 1n, memberId: 2n, revision: 9, raftTerm: 3 };
 const kvs = Array.from({ length: 20 }, (_, i) => ({
-  ...{ key: `k${i}`, value: new Uint8Array(50_000).fill(i) },
+  ...{ key: `k${i}`, value: new Uint8Array(60_000).fill(i) },
   ...{ createRevision: 2 ** (2 * i), modRevision: 2 ** i - 1, version: 1, lease: leases[i % 7] },
 }));
 const events = kvs.map((kv) => ({
@@ -47,7 +47,7 @@ test.each([
       ],
     },
   ],
-  ['leaseTimeToLive', { header, ttl: 5, keys: Array(300).fill('k'.repeat(3000)) }],
+  ['leaseTimeToLive', { header, ttl: 5, keys: Array(400).fill('k'.repeat(3000)) }],
   ['leaseLeases', { header, leases: Array(9000).fill({ id: 5n }) }],
 ])('a large %s response has the same content when encoded in parts', (name, message) => {
   const type = methods[name].response;
@@ -57,5 +57,5 @@ test.each([
   expect(join(protobuf).length).toBe(length);
   expect(encodeJson(type, decodeProtobuf(type, join(protobuf)))).toBe(expected);
   expect(JSON.parse(join(json).toString())).toEqual(JSON.parse(expected));
-  expect(Math.min(protobuf.length, json.length)).toBeGreaterThan(3);
+  expect(Math.min(protobuf.length, json.length)).toBeGreaterThan(1);
 });

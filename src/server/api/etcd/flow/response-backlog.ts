@@ -17,7 +17,9 @@ const cachedValuesMax = 16;
 /** Measures a response, but only as far as it could be sent in one piece. */
 export const measureResponse = ({ method }: MessageStream, message: unknown): ResponseContents =>
   new ResponseContents(
-    method.streamsResponses ? limits.etcdWholeStreamMessageBytesMax : limits.etcdResponsePartBytes,
+    method.streamsResponses
+      ? limits.etcdWholeStreamMessageBytesMax
+      : limits.etcdWholeResponseBytesMax,
   ).add(message);
 
 /** Keep-alives, acquired locks and other small responses of long-lived calls never wait for memory. */
@@ -70,7 +72,7 @@ export class ResponseBacklog {
 
   /** A short backlog accepts more, so that a read from disk does not make a watch fall behind. */
   get hasCapacity(): boolean {
-    return this.#queuedBytes < limits.etcdResponsePartBytes && !this.#memory.results.isFull;
+    return this.#queuedBytes < limits.etcdWholeResponseBytesMax && !this.#memory.results.isFull;
   }
 
   push(response: QueuedResponse): void {
@@ -104,7 +106,7 @@ export class ResponseBacklog {
     const batch: QueuedResponse[] = [];
     let bytes = 0;
     for (const response of this.#queue) {
-      if (response.contents.exceedsMax || bytes >= limits.etcdResponsePartBytes) break;
+      if (response.contents.exceedsMax || bytes >= limits.etcdWholeResponseBytesMax) break;
       batch.push(response);
       bytes += response.contents.bytes;
     }

@@ -182,7 +182,7 @@ describe('events', () => {
     etcd.write(Object.fromEntries(keys.map((key) => [key, null])));
     etcd.write({ a: '1' });
     etcd.clock.runAll();
-    expect(call.partCount).toBe(18);
+    expect(call.partCount).toBe(9);
     for (const id of [0n, 1n, 2n]) {
       const events = call.responses.flatMap((r) => (r.watchId === id ? r.events : []));
       expect(events.map(({ kv }) => kv?.modRevision)).toEqual([8, 8, 8, 8, 8, 8, 9]);
