@@ -68,6 +68,7 @@ export function getNodeOptions({ seed, shape, steps, loss, etcd }: Plan): Instan
     ...(seed % 7 === 3 && { memory: tightBudget }),
     ...(shape.smallLogs && { snapshotEveryBytes: 4000, logKeptBytes: 400 }),
     ...(etcd && { etcdAdvertisedUrls: ['http://sim'] }),
+    ...(etcd && seed % 3 !== 0 && { applyStepDelayMs: 1 }),
     ...(loss && { seeds: firstAddresses.slice(0, shape.voters), restoreWaitMs }),
   };
 }

@@ -163,6 +163,19 @@ export const clusterLimits = {
   silenceMinMs: 1000,
   /** Time spent applying entries before yielding to the event loop. */
   applySliceMs: 4,
+  /** The keys that a large entry writes or deletes between two opportunities to pause. */
+  applySteps: 256,
+  /**
+   * Once one entry has taken `longEntryMs`, requests do not time out and leases do not expire until
+   * `longEntryGraceMs` after it, because they and their keep-alives wait for that entry.
+   */
+  longEntryMs: 250,
+  longEntryGraceMs: 1000,
+  /**
+   * The events of one entry that the native history records. With more, it restarts after the entry,
+   * and the native watches that may be affected end as compacted.
+   */
+  entryEventsMax: 50_000,
   /**
    * The longer slice for a batch of at most `smallBatchEntriesMax` entries. Each slice ends with one
    * write to every connection that watches, which can cost more than applying the whole batch.

@@ -84,8 +84,8 @@ export const etcdLimits = {
   etcdWatchBatchEvents: 512,
   etcdWatchBatchBytes: 512 * kib,
   /**
-   * The pairs of an event and a watched range that are held for one batch. With more, each watch
-   * reads the batch from the history itself.
+   * The pairs of an event and a watched range that are held for one batch, beyond one per event.
+   * With more, each watch reads the batch from the history itself.
    */
   etcdWatchMatchesMax: 1_000_000,
   /** The minimum interval between two log lines about the same exceeded limit of the etcd API. */
@@ -108,8 +108,8 @@ export const etcdLimits = {
   /** The values that one transaction rewrites with `ignore_value`. With more, it is rejected. */
   etcdReusedBytesMax: 16 * mib,
   /**
-   * The keys that one etcd request deletes, and the keys of one lease. Deleting many more would
-   * take longer than an election timeout, so the request is rejected.
+   * The keys that one etcd request deletes, and the keys of one lease, in behaviour version 4, whose
+   * nodes cannot pause an entry. With more, the request is rejected.
    */
   etcdDeleteKeysMax: 25_000,
   /** The total length of those keys, because long keys take longer to delete. */

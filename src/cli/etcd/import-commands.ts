@@ -17,11 +17,13 @@ export class ImportRejected extends Error {
 }
 
 const notEnabled = 'the cluster does not serve the etcd API; start its nodes with -etcd first';
+const finishUpgrade = 'run "doozer finish-upgrade" to lift this limit';
 const explanations: Partial<Record<EtcdReason, string>> = {
   notEnabled,
   notEmpty: 'the cluster already has etcd keys; use an empty cluster, or delete them first',
   importNotFound: 'another import has started in the meantime',
-  tooManyLeases: `the cluster has reached its limit of ${limits.leasesMax} leases and sessions`,
+  tooManyLeases: `the cluster has reached its limit of ${limits.leasesMax} leases and sessions; ${finishUpgrade}`,
+  tooManyLeaseKeys: `a lease may have ${limits.etcdDeleteKeysMax} keys, or fewer if they are long; ${finishUpgrade}`,
 };
 
 /** Long enough for an election or the restart of a node. */

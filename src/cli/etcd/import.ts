@@ -1,7 +1,7 @@
 // `doozer etcd import`: verifies a snapshot, checks the limits, and writes it in chunks.
 import { ClusterError, formatByteSize, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { etcdDirectory, etcdKeyToPath, etcdLeaseKeysMax } from '../../core/paths/index.ts';
+import { etcdDirectory, etcdKeyToPath } from '../../core/paths/index.ts';
 import { importedRevisionMax, largePartBytes, overheadBytes } from '../../core/tree/index.ts';
 import {
   EtcdSnapshotReader,
@@ -216,8 +216,6 @@ export function checkLimits(
     if (value > max && ++problemCount <= listedProblemsMax)
       problems.push(`${describe()} is ${value}, but the limit is ${max}`);
   };
-  const leaseKeys = new Map(snapshot.leases.map(({ id }) => [id, 0]));
-  const leaseKeysMax = new Map<bigint, number>();
   const directories = new Set<string>();
   let largeValueBytes = 0;
   let totalBytes = snapshot.leases.length * (overheadBytes.lease + overheadBytes.etcdLease);
@@ -228,12 +226,7 @@ export function checkLimits(
     check(path.length, limits.pathBytesMax, () => `the path length of ${describeKey(key)}`);
     check(bytes, limits.etcdRequestBytesMax, () => `the size of ${describeKey(key)}`);
     check(version, importedRevisionMax, () => `the version of ${describeKey(key)}`);
-    const attached = leaseKeys.get(lease);
-    if (attached !== undefined) {
-      leaseKeys.set(lease, attached + 1);
-      if (attached >= etcdLeaseKeysMax(path)) leaseKeysMax.set(lease, etcdLeaseKeysMax(path));
-      totalBytes += overheadBytes.leasedFile;
-    }
+    if (lease !== 0n) totalBytes += overheadBytes.leasedFile;
     totalBytes += overheadBytes.file + overheadBytes.etcdKey + path.length + bytes;
     largeValueBytes += largePartBytes(value.length);
     for (let end = path.lastIndexOf('/'); end > 0; end = path.lastIndexOf('/', end - 1)) {
@@ -243,12 +236,9 @@ export function checkLimits(
     onProgress(++count);
   }
   check(snapshot.revision, importedRevisionMax, () => 'the revision');
-  check(snapshot.leases.length, limits.leasesMax, () => 'the number of leases');
   for (const { id, ttl } of snapshot.leases) {
     const name = `lease ${id.toString(16).padStart(16, '0')}`;
     check(ttl, limits.etcdLeaseSecondsMax, () => `the TTL of ${name}`);
-    const keysMax = leaseKeysMax.get(id) ?? limits.etcdDeleteKeysMax;
-    check(leaseKeys.get(id) ?? 0, keysMax, () => `the number of keys of ${name}`);
   }
   if (problemCount > problems.length) problems.push(`and ${problemCount - problems.length} more`);
   if (problemCount > 0) {

@@ -22,7 +22,7 @@ const [slash, tilde, equals] = [0x2f, 0x7e, 0x3d];
 const toHexDigit = (value: number): number => value + (value < 10 ? 0x30 : 0x37);
 const fromHexDigit = (code: number): number => code - (code < 0x41 ? 0x30 : 0x37);
 
-// One log entry can convert 25,000 binary keys. Replacing with regular expressions would take seconds.
+// One log entry can convert a million binary keys. Replacing with regular expressions would take minutes.
 const scratch = new Uint8Array(3 * limits.pathBytesMax + 2);
 const getBuffer = (length: number): Uint8Array =>
   length <= scratch.length ? scratch : new Uint8Array(length);
@@ -77,10 +77,6 @@ export function etcdPathToKey(file: string): string | null {
   // A malformed path does not survive the round trip.
   return key !== '' && etcdKeyToPath(key) === file ? key : null;
 }
-
-/** Returns the number of keys that a lease may have once `file` is attached to it. */
-export const etcdLeaseKeysMax = (file: string): number =>
-  Math.min(limits.etcdDeleteKeysMax, Math.floor(limits.etcdDeleteKeyBytesMax / file.length));
 
 /** Returns the size limit of a file. It is higher under /etcd, so that any key can be written back. */
 export const valueBytesMaxAt = (file: string, usual: number = limits.valueBytesMax): number =>

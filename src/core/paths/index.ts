@@ -4,7 +4,6 @@
 export {
   etcdDirectory,
   etcdKeyToPath,
-  etcdLeaseKeysMax,
   etcdPathPrefix,
   etcdPathToKey,
   isInEtcd,

@@ -3,6 +3,7 @@ import {
   type ClusterTime,
   type ErrorCode,
   isMember,
+  type LeaseId,
   leaseId,
   noLease,
   noSession,
@@ -32,6 +33,7 @@ import {
 } from './lease-counts.ts';
 import { SavedReplies } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
+import { runAllSteps, type Steps } from './steps.ts';
 import { canHoldFile } from './storage/namespace.ts';
 import { PathMap } from './storage/path-map.ts';
 import {
@@ -66,6 +68,12 @@ export type ApplyResult = {
  * Client input never triggers an assertion: an invalid command is rejected.
  */
 export function apply(state: TreeState, change: Change): ApplyResult {
+  const begun = beginApply(state, change);
+  return 'state' in begun ? begun : runAllSteps(begun);
+}
+
+/** Like `apply`, but returns steps for a command that can delete any number of files. */
+export function beginApply(state: TreeState, change: Change): ApplyResult | Steps<ApplyResult> {
   assert(change.index === state.appliedIndex + 1, 'entries must be applied in order, exactly once');
   const { body } = change;
   switch (body.kind) {
@@ -82,7 +90,11 @@ export function apply(state: TreeState, change: Change): ApplyResult {
   }
 }
 
-function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope): ApplyResult {
+function applyEnvelope(
+  state: TreeState,
+  change: Change,
+  given: CommandEnvelope,
+): ApplyResult | Steps<ApplyResult> {
   const { behaviourVersion } = state;
   if (given.command.kind === 'takeKeys' && behaviourVersion < authorsVersion) {
     // Earlier releases decode this command as unreadable, so it must produce the same state here.
@@ -105,7 +117,42 @@ function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope)
   const draft = new Draft(state, envelope);
   const cachedReply = replyWithoutRunning(draft, state, envelope);
   if (cachedReply !== null) return finish(draft, state, change, state, cachedReply);
-  const outcome = applyCommand(draft, state, change, envelope);
+  if (command.kind === 'etcd' || command.kind === 'revoke' || command.kind === 'expire')
+    return applyInSteps(draft, state, change, envelope, command);
+  const outcome = applyCommand(draft, state, change, envelope, command);
+  return finishCommand(draft, state, change, envelope, outcome);
+}
+
+type SteppedCommand = Extract<Command, { kind: 'etcd' | 'revoke' | 'expire' }>;
+
+function* applyInSteps(
+  draft: Draft,
+  state: TreeState,
+  change: Change,
+  envelope: CommandEnvelope,
+  command: SteppedCommand,
+): Steps<ApplyResult> {
+  let reply: Reply;
+  if (command.kind === 'revoke') reply = yield* revoke(draft, state, command.lease);
+  else if (command.kind === 'expire') reply = yield* expire(draft, state, change, command);
+  else {
+    const holder = toHolder(state, envelope);
+    const outcome = yield* applyEtcdAction(draft, state, command.action, change.index, holder);
+    reply =
+      typeof outcome === 'string'
+        ? etcdReply(state, { kind: 'rejected', reason: outcome })
+        : etcdReply(draft, outcome);
+  }
+  return finishCommand(draft, state, change, envelope, reply);
+}
+
+function finishCommand(
+  draft: Draft,
+  state: TreeState,
+  change: Change,
+  envelope: CommandEnvelope,
+  outcome: Reply | Refusal,
+): ApplyResult {
   if ('errorFileText' in outcome) return refuse(state, change, envelope, outcome);
   if (outcome.kind === 'etcd' && outcome.outcome.kind === 'rejected') {
     const rejected = new Draft(state, envelope);
@@ -118,7 +165,7 @@ function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope)
   if (!saveReply(draft, state, envelope, outcome)) {
     return refuse(state, change, envelope, replyCacheFull(state));
   }
-  return finish(draft, state, change, withSettings(state, command), outcome);
+  return finish(draft, state, change, withSettings(state, envelope.command), outcome);
 }
 
 /**
@@ -248,8 +295,8 @@ function applyCommand(
   state: TreeState,
   change: Change,
   envelope: CommandEnvelope,
+  command: Exclude<Command, SteppedCommand>,
 ): Reply | Refusal {
-  const { command } = envelope;
   switch (command.kind) {
     case 'set':
     case 'delete':
@@ -279,21 +326,6 @@ function applyCommand(
         ? createQueueEntry(draft, state, command, reply.lease)
         : reply;
     }
-    case 'revoke': {
-      const { detail, code } = noSuchLease(command.lease);
-      if (draft.usableLease(command.lease) === undefined)
-        return refuseWithoutNote(state, code, detail);
-      draft.endLease(command.lease);
-      return applied(draft);
-    }
-    case 'etcd': {
-      const holder = toHolder(state, envelope);
-      const outcome = applyEtcdAction(draft, state, command.action, change.index, holder);
-      if (typeof outcome !== 'string') return etcdReply(draft, outcome);
-      return etcdReply(state, { kind: 'rejected', reason: outcome });
-    }
-    case 'expire':
-      return expire(draft, state, change, command);
     case 'checkpoint':
       return checkpoint(draft, state, change, command);
     case 'found':
@@ -373,21 +405,30 @@ function grant(
   return { kind: 'granted', revision: draft.revision, lease: id };
 }
 
+function* revoke(draft: Draft, state: TreeState, lease: LeaseId): Steps<Reply> {
+  if (draft.usableLease(lease) === undefined) {
+    const { detail, code } = noSuchLease(lease);
+    return refuseWithoutNote(state, code, detail);
+  }
+  yield* draft.endLease(lease);
+  return applied(draft);
+}
+
 /**
  * Applies only in the term of the leader that proposed it, because a later leader may have renewed
  * the leases.
  */
-function expire(
+function* expire(
   draft: Draft,
   state: TreeState,
   change: Change,
   { leases, term }: Extract<Command, { kind: 'expire' }>,
-): Reply {
+): Steps<Reply> {
   if (change.term !== term) {
     const reason = `The leader of term ${term} is none in term ${change.term}`;
     return refuseWithoutNote(state, 'ERR_BAD_ARGUMENT', reason);
   }
-  for (const id of leases) if (draft.lease(id) !== undefined) draft.endLease(id);
+  for (const id of leases) if (draft.lease(id) !== undefined) yield* draft.endLease(id);
   return applied(draft);
 }
 

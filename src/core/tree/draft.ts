@@ -8,8 +8,9 @@ import {
   noLease,
   type Revision,
 } from '../../base/index.ts';
-import { etcdPathToKey, isInEtcd, type Path, rootPath } from '../paths/index.ts';
+import { etcdKeyToPath, etcdPathToKey, isInEtcd, type Path, rootPath } from '../paths/index.ts';
 import { noAuthorship } from './authors.ts';
+import { scanSort } from './etcd/sort.ts';
 import {
   compactToLimit,
   type EtcdState,
@@ -22,6 +23,7 @@ import type { LeaseCounts } from './lease-counts.ts';
 import type { SavedReply } from './saved-replies.ts';
 import { DigestSum, mixFileFields } from './snapshot/digest.ts';
 import type { TreeState } from './state.ts';
+import { runAllSteps, type Steps, toSteps } from './steps.ts';
 import type { Directories } from './storage/directories.ts';
 import { fileLargePartBytes } from './storage/large-values.ts';
 import type { PathMap } from './storage/path-map.ts';
@@ -159,11 +161,16 @@ export class Draft {
    * Deletes a file and any directories that become empty. A missing file only produces an event.
    */
   delete(path: Path): void {
-    if (this.deleteWithoutEtcdIndex(path)) this.#updateEtcdIndex(path, null);
+    if (this.#deleteWithoutEtcdIndex(path)) this.#updateEtcdIndex(path, null);
+  }
+
+  deleteEtcdKey(key: string): void {
+    this.#deleteWithoutEtcdIndex(etcdKeyToPath(key));
+    this.updateEtcdKey(key, null);
   }
 
   /** Like `delete`, but the caller must update the etcd index. Returns true if the file existed. */
-  deleteWithoutEtcdIndex(at: Path): boolean {
+  #deleteWithoutEtcdIndex(at: Path): boolean {
     const old = this.#files.get(at);
     const path = old instanceof WrittenFile ? old.path : at;
     this.#emitEvent('delete', path, null, old ?? null);
@@ -234,15 +241,14 @@ export class Draft {
   }
 
   /** Ends a lease and deletes its files, in walk order or, for an etcd lease, in key order. */
-  endLease(id: LeaseId): void {
+  *endLease(id: LeaseId): Steps<void> {
     const lease = this.#requireLease(id);
     this.#endingLeaseId = id;
-    const paths = Array.from(lease.files.entries(), ([path]) => path);
     if (this.etcd === null || etcdLeaseId(this.etcd, id) === 0n) {
-      for (const path of paths) this.delete(path);
+      for (const [path] of lease.files.entries()) this.delete(path);
     } else {
       this.etcd = withoutLease(this.etcd, id);
-      this.#deleteInKeyOrder(paths);
+      yield* this.#deleteInKeyOrder(lease);
     }
     const sum = this.#mutableLeasesDigest();
     sum.subtractDigest(leaseDigest(lease));
@@ -258,7 +264,8 @@ export class Draft {
    */
   endEmptySingleFileLeases(): void {
     if (this.#unusedLeaseIds === null) return;
-    for (const id of this.#unusedLeaseIds) if (this.lease(id)?.files.size === 0) this.endLease(id);
+    for (const id of this.#unusedLeaseIds)
+      if (this.lease(id)?.files.size === 0) runAllSteps(this.endLease(id));
   }
 
   /**
@@ -289,11 +296,17 @@ export class Draft {
   }
 
   /** Files outside /etcd come first. */
-  #deleteInKeyOrder(paths: readonly Path[]): void {
-    const files = paths.map((path) => ({ path, key: etcdPathToKey(path) ?? '' }));
-    for (const { path, key } of files.sort((a, b) => compareText(a.key, b.key))) {
-      this.deleteWithoutEtcdIndex(path);
-      if (key !== '') this.updateEtcdKey(key, null);
+  *#deleteInKeyOrder({ files }: Lease): Steps<void> {
+    const keys: string[] = [];
+    for (const [path] of files.entries()) {
+      const key = etcdPathToKey(path);
+      if (key === null) this.#deleteWithoutEtcdIndex(path);
+      else keys.push(key);
+      yield;
+    }
+    for (const key of yield* toSteps(scanSort(keys, compareText))) {
+      this.deleteEtcdKey(key);
+      yield;
     }
   }
 

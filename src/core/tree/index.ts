@@ -8,8 +8,7 @@
 // The `detail` and `errorFileText` of every refusal, and all text written to files, are frozen.
 // They are part of the state digest, so rewording them would make nodes of different releases
 // diverge.
-export type { ApplyResult } from './apply.ts';
-export { apply } from './apply.ts';
+export { type ApplyResult, apply, beginApply } from './apply.ts';
 export { internAuthor, noAuthorship, operatorName } from './authors.ts';
 export { checkKeysRequest } from './commands/take-keys.ts';
 export { CursorCache } from './cursors.ts';
@@ -96,6 +95,7 @@ export type {
   VisibleLease,
 } from './state.ts';
 export { defaultTreeLimits, emptyTree } from './state.ts';
+export { runSteps, type Steps } from './steps.ts';
 export { isLargeValue, isResidentPath, largePartBytes } from './storage/large-values.ts';
 export type { CompactEvent, ValueLocation, ValueSource } from './storage/stored.ts';
 export {
@@ -135,6 +135,7 @@ export {
   diskValuesVersion,
   enqueueVersion,
   etcdVersion,
+  largeEtcdRequestsVersion,
   laterLimits,
   leaseReserveVersion,
   newestVersion,

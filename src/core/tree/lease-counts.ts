@@ -59,16 +59,18 @@ type CountedState = {
   readonly behaviourVersion: number;
   readonly leaseCounts: LeaseCounts;
   readonly limits: TreeLimits;
+  readonly etcd: { readonly leases: { readonly size: number } } | null;
 };
 
 /** Returns the number that `leasesMax` limits for a grant in `pool`. */
-export const countTowardsLimit = (
-  { behaviourVersion, leaseCounts }: CountedState,
+export function countTowardsLimit(
+  { behaviourVersion, leaseCounts, etcd }: CountedState,
   pool: LeasePool,
-): number =>
-  behaviourVersion < leaseReserveVersion
-    ? leaseCounts.leases + leaseCounts.sessions
-    : leaseCounts[pool];
+): number {
+  if (behaviourVersion < leaseReserveVersion) return leaseCounts.leases + leaseCounts.sessions;
+  // Only the quota limits etcd leases.
+  return leaseCounts[pool] - (pool === 'leases' ? (etcd?.leases.size ?? 0) : 0);
+}
 
 // These shares of `leasesMax` are rules of the state machine, so changing one needs a new behaviour version.
 const lockReservePercent = 10;

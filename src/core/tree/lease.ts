@@ -49,7 +49,7 @@ export type Session = {
 export const estimateLeaseRetainedBytes: RetainedBytesEstimator<Lease> = (lease) =>
   lease?.session?.replyBytes ?? 0;
 
-/** Each of up to 100,000 leases has its own map of files, so each map retains only its last few changes. */
+/** Each of very many leases has its own map of files, so each map retains only its last few changes. */
 export const estimateLeasedFileBytes: RetainedBytesEstimator<true> = () => undoBytesMax / 8;
 
 /**

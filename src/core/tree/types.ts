@@ -212,6 +212,8 @@ export const enqueueVersion = 4;
 export const leaseReserveVersion = 5;
 /** The behaviour version from which nodes keep values on disk, which earlier releases cannot read. */
 export const diskValuesVersion = 5;
+/** The behaviour version that lifted the limits on etcd deletes and leases, and raised those on requests. */
+export const largeEtcdRequestsVersion = 5;
 /** The highest behaviour version that this release supports. */
 export const newestVersion = 5;
 

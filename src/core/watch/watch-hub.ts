@@ -156,6 +156,22 @@ export class WatchHub {
     if (event !== null && event.revision >= next) this.publish([event]);
   }
 
+  /**
+   * Handles a reset of the history after a change with too many events to deliver, whose paths all
+   * start with `prefix`. Only the watchers that may have missed one end as compacted.
+   */
+  onEventsSkipped(prefix: string): void {
+    const { revision: latest } = this.#history.current;
+    this.#lastPublishedRevision = latest;
+    const lost = [...this.#allSubscriptions()].filter(
+      ({ group: { glob }, startRevision }) =>
+        startRevision <= latest &&
+        (glob.literalPrefix.startsWith(prefix) ||
+          (glob.exactPath === null && prefix.startsWith(glob.literalPrefix))),
+    );
+    this.#endCompacted(lost, latest);
+  }
+
   #candidatePastEvents(glob: Glob, from: number): Iterable<Event> | 'compacted' {
     const events = this.#history.eventsFrom(from);
     if (events === 'compacted' || glob.exactPath === null) return events;

@@ -27,6 +27,7 @@ type ComponentOptions = Pick<NodeOptions, 'clusterName' | 'historyRevisions'> &
       | 'historySeconds'
       | 'snapshotEveryBytes'
       | 'logKeptBytes'
+      | 'applyStepDelayMs'
       | 'prefersLogToSnapshot'
       | 'memory'
       | 'packedEntries'

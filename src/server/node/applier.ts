@@ -9,18 +9,12 @@ import {
   Ring,
 } from '../../base/index.ts';
 import type { Entry, Position, SnapshotMeta } from '../../core/raft/index.ts';
-import {
-  apply,
-  type Change,
-  type EtcdState,
-  type Reply,
-  type TreeState,
-  type View,
-} from '../../core/tree/index.ts';
+import type { Change, EtcdState, Reply, TreeState, View } from '../../core/tree/index.ts';
 import { History, type PinStep, WatchHub } from '../../core/watch/index.ts';
 import { toChange } from '../../protocol/index.ts';
 import type { Values } from '../values/index.ts';
 import type { CommonDeps } from './common.ts';
+import { type EntryResult, EntryRunner } from './entry-runner.ts';
 import type { DigestExchange } from './integrity/digest-exchange.ts';
 import { digestEveryEntries } from './integrity/digest-exchange.ts';
 import type { LeaderLeases } from './leases/leases.ts';
@@ -45,6 +39,7 @@ export class Applier {
   readonly history: History;
   /** Delivers events to watches. */
   readonly watchHub: WatchHub;
+  readonly #runner: EntryRunner;
   #state: TreeState;
   #membership: Membership;
   #membershipAt: Position;
@@ -63,6 +58,7 @@ export class Applier {
 
   constructor(deps: ApplierDeps, state: TreeState, meta: SnapshotMeta) {
     this.#deps = deps;
+    this.#runner = new EntryRunner(deps);
     this.#state = state;
     this.#workRevision = state.revision;
     this.#notifiedEtcd = state.etcd;
@@ -94,7 +90,8 @@ export class Applier {
    * state has diverged or values are being loaded. Entries queued meanwhile are shared with the log.
    */
   get pendingCount(): number {
-    const isSuspended = this.#isFrozen || this.#deps.entryValues.isLoading;
+    const isSuspended =
+      this.#isFrozen || this.#deps.entryValues.isLoading || this.#runner.isSleeping;
     return isSuspended ? 0 : this.#queue.endIndex - this.#queue.firstIndex;
   }
 
@@ -115,6 +112,11 @@ export class Applier {
     return this.history.oldestRevision;
   }
 
+  /** Returns true if requests and keep-alives are waiting, or have just waited, for a large entry. */
+  delaysRequests(nowMs: number): boolean {
+    return !this.#isFrozen && this.#runner.delaysRequests(nowMs);
+  }
+
   /** Returns the metadata for a snapshot of the current state. */
   snapshotMeta(): SnapshotMeta {
     return {
@@ -130,8 +132,8 @@ export class Applier {
   }
 
   /**
-   * Applies queued entries until `isLate()` returns true after one. Returns true if no more can be
-   * applied now.
+   * Applies queued entries until `isLate()` returns true. Returns true if no more can be applied
+   * now. A large entry may take many calls, and `state` shows nothing of it until the last.
    */
   applyQueued(isLate: () => boolean): boolean {
     assert(!this.#isFrozen, 'C2: entries must not be applied to a diverged state');
@@ -144,10 +146,15 @@ export class Applier {
     let count = 0;
     while (this.pendingCount > 0) {
       const entry = must(this.#peek(0), 'the queue must have an entry while its count is positive');
-      const change = toChange(entry);
-      if (!this.#deps.entryValues.prepare(this.#state, change, this.#peek)) return;
-      this.#queue.shift();
-      this.#apply(entry, change);
+      const { pausedChange } = this.#runner;
+      const change = pausedChange ?? toChange(entry);
+      if (pausedChange === null && !this.#deps.entryValues.prepare(this.#state, change, this.#peek))
+        return;
+      const result = this.#runner.run(this.#state, change);
+      if (result !== null) {
+        this.#queue.shift();
+        this.#publish(entry, change, result);
+      }
       if ((++count & 63) === 0) this.#evictViewsIfBacklogged();
       // Check after every entry, since a single entry can take milliseconds.
       if (!isLate()) continue;
@@ -201,6 +208,7 @@ export class Applier {
   #resetTo(state: TreeState, meta: SnapshotMeta): void {
     assert(state.appliedIndex === meta.index, 'the state of a snapshot must match its index');
     this.#isFrozen = false;
+    this.#runner.discardPaused();
     this.#deps.entryValues.reset();
     this.#state = state;
     this.#workRevision = state.revision;
@@ -239,12 +247,12 @@ export class Applier {
       this.history.evictPastViews();
   }
 
-  #apply(entry: Entry, change: Change): void {
+  #publish(entry: Entry, change: Change, result: EntryResult): void {
     assert(
       entry.index === this.#applied.index + 1,
       'R1: entries must be applied one by one, in order',
     );
-    const { state, reply, events } = apply(this.#state, change);
+    const { state, reply, events, skippedEventsPrefix } = result;
     this.#deps.values.adoptWritten(state, events);
     // Watches that keep up must receive the earlier entries of this batch before they are compacted.
     if (state.etcd?.compactRevision !== this.#state.etcd?.compactRevision) this.#notifyEtcd();
@@ -254,8 +262,13 @@ export class Applier {
     this.#state = state;
     const newTerm = entry.term > this.#applied.term;
     this.#applied = { index: entry.index, term: entry.term };
-    this.history.push(state, events);
-    if (events.length > 0) this.watchHub.publish(events);
+    if (skippedEventsPrefix === undefined) {
+      this.history.push(state, events);
+      if (events.length > 0) this.watchHub.publish(events);
+    } else {
+      this.history.resetTo(state);
+      this.watchHub.onEventsSkipped(skippedEventsPrefix);
+    }
     if (entry.index % digestEveryEntries === 0) this.#deps.digestExchange.recordCheckpoint(state);
     if (newTerm) this.#deps.owner.onTermApplied(entry.term);
     if (change.body.kind === 'membership')

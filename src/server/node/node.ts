@@ -515,15 +515,17 @@ export class Node {
     const parts = this.#components;
     const { raft, writes, reads, membershipChanges } = parts;
     parts.lagTracker.sample(raft, parts.liveness.awakeMs(nowMs));
-    writes.expireAndResend(nowMs, raft.term, parts.liveness.linkProgressAtMs);
-    reads.expire(nowMs, () => unavailableError('quorum'));
+    if (!parts.applier.delaysRequests(nowMs)) {
+      writes.expireAndResend(nowMs, raft.term, parts.liveness.linkProgressAtMs);
+      reads.expire(nowMs, () => unavailableError('quorum'));
+      parts.keepAlives.expireAndResend(nowMs);
+      if (this.isServing()) parts.leases.proposeExpiriesAndDeadlines();
+    }
     if (raft.role === 'leader' && !raft.isTransferringLeadership)
       membershipChanges.settleTransfers('stillLeader');
     membershipChanges.expire(nowMs);
     parts.peers.expireRemovedMembers(nowMs, parts.rollbackDetector.shouldQueryAgain(nowMs));
-    parts.keepAlives.expireAndResend(nowMs);
     parts.keyGuard.expire(nowMs);
-    if (this.isServing()) parts.leases.proposeExpiriesAndDeadlines();
     if (this.isServing()) parts.historyCompactor.compactIfNeeded();
     parts.snapshotReceiver.discardIfStalled(nowMs);
   }

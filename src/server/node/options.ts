@@ -55,6 +55,8 @@ export type NodeOptions = {
   readonly logKeptBytes: number;
   /** Sends followers the log from disk whatever it costs. For the simulator, whose trees are tiny. */
   readonly prefersLogToSnapshot?: boolean;
+  /** Waits this long after every step of an entry. For the simulator, whose entries are tiny. */
+  readonly applyStepDelayMs?: number;
   /** How many applied entries share one buffer. Default: `limits.packedEntries`. */
   readonly packedEntries?: number;
   readonly requestTimeoutMs: number;

@@ -57,7 +57,7 @@ function put(
 ): Refusal | null {
   const old = draft.files.get(path);
   const etcd = state.etcd !== null && isInEtcd(path) ? state.etcd : null;
-  const limits = etcd === null ? state.limits : etcdFileLimits(state.limits, path);
+  const limits = etcd === null ? state.limits : etcdFileLimits(state, path);
   const refusal =
     checkSizes(limits, path, body) ??
     checkWrite(draft, path, old, guard) ??

@@ -4,6 +4,7 @@ import { etcdDirectory } from '../../paths/index.ts';
 import type { Draft } from '../draft.ts';
 import type { LeaseHolder } from '../lease-counts.ts';
 import type { TreeState } from '../state.ts';
+import type { Steps } from '../steps.ts';
 import { beginImport, importedRevisionMax, importKeys } from './import.ts';
 import { grantLease, revokeLease } from './leases.ts';
 import { compactAt, createEtcdState, type EtcdState, jumpEtcdRevision } from './state.ts';
@@ -17,13 +18,13 @@ const done: EtcdOutcome = { kind: 'done' };
  *
  * @param holder  the command's author.
  */
-export function applyEtcdAction(
+export function* applyEtcdAction(
   draft: Draft,
   state: TreeState,
   action: EtcdAction,
   index: LogIndex,
   holder: LeaseHolder,
-): EtcdOutcome | EtcdReason {
+): Steps<EtcdOutcome | EtcdReason> {
   const { etcd } = state;
   if (action.kind === 'enable') return enable(draft, action.historyBytesMax);
   if (etcd === null) return 'notEnabled';
@@ -31,7 +32,7 @@ export function applyEtcdAction(
   if (unavailable !== null) return unavailable;
   switch (action.kind) {
     case 'txn':
-      return applyTxn(draft, state, etcd, action);
+      return yield* applyTxn(draft, state, etcd, action);
     case 'setHistoryLimit':
       draft.etcd = { ...etcd, historyBytesMax: action.historyBytesMax };
       return done;
@@ -45,9 +46,9 @@ export function applyEtcdAction(
         address: '',
       });
     case 'revoke':
-      return revokeLease(draft, etcd, action.id);
+      return yield* revokeLease(draft, etcd, action.id);
     case 'importBegin':
-      return beginImport(draft, etcd, index);
+      return yield* beginImport(draft, etcd, index);
     case 'importKeys':
       return importKeys(draft, state, etcd, action.keys);
     case 'importFinish':

@@ -4,30 +4,31 @@ import { type LogIndex, limits, noLease } from '../../../base/index.ts';
 import { etcdKeyToPath } from '../../paths/index.ts';
 import type { Draft } from '../draft.ts';
 import type { TreeState } from '../state.ts';
+import type { Steps } from '../steps.ts';
 import { EtcdKeyValue } from './key-value.ts';
 import { type EtcdState, findEtcdLease, restartHistoryAt, withKey } from './state.ts';
-import { deleteKey, isLeaseFull } from './txn.ts';
+import { isLeaseFull } from './txn.ts';
 import type { EtcdImportedKey, EtcdOutcome, EtcdReason } from './types.ts';
 
 /** Leaves room for millions of jumps below 2^53. */
 export const importedRevisionMax = 2 ** 52;
 
-export function beginImport(
+export function* beginImport(
   draft: Draft,
   etcd: EtcdState,
   importId: LogIndex,
-): EtcdOutcome | EtcdReason {
+): Steps<EtcdOutcome | EtcdReason> {
   if (etcd.importId === 0 && etcd.keys.size > 0) return 'notEmpty';
   // The new revision ends every watch, since none can report the imported keys.
   draft.etcd = { ...restartHistoryAt(etcd, etcd.revision + 1), importId };
   const keys = etcd.keys.slice(0, limits.etcdImportKeysMax);
-  for (const { key } of keys) deleteKey(draft, key);
+  for (const { key } of keys) draft.deleteEtcdKey(key);
   let left = etcd.keys.size + etcd.leases.size - keys.length;
   let budget = limits.etcdImportKeysMax - keys.length;
   for (const { lease } of etcd.leases) {
     if (budget <= 0) break;
     budget -= 1 + (draft.lease(lease)?.files.size ?? 0);
-    draft.endLease(lease);
+    yield* draft.endLease(lease);
     left--;
   }
   return { kind: 'importBegun', importId, left };
@@ -36,7 +37,7 @@ export function beginImport(
 /** After a rejection the draft may contain partial changes and must be discarded. */
 export function importKeys(
   draft: Draft,
-  { limits: { pathBytesMax } }: TreeState,
+  state: TreeState,
   before: EtcdState,
   keys: readonly EtcdImportedKey[],
 ): EtcdOutcome | EtcdReason {
@@ -50,14 +51,14 @@ export function importKeys(
   let skipped = 0;
   for (const { key, value, createRevision, modRevision, version, lease: id } of keys) {
     const path = etcdKeyToPath(key);
-    if (path.length > pathBytesMax) return 'keyTooLong';
+    if (path.length > state.limits.pathBytesMax) return 'keyTooLong';
     const lease = id === 0n ? noLease : findEtcdLease(etcd, id);
     if (lease === undefined) {
       skipped++;
       continue;
     }
     const old = draft.files.get(path);
-    if (lease !== old?.lease && isLeaseFull(draft, lease, path)) return 'tooManyLeaseKeys';
+    if (lease !== old?.lease && isLeaseFull(draft, state, lease, path)) return 'tooManyLeaseKeys';
     const file = draft.setWithoutEtcdIndex(path, value, lease, old);
     etcd = withKey(etcd, new EtcdKeyValue(key, createRevision, modRevision, version, id, file));
     revision = Math.max(revision, modRevision);

@@ -4,7 +4,9 @@ import type { Draft } from '../draft.ts';
 import { estimateLeasedFileBytes } from '../lease.ts';
 import { hasLeaseCapacity, type LeaseHolder } from '../lease-counts.ts';
 import type { TreeState } from '../state.ts';
+import type { Steps } from '../steps.ts';
 import { PathMap } from '../storage/path-map.ts';
+import { largeEtcdRequestsVersion } from '../types.ts';
 import { type EtcdState, findEtcdLease, withLease } from './state.ts';
 import { findUsableLease } from './txn.ts';
 import type { EtcdOutcome, EtcdReason } from './types.ts';
@@ -35,7 +37,11 @@ export function grantLease(
   if (request.ttlSeconds > limits.etcdLeaseSecondsMax) return 'leaseTtlTooLarge';
   const id = request.id === 0n ? generateId(etcd, index) : request.id;
   if (findEtcdLease(etcd, id) !== undefined) return 'leaseExists';
-  if (!hasLeaseCapacity(state, holder, 'leases')) return 'tooManyLeases';
+  if (
+    state.behaviourVersion < largeEtcdRequestsVersion &&
+    !hasLeaseCapacity(state, holder, 'leases')
+  )
+    return 'tooManyLeases';
   const ttlSeconds = Math.max(request.ttlSeconds, limits.etcdLeaseSecondsMin);
   const lease = leaseId(index);
   const files = PathMap.empty(estimateLeasedFileBytes);
@@ -46,9 +52,13 @@ export function grantLease(
   return { kind: 'granted', id, lease, ttlSeconds };
 }
 
-export function revokeLease(draft: Draft, etcd: EtcdState, id: bigint): EtcdOutcome | EtcdReason {
+export function* revokeLease(
+  draft: Draft,
+  etcd: EtcdState,
+  id: bigint,
+): Steps<EtcdOutcome | EtcdReason> {
   const lease = findUsableLease(draft, etcd, id);
   if (lease === undefined) return 'leaseNotFound';
-  draft.endLease(lease);
+  yield* draft.endLease(lease);
   return { kind: 'revoked', lease };
 }

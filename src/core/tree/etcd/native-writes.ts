@@ -1,16 +1,18 @@
 // The rules for writes under /etcd that do not come through the etcd API. The refusal texts are
 // frozen (see `Refusal`).
 import { type LeaseId, limits, noLease } from '../../../base/index.ts';
-import { etcdLeaseKeysMax, etcdPathToKey, type Path } from '../../paths/index.ts';
+import { etcdPathToKey, type Path } from '../../paths/index.ts';
 import { badMutation, type Refusal } from '../commands/guards.ts';
+import type { TreeState } from '../state.ts';
 import type { TreeLimits } from '../types.ts';
+import { etcdLeaseKeysMax } from './limits.ts';
 import { type EtcdState, etcdLeaseId } from './state.ts';
 
 /** Returns the limits for a file under /etcd, so that any key can be written back from a backup. */
-export const etcdFileLimits = (treeLimits: TreeLimits, path: Path): TreeLimits => ({
-  ...treeLimits,
+export const etcdFileLimits = (state: TreeState, path: Path): TreeLimits => ({
+  ...state.limits,
   valueBytesMax: limits.etcdRequestBytesMax,
-  leaseFilesMax: etcdLeaseKeysMax(path),
+  leaseFilesMax: etcdLeaseKeysMax(state.behaviourVersion, path),
 });
 
 export const checkNotImporting = ({ importId }: EtcdState): Refusal | null =>

@@ -8,6 +8,8 @@ import type { EtcdState } from './state.ts';
 import type { EtcdDecision, EtcdOperation, EtcdTxn } from './types.ts';
 import type { ValueScan } from './value-scans.ts';
 
+const changesPerStep = 1024;
+
 /**
  * Computes the results of a transaction that left the store at `revision`. `etcd` is the state
  * after it, or a later one. Returns `null` only if a later entry compacted the history it needs.
@@ -86,8 +88,12 @@ class TxnReplay {
     if (it.prevKv && count > 0) {
       if (!this.#isHistoryRetained) return null;
       const from = this.#historyPosition;
-      for (const change of this.#etcd.history.slice(from, from + count)) {
-        if (change.previous !== null) previous.push(change.previous);
+      for (let at = from; at < from + count; at += changesPerStep) {
+        if (at > from) yield changesPerStep >>> 4;
+        const to = Math.min(from + count, at + changesPerStep);
+        for (const change of this.#etcd.history.slice(at, to)) {
+          if (change.previous !== null) previous.push(change.previous);
+        }
       }
     }
     this.#changeCount += count;

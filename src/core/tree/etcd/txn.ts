@@ -1,21 +1,32 @@
 // Applies an etcd transaction to a draft.
 import { type LeaseId, limits, must, noLease } from '../../../base/index.ts';
-import { etcdKeyToPath, etcdLeaseKeysMax, type Path } from '../../paths/index.ts';
+import { etcdKeyToPath, type Path } from '../../paths/index.ts';
 import type { Draft } from '../draft.ts';
 import type { TreeState } from '../state.ts';
+import type { Steps } from '../steps.ts';
+import { largeEtcdRequestsVersion } from '../types.ts';
+import { etcdLeaseKeysMax } from './limits.ts';
 import { checkReads, planTxn, type TxnPlan } from './plan.ts';
+import { RangeSet } from './range-set.ts';
 import { findRanks } from './ranges.ts';
 import { checkEtcdTxn } from './shape.ts';
 import { compactToLimit, type EtcdState, findEtcdLease } from './state.ts';
-import type { EtcdDecision, EtcdDeleteRange, EtcdPut, EtcdReason, EtcdTxn } from './types.ts';
+import type {
+  EtcdDecision,
+  EtcdDeleteRange,
+  EtcdOperation,
+  EtcdPut,
+  EtcdReason,
+  EtcdTxn,
+} from './types.ts';
 
 /** After a rejection the draft may contain partial changes and must be discarded. */
-export function applyTxn(
+export function* applyTxn(
   draft: Draft,
   state: TreeState,
   etcd: EtcdState,
   txn: EtcdTxn,
-): EtcdDecision | EtcdReason {
+): Steps<EtcdDecision | EtcdReason> {
   const invalid = checkEtcdTxn(txn);
   if (invalid !== null) return invalid;
   const plan = planTxn(etcd, txn);
@@ -25,15 +36,20 @@ export function applyTxn(
   const reason =
     checkPuts(draft, etcd, plan) ??
     checkReads(compactToLimit(etcd), plan) ??
-    checkDeletes(etcd, plan);
+    (state.behaviourVersion < largeEtcdRequestsVersion
+      ? checkDeletes(etcd, plan)
+      : checkPutsAroundDeletes(state, plan));
   if (reason !== null) return reason;
   const deleted: number[] = [];
-  for (const operation of plan.operations) {
+  const operations = readReusedValues(etcd, plan);
+  for (let i = 0; i < operations.length; i++) {
+    if (i > 0) yield;
+    const operation = operations[i] as TxnPlan['operations'][number];
     if (operation.kind === 'put') {
       const failure = put(draft, state, etcd, operation);
       if (failure !== null) return failure;
     } else if (operation.kind === 'deleteRange') {
-      deleted.push(deleteRange(draft, operation));
+      deleted.push(yield* deleteRange(draft, operation));
     } else if (operation.revision > 0) {
       // The response is computed from the state after this entry.
       draft.retainEtcdRevision(operation.revision);
@@ -56,8 +72,9 @@ export function findUsableLease(draft: Draft, etcd: EtcdState, id: bigint): Leas
 }
 
 /** Returns true if `path` cannot be attached to the lease. */
-export const isLeaseFull = (draft: Draft, lease: LeaseId, path: Path): boolean =>
-  lease !== noLease && (draft.lease(lease)?.files.size ?? 0) >= etcdLeaseKeysMax(path);
+export const isLeaseFull = (draft: Draft, state: TreeState, lease: LeaseId, path: Path): boolean =>
+  lease !== noLease &&
+  (draft.lease(lease)?.files.size ?? 0) >= etcdLeaseKeysMax(state.behaviourVersion, path);
 
 function checkPuts(draft: Draft, etcd: EtcdState, { operations }: TxnPlan): EtcdReason | null {
   let reusedBytes = 0;
@@ -87,33 +104,64 @@ function checkDeletes({ keys }: EtcdState, { operations }: TxnPlan): EtcdReason 
   return bytes > limits.etcdDeleteKeyBytesMax ? 'tooManyDeletes' : null;
 }
 
+/** Finds in advance why `put` would fail, because undoing a large delete would block the node. */
+function checkPutsAroundDeletes(state: TreeState, { operations }: TxnPlan): EtcdReason | null {
+  if (operations.length === 1 || !operations.some(({ kind }) => kind === 'deleteRange'))
+    return null;
+  const deleted = new RangeSet();
+  for (const it of operations) {
+    if (it.kind === 'deleteRange') deleted.add(it);
+    if (it.kind !== 'put') continue;
+    if (toStorablePath(state, it.key) === null) return 'keyTooLong';
+    if ((it.ignoreValue || it.ignoreLease) && deleted.has(it.key)) return 'keyNotFound';
+  }
+  return null;
+}
+
+const reusesValue = (it: EtcdOperation): boolean => it.kind === 'put' && it.ignoreValue;
+
+/** Gives each put with `ignoreValue` its value, which may leave memory during a pause. */
+function readReusedValues({ keys }: EtcdState, { operations }: TxnPlan): TxnPlan['operations'] {
+  if (!operations.some(reusesValue)) return operations;
+  return operations.map((it) =>
+    reusesValue(it)
+      ? { ...it, value: must(keys.get(it.key), 'a reused key must exist').value }
+      : it,
+  );
+}
+
+/** Returns `null` if the path is too long. */
+function toStorablePath({ limits: { pathBytesMax } }: TreeState, key: string): Path | null {
+  if (key.length > pathBytesMax) return null;
+  const path = etcdKeyToPath(key);
+  return path.length > pathBytesMax ? null : path;
+}
+
 function put(draft: Draft, state: TreeState, etcd: EtcdState, it: EtcdPut): EtcdReason | null {
-  const { pathBytesMax } = state.limits;
-  if (it.key.length > pathBytesMax) return 'keyTooLong';
-  const path = etcdKeyToPath(it.key);
-  if (path.length > pathBytesMax) return 'keyTooLong';
+  const path = toStorablePath(state, it.key);
+  if (path === null) return 'keyTooLong';
   const old = draft.files.get(path);
-  let { value } = it;
   let lease = it.lease === 0n ? noLease : (findEtcdLease(etcd, it.lease) ?? noLease);
   if (it.ignoreValue || it.ignoreLease) {
     // An earlier operation may have deleted the key.
     if (old === undefined) return 'keyNotFound';
-    if (it.ignoreValue) value = old.body;
     if (it.ignoreLease) lease = old.lease;
   }
-  if (lease !== old?.lease && isLeaseFull(draft, lease, path)) return 'tooManyLeaseKeys';
-  draft.updateEtcdKey(it.key, draft.setWithoutEtcdIndex(path, value, lease, old));
+  if (lease !== old?.lease && isLeaseFull(draft, state, lease, path)) return 'tooManyLeaseKeys';
+  draft.updateEtcdKey(it.key, draft.setWithoutEtcdIndex(path, it.value, lease, old));
   return null;
 }
 
-function deleteRange(draft: Draft, range: EtcdDeleteRange): number {
+const keysPerLookup = 256;
+
+function* deleteRange(draft: Draft, range: EtcdDeleteRange): Steps<number> {
   const { keys } = must(draft.etcd, 'the etcd API must be enabled');
   const [from, to] = findRanks(keys, range);
-  for (const { key } of keys.slice(from, to)) deleteKey(draft, key);
+  for (let at = from; at < to; at += keysPerLookup) {
+    for (const { key } of keys.slice(at, Math.min(to, at + keysPerLookup))) {
+      draft.deleteEtcdKey(key);
+      yield;
+    }
+  }
   return to - from;
-}
-
-export function deleteKey(draft: Draft, key: string): void {
-  draft.deleteWithoutEtcdIndex(etcdKeyToPath(key));
-  draft.updateEtcdKey(key, null);
 }

@@ -297,21 +297,21 @@ export class EtcdCall<Response> implements CallInput {
     return this.#backlog?.hasCapacity !== false && this.#stream.hasCapacity();
   }
 
-  /** Sends a response of any size, in order. Its values need not be loaded. */
-  send(message: Response): void {
+  /** Sends a response of any size, in order. Its values need not be loaded. `fragments` replace it. */
+  send(message: Response, fragments?: Iterable<Response>): void {
     if (this.#isEnded) return;
     const stream = this.#stream;
     const contents = measureResponse(stream, message);
-    if (this.#backlog !== null) return this.#backlog.push({ message, contents });
+    if (this.#backlog !== null) return this.#backlog.push({ message, contents, fragments });
     const isUrgent = this.handler.isLongLived && isUrgentResponse(contents);
-    if (isUrgent || canSendNow(stream, this.client.memory, contents)) return stream.send(message);
+    if (isUrgent || fragments === undefined && canSendNow(stream, this.client.memory, contents)) return stream.send(message);
     this.#backlog = new ResponseBacklog(
       this.#owner.context,
       this,
       stream,
       this.#onBacklogSent.bind(this),
     );
-    this.#backlog.push({ message, contents });
+    this.#backlog.push({ message, contents, fragments });
     // `onDrain` must not run inside a stream's own `send`.
     this.#backlog.runner.start(!stream.method.streamsResponses);
   }

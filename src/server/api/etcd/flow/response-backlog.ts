@@ -6,7 +6,12 @@ import type { MessageStream } from '../message-stream.ts';
 import { etcdEstimates } from './estimates.ts';
 import { type CallScan, type ScanEnvironment, type ScanOwner, ScanRunner } from './scan-runner.ts';
 
-type QueuedResponse = { readonly message: unknown; readonly contents: ResponseContents };
+type QueuedResponse = {
+  readonly message: unknown;
+  readonly contents: ResponseContents;
+  /** Sent instead of `message`, and created only as the client reads them. */
+  readonly fragments: Iterable<unknown> | undefined;
+};
 
 /** A larger unary response is encoded in the scheduler, so that many cannot hold the event loop. */
 const immediateBytesMax = 8 * 1024;
@@ -94,7 +99,8 @@ export class ResponseBacklog {
   *#sendAll(): CallScan<void> {
     for (let [first] = this.#queue; first !== undefined; [first] = this.#queue) {
       let sentCount = 1;
-      if (first.contents.exceedsMax) yield* this.#sendInParts(first.message);
+      if (first.fragments !== undefined) yield* this.#sendFragments(first.fragments);
+      else if (first.contents.exceedsMax) yield* this.#sendInParts(first.message);
       else sentCount = yield* this.#sendWhole();
       for (const response of this.#queue.splice(0, sentCount)) this.#count(response, -1);
     }
@@ -106,6 +112,7 @@ export class ResponseBacklog {
     const batch: QueuedResponse[] = [];
     let bytes = 0;
     for (const response of this.#queue) {
+      if (response.fragments !== undefined) break;
       if (response.contents.exceedsMax || bytes >= limits.etcdWholeResponseBytesMax) break;
       batch.push(response);
       bytes += response.contents.bytes;
@@ -116,6 +123,20 @@ export class ResponseBacklog {
     for (const { message } of batch) this.#stream.send(message);
     yield toScanSteps(bytes);
     return batch.length;
+  }
+
+  *#sendFragments(fragments: Iterable<unknown>): CallScan<void> {
+    for (const message of fragments) {
+      const { bytes, exceedsMax, files } = measureResponse(this.#stream, message);
+      if (exceedsMax) {
+        yield* this.#sendInParts(message);
+        continue;
+      }
+      while (!this.#stream.hasCapacity()) yield 'pause';
+      yield { files, bytes, shouldCache: false };
+      this.#stream.send(message);
+      yield toScanSteps(bytes);
+    }
   }
 
   *#sendInParts(message: unknown): CallScan<void> {

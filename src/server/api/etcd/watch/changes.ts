@@ -1,13 +1,21 @@
 // Reads changes from the history in batches, and turns them into the events that a watch asked for.
 import { limits } from '../../../../base/index.ts';
-import type { EtcdChange, EtcdState } from '../../../../core/tree/index.ts';
-import type { WatchEvent } from '../../../../protocol/etcd/index.ts';
+import type { EtcdChange, EtcdState, Scan } from '../../../../core/tree/index.ts';
+import { eventBytes, type WatchEvent } from '../../../../protocol/etcd/index.ts';
 
 /** Bit flags that say which events a watch receives, and in which form. */
 export const EventOption = { noPut: 1, noDelete: 2, prevKv: 4 } as const;
 
 /** All changes of consecutive revisions, up to and including `through`. */
-export type ChangeBatch = { readonly changes: readonly EtcdChange[]; readonly through: number };
+export type ChangeBatch = {
+  /** May be iterated only once. */
+  readonly changes: Iterable<EtcdChange>;
+  readonly changeCount: number;
+  readonly through: number;
+};
+
+/** The events that a watch receives at once, and their encoded size. */
+export type EventBatch = { readonly events: readonly WatchEvent[]; readonly bytes: number };
 
 const changeBytes = ({ kv, previous }: EtcdChange): number =>
   2 * kv.key.length + kv.valueLength + (previous?.valueLength ?? 0);
@@ -16,7 +24,8 @@ const changeBytes = ({ kv, previous }: EtcdChange): number =>
  * Reads the revisions from `from` to at most `to`, which must not be compacted. A revision is never
  * split, so a batch exceeds its limits if its first revision does.
  */
-export function readBatch({ history }: EtcdState, from: number, to: number): ChangeBatch {
+export function readBatch(etcd: EtcdState, from: number, to: number): ChangeBatch {
+  const { history } = etcd;
   const start = history.findPosition(from);
   const end = history.findPosition(to + 1);
   const changes = history.slice(start, Math.min(end, start + limits.etcdWatchBatchEvents + 1));
@@ -25,13 +34,21 @@ export function readBatch({ history }: EtcdState, from: number, to: number): Cha
     bytes += changeBytes(change);
     return i === limits.etcdWatchBatchEvents || bytes > limits.etcdWatchBatchBytes;
   });
-  if (excess === undefined) return { changes: rewindDeletes(changes), through: to };
-  const first = changes[0] ?? excess;
-  const through = Math.max(first.kv.modRevision, excess.kv.modRevision - 1);
-  return {
-    changes: rewindDeletes(history.slice(start, history.findPosition(through + 1))),
-    through,
-  };
+  if (excess === undefined && !changes.some(followsPutInRevision))
+    return { changes, changeCount: changes.length, through: to };
+  const through =
+    excess === undefined
+      ? to
+      : Math.max((changes[0] ?? excess).kv.modRevision, excess.kv.modRevision - 1);
+  const stop = history.findPosition(through + 1);
+  return { changes: iterateChanges(etcd, start, stop), changeCount: stop - start, through };
+}
+
+function* iterateChanges(etcd: EtcdState, start: number, end: number): Generator<EtcdChange, void> {
+  for (let at = start; at < end; at += limits.etcdWatchBatchEvents) {
+    for (const change of etcd.history.slice(at, Math.min(end, at + limits.etcdWatchBatchEvents)))
+      yield followsPutInRevision(change) ? rewindDelete(etcd, change) : change;
+  }
 }
 
 const followsPutInRevision = ({ kv, previous }: EtcdChange): boolean =>
@@ -41,16 +58,9 @@ const followsPutInRevision = ({ kv, previous }: EtcdChange): boolean =>
  * A transaction can put a key and then delete it. As in etcd, the previous value of that delete is
  * the one from before the transaction.
  */
-function rewindDeletes(changes: readonly EtcdChange[]): readonly EtcdChange[] {
-  if (!changes.some(followsPutInRevision)) return changes;
-  const firstChanges = new Map<string, EtcdChange>();
-  return changes.map((change) => {
-    const { kv } = change;
-    const first = firstChanges.get(kv.key);
-    if (first?.kv.modRevision !== kv.modRevision) firstChanges.set(kv.key, change);
-    else if (followsPutInRevision(change)) return { kv, previous: first.previous };
-    return change;
-  });
+function rewindDelete({ history, keys }: EtcdState, { kv }: EtcdChange): EtcdChange {
+  const keysBefore = history.keysAt(history.findPosition(kv.modRevision), keys);
+  return { kv, previous: keysBefore.get(kv.key) ?? null };
 }
 
 /** A change with its two event objects. Watches share them, so that each is encoded only once. */
@@ -74,16 +84,19 @@ export class SharedChange {
   }
 }
 
-/** Returns the events of the changes from revision `from` on. */
-export function toEvents(
-  changes: readonly SharedChange[],
-  options: number,
-  from: number,
-): WatchEvent[] {
+/** Collects the events that `toEvent` returns for the changes. */
+export function* scanEvents<Change>(
+  changes: Iterable<Change>,
+  toEvent: (change: Change) => WatchEvent | null,
+): Scan<EventBatch> {
   const events: WatchEvent[] = [];
+  let [count, bytes] = [0, 0];
   for (const change of changes) {
-    const event = change.revision < from ? null : change.toEvent(options);
-    if (event !== null) events.push(event);
+    if (++count % 64 === 0) yield 8;
+    const event = toEvent(change);
+    if (event === null) continue;
+    events.push(event);
+    bytes += eventBytes(event);
   }
-  return events;
+  return { events, bytes };
 }

@@ -1,9 +1,14 @@
 import { createPrng, limits } from '../../../../base/index.ts';
 import type { EtcdState, Scan } from '../../../../core/tree/index.ts';
-import type { WatchEvent } from '../../../../protocol/etcd/index.ts';
 import type { Cancel, Lane, NodeHandle, Slice } from '../../../node/index.ts';
 import type { Server } from '../../rpc/index.ts';
-import { type ChangeBatch, readBatch, SharedChange, toEvents } from './changes.ts';
+import {
+  type ChangeBatch,
+  type EventBatch,
+  readBatch,
+  SharedChange,
+  scanEvents,
+} from './changes.ts';
 import { RangeIndex } from './range-index.ts';
 
 /** A watch that keeps up with the hub. Its callbacks must not throw. */
@@ -16,7 +21,7 @@ export type HubSubscriber = {
   /** Earlier revisions are not delivered. */
   readonly nextRevision: number;
   /** Receives all events of the revisions `from` to `through`. */
-  readonly deliver: (events: readonly WatchEvent[], from: number, through: number) => void;
+  readonly deliver: (batch: EventBatch, from: number, through: number) => void;
   /** The hub cannot deliver the revisions from `from` on. The subscriber must leave it. */
   readonly fallBehind: (from: number) => void;
 };
@@ -144,13 +149,13 @@ export class EtcdWatchHub {
     return this.#deliver(batch, from);
   }
 
-  *#deliver({ changes, through }: ChangeBatch, from: number): Scan<void> {
+  *#deliver({ changes, changeCount, through }: ChangeBatch, from: number): Scan<void> {
     const matches = new Map<SubscriberGroup, SharedChange[]>();
     let count = 0;
     for (const change of changes) {
       const groups = this.#index.findAllContaining(change.kv.key);
       count += groups.length;
-      if (count > limits.etcdWatchMatchesMax)
+      if (count > changeCount + limits.etcdWatchMatchesMax)
         return yield* this.#markSubscribersBehind(from, through);
       let shared: SharedChange | undefined;
       for (const group of groups) {
@@ -160,16 +165,20 @@ export class EtcdWatchHub {
       yield 1 + (groups.length >>> 3);
     }
     for (const [group, matched] of matches) {
-      const byOptions: (WatchEvent[] | undefined)[] = [];
+      const byOptions: (EventBatch | undefined)[] = [];
       for (const subscriber of group) {
         const { eventOptions, nextRevision } = subscriber;
-        byOptions[eventOptions] ??= toEvents(matched, eventOptions, from);
-        const events =
-          nextRevision <= from
-            ? byOptions[eventOptions]
-            : toEvents(matched, eventOptions, nextRevision);
-        if (events.length > 0) subscriber.deliver(events, from, through);
-        yield responseSteps + (matched.length >>> 3);
+        let batch = nextRevision <= from ? byOptions[eventOptions] : undefined;
+        if (batch === undefined) {
+          batch = yield* scanEvents(matched, (change) =>
+            change.revision < nextRevision ? null : change.toEvent(eventOptions),
+          );
+          if (nextRevision <= from) byOptions[eventOptions] = batch;
+          // The watch may have been cancelled during the scan.
+          if (!group.has(subscriber)) continue;
+        }
+        if (batch.events.length > 0) subscriber.deliver(batch, from, through);
+        yield responseSteps + (Math.min(matched.length, limits.etcdWatchBatchEvents) >>> 3);
       }
     }
   }

@@ -1,4 +1,3 @@
-import { limits } from '../../../../base/index.ts';
 import {
   eventBytes,
   type Init,
@@ -13,28 +12,23 @@ export type WatchCall = EtcdCall<Init<WatchResponse>>;
 /** Room for the header and the other fields of a fragment. */
 const responseOverheadBytes = 128;
 
-/** Only a single revision can be too large, because other batches are limited. */
-export const fitsOneResponse = (events: readonly WatchEvent[]): boolean =>
-  events[0]?.kv?.modRevision !== events.at(-1)?.kv?.modRevision ||
-  events.reduce((sum, event) => sum + eventBytes(event), 0) <= limits.etcdResponseBytesMax;
-
-/** Sends events in responses that fit into the size limit of a request, or hold a single event. */
-export function sendInFragments(
-  call: WatchCall,
+/** Yields responses of at most `bytesMax`, or with a single event. */
+export function* toFragments(
   header: ResponseHeader,
   watchId: bigint,
   events: readonly WatchEvent[],
-): void {
+  bytesMax: number,
+): Generator<Init<WatchResponse>, void> {
   let start = 0;
   let bytes = responseOverheadBytes;
   for (const [i, event] of events.entries()) {
     const size = eventBytes(event);
-    if (i > start && bytes + size > limits.etcdRequestBytesMax) {
-      call.send({ header, watchId, events: events.slice(start, i), fragment: true });
+    if (i > start && bytes + size > bytesMax) {
+      yield { header, watchId, events: events.slice(start, i), fragment: true };
       start = i;
       bytes = responseOverheadBytes;
     }
     bytes += size;
   }
-  call.send({ header, watchId, events: start === 0 ? events : events.slice(start) });
+  yield { header, watchId, events: start === 0 ? events : events.slice(start) };
 }

@@ -13,7 +13,7 @@ import { etcdEstimates } from '../flow/estimates.ts';
 import { type ServiceFactory, stream } from '../handler.ts';
 import { EventOption } from './changes.ts';
 import { noWatchId, ProgressReporter, type TrackedWatch } from './progress.ts';
-import { fitsOneResponse, sendInFragments, type WatchCall } from './responses.ts';
+import { toFragments, type WatchCall } from './responses.ts';
 import { WatchSet } from './watch-set.ts';
 
 type StreamWatch = TrackedWatch & {
@@ -104,7 +104,7 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
         rangeEnd,
         startRevision: startRevision === 0 ? header.revision + 1 : startRevision,
         eventOptions: toEventOptions(request),
-        onEvents: (events, through) => this.#sendEvents(entry, events, through),
+        onEvents: (events, through, bytes) => this.#sendEvents(entry, events, through, bytes),
         onCompacted: (compactRevision) => this.#endCompacted(entry, compactRevision),
       }),
       progressRevisionMin: startRevision === 0 ? header.revision : startRevision,
@@ -148,12 +148,20 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
     return this.#nextId++;
   }
 
-  #sendEvents(entry: StreamWatch, events: readonly WatchEvent[], through: number): void {
+  #sendEvents(
+    entry: StreamWatch,
+    events: readonly WatchEvent[],
+    through: number,
+    bytes: number,
+  ): void {
     if (this.#cancelIfDenied(entry)) return;
     const header = this.#context.header(through);
     entry.isIdle = false;
-    if (entry.allowsFragments) sendInFragments(this.#call, header, entry.id, events);
-    else if (fitsOneResponse(events)) this.#call.send({ header, watchId: entry.id, events });
+    const response = { header, watchId: entry.id, events };
+    const fragmentBytes = limits.etcdRequestBytesMax;
+    if (entry.allowsFragments && bytes > fragmentBytes)
+      this.#call.send(response, toFragments(header, entry.id, events, fragmentBytes));
+    else if (bytes <= limits.etcdResponseBytesMax) this.#call.send(response);
     // A compaction is the only result after which every client reloads instead of resuming.
     else this.#endCompacted(entry, through + 1, tooLargeReason);
   }

@@ -1,11 +1,12 @@
-import type { EtcdKeyRange } from '../../../../core/tree/index.ts';
+import { limits } from '../../../../base/index.ts';
+import type { EtcdKeyRange, Scan } from '../../../../core/tree/index.ts';
 import type { WatchEvent } from '../../../../protocol/etcd/index.ts';
 import type { Slice } from '../../../node/index.ts';
 import { Reservation } from '../../rpc/index.ts';
 import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { etcdEstimates } from '../flow/estimates.ts';
-import { readBatch, SharedChange, toEvents } from './changes.ts';
+import { type EventBatch, readBatch, SharedChange, scanEvents } from './changes.ts';
 import { type HubSubscriber, responseSteps } from './hub.ts';
 import { afterAllKeys } from './range-index.ts';
 
@@ -15,12 +16,19 @@ export type WatchSpec = EtcdKeyRange & {
   /** `EventOption` flags. */
   readonly eventOptions: number;
   /** Receives events in order. No other event of this watch has a revision up to `through`. */
-  readonly onEvents: (events: readonly WatchEvent[], through: number) => void;
+  readonly onEvents: (events: readonly WatchEvent[], through: number, bytes: number) => void;
   /** The watch has ended, because its next revision was compacted. */
   readonly onCompacted: (compactRevision: number) => void;
 };
 
 export type RangeWatch = HubSubscriber & { nextRevision: number; readonly spec: WatchSpec };
+
+/** One batch that a watch is reading from the history. */
+type HistoryRead = {
+  readonly watch: RangeWatch;
+  readonly scan: Scan<EventBatch>;
+  readonly through: number;
+};
 
 export type WatchSetDeps = {
   readonly context: ServiceContext;
@@ -42,9 +50,13 @@ export class WatchSet {
   readonly #watchesBehind = new Set<RangeWatch>();
   /** The memory for the next delivery, if the set has had to wait for it. */
   readonly #eventMemory: Reservation;
+  #read: HistoryRead | null = null;
+  /** The memory for `#read`, if that is a revision above the size of a batch. */
+  readonly #readMemory: Reservation;
 
   constructor(deps: WatchSetDeps) {
     this.#eventMemory = new Reservation(deps.call.client.memory.results);
+    this.#readMemory = new Reservation(deps.call.client.memory.results);
     this.#deps = deps;
     const release = deps.context.watchHub.retain();
     deps.call.onEnd(() => {
@@ -74,7 +86,7 @@ export class WatchSet {
       eventOptions,
       nextRevision: startRevision,
       spec,
-      deliver: (events, first, through) => this.#deliver(watch, events, first, through),
+      deliver: (batch, first, through) => this.#deliver(watch, batch, first, through),
       fallBehind: (first) => this.#fallBehind(watch, first),
     };
     this.#watches.add(watch);
@@ -86,6 +98,10 @@ export class WatchSet {
 
   delete(watch: RangeWatch): void {
     this.#watches.delete(watch);
+    if (this.#read?.watch === watch) {
+      this.#endRead();
+      this.resume();
+    }
     if (!this.#watchesBehind.delete(watch)) this.#deps.context.watchHub.delete(watch);
   }
 
@@ -101,25 +117,33 @@ export class WatchSet {
   runSlice(slice: Slice): boolean {
     try {
       for (const watch of this.#watchesBehind) {
-        if (!this.#deps.hasCapacity()) return false;
-        const steps = this.#catchUp(watch);
-        if (steps === null) return false;
-        slice.spend(steps);
+        if (this.#read === null && !this.#deps.hasCapacity()) return false;
+        this.#read ??= this.#beginRead(watch);
+        if (this.#readMemory.isWaiting) return false;
+        if (this.#read !== null) {
+          const step = slice.run(this.#read.scan);
+          if (step.done !== true) return true;
+          if (!this.#deliverRead(this.#read, step.value)) return false;
+          slice.spend(Math.min(step.value.events.length, limits.etcdWatchBatchEvents));
+        }
+        slice.spend(responseSteps);
         if (slice.isExhausted && this.#watchesBehind.size > 0) return true;
       }
       this.#deps.onCaughtUp?.();
     } catch (error) {
       this.#deps.call.onException(error);
     } finally {
-      if (!this.#eventMemory.isWaiting) this.#eventMemory.release();
+      // A granted reservation must outlast a paused read, or the read would wait for it again.
+      const isPaused = this.#read !== null && !this.#readMemory.isWaiting;
+      if (!isPaused && !this.#eventMemory.isWaiting) this.#eventMemory.release();
     }
     return false;
   }
 
-  #deliver(watch: RangeWatch, events: readonly WatchEvent[], from: number, through: number): void {
+  #deliver(watch: RangeWatch, { events, bytes }: EventBatch, from: number, through: number): void {
     try {
       if (this.#deps.hasCapacity() && this.#admitEvents(events))
-        watch.spec.onEvents(events, through);
+        watch.spec.onEvents(events, through, bytes);
       else this.#fallBehind(watch, from);
     } catch (error) {
       this.#deps.call.onException(error);
@@ -146,36 +170,48 @@ export class WatchSet {
   }
 
   /**
-   * Delivers one batch, and returns its cost in scan steps. A watch never overtakes the hub, so
-   * that the hub's revision is a position from which all watches can resume.
-   *
-   * Returns `null` if the batch must wait for memory.
+   * Starts to read one batch, or ends a compacted watch and returns `null`. A watch never overtakes
+   * the hub, so that the hub's revision is a position from which all watches can resume.
    */
-  #catchUp(watch: RangeWatch): number | null {
+  #beginRead(watch: RangeWatch): HistoryRead | null {
     const { context } = this.#deps;
-    const hub = context.watchHub;
     const { key, endKey, eventOptions, nextRevision, spec } = watch;
     const etcd = context.etcdState();
     if (etcd.compactRevision > 0 && nextRevision < etcd.compactRevision) {
       this.delete(watch);
       spec.onCompacted(etcd.compactRevision);
-      return responseSteps;
+      return null;
     }
-    const { changes, through } = readBatch(
-      etcd,
-      nextRevision,
-      Math.max(hub.revision, nextRevision - 1),
-    );
-    const matched = changes
-      .filter(({ kv }) => (endKey === null ? kv.key === key : kv.key >= key && kv.key < endKey))
-      .map((change) => new SharedChange(change));
-    const events = toEvents(matched, eventOptions, nextRevision);
-    if (!this.#admitEvents(events)) return null;
+    const to = Math.max(context.watchHub.revision, nextRevision - 1);
+    const { changes, changeCount, through } = readBatch(etcd, nextRevision, to);
+    if (endKey !== null && changeCount > limits.etcdWatchBatchEvents) {
+      const bytes = changeCount * etcdEstimates.queuedEvent;
+      if (!this.#readMemory.tryGrowTo(bytes)) this.#readMemory.wait(bytes, this.resume);
+    }
+    const scan = scanEvents(changes, (change) => {
+      const { kv } = change;
+      const isWatched = endKey === null ? kv.key === key : kv.key >= key && kv.key < endKey;
+      return isWatched ? new SharedChange(change).toEvent(eventOptions) : null;
+    });
+    return { watch, scan, through };
+  }
+
+  /** Returns false if the events must wait for memory. They are then read again. */
+  #deliverRead({ watch, through }: HistoryRead, { events, bytes }: EventBatch): boolean {
+    const hub = this.#deps.context.watchHub;
+    const isAdmitted = this.#readMemory.bytes > 0 || this.#admitEvents(events);
+    this.#endRead();
+    if (!isAdmitted) return false;
     watch.nextRevision = through + 1;
     this.#watchesBehind.delete(watch);
     if (watch.nextRevision > hub.revision) hub.add(watch);
     else this.#watchesBehind.add(watch);
-    if (events.length > 0) spec.onEvents(events, through);
-    return responseSteps + events.length + (changes.length >>> 3);
+    if (events.length > 0) watch.spec.onEvents(events, through, bytes);
+    return true;
+  }
+
+  #endRead(): void {
+    this.#read = null;
+    this.#readMemory.release();
   }
 }

@@ -98,13 +98,8 @@ export function* scanNativeRead(
       return checkPage(request) ?? (yield* scanList(request, read));
     case 'walk':
       return checkPage(request) ?? (yield* scanWalk(request, read));
-    case 'lease': {
-      const reply = checkPage(request) ?? readLeaseFiles(request, read.view);
-      yield 'paths' in reply
-        ? Math.min(request.offset + reply.paths.length, limits.leaseFilesMax)
-        : 1;
-      return reply;
-    }
+    case 'lease':
+      return checkPage(request) ?? (yield* scanLeaseFiles(request, read.view));
     case 'leaseList':
       return yield* scanLeasePage(request, read);
     case 'usage':
@@ -282,7 +277,7 @@ const badAfterError = ({ after, kind }: OfKind<'list' | 'walk'>): ClusterError =
  * Returns a page of a lease's files in walk order. A linear skip to the offset is fine, because a
  * lease has a bounded number of files.
  */
-function readLeaseFiles(request: OfKind<'lease'>, view: View): NativeReply | ClusterError {
+function* scanLeaseFiles(request: OfKind<'lease'>, view: View): Scan<NativeReply | ClusterError> {
   const { tag, offset } = request;
   const lease = view.leases.get(leaseKey(request.lease));
   if (lease === undefined) {
@@ -296,6 +291,7 @@ function readLeaseFiles(request: OfKind<'lease'>, view: View): NativeReply | Clu
   let bytes = 0;
   let at = 0;
   for (const [path] of lease.files.entries()) {
+    if (at % 16 === 0) yield 16;
     if (at++ < offset) continue;
     if (paths.length === pathsMax || bytes >= limits.batchBytesMax) break;
     paths.push(path);

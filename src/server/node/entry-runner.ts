@@ -1,0 +1,93 @@
+import { limits } from '../../base/index.ts';
+import { commonPrefixLength } from '../../core/paths/index.ts';
+import {
+  type ApplyResult,
+  beginApply,
+  type Change,
+  runSteps,
+  type Steps,
+  type TreeState,
+} from '../../core/tree/index.ts';
+import type { CommonDeps } from './common.ts';
+
+type EntryRunnerDeps = Pick<CommonDeps, 'clock' | 'options' | 'owner'>;
+
+export type EntryResult = ApplyResult & {
+  /** Set if the events exceed `limits.entryEventsMax`: the text that starts all of their paths. */
+  readonly skippedEventsPrefix?: string;
+};
+
+type PausedEntry = {
+  readonly change: Change;
+  readonly steps: Steps<EntryResult>;
+  readonly startMs: number;
+};
+
+/** Computes the result of one entry at a time, and pauses within a large one. */
+export class EntryRunner {
+  readonly #deps: EntryRunnerDeps;
+  readonly #stepsPerRun: number;
+  #paused: PausedEntry | null = null;
+  #isSleeping = false;
+  #delaysRequestsUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: EntryRunnerDeps) {
+    this.#deps = deps;
+    this.#stepsPerRun = deps.options.applyStepDelayMs === undefined ? limits.applySteps : 1;
+  }
+
+  get pausedChange(): Change | null {
+    return this.#paused?.change ?? null;
+  }
+
+  /** See `NodeOptions.applyStepDelayMs`. */
+  get isSleeping(): boolean {
+    return this.#isSleeping;
+  }
+
+  /** See `limits.longEntryMs`. */
+  delaysRequests(nowMs: number): boolean {
+    const pausedMs = nowMs - (this.#paused?.startMs ?? nowMs);
+    return pausedMs >= limits.longEntryMs || nowMs < this.#delaysRequestsUntilMs;
+  }
+
+  /** Returns `null` if the entry is not complete. The next call must then have the same arguments. */
+  run(state: TreeState, change: Change): EntryResult | null {
+    const begun = this.#paused?.steps ?? beginApply(state, change);
+    if ('state' in begun) return begun;
+    const result = runSteps(begun, this.#stepsPerRun, state);
+    if (result === null) this.#pause(change, begun);
+    else this.#paused = null;
+    return result;
+  }
+
+  /** Call when the state is replaced. */
+  discardPaused(): void {
+    this.#paused = null;
+  }
+
+  #pause(change: Change, steps: Steps<ApplyResult>): void {
+    const { clock, options, owner } = this.#deps;
+    const nowMs = clock.now();
+    this.#paused ??= { change, steps: summariseEventsAfter(steps), startMs: nowMs };
+    if (nowMs - this.#paused.startMs >= limits.longEntryMs)
+      this.#delaysRequestsUntilMs = nowMs + limits.longEntryGraceMs;
+    if (options.applyStepDelayMs === undefined) return;
+    this.#isSleeping = true;
+    clock.after(options.applyStepDelayMs, () => {
+      this.#isSleeping = false;
+      owner.wakeLoop();
+    });
+  }
+}
+
+function* summariseEventsAfter(steps: Steps<ApplyResult>): Steps<EntryResult> {
+  const result = yield* steps;
+  if (result.events.length <= limits.entryEventsMax) return result;
+  let prefix: string = result.events[0]?.path ?? '';
+  for (const { path } of result.events) {
+    if (!path.startsWith(prefix)) prefix = prefix.slice(0, commonPrefixLength(prefix, path));
+    yield;
+  }
+  return { ...result, skippedEventsPrefix: prefix };
+}
