@@ -29,6 +29,11 @@ export const limits = {
 } as const;
 
 assert(
+  limits.etcdRequestBytesCeiling + limits.appendBytesMax < limits.requestFrameBytesMax &&
+    2 * limits.requestFrameBytesMax <= limits.nodeFrameBytesMax,
+  'the largest etcd value must fit in a request, and twice in a response',
+);
+assert(
   limits.valueBytesMax + limits.pathBytesMax < limits.frameBytesMax / 2,
   'the largest value must fit in a frame',
 );

@@ -79,7 +79,7 @@ const txn = {
   },
   read(from: Reader): EtcdTxn {
     // The size of the stack differs between nodes, so it must not decide what is readable.
-    if (depth > limits.etcdTxnOperationsMax) from.fail('transactions are nested too deeply');
+    if (depth > limits.etcdTxnDepthMax) from.fail('transactions are nested too deeply');
     depth++;
     try {
       return {

@@ -2,8 +2,15 @@
 import { kib, mib } from './units.ts';
 
 export const connectionsLimits = {
-  /** The size of one message in any protocol. A larger one closes the connection. */
+  /**
+   * The size of one message in the legacy protocol, and in any protocol up to release 0.3.0. A larger
+   * one closes the connection. Only large values under /etcd need the next two.
+   */
   frameBytesMax: 8 * mib,
+  /** The same for a native request, which may contain the largest etcd request. */
+  requestFrameBytesMax: 12 * mib,
+  /** The same for messages from a node to its peers and native clients. An event has up to two values. */
+  nodeFrameBytesMax: 24 * mib,
   /** Native requests or replies batched into one message. Any excess starts a new message. */
   batchBytesMax: 256 * kib,
   batchRepliesMax: 65_536,

@@ -35,7 +35,7 @@ export const etcdLimits = {
   http2ControlBytesMax: 4 * mib,
   /** Consecutive HTTP/2 frames without content or effect. Exceeding it closes the connection. */
   http2EmptyFramesMax: 1000,
-  /** One gRPC request message. A larger one fails its call with code 8. */
+  /** One gRPC request message, at the default request size. A larger one fails its call with code 8. */
   grpcMessageBytesMax: 2 * mib,
   /** One request message of the etcd API in JSON, where values take a third more. A larger one is rejected. */
   etcdJsonBytesMax: 4 * mib,
@@ -92,12 +92,20 @@ export const etcdLimits = {
   etcdLimitLogMs: 10_000,
   // `apply` enforces the etcd limits from here to `etcdRevisionJump`, so changing one needs a new
   // behaviour version.
-  /** The keys and values of one etcd request, and the size of a file under /etcd. A larger one is rejected. */
+  /**
+   * The keys and values of one etcd request. A larger one is rejected. This and the next two are fixed in
+   * behaviour version 4, and later the defaults of each node.
+   */
   etcdRequestBytesMax: 1536 * kib,
   /** The longest list of an etcd transaction. A nested one gets the remainder. A longer one is rejected. */
   etcdTxnOperationsMax: 128,
   /** The compares and operations of an etcd transaction at all levels. With more, it is rejected. */
   etcdTxnItemsMax: 4096,
+  /** The most that a node's options can allow. The first is also the size of a file under /etcd. */
+  etcdRequestBytesCeiling: 10 * mib,
+  etcdTxnOperationsCeiling: 10_000,
+  /** The levels of nested transactions. With more, a request has too many operations. */
+  etcdTxnDepthMax: 128,
   /**
    * The keys that the range compares of one transaction examine, plus one per 64 bytes of values
    * that they compare. With more, it is rejected.

@@ -22,6 +22,7 @@ const explanations: Partial<Record<EtcdReason, string>> = {
   notEnabled,
   notEmpty: 'the cluster already has etcd keys; use an empty cluster, or delete them first',
   importNotFound: 'another import has started in the meantime',
+  requestTooLarge: `a key and its value may have ${limits.etcdRequestBytesMax} bytes; ${finishUpgrade}`,
   tooManyLeases: `the cluster has reached its limit of ${limits.leasesMax} leases and sessions; ${finishUpgrade}`,
   tooManyLeaseKeys: `a lease may have ${limits.etcdDeleteKeysMax} keys, or fewer if they are long; ${finishUpgrade}`,
 };

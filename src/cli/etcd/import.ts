@@ -224,7 +224,7 @@ export function checkLimits(
     const path = etcdKeyToPath(key);
     const bytes = key.length + value.length;
     check(path.length, limits.pathBytesMax, () => `the path length of ${describeKey(key)}`);
-    check(bytes, limits.etcdRequestBytesMax, () => `the size of ${describeKey(key)}`);
+    check(bytes, limits.etcdRequestBytesCeiling, () => `the size of ${describeKey(key)}`);
     check(version, importedRevisionMax, () => `the version of ${describeKey(key)}`);
     if (lease !== 0n) totalBytes += overheadBytes.leasedFile;
     totalBytes += overheadBytes.file + overheadBytes.etcdKey + path.length + bytes;

@@ -1,4 +1,5 @@
 import { ClusterError, errorMessage, isBytes, limits, utf8 } from '../../base/index.ts';
+import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { decodeRequests, encodeRequests, type NativeRequest } from '../../protocol/native/index.ts';
 import { noSessionFields } from '../transport/session.ts';
 
@@ -81,5 +82,6 @@ export function checkLeaseLength(lengthMs: number, name: string): number {
 export function estimateWriteSize(action: string, path: string, body: Uint8Array): number {
   const size = body.length + path.length * 3 + frameOverheadBytes;
   if (size <= limits.frameBytesMax / 2) return size;
+  if (body.length <= valueBytesMaxAt(path) && path.length <= limits.pathBytesMax) return size;
   throw tooLargeError(action, `a body of ${body.length} bytes does not fit in a message`);
 }

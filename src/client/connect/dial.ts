@@ -24,7 +24,7 @@ export const webSocketDial = (tls: (() => TlsTexts) | null): Dial => ({
         ...connectionOptions(tls?.() ?? null),
         // Compression must be disabled at both ends, or every message passes through zlib.
         perMessageDeflate: false,
-        maxPayload: limits.frameBytesMax,
+        maxPayload: limits.nodeFrameBytesMax,
         handshakeTimeout: Math.max(1, Math.ceil(timeoutMs)),
         followRedirects: false,
       });

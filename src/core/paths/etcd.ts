@@ -80,4 +80,4 @@ export function etcdPathToKey(file: string): string | null {
 
 /** Returns the size limit of a file. It is higher under /etcd, so that any key can be written back. */
 export const valueBytesMaxAt = (file: string, usual: number = limits.valueBytesMax): number =>
-  isInEtcd(file) ? limits.etcdRequestBytesMax : usual;
+  isInEtcd(file) ? limits.etcdRequestBytesCeiling : usual;

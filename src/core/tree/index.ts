@@ -17,6 +17,11 @@ export { isFromEarlierEpoch, keysInNextEpoch, withoutSessions } from './earlier-
 export type { EtcdChange } from './etcd/history.ts';
 export { importedRevisionMax } from './etcd/import.ts';
 export type { EtcdKeyValue } from './etcd/key-value.ts';
+export {
+  createEtcdRequestLimits,
+  type EtcdRequestLimits,
+  getEtcdRequestLimits,
+} from './etcd/limits.ts';
 export { scanEtcdDecision } from './etcd/plan.ts';
 export {
   checkEtcdRevision,

@@ -20,7 +20,10 @@ export class GrpcConnection {
 
   constructor(deps: GrpcConnectionDeps) {
     this.#sender = new Sender(deps);
-    this.#streams = new StreamTable(new ReceiveWindows(this.#sender.controlFrames));
+    this.#streams = new StreamTable(
+      new ReceiveWindows(this.#sender.controlFrames),
+      deps.getMessageBytesMax,
+    );
     this.#receiver = new Receiver(deps, this.#streams, this.#sender);
     this.#reader = new FrameReader(this.#receiver);
   }

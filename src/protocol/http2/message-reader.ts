@@ -1,4 +1,4 @@
-import { copyBytes, limits, noBytes } from '../../base/index.ts';
+import { copyBytes, noBytes } from '../../base/index.ts';
 import { defaultWindowBytes, messagePrefixBytes, readUint32 } from './frames.ts';
 import { type EncodedStatus, encodeField, encodeStatus, grpcCodes, toStatus } from './responses.ts';
 
@@ -57,10 +57,10 @@ export class MessageReader {
   }
 
   /** Returns the length of the next message, or -1 if its prefix is incomplete or invalid. */
-  peekLength(): number {
+  peekLength(bytesMax: number): number {
     if (this.#unreadStart + messagePrefixBytes > this.#unreadEnd) return -1;
     const length = readUint32(this.#bytes, this.#unreadStart + 1);
-    this.error = checkPrefix(this.#bytes[this.#unreadStart] ?? 0, length);
+    this.error = checkPrefix(this.#bytes[this.#unreadStart] ?? 0, length, bytesMax);
     return this.error === null ? length : -1;
   }
 
@@ -105,13 +105,13 @@ export class MessageReader {
   }
 }
 
-function checkPrefix(flag: number, length: number): EncodedStatus | null {
+function checkPrefix(flag: number, length: number, bytesMax: number): EncodedStatus | null {
   if (flag === 1) return compressed;
   if (flag !== 0) return toStatus(grpcCodes.internal, `invalid gRPC compression flag ${flag}`);
-  if (length <= limits.grpcMessageBytesMax) return null;
+  if (length <= bytesMax) return null;
   // Clients recognise this text, which is that of etcd's gRPC library.
   return toStatus(
     grpcCodes.resourceExhausted,
-    `grpc: received message larger than max (${length} vs. ${limits.grpcMessageBytesMax})`,
+    `grpc: received message larger than max (${length} vs. ${bytesMax})`,
   );
 }

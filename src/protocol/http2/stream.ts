@@ -30,8 +30,13 @@ export class StreamTable {
   arrivingBytes = 0;
   completedMessageAndHeaderCount = 0;
   readonly receiveWindows: ReceiveWindows;
+  readonly getMessageBytesMax: () => number;
 
-  constructor(receiveWindows: ReceiveWindows) {
+  constructor(
+    receiveWindows: ReceiveWindows,
+    getMessageBytesMax = (): number => limits.grpcMessageBytesMax,
+  ) {
+    this.getMessageBytesMax = getMessageBytesMax;
     this.receiveWindows = receiveWindows;
   }
 }
@@ -266,7 +271,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
   #startMessage(): boolean {
     const input = this.#input;
     if (input.hasStartedMessage) return true;
-    const length = input.peekLength();
+    const length = input.peekLength(this.#table.getMessageBytesMax());
     if (length < 0) return false;
     if (this.#handler?.admitMessage(length) === false) this.pause();
     else if (this.#isActive) input.startMessage(length);

@@ -71,6 +71,8 @@ export type GrpcConnectionDeps = {
   readonly scheduleFlush: () => void;
   /** While this returns false, only streams without unsent output have capacity. */
   readonly mayBufferOutput: () => boolean;
+  /** Default: `limits.grpcMessageBytesMax`. */
+  readonly getMessageBytesMax?: () => number;
   /** Overrides the default limit, for tests. */
   readonly streamsMax?: number | undefined;
 };

@@ -26,9 +26,9 @@ export class Unpacker {
     this.#buffer = bytes.buffer;
     this.#bufferByteOffset = bytes.byteOffset;
     this.#inputName = inputName;
-    const { frameBytesMax } = limits;
-    if (bytes.length > frameBytesMax)
-      this.fail(`${bytes.length} bytes exceed the limit of ${frameBytesMax}`);
+    const { nodeFrameBytesMax } = limits;
+    if (bytes.length > nodeFrameBytesMax)
+      this.fail(`${bytes.length} bytes exceed the limit of ${nodeFrameBytesMax}`);
   }
 
   fail(reason: string): never {

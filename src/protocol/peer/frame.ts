@@ -31,8 +31,8 @@ export const encodePeerFrame = ({ messages, nodeMessages }: PeerFrame): Uint8Arr
  */
 export const decodePeerFrame = (bytes: Uint8Array): PeerFrame =>
   decode(bytes, 'a peer frame', (from) => {
-    if (bytes.length > limits.frameBytesMax) {
-      from.fail(`${bytes.length} bytes exceed the limit of ${limits.frameBytesMax}`);
+    if (bytes.length > limits.nodeFrameBytesMax) {
+      from.fail(`${bytes.length} bytes exceed the limit of ${limits.nodeFrameBytesMax}`);
     }
     const messageCount = from.checkItemCount(from.u32(), 9);
     const nodeMessageCount = from.checkItemCount(from.u32(), 9);

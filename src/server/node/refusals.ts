@@ -1,4 +1,4 @@
-import { ClusterError, formatMembershipRefusal } from '../../base/index.ts';
+import { ClusterError, formatMembershipRefusal, limits } from '../../base/index.ts';
 import { isSlot } from '../../core/paths/index.ts';
 import type { RaftView, RefusalReason } from '../../core/raft/index.ts';
 import {
@@ -7,6 +7,7 @@ import {
   type EtcdAction,
   type EtcdOperation,
   enqueueVersion,
+  largeEtcdRequestsVersion,
 } from '../../core/tree/index.ts';
 
 export const overloadedError = (what: string, max: number): ClusterError =>
@@ -54,6 +55,16 @@ export function checkVersion({ kind }: Command, behaviourVersion: number): Clust
   if (kind === 'enqueue' && behaviourVersion < enqueueVersion)
     return upgradeNotFinished('join the queue of a lock');
   return null;
+}
+
+/** Rejects an encoded command that members with an earlier release could not receive. */
+export function checkCommandSize(bytes: number, behaviourVersion: number): ClusterError | null {
+  const bytesMax = limits.frameBytesMax / 2;
+  if (bytes <= bytesMax || behaviourVersion >= largeEtcdRequestsVersion) return null;
+  return new ClusterError(
+    'ERR_TOO_LARGE',
+    `Cannot write ${bytes} bytes with one command until \`doozer finish-upgrade\` is run`,
+  );
 }
 
 const upgradeNotFinished = (action: string): ClusterError =>

@@ -156,7 +156,7 @@ export class Links implements PeerLinks {
     }
     // The peer handles no message of a frame until all of the frame has arrived.
     const isSingleMessage = frame.messages.length + frame.nodeMessages.length === 1;
-    const bytesMax = isSingleMessage ? limits.frameBytesMax : limits.batchBytesMax;
+    const bytesMax = isSingleMessage ? limits.nodeFrameBytesMax : limits.batchBytesMax;
     const bytes = countCommandBytes(frame) <= bytesMax ? encodePeerFrame(frame) : null;
     if (bytes !== null && bytes.length <= bytesMax) this.#sendBytes(link, bytes);
     else this.#sendInParts(to, link, frame);
@@ -304,7 +304,7 @@ export class Links implements PeerLinks {
   #sendInParts(to: NodeId, link: Link, frame: PeerFrame): void {
     for (const part of splitPeerFrame(frame)) {
       const bytes = encodePeerFrame(part);
-      if (bytes.length <= limits.frameBytesMax) this.#sendBytes(link, bytes);
+      if (bytes.length <= limits.nodeFrameBytesMax) this.#sendBytes(link, bytes);
       else {
         this.#framesDropped++;
         this.#deps.logger.error(

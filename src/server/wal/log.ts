@@ -259,7 +259,8 @@ export class DiskLog implements LogStore {
 
   #fitsInSegment(bodyLength: number): boolean {
     const bytes = this.#batch.sizeWithRecord(bodyLength);
-    return bytes <= syncBytesMax && this.#lastSyncMark.offset + bytes <= this.#activeSegmentBytes;
+    const fitsInSync = bytes <= syncBytesMax || this.#batch.isEmpty;
+    return fitsInSync && this.#lastSyncMark.offset + bytes <= this.#activeSegmentBytes;
   }
 
   /**

@@ -42,7 +42,7 @@ test('a replica enables the API, relays writes, and sees grants and compactions 
 test('files under /etcd may be as large as an etcd request, in every protocol', async () => {
   const { daemon, etcd } = await startWithEtcd('m');
   const client = await nodes.client(daemon);
-  const body = new Uint8Array(limits.etcdRequestBytesMax).fill(120);
+  const body = new Uint8Array(limits.etcdRequestBytesCeiling).fill(120);
   await client.set('/etcd/native=', body, -1);
   const url = `http://${daemon.address}/v1/tree/etcd/http=`;
   expect((await fetch(url, { method: 'PUT', body })).status).toBe(201);

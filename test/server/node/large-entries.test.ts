@@ -39,7 +39,14 @@ test.each([
   const isEmpty = () => {
     const { etcd, files, directories } = cluster.node('C').view();
     const fileCount = [...files.entries()].filter(([path]) => path.startsWith('/etcd/')).length;
-    seen.add([etcd.revision - revision, etcd.keys.size, fileCount, directories.get('/etcd/big') ?? 0].join());
+    seen.add(
+      [
+        etcd.revision - revision,
+        etcd.keys.size,
+        fileCount,
+        directories.get('/etcd/big') ?? 0,
+      ].join(),
+    );
     return etcd.keys.size === 0;
   };
   await cluster.until(isEmpty, 'the keys are gone', 60_000);
@@ -75,4 +82,14 @@ test('too many events end the native watches that they may concern, and no other
   await act(cluster, txn(del('/big/', '/big0')));
   await act(cluster, txn(put('/other/a')));
   expect(seen).toEqual(['/** compacted', '/etcd/big/7= compacted', '/etcd/other/* /etcd/other/a=']);
+});
+
+test('a command that release 0.3.0 cannot receive is proposed only after the upgrade', async () => {
+  const cluster = await Cluster.of('AB', { controller: null });
+  await run(cluster, { kind: 'raiseVersion', behaviourVersion: 4 });
+  await act(cluster, { kind: 'enable', historyBytesMax: 2 ** 20 });
+  const large = txn(put('a', '', { value: new Uint8Array(limits.frameBytesMax) }));
+  expect((await act(cluster, large)).error.code).toBe('ERR_TOO_LARGE');
+  await run(cluster, { kind: 'raiseVersion', behaviourVersion: newestVersion });
+  expect((await act(cluster, large)).value.outcome.kind).toBe('decided');
 });

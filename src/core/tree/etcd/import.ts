@@ -6,6 +6,7 @@ import type { Draft } from '../draft.ts';
 import type { TreeState } from '../state.ts';
 import type { Steps } from '../steps.ts';
 import { EtcdKeyValue } from './key-value.ts';
+import { getEtcdRequestLimits } from './limits.ts';
 import { type EtcdState, findEtcdLease, restartHistoryAt, withKey } from './state.ts';
 import { isLeaseFull } from './txn.ts';
 import type { EtcdImportedKey, EtcdOutcome, EtcdReason } from './types.ts';
@@ -42,7 +43,10 @@ export function importKeys(
   keys: readonly EtcdImportedKey[],
 ): EtcdOutcome | EtcdReason {
   const bytes = keys.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-  if (keys.length > limits.etcdImportKeysMax || bytes > limits.etcdRequestBytesMax) {
+  if (
+    keys.length > limits.etcdImportKeysMax ||
+    bytes > getEtcdRequestLimits(state.behaviourVersion).bytesMax
+  ) {
     return 'requestTooLarge';
   }
   if (!keys.every(isValid)) return 'invalidImport';

@@ -1,17 +1,17 @@
 // The rules for writes under /etcd that do not come through the etcd API. The refusal texts are
 // frozen (see `Refusal`).
-import { type LeaseId, limits, noLease } from '../../../base/index.ts';
+import { type LeaseId, noLease } from '../../../base/index.ts';
 import { etcdPathToKey, type Path } from '../../paths/index.ts';
 import { badMutation, type Refusal } from '../commands/guards.ts';
 import type { TreeState } from '../state.ts';
 import type { TreeLimits } from '../types.ts';
-import { etcdLeaseKeysMax } from './limits.ts';
+import { etcdLeaseKeysMax, getEtcdRequestLimits } from './limits.ts';
 import { type EtcdState, etcdLeaseId } from './state.ts';
 
 /** Returns the limits for a file under /etcd, so that any key can be written back from a backup. */
 export const etcdFileLimits = (state: TreeState, path: Path): TreeLimits => ({
   ...state.limits,
-  valueBytesMax: limits.etcdRequestBytesMax,
+  valueBytesMax: getEtcdRequestLimits(state.behaviourVersion).bytesMax,
   leaseFilesMax: etcdLeaseKeysMax(state.behaviourVersion, path),
 });
 

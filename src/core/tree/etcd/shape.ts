@@ -1,8 +1,10 @@
 // Checks a transaction without looking at the state, in the order in which etcd does.
 import { limits, unreachable } from '../../../base/index.ts';
+import type { EtcdRequestLimits } from './limits.ts';
+import { RangeSet } from './range-set.ts';
 import type { EtcdDeleteRange, EtcdOperation, EtcdReason, EtcdTxn } from './types.ts';
 
-type TxnTotals = { itemCount: number; bytes: number };
+type TxnTotals = { itemCount: number; bytes: number; depth: number };
 
 /** Stands for an operation in which no request is set. `checkEtcdTxn` rejects it. */
 export const emptyEtcdOperation: EtcdOperation = {
@@ -13,12 +15,15 @@ export const emptyEtcdOperation: EtcdOperation = {
 };
 
 /** Returns the reason why the transaction is invalid in every state, or `null`. */
-export function checkEtcdTxn(txn: EtcdTxn): EtcdReason | null {
-  const totals = { itemCount: 0, bytes: 0 };
-  const reason = checkLists(txn, limits.etcdTxnOperationsMax, totals);
+export function checkEtcdTxn(
+  txn: EtcdTxn,
+  { bytesMax, operationsMax, itemsMax }: EtcdRequestLimits,
+): EtcdReason | null {
+  const totals = { itemCount: 0, bytes: 0, depth: 0 };
+  const reason = checkLists(txn, operationsMax, totals);
   if (reason !== null) return reason;
-  if (totals.itemCount > limits.etcdTxnItemsMax) return 'tooManyNestedOperations';
-  if (totals.bytes > limits.etcdRequestBytesMax) return 'requestTooLarge';
+  if (totals.itemCount > itemsMax) return 'tooManyNestedOperations';
+  if (totals.bytes > bytesMax) return 'requestTooLarge';
   return hasDuplicate(txn.success) || hasDuplicate(txn.failure) ? 'duplicateKey' : null;
 }
 
@@ -32,7 +37,7 @@ const isReadOnly = (operation: EtcdOperation): boolean =>
 function checkLists(txn: EtcdTxn, lengthMax: number, totals: TxnTotals): EtcdReason | null {
   const { compares, success, failure } = txn;
   const longest = Math.max(compares.length, success.length, failure.length);
-  if (longest > lengthMax) return 'tooManyOperations';
+  if (longest > lengthMax || totals.depth > limits.etcdTxnDepthMax) return 'tooManyOperations';
   totals.itemCount += compares.length + success.length + failure.length;
   for (const compare of compares) {
     if (compare.key === '') return 'emptyKey';
@@ -40,7 +45,10 @@ function checkLists(txn: EtcdTxn, lengthMax: number, totals: TxnTotals): EtcdRea
     if (compare.kind === 'value') totals.bytes += compare.operand.length;
   }
   const left = lengthMax - longest;
-  return checkOperations(success, left, totals) ?? checkOperations(failure, left, totals);
+  totals.depth++;
+  const reason = checkOperations(success, left, totals) ?? checkOperations(failure, left, totals);
+  totals.depth--;
+  return reason;
 }
 
 function checkOperations(
@@ -90,9 +98,15 @@ type TxnWrites = { readonly puts: Set<string>; readonly deletes: EtcdDeleteRange
  */
 function collectWrites(operations: readonly EtcdOperation[]): TxnWrites | null {
   const puts = new Set<string>();
-  const deletes = operations.filter((operation) => operation.kind === 'deleteRange');
+  const deletes: EtcdDeleteRange[] = [];
+  const deleted = new RangeSet();
+  const addDelete = (range: EtcdDeleteRange): void => {
+    deletes.push(range);
+    deleted.add(range);
+  };
+  for (const it of operations) if (it.kind === 'deleteRange' && it.rangeEnd !== '\0') addDelete(it);
   const add = (key: string): boolean => {
-    if (puts.has(key) || deletes.some((range) => covers(range, key))) return false;
+    if (puts.has(key) || deleted.has(key)) return false;
     puts.add(key);
     return true;
   };
@@ -102,12 +116,9 @@ function collectWrites(operations: readonly EtcdOperation[]): TxnWrites | null {
     if (success === null || failure === null) return null;
     for (const key of success.puts) if (!add(key)) return null;
     for (const key of failure.puts) if (!success.puts.has(key) && !add(key)) return null;
-    deletes.push(...success.deletes, ...failure.deletes);
+    for (const range of [...success.deletes, ...failure.deletes]) addDelete(range);
   }
   for (const operation of operations)
     if (operation.kind === 'put' && !add(operation.key)) return null;
   return { puts, deletes };
 }
-
-const covers = ({ key: from, rangeEnd }: EtcdDeleteRange, key: string): boolean =>
-  rangeEnd === '' ? key === from : key >= from && key < rangeEnd;

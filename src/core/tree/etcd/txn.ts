@@ -5,7 +5,7 @@ import type { Draft } from '../draft.ts';
 import type { TreeState } from '../state.ts';
 import type { Steps } from '../steps.ts';
 import { largeEtcdRequestsVersion } from '../types.ts';
-import { etcdLeaseKeysMax } from './limits.ts';
+import { etcdLeaseKeysMax, getEtcdRequestLimits } from './limits.ts';
 import { checkReads, planTxn, type TxnPlan } from './plan.ts';
 import { RangeSet } from './range-set.ts';
 import { findRanks } from './ranges.ts';
@@ -27,7 +27,7 @@ export function* applyTxn(
   etcd: EtcdState,
   txn: EtcdTxn,
 ): Steps<EtcdDecision | EtcdReason> {
-  const invalid = checkEtcdTxn(txn);
+  const invalid = checkEtcdTxn(txn, getEtcdRequestLimits(state.behaviourVersion));
   if (invalid !== null) return invalid;
   const plan = planTxn(etcd, txn);
   if (plan === null) return 'compareTooLarge';

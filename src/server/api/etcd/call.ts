@@ -3,6 +3,7 @@ import type {
   EtcdAction,
   EtcdOutcome,
   EtcdReason,
+  EtcdRequestLimits,
   Reply,
   ValueScan,
 } from '../../../core/tree/index.ts';
@@ -58,7 +59,10 @@ export type MethodHandler = Required<HandlerOptions> & { readonly method: Method
 
 /** The dispatcher that opened a call. */
 export type CallOwner = {
-  readonly context: ScanEnvironment & { readonly limitLog: LimitLog };
+  readonly context: ScanEnvironment & {
+    readonly getRequestLimits: () => EtcdRequestLimits;
+    readonly limitLog: LimitLog;
+  };
   /** The open calls that have reserved their own memory. */
   admittedCallCount: number;
   readonly release: (call: EtcdCall<unknown>) => void;
@@ -304,7 +308,8 @@ export class EtcdCall<Response> implements CallInput {
     const contents = measureResponse(stream, message);
     if (this.#backlog !== null) return this.#backlog.push({ message, contents, fragments });
     const isUrgent = this.handler.isLongLived && isUrgentResponse(contents);
-    if (isUrgent || fragments === undefined && canSendNow(stream, this.client.memory, contents)) return stream.send(message);
+    if (isUrgent || (fragments === undefined && canSendNow(stream, this.client.memory, contents)))
+      return stream.send(message);
     this.#backlog = new ResponseBacklog(
       this.#owner.context,
       this,
@@ -349,10 +354,14 @@ export class EtcdCall<Response> implements CallInput {
     this.#releaseAndEndStream(isNodeError ? this.#toClientError(error) : error);
   }
 
+  get requestLimits(): EtcdRequestLimits {
+    return this.#owner.context.getRequestLimits();
+  }
+
   /** Fails a call whose request the state machine has rejected or would reject. */
   reject(reason: EtcdReason): void {
     const error = errorsByReason[reason];
-    if (error === undefined) this.logExceededLimit(describeLimit(reason));
+    if (error === undefined) this.logExceededLimit(describeLimit(reason, this.requestLimits));
     this.fail(error ?? etcdErrors.requestTooLarge);
   }
 

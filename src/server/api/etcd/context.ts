@@ -1,6 +1,11 @@
-import { type Lineage, must } from '../../../base/index.ts';
+import { type Lineage, limits, must } from '../../../base/index.ts';
 import type { Obstacle } from '../../../core/health/index.ts';
-import type { EtcdState } from '../../../core/tree/index.ts';
+import {
+  createEtcdRequestLimits,
+  type EtcdRequestLimits,
+  type EtcdState,
+  getEtcdRequestLimits,
+} from '../../../core/tree/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
 import type { EtcdError, ResponseHeader } from '../../../protocol/etcd/index.ts';
 import type { NodeHandle } from '../../node/index.ts';
@@ -20,6 +25,8 @@ export class ServiceContext {
   readonly limitLog: LimitLog;
   readonly watchHub: EtcdWatchHub;
   readonly startupGate: StartupGate;
+  /** The largest request message in each encoding. */
+  readonly messageBytesMax: { readonly grpc: number; readonly json: number };
   readonly #memberId: bigint;
   #lineage: Lineage | null = null;
   #clusterId = 0n;
@@ -32,12 +39,27 @@ export class ServiceContext {
     this.limitLog = new LimitLog(clock, logger);
     this.watchHub = new EtcdWatchHub(server);
     this.startupGate = new StartupGate(this.node, clock);
+    const extraBytes = Math.max(0, server.limits.etcdRequestBytesMax - limits.etcdRequestBytesMax);
+    this.messageBytesMax = {
+      grpc: limits.grpcMessageBytesMax + extraBytes,
+      json: limits.etcdJsonBytesMax + Math.ceil((extraBytes * 4) / 3),
+    };
     this.#memberId = toEtcdId(this.node.id);
   }
 
   /** Returns this node's latest etcd state. */
   etcdState(): EtcdState {
     return must(this.node.view().etcd, 'calls are admitted only once the etcd API is enabled');
+  }
+
+  /** Returns this node's limits, as far as the behaviour version allows them. */
+  getRequestLimits(): EtcdRequestLimits {
+    const { bytesMax, operationsMax } = getEtcdRequestLimits(this.node.view().behaviourVersion);
+    const { etcdRequestBytesMax, etcdTxnOperationsMax } = this.server.limits;
+    return createEtcdRequestLimits(
+      Math.min(bytesMax, etcdRequestBytesMax),
+      Math.min(operationsMax, etcdTxnOperationsMax),
+    );
   }
 
   header(revision: number = this.etcdState().revision): ResponseHeader {

@@ -1,6 +1,10 @@
 // Explains the state machine's rejections: to the client as an error, and to the operator in the log.
 import { assert, limits } from '../../../base/index.ts';
-import { type EtcdReason, etcdLimitReasons } from '../../../core/tree/index.ts';
+import {
+  type EtcdReason,
+  type EtcdRequestLimits,
+  etcdLimitReasons,
+} from '../../../core/tree/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { type EtcdError, etcdErrors, type Method } from '../../../protocol/etcd/index.ts';
 import type { ClientConnection } from '../rpc/index.ts';
@@ -23,21 +27,24 @@ export const errorsByReason: { readonly [Reason in EtcdReason]?: EtcdError } = {
   importing: importingError,
 };
 
-const limitDescriptions: Record<(typeof etcdLimitReasons)[number], string> = {
-  requestTooLarge: `a request may have ${limits.etcdRequestBytesMax} bytes of keys and values, and rewrite ${limits.etcdReusedBytesMax} bytes with ignore_value`,
+const describeLimits = ({
+  bytesMax,
+  itemsMax,
+}: EtcdRequestLimits): Record<(typeof etcdLimitReasons)[number], string> => ({
+  requestTooLarge: `a request may have ${bytesMax} bytes of keys and values (see --etcd-max-request-size), and rewrite ${limits.etcdReusedBytesMax} bytes with ignore_value`,
   keyTooLong: `the path of a key may have ${limits.pathBytesMax} bytes`,
-  tooManyNestedOperations: `a transaction may have ${limits.etcdTxnItemsMax} compares and operations at all levels`,
+  tooManyNestedOperations: `a transaction may have ${itemsMax} compares and operations at all levels`,
   compareTooLarge: `the compares of a transaction may examine ${limits.etcdCompareWorkMax} keys`,
   tooManyDeletes: `a request may delete ${limits.etcdDeleteKeysMax} keys with a total length of ${limits.etcdDeleteKeyBytesMax} bytes, until "doozer finish-upgrade" is run`,
   tooManyReadKeys: `the ranges of a transaction may return ${limits.etcdTxnReadKeysMax} keys besides those of its largest range`,
   tooManyLeaseKeys: `a lease may have ${limits.etcdDeleteKeysMax} keys, or fewer if they are long, until "doozer finish-upgrade" is run`,
-};
+});
 
 /** Describes the limit behind a reason that has no error of its own. */
-export function describeLimit(reason: EtcdReason): string {
+export function describeLimit(reason: EtcdReason, requestLimits: EtcdRequestLimits): string {
   const limit = etcdLimitReasons.find((each) => each === reason);
   assert(limit !== undefined, `a client's request cannot be rejected as ${reason}`);
-  return limitDescriptions[limit];
+  return describeLimits(requestLimits)[limit];
 }
 
 /** Logs the limits that requests exceed, which etcd's error texts cannot name. Repeats are throttled. */

@@ -90,7 +90,7 @@ export function receiveBody(
  */
 export function discardBody(request: IncomingMessage): void {
   if (request.complete) return;
-  let left: number = limits.frameBytesMax;
+  let left: number = limits.requestFrameBytesMax;
   request.on('data', (chunk: Buffer) => {
     left -= chunk.length;
     if (left < 0) request.socket.destroy();

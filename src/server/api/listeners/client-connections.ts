@@ -39,7 +39,7 @@ export class ClientConnections {
     // Compression costs more than it saves on small messages, and allocates a window per
     // connection.
     perMessageDeflate: false,
-    maxPayload: limits.frameBytesMax,
+    maxPayload: limits.requestFrameBytesMax,
     clientTracking: false,
     autoPong: false,
   });

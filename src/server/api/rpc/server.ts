@@ -82,7 +82,7 @@ export type HandshakeResult =
 /** Creates a session for each connection and holds the state that sessions share. */
 export class Server {
   readonly #deps: ServerDeps;
-  readonly #limits: ServerLimits;
+  readonly limits: ServerLimits;
   readonly #authenticator: Authenticator;
   /**
    * The scheduler for long reads. It is shared with the web view, so that all reads have one time
@@ -108,7 +108,7 @@ export class Server {
   constructor(deps: ServerDeps) {
     this.#deps = deps;
     this.#auditedGlobs = (deps.auditedGlobs ?? []).flatMap((text) => compileGlob(text) ?? []);
-    this.#limits = { ...defaultServerLimits, ...deps.limits };
+    this.limits = { ...defaultServerLimits, ...deps.limits };
     this.errors = new InternalErrors(deps);
     const budget = { ...unlimitedBudget.clients, ...deps.clientBudget };
     this.memory = new MemoryAccount({ ...deps, budget, errors: this.errors });
@@ -117,7 +117,7 @@ export class Server {
       errors: this.errors,
       wallMs: deps.nodeInfo.host?.wallClockMs,
     });
-    this.scheduler = new Scheduler(deps.clock, this.#limits.scanSliceSteps);
+    this.scheduler = new Scheduler(deps.clock, this.limits.scanSliceSteps);
   }
 
   /** The process that hosts the node, or `null` if there is none. */
@@ -144,7 +144,7 @@ export class Server {
     const { bytesMax, usedBytes } = this.memory.pools.streams;
     const bytesEach = Math.max(estimates.wait, usedBytes / Math.max(used, 1));
     const freeCount = Math.ceil(Math.max(0, bytesMax - usedBytes) / bytesEach);
-    return { used, max: Math.min(this.#limits.watchersMax, used + freeCount) };
+    return { used, max: Math.min(this.limits.watchersMax, used + freeCount) };
   }
 
   /** Returns the `health` response, for listeners that serve it themselves. */
@@ -356,7 +356,7 @@ export class Server {
       logger,
       errors: this.errors,
       auditedGlobs: this.#auditedGlobs,
-      limits: this.#limits,
+      limits: this.limits,
     });
   }
 }

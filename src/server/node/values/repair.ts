@@ -31,8 +31,8 @@ type Loss = {
 const retryMsMin = 1000;
 const retryMsMax = 60_000;
 const responseMsMax = 1000;
-/** A batch ends at 1 MiB, so only a faulty peer asks for more. */
-const responseBytesMax = 4 * 1024 * 1024;
+/** A batch ends at 1 MiB or with one larger value, so only a faulty peer asks for more. */
+const responseBytesMax = limits.etcdRequestBytesCeiling + 1024 * 1024;
 const reportedNamesMax = 3;
 
 /**

@@ -24,6 +24,7 @@ import type { CommonDeps } from '../common.ts';
 import {
   awaitingSeedsError,
   canGrowTree,
+  checkCommandSize,
   checkVersion,
   diskFullError,
   isLargeBatch,
@@ -212,6 +213,8 @@ export class Writes {
       wallSeconds,
       command,
     });
+    const tooLarge = checkCommandSize(bytes.length, applier.state.behaviourVersion);
+    if (tooLarge !== null) return tooLarge;
     const deadlineMs = arrivedAtMs + options.requestTimeoutMs;
     this.#proposals.add(bytes, waiter, deadlineMs, arrivedAtMs, reserved, isUrgent);
     return 'started';

@@ -47,7 +47,7 @@ export class PeerTransport extends Links {
     noServer: true,
     clientTracking: false,
     perMessageDeflate: false,
-    maxPayload: limits.frameBytesMax,
+    maxPayload: limits.nodeFrameBytesMax,
   });
 
   constructor(options: PeerTransportOptions) {
@@ -147,7 +147,7 @@ function dialSocket(address: string, tls: PeerTls | null): WebSocket | null {
     return new WebSocket(`${tls === null ? 'ws' : 'wss'}://${address}${peerUrlPath}`, {
       ...connectionOptions(tls?.getDialCertificates() ?? null, tls?.checkAdmission),
       perMessageDeflate: false,
-      maxPayload: limits.frameBytesMax,
+      maxPayload: limits.nodeFrameBytesMax,
       followRedirects: false,
       // Masking protects proxies from browser scripts, and peer links involve neither. An all-zero
       // mask is valid and costs nothing.

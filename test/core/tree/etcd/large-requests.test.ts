@@ -1,7 +1,11 @@
 import { expect, it } from 'vitest';
 import { createPrng, limits } from '../../../../src/base/index.ts';
 import { RangeSet } from '../../../../src/core/tree/etcd/range-set.ts';
-import { largeEtcdRequestsVersion as version } from '../../../../src/core/tree/index.ts';
+import {
+  checkEtcdTxn,
+  getEtcdRequestLimits,
+  largeEtcdRequestsVersion as version,
+} from '../../../../src/core/tree/index.ts';
 import { del, EtcdDriver, put, txn } from './support.ts';
 
 it('leases and deletes more than behaviour version 4 allows, and returns the previous values', () => {
@@ -51,4 +55,14 @@ it('a range set contains exactly the keys of its ranges', () => {
     }
     expect(new Set(keys.filter((key) => set.has(key)))).toEqual(expected);
   }
+});
+
+it('allows longer transactions, but none too deep for the log', () => {
+  const long = txn(...Array.from({ length: 129 }, (_, i) => put(`k${i}`)));
+  expect(new EtcdDriver().act(long)).toBe('tooManyOperations');
+  expect(new EtcdDriver({ version }).act(long).kind).toBe('decided');
+  let deep = txn(put('a'));
+  for (let i = 0; i < limits.etcdTxnDepthMax; i++) deep = txn(deep);
+  expect(new EtcdDriver({ version }).act(deep).kind).toBe('decided');
+  expect(checkEtcdTxn(txn(deep), getEtcdRequestLimits(version))).toBe('tooManyOperations');
 });

@@ -13,7 +13,9 @@ import {
   type EtcdTxn,
   encodeSnapshot,
   etcdChangesAt,
+  etcdVersion,
   findEtcdLease,
+  getEtcdRequestLimits,
   isReadOnlyEtcdTxn,
   scanEtcdDecision,
   scanEtcdRange,
@@ -140,7 +142,7 @@ class Run {
   #txnStep(): void {
     const { model, tree } = this;
     const request = this.txn();
-    if (checkEtcdTxn(request) !== null) return;
+    if (checkEtcdTxn(request, getEtcdRequestLimits(etcdVersion)) !== null) return;
     const { etcd } = tree;
     const isLocal = isReadOnlyEtcdTxn(request);
     const decision = isLocal ? finish(scanEtcdDecision(etcd, request)) : tree.act(request);

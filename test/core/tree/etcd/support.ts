@@ -53,7 +53,12 @@ export const plainKv = (kv: EtcdKeyValue) => ({
 
 /** A tree with the etcd API enabled. Every command passes through its log encoding. */
 export class EtcdDriver extends Driver {
-  constructor({ historyBytesMax = 2 ** 30, checked = true, enabled = true, version = etcdVersion } = {}) {
+  constructor({
+    historyBytesMax = 2 ** 30,
+    checked = true,
+    enabled = true,
+    version = etcdVersion,
+  } = {}) {
     super(emptyTree(), checked);
     this.found({}, defaultTreeLimits, version);
     if (enabled) this.act({ kind: 'enable', historyBytesMax });

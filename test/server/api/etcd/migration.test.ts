@@ -171,7 +171,7 @@ test('writes nothing if the file is damaged, exceeds a limit, or the client is n
   const node = await startNode({ secret: 'a secret of the operator' });
   const [key] = createKeys(1);
   const valid = writeDatabase({ revision: 2, keys: [key] });
-  const large = { ...key, value: new Uint8Array(limits.etcdRequestBytesMax) };
+  const large = { ...key, value: new Uint8Array(limits.etcdRequestBytesCeiling) };
   const beyond = writeDatabase({ revision: 2, keys: [large, { ...key, key: ' '.repeat(2000) }] });
   const cases = [
     [valid, /checksum is missing/],

@@ -32,7 +32,7 @@ describe('a relayed command', () => {
   });
 
   test('is rejected if a Raft append message containing it might not fit in a peer frame', () => {
-    const command = set('/a', new Uint8Array(limits.frameBytesMax - 100));
+    const command = set('/a', new Uint8Array(limits.requestFrameBytesMax - 100));
     expect(relayed(command)).toEqual({
       answer: expect.stringContaining('TOO_LARGE'),
       revisions: 0,

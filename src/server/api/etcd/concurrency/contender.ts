@@ -87,7 +87,7 @@ class Contender {
     const write = put(this.#key, this.#candidacy.lease, this.#candidacy.value);
     const isNew = ifRevision('create', this.#key, 0);
     const txn: EtcdTxn = { kind: 'txn', compares: [], success: [isNew, write], failure: [] };
-    const reason = checkEtcdTxn(txn);
+    const reason = checkEtcdTxn(txn, this.#call.requestLimits);
     if (reason !== null) return call.reject(reason);
     // `call.propose` would not report a key that is created after the call was cancelled.
     this.#submit(

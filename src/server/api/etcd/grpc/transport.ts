@@ -57,6 +57,7 @@ export class GrpcTransport implements Connection {
     this.#wire = wire;
     this.#refusal = refusal;
     const http2 = new GrpcConnection({
+      getMessageBytesMax: (): number => this.#dispatcher.context.messageBytesMax.grpc,
       onCall: this.#openStream,
       scheduleFlush: () => this.#writer.scheduleWrite(),
       mayBufferOutput: (): boolean => !this.#memory.shares.responses.isFull,

@@ -23,7 +23,7 @@ export const kvService: ServiceFactory = (context) => [
   unary(methods.put, (call, request) => {
     const txn = toSingleTxn(toPut(request));
     const { ignoreValue, lease, prevKv } = request;
-    if (!ignoreValue || lease === 0n || checkEtcdTxn(txn) !== null)
+    if (!ignoreValue || lease === 0n || checkEtcdTxn(txn, call.requestLimits) !== null)
       return put(context, call, txn, prevKv);
     // If both the lease and the key are missing, etcd's Put reports the lease, and its Txn the key.
     call.afterReadBarrier(() => {

@@ -47,7 +47,7 @@ export class TxnExecution<Response> {
   /** @param isSerializable Lets a read-only transaction skip the read barrier. */
   start(isSerializable = false): void {
     const call = this.#call;
-    const reason = checkEtcdTxn(this.#txn);
+    const reason = checkEtcdTxn(this.#txn, call.requestLimits);
     if (reason !== null) return call.reject(reason);
     call.memory.chargeRequest(countTxnItems(this.#txn) * etcdEstimates.txnItem);
     if (!isReadOnlyEtcdTxn(this.#txn)) {
@@ -116,7 +116,7 @@ export function proposeTxn(
   txn: EtcdTxn,
   done: (decision: EtcdDecision, revision: number) => void,
 ): void {
-  const reason = checkEtcdTxn(txn);
+  const reason = checkEtcdTxn(txn, call.requestLimits);
   if (reason !== null) return call.reject(reason);
   call.propose(txn, (outcome, revision) => {
     assert(outcome.kind === 'decided', 'a transaction ends with a decision');

@@ -1,5 +1,4 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { limits } from '../../../../base/index.ts';
 import type { Scan } from '../../../../core/tree/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
 import {
@@ -70,8 +69,9 @@ export class JsonMessageStream implements MessageStream {
   start(): void {
     const response = this.#response;
     const request = response.req;
+    const messageBytesMax = this.#deps.dispatcher.context.messageBytesMax.json;
     const announcedBytes = Number(request.headers['content-length'] ?? 0);
-    if (!this.method.streamsRequests && announcedBytes > limits.etcdJsonBytesMax) {
+    if (!this.method.streamsRequests && announcedBytes > messageBytesMax) {
       return this.#reject(etcdErrors.requestTooLarge);
     }
     // The call is authorised before its body is read.
@@ -83,6 +83,7 @@ export class JsonMessageStream implements MessageStream {
     this.#reader = new JsonRequestReader({
       request,
       method: this.method,
+      messageBytesMax,
       call,
       scheduler,
       runGuarded,

@@ -22,6 +22,8 @@ import type { CallInput } from '../index.ts';
 export type JsonRequestReaderDeps = {
   readonly request: IncomingMessage;
   readonly method: Method;
+  /** Applies to unary calls. The requests of streams contain no values. */
+  readonly messageBytesMax: number;
   readonly call: CallInput;
   readonly scheduler: Server['scheduler'];
   readonly runGuarded: (task: () => void) => void;
@@ -69,7 +71,7 @@ export class JsonRequestReader {
   }
 
   #receiveOne(): () => void {
-    return receiveBody(this.#deps.request, limits.etcdJsonBytesMax, (body) => {
+    return receiveBody(this.#deps.request, this.#deps.messageBytesMax, (body) => {
       if (body === null) return this.#deps.onInvalid(etcdErrors.requestTooLarge);
       this.#messages.push(body);
       this.#onBodyEnd();

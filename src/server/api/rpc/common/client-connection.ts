@@ -20,7 +20,7 @@ import type { MemoryShare } from '../memory/pool.ts';
 
 /**
  * The limits that a server enforces on clients. The defaults come from `limits`; flags and tests
- * may lower them.
+ * may change them.
  */
 export type ServerLimits = {
   readonly valueBytesMax: number;
@@ -31,6 +31,8 @@ export type ServerLimits = {
   readonly pageEntriesMax: number;
   readonly pageMs: number;
   readonly scanSliceSteps: number;
+  readonly etcdRequestBytesMax: number;
+  readonly etcdTxnOperationsMax: number;
 };
 
 export const defaultServerLimits: ServerLimits = {
@@ -42,6 +44,8 @@ export const defaultServerLimits: ServerLimits = {
   pageEntriesMax: limits.pageEntriesMax,
   pageMs: limits.pageMs,
   scanSliceSteps: limits.scanSliceSteps,
+  etcdRequestBytesMax: limits.etcdRequestBytesMax,
+  etcdTxnOperationsMax: limits.etcdTxnOperationsMax,
 };
 
 /** A wait that has no timeout and is abandoned when its connection closes. */

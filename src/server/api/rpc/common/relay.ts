@@ -81,10 +81,10 @@ export function serveReadBarrier(
 }
 
 /**
- * The size limit of a relayed command. It is well above the largest valid command, and small enough
+ * The size limit of a relayed command. It is above the largest valid command, and small enough
  * for a Raft append message with the command to fit in a peer frame.
  */
-const commandBytesMax = limits.frameBytesMax / 2;
+const commandBytesMax = limits.requestFrameBytesMax - limits.batchBytesMax;
 
 /**
  * Repeats the replica's checks, since any client with full access can send this request. The

@@ -32,7 +32,7 @@ export class PartialMessage {
     if (this.#share.hasSpare(bytes - this.#received.bytes)) return this.#received.setBytes(bytes);
     // A small message, such as a keep-alive, may be split between two chunks.
     if (bytes <= limits.smallMessageBytes) return;
-    const restBytes = limits.frameBytesMax - this.#received.bytes;
+    const restBytes = limits.requestFrameBytesMax - this.#received.bytes;
     if (!this.#rest.tryGrowTo(restBytes)) this.#rest.wait(restBytes, this.#onGranted);
   }
 

@@ -174,6 +174,20 @@ describe('events', () => {
     ]);
   });
 
+  test('sends a revision of many batches whole, live and from the history', () => {
+    const { etcd, call, create } = openStream();
+    const keys = Array.from({ length: 2000 }, (_, i) => `k${1000 + i}`);
+    for (let at = 0; at < keys.length; at += 100)
+      etcd.write(Object.fromEntries(keys.slice(at, at + 100).map((key) => [key, 'v'])));
+    create(all);
+    etcd.open('deleteRange', all);
+    etcd.clock.runAll();
+    create({ ...all, startRevision: 22 });
+    etcd.clock.runAll();
+    const received = call.responses.map(({ events }) => events.map(({ kv }) => kv.key));
+    expect(received).toEqual([[], keys, [], keys]);
+  });
+
   test('encodes a very large revision in slices, and keeps later responses behind it', () => {
     const { etcd, call, create } = openStream();
     const keys = [...'abcdef'];
