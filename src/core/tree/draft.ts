@@ -175,7 +175,7 @@ export class Draft {
     const path = old instanceof WrittenFile ? old.path : at;
     this.#emitEvent('delete', path, null, old ?? null);
     if (old === undefined) return false;
-    this.#files = this.#files.without(path);
+    this.#files = this.#files.withoutAll([path]);
     this.#countFile(path, old, -1);
     this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
     this.#filesDigestSum.subtractFile(path, old);
