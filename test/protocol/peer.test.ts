@@ -100,7 +100,7 @@ describe('peer frames', () => {
 
   test('rejects an oversized frame, and a chunk that is too large or out of range', () => {
     const large = new Uint8Array(limits.nodeFrameBytesMax + 1);
-    expect(captureError(() => decodePeerFrame(large))).toContain('exceed the limit of 8388608');
+    expect(captureError(() => decodePeerFrame(large))).toContain('exceed the limit of 25165824');
     const bytes = new Uint8Array(limits.snapshotChunkBytesMax + 1);
     const tooLarge = { ...chunk, size: bytes.length, bytes };
     expect(captureError(() => received({ messages: [], nodeMessages: [tooLarge] }))).toContain(

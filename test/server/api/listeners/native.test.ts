@@ -150,7 +150,7 @@ test('garbage, text messages and requests before the hello close only their own 
 test('closes the connection if a message exceeds the frame limit', async () => {
   const served = await ServedNode.open();
   const client = await Client.greet(served);
-  client.socket.send(Buffer.alloc(8 * 1024 * 1024 + 1));
+  client.socket.send(Buffer.alloc(12 * 1024 * 1024 + 1));
   await until(() => client.closing !== null);
   expect(client.closing).toMatch(/^1009/);
 });
