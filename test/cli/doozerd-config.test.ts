@@ -85,6 +85,8 @@ describe('the sources of options', () => {
       'etcd-allow-host': 'a',
       'etcd-history': '1h',
       'etcd-progress-interval': '1m',
+      'etcd-max-request-size': '10M',
+      'etcd-max-txn-ops': '1024',
       'heartbeat-interval': '200ms',
       'election-timeout': '2s',
     },

@@ -31,6 +31,7 @@ export const etcdFlags: readonly EtcdFlag[] = [
   ),
   translated('listen-peer-urls initial-advertise-peer-urls'),
   translated('initial-cluster initial-cluster-state initial-cluster-token'),
+  translated('max-request-bytes max-txn-ops'),
   translated('auto-compaction-mode auto-compaction-retention watch-progress-notify-interval'),
   translated('log-level debug? log-outputs log-output log-format cors host-whitelist'),
   translated('client-cert-auth? auto-tls? peer-client-cert-auth? peer-auto-tls?'),
@@ -103,8 +104,6 @@ export const etcdFlags: readonly EtcdFlag[] = [
     'it tunes a feature that doozer does not have',
   ),
 
-  refused('max-request-bytes', '1572864', 'the limit is fixed at 1572864 bytes'),
-  refused('max-txn-ops', '128', 'the limit is fixed at 128 operations'),
   refused('wal-dir', '', 'the log is part of the data directory; put --data-dir on that disk'),
   refused(
     'force-new-cluster?',

@@ -24,6 +24,7 @@ export function translate(t: Translation, name: string, directory: EtcdDataDirec
   );
   translateTimes(t);
   translateStorage(t);
+  translateRequestLimits(t);
 
   const level = t.matching(
     'log-level',
@@ -95,4 +96,18 @@ function translateStorage(t: Translation): void {
       : t.text(flag)?.replace(/^\d+$/, '$&h');
   if (retention && Number(retention) !== 0 && parseDuration(retention) !== 0)
     t.set('etcd-history', retention, flag);
+}
+
+function translateRequestLimits(t: Translation): void {
+  for (const [flag, { flag: setting, max }] of [
+    ['max-request-bytes', nodeOptions.etcdRequestBytesMax],
+    ['max-txn-ops', nodeOptions.etcdTxnOperationsMax],
+  ] as const) {
+    const text = t.matching(flag, /^[1-9]\d*$/, 'a positive number');
+    if (text === undefined) continue;
+    // Operators often set these far above their needs, which must not prevent a start.
+    if (Number(text) > max)
+      t.warn(`lowering ${t.label(flag)} to ${max}, the most that doozer allows`);
+    t.set(setting, String(Math.min(Number(text), max)), flag);
+  }
 }

@@ -60,6 +60,10 @@ test.each([
     '--auto-compaction-retention 8 --auto-compaction-mode revision',
     { etcdRetention: { revisionCount: 8 } },
   ],
+  [
+    '--max-request-bytes 10485760 --max-txn-ops 1024',
+    { serverLimits: { etcdRequestBytesMax: 10485760, etcdTxnOperationsMax: 1024 } },
+  ],
   ['--experimental-watch-progress-notify-interval 1ms', { etcdProgressMs: 100 }],
   [
     '--quota-backend-bytes 8589934592 --log-level warn',
@@ -188,4 +192,11 @@ test('knows every flag of the installed etcd', ({ skip }) => {
 test('the reference names every flag', () => {
   const page = readFileSync('docs/reference/doozer-etcd.md', 'utf8');
   expect(etcdFlags.filter(({ name }) => !page.includes(`\`--${name}\``))).toEqual([]);
+});
+
+test('lowers a request limit that is too high, with a warning', async () => {
+  expect(await run('--max-request-bytes 33554432')).toMatchObject({
+    errors: expect.stringContaining('lowering --max-request-bytes to 10485760'),
+    options: { serverLimits: { etcdRequestBytesMax: 10485760 } },
+  });
 });

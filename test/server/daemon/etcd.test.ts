@@ -54,6 +54,19 @@ test('files under /etcd may be as large as an etcd request, in every protocol', 
   await expect(client.set('/etcd/native=', larger, -1)).rejects.toMatchObject(tooLarge);
 });
 
+test('a node applies its own request limits, in gRPC and JSON', async () => {
+  const size = 4_000_000;
+  const serverLimits = { etcdRequestBytesMax: size, etcdTxnOperationsMax: 1 };
+  const { daemon, etcd } = await startWithEtcd('m', { serverLimits });
+  await etcd.put('a', 'x'.repeat(size - 1));
+  await expect(etcd.put('a', 'x'.repeat(size))).rejects.toThrow('request is too large');
+  const success = ['a', 'b'].map((key) => ({ requestPut: { key } }));
+  await expect(etcd.call('txn', { success })).rejects.toThrow('too many operations');
+  const body = JSON.stringify({ key: 'Yg==', value: Buffer.alloc(size - 1).toString('base64') });
+  const response = await fetch(`http://${daemon.etcdAddress}/v3/kv/put`, { method: 'POST', body });
+  expect(response.status).toBe(200);
+});
+
 test('a new epoch keeps the keys, jumps the revision and compacts there', async () => {
   const { daemon, etcd } = await startWithEtcd('m');
   await etcd.put('/a', 'one');

@@ -191,4 +191,22 @@ export const doozerdOnlyOptions = {
     max: 7 * dayMs,
     default: limits.etcdWatchProgressMs,
   },
+  etcdRequestBytesMax: {
+    type: 'bytes',
+    flag: 'etcd-max-request-size',
+    placeholder: 'size',
+    help: 'the limit for the keys and values of one etcd request, at most 10M',
+    min: 1,
+    max: limits.etcdRequestBytesCeiling,
+    default: limits.etcdRequestBytesMax,
+  },
+  etcdTxnOperationsMax: {
+    type: 'count',
+    flag: 'etcd-max-txn-ops',
+    placeholder: 'count',
+    help: 'the limit for the compares, and the operations of each branch, of an etcd transaction',
+    min: 1,
+    max: limits.etcdTxnOperationsCeiling,
+    default: limits.etcdTxnOperationsMax,
+  },
 } as const satisfies Readonly<Record<string, OptionSpec>>;

@@ -1,11 +1,14 @@
-import { must } from '../../../base/index.ts';
+import { limits, must } from '../../../base/index.ts';
 import type { DaemonOptions, EtcdPortOptions } from '../options.ts';
 import { type OptionValues, optionEntries } from './table.ts';
 import { parseEndpointUrl } from './urls.ts';
 import { createRequirementError, isSet, type OptionFrontEnd } from './validate.ts';
 
 type EtcdConfig = EtcdPortOptions &
-  Pick<DaemonOptions, 'etcdName' | 'etcdAdvertisedUrls' | 'etcdRetention' | 'etcdProgressMs'>;
+  Pick<
+    DaemonOptions,
+    'etcdName' | 'etcdAdvertisedUrls' | 'etcdRetention' | 'etcdProgressMs' | 'serverLimits'
+  >;
 
 export function resolveEtcd(
   values: OptionValues,
@@ -32,6 +35,10 @@ export function resolveEtcd(
     etcdHosts: values.etcdHosts?.map((host) => host.toLowerCase()),
     etcdName: values.etcdName,
     etcdProgressMs: values.etcdProgressMs,
+    serverLimits: {
+      etcdRequestBytesMax: values.etcdRequestBytesMax ?? limits.etcdRequestBytesMax,
+      etcdTxnOperationsMax: values.etcdTxnOperationsMax ?? limits.etcdTxnOperationsMax,
+    },
     ...(ageMs !== undefined && { etcdRetention: { ageMs } }),
     ...(revisionCount !== undefined && { etcdRetention: { revisionCount } }),
   };
