@@ -79,20 +79,33 @@ test('reports the remaining time of a lease that was not renewed in full', () =>
   expect(etcd.call('leaseKeepAlive', { id: 1n }).responses).toMatchObject([{ ttl: 3 }]);
 });
 
-test('hides the leases of other names, and the keys that a client may not read', () => {
+test('denies the leases of other names, and the keys of a lease that a client may not access', () => {
   const etcd = new FakeEtcd({ secrets: { rw: 'operator', ro: '' } });
   for (const name of ['a', 'b']) etcd.setAccess(name, { write: [`/etcd/${name}/**`] });
   const id = 1n;
   etcd.call('leaseGrant', { id, ttl: 10 }, etcd.as('a'));
-  expect(etcd.call('leaseKeepAlive', { id }, etcd.as('b')).responses).toMatchObject([{ ttl: 0 }]);
-  expect(etcd.call('leaseTimeToLive', { id }, etcd.as('b')).responses).toMatchObject([{ ttl: -1 }]);
+  for (const name of ['leaseKeepAlive', 'leaseTimeToLive', 'leaseRevoke'] as const)
+    expect(etcd.call(name, { id }, etcd.as('b')).status).toBe('permission denied');
   expect(etcd.call('leaseLeases', {}, etcd.as('b')).responses).toMatchObject([{ leases: [] }]);
-  expect(etcd.call('leaseRevoke', { id }, etcd.as('b')).status).toBe('requested lease not found');
   expect(etcd.node.kept).toEqual([]);
   expect(etcd.call('leaseKeepAlive', { id }, etcd.as('a')).responses).toMatchObject([{ ttl: 10 }]);
   etcd.write({ '/b/x': '' }, id);
   const { status } = etcd.call('leaseTimeToLive', { id, keys: true }, etcd.as('a'));
   expect(status).toBe('permission denied');
+  expect(etcd.call('leaseRevoke', { id }, etcd.as('a')).status).toBe('permission denied');
+  expect(etcd.state.keys.size).toBe(1);
+});
+
+test('lets a name that may only read hold a lease, but not an anonymous reader', () => {
+  const etcd = new FakeEtcd({ secrets: { rw: 'operator', ro: '' } });
+  const id = 1n;
+  expect(etcd.call('leaseGrant', { id, ttl: 10 }).status).toBe('user name is empty');
+  etcd.setAccess('reader', { read: ['/etcd/**'] });
+  const reader = etcd.as('reader');
+  expect(etcd.call('leaseGrant', { id, ttl: 10 }, reader).status).toBe('ok');
+  expect(etcd.call('leaseKeepAlive', { id }, reader).responses).toMatchObject([{ ttl: 10 }]);
+  expect(etcd.call('put', { key: 'a', lease: id }, reader).status).toBe('permission denied');
+  expect(etcd.call('leaseRevoke', { id }, reader).status).toBe('ok');
 });
 
 test('lets every name use an imported lease, and revoke it if it may write all its keys', () => {
@@ -103,6 +116,9 @@ test('lets every name use an imported lease, and revoke it if it may write all i
   etcd.apply({ kind: 'importFinish', importId, revision: 1 });
   etcd.setAccess('app', { write: ['/etcd/app/**'] });
   etcd.setAccess('other', { read: ['/**'], write: ['/etcd/other/**'] });
+  etcd.setAccess('reader', { read: ['/**'] });
+  for (const name of ['leaseKeepAlive', 'leaseRevoke'] as const)
+    expect(etcd.call(name, { id: 7n }, etcd.as('reader')).status).toBe('permission denied');
   const [app, other] = [etcd.as('app'), etcd.as('other')];
   expect(etcd.call('leaseKeepAlive', { id: 7n }, app).responses).toMatchObject([{ ttl: 10 }]);
   expect(etcd.call('put', { key: '/app/a', lease: 7n }, app).status).toBe('ok');

@@ -10,13 +10,13 @@ type QueuedKeepAlive = { readonly leases: readonly LeaseId[]; readonly waiter: L
  */
 export class KeepAliveBatcher {
   readonly #context: ServiceContext;
-  readonly #isRenewal: boolean;
+  readonly isRenewal: boolean;
   #requests: QueuedKeepAlive[] = [];
   #leaseCount = 0;
 
   constructor(context: ServiceContext, isRenewal: boolean) {
     this.#context = context;
-    this.#isRenewal = isRenewal;
+    this.isRenewal = isRenewal;
   }
 
   /** Takes at most `limits.keepAliveLeasesMax` leases. The waiter must not throw. */
@@ -34,7 +34,7 @@ export class KeepAliveBatcher {
     this.#requests = [];
     this.#leaseCount = 0;
     const all = requests.flatMap(({ leases }) => leases);
-    this.#context.node.keepAlive(all, this.#isRenewal, {
+    this.#context.node.keepAlive(all, this.isRenewal, {
       waitsForLeader: true,
       onRemainingMs: (leftMs) => {
         let at = 0;

@@ -11,9 +11,20 @@ import type { KeepAliveBatcher } from './batcher.ts';
 /** A lease that the leader has confirmed, with the time that it is certain to last. */
 export type ConfirmedLease = { readonly lease: Lease; readonly leftMs: number };
 
-/** Leases of other names appear not to exist. */
 export const maySeeLease = ({ client }: EtcdCall<never>, lease: Lease): boolean =>
   lease.owner === importedLeaseOwner || client.scope?.maySeeLease(lease) !== false;
+
+/** A client that may only read can renew and revoke only the leases that it created. */
+export const mayChangeLease = (call: EtcdCall<never>, lease: Lease): boolean =>
+  lease.owner === importedLeaseOwner
+    ? call.client.scope?.canWriteAny !== false
+    : maySeeLease(call, lease);
+
+/** Returns the lease in this node's state, whoever owns it. */
+export function findAnyLease(context: ServiceContext, id: bigint): Lease | null {
+  const treeId = findEtcdLease(context.etcdState(), id);
+  return treeId === undefined ? null : (context.node.view().leases.get(leaseKey(treeId)) ?? null);
+}
 
 /** Returns the lease in this node's state, if the client may see it. */
 export function findLease(
@@ -21,14 +32,13 @@ export function findLease(
   call: EtcdCall<never>,
   id: bigint,
 ): Lease | null {
-  const treeId = findEtcdLease(context.etcdState(), id);
-  const lease = treeId === undefined ? undefined : context.node.view().leases.get(leaseKey(treeId));
-  return lease !== undefined && maySeeLease(call, lease) ? lease : null;
+  const lease = findAnyLease(context, id);
+  return lease !== null && maySeeLease(call, lease) ? lease : null;
 }
 
 /**
- * Renews or queries leases on the leader, and reports `null` for each that has expired. A failure
- * fails the call.
+ * Renews or queries leases on the leader, and reports `null` for each that has expired. A failure,
+ * or a lease that the client may not use, fails the call.
  *
  * A client gives up its locks when it sees an expiry. This node may lag behind a grant, even one
  * that reuses the id of an expired lease, so it looks up missing leases again after a read barrier.
@@ -41,10 +51,15 @@ export function confirmLeases(
   done: (leases: readonly (ConfirmedLease | null)[]) => void,
 ): void {
   const results: (ConfirmedLease | null)[] = ids.map(() => null);
+  const mayUse = batcher.isRenewal ? mayChangeLease : maySeeLease;
+  const isDenied = (id: bigint): boolean => {
+    const lease = findAnyLease(context, id);
+    return lease !== null && !mayUse(call, lease);
+  };
   const queryMissing = (then: () => void): void => {
     const found = ids.flatMap((id, index) => {
-      const lease = results[index] === null ? findLease(context, call, id) : null;
-      return lease === null ? [] : [{ index, lease }];
+      const lease = results[index] === null ? findAnyLease(context, id) : null;
+      return lease === null || !mayUse(call, lease) ? [] : [{ index, lease }];
     });
     batcher.add(
       found.map(({ lease }) => lease.id),
@@ -62,7 +77,10 @@ export function confirmLeases(
     );
   };
   queryMissing(() => {
-    if (results.includes(null)) call.afterReadBarrier(() => queryMissing(() => done(results)));
-    else done(results);
+    if (!results.includes(null)) return done(results);
+    call.afterReadBarrier(() => {
+      if (ids.some(isDenied)) call.fail(call.permissionError);
+      else queryMissing(() => done(results));
+    });
   });
 }

@@ -1,7 +1,6 @@
-import { assert, limits } from '../../../../base/index.ts';
+import { assert, type ClusterError, limits } from '../../../../base/index.ts';
 import { etcdPathToKey } from '../../../../core/paths/index.ts';
 import {
-  importedLeaseOwner,
   isFromEarlierEpoch,
   type Lease,
   leaseKey,
@@ -21,7 +20,14 @@ import type { ServiceContext } from '../context.ts';
 import { etcdEstimates } from '../flow/estimates.ts';
 import { type ServiceFactory, stream, unary } from '../handler.ts';
 import { KeepAliveBatcher } from './batcher.ts';
-import { type ConfirmedLease, confirmLeases, findLease, maySeeLease } from './lookup.ts';
+import {
+  type ConfirmedLease,
+  confirmLeases,
+  findAnyLease,
+  findLease,
+  mayChangeLease,
+  maySeeLease,
+} from './lookup.ts';
 
 /** The Lease service. */
 export const leaseService: ServiceFactory = (context) => {
@@ -41,12 +47,12 @@ export const leaseService: ServiceFactory = (context) => {
           call.respond({ header: context.header(revision) }),
         );
       if (call.client.scope === null) return revoke();
-      const refusal = call.client.getRefusal('write');
+      const refusal = getOwnerRefusal(call);
       if (refusal !== null) return call.fail(refusal);
       call.afterReadBarrier(() => {
-        const lease = findLease(context, call, id);
+        const lease = findAnyLease(context, id);
         if (lease === null) return call.fail(etcdErrors.leaseNotFound);
-        if (lease.owner !== importedLeaseOwner) return revoke();
+        if (!mayChangeLease(call, lease)) return call.fail(call.permissionError);
         call.runScanInSlices(scanMayDelete(call, lease), (isAllowed) =>
           isAllowed ? revoke() : call.fail(call.permissionError),
         );
@@ -88,6 +94,9 @@ export const leaseService: ServiceFactory = (context) => {
     }),
   ];
 };
+
+const getOwnerRefusal = ({ client }: EtcdCall<never>): ClusterError | null =>
+  client.getRefusal(client.scope?.mayOwnEtcdLeases === true ? 'read' : 'write');
 
 function readKeys(call: EtcdCall<never>, lease: Lease, done: (keys: string[]) => void): void {
   const read = (): void =>
@@ -190,7 +199,7 @@ class KeepAliveStream implements RequestReceiver<LeaseReference> {
     if (this.#inFlightCount > 0) return;
     if (this.#waitingIds.length === 0) return this.#isHalfClosed ? call.finish() : undefined;
     if (!call.hasCapacity()) return;
-    const refusal = call.client.getRefusal('write');
+    const refusal = getOwnerRefusal(call);
     if (refusal !== null) return call.fail(refusal);
     const ids = this.#waitingIds.splice(0, limits.keepAliveLeasesMax);
     // The revision is taken first. A client may assume that the lease was alive at that revision.

@@ -85,6 +85,11 @@ export class Scope {
     return this.#writableGlobs.length > 0;
   }
 
+  /** etcd's recipes open a session even to observe an election, so named readers need leases too. */
+  get mayOwnEtcdLeases(): boolean {
+    return this.canWriteAny || (this.canReadAny && this.leaseOwner !== null);
+  }
+
   mayRead(path: Path): boolean {
     return this.#readableGlobs.some((glob) => glob.matches(path)) && !isHidden(path);
   }
@@ -249,7 +254,7 @@ export class Scope {
         return this.#checkRange('write', { key: '\0', rangeEnd: '\0' });
       case 'grant':
       case 'revoke':
-        return this.#checkCanWriteAnyPath();
+        return this.mayOwnEtcdLeases ? null : this.#checkCanWriteAnyPath();
       default:
         return permissionDenied(operatorRequirementText);
     }
