@@ -8,7 +8,7 @@ import {
 } from '../../src/protocol/etcd/index.ts';
 import type { Call, CallTraits } from './connection.ts';
 import { etcdLeases, largeValue, smallValue } from './data.ts';
-import { connectGrpc, encodeGrpcMessage } from './grpc-client.ts';
+import { connectHttp2, encodeGrpcMessage, openPlainStream } from './grpc-client.ts';
 import { httpCall } from './http-client.ts';
 
 type Variant<Request> = readonly [
@@ -63,20 +63,30 @@ const requests: { readonly [Name in MethodName]: Variants<Init<RequestOf<Name>>>
   leader: [[{ name: 'held' }]],
   observe: [[{ name: 'held' }, { isStream: true }]],
   resign: [[{ leader: formerLeader }]],
+  healthCheck: [[{}]],
+  healthWatch: [[{}, { isStream: true }]],
 };
 
-/** Returns every method twice: over gRPC, and through the JSON gateway. */
+/** Returns every method over gRPC, and through the JSON gateway over both versions of HTTP. */
 export const listEtcdCalls = (): Call[] =>
   Object.values(methods).flatMap((method: Method) =>
     requests[method.name].flatMap(([request, traits]): Call[] => {
       const name = `${method.name} ${traits?.label ?? ''}`.trim();
       const message = encodeGrpcMessage(method, request);
+      const connect: Call['connect'] = (ports) => connectHttp2(ports.etcd, method, message);
+      const grpc = { ...traits, name: `grpc ${name}`, isMultiplexed: true, connect };
+      if (method.jsonPaths.length === 0) return [grpc];
+      const path = `/v3/${method.jsonPaths[0]}`;
       const body = encodeJson(method.request, request);
-      const json = httpCall('etcd', `POST /v3/${method.jsonPaths[0]}`, { ...traits, body });
-      const connect: Call['connect'] = (ports) => connectGrpc(ports.etcd, method, message);
+      const bytes = Buffer.from(body);
       return [
-        { ...traits, name: `grpc ${name}`, isMultiplexed: true, connect },
-        { ...json, name: `json ${name}` },
+        grpc,
+        { ...httpCall('etcd', `POST ${path}`, { ...traits, body }), name: `json ${name}` },
+        {
+          ...grpc,
+          name: `h2 json ${name}`,
+          connect: (ports) => connectHttp2(ports.etcd, { ...method, path }, bytes, openPlainStream),
+        },
       ];
     }),
   );

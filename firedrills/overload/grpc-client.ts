@@ -6,7 +6,15 @@ import {
   type IncomingHttpHeaders,
 } from 'node:http2';
 import { encodeProtobuf, type Init, type Method } from '../../src/protocol/etcd/index.ts';
-import { type Connection, closedError, dial, host, ignore, type OnResult } from './connection.ts';
+import {
+  type Call,
+  type Connection,
+  closedError,
+  dial,
+  host,
+  ignore,
+  type OnResult,
+} from './connection.ts';
 
 export function encodeGrpcMessage<T>(method: Method<string, T>, request: NoInfer<Init<T>>): Buffer {
   const message = Buffer.concat([Buffer.alloc(5), encodeProtobuf(method.request, request)]);
@@ -45,10 +53,32 @@ export function openGrpcStream(
   return stream.on('end', () => stream.end()).on('close', () => onEnd(error));
 }
 
-export async function connectGrpc(
+/** Opens a request other than gRPC. The paths of the JSON gateway take POST, and all others GET. */
+export const openPlainStream: typeof openGrpcStream = (session, { path }, onEnd) => {
+  const headers = { ':method': path.startsWith('/v3') ? 'POST' : 'GET', ':path': path };
+  const stream = session.request(headers, { endStream: false });
+  let error: string | null = closedError;
+  stream.on('error', ignore).on('response', ({ ':status': status }) => {
+    error = status === 200 ? null : `${status}`;
+    if (error !== null) stream.prependOnceListener('data', (body) => onEnd(`${status} ${body}`));
+  });
+  return stream
+    .on('end', () => stream.end())
+    .on('close', () => onEnd(stream.rstCode ? closedError : error));
+};
+
+export function http2Get(path: string): Call {
+  const target = { path, streamsRequests: false, streamsResponses: false };
+  const connect: Call['connect'] = (ports) =>
+    connectHttp2(ports.etcd, target, Buffer.alloc(0), openPlainStream);
+  return { name: `h2 GET ${path}`, isMultiplexed: true, connect };
+}
+
+export async function connectHttp2(
   port: number,
-  method: Method,
+  method: Pick<Method, 'path' | 'streamsRequests' | 'streamsResponses'>,
   message: Buffer,
+  openStream = openGrpcStream,
 ): Promise<Connection> {
   const session = await openGrpcSession(port);
   const streams: ClientHttp2Stream[] = [];
@@ -56,7 +86,7 @@ export async function connectGrpc(
   return {
     call: (onResult) => {
       if (session.destroyed || session.closed) return onResult(closedError);
-      const stream = openGrpcStream(session, method, onResult);
+      const stream = openStream(session, method, onResult);
       streams.push(stream);
       if (method.streamsRequests) stream.write(message);
       else stream.end(message);
@@ -64,7 +94,7 @@ export async function connectGrpc(
       if (method.streamsResponses) stream.once('data', () => onResult(null));
       stream.resume();
     },
-    beginCall: () => void openGrpcStream(session, method, ignore).write(message.subarray(0, -1)),
+    beginCall: () => void openStream(session, method, ignore).write(message.subarray(0, -1)),
     stopReading: () => {
       isReading = false;
     },

@@ -2,6 +2,7 @@ import type { WebRequest } from '../../src/server/api/web/index.ts';
 import { reportNames } from '../../src/server/api/web/reports/types.ts';
 import type { Call } from './connection.ts';
 import { type DataIds, largeValue, smallValue, times } from './data.ts';
+import { http2Get } from './grpc-client.ts';
 import { type HttpTraits, httpCall, webSocketCall } from './http-client.ts';
 
 type Route = readonly [line: string, traits?: HttpTraits];
@@ -40,7 +41,17 @@ const mainRoutes: readonly Route[] = [
   ['GET /v1/prometheus/targets'],
 ];
 
-const etcdRoutes: readonly Route[] = [['GET /version'], ['GET /health'], ['GET /readyz']];
+const etcdPaths = [
+  '/version',
+  '/health',
+  '/metrics',
+  '/livez/serializable_read',
+  '/readyz?verbose',
+  '/readyz/linearizable_read',
+  '/readyz/serializable_read',
+  '/readyz/data_corruption',
+  '/readyz/non_learner',
+];
 
 const webRoutes: readonly Route[] = [
   ['GET /$cluster'],
@@ -73,7 +84,7 @@ export const listHttpCalls = ({ largeRevision, catalogIndex }: DataIds): Call[] 
     isStream: true,
     mayHaveNoResult: true,
   }),
-  ...etcdRoutes.map((route) => httpCall('etcd', ...route)),
+  ...etcdPaths.flatMap((path) => [httpCall('etcd', `GET ${path}`), http2Get(path)]),
   ...Object.entries(pageRequests).map(([kind, all]) =>
     pageCall(
       kind,

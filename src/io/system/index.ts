@@ -27,5 +27,5 @@ export { memoryLimits } from './memory.ts';
 export { openFilesMax, setOpenFilesAlarms } from './open-files.ts';
 export { systemRandom } from './random.ts';
 export { createScratchDisk } from './scratch-disk.ts';
-export { sendText } from './send-text.ts';
+export { type HttpRequestHead, sendText, type TextResponse } from './send-text.ts';
 export { isSocketPath } from './unix-socket.ts';

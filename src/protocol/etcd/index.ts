@@ -7,7 +7,7 @@ export { etcdErrors, grpcCodes, MessageError, toHttpStatus } from './errors.ts';
 export { encodeWatchParts } from './hot-responses.ts';
 export { decodeJson } from './json-decoder.ts';
 export { encodeJson, encodeJsonError, encodeJsonStreamError } from './json-encoder.ts';
-export { JsonSplitter } from './json-splitter.ts';
+export { JsonObjectScanner, JsonSplitter } from './json-splitter.ts';
 export type { ResponsePart } from './large-responses.ts';
 export { splitJson, splitProtobuf } from './large-responses.ts';
 export type { Method, MethodName, RequestOf, ResponseOf } from './methods.ts';

@@ -323,3 +323,11 @@ export const proclaimRequest = message<etcd.ProclaimRequest>('ProclaimRequest', 
   leader: [1, leaderKey],
   value: [2, 'bytes'],
 });
+
+export const healthCheckRequest = message<etcd.HealthCheckRequest>('HealthCheckRequest', {
+  service: [1, 'string'],
+});
+
+export const healthCheckResponse = message<etcd.HealthCheckResponse>('HealthCheckResponse', {
+  status: [1, ['UNKNOWN', 'SERVING', 'NOT_SERVING', 'SERVICE_UNKNOWN']],
+});

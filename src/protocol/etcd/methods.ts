@@ -59,6 +59,8 @@ export const methods = {
   leader: define('leader', 'v3electionpb.Election/Leader', ['election/leader'], m.leaderRequest, m.leaderResponse),
   observe: define('observe', 'v3electionpb.Election/Observe', ['election/observe'], m.leaderRequest, m.leaderResponse, 'responses'),
   resign: define('resign', 'v3electionpb.Election/Resign', ['election/resign'], m.resignRequest, m.headerResponse),
+  healthCheck: define('healthCheck', 'grpc.health.v1.Health/Check', [], m.healthCheckRequest, m.healthCheckResponse),
+  healthWatch: define('healthWatch', 'grpc.health.v1.Health/Watch', [], m.healthCheckRequest, m.healthCheckResponse, 'responses'),
 };
 
 export type MethodName = keyof typeof methods;

@@ -300,3 +300,8 @@ export interface ResignRequest {
 export interface ProclaimRequest extends ResignRequest {
   readonly value: Uint8Array;
 }
+
+export type HealthCheckRequest = { readonly service: string };
+export type HealthCheckResponse = {
+  readonly status: 'UNKNOWN' | 'SERVING' | 'NOT_SERVING' | 'SERVICE_UNKNOWN';
+};

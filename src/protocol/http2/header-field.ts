@@ -33,7 +33,7 @@ export function createField(
 }
 
 function isValidValue(name: string, value: string): boolean {
-  // etcd's Go client 3.5.0 sends an invalid authority, and nothing here uses it.
+  // etcd's Go client 3.5.0 sends an invalid authority, and gRPC does not use it.
   if (name === ':authority') return true;
   return name === 'te' ? value.toLowerCase() === 'trailers' : !invalidValue.test(value);
 }

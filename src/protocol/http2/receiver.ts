@@ -31,6 +31,7 @@ export class Receiver implements FrameHandler {
   /** The highest stream that may have started a call. */
   lastAcceptedStreamId = 0;
   readonly #onCall: GrpcConnectionDeps['onCall'];
+  readonly #onHttpRequest: GrpcConnectionDeps['onHttpRequest'];
   readonly #streamsMax: number;
   readonly #streams: StreamTable;
   readonly #sender: Sender;
@@ -40,6 +41,7 @@ export class Receiver implements FrameHandler {
 
   constructor(deps: GrpcConnectionDeps, streams: StreamTable, sender: Sender) {
     this.#onCall = deps.onCall;
+    this.#onHttpRequest = deps.onHttpRequest;
     this.#streamsMax = deps.streamsMax ?? limits.http2StreamsMax;
     this.#streams = streams;
     this.#sender = sender;
@@ -154,8 +156,10 @@ export class Receiver implements FrameHandler {
     }
     const stream = new Stream(id, this.#streams, this.#sender, head?.contentLength ?? -1);
     if (head === null) stream.endWith(headersTooLarge);
-    else if (head.rejection !== null) stream.endWith(head.rejection);
-    else stream.attachHandler(this.#onCall(stream, head));
+    else if (head.rejection === null) stream.attachHandler(this.#onCall(stream, head));
+    else if (this.#onHttpRequest && head.isPlainHttp)
+      stream.attachHandler(this.#onHttpRequest(stream, head));
+    else stream.endWith(head.rejection);
     if (isLast) stream.receive(noBytes, 0, 0, true, 0);
   }
 

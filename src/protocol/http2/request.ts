@@ -15,7 +15,7 @@ export const headersTooLarge = encodeHttpError(
   grpcCodes.resourceExhausted,
   `the request headers exceed ${limits.http2HeaderBytesMax} bytes`,
 );
-const onlyGrpc = 'this port serves only gRPC over HTTP/2; use HTTP/1.1 for other requests';
+const onlyGrpc = 'a gRPC call must be a POST request with the content type application/grpc';
 const wrongMethod = encodeHttpError(405, grpcCodes.internal, onlyGrpc, [
   encodeField('allow', 'POST'),
 ]);
@@ -54,6 +54,10 @@ export class RequestHead implements CallHead {
   constructor(fields: readonly HeaderField[]) {
     this.#fields = fields;
     this.isMalformed = !this.#parse();
+  }
+
+  get isPlainHttp(): boolean {
+    return this.path !== '' && !/^application\/grpc/i.test(this.header('content-type') ?? '');
   }
 
   header(name: string): string | null {

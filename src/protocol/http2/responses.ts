@@ -81,3 +81,13 @@ export const encodeHttpError = (
   extra: Uint8Array[] = [],
 ): EncodedStatus =>
   encodeStatus(code, message, { headers: encodeField(':status', String(httpStatus)), extra });
+
+export const encodeHttpHead = (
+  status: number,
+  headers: Readonly<Record<string, string | number>>,
+): Uint8Array =>
+  concatBytes(
+    Object.entries({ ':status': status, ...headers }).map(([name, value]) =>
+      encodeField(name, String(value)),
+    ),
+  );

@@ -116,7 +116,7 @@ export class Sender {
       framePayloadBytesMax,
     );
     if (size <= 0) return;
-    if (!stream.hasSentHeaders) this.#writeHeaders(stream, responseHeaders, 0);
+    if (!stream.hasSentHeaders) this.#writeHeaders(stream, stream.httpHead ?? responseHeaders, 0);
     writer.writeHeader(size, frameTypes.data, 0, stream.id);
     stream.output.writeTo(writer, size);
     stream.sendWindowDelta -= size;
@@ -127,7 +127,9 @@ export class Sender {
 
   #writeStatus(stream: Stream, status: EncodedStatus): void {
     const block = stream.hasSentHeaders ? status.trailers : status.trailersOnly;
-    this.#writeHeaders(stream, block, frameFlags.endStream);
+    if (stream.httpHead !== null && stream.hasSentHeaders)
+      writer.writeHeader(0, frameTypes.data, frameFlags.endStream, stream.id);
+    else this.#writeHeaders(stream, stream.httpHead ?? block, frameFlags.endStream);
     // Tells a client that is still sending to stop, without invalidating the response.
     if (!stream.isHalfClosed) this.controlFrames.queueReset(stream.id, http2Errors.none);
     stream.close();

@@ -1,12 +1,19 @@
 import { limits } from '../../base/index.ts';
+import { BodyReader } from './body-reader.ts';
 import type { ControlFrames } from './control-frames.ts';
 import { defaultWindowBytes, http2Errors, uint31Max } from './frames.ts';
 import type { Linked, LinkedQueue } from './linked-queue.ts';
 import { MessageQueue, type QueueTotals } from './message-queue.ts';
 import { MessageReader } from './message-reader.ts';
 import type { ReceiveWindows } from './receive-windows.ts';
-import { type EncodedStatus, encodeStatus, grpcCodes, toStatus } from './responses.ts';
-import type { GrpcStream, StreamHandler } from './types.ts';
+import {
+  type EncodedStatus,
+  encodeHttpHead,
+  encodeStatus,
+  grpcCodes,
+  toStatus,
+} from './responses.ts';
+import type { BodyFormat, GrpcStream, HttpStream, StreamHandler } from './types.ts';
 
 /** The part of the connection's `Sender` that a stream uses. */
 type StreamSender = QueueTotals & {
@@ -44,11 +51,13 @@ export class StreamTable {
 const truncated = encodeStatus(grpcCodes.internal, 'the request ended inside a message');
 
 /** One call: its input, its unsent output and both of its flow-control windows. */
-export class Stream implements GrpcStream, Linked<Stream> {
+export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
   readonly id: number;
   readonly output: MessageQueue;
   /** The status to send after `output`. */
   status: EncodedStatus | null = null;
+  /** The headers of a plain HTTP response, which has no trailers. */
+  httpHead: Uint8Array | null = null;
   hasSentHeaders = false;
   /** True once the client has sent END_STREAM. */
   isHalfClosed = false;
@@ -61,7 +70,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
   next: Stream | null = null;
   readonly #table: StreamTable;
   readonly #sender: StreamSender;
-  readonly #input = new MessageReader();
+  #input: MessageReader | BodyReader = new MessageReader();
   #handler: StreamHandler | null = null;
   /** The bytes that `content-length` still announces, or -1 without that header. */
   #contentLengthRemaining: number;
@@ -129,6 +138,20 @@ export class Stream implements GrpcStream, Linked<Stream> {
     this.#sender.schedule(this);
   }
 
+  readBody(format: BodyFormat): void {
+    this.#input = new BodyReader(format, this.#contentLengthRemaining);
+  }
+
+  setResponseHead(status: number, headers: Readonly<Record<string, string | number>>): void {
+    this.httpHead ??= encodeHttpHead(status, headers);
+  }
+
+  abort(): void {
+    if (!this.#isClosed) this.reset(http2Errors.internal);
+    this.end(grpcCodes.internal);
+    this.#sender.scheduleFlush();
+  }
+
   refuse(): void {
     this.reset(http2Errors.refusedStream);
     this.end(grpcCodes.resourceExhausted);
@@ -174,7 +197,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
     } else {
       this.isHalfClosed = isLast;
       if (!this.#isActive) return;
-      this.#input.push(bytes, from, to);
+      this.#input.push(bytes, from, to, isLast);
       this.#deliverInput();
       if (this.#waitingBytes > limits.http2ThrottledWindowBytes) this.#handler?.onInputBuffered();
     }

@@ -37,6 +37,24 @@ export type GrpcStream = {
   resume(): void;
 };
 
+/** How the body of a plain HTTP request divides into messages. */
+export type BodyFormat = {
+  /** The handler must reject a longer message, which may be incomplete. */
+  readonly messageBytesMax: number;
+  /** Returns true for the last byte of each message. With `null`, the body is one message. */
+  readonly scanner: { consumeByte(byte: number): boolean } | null;
+};
+
+/** The server's side of a plain HTTP request. `sendPart` writes the body, and `end` sends no status. */
+export type HttpStream = Omit<GrpcStream, 'send' | 'beginMessage'> & {
+  /** Call it before returning a handler. */
+  readBody(format: BodyFormat): void;
+  /** Call it before `sendPart` and `end`. Names must be in lower case. */
+  setResponseHead(status: number, headers: Readonly<Record<string, string | number>>): void;
+  /** Ends the request with a reset, so that the client knows that the response is incomplete. */
+  abort(): void;
+};
+
 /** Receives the events of one call. No method is called after `onCancel` or `GrpcStream.end`. */
 export type StreamHandler = {
   /** True if the call can do nothing until the client sends a message. */
@@ -64,6 +82,10 @@ export type StreamHandler = {
 export type GrpcConnectionDeps = {
   /** Starts a call. It may use the stream at once, and return `null` if it has ended the call. */
   readonly onCall: (stream: GrpcStream, head: CallHead) => StreamHandler | null;
+  /** Like `onCall`, for requests other than gRPC. Without it, they are rejected. */
+  readonly onHttpRequest?:
+    | ((stream: HttpStream, head: CallHead) => StreamHandler | null)
+    | undefined;
   /**
    * Called when there is new output or the connection has finished, at most once between two calls
    * of `takeOutput`. It must schedule `takeOutput`, not call it.

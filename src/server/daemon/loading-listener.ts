@@ -126,7 +126,9 @@ export class LoadingListener {
     const { path } = parseTarget(request);
     request.resume();
     response.shouldKeepAlive = false;
-    if (path === '/livez') return sendText(response, 200, port === 'etcd' ? 'ok\n' : 'live\n');
+    if (port === 'etcd' && /^\/livez(?:\/serializable_read)?$/.test(path))
+      return sendText(response, 200, 'ok\n');
+    if (path === '/livez') return sendText(response, 200, 'live\n');
     // WebSocket clients report only the status line.
     response.statusMessage = reason;
     response.setHeader('retry-after', 1);

@@ -254,6 +254,7 @@ export class Applier {
     );
     const { state, reply, events, skippedEventsPrefix } = result;
     this.#deps.values.adoptWritten(state, events);
+    if (reply?.kind === 'etcd') this.#countEtcdOperations(reply, state);
     // Watches that keep up must receive the earlier entries of this batch before they are compacted.
     if (state.etcd?.compactRevision !== this.#state.etcd?.compactRevision) this.#notifyEtcd();
     if (state.revision > this.#state.revision && !isAppliedReport(change)) {
@@ -286,6 +287,15 @@ export class Applier {
         this.#deps.writes.onApplied(origin.n, reply);
       }
     }
+  }
+
+  #countEtcdOperations({ outcome }: Extract<Reply, { kind: 'etcd' }>, { etcd }: TreeState): void {
+    const before = this.#state.etcd;
+    if (outcome.kind !== 'decided' || etcd === null || before === null) return;
+    const { counters } = this.#deps;
+    counters.etcdPutCount += etcd.history.endPosition - before.history.endPosition;
+    for (const keyCount of outcome.deleted) counters.etcdPutCount -= keyCount;
+    counters.etcdDeleteCount += outcome.deleted.length;
   }
 
   #trackEtcdLease({ outcome }: Extract<Reply, { kind: 'etcd' }>): void {

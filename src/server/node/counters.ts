@@ -21,6 +21,9 @@ export class Counters {
   snapshotsInstalled = 0;
   entriesSentFromDisk = 0;
   valuesRepaired = 0;
+  /** The operations of the etcd transactions that this node applied. */
+  etcdPutCount = 0;
+  etcdDeleteCount = 0;
   /**
    * The size of the latest snapshot that this node wrote, or 0 if it has written none since it
    * started.

@@ -51,6 +51,8 @@ export type PeerCounts = {
   readonly bytesReceived: number;
   /** Frames that were not sent because there was no link or its send buffer was full. */
   readonly framesDropped: number;
+  /** The same for each current peer. */
+  readonly framesDroppedByPeer: ReadonlyMap<NodeId, number>;
 };
 
 /**
@@ -94,6 +96,7 @@ export class Links implements PeerLinks {
   #framesReceived = 0;
   #bytesReceived = 0;
   #framesDropped = 0;
+  #framesDroppedByPeer = new Map<NodeId, number>();
 
   constructor(deps: LinksDeps) {
     this.#deps = deps;
@@ -135,6 +138,9 @@ export class Links implements PeerLinks {
     const peers = new Map(addresses);
     peers.delete(nodeId);
     this.#peers = peers;
+    this.#framesDroppedByPeer = new Map(
+      [...peers.keys()].map((id) => [id, this.#framesDroppedByPeer.get(id) ?? 0]),
+    );
     this.#ownMembershipAddress = addresses.get(nodeId) ?? null;
     for (const dialler of this.#diallers.values()) {
       const { peer } = dialler;
@@ -151,7 +157,7 @@ export class Links implements PeerLinks {
   send(to: NodeId, frame: PeerFrame): void {
     const link = this.#linkTo(to);
     if (link === null || link.unsentBytes >= this.#unsentBytesMax()) {
-      this.#framesDropped++;
+      this.#countDroppedFrame(to);
       return;
     }
     // The peer handles no message of a frame until all of the frame has arrived.
@@ -219,6 +225,7 @@ export class Links implements PeerLinks {
       framesReceived: this.#framesReceived,
       bytesReceived: this.#bytesReceived,
       framesDropped: this.#framesDropped,
+      framesDroppedByPeer: this.#framesDroppedByPeer,
     };
   }
 
@@ -301,12 +308,18 @@ export class Links implements PeerLinks {
     this.#bytesSent += bytes.length;
   }
 
+  #countDroppedFrame(to: NodeId): void {
+    this.#framesDropped++;
+    const count = this.#framesDroppedByPeer.get(to);
+    if (count !== undefined) this.#framesDroppedByPeer.set(to, count + 1);
+  }
+
   #sendInParts(to: NodeId, link: Link, frame: PeerFrame): void {
     for (const part of splitPeerFrame(frame)) {
       const bytes = encodePeerFrame(part);
       if (bytes.length <= limits.nodeFrameBytesMax) this.#sendBytes(link, bytes);
       else {
-        this.#framesDropped++;
+        this.#countDroppedFrame(to);
         this.#deps.logger.error(
           { peer: to, bytes: bytes.length },
           'message is too large for a frame',

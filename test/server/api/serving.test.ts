@@ -1,4 +1,5 @@
 // Puts a node into every state in which it cannot serve, and checks everything that reports on it.
+import { setImmediate } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { summariseCluster } from '../../../src/cli/operators/cluster-status.ts';
@@ -78,6 +79,8 @@ const states: readonly State[] = [
   { name: 'disk-full', blocks: 'new-data', enter: ({ node }) => overrideStatus(node, { isDiskFull: true }) },
   { name: 'memory-full', blocks: 'new-data', voters: 'A', verdict: 'unhealthy',
     enter: ({ node }) => overrideStatus(node, { memory: { usedBytes: 9, quotaBytes: 9, limitedBy: node.id } }) },
+  { name: 'disk-quota-full', blocks: 'new-data', voters: 'A', verdict: 'unhealthy',
+    enter: ({ node }) => overrideStatus(node, { disk: { usedBytes: 9, quotaBytes: 9, limitedBy: node.id } }) },
 ];
 
 test('the table covers every obstacle', () => {
@@ -127,15 +130,23 @@ test.each(states.map((state) => ({ voters: 'ABC', verdict: 'degraded', ...state 
       () => 'ok',
       () => 'rejected',
     );
+    // A probe may wait for a read barrier.
+    const probeEtcd = async (path: string) => {
+      const result = probed.probe('etcd', path);
+      while ((await Promise.race([result, setImmediate(null)])) === null)
+        if (read.mock.calls.splice(0).length > 0) await cluster.run(100);
+      return result;
+    };
+    const read = vi.spyOn(probed.node, 'read');
     expect({
-      livez: [await probed.probe('main', '/livez'), await probed.probe('etcd', '/livez')],
+      livez: [await probed.probe('main', '/livez'), await probeEtcd('/livez')],
       readyz: await probed.probe('main', '/readyz'),
       metric: await probed.metric('doozer_ready'),
-      etcdReadyz: await probed.probe('etcd', '/readyz'),
-      etcdLocalReadyz: await probed.probe('etcd', '/readyz?exclude=linearizable_read'),
-      etcdHealth: await probed.probe('etcd', '/health'),
-      etcdHealthWithoutSpace: await probed.probe('etcd', '/health?exclude=CORRUPT&exclude=NOSPACE'),
-      etcdLocalHealth: await probed.probe('etcd', '/health?serializable=true'),
+      etcdReadyz: await probeEtcd('/readyz'),
+      etcdLocalReadyz: await probeEtcd('/readyz?exclude=linearizable_read'),
+      etcdHealth: await probeEtcd('/health'),
+      etcdHealthWithoutSpace: await probeEtcd('/health?exclude=CORRUPT&exclude=NOSPACE'),
+      etcdLocalHealth: await probeEtcd('/health?serializable=true'),
       unary,
       stream,
       verdict: status.verdict,

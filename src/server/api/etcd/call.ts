@@ -7,6 +7,7 @@ import type {
   Reply,
   ValueScan,
 } from '../../../core/tree/index.ts';
+import type { Clock } from '../../../io/interfaces/index.ts';
 import {
   type EtcdError,
   etcdErrors,
@@ -26,6 +27,7 @@ import {
 import { type ScanEnvironment, ScanRunner } from './flow/scan-runner.ts';
 import type { CallInput, MessageStream } from './message-stream.ts';
 import { describeLimit, errorsByReason, type LimitLog } from './rejections.ts';
+import type { EtcdStats, MethodStats } from './stats.ts';
 
 /** Receives the requests of one call. */
 export type RequestReceiver<Request> = {
@@ -43,6 +45,8 @@ export type HandlerOptions = {
   readonly isLongLived?: boolean;
   /** The call needs no credentials, and its token is ignored. */
   readonly isPublic?: boolean;
+  /** The call is admitted even while the node cannot serve its data. */
+  readonly isAlwaysAvailable?: boolean;
 };
 
 /** The implementation of one method. */
@@ -61,6 +65,8 @@ export type MethodHandler = Required<HandlerOptions> & { readonly method: Method
 export type CallOwner = {
   readonly context: ScanEnvironment & {
     readonly getRequestLimits: () => EtcdRequestLimits;
+    readonly clock: Clock;
+    readonly stats: EtcdStats;
     readonly limitLog: LimitLog;
   };
   /** The open calls that have reserved their own memory. */
@@ -81,8 +87,10 @@ export class EtcdCall<Response> implements CallInput {
   /** Called soon after the paths that the client may access have changed. */
   onPermissionsChanged: (() => void) | null = null;
   readonly memory: CallMemory;
+  readonly startedAtMs: number;
   deadlineMs: number | null = null;
   readonly #stream: MessageStream;
+  readonly #stats: MethodStats;
   readonly #owner: CallOwner;
   #receiver: RequestReceiver<unknown> | null = null;
   #cleanups: (() => void)[] | null = null;
@@ -107,6 +115,8 @@ export class EtcdCall<Response> implements CallInput {
     this.handler = handler;
     this.client = client;
     this.#owner = owner;
+    this.#stats = owner.context.stats.recordStart(handler.method);
+    this.startedAtMs = owner.context.clock.now();
     this.memory = new CallMemory(client.memory, handler.isLongLived);
   }
 
@@ -176,9 +186,9 @@ export class EtcdCall<Response> implements CallInput {
   }
 
   /** Ends the call. It counts towards the limits until the node has completed its requests. */
-  cancel(): void {
+  cancel(reason: EtcdError = cancelledError): void {
     if (this.#markEndedAndCleanUp() && this.#pendingNodeRequests === 0)
-      this.#releaseAndEndStream(cancelledError);
+      this.#releaseAndEndStream(reason);
   }
 
   // Memory
@@ -430,6 +440,7 @@ export class EtcdCall<Response> implements CallInput {
     if (this.#isStreamEnded) return;
     this.#isStreamEnded = true;
     if (this.#isAdmitted) this.#owner.admittedCallCount -= 1;
+    this.#stats.recordEnd(error, this.#owner.context.clock.now() - this.startedAtMs);
     this.#stream.end(error);
   }
 }

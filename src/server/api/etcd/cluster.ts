@@ -1,4 +1,4 @@
-import { decodeText, isVoter, type NodeId } from '../../../base/index.ts';
+import { decodeText, isVoter, limits, type NodeId } from '../../../base/index.ts';
 import { firstObstacle, formatObstacle } from '../../../core/health/index.ts';
 import { nodeFile } from '../../../core/paths/index.ts';
 import { treeUsage } from '../../../core/tree/index.ts';
@@ -7,12 +7,15 @@ import {
   type EtcdError,
   etcdApiVersion,
   grpcCodes,
+  type Init,
   type Member,
   methods,
+  type ResponseOf,
   type StatusResponse,
 } from '../../../protocol/etcd/index.ts';
 import type { NodeHandle } from '../../node/index.ts';
 import { getClusterMemory } from '../rpc/index.ts';
+import type { EtcdCall } from './call.ts';
 import type { ServiceContext } from './context.ts';
 import { type ServiceFactory, unary } from './handler.ts';
 import { toEtcdId } from './ids.ts';
@@ -27,8 +30,7 @@ export const clusterService: ServiceFactory = (context) => [
   unary(
     methods.memberList,
     (call, { linearizable }) => {
-      const respond = () =>
-        call.respond({ header: context.header(), members: listEtcdMembers(context.node) });
+      const respond = () => sendMembers(context, call);
       if (linearizable) call.afterReadBarrier(respond);
       else respond();
     },
@@ -43,6 +45,27 @@ export const clusterService: ServiceFactory = (context) => [
   }),
   unary(methods.defragment, (call) => call.respond({ header: context.header() })),
 ];
+
+const publicationPollMs = 50;
+
+/**
+ * Responds once this member has published its URL, which takes a moment after its first start.
+ * Clients replace their endpoints with the list, so an empty one would cut them off.
+ */
+function sendMembers(
+  context: ServiceContext,
+  call: EtcdCall<Init<ResponseOf<'memberList'>>>,
+  waitedMs = 0,
+): void {
+  const { clock, node } = context;
+  const { files, membership } = node.view();
+  const isUnlisted = membership.addresses.has(node.id) && !files.has(nodeFile(node.id, 'etcd'));
+  if (!isUnlisted || waitedMs >= limits.etcdPublicationWaitMs)
+    return call.respond({ header: context.header(), members: listEtcdMembers(node) });
+  clock.after(publicationPollMs, () =>
+    call.runGuarded(() => sendMembers(context, call, waitedMs + publicationPollMs)),
+  );
+}
 
 /** Returns the members that serve the etcd API. */
 function listEtcdMembers(node: NodeHandle): Member[] {

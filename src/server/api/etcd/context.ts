@@ -14,6 +14,7 @@ import { divergedError, importingError, notEnabledError, startingError } from '.
 import { toEtcdId } from './ids.ts';
 import { LimitLog } from './rejections.ts';
 import { StartupGate } from './startup-gate.ts';
+import { EtcdStats } from './stats.ts';
 import { EtcdWatchHub } from './watch/hub.ts';
 
 /** What all services of one node share. */
@@ -22,6 +23,7 @@ export class ServiceContext {
   /** The unrestricted node. Check the client's permissions before passing on anything from it. */
   readonly node: NodeHandle;
   readonly clock: Clock;
+  readonly stats = new EtcdStats();
   readonly limitLog: LimitLog;
   readonly watchHub: EtcdWatchHub;
   readonly startupGate: StartupGate;

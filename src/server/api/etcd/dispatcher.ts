@@ -18,12 +18,11 @@ export type CallDispatcherDeps = {
   readonly context: ServiceContext;
   readonly leaderMonitor: LeaderMonitor;
   readonly handlers: ReadonlyMap<Method, MethodHandler>;
-  readonly callCounts: Map<Method, number>;
   readonly onClosed: (dispatcher: CallDispatcher) => void;
 };
 
 const ignore = (): void => {};
-const ignoredInput: CallInput = {
+export const ignoredInput: CallInput = {
   admit: () => false,
   message: ignore,
   halfClose: ignore,
@@ -72,6 +71,7 @@ export class CallDispatcher implements CallOwner {
     }
     if (call instanceof CallRejection) {
       const { error, delayMs } = call;
+      this.context.stats.recordRejection(stream.method, error);
       if (delayMs === 0) stream.end(error);
       else this.context.clock.after(delayMs, () => stream.end(error));
       return ignoredInput;
@@ -118,9 +118,8 @@ export class CallDispatcher implements CallOwner {
   }
 
   #admit(stream: MessageStream): EtcdCall<unknown> | CallRejection {
-    const { context, leaderMonitor, handlers, callCounts } = this.#deps;
+    const { context, leaderMonitor, handlers } = this.#deps;
     const { method } = stream;
-    callCounts.set(method, (callCounts.get(method) ?? 0) + 1);
     const handler = handlers.get(method);
     if (handler === undefined) {
       const message = `unknown method ${method.path}`;
@@ -136,7 +135,7 @@ export class CallDispatcher implements CallOwner {
       return new CallRejection(etcdErrors.noLeader);
     }
     const unavailable = context.getUnavailableError();
-    if (unavailable !== null) return new CallRejection(unavailable);
+    if (unavailable !== null && !handler.isAlwaysAvailable) return new CallRejection(unavailable);
     const permissions = handler.isPublic
       ? context.server.anonymousPermissions
       : this.#authenticator.authenticate(stream.token);

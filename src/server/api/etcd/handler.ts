@@ -17,6 +17,7 @@ export const unary = <Request, Response>(
     handle,
     isLongLived: false,
     isPublic: false,
+    isAlwaysAvailable: false,
     ...options,
   }) as MethodHandler;
 
@@ -25,4 +26,11 @@ export const stream = <Request, Response>(
   method: Method<MethodName, Request, Response>,
   open: (call: EtcdCall<Init<Response>>) => RequestReceiver<Request>,
 ): MethodHandler =>
-  ({ kind: 'stream', method, open, isLongLived: true, isPublic: false }) as MethodHandler;
+  ({
+    kind: 'stream',
+    method,
+    open,
+    isLongLived: true,
+    isPublic: false,
+    isAlwaysAvailable: false,
+  }) as MethodHandler;

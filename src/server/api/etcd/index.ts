@@ -21,7 +21,9 @@
 //
 // A call that may have taken effect fails only with `request timed out`. An unexpected exception
 // fails one call, never the node.
-export type { CallDispatcher } from './dispatcher.ts';
+export { type CallDispatcher, ignoredInput } from './dispatcher.ts';
 export { etcdEstimates } from './flow/estimates.ts';
+export { toEtcdId } from './ids.ts';
 export type { CallInput, EtcdPeer, MessageStream } from './message-stream.ts';
 export { EtcdServer } from './server.ts';
+export { type EtcdStats, MethodStats } from './stats.ts';

@@ -48,6 +48,7 @@ export type CallInput = {
   readonly admit: (messageBytes: number, onAdmitted: () => void) => boolean;
   readonly message: (request: unknown) => void;
   readonly halfClose: () => void;
-  readonly cancel: () => void;
+  /** @param reason The error that the transport itself has sent, if any. */
+  readonly cancel: (reason?: EtcdError) => void;
   readonly drain: () => void;
 };

@@ -10,12 +10,14 @@ import { ServiceContext } from './context.ts';
 import { CallDispatcher, type CallDispatcherDeps } from './dispatcher.ts';
 import { divergedError } from './errors.ts';
 import type { ServiceFactory } from './handler.ts';
+import { healthService } from './health.ts';
 import { kvService } from './kv/service.ts';
 import { LeaderMonitor } from './leader-monitor.ts';
 import { leaseService } from './lease/service.ts';
 import type { EtcdPeer } from './message-stream.ts';
 import { snapshotService } from './snapshot.ts';
 import type { StartupGate } from './startup-gate.ts';
+import type { EtcdStats } from './stats.ts';
 import { watchService } from './watch/service.ts';
 
 const services: readonly ServiceFactory[] = [
@@ -27,11 +29,11 @@ const services: readonly ServiceFactory[] = [
   clusterService,
   authService,
   snapshotService,
+  healthService,
 ];
 
 /** Serves the etcd API of one node, over any transport. */
 export class EtcdServer {
-  readonly callCounts = new Map<Method, number>();
   readonly #dispatcherDeps: CallDispatcherDeps;
   readonly #dispatchers = new Set<CallDispatcher>();
   readonly #unsubscribeFromDivergence: Cancel;
@@ -45,12 +47,15 @@ export class EtcdServer {
       context,
       leaderMonitor: new LeaderMonitor(context),
       handlers,
-      callCounts: this.callCounts,
       onClosed: (dispatcher) => this.#dispatchers.delete(dispatcher),
     };
     this.#unsubscribeFromDivergence = context.node.onDiverged(() => {
       for (const dispatcher of this.#dispatchers) dispatcher.failAllCalls(divergedError);
     });
+  }
+
+  get stats(): EtcdStats {
+    return this.#dispatcherDeps.context.stats;
   }
 
   get startupGate(): StartupGate {

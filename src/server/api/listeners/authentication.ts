@@ -1,6 +1,5 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../../../io/interfaces/index.ts';
-import { sendText } from '../../../io/system/index.ts';
+import { type HttpRequestHead, sendText, type TextResponse } from '../../../io/system/index.ts';
 import type { ClientPermissions, Server } from '../rpc/index.ts';
 
 export type AuthenticationDeps = { readonly server: Server; readonly clock: Clock };
@@ -13,8 +12,8 @@ export type AuthenticationDeps = { readonly server: Server; readonly clock: Cloc
  */
 export function authenticateRequest(
   { server, clock }: AuthenticationDeps,
-  request: IncomingMessage,
-  response: ServerResponse,
+  request: HttpRequestHead,
+  response: TextResponse,
   onAuthenticated: (permissions: ClientPermissions) => void,
   scheme: 'Basic' | 'Bearer' = 'Basic',
 ): void {
@@ -42,7 +41,7 @@ export function authenticateRequest(
 }
 
 /** Returns the secret from the `Authorization` header, or an empty string. */
-export function extractSecret({ headers }: IncomingMessage): string {
+export function extractSecret({ headers }: HttpRequestHead): string {
   const { authorization = '' } = headers;
   const bearer = /^Bearer +(.+)$/i.exec(authorization)?.[1];
   // Node decodes headers as Latin-1, but a secret may contain any character, including spaces.
@@ -52,12 +51,12 @@ export function extractSecret({ headers }: IncomingMessage): string {
   return pair.includes(':') ? pair.slice(pair.indexOf(':') + 1) : '';
 }
 
-function sendBearerChallenge(response: ServerResponse): void {
+function sendBearerChallenge(response: TextResponse): void {
   response.setHeader('www-authenticate', 'Bearer realm="doozer"');
   sendText(response, 401, 'The secret is missing or no longer valid: sign in again.\n');
 }
 
-function sendBasicChallenge(response: ServerResponse): void {
+function sendBasicChallenge(response: TextResponse): void {
   response.setHeader('www-authenticate', 'Basic realm="doozer", charset="UTF-8"');
   sendText(
     response,

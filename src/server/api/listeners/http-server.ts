@@ -28,11 +28,11 @@ export type HttpServerDeps = SocketMemoryDeps & {
   readonly upgradeHandlerByPath: ReadonlyMap<string, UpgradeHandler>;
   /** Returns the handler for an upgrade path that same-origin browser pages may also use. */
   readonly findPageUpgradeHandler?: (path: string) => UpgradeHandler | undefined;
-  /** Returns why the node is not ready, or `null` if it is. */
-  readonly getNotReadyReason: () => string | null;
-  readonly metrics: Metrics | null;
+  /** Returns why the node is not ready, or `null` if it is. The etcd port has its own probes and metrics. */
+  readonly getNotReadyReason?: () => string | null;
+  readonly metrics?: Metrics | null;
   /** Calls `then` if the client may read the metrics, and otherwise sends an error response. */
-  readonly authenticateMetricsRequest: (
+  readonly authenticateMetricsRequest?: (
     request: IncomingMessage,
     response: ServerResponse,
     then: () => void,
@@ -190,10 +190,10 @@ function routeRequest(
   request.resume();
   if (path === '/livez') {
     sendText(response, 200, 'live\n');
-  } else if (path === '/readyz') {
+  } else if (path === '/readyz' && deps.getNotReadyReason) {
     const reason = deps.getNotReadyReason();
     sendText(response, reason === null ? 200 : 503, `${reason ?? 'ready'}\n`);
-  } else if (path === '/metrics' && deps.metrics !== null) {
+  } else if (path === '/metrics' && deps.metrics && deps.authenticateMetricsRequest) {
     const { metrics } = deps;
     deps.authenticateMetricsRequest(request, response, () => {
       sendMetrics(metrics, response).catch((error: unknown) => fail(deps, response, error));

@@ -10,6 +10,13 @@ export { ConnectionLimiter } from './connection-limiter.ts';
 export type { RequestHandler, UpgradeHandler } from './http-server.ts';
 export { closeGracefully, createHttpServer, getRequestPath, rejectSocket } from './http-server.ts';
 export { ListenerPort } from './listener-port.ts';
+export {
+  type LabelledValues,
+  type MetricDefinition,
+  MetricSet,
+  shareRendering,
+  valueOrNone,
+} from './metric-set.ts';
 export type { EtcdCounts, Metrics } from './metrics.ts';
 export type { ListenerTls } from './tls.ts';
 export { certificateRequiredMessage } from './tls.ts';

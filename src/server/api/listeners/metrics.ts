@@ -1,16 +1,16 @@
-import {
-  Counter,
-  collectDefaultMetrics,
-  Gauge,
-  type GaugeConfiguration,
-  type MetricObjectWithValues,
-  Registry,
-} from 'prom-client';
+import { collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import { type HistogramView, isVoter, listMembers } from '../../../base/index.ts';
 import type { BackupHealth } from '../../../protocol/native/index.ts';
 import type { NodeCounts, NodeStatus } from '../../node/index.ts';
 import { readSlots, type Server } from '../rpc/index.ts';
 import type { LimitScope } from './connection-limiter.ts';
+import {
+  type LabelledValues,
+  type MetricDefinition,
+  MetricSet,
+  shareRendering,
+  valueOrNone,
+} from './metric-set.ts';
 
 /** Statistics of the client connections. The byte counts include closed connections. */
 export type ConnectionCounts = {
@@ -32,6 +32,7 @@ export type PeerLinkStats = {
   readonly framesSent: number;
   readonly framesReceived: number;
   readonly framesDropped: number;
+  readonly framesDroppedByPeer: ReadonlyMap<string, number>;
   readonly bytesSent: number;
   readonly bytesReceived: number;
 };
@@ -56,85 +57,29 @@ type Scrape = {
   readonly deps: MetricsDeps;
 };
 
-type LabelledValues = readonly (readonly [
-  labels: { readonly [label: string]: string },
-  value: number,
-])[];
-
-/** A metric definition. `read` is called on each scrape. */
-type Metric = {
-  readonly name: string;
-  readonly help: string;
-  readonly labels?: readonly string[];
-  readonly read: (scrape: Scrape) => number | LabelledValues;
-};
+type Metric = MetricDefinition<Scrape>;
 
 /**
  * The Prometheus metrics of one node. They cost nothing between scrapes, because the modules keep
  * their counters as plain numbers. Every label has low cardinality.
  */
 export class Metrics {
-  readonly #deps: MetricsDeps;
-  readonly #registry = new Registry();
-  #nextResult: Promise<Uint8Array> | null = null;
-  #scrape: Scrape;
+  readonly sources: MetricsDeps;
+  readonly contentType: string = Registry.PROMETHEUS_CONTENT_TYPE;
+  readonly scrape = shareRendering(() => this.render());
+  readonly #set = new MetricSet<Scrape>({ gauges, counters, histograms });
 
   constructor(deps: MetricsDeps) {
-    this.#deps = deps;
-    this.#scrape = this.#readScrape();
-    for (const metric of gauges) this.#add(Gauge, metric);
-    for (const metric of counters) this.#add(Counter, metric);
-    for (const { name, help, of } of histograms) {
-      const view = () => of(this.#scrape);
-      this.#registry.registerMetric(new ScrapedHistogram({ name, help, registers: [] }, view));
-    }
+    this.sources = deps;
     if (deps.includesProcessMetrics) sharedProcessRegistry ??= createProcessRegistry();
   }
 
-  get contentType(): string {
-    return this.#registry.contentType;
-  }
-
-  /** The scrapes of one iteration of the event loop share a result, so they need no reservation. */
-  scrape(): Promise<Uint8Array> {
-    this.#nextResult ??= new Promise(setImmediate).then(async () => {
-      this.#nextResult = null;
-      return Buffer.from(await this.render());
-    });
-    return this.#nextResult;
-  }
-
   async render(): Promise<string> {
-    this.#scrape = this.#readScrape();
-    const own = await this.#registry.metrics();
-    if (!this.#deps.includesProcessMetrics || sharedProcessRegistry === null) return own;
+    const deps = this.sources;
+    const { node } = deps.server;
+    const own = await this.#set.render({ status: node.status(), counts: node.counts(), deps });
+    if (!deps.includesProcessMetrics || sharedProcessRegistry === null) return own;
     return `${own}\n${await sharedProcessRegistry.metrics()}`;
-  }
-
-  #readScrape(): Scrape {
-    const { node } = this.#deps.server;
-    return { status: node.status(), counts: node.counts(), deps: this.#deps };
-  }
-
-  #add(kind: typeof Gauge | typeof Counter, { name, help, labels = [], read }: Metric): void {
-    const scrape = () => this.#scrape;
-    const Kind = kind as typeof Gauge;
-    const metric: Gauge = new Kind({
-      name,
-      help,
-      labelNames: [...labels],
-      registers: [],
-      collect() {
-        metric.reset();
-        const result = read(scrape());
-        const values: LabelledValues = typeof result === 'number' ? [[{}, result]] : result;
-        // Counters have no `set`, so increment from the 0 left by the reset.
-        for (const [sampleLabels, value] of values) metric.inc(sampleLabels, value);
-        // After a reset, a metric without labels would be exported as 0 instead of omitted.
-        if (values.length === 0) metric.remove({});
-      },
-    });
-    this.#registry.registerMetric(metric);
   }
 }
 
@@ -258,20 +203,16 @@ const counters: readonly Metric[] = [
   { name: 'doozer_peer_bytes_total', help: 'Bytes of peer frames sent and received', labels: ['way'], read: ({ deps }) => peerBytes(deps) },
 ];
 
-const histograms: readonly {
-  readonly name: string;
-  readonly help: string;
-  readonly of: (scrape: Scrape) => HistogramView;
-}[] = [
+const histograms: readonly MetricDefinition<Scrape, HistogramView>[] = [
   {
     name: 'doozer_commit_seconds',
     help: 'Time from receiving a client command to applying it on this node',
-    of: ({ counts }) => counts.commitSeconds,
+    read: ({ counts }) => counts.commitSeconds,
   },
   {
     name: 'doozer_log_save_seconds',
     help: 'Time to write and sync one batch of the log',
-    of: ({ deps }) => deps.saveSeconds,
+    read: ({ deps }) => deps.saveSeconds,
   },
 ];
 
@@ -280,10 +221,6 @@ const byStage = (
   field: 'usedBytes' | 'bytesMax' | 'waitingCount',
 ): LabelledValues =>
   Object.entries(server.memory.pools).map(([stage, pool]) => [{ stage }, pool[field]]);
-
-/** Omits the sample if the value is unknown. */
-const valueOrNone = (value: number | null | undefined): LabelledValues =>
-  value === null || value === undefined ? [] : [[{}, value]];
 
 /** Returns the seconds since a wall-clock timestamp in the backup's health report. */
 function secondsSince(
@@ -352,40 +289,4 @@ export const metricRows: readonly string[] = [
 function formatRow({ name, help, labels = [] }: Omit<Metric, 'read'>, kind: string): string {
   const shown = labels.map((label) => `\`${label}\``).join(', ');
   return `| \`${name}\` | ${kind} | ${shown} | ${help} |`.replaceAll(' |  | ', ' | | ');
-}
-
-type Value = {
-  readonly metricName: string;
-  readonly labels: { le?: string | number };
-  readonly value: number;
-};
-
-/**
- * Exports a histogram that is recorded elsewhere. The library's own Histogram can export only what
- * it records itself.
- */
-class ScrapedHistogram extends Gauge {
-  readonly #config: GaugeConfiguration<string>;
-  readonly #readHistogram: () => HistogramView;
-
-  constructor(config: GaugeConfiguration<string>, readHistogram: () => HistogramView) {
-    super(config);
-    this.#config = config;
-    this.#readHistogram = readHistogram;
-  }
-
-  override async get(): Promise<MetricObjectWithValues<never>> {
-    const { name, help } = this.#config;
-    const { bounds, counts, sum, count } = this.#readHistogram();
-    let cumulative = 0;
-    const values: Value[] = bounds.map((le, i) => {
-      cumulative += counts[i] ?? 0;
-      return { metricName: `${name}_bucket`, labels: { le }, value: cumulative };
-    });
-    values.push({ metricName: `${name}_bucket`, labels: { le: '+Inf' }, value: count });
-    values.push({ metricName: `${name}_sum`, labels: {}, value: sum });
-    values.push({ metricName: `${name}_count`, labels: {}, value: count });
-    const metric = { name, help, type: 'histogram', values, aggregator: 'sum' };
-    return metric as unknown as MetricObjectWithValues<never>;
-  }
 }

@@ -164,3 +164,11 @@ test('fails only the call in which an exception is thrown', () => {
   expect(fake.server.errors.counts).toEqual([['etcd', 2]]);
   expect(fake.call('range', { key }).status).toBe('ok');
 });
+
+test('rejects a watch from a negative revision as etcd does', () => {
+  const call = new FakeEtcd().call('watch', { createRequest: { key: 'a', startRevision: -1 } });
+  const cancelReason = 'etcdserver: mvcc: required revision has been compacted';
+  expect(call.responses).toMatchObject([
+    { watchId: -1n, created: true, canceled: true, cancelReason },
+  ]);
+});

@@ -21,7 +21,7 @@ export class DeadlineTimer {
   }
 
   setTimeout(call: EtcdCall<unknown>, timeoutMs: number): void {
-    call.deadlineMs = this.#clock.now() + timeoutMs;
+    call.deadlineMs = call.startedAtMs + timeoutMs;
     if (call.deadlineMs + checkIntervalMsMin < this.#checkAtMs) this.#checkAfter(timeoutMs);
   }
 

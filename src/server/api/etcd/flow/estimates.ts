@@ -27,4 +27,6 @@ export const etcdEstimates = {
   queuedValue: 48,
   /** One byte array in the queue of an HTTP/2 stream. */
   unsentPart: 160,
+  /** The text of all metrics, until it is rendered. */
+  scrape: 128 * 1024,
 } as const;

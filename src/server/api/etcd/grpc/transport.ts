@@ -5,6 +5,8 @@ import {
   type CallHead,
   GrpcConnection,
   type GrpcStream,
+  type HttpStream,
+  type StreamHandler,
 } from '../../../../protocol/http2/index.ts';
 import {
   type ClientMemory,
@@ -15,7 +17,8 @@ import {
 } from '../../rpc/index.ts';
 import type { CallDispatcher } from '../index.ts';
 import { ConnectionMemory } from './connection-memory.ts';
-import { GrpcMessageStream, type GrpcMessageStreamDeps } from './message-stream.ts';
+import type { Http2StreamDeps } from './http2-message-stream.ts';
+import { GrpcMessageStream } from './message-stream.ts';
 import { RequestQueue } from './request-queue.ts';
 import { type GrpcWire, GrpcWriter } from './writer.ts';
 
@@ -26,6 +29,12 @@ export type GrpcTransportDeps = {
   readonly logger: Logger;
   readonly errors: InternalErrors;
   readonly account: MemoryAccount;
+  /** Serves the connection's requests other than gRPC, even if it has a refusal. */
+  readonly serveHttp?: (
+    stream: HttpStream,
+    head: CallHead,
+    deps: Http2StreamDeps,
+  ) => StreamHandler | null;
 };
 
 /** Serves gRPC on one socket, whose owner forwards its events to these methods. */
@@ -39,11 +48,12 @@ export class GrpcTransport implements Connection {
   readonly #receivedChunks: RequestQueue<Uint8Array>;
   readonly #messageTimeout: MessageTimeout;
   readonly #memory: ConnectionMemory;
-  readonly #streamDeps: GrpcMessageStreamDeps;
+  readonly #streamDeps: Http2StreamDeps;
   /** Closes a connection that does not complete its handshake, or stays after an error. */
   #closeTimer: Timer | null;
   #program: string | null = null;
   #requestCount = 0;
+  #httpRequestCount = 0;
 
   /** With a `refusal`, every call fails with it, and the connection closes soon. */
   constructor(
@@ -59,6 +69,7 @@ export class GrpcTransport implements Connection {
     const http2 = new GrpcConnection({
       getMessageBytesMax: (): number => this.#dispatcher.context.messageBytesMax.grpc,
       onCall: this.#openStream,
+      onHttpRequest: deps.serveHttp && this.#openHttpStream,
       scheduleFlush: () => this.#writer.scheduleWrite(),
       mayBufferOutput: (): boolean => !this.#memory.shares.responses.isFull,
     });
@@ -105,7 +116,7 @@ export class GrpcTransport implements Connection {
     const requestCount = this.#requestCount;
     const { unsentBytes } = this.#writer;
     return {
-      protocol: 'etcd',
+      protocol: requestCount > 0 && requestCount === this.#httpRequestCount ? 'etcd-json' : 'etcd',
       client,
       program: this.#program ?? '',
       requestCount,
@@ -172,18 +183,43 @@ export class GrpcTransport implements Connection {
   };
 
   readonly #openStream = (stream: GrpcStream, head: CallHead): GrpcMessageStream | null => {
-    this.#requestCount += 1;
-    this.#program ??= sanitiseProgramName(head.header('user-agent') ?? '');
+    this.#countRequest(head);
     const overload = this.#memory.isInputOverdrawn ? etcdErrors.tooManyRequests : null;
-    const methodOrError = this.#refusal ?? overload ?? findMethod(head.path);
+    const found = findMethod(head.path);
+    const methodOrError = this.#refusal ?? overload ?? found;
     if (!('path' in methodOrError)) {
+      if ('path' in found) this.#dispatcher.context.stats.recordRejection(found, methodOrError);
       // A status would keep the stream until the client reads it.
       if (overload !== null && this.#wire.isSendBufferFull) stream.refuse();
       else stream.end(methodOrError.code, methodOrError.message);
       return null;
     }
-    return new GrpcMessageStream(methodOrError, head, stream, this.#streamDeps);
+    return new GrpcMessageStream(methodOrError, stream, this.#streamDeps).openCall(
+      head.header('token') ?? head.header('authorization') ?? '',
+      head.header('hasleader') === 'true',
+      head.timeoutMs,
+    );
   };
+
+  readonly #openHttpStream = (stream: HttpStream, head: CallHead): StreamHandler | null => {
+    const { clock, serveHttp } = this.#deps;
+    this.#countRequest(head);
+    if (++this.#httpRequestCount === 1 && this.#refusal !== null) {
+      // Probes work without a certificate and on a full node. Their clients must not reuse the connection.
+      this.#http2.shutdown();
+      this.#closeTimer?.cancel();
+      this.#closeTimer = clock.after(limits.httpIdleTimeoutMs, this.#wire.destroy);
+    }
+    if (serveHttp && !this.#memory.isInputOverdrawn)
+      return serveHttp(stream, head, this.#streamDeps);
+    stream.refuse();
+    return null;
+  };
+
+  #countRequest(head: CallHead): void {
+    this.#requestCount += 1;
+    this.#program ??= sanitiseProgramName(head.header('user-agent') ?? '');
+  }
 
   /** Closes the socket. It may run inside a call, so the calls end only later, in `onClosed`. */
   readonly #disconnect = (reason: string): void => {

@@ -1,9 +1,14 @@
 import { must } from '../../../../base/index.ts';
-import type { EtcdCounts } from '../../listeners/index.ts';
+import type { EtcdCounts, Metrics } from '../../listeners/index.ts';
 import { EtcdServer } from '../index.ts';
+import { withEtcdMetrics } from './etcd-metrics.ts';
 import { type EtcdEndpoint, EtcdPort, type EtcdPortDeps } from './etcd-port.ts';
+import { Probes } from './probes.ts';
 
-export type EtcdListenerDeps = EtcdPortDeps & { readonly endpoints: readonly EtcdEndpoint[] };
+export type EtcdListenerDeps = EtcdPortDeps & {
+  readonly metrics: Metrics | null;
+  readonly endpoints: readonly EtcdEndpoint[];
+};
 
 /** Serves the etcd API of one node instance, at all its addresses. */
 export class EtcdListener {
@@ -15,9 +20,12 @@ export class EtcdListener {
 
   constructor(deps: EtcdListenerDeps) {
     this.#deps = deps;
-    this.#etcd = new EtcdServer(deps.server);
+    const etcd = new EtcdServer(deps.server);
+    const probes = new Probes(deps.server, () => etcd.obstacles());
+    const metrics = deps.metrics && withEtcdMetrics(deps.metrics, etcd.stats, probes);
+    this.#etcd = etcd;
     this.#ports = deps.endpoints.map(
-      (endpoint) => new EtcdPort({ ...deps, ...endpoint }, this.#etcd),
+      (endpoint) => new EtcdPort({ ...deps, ...endpoint }, { etcd, probes, metrics }),
     );
   }
 
@@ -42,7 +50,10 @@ export class EtcdListener {
       receivedBytes: sum('receivedBytes'),
       sentBytes: sum('sentBytes'),
       refused: this.#deps.limiter.rejectedCountByLimit,
-      requestCountByMethod: [...this.#etcd.callCounts].map(([{ name }, count]) => [name, count]),
+      requestCountByMethod: [...this.#etcd.stats.byMethod].map(([{ name }, { startedCount }]) => [
+        name,
+        startedCount,
+      ]),
     };
   }
 

@@ -1,8 +1,7 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { limits } from '../../../../base/index.ts';
+import { internalError } from '../../../../base/index.ts';
 import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
-import { sendText } from '../../../../io/system/index.ts';
+import { type HttpRequestHead, sendText, type TextResponse } from '../../../../io/system/index.ts';
 import { getVerifiedCommonName } from '../../../../io/tls/index.ts';
 import { type EtcdError, grpcCodes } from '../../../../protocol/etcd/index.ts';
 import {
@@ -18,14 +17,18 @@ import {
   createHttpServer,
   ListenerPort,
   type ListenerTls,
-  type Metrics,
+  type RequestHandler,
 } from '../../listeners/index.ts';
 import { type ClientMemory, drainAndClose, type Server } from '../../rpc/index.ts';
 import { GrpcTransport, type GrpcWire } from '../grpc/index.ts';
-import type { CallDispatcher, EtcdServer } from '../index.ts';
-import { JsonGateway } from './json-gateway.ts';
+import { type CallDispatcher, type EtcdServer, etcdEstimates } from '../index.ts';
+import type { EtcdMetrics } from './etcd-metrics.ts';
+import { Http2Response } from './http2-response.ts';
+import { createHttp2Router, type Http2Routes } from './http2-router.ts';
+import { isGatewayPath, JsonGateway } from './json-gateway.ts';
 import { JsonTransport } from './json-transport.ts';
-import { createProbes, explainUnready } from './probes.ts';
+import type { Probes } from './probes.ts';
+import { holdUntilStarted } from './startup-hold.ts';
 
 export type EtcdEndpoint = {
   /** host:port, or the path of a Unix socket. Port 0 selects a free port. */
@@ -42,7 +45,13 @@ export type EtcdPortDeps = {
   readonly logger: Logger;
   readonly limiter: ConnectionLimiter;
   readonly browserRules: BrowserRules;
-  readonly metrics: Metrics | null;
+};
+
+/** Shared by all ports of a node. */
+type EtcdServices = {
+  readonly etcd: EtcdServer;
+  readonly probes: Probes;
+  readonly metrics: EtcdMetrics | null;
 };
 
 /** The start of the HTTP/2 preface. No HTTP/1 method has this name (RFC 9113, 3.4). */
@@ -69,31 +78,33 @@ const toRefusal = ({ status, reason }: ConnectionRejection): EtcdError =>
 export class EtcdPort {
   readonly #deps: EtcdPortDeps & EtcdEndpoint;
   readonly #etcd: EtcdServer;
+  readonly #routes: Http2Routes;
   readonly #port: ListenerPort;
   readonly #transports = new Map<Socket, GrpcTransport | JsonTransport>();
   readonly #socketsAwaitingStartup = new Set<Socket>();
 
-  constructor(deps: EtcdPortDeps & EtcdEndpoint, etcd: EtcdServer) {
+  constructor(deps: EtcdPortDeps & EtcdEndpoint, { etcd, probes, metrics }: EtcdServices) {
     this.#deps = deps;
-    const { browserRules, clock, limiter, logger, metrics, server, servesApi, tls } = deps;
+    const { browserRules, clock, limiter, logger, server, servesApi, tls } = deps;
     const { errors } = server;
     this.#etcd = etcd;
-    const probes = createProbes(() => this.#etcd.obstacles());
     const gateway = new JsonGateway({
       server,
       browsers: browserRules,
       admitSocket: this.#admitJson,
     });
+    const monitoringHandlers = new Map(probes.handlerByPath);
+    if (metrics !== null)
+      monitoringHandlers.set('/metrics', (request, response) =>
+        this.#admitMonitor(request, response, () => this.#sendMetrics(metrics, response)),
+      );
+    this.#routes = { gateway, monitoringHandlers };
     const httpServer = createHttpServer({
       clock,
       memory: server.memory,
       errors,
       upgradeHandlerByPath: new Map(),
-      getNotReadyReason: () => explainUnready(this.#etcd.obstacles()),
-      metrics,
-      authenticateMetricsRequest: this.#admitMonitor,
-      findApiHandler: (path) =>
-        servesApi && path.startsWith('/v3') ? gateway.onRequest : probes.get(path),
+      findApiHandler: (path) => this.#findHttp1Handler(path),
       pageHandler: null,
     });
     // The body of a streaming request stays open. `SocketMemory` limits the time for each message.
@@ -103,10 +114,10 @@ export class EtcdPort {
       binaryProtocol: servesApi
         ? {
             detect: detectHttp2,
-            accept: this.#acceptGrpc,
+            accept: this.#acceptHttp2,
             allowsIdleAfterConnect: false,
-            // gRPC clients offer only h2. All others get HTTP/1.1, which the JSON gateway needs.
-            alpn: ['http/1.1', 'h2'],
+            // Proxies offer both, and can forward gRPC only over h2.
+            alpn: ['h2', 'http/1.1'],
           }
         : null,
       getConnectionUsage: (socket) => this.#transports.get(socket)?.usage ?? null,
@@ -142,9 +153,29 @@ export class EtcdPort {
     this.#port.destroyAll();
   }
 
+  #findHttp1Handler(path: string): RequestHandler | undefined {
+    if (this.#deps.servesApi && isGatewayPath(path)) return this.#routes.gateway.onRequest;
+    const handler = this.#routes.monitoringHandlers.get(path);
+    return handler && ((request, response) => handler(request.resume(), response));
+  }
+
+  #sendMetrics(metrics: EtcdMetrics, response: TextResponse): void {
+    const send = (): void => {
+      metrics.scrape().then(
+        (body) => sendText(response, 200, body, metrics.contentType),
+        (error: unknown) => {
+          this.#deps.server.errors.report('etcd', error, 'metrics');
+          sendText(response, 500, `${internalError('none').message}\n`);
+        },
+      );
+    };
+    if (response instanceof Http2Response) response.reserve(etcdEstimates.scrape, send);
+    else send();
+  }
+
   readonly #admitMonitor = (
-    request: IncomingMessage,
-    response: ServerResponse,
+    request: HttpRequestHead,
+    response: TextResponse,
     then: () => void,
   ): void => {
     const { metricsNeedCertificate, servesApi, tls } = this.#deps;
@@ -169,35 +200,27 @@ export class EtcdPort {
     });
   }
 
-  /**
-   * A starting node delays the HTTP/2 handshake, so that gRPC clients use other nodes or wait. An
-   * error instead would end the watches that they are resuming, and Kubernetes would drop its caches.
-   */
-  readonly #acceptGrpc = (socket: Socket, first: Buffer, rejection: ConnectionRejection | null) => {
+  readonly #acceptHttp2 = (
+    socket: Socket,
+    first: Buffer,
+    rejection: ConnectionRejection | null,
+  ) => {
     const { clock, server } = this.#deps;
     const { startupGate } = this.#etcd;
-    const serve = () => this.#serveGrpc(socket, first, rejection);
-    if (rejection !== null || startupGate.isOpen) return serve();
-    const destroy = () => void socket.destroy();
-    // A paused socket does not notice that the client has gone.
-    const timeout = clock.after(limits.httpIdleTimeoutMs, destroy);
-    const cancel = startupGate.onOpen(() => {
-      release();
-      if (!socket.destroyed) server.errors.runCatching('etcd', 'connection', serve, destroy);
-      socket.resume();
+    if (rejection !== null || startupGate.isOpen) return this.#serveHttp2(socket, first, rejection);
+    const waiting = this.#socketsAwaitingStartup.add(socket);
+    socket.once('close', () => waiting.delete(socket));
+    holdUntilStarted({ clock, errors: server.errors, startupGate }, socket, first, (received) => {
+      waiting.delete(socket);
+      this.#serveHttp2(socket, received, null);
     });
-    const release = () => {
-      timeout.cancel();
-      cancel();
-      this.#socketsAwaitingStartup.delete(socket);
-    };
-    this.#socketsAwaitingStartup.add(socket.pause().once('close', release));
   };
 
-  #serveGrpc(socket: Socket, first: Buffer, rejection: ConnectionRejection | null): void {
+  #serveHttp2(socket: Socket, first: Buffer, rejection: ConnectionRejection | null): void {
     const { clock, logger, server } = this.#deps;
-    const deps = { clock, logger, errors: server.errors, account: server.memory };
     const refusal = rejection && toRefusal(rejection);
+    const serveHttp = createHttp2Router(this.#routes, socket, refusal);
+    const deps = { clock, logger, errors: server.errors, account: server.memory, serveHttp };
     const transport = new GrpcTransport(
       deps,
       new SocketWire(socket),

@@ -1,10 +1,9 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { ServerResponse } from 'node:http';
 import type { Scan } from '../../../../core/tree/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
 import {
   type EtcdError,
   encodeJson,
-  encodeJsonError,
   encodeJsonStreamError,
   etcdErrors,
   type Method,
@@ -12,10 +11,10 @@ import {
   splitJson,
   toHttpStatus,
 } from '../../../../protocol/etcd/index.ts';
-import { parseTimeoutMs } from '../../../../protocol/http2/index.ts';
 import { discardBody } from '../../http/index.ts';
 import type { Server } from '../../rpc/index.ts';
 import type { CallDispatcher, CallInput, MessageStream } from '../index.ts';
+import { readCallMetadata, sendJsonError } from './json-http.ts';
 import { JsonRequestReader } from './json-request-reader.ts';
 
 export type JsonMessageStreamDeps = {
@@ -27,20 +26,9 @@ export type JsonMessageStreamDeps = {
 
 const json = 'application/json';
 
-/** Returns a header that carries gRPC metadata, or `undefined`. */
-const metadata = ({ headers }: IncomingMessage, name: string): string | undefined =>
-  headers[`grpc-metadata-${name}`]?.toString();
-
-export const extractToken = (request: IncomingMessage): string =>
-  metadata(request, 'token') ?? request.headers.authorization ?? '';
-
-export function sendError(
-  response: ServerResponse,
-  error: EtcdError,
-  status = toHttpStatus(error),
-): void {
+export function sendError(response: ServerResponse, error: EtcdError): void {
   discardBody(response.req);
-  sendText(response, status, encodeJsonError(error), json);
+  sendJsonError(response, error);
 }
 
 /** Opens the call of one HTTP request, and encodes its responses. */
@@ -57,11 +45,11 @@ export class JsonMessageStream implements MessageStream {
   #isEnded = false;
 
   constructor(deps: JsonMessageStreamDeps, method: Method, response: ServerResponse) {
-    const request = response.req;
+    const { token, requiresLeader, timeoutMs } = readCallMetadata(response.req);
     this.method = method;
-    this.token = extractToken(request);
-    this.requiresLeader = metadata(request, 'hasleader') === 'true';
-    this.timeoutMs = parseTimeoutMs(request.headers['grpc-timeout']?.toString() ?? '');
+    this.token = token;
+    this.requiresLeader = requiresLeader;
+    this.timeoutMs = timeoutMs;
     this.#deps = deps;
     this.#response = response;
   }
@@ -143,7 +131,7 @@ export class JsonMessageStream implements MessageStream {
   #reject(error: EtcdError): void {
     if (this.#response.headersSent) this.end(error);
     else if (this.#markEnded()) sendError(this.#response, error);
-    this.#call?.cancel();
+    this.#call?.cancel(error);
   }
 
   /** Marks the call as ended. Returns false if it had ended before. */

@@ -63,7 +63,9 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
       for (const entry of this.#watchesById.values()) this.#cancelIfDenied(entry);
     };
     call.onEnd(() => {
+      context.stats.watchCount -= this.#watchesById.size;
       for (const entry of this.#watchesById.values()) call.client.unregisterWait(entry);
+      this.#watchesById.clear();
     });
   }
 
@@ -122,12 +124,14 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
       );
     }
     this.#watchesById.set(id, entry);
+    this.#context.stats.watchCount += 1;
     this.#progress.add(entry, request.progressNotify);
     this.#call.send({ header, watchId: id, created: true });
   }
 
   /** Returns the reason why the watch cannot be created, or `null`. */
-  #getCreateRefusal({ key, rangeEnd, watchId }: WatchCreateRequest): string | null {
+  #getCreateRefusal({ key, rangeEnd, startRevision, watchId }: WatchCreateRequest): string | null {
+    if (startRevision < 0) return etcdErrors.compacted.message;
     if (Math.max(key.length, rangeEnd.length) > limits.pathBytesMax) {
       return `${etcdErrors.requestTooLarge.message}: a watched key may have ${limits.pathBytesMax} bytes`;
     }
@@ -157,6 +161,7 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
     if (this.#cancelIfDenied(entry)) return;
     const header = this.#context.header(through);
     entry.isIdle = false;
+    this.#context.stats.sentEventCount += events.length;
     const response = { header, watchId: entry.id, events };
     const fragmentBytes = limits.etcdRequestBytesMax;
     if (entry.allowsFragments && bytes > fragmentBytes)
@@ -195,7 +200,7 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
 
   /** By default the response has no revision, so that no client resumes after missed events. */
   #endWatch(entry: StreamWatch, fields: Parameters<WatchCall['send']>[0]): void {
-    this.#watchesById.delete(entry.id);
+    if (this.#watchesById.delete(entry.id)) this.#context.stats.watchCount -= 1;
     this.#watches.delete(entry.watch);
     this.#progress.delete(entry);
     this.#call.client.unregisterWait(entry);

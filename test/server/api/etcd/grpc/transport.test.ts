@@ -26,7 +26,7 @@ const request = (id, flags = END) =>
 
 /** A transport between a recording socket and calls that the test answers itself. */
 function connect({ first = handshake, refusal = null } = {}) {
-  const { clock, server } = new FakeEtcd({ shouldRethrow: false });
+  const { clock, connection, server } = new FakeEtcd({ shouldRethrow: false });
   const { errors, memory: account } = server;
   const { logger } = server.environment;
   const writes = [];
@@ -45,6 +45,7 @@ function connect({ first = handshake, refusal = null } = {}) {
     },
   };
   const dispatcher = {
+    context: connection.context,
     admittedCallCount: 0,
     close: () => {},
     openCall: (stream) => {

@@ -46,7 +46,7 @@ describe('a node without TLS', () => {
   test('reports its version and health as etcd does', async () => {
     expect(await Promise.all(['/version', '/health', '/livez', '/readyz'].map(get))).toEqual([
       '{"etcdserver":"3.6.0","etcdcluster":"3.6.0"}',
-      '{"health":"true"}',
+      '{"health":"true","reason":""}',
       'ok\n',
       'ok\n',
     ]);
@@ -157,10 +157,10 @@ test('with TLS, it negotiates both protocols, requires a certificate and reloads
     socket.destroy();
     return result;
   };
-  expect(await handshake('h2', 'http/1.1')).toEqual(['http/1.1', 'doozer test node']);
+  expect(await handshake('h2', 'http/1.1')).toEqual(['h2', 'doozer test node']);
   install('node-b');
   node.daemon.reloadCertificates();
-  expect(await handshake('h2')).toEqual(['h2', 'doozer test node-b']);
+  expect(await handshake('http/1.1')).toEqual(['http/1.1', 'doozer test node-b']);
 
   expect(await node.grpc(pemFiles('client', 'ca') as never).get('a')).toBeNull();
   for (const files of [{}, pemFiles('client2')]) {
