@@ -21,6 +21,8 @@ x-environment: &environment
   DOOZERD_CLUSTER: prod
   DOOZERD_SEED: doozer-1,doozer-2,doozer-3
   DOOZERD_MIN_VOTERS: "3"
+  # For etcd clients in other containers, at doozer-1:2379 and so on:
+  # DOOZERD_ETCD: ":2379"
   DOOZERD_BACKUP: /backup
   DOOZERD_SECRET: ${CLUSTER_SECRET:?set CLUSTER_SECRET to the secret of the cluster}
   # For "docker compose exec doozer-1 doozer ...".

@@ -11,6 +11,8 @@ data:
     min-voters: 3
     backup-key: /run/secrets/doozer/backup-key
     backup-keep: 7d,30d
+    # For etcd clients, at the port "etcd" of both Services:
+    # etcd: ":2379"
 ---
 # Gives each pod a name that outlives its IP address.
 apiVersion: v1
@@ -25,6 +27,7 @@ spec:
   selector: { app.kubernetes.io/name: doozer }
   ports:
     - { name: doozer, port: 8046, targetPort: doozer }
+    - { name: etcd, port: 2379, targetPort: etcd }
 ---
 # Routes clients to the nodes that are ready.
 apiVersion: v1
@@ -36,6 +39,7 @@ spec:
   selector: { app.kubernetes.io/name: doozer }
   ports:
     - { name: doozer, port: 8046, targetPort: doozer }
+    - { name: etcd, port: 2379, targetPort: etcd }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -116,6 +120,7 @@ spec:
               value: doozer:?ca=127.0.0.1&sk=$(DOOZERD_SECRET)
           ports:
             - { name: doozer, containerPort: 8046 }
+            - { name: etcd, containerPort: 2379 }
           # /livez also succeeds while the node reads a large data directory.
           startupProbe:
             httpGet: { path: /livez, port: doozer }

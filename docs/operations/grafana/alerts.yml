@@ -101,3 +101,22 @@ groups:
           {
             summary: "The event loop of {{ $labels.instance }} repeatedly stalls for more than 0.3 s. Next: check CPU and memory",
           }
+      # These two need the job to scrape the etcd port, which also serves all other metrics.
+      - alert: DoozerEtcdCallsFail
+        expr: |
+          sum without (grpc_code) (rate(grpc_server_handled_total{job="doozer",grpc_code=~"Unavailable|ResourceExhausted|DeadlineExceeded|Internal"}[5m]))
+          > 0.05 * sum without (grpc_code) (rate(grpc_server_handled_total{job="doozer"}[5m]))
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          {
+            summary: "More than 5% of the {{ $labels.grpc_method }} calls fail on {{ $labels.instance }}. Next: doozer status",
+          }
+      - alert: DoozerEtcdWritesSlow
+        expr: histogram_quantile(0.99, rate(grpc_server_handling_seconds_bucket{job="doozer",grpc_method=~"Put|Txn"}[5m])) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          {
+            summary: "More than 1% of the {{ $labels.grpc_method }} calls take over 0.5 s on {{ $labels.instance }}. Next: check disk and network latency",
+          }

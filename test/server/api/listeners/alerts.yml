@@ -152,3 +152,21 @@ tests:
       - expr: 'count by (cluster) (ALERTS{alertname="DoozerNoLeader",alertstate="firing"})'
         eval_time: 5m
         exp_samples: [{ labels: '{cluster="prod"}', value: 1 }]
+
+  - name: etcd calls fail and are slow on one node, and only miss leases on another
+    interval: 1m
+    input_series:
+      - series: 'grpc_server_handled_total{job="doozer",instance="a",grpc_method="Put",grpc_code="OK"}'
+        values: 0+90x20
+      - series: 'grpc_server_handled_total{job="doozer",instance="a",grpc_method="Put",grpc_code="Unavailable"}'
+        values: 0+10x20
+      - series: 'grpc_server_handled_total{job="doozer",instance="b",grpc_method="Put",grpc_code="NotFound"}'
+        values: 0+10x20
+      - series: 'grpc_server_handling_seconds_bucket{job="doozer",instance="a",grpc_method="Put",le="1"}'
+        values: 0+90x20
+      - series: 'grpc_server_handling_seconds_bucket{job="doozer",instance="a",grpc_method="Put",le="+Inf"}'
+        values: 0+100x20
+    promql_expr_test:
+      - expr: 'count by (instance) (ALERTS{alertname=~"DoozerEtcd.+",alertstate="firing"})'
+        eval_time: 15m
+        exp_samples: [{ labels: '{instance="a"}', value: 2 }]
