@@ -348,7 +348,8 @@ export class FakeSession {
       getViewAgeMs: () => ageMs,
       ...page,
     };
-    const reply = finish(scanNativeRead(request, read));
+    const outcome = finish(scanNativeRead(request, read));
+    const reply = 'build' in outcome ? outcome.build() : outcome;
     return reply instanceof ClusterError ? refused(tag, reply) : reply;
   }
 

@@ -20,6 +20,8 @@ export const clusterLimits = {
   proposalBytesMax: 256 * mib,
   /** Writes that wait for their turn on one node. Further ones are rejected as overloaded. */
   waitingWritesMax: 65_536,
+  /** Writes up to this size overtake the delayed writes of other connections. */
+  overtakingWriteBytes: 8 * kib,
   /**
    * The total size of the writes that peers have forwarded and that wait for the next loop
    * iteration. Further writes are dropped and resent.

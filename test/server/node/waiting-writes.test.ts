@@ -109,8 +109,8 @@ function holdSnapshots(cluster, letter) {
   return release;
 }
 
-const smallLog = () =>
-  withBudget({ logGrowthBytesMax: 300 * kib }, { snapshotEveryBytes: 100 * kib });
+const smallLog = (budget = {}) =>
+  withBudget({ logGrowthBytesMax: 300 * kib, ...budget }, { snapshotEveryBytes: 100 * kib });
 
 test.each(['A', 'B'])(
   "large writes through %s wait while the leader's log is full, and its own commands do not",
@@ -128,6 +128,38 @@ test.each(['A', 'B'])(
     release();
     await settle(cluster, outcomes);
     expectAppliedInOrder(outcomes);
+  },
+);
+
+test.each([
+  ['A', {}],
+  ['B', {}],
+  ['A', { proposalBytes: 500 * kib }],
+  ['B', { quotaBytes: 16 * mib }],
+])(
+  "small writes through %s overtake only other connections' delayed writes, with %o",
+  async (letter, budget) => {
+    const cluster = await Cluster.of('ABC', smallLog(budget));
+    const release = holdSnapshots(cluster, 'A');
+    while (!cluster.status('A').isLogFull) await cluster.write('A', '/f', 'x'.repeat(100 * kib));
+    const [flood, bystander] = [0, 1].map(() => ({ name: '', address: '127.0.0.1' }));
+    const finished = [];
+    const propose = (author, path, length) => {
+      const waiter = {
+        onApplied: () => finished.push(path),
+        onFailed: (error) => finished.push(error),
+      };
+      cluster.node(letter).propose(set(path, length), waiter, undefined, author);
+      return path;
+    };
+    const delayed = Array.from({ length: 30 }, (_, i) => propose(flood, `/${i}`, 100 * kib));
+    delayed.push(propose(flood, '/small', 1));
+    const overtaking = ['/first', '/second'].map((path) => propose(bystander, path, 1));
+    await cluster.run(500);
+    expect(finished.splice(0)).toEqual(overtaking);
+    release();
+    await cluster.until(() => finished.length === delayed.length, 'all outcomes');
+    expect(finished).toEqual(delayed);
   },
 );
 

@@ -2,6 +2,7 @@ import {
   assert,
   type BootNumber,
   type ClusterError,
+  limits,
   Ring,
   slowTransferMs,
   type Term,
@@ -9,6 +10,7 @@ import {
 import type { Reply } from '../../../core/tree/index.ts';
 import { Counters } from '../counters.ts';
 import type { ProposalWaiter } from '../types.ts';
+import type { OrderGroup } from './waiting-writes.ts';
 
 /** A command from this node that has no outcome yet. */
 type PendingProposal = {
@@ -18,6 +20,7 @@ type PendingProposal = {
   readonly waiter: ProposalWaiter;
   /** The bytes of the memory quota that the command has reserved. */
   readonly reservedBytes: number;
+  readonly orderGroup: OrderGroup;
   readonly proposedAtMs: number;
   readonly deadlineMs: number;
   /** The term whose leader received the command, or `null` while it is unsent. */
@@ -40,6 +43,13 @@ type BatchRange = { readonly first: number; readonly last: number };
 const batchesPerBoot = 2 ** 32;
 /** This many urgent commands may be pending in addition to the bounds. */
 const urgentCountMax = 64;
+/** The same for small writes that have overtaken waiting ones. */
+const overtakingCountMax = 32;
+/** The pending commands that one search for small ones examines. */
+const searchedCountMax = 2048;
+
+/** Only `normal` commands count towards the bounds. `urgent` ones are the cluster's own. */
+export type Priority = 'normal' | 'overtaking' | 'urgent';
 
 /** Limits on the number and total size of pending commands (N3). */
 export type ProposalBounds = { readonly countMax: number; readonly bytesMax: number };
@@ -57,12 +67,13 @@ export type ProposalBounds = { readonly countMax: number; readonly bytesMax: num
 export class Proposals {
   readonly #bounds: ProposalBounds;
   /**
-   * Indexed by sequence number, which is also deadline order, except that an urgent command may
+   * Indexed by sequence number, which is also deadline order, except that one with a priority may
    * precede commands with earlier deadlines. Completed commands are `null`.
    */
   readonly #pending: Ring<PendingProposal>;
   /** The pending commands that may pass the others. */
   readonly #urgent = new Set<PendingProposal>();
+  readonly #overtaking = new Set<PendingProposal>();
   #size = 0;
   /** The number of unsent commands, and a lower bound for their sequence numbers. */
   #unsentCount = 0;
@@ -101,8 +112,10 @@ export class Proposals {
     return this.#size >= this.#bounds.countMax || this.#pendingBytes >= this.#bounds.bytesMax;
   }
 
-  get hasUrgentCapacity(): boolean {
-    return this.#urgent.size < urgentCountMax;
+  hasCapacityFor(priority: Priority): boolean {
+    if (priority === 'normal') return !this.isFull;
+    if (priority === 'urgent') return this.#urgent.size < urgentCountMax;
+    return this.#overtaking.size < overtakingCountMax;
   }
 
   get size(): number {
@@ -143,23 +156,25 @@ export class Proposals {
     deadlineMs: number,
     proposedAtMs = 0,
     reservedBytes = 0,
-    isUrgent = false,
+    priority: Priority = 'normal',
+    orderGroup: OrderGroup = null,
   ): void {
-    const hasCapacity = isUrgent ? this.hasUrgentCapacity : !this.isFull;
-    assert(hasCapacity, 'N3: pending proposals must not exceed their limit');
+    assert(this.hasCapacityFor(priority), 'N3: pending proposals must not exceed their limit');
     const sequenceNumber = this.nextSequenceNumber;
     const pending = {
       sequenceNumber,
       bytes,
       waiter,
       reservedBytes,
+      orderGroup,
       proposedAtMs,
       deadlineMs,
       sentInTerm: null,
       batchNumber: 0,
     };
     this.#pending.push(pending);
-    if (isUrgent) this.#urgent.add(pending);
+    if (priority === 'urgent') this.#urgent.add(pending);
+    else if (priority === 'overtaking') this.#overtaking.add(pending);
     this.#size++;
     this.#unsentCount++;
     this.#pendingBytes += bytes.length;
@@ -201,6 +216,27 @@ export class Proposals {
   /** Takes the unsent urgent commands as a batch of their own, or returns `null` if there are none. */
   takeUrgentBatch(term: Term): ProposalBatch | null {
     const unsent = [...this.#urgent].filter(({ sentInTerm }) => sentInTerm === null);
+    return this.#takeAsBatch(unsent, term);
+  }
+
+  /** Takes small unsent commands that need not follow any other pending one, if there are any. */
+  takeSmallBatch(term: Term): ProposalBatch | null {
+    const small: PendingProposal[] = [];
+    const blockedGroups = new Set<OrderGroup>([null]);
+    let [bytes, searchedCount] = [0, 0];
+    for (const pending of this.#all()) {
+      if (++searchedCount > searchedCountMax) break;
+      const { orderGroup, sentInTerm } = pending;
+      const fits = bytes + pending.bytes.length <= limits.overtakingWriteBytes;
+      if (fits && sentInTerm === null && !blockedGroups.has(orderGroup)) {
+        small.push(pending);
+        bytes += pending.bytes.length;
+      } else if (orderGroup !== 'unordered') blockedGroups.add(orderGroup);
+    }
+    return this.#takeAsBatch(small, term);
+  }
+
+  #takeAsBatch(unsent: readonly PendingProposal[], term: Term): ProposalBatch | null {
     const [first, last] = [unsent[0]?.sequenceNumber, unsent.at(-1)?.sequenceNumber];
     if (first === undefined || last === undefined) return null;
     const batch = this.#batches.endIndex;
@@ -266,7 +302,7 @@ export class Proposals {
       const isInFlight = isTransferring && pending.sentInTerm !== null;
       const extraMs = isInFlight ? 2 * slowTransferMs(pending.bytes.length) : 0;
       if (pending.deadlineMs + extraMs > nowMs) {
-        if (this.#urgent.has(pending)) continue;
+        if (this.#urgent.has(pending) || this.#overtaking.has(pending)) continue;
         break;
       }
       this.#remove(pending);
@@ -305,6 +341,7 @@ export class Proposals {
     if (pending.at(sequenceNumber) === null) return;
     pending.clearAt(sequenceNumber);
     if (this.#urgent.size > 0) this.#urgent.delete(proposal);
+    if (this.#overtaking.size > 0) this.#overtaking.delete(proposal);
     this.#size--;
     if (sentInTerm === null) {
       this.#unsentCount--;

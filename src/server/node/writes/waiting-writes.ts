@@ -11,12 +11,22 @@ export type Write = {
 };
 
 /**
+ * The writes of one group keep their order. Each connection has its own `Author` object, and the
+ * etcd API does not order concurrent calls. A write without an author overtakes no other.
+ */
+export type OrderGroup = Author | 'unordered' | null;
+
+export const getOrderGroup = ({ author, command }: Write): OrderGroup =>
+  author !== null && command.kind === 'etcd' ? 'unordered' : author;
+
+/**
  * The writes that wait, in order of arrival, until earlier writes have an outcome and release their
  * share of the quota or of the proposal queue. They have not been submitted, so a failure has no
  * effect. Their memory belongs to the requests, which hold it until the waiter is called.
  */
 export class WaitingWrites {
   readonly #writes = new Ring<Write>(0);
+  readonly #lastWriteByGroup = new Map<OrderGroup, Write>();
 
   get size(): number {
     return this.#writes.endIndex - this.#writes.firstIndex;
@@ -30,12 +40,21 @@ export class WaitingWrites {
     return this.#writes.at(this.#writes.firstIndex);
   }
 
+  /** Returns true if `write` need not follow any of the waiting writes. */
+  mayBeOvertakenBy(write: Write): boolean {
+    const group = getOrderGroup(write);
+    return group === 'unordered' || (group !== null && !this.#lastWriteByGroup.has(group));
+  }
+
   add(write: Write): void {
     this.#writes.push(write);
+    this.#lastWriteByGroup.set(getOrderGroup(write), write);
   }
 
   removeOldest(): void {
-    this.#writes.shift();
+    const write = this.#writes.shift();
+    const group = write && getOrderGroup(write);
+    if (this.#lastWriteByGroup.get(group) === write) this.#lastWriteByGroup.delete(group);
   }
 
   /** Fails the writes that arrived at or before `atMs`, and returns their number. */

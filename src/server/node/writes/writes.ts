@@ -38,9 +38,9 @@ import type { ProposalWaiter } from '../types.ts';
 import { countMissingVoters } from './first-voters.ts';
 import { type Forward, ForwardTracker, type PendingForward } from './forward-tracker.ts';
 import { GroupCommit } from './group-commit.ts';
-import { type ProposalBatch, Proposals } from './proposals.ts';
+import { type Priority, type ProposalBatch, Proposals } from './proposals.ts';
 import { type Admission, mayGrow, type Quota } from './quota.ts';
-import { isClusterCommand, WaitingWrites, type Write } from './waiting-writes.ts';
+import { getOrderGroup, isClusterCommand, WaitingWrites, type Write } from './waiting-writes.ts';
 
 export type WritesDeps = CommonDeps & {
   readonly prng: Prng;
@@ -163,8 +163,10 @@ export class Writes {
     author: Author | null = null,
   ): void {
     const write = { command, waiter, inSession, author, arrivedAtMs: nowMs };
-    const isUrgent = isClusterCommand(write) && this.#proposals.hasUrgentCapacity;
-    const result = isUrgent || this.#waiting.size === 0 ? this.#tryStart(write, isUrgent) : 'wait';
+    let result = isClusterCommand(write) ? this.#tryStart(write, 'urgent') : 'wait';
+    if (result === 'wait' && this.#waiting.size === 0) result = this.#tryStart(write, 'normal');
+    if (result === 'wait' && this.#waiting.mayBeOvertakenBy(write))
+      result = this.#tryStart(write, 'overtaking');
     if (result === 'started') return;
     if (result !== 'wait') this.#fail(write, result);
     else if (this.#waiting.isFull)
@@ -178,9 +180,9 @@ export class Writes {
   }
 
   /** Returns the bytes of the quota to reserve for a write, or the reason to reject it. */
-  #admit({ command, inSession, author }: Write, isUrgent: boolean): Admission {
+  #admit({ command, inSession, author }: Write, priority: Priority): Admission {
     const { applier, clock, quota } = this.#deps;
-    if (!isUrgent && this.#proposals.isFull) return 'wait';
+    if (!this.#proposals.hasCapacityFor(priority)) return 'wait';
     // The behaviour version, which determines who may use a lease, is not known yet.
     if (author !== null && applier.state.lineage === null) return unavailableError('empty');
     if (this.#leaderDiskFullUntilMs > 0 && canGrowTree(command)) {
@@ -189,13 +191,15 @@ export class Writes {
     }
     return (
       checkVersion(command, applier.state.behaviourVersion) ??
-      quota.admit(command, inSession, isUrgent ? 0 : this.#proposals.reservedBytes)
+      quota.admit(command, inSession, priority === 'normal' ? this.#proposals.reservedBytes : 0)
     );
   }
 
-  #tryStart(write: Write, isUrgent: boolean): StartResult {
-    const reserved = this.#admit(write, isUrgent);
+  #tryStart(write: Write, priority: Priority): StartResult {
+    const reserved = this.#admit(write, priority);
     if (typeof reserved !== 'number') return reserved;
+    const bytesMax = priority === 'overtaking' ? limits.overtakingWriteBytes : Infinity;
+    if (reserved > bytesMax) return 'wait';
     const { command, waiter, inSession, author, arrivedAtMs } = write;
     const { session, seq, ackedBelow } = inSession;
     const { id, boot, options, applier, wallMs } = this.#deps;
@@ -215,8 +219,17 @@ export class Writes {
     });
     const tooLarge = checkCommandSize(bytes.length, applier.state.behaviourVersion);
     if (tooLarge !== null) return tooLarge;
+    if (bytes.length > bytesMax) return 'wait';
     const deadlineMs = arrivedAtMs + options.requestTimeoutMs;
-    this.#proposals.add(bytes, waiter, deadlineMs, arrivedAtMs, reserved, isUrgent);
+    this.#proposals.add(
+      bytes,
+      waiter,
+      deadlineMs,
+      arrivedAtMs,
+      reserved,
+      priority,
+      getOrderGroup(write),
+    );
     return 'started';
   }
 
@@ -238,7 +251,7 @@ export class Writes {
   /** Runs in the loop, where an exception would stop the node instead of failing one request. */
   #tryStartGuarded(write: Write): StartResult {
     try {
-      return this.#tryStart(write, false);
+      return this.#tryStart(write, 'normal');
     } catch (error) {
       this.#deps.logger.error({ error: errorMessage(error) }, 'cannot propose a waiting write');
       return internalError('none');
@@ -415,7 +428,9 @@ export class Writes {
       if (this.#throttle !== null || this.#isWindowFull) {
         const urgent = proposals.takeUrgentBatch(term);
         if (urgent !== null) this.#submitBatch(urgent, leader, nowMs, true);
-        // This comes second, because its rejection would delay the urgent commands every time.
+        const small = proposals.takeSmallBatch(term);
+        if (small !== null) this.#submitBatch(small, leader, nowMs);
+        // This comes last, because its rejection would delay the other commands every time.
         if (this.#throttle !== null && proposals.hasUnsent)
           this.#submitThrottled(this.#throttle, leader, nowMs);
         return;

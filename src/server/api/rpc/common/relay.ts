@@ -10,7 +10,7 @@ import type { NativeReply, NativeRequest } from '../../../../protocol/native/ind
 import type { NodeHandle, ProposalWaiter } from '../../../node/index.ts';
 import { permissionDenied } from '../auth/scope.ts';
 import { estimateValuesRead } from '../native/sizes.ts';
-import { defaultServerLimits, type Responder } from './client-connection.ts';
+import { type ClientConnection, defaultServerLimits, type Responder } from './client-connection.ts';
 import { PendingRequest } from './pending-requests.ts';
 import { checkDeletableTree, checkPath, checkPrefix } from './validation.ts';
 
@@ -54,10 +54,32 @@ export function proposeRelayedWrite(
     onFailed: (error) => pending.onFailed(error),
   };
   try {
-    node.propose(command, waiter, { session, seq, ackedBelow }, by ?? undefined);
+    node.propose(
+      command,
+      waiter,
+      { session, seq, ackedBelow },
+      by === null ? undefined : shareAuthor(client, by),
+    );
   } catch (error) {
     pending.onException(error);
   }
+}
+
+const authorsByReplica = new WeakMap<ClientConnection, Map<string, Author>>();
+
+/**
+ * Returns the same object for an author's writes in flight, because the node keeps only the writes
+ * with the same object in order.
+ */
+function shareAuthor(replica: ClientConnection, author: Author): Author {
+  const isOnlyRequest = replica.pendingRequestCount === 1;
+  const authors = (!isOnlyRequest && authorsByReplica.get(replica)) || new Map<string, Author>();
+  authorsByReplica.set(replica, authors);
+  const key = `${author.address} ${author.name}`;
+  const shared = authors.get(key) ?? author;
+  if (authors.size >= limits.connectionsMax) authors.clear();
+  authors.set(key, shared);
+  return shared;
 }
 
 /** Passes a read barrier for a replica, and responds with the log index that it must reach. */

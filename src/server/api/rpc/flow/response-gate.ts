@@ -6,23 +6,31 @@ import {
   type File,
   isLoaded,
 } from '../../../../core/tree/index.ts';
-import type { ClientConnection } from '../common/client-connection.ts';
+import type { ClientNode } from '../../../node/index.ts';
+import type { ClientMemory } from '../memory/account.ts';
 import { estimateEvent, estimates } from '../memory/estimates.ts';
 import { Reservation } from '../memory/reservation.ts';
+
+type GatedClient = {
+  readonly node: Pick<ClientNode, 'values'>;
+  readonly memory: ClientMemory;
+  readonly beginRequest: (bytes: number) => void;
+  readonly endRequest: (bytes: number) => void;
+};
 
 /**
  * Lets a session produce values, pages and events only as fast as its client reads them, and only
  * while there is memory for them.
  */
 export class ResponseGate {
-  readonly client: ClientConnection;
+  readonly client: GatedClient;
   /** Returns false while the client is behind. `onDrained` must follow. */
   readonly hasCapacity: () => boolean;
   /** The slots that wait for the client to read, oldest first. */
   readonly blockedSlots = new Set<ResponseSlot>();
   readonly #heldResponseReleasers = new Set<() => void>();
 
-  constructor(client: ClientConnection, hasCapacity: () => boolean) {
+  constructor(client: GatedClient, hasCapacity: () => boolean) {
     this.client = client;
     this.hasCapacity = hasCapacity;
   }
