@@ -26,9 +26,13 @@ export type DiskFile = ReadableFile & {
   readonly close: () => Promise<void>;
 };
 
+/** A part of a file to read. */
 export type FileRange = {
+  /** Must be the object that the same disk's `open` returned. */
   readonly file: DiskFile;
+  /** The offset of the first byte. */
   readonly position: number;
+  /** The number of bytes. */
   readonly length: number;
 };
 

@@ -36,7 +36,8 @@ export class ValueAppender {
   #current: ValueFile | null = null;
   #openBatch: Batch | null = null;
   readonly #queue: Batch[] = [];
-  #writing: Promise<void> | null = null;
+  /** Disk operations run in the order of their calls, so new values cannot hold up a flush. */
+  #lastOperation: Promise<void> = Promise.resolve();
   /** A file that has been written since its last sync. A file is synced when it ends. */
   #unsynced: ValueFile | null = null;
   #unsyncedBytes = 0;
@@ -94,13 +95,13 @@ export class ValueAppender {
    * @throws ERR_DISK_FAILED
    */
   async drain(): Promise<void> {
-    if (this.#queue.length > queuedBatchesMax || this.#failure !== null) await this.#write();
+    if (this.#queue.length > queuedBatchesMax) await this.#lastOperation;
+    if (this.#failure !== null) throw this.#failure.error;
   }
 
   /** Makes all values appended so far durable. @throws ERR_DISK_FAILED */
   async flush(): Promise<void> {
     this.#submit();
-    await this.#write();
     await this.#exclusively(() => this.#sync());
     assert(!this.#isStopped, 'V3: a stopped appender cannot make values durable');
   }
@@ -108,52 +109,38 @@ export class ValueAppender {
   /** Drops what is not written yet, and waits for the write in progress. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    while (this.#writing !== null) await this.#writing.catch(() => {});
+    await this.#lastOperation;
   }
 
   #submit(): void {
     if (this.#openBatch === null) return;
     this.#queue.push(this.#openBatch);
     this.#openBatch = null;
-    if (this.#writing === null) void this.#writeInBackground();
-  }
-
-  async #writeInBackground(): Promise<void> {
-    try {
-      if (!this.#isStopped) await this.#write();
-    } catch (error) {
+    this.#exclusively(() => this.#writeNext()).catch((error: unknown) => {
       if (!isDiskFull(error) && !this.#isStopped) this.#events.onDiskError(error);
-    }
-  }
-
-  /** Writes the batches that are queued now. */
-  #write(): Promise<void> {
-    return this.#exclusively(async () => {
-      for (let left = this.#queue.length; left > 0 && !this.#isStopped; left--) {
-        const batch = must(this.#queue[0], 'the batch must still be queued');
-        try {
-          await this.#writeBatch(batch);
-        } catch (error) {
-          if (isDiskFull(error)) await this.#abandonFrom(batch, error);
-          throw error;
-        }
-        this.#queue.shift();
-      }
     });
   }
 
-  async #exclusively(work: () => Promise<void>): Promise<void> {
-    while (this.#writing !== null) await this.#writing.catch(() => {});
-    if (this.#failure !== null) throw this.#failure.error;
-    if (this.#isStopped) return;
-    this.#writing = work().finally(() => {
-      this.#writing = null;
+  #exclusively(work: () => Promise<void>): Promise<void> {
+    const operation = this.#lastOperation.then(async () => {
+      if (this.#failure !== null) throw this.#failure.error;
+      if (!this.#isStopped) await work();
     });
-    await this.#writing.catch((error: unknown) => {
+    this.#lastOperation = operation.catch((error: unknown) => {
       this.#failure ??= { error };
-      throw error;
     });
-    if (this.#queue.length > 0 && this.#writing === null) void this.#writeInBackground();
+    return operation;
+  }
+
+  async #writeNext(): Promise<void> {
+    const batch = must(this.#queue[0], 'the batch must still be queued');
+    try {
+      await this.#writeBatch(batch);
+    } catch (error) {
+      if (isDiskFull(error)) await this.#abandonFrom(batch, error);
+      throw error;
+    }
+    this.#queue.shift();
   }
 
   async #writeBatch({ file, offset, owners, bodies, bytes, isLast }: Batch): Promise<void> {

@@ -28,6 +28,8 @@ export class LocalSnapshot {
   readonly #isLocalForm: boolean;
   #verifyWrites = (): void => {};
   #bytes = 0;
+  /** True if the last chunk queued values. Otherwise it need not wait for those of new entries. */
+  #hasAdopted = false;
 
   /** Create it before a later state exists, whose values the census would take for dead. */
   constructor(values: Values, state: TreeState) {
@@ -49,7 +51,10 @@ export class LocalSnapshot {
     const lastEvent = await this.#loadLastEvent();
     this.#verifyWrites = this.#values.guardWrites();
     return encodeSnapshot({ ...this.#state, lastEvent }, (file, path) => {
-      if (file.source === null && this.#values.isLarge(path, file.length)) this.#values.adopt(file);
+      if (file.source === null && this.#values.isLarge(path, file.length)) {
+        this.#values.adopt(file);
+        this.#hasAdopted = true;
+      }
       this.census.get(file.source as ValueFile)?.push(file);
       return file.source !== null;
     });
@@ -58,7 +63,8 @@ export class LocalSnapshot {
   async write(sink: SnapshotSink, chunk: Uint8Array): Promise<void> {
     this.#bytes += chunk.length;
     await sink.write(chunk);
-    await this.#values.drain();
+    if (this.#hasAdopted) await this.#values.drain();
+    this.#hasAdopted = false;
   }
 
   async finish(sink: SnapshotSink): Promise<void> {

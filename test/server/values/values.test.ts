@@ -72,6 +72,18 @@ test('runs of files on disk and of packed files stay in order after a restart', 
   expect(await bench.isIntact()).toBe(true);
 });
 
+test('a snapshot finishes while values arrive faster than the disk takes them', async () => {
+  const bench = await StoreBench.create();
+  bench.set('/a', 'first');
+  const done = bench.checkpoint();
+  for (let i = 0; i < 300 && bench.stored === null; i++) {
+    bench.set('/a', 'x'.repeat(1000));
+    await bench.pass(0.5);
+  }
+  expect(bench.stored).not.toBeNull();
+  await bench.done(done);
+});
+
 async function withEvictedValue() {
   const bench = await StoreBench.create();
   bench.set('/a', 'first');

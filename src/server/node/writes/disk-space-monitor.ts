@@ -72,7 +72,7 @@ export class DiskSpaceMonitor {
     if (isFull && !wasFull) {
       const advice =
         'writes are rejected while this node is leader and no other voter can take over; free disk space or delete files';
-      logger.error({ freeBytes, lowBytes: limits.diskLowBytes, advice }, 'disk is full');
+      logger.error({ freeBytes, advice }, 'disk is full');
     } else if (wasFull && !isFull) {
       logger.info({ freeBytes }, 'disk has free space again');
       this.#nextLeadershipTransferAtMs = 0;

@@ -201,7 +201,7 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
     ...(isDiskFull
       ? createCondition(
           'disk-full',
-          `less than ${limits.diskLowBytes} bytes are free, or there is no space for the next log segment`,
+          `less than ${limits.diskLowBytes} bytes are free, or there is no space for the next log segment, snapshot or value file`,
           'free up space on the disk of the data directory, or delete files: `doozer del PATH -1`',
         )
       : []),
