@@ -20,6 +20,8 @@ export type AccessEntry = {
   readonly write: readonly string[];
   /** Any of these secrets is accepted. */
   readonly secrets: readonly SecretHash[];
+  /** Certificates with these common names identify the client, as does one with its own name. */
+  readonly commonNames?: readonly string[];
 };
 
 /** The time (by a node's clock) and address of a client's last connection. */
@@ -68,8 +70,8 @@ export function nameInSecret(secret: string): string | null {
   return isAccessName(name) ? name : null;
 }
 
-export const formatAccess = ({ read, write, secrets }: AccessEntry): string =>
-  JSON.stringify({ read, write, secrets });
+export const formatAccess = ({ read, write, secrets, commonNames }: AccessEntry): string =>
+  JSON.stringify({ read, write, secrets, commonNames });
 
 /**
  * Parses a file in `/ctl/access`. Returns `null` if it is invalid, in which case the client has no
@@ -85,7 +87,7 @@ export function readAccess(body: Uint8Array): AccessEntry | string {
   const text = decodeText(body) ?? '';
   const value = parseRecord(text);
   if (value === null) return isTooDeep(text) ? jsonTooDeepMessage : 'it is not a JSON object';
-  const { read, write, secrets } = value;
+  const { read, write, secrets, commonNames } = value;
   const { accessPatternsMax, accessSecretsMax } = limits;
   if (
     Array.isArray(read) &&
@@ -98,11 +100,14 @@ export function readAccess(body: Uint8Array): AccessEntry | string {
   if (!isListOf(write, isGlob)) return '"write" must be a list of globs';
   if (!isListOf(secrets, isSecretHash)) return '"secrets" must be a list of {"salt","sha256"}';
   if (secrets.length > accessSecretsMax) return `it has more than ${accessSecretsMax} secrets`;
-  return { read, write, secrets };
+  // Earlier releases ignore this key, so an invalid value must not cost the client its permissions.
+  return { read, write, secrets, ...(isListOf(commonNames, isString) && { commonNames }) };
 }
 
 const isListOf = <T>(value: unknown, isItem: (item: unknown) => item is T): value is readonly T[] =>
   Array.isArray(value) && value.every(isItem);
+
+const isString = (item: unknown): item is string => typeof item === 'string';
 
 const isGlob = (item: unknown): item is string =>
   typeof item === 'string' && compileGlob(item) !== null;

@@ -6,18 +6,21 @@ import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { parseClientName, parsePermissions, warnAboutLocalFiles } from './arguments.ts';
 import { formatPermissions, listNamedClients } from './clients.ts';
+import { chooseCommonNames } from './common-names.ts';
 import { concurrentChangeError, unknownClientError } from './renew.ts';
 
 export async function changeAccess(context: CommandContext, text: string): Promise<void> {
   const name = parseClientName(text);
-  const permissions = parsePermissions(context, name);
+  const patterns = parsePermissions(context, name);
   const client = await context.connect();
   const path = `${accessDirectory}/${name}`;
   const file = await client.get(path);
+  const clients = await listNamedClients(client);
   if (file === null) {
-    const names = (await listNamedClients(client)).map((other) => other.name);
+    const names = clients.map((other) => other.name);
     throw unknownClientError(name, names);
   }
+  const permissions = { ...patterns, ...chooseCommonNames(context, name, clients) };
   const before = parseAccess(file.body);
   const secrets = before?.secrets ?? recoverSecrets(file.body);
   if (secrets === null) {

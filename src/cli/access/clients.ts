@@ -12,7 +12,7 @@ import {
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import type { Json } from '../output/output.ts';
 
-export type ClientPermissions = Pick<AccessEntry, 'read' | 'write'>;
+export type ClientPermissions = Pick<AccessEntry, 'read' | 'write' | 'commonNames'>;
 
 export type NamedClient = {
   readonly name: string;
@@ -64,6 +64,7 @@ export const clientJson = ({
   address: lastSeen?.address ?? null,
   oldSecrets: Math.max(0, secretCount - 1),
   oldLastSeen: lastSeen?.old?.at ?? null,
+  ...(permissions?.commonNames && { commonNames: permissions.commonNames }),
   ...(invalidReason !== null && { trouble: invalidReason }),
 });
 

@@ -14,12 +14,14 @@ import {
   formatPermissions,
   listNamedClients,
 } from '../access/clients.ts';
+import { chooseCommonNames } from '../access/common-names.ts';
 import {
   dropOldSecrets,
   generateSecret,
   renewSecret,
   unknownClientError,
 } from '../access/renew.ts';
+import { allGiven } from '../arguments/flags.ts';
 import { forceFlag } from '../arguments/shared-flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
@@ -51,6 +53,12 @@ export const access: Subcommand = {
       valuePlaceholder: 'glob',
       description: 'a pattern that the client may read and write; may be repeated',
     },
+    {
+      name: 'common-name',
+      valuePlaceholder: 'name',
+      description:
+        'the common name of a certificate that identifies the client in the etcd API; may be repeated',
+    },
     forceFlag,
   ],
   summary: 'manage client secrets and permissions',
@@ -62,7 +70,8 @@ last seen (to within ten minutes). Write permission implies read permission. All
                  granted, except for /ctl/keys/SPACE, which lets the client take keys.
                  Once the first client is added, clients without a secret can no longer read
   change NAME    replaces the client's permissions with the given --read and --write, and keeps its secret. Also
-                 repairs a file in /ctl/access that a manual edit made invalid
+                 repairs a file in /ctl/access that a manual edit made invalid. --common-name replaces the
+                 client's common names, and an empty value removes them
   remove NAME    revokes all permissions of the client, including on open connections
   renew NAME     creates a new secret and prints it, only this once. The old secret stays valid until drop-old
   drop-old NAME  revokes the old secret. Without --force, this is rejected while a client still uses the old secret
@@ -86,6 +95,11 @@ renew {"name", "secret"}; and drop-old {"name", "dropped"}.`,
       const line = `doozer: access ${name} takes no --read or --write; use: doozer access change NAME --read GLOB --write GLOB`;
       throw new CliError(line, status.usage);
     }
+    if (!takesPermissions && allGiven(context.flags, 'common-name').length > 0)
+      throw new CliError(
+        `doozer: access ${name} takes no --common-name; use "doozer access change"`,
+        status.usage,
+      );
     const [text] = words;
     if (text !== undefined && words.length === 1) {
       await action(context, text);
@@ -101,7 +115,9 @@ async function print({ connect, isJson, printNotice, terminal }: CommandContext)
   if (isJson) await terminal.write(clients.map((one) => jsonLine(clientJson(one))).join(''));
   else if (clients.length > 0) await terminal.write(formatClientTable(clients, Date.now()));
   else printNotice(`no clients have been added; see "doozer help access"`);
-  for (const { name, secretCount, invalidReason } of clients) {
+  for (const { name, permissions, secretCount, invalidReason } of clients) {
+    if (permissions?.commonNames)
+      printNotice(`${name} has the common names ${JSON.stringify(permissions.commonNames)}`);
     if (secretCount > 1) {
       printNotice(
         `${name} also has an old secret; "doozer status" shows which clients use it and what to do next`,
@@ -128,7 +144,10 @@ async function add(context: CommandContext, text: string): Promise<void> {
     compares: [when.absent(file)],
     // Any last-seen record belongs to an earlier client with this name.
     ifTrue: [
-      put(file, formatAccess({ read, write, secrets: [hash] })),
+      put(
+        file,
+        formatAccess({ read, write, secrets: [hash], ...chooseCommonNames(context, name, others) }),
+      ),
       del(`${seenDirectory}/${name}`),
     ],
     ifFalse: [get(file)],

@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import { afterEach, expect, test } from 'vitest';
 import { Authority, readCredentials } from '../../../firedrills/support/authority.ts';
 import { freePorts } from '../../../firedrills/support/processes.ts';
+import { doozer } from '../../../src/cli/doozer.ts';
 import { doozerd } from '../../../src/cli/doozerd/main.ts';
 import { ensureSelfSigned } from '../../../src/server/daemon/self-signed.ts';
 import { GrpcClient } from '../../server/api/etcd/support.ts';
@@ -237,4 +238,42 @@ test('a self-signed certificate is replaced only before it expires, or for a new
     await ensure('b', 320),
   ];
   expect(texts.map((text) => texts.indexOf(text))).toEqual([0, 0, 2, 3]);
+});
+
+test('a certificate with any common name can be given permissions, and save a snapshot if it may read all keys', async () => {
+  let log = '';
+  const writeLog = (bytes: Buffer) => {
+    log += bytes;
+    return bytes.length;
+  };
+  const node = await nodes.start('a', {
+    etcd: '127.0.0.1:0',
+    tls: { ...pemFiles('node', 'ca'), clientsCertified: true },
+    secrets: { rw: 'write', ro: 'read' },
+    logLevel: 'info',
+    writeLog,
+  });
+  const files = pemFiles('client', 'ca');
+  const DOOZER_URI = `doozers:?ca=${node.address}&sk=write&tlsca=${files.caFile}&tlscert=${files.certFile}&tlskey=${files.keyFile}`;
+  const access = (...words: string[]) =>
+    doozer(['access', ...words], new FakeTerminal('', { DOOZER_URI }));
+  const client = grpc(node, files);
+  const save = () =>
+    client.call('snapshot').then(
+      () => 'saved',
+      ({ message }) => message,
+    );
+  const commonName = '--common-name=doozer test client';
+
+  expect([await save(), await save()]).toEqual(Array(2).fill('etcdserver: user name is empty'));
+  expect(log.match(/"commonName":"doozer test client"/g)).toHaveLength(1);
+  expect(await statusOf(`https://${node.etcdAddress}/metrics`, readCredentials(files))).toBe(200);
+  await access('add', 'job', '--read=/etcd/app/**', commonName);
+  expect(await save()).toContain('permission denied');
+  expect(await access('add', 'other', '--read=/**', commonName)).not.toBe(0);
+  await access('change', 'job', '--read=/etcd/**');
+  await access('renew', 'job');
+  expect(await save()).toBe('saved');
+  await access('change', 'job', '--read=/etcd/**', '--common-name=');
+  expect(await save()).toContain('user name is empty');
 });

@@ -40,6 +40,7 @@ export class CallAuthenticator {
    * delay, because this node may have lagged behind the one that issued it.
    */
   #lastRejected: { readonly token: string; readonly untilMs: number } | null = null;
+  #hasLoggedCommonName = false;
 
   constructor(server: Server, peer: EtcdPeer) {
     this.#server = server;
@@ -65,11 +66,18 @@ export class CallAuthenticator {
   }
 
   #checkCertificate(): ClientPermissions {
-    const { credentialVerifier, anonymousPermissions } = this.#server;
-    const { commonName } = this.#peer;
-    return commonName === null
-      ? anonymousPermissions
-      : (credentialVerifier.authenticateCertificate(commonName) ?? anonymousPermissions);
+    const { credentialVerifier, anonymousPermissions, environment } = this.#server;
+    const { address, commonName } = this.#peer;
+    if (commonName === null) return anonymousPermissions;
+    const permissions = credentialVerifier.authenticateCertificate(commonName);
+    if (permissions === null && !this.#hasLoggedCommonName) {
+      this.#hasLoggedCommonName = true;
+      environment.logger.info(
+        { commonName, from: address },
+        'no client has the common name of this certificate; see --common-name in "doozer help access"',
+      );
+    }
+    return permissions ?? anonymousPermissions;
   }
 
   #checkToken(token: string): ClientPermissions | CallRejection {

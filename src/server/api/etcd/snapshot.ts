@@ -37,11 +37,16 @@ const stalledError = {
   message: `the client read nothing of the snapshot for ${limits.etcdSnapshotStallMs / 1000} s`,
 };
 
+/** A snapshot contains only keys and leases, so a named client that may read all keys may save one. */
+const maySave = (call: EtcdCall<Init<SnapshotResponse>>): boolean =>
+  call.client.getRefusal('operate') === null ||
+  (call.client.author.name !== '' && call.mayRead('\0', '\0'));
+
 /** Maintenance.Snapshot: streams the live keys and leases as a database that etcd can restore. */
 export const snapshotService: ServiceFactory = (context) => {
   let running = 0;
   const handle = (call: EtcdCall<Init<SnapshotResponse>>): void => {
-    if (call.client.getRefusal('operate') !== null) return call.fail(call.permissionError);
+    if (!maySave(call)) return call.fail(call.permissionError);
     if (running >= limits.etcdSnapshotsMax) return call.fail(etcdErrors.tooManyRequests);
     running += 1;
     call.onEnd(() => {

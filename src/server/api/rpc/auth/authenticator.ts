@@ -211,7 +211,7 @@ export class Authenticator {
 
   /** Returns the permissions of the account that a verified client certificate names, if any. */
   authenticateCertificate(commonName: string): ClientPermissions | null {
-    return this.#accounts.findByName(commonName);
+    return this.#accounts.findByCommonName(commonName);
   }
 
   /** Looks up a credential, subject to the throttle on wrong ones. */

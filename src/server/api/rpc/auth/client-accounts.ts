@@ -12,7 +12,13 @@ import {
   type Path,
   seenDirectory,
 } from '../../../../core/paths/index.ts';
-import { type Author, authorsVersion, type File, type View } from '../../../../core/tree/index.ts';
+import {
+  type Author,
+  authorsVersion,
+  children,
+  type File,
+  type View,
+} from '../../../../core/tree/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import {
   type AccessEntry,
@@ -30,6 +36,9 @@ import type { ClientNode, NodeHandle } from '../../../node/index.ts';
 import { AuthorizedNode } from './authorized-node.ts';
 import type { ClientPermissions } from './permissions.ts';
 import { emptyScope, permissionDenied, Scope } from './scope.ts';
+
+/** The hash of a secret, or the common name of a certificate. */
+type Credential = SecretHash | string;
 
 export type ClientAccountsDeps = {
   readonly node: NodeHandle;
@@ -52,6 +61,7 @@ export class ClientAccounts {
   readonly #deps: ClientAccountsDeps;
   /** Caches the permissions of each secret that was presented and may still be valid. */
   readonly #permissionsCache = new Map<string, AccountPermissions>();
+  readonly #entryByFile = new WeakMap<File, AccessEntry | null>();
   #lastCheckedDirectories: View['directories'] | null = null;
   #hasAccessDirectory = false;
   /** The latest time at which this node is known to have had contact with a leader. */
@@ -107,18 +117,27 @@ export class ClientAccounts {
   }
 
   /**
-   * Returns the permissions of a client that has proved its name without a secret, or `null` if
-   * there is no such account.
+   * Returns the permissions of the account that has this name, or else of the first that lists it as
+   * a common name, or `null`.
    */
-  findByName(name: string): ClientPermissions | null {
-    if (!isAccessName(name) || this.#findEntry(name) === null) return null;
-    return this.#getCachedPermissions(name, null);
+  findByCommonName(commonName: string): ClientPermissions | null {
+    if (isAccessName(commonName) && this.#findEntry(commonName) !== null)
+      return this.#getCachedPermissions(commonName, commonName);
+    if (!this.hasAccounts) return null;
+    for (const name of children(this.#deps.node.view(), accessDirectory)) {
+      if (isAccessName(name) && this.#findEntry(name)?.commonNames?.includes(commonName))
+        return this.#getCachedPermissions(name, commonName);
+    }
+    return null;
   }
 
   #findEntry(name: string): AccessEntry | null {
     if (!this.hasAccounts) return null;
     const file = this.#deps.node.view().files.get(getAccountPath(name));
-    return file === undefined ? null : readAccessEntry(name, file, this.#deps);
+    if (file === undefined) return null;
+    if (!this.#entryByFile.has(file))
+      this.#entryByFile.set(file, readAccessEntry(name, file, this.#deps));
+    return this.#entryByFile.get(file) ?? null;
   }
 
   /** Returns the paths that the account may read and write, according to this node's tree. */
@@ -128,13 +147,13 @@ export class ClientAccounts {
     return entry === null ? emptyScope : createAccountScope(name, entry);
   }
 
-  #getCachedPermissions(name: string, hash: SecretHash | null): ClientPermissions {
-    const key = `${name} ${hash?.sha256 ?? ''}`;
+  #getCachedPermissions(name: string, credential: Credential): ClientPermissions {
+    const key = `${name} ${typeof credential === 'string' ? `CN=${credential}` : credential.sha256}`;
     const known = this.#permissionsCache.get(key);
     if (known !== undefined) return known;
     for (const [old, { isRevoked }] of this.#permissionsCache)
       if (isRevoked) this.#permissionsCache.delete(old);
-    const permissions = new AccountPermissions(name, hash, this.#deps, this);
+    const permissions = new AccountPermissions(name, credential, this.#deps, this);
     this.#permissionsCache.set(key, permissions);
     return permissions;
   }
@@ -160,6 +179,7 @@ class AccountPermissions implements ClientPermissions {
   readonly #deps: ClientAccountsDeps;
   /** `null` for a client that was identified by its certificate. */
   readonly secretHash: SecretHash | null;
+  readonly #credential: Credential;
   readonly #accounts: ClientAccounts;
   #accountFile: File | undefined;
   #scope: Scope = emptyScope;
@@ -170,12 +190,13 @@ class AccountPermissions implements ClientPermissions {
 
   constructor(
     name: string,
-    hash: SecretHash | null,
+    credential: Credential,
     deps: ClientAccountsDeps,
     names: ClientAccounts,
   ) {
     this.name = name;
-    this.secretHash = hash;
+    this.#credential = credential;
+    this.secretHash = typeof credential === 'string' ? null : credential;
     this.#deps = deps;
     this.#accounts = names;
     this.node = new AuthorizedNode(deps.node, this);
@@ -218,8 +239,12 @@ class AccountPermissions implements ClientPermissions {
   #parseScope(file: File): Scope {
     const entry = readAccessEntry(this.name, file, this.#deps);
     if (entry === null) return emptyScope;
-    if (this.secretHash === null) return createAccountScope(this.name, entry);
-    const { salt, sha256 } = this.secretHash;
+    const credential = this.#credential;
+    if (typeof credential === 'string') {
+      const isListed = credential === this.name || entry.commonNames?.includes(credential);
+      return isListed ? createAccountScope(this.name, entry) : emptyScope;
+    }
+    const { salt, sha256 } = credential;
     const { secrets } = entry;
     const at = secrets.findIndex((hash) => hash.salt === salt && hash.sha256 === sha256);
     if (at === -1) return emptyScope;

@@ -1,0 +1,30 @@
+import type { AccessEntry } from '../../protocol/index.ts';
+import { allGiven } from '../arguments/flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import type { CommandContext } from '../subcommand.ts';
+import type { NamedClient } from './clients.ts';
+
+/**
+ * Returns the common names of the client `name` after `--common-name`, which replaces the current ones.
+ *
+ * @throws CliError if one of them, or `name` itself, already identifies another client.
+ */
+export function chooseCommonNames(
+  { flags }: CommandContext,
+  name: string,
+  clients: readonly NamedClient[],
+): Pick<AccessEntry, 'commonNames'> {
+  const given = allGiven(flags, 'common-name').map((text) => text.trim());
+  const current = clients.find((client) => client.name === name)?.permissions?.commonNames ?? [];
+  const commonNames = given.length === 0 ? current : [...new Set(given)].filter(Boolean);
+  for (const other of clients.filter((client) => client.name !== name)) {
+    const taken = [other.name, ...(other.permissions?.commonNames ?? [])];
+    const shared = [name, ...commonNames].find((each) => taken.includes(each));
+    if (shared !== undefined)
+      throw new CliError(
+        `Error: the common name "${shared}" already identifies ${other.name}; change that client first`,
+        status.mismatch,
+      );
+  }
+  return commonNames.length > 0 ? { commonNames } : {};
+}
