@@ -137,9 +137,8 @@ export class Certificates {
 
   /** Returns the TLS settings for one connection to another node. */
   readonly getDialCertificates = (): DialSettings => ({
-    ...toPeerTlsTexts(this.#material),
     ...this.#deps.protocol,
-    ...(this.#deps.trustsAnyServer && { trustsAnyServer: true }),
+    ...(this.#deps.trustsAnyServer ? { trustsAnyServer: true } : toPeerTlsTexts(this.#material)),
   });
 
   /** Calls `then` after each replacement. Returns a function that unsubscribes. */

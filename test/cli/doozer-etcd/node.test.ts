@@ -1,5 +1,5 @@
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
-import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { get as getPlain } from 'node:http';
 import { get as getSecure } from 'node:https';
 import { promisify } from 'node:util';
@@ -42,7 +42,7 @@ async function start(name: string, flags: Record<string, string> = {}) {
   const terminal = new FakeTerminal('', {});
   let daemon = null;
   const status = await doozerd(['as-etcd', ...words], terminal, async (options, afterStart) => {
-    daemon = await nodes.start(name, options);
+    daemon = await nodes.start(name, { ...options, wal: { valueCacheBytes: 10_000 } });
     await afterStart(daemon);
   });
   if (status !== 0) throw new Error(terminal.errors);
@@ -167,8 +167,16 @@ test('a revoked certificate or intermediate is rejected on both ports once the l
   appendFileSync(nodes.data('crl'), openssl(...sign, '-gencrl'));
   node.reloadCertificates();
   expect(await tryAll()).toEqual([7, 403, 7, 403, null, 200]);
-  writeFileSync(nodes.data('crl'), 'damaged');
-  node.reloadCertificates();
+  const der = openssl('crl', '-in', 'crl', '-outform', 'der');
+  for (const damaged of [
+    '',
+    'text',
+    der.subarray(0, -1),
+    openssl('x509', '-in', file, '-outform', 'der'),
+  ]) {
+    writeFileSync(nodes.data('crl'), damaged);
+    node.reloadCertificates();
+  }
   expect(await tryAll()).toEqual([7, 403, 7, 403, null, 200]);
 });
 
@@ -198,7 +206,8 @@ test('starts from restored directories at the same revision, unless a member lac
   skip(lacks('etcdctl'), 'needs etcdctl');
   const run = (program, ...words) => promisify(execFile)(program, words, { cwd: nodes.folder });
   const source = await start('source');
-  await grpc(source).put('k', 'v');
+  const value = 'v'.repeat(100_000);
+  await grpc(source).put('k', value);
   await run('etcdctl', '--endpoints', source.etcdAddress, 'snapshot', 'save', 'db');
   const restore = (indexes: number[]) => async (cluster, urls) => {
     await run('rm', '-rf', 'a', 'b');
@@ -219,6 +228,8 @@ test('starts from restored directories at the same revision, unless a member lac
     header: { revision: 2 },
     count: 1,
   });
+  for (const node of pair) expect(await grpc(node).get('k')).toBe(value);
+  expect(readdirSync(nodes.data('a/member/doozer/values'))).not.toEqual([]);
   expect(existsSync(nodes.data('b/member/wal'))).toBe(false);
   await Promise.all(pair.map((node) => node.stop(true)));
   const [, error] = await startPair('http', {}, restore([1]));
