@@ -62,6 +62,7 @@ describe('the sources of options', () => {
       'status-interval': '2',
       'log-kept': '1M',
       quota: '1G',
+      'disk-quota': '2G',
       backup: 's3://b/p',
       'backup-key': '/b',
       'backup-every': '5',

@@ -66,6 +66,7 @@ const accepted: [string, object][] = [
   ['timeout=0 pulse=0.01', { silenceMs: 0, pulseMs: 10 }],
   ['min-voters=3 clients-per-ip=9', { minVoters: 3, clientsPerAddress: 9 }],
   ['log-kept=0 quota=1M', { logKeptBytes: 0, quotaBytes: 1024 ** 2 }],
+  ['disk-quota=1G', { diskQuotaBytes: 1024 ** 3 }],
   ['audit=/config/** audit=/a', { audit: ['/config/**', '/a'] }],
   ['backup=/b', { backup: { store: '/b' } }],
   [

@@ -1,8 +1,8 @@
 // Fuzzes the parsers for user input: URIs, addresses, durations, flags and configuration files.
 import { isIP } from 'node:net';
-import { ensure, ensureEqual } from '../check.mjs';
+import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
 import { load } from '../load.mjs';
-import { textGenerator } from '../mutate.mjs';
+import { mutateBytes, textGenerator } from '../mutate.mjs';
 
 const { parseDuration } = await load('base/index');
 const { parseLongDuration } = await load('cli/arguments/durations');
@@ -11,6 +11,27 @@ const { parseGnuFlags } = await load('cli/arguments/parse');
 const { parseAddress, parseListenAddress } = await load('client/discovery/address');
 const { parseUri, uriWithAddress } = await load('client/discovery/uri');
 const { parseIp, formatIp } = await load('core/services/index');
+const { parseEtcdConfig } = await load('cli/doozer-etcd/config-file');
+const { parseRevocationList } = await load('io/x509/index');
+const { readRestoredMembers } = await load('protocol/etcd/index');
+
+/** From `openssl ca -gencrl`, with two entries. */
+const revocationList = Buffer.from(
+  'MIHpMIGQMAoGCCqGSM49BAMCMBwxGjAYBgNVBAMMEWRvb3plciB0ZXN0IGFsb25lFw0yNjEyMjcwNjMyMDlaFw0y' +
+    'NjEyMjgwNjMyMDlaMEYwIQIQAQAAAAAAAAAAAAAAAAAAABcNMjUwMTAxMDAwMDAwWjAhAhABAAAAAAAAAAAAAAAA' +
+    'AAABFw0yNTAxMDEwMDAwMDBaMAoGCCqGSM49BAMCA0gAMEUCIFmHac0sD4H+mGxBU6XjrjzchxoMc9UI0PnDOmgr' +
+    'HDQCAiEAgzF2tPahjjsdO3XeyaYy9SX46nZORI1PqUKTegRw8jo=',
+  'base64',
+);
+/** From `etcdutl snapshot restore`, with one member. */
+const restoredLog = Buffer.from(
+  'BAAAAAAAAIQIBBAAAAAAACAAAAAAAAAACAEQu4HH/AUaFgjN0pGL0riBz44BELKY6vGUg4b8zQEOAAAAAAAAgggF' +
+    'EJS7x+0OGgQIABAAAAB0AAAAAAAAhAgCEMLukpULGmoIARABGAEiYggAEAAYzdKRi9K4gc+OASJReyJpZCI6MTAy' +
+    'NzY2NTc3NDM5MzI5NzU0MzcsInBlZXJVUkxzIjpbImh0dHA6Ly9sb2NhbGhvc3Q6MjM4MCJdLCJuYW1lIjoiZGVm' +
+    'YXVsdCJ9AAAAABkAAAAAAACHCAMQm5jWwwgaDwgBEM3SkYvSuIHPjgEYAQAAAAAAAAAdAAAAAAAAgwgFEI2eru8N' +
+    'GhMIARABGg0IzdKRi9K4gc+OASgAAAAAAAAAAAAAAAA=',
+  'base64',
+);
 
 const addresses = [
   '10.0.0.1:8046',
@@ -121,6 +142,34 @@ export const parsers = [
       ];
       ensureEqual(parseGnuFlags(canonical, table, 'leading'), parsed, 'round trip');
       return true;
+    },
+  },
+  {
+    name: 'etcd-config-file',
+    generate: textGenerator(
+      ['name: a\nlog-outputs: [stderr]\npeer-transport-security: &x\n  auto-tls: true\n'],
+      ['\n', ': ', '- ', '[', '{', '*x', '<<', '~'],
+    ),
+    run: (text) =>
+      unlessRejected(['CliError'], () => parseEtcdConfig(text.slice(0, 4096), 'file')) !== null,
+  },
+  {
+    name: 'restored-log',
+    generate: (random) => mutateBytes(Uint8Array.from(restoredLog), random),
+    run: (bytes) =>
+      unlessRejected(['SnapshotFileError'], () => readRestoredMembers(bytes)) !== null,
+  },
+  {
+    // Its caller reports any exception, so only time and memory matter.
+    name: 'revocation-list',
+    generate: (random) => mutateBytes(Uint8Array.from(revocationList), random),
+    run(bytes) {
+      try {
+        parseRevocationList(bytes);
+        return true;
+      } catch {
+        return false;
+      }
     },
   },
   {
