@@ -35,6 +35,8 @@ export const etcdLimits = {
   http2ControlBytesMax: 4 * mib,
   /** Consecutive HTTP/2 frames without content or effect. Exceeding it closes the connection. */
   http2EmptyFramesMax: 1000,
+  /** The body of a rejected HTTP request that is read before the response. A longer one is interrupted. */
+  http2DiscardedBodyBytesMax: 32 * mib,
   /** One gRPC request message, at the default request size. A larger one fails its call with code 8. */
   grpcMessageBytesMax: 2 * mib,
   /** One request message of the etcd API in JSON, where values take a third more. A larger one is rejected. */

@@ -99,7 +99,7 @@ export class Sender {
   }
 
   #enqueue(stream: Stream): void {
-    if (stream.queue !== null) return;
+    if (stream.queue !== null || stream.holdsOutput) return;
     if (stream.output.unsentBytes > 0) {
       if (stream.sendWindow > 0) this.#streamsWithData.push(stream);
     } else if (stream.status !== null) {

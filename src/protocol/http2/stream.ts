@@ -88,6 +88,7 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
   #isDelivering = false;
   #hasDeliveredEnd = false;
   #needsDrain = false;
+  #discardsBody = false;
 
   constructor(id: number, table: StreamTable, sender: StreamSender, contentLength: number) {
     this.id = id;
@@ -100,6 +101,11 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
 
   get sendWindow(): number {
     return this.#sender.initialStreamWindow + this.sendWindowDelta;
+  }
+
+  /** True while a response waits for the end of a request that it does not need. */
+  get holdsOutput(): boolean {
+    return this.#discardsBody && !this.isHalfClosed;
   }
 
   /** True if the node is ready for a message that the client has begun or must send. */
@@ -196,7 +202,7 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
       this.reset(http2Errors.protocol);
     } else {
       this.isHalfClosed = isLast;
-      if (!this.#isActive) return;
+      if (!this.#isActive) return this.#sender.schedule(this);
       this.#input.push(bytes, from, to, isLast);
       this.#deliverInput();
       if (this.#waitingBytes > limits.http2ThrottledWindowBytes) this.#handler?.onInputBuffered();
@@ -303,10 +309,22 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
 
   #queueStatusAndDeactivate(status: EncodedStatus): void {
     if (!this.#isActive) return;
+    if (this.httpHead !== null) this.#discardRestOfBody();
     this.status = status;
     this.#sender.queuedBytes += status.trailers.length;
     this.#sender.schedule(this);
     this.#deactivate();
+  }
+
+  /** curl drops a response that interrupts its upload, so a body of known length may finish first. */
+  #discardRestOfBody(): void {
+    const remaining = this.#contentLengthRemaining;
+    if (this.isHalfClosed || remaining < 0 || remaining > limits.http2DiscardedBodyBytesMax) return;
+    const increment = remaining + defaultWindowBytes;
+    this.#discardsBody = true;
+    this.queue?.remove(this);
+    this.#receiveWindowDelta += increment;
+    this.#sender.controlFrames.queueWindowUpdate(this.id, increment);
   }
 
   #deactivate(): void {

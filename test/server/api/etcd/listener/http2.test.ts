@@ -94,6 +94,16 @@ test('rejects oversized and invalid bodies, and foreign host names', async () =>
   expect(await send('POST /v3/kv/put', '{}', { ':authority': 'example.com' })).toMatch(/^403 /);
 });
 
+test('lets a rejected upload finish before it responds, as curl needs', async () => {
+  const size = 100_000;
+  const headers = { ':method': 'POST', ':path': '/v3/nothing', 'content-length': size };
+  const stream = client.session.request(headers).resume();
+  const response = once(stream, 'response');
+  expect(await Promise.race([response, send('GET /livez')])).toBe('200 ok\n');
+  stream.end(Buffer.alloc(size));
+  expect((await response)[0][':status']).toBe(404);
+});
+
 test('a watch takes further requests, and is counted until it is cancelled', async () => {
   const stream = client.session.request({ ':method': 'POST', ':path': '/v3/watch' });
   const next = async () => JSON.parse((await once(stream, 'data'))[0]).result;
