@@ -24,8 +24,13 @@ export type RecoveredState = {
   readonly suspect: Position | null;
 };
 
-/** The position after which to read. A term of `null` matches any entry. */
-export type LogReadStart = { readonly index: LogIndex; readonly term: Term | null };
+/** The position after which to read. */
+export type LogReadStart = {
+  /** The index before the first entry to return. */
+  readonly index: LogIndex;
+  /** The expected term at `index`, or `null` to accept any. */
+  readonly term: Term | null;
+};
 
 /**
  * The result of a log read: consecutive entries following the position `after`, as encoded by
