@@ -1,6 +1,6 @@
 // Measures responses without reading their values, which may be on disk.
 import type { File } from '../../core/tree/index.ts';
-import type { Init, KeyValue } from './types.ts';
+import type { Init, KeyValue, ResponseOp } from './types.ts';
 
 /** A key of a response. One from the tree also has the length and the file of its value. */
 export type ResponseKeyValue = Init<KeyValue> & {
@@ -15,7 +15,7 @@ type LargeFields = {
   readonly kvs?: readonly ResponseKeyValue[];
   readonly prevKvs?: readonly ResponseKeyValue[];
   readonly events?: readonly LargeFields[];
-  readonly responses?: readonly Readonly<Record<string, LargeFields | null>>[];
+  readonly responses?: readonly Init<ResponseOp>[];
   readonly keys?: readonly string[];
   readonly leases?: readonly unknown[];
 };
@@ -98,8 +98,8 @@ export class ResponseContents {
   }
 
   #addOperations(operations: NonNullable<LargeFields['responses']>): void {
-    for (const operation of operations) {
-      for (const name in operation) if (operation[name]) this.add(operation[name]);
+    for (const { responseRange, responsePut, responseDeleteRange, responseTxn } of operations) {
+      this.add(responseRange ?? responsePut ?? responseDeleteRange ?? responseTxn ?? {});
     }
   }
 

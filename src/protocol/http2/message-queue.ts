@@ -25,6 +25,15 @@ export class MessageQueue {
     this.#totals = totals;
   }
 
+  /** Adds a message with its prefix. Most streams send only one, so the list starts with no spare room. */
+  pushMessage(message: Uint8Array): void {
+    if (message.length === 0) return this.pushPrefix(0);
+    if (this.#items === null) this.#items = [message.length, message];
+    else this.#items.push(message.length, message);
+    this.#count(messagePrefixBytes + message.length, 1);
+    this.#isCompact = false;
+  }
+
   pushPrefix(length: number): void {
     this.#items ??= [];
     this.#items.push(length);

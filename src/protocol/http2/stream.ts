@@ -125,8 +125,7 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
   send(message: Uint8Array | readonly Uint8Array[]): void {
     if (!this.#isActive) return;
     if (ArrayBuffer.isView(message)) {
-      this.output.pushPrefix(message.length);
-      this.output.push(message);
+      this.output.pushMessage(message);
     } else {
       this.output.pushPrefix(message.reduce((sum, part) => sum + part.length, 0));
       for (const part of message) this.output.push(part);

@@ -31,6 +31,7 @@ export function executeRange(
 
 /** A read that has to wait takes the state only afterwards, so that it retains no old one. */
 function admitRange(context: ServiceContext, call: RangeCall, range: EtcdRange): void {
+  if (range.rangeEnd === '' && range.revision <= 0) return readRange(context, call, range);
   call.reserveResult(estimateRange(context.etcdState(), range), () =>
     readRange(context, call, range),
   );
