@@ -1,5 +1,5 @@
+import type { IncomingMessage } from 'node:http';
 import { isLocalHostName } from '../../../base/index.ts';
-import type { HttpRequestHead, TextResponse } from '../../../io/system/index.ts';
 import { Problem } from './problem.ts';
 import { authChallengeHeaders } from './session.ts';
 
@@ -22,8 +22,8 @@ export type BrowserRules = {
  * @throws Problem for any other origin.
  */
 export function checkOrigin(
-  { headers }: HttpRequestHead,
-  response: TextResponse,
+  { headers }: Pick<IncomingMessage, 'headers'>,
+  response: { setHeader(name: string, value: string): void },
   host: string,
   { origins, webPort }: BrowserRules,
 ): void {
