@@ -39,7 +39,7 @@ const bugs = [
     id: 'etcd-lagging-lease-is-gone',
     bug: 'a node that has not applied a grant yet reports the lease as expired',
     file: `${api}/lease/lookup.js`,
-    edits: [['if (results.includes(null))', 'if (false)']],
+    edits: [['if (!results.includes(null))', 'if (true)']],
   },
   {
     id: 'etcd-snapshot-forgets-compaction',
