@@ -147,18 +147,23 @@ function checkNumbers() {
   }
 }
 
-/** Checks that the troubleshooting page quotes real messages and lists every alarm. */
+/** Checks that the manual quotes real messages and lists every alarm. */
 function checkMessages() {
   const page = 'docs/operations/troubleshooting.md';
-  const text = read(page);
-  const [, alarms = '', lines = ''] = /^## Alarms(.*?)^## Log lines(.*?)^## /ms.exec(text) ?? [];
-  const first = (part) =>
-    allMatches(part, /^(?:\| |- )(`[^|:]+)/gm).flatMap((cell) => allMatches(cell, /`([^`]+)`/g));
-  for (const message of [...first(alarms), ...first(lines)]) {
-    // Probes print the name of an obstacle with spaces.
-    const asName = `'${message.replaceAll(' ', '-')}'`;
-    if (!sourceText.includes(message) && !sourceText.includes(asName))
-      fault(page, `the message "${message}" does not occur in src`);
+  const alarms = readSection(page, 'Alarms');
+  for (const [file, heading] of [
+    [page, 'Alarms'],
+    [page, 'A node that is not ready'],
+    ['docs/reference/logging.md', 'Log lines'],
+  ]) {
+    const cells = allMatches(readSection(file, heading), /^(?:\| |- )(`[^|:]+)/gm);
+    if (cells.length === 0) fault(file, `there are no messages under "${heading}"`);
+    for (const message of cells.flatMap((cell) => allMatches(cell, /`([^`]+)`/g))) {
+      // Probes print the name of an obstacle with spaces.
+      const asName = `'${message.replaceAll(' ', '-')}'`;
+      if (!sourceText.includes(message) && !sourceText.includes(asName))
+        fault(file, `the message "${message}" does not occur in src`);
+    }
   }
   const names = allMatches(sourceText, /(?:nodeAlarmNames|judgedNames) = \[(.*?)\]/gs).join();
   for (const name of allMatches(names, /'([a-z-]+)'/g)) {
@@ -320,6 +325,11 @@ function checkInvariants() {
     if (!asserted.has(id) && tests === '') fault(page, `${id} is neither asserted nor tested`);
     if (listed.indexOf(id) !== listed.lastIndexOf(id)) fault(page, `${id} is listed twice`);
   }
+}
+
+function readSection(page, heading) {
+  const sections = read(page).split(/^## /m);
+  return sections.find((section) => section.startsWith(`${heading}\n`)) ?? '';
 }
 
 function allMatches(text, pattern) {

@@ -6,7 +6,7 @@ export const data = '/var/lib/doozer/data';
 export const store = '/mnt/nas/doozer';
 export const key = '--backup-key /etc/doozer/backup.key';
 export const envFile = '/etc/doozer/doozerd.env';
-/** Runs a command as root with the node's settings, as docs/operations/data-directory.md shows. */
+/** Runs a command as root with the node's settings, as docs/operations/recovery.md shows. */
 export const withSettings = `systemd-run --quiet --pipe --wait -p EnvironmentFile=${envFile}`;
 export const memberTimeoutSeconds = 10;
 

@@ -5,7 +5,7 @@ type MetricSamples = readonly (readonly [
   value: number,
 ])[];
 
-/** A metric as docs/operations/metrics.md lists it. `read` is called at each scrape. */
+/** A metric as docs/reference/metrics.md lists it. `read` is called at each scrape. */
 export type Metric = {
   readonly name: string;
   readonly kind: 'gauge' | 'counter';
@@ -40,7 +40,7 @@ export function createRegistry(metrics: readonly Metric[]): Registry {
   return registry;
 }
 
-/** Formats a metric as a row of docs/operations/metrics.md. */
+/** Formats a metric as a row of docs/reference/metrics.md. */
 export function formatMetricRow({ help, kind, labels = [], name }: Metric): string {
   const shown = labels.map((label) => `\`${label}\``).join(', ');
   return `| \`${name}\` | ${kind} | ${shown} | ${help} |`.replaceAll(' |  | ', ' | | ');

@@ -7,11 +7,11 @@ import { strictErrors } from '../../support/internal-errors.ts';
 import { lineLogger } from '../../support/line-logger.ts';
 import { createTable } from './support/tables.ts';
 
-test("docs/operations/metrics.md lists exactly the gateway's metrics", async () => {
+test("docs/reference/metrics.md lists exactly the gateway's metrics", async () => {
   const { table } = createTable({});
   const dns = new DnsServer({ directory: table, domain: 'doozer', logger: lineLogger([]) });
   const metrics = gatewayMetrics(table, dns, strictErrors);
-  const rows = readFileSync('docs/operations/metrics.md', 'utf8')
+  const rows = readFileSync('docs/reference/metrics.md', 'utf8')
     .split('\n')
     .filter((line) => line.startsWith('| `doozer_gateway_'));
   expect(rows).toEqual(metrics.map(formatMetricRow));

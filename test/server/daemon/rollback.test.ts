@@ -1,4 +1,4 @@
-// The procedures of docs/operations/backup.md for rolling a cluster back and for a store whose oldest objects expired.
+// Rolling a cluster back (docs/operations/recovery.md), and a store whose oldest objects expired.
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

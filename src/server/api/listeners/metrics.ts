@@ -279,7 +279,7 @@ function peerBytes({ getPeerLinkStats }: MetricsDeps): LabelledValues {
   ];
 }
 
-/** The table rows of docs/operations/metrics.md, one per doozer metric. */
+/** The table rows of docs/reference/metrics.md, one per doozer metric. */
 export const metricRows: readonly string[] = [
   ...gauges.map((metric) => formatRow(metric, 'gauge')),
   ...counters.map((metric) => formatRow(metric, 'counter')),

@@ -4,14 +4,14 @@ import { createRegistry, formatMetricRow } from '../../../../src/agent/gateway/m
 import { proxyMetrics } from '../../../../src/agent/gateway/proxy/metrics.ts';
 import { instance, sendRequest, startProxy, until } from './support/proxied.ts';
 
-it('exports the metrics that docs/operations/metrics.md lists', async () => {
+it('exports the metrics that docs/reference/metrics.md lists', async () => {
   const { directory, port, proxy } = await startProxy();
   const { port: own } = await instance((_, response) => response.writeHead(503).end());
   directory.serve('web', [own]);
   await sendRequest(port, 'web.localhost');
   await until(() => expect(proxy.stats().open).toBe(0));
   const metrics = proxyMetrics(proxy);
-  const rows = readFileSync('docs/operations/metrics.md', 'utf8').split('\n');
+  const rows = readFileSync('docs/reference/metrics.md', 'utf8').split('\n');
   expect(rows.filter((line) => line.startsWith('| `doozer_proxy_'))).toEqual(
     metrics.map(formatMetricRow),
   );

@@ -152,10 +152,10 @@ test('/readyz gives the reason in its body when the node is not ready', async ()
   expect(await ask()).toBe('503 condemned\n');
 });
 
-test('docs/operations/metrics.md lists exactly the exported metrics, with their help texts', async () => {
+test('docs/reference/metrics.md lists exactly the exported metrics, with their help texts', async () => {
   const served = await open();
   const own = namesIn((await scrape(served)).text).filter((name) => name.startsWith('doozer_'));
-  const rows = read('docs/operations/metrics.md')
+  const rows = read('docs/reference/metrics.md')
     .split('\n')
     .filter((line) => /^\| `doozer_(?!gateway_|proxy_)/.test(line));
   expect(rows).toEqual(metricRows);
@@ -166,6 +166,7 @@ test.each([
   'docs/operations/grafana/doozer.json',
   'docs/operations/grafana/alerts.yml',
   'docs/operations/metrics.md',
+  'docs/reference/metrics.md',
 ])('%s uses only metrics that exist', async (path) => {
   const known = new Set(namesIn((await scrape(await open())).text));
   const used = namesInQuery(read(path));

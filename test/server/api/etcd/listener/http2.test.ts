@@ -143,7 +143,7 @@ test("counts calls and operations under etcd's names", async () => {
 
 test("the manual lists exactly etcd's metrics", async () => {
   const page = readFileSync(
-    new URL('../../../../../docs/operations/metrics.md', import.meta.url),
+    new URL('../../../../../docs/reference/metrics.md', import.meta.url),
     'utf8',
   );
   const exported = (await send('GET /metrics')).matchAll(
