@@ -82,8 +82,8 @@ export const node = [
     file: 'src/server/node/applier.js',
     edits: [
       [
-        'const { state, reply, events } = apply(this.#state, change);',
-        'const done = apply(this.#state, change);\n        const { reply, events } = done;\n        const state = Math.random() < 0.002 ? { ...done.state, files: this.#state.files } : done.state;',
+        'const { state, reply, events, skippedEventsPrefix } = result;',
+        'const { reply, events, skippedEventsPrefix } = result;\n        const state = Math.random() < 0.002 ? { ...result.state, files: this.#state.files } : result.state;',
       ],
     ],
   },

@@ -256,8 +256,8 @@ export const sessions = [
     file: 'src/core/tree/draft.js',
     edits: [
       [
-        'Array.from(lease.files.entries(), ([path]) => path);',
-        'Array.from(lease.files.entries(), ([path]) => path).slice(0, 1);',
+        'for (const [path] of lease.files.entries())',
+        'for (const [path] of [...lease.files.entries()].slice(0, 1))',
       ],
     ],
   },
