@@ -239,17 +239,24 @@ export class Node {
    * is measured on the local clock and includes local stalls. Returns `null` if the node knows no
    * leader or has not caught up with it. The state may be older than this by the network delay,
    * plus the election timeout that a partitioned leader takes to step down.
+   *
+   * @param ignoresLongEntry  omits the delay from a long entry, which every other node has too.
    */
-  stateAgeMs(): number | null {
-    const { raft, stateAge, applier, leadingTerm } = this.#components;
+  stateAgeMs(ignoresLongEntry = false): number | null {
+    const { raft, stateAge, applier, leadingTerm, liveness } = this.#components;
     const { leader, term } = raft;
     // The successor takes writes that this cluster never sees. Replicas learn of it through the age.
     if (leader === null || this.#supersededError !== null) return null;
     const nowMs = this.#components.clock.now();
     const { applied } = applier;
-    if (leader !== this.id) return stateAge.followerAgeMs(term, applied, nowMs);
+    const isExcused = ignoresLongEntry && applier.delaysRequests(nowMs);
+    if (leader !== this.id) {
+      const ageMs = stateAge.followerAgeMs(term, applied, nowMs);
+      return isExcused && ageMs !== null ? liveness.silentMs(leader, nowMs) : ageMs;
+    }
+    const reached = isExcused ? { index: raft.commitIndex, term } : applied;
     // A new leader may not yet have applied writes that its predecessor acknowledged.
-    return leadingTerm === null ? null : stateAge.leaderAgeMs(this.id, raft, applied, nowMs);
+    return leadingTerm === null ? null : stateAge.leaderAgeMs(this.id, raft, reached, nowMs);
   }
 
   /** Returns this node's latest state, which may be stale. */

@@ -2,6 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { Glob } from '../../../src/core/paths/glob.ts';
 import { findEtcdLease, newestVersion } from '../../../src/core/tree/index.ts';
+import { listObstacles } from '../../../src/server/api/rpc/common/obstacles.ts';
 import { del, put, txn } from '../../core/tree/etcd/support.ts';
 import { Cluster } from '../../support/cluster.ts';
 
@@ -30,7 +31,7 @@ test.each([
   ['a range delete', txn(del('/big/', '/big0'))],
   ['a revocation', { kind: 'revoke', id: 1n }],
   ['an expiry', null],
-])('%s that takes many seconds is atomic, and keeps the leader', async (_, action) => {
+])('%s that takes many seconds is atomic, and nodes stay ready', async (_, action) => {
   const cluster = await startFilled('ABC');
   const { term } = cluster.status('A').raft;
   const { revision } = cluster.node('C').view().etcd;
@@ -47,6 +48,7 @@ test.each([
         directories.get('/etcd/big') ?? 0,
       ].join(),
     );
+    for (const letter of 'AC') expect(listObstacles(cluster.node(letter), null)).toEqual([]);
     return etcd.keys.size === 0;
   };
   await cluster.until(isEmpty, 'the keys are gone', 60_000);

@@ -29,7 +29,7 @@ export function listObstacles(
     isSuperseded: status.isSuperseded,
     hasLeader: status.raft.leader !== null,
     isAwaitingSeeds: status.missingVoterCount > 0,
-    stalenessMs: node.stateAgeMs(),
+    stalenessMs: node.stateAgeMs(true),
     diskWaitMs: status.diskWaitMs,
     isCertificateExpired: alarms.some(({ name }) => name === 'certificate-expired'),
     isImporting: (node.view().etcd?.importId ?? 0) !== 0,
