@@ -8,25 +8,7 @@ import {
 } from '../../../core/paths/index.ts';
 import { type Event, eventFiles, type Scan, wasLeased } from '../../../core/tree/index.ts';
 import type { ClientNode } from '../../node/index.ts';
-
-export type HistoryEntry = {
-  readonly revision: number;
-  readonly path: string;
-  readonly kind: 'created' | 'changed' | 'deleted';
-  /** `null` if the author is unknown or is the cluster itself. */
-  readonly by: { readonly name: string; readonly address: string; readonly timeMs: number } | null;
-  /** True if the file was attached to a lease before this change. */
-  readonly wasLeased: boolean;
-};
-
-/** The changes in the revisions `from` to `to`, latest first. */
-export type HistoryPage = {
-  readonly entries: readonly HistoryEntry[];
-  readonly from: number;
-  readonly to: number;
-  /** True if this node retains nothing before `from`. */
-  readonly isOldest: boolean;
-};
+import type { HistoryEntry, HistoryPage } from './messages.ts';
 
 const everything = must(compileGlob('/**'), '/** is a valid glob');
 

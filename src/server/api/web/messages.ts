@@ -331,3 +331,22 @@ const toNonNegativeInteger = (value: unknown): number | null =>
   typeof value === 'number' && Number.isSafeInteger(value) && value >= 0 ? value : null;
 
 const clamp = (value: number, max: number): number => Math.min(Math.max(1, value), max);
+
+export type HistoryEntry = {
+  readonly revision: number;
+  readonly path: string;
+  readonly kind: 'created' | 'changed' | 'deleted';
+  /** `null` if the author is unknown or is the cluster itself. */
+  readonly by: { readonly name: string; readonly address: string; readonly timeMs: number } | null;
+  /** True if the file was attached to a lease before this change. */
+  readonly wasLeased: boolean;
+};
+
+/** The changes in the revisions `from` to `to`, latest first. */
+export type HistoryPage = {
+  readonly entries: readonly HistoryEntry[];
+  readonly from: number;
+  readonly to: number;
+  /** True if this node retains nothing before `from`. */
+  readonly isOldest: boolean;
+};

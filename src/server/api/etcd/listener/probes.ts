@@ -1,5 +1,6 @@
 import { isVoter } from '../../../../base/index.ts';
 import { firstObstacle, formatObstacle, type Obstacle } from '../../../../core/health/index.ts';
+import { nodeFile } from '../../../../core/paths/index.ts';
 import { type HttpRequestHead, sendText, type TextResponse } from '../../../../io/system/index.ts';
 import { etcdApiVersion } from '../../../../protocol/etcd/index.ts';
 import { parseTarget } from '../../http/index.ts';
@@ -100,7 +101,13 @@ export class Probes {
       const reason = findFirstFailure(results) ?? '';
       const isHealthy = reason === '';
       this.healthCounts[isHealthy ? 'successes' : 'failures'] += 1;
-      sendJson(response, isHealthy ? 200 : 503, { health: String(isHealthy), reason });
+      // Scripts compare the whole body. That of 0.3.0 has no empty reason, and that of etcd has one.
+      const hasReason =
+        !isHealthy || this.#node.view().files.has(nodeFile(this.#node.id, 'etcd-name'));
+      sendJson(response, isHealthy ? 200 : 503, {
+        health: String(isHealthy),
+        ...(hasReason && { reason }),
+      });
     });
   }
 

@@ -1,4 +1,4 @@
-/** @import { HistoryEntry, HistoryPage } from '../history.ts' */
+/** @import { HistoryEntry, HistoryPage } from '../messages.ts' */
 import { getJson } from './api.js';
 import { Diff } from './diff.js';
 import { canEdit } from './editing/file-actions.js';

@@ -1,4 +1,4 @@
-/** @import { HistoryEntry } from '../../history.ts' */
+/** @import { HistoryEntry } from '../../messages.ts' */
 import { deleteFile, describeFailure, RequestError, writeFile } from '../api.js';
 import { Diff } from '../diff.js';
 import { formatCount, formatNumber } from '../format.js';
