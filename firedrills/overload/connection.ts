@@ -31,6 +31,8 @@ export type Call = CallTraits & {
   readonly name: string;
   /** True if one connection carries many calls at once. */
   readonly isMultiplexed: boolean;
+  /** Thousands of such connections would exhaust the kernel's memory for TCP. */
+  readonly isLargeUpload?: boolean;
   /** `revision` is the node's current one. */
   readonly connect: (ports: Ports, revision: number) => Promise<Connection>;
 };

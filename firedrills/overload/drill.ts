@@ -43,7 +43,8 @@ export async function drill(
     for (const { name, callIndex, run } of cases) {
       try {
         const call = calls[callIndex] as Call;
-        const waitedMs = await runCase(run, { ...size, target, call, connections: [] });
+        const callCount = Math.ceil(size.callCount / (call.isLargeUpload === true ? 4 : 1));
+        const waitedMs = await runCase(run, { ...size, callCount, target, call, connections: [] });
         longestMs = Math.max(longestMs, waitedMs);
         reporter.log(`${name}: the bystander waited ${waitedMs} ms; peak ${formatPeak(target)}`);
       } catch (error) {

@@ -45,7 +45,8 @@ export function httpCall(port: keyof Ports, line: string, traits: HttpTraits = {
       close: () => reset(socket),
     };
   };
-  return { ...traits, name: `http ${port} ${line}`, isMultiplexed: false, connect };
+  const isLargeUpload = body.length > 100_000;
+  return { ...traits, name: `http ${port} ${line}`, isMultiplexed: false, isLargeUpload, connect };
 }
 
 /** Follows the first response of a connection to its end. A node writes each head in one piece. */

@@ -94,6 +94,7 @@ export class Scheduler {
   readonly #sliceSteps: number;
   /** The task queues of connections with unfinished tasks, in the order in which they run next. */
   readonly #waitingLanes = new Set<Set<Task>>();
+  readonly #priorityLanes: Set<Task>[] = [];
   /** The time slices that new tasks have used in this event loop iteration. */
   #slicesUsedByNewTasks = 0;
   #isRunning = false;
@@ -106,7 +107,17 @@ export class Scheduler {
   }
 
   createLane(): Lane {
+    return this.#toLane(new Set());
+  }
+
+  /** Creates a permanent lane for work that all clients share. It gets a slice in every iteration. */
+  createPriorityLane(): Lane {
     const tasks = new Set<Task>();
+    this.#priorityLanes.push(tasks);
+    return this.#toLane(tasks);
+  }
+
+  #toLane(tasks: Set<Task>): Lane {
     return {
       start: (task) => this.#start(tasks, task),
       enqueue: (task) => this.#enqueue(tasks, task),
@@ -160,6 +171,7 @@ export class Scheduler {
     this.#isScheduled = false;
     this.#slicesUsedByNewTasks = 0;
     let used = 0;
+    for (const tasks of this.#priorityLanes) if (tasks.size > 0) used += this.#runLaneSlice(tasks);
     for (const tasks of this.#waitingLanes) {
       used += this.#runLaneSlice(tasks);
       if (used >= limits.scanSlices) break;

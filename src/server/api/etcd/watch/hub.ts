@@ -54,7 +54,7 @@ export class EtcdWatchHub {
 
   constructor({ node, scheduler, environment }: Server) {
     this.#node = node;
-    this.#lane = scheduler.createLane();
+    this.#lane = scheduler.createPriorityLane();
     const prng = createPrng(environment.random.seed());
     this.#index = new RangeIndex(() => prng.below(2 ** 30));
   }
