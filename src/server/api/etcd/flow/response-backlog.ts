@@ -40,7 +40,10 @@ export function canSendNow(
   if (exceedsMax || !files.every(isLoaded)) return false;
   if (!stream.method.streamsResponses)
     return bytes <= immediateBytesMax && responses.canReserve(bytes);
-  return stream.hasCapacity() && responses.canReserve(bytes);
+  // The hub must not spend its time on copies of a large event while other watches wait.
+  return (
+    bytes <= limits.etcdResponsePartBytes && stream.hasCapacity() && responses.canReserve(bytes)
+  );
 }
 
 function estimateQueued({ message, contents }: QueuedResponse): number {

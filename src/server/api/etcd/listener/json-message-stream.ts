@@ -15,6 +15,7 @@ import { discardBody } from '../../http/index.ts';
 import type { Server } from '../../rpc/index.ts';
 import type { CallDispatcher, CallInput, MessageStream } from '../index.ts';
 import { readCallMetadata, sendJsonError } from './json-http.ts';
+import { encodeStreamLine } from './json-lines.ts';
 import { JsonRequestReader } from './json-request-reader.ts';
 
 export type JsonMessageStreamDeps = {
@@ -87,11 +88,16 @@ export class JsonMessageStream implements MessageStream {
   send(message: unknown): void {
     if (this.#isEnded) return;
     this.#runWriteTaskGuarded(() => {
-      const text = encodeJson(this.method.response, message as never);
-      if (!this.method.streamsResponses) return sendText(this.#response, 200, text, json);
+      if (!this.method.streamsResponses)
+        return sendText(
+          this.#response,
+          200,
+          encodeJson(this.method.response, message as never),
+          json,
+        );
       this.#writeHeadOnce(200);
       // Clients parse each chunk as one message.
-      this.#response.write(`{"result":${text}}\n`);
+      this.#response.write(encodeStreamLine(this.method, message));
     });
   }
 
