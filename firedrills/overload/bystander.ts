@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { parentPort, threadId, workerData } from 'node:worker_threads';
 import { connect } from '../../src/client/connect/index.ts';
 import { decodeProtobuf, methods } from '../../src/protocol/etcd/index.ts';
-import { expect, pause } from '../support/wait.ts';
+import { expect, pause, slowMachineFactor } from '../support/wait.ts';
 import { host, type OnResult, type Ports } from './connection.ts';
 import { callEtcd, patient } from './data.ts';
 import { encodeGrpcMessage, openGrpcSession, openGrpcStream } from './grpc-client.ts';
@@ -16,7 +16,7 @@ type Round = () => Promise<void>;
 
 const { ports, pid } = workerData as { ports: Ports; pid: number };
 const name = `bystander-${threadId}`;
-const leaseSeconds = 10;
+const leaseSeconds = 10 * slowMachineFactor;
 const pauseMs = 40;
 
 const readNodeCpuMs = (): number =>

@@ -103,7 +103,10 @@ function readKeys(call: EtcdCall<never>, lease: Lease, done: (keys: string[]) =>
     call.runScanInSlices(scanKeys(call, lease), (keys) =>
       keys === null ? call.fail(call.permissionError) : done(keys),
     );
-  call.runScanInSlices(scanKeysMemory(lease), (bytes) => call.reserveResult(bytes, read));
+  // Measuring needs a reservation too, or thousands of calls would all measure before one responds.
+  call.reserveResult(2 * lease.files.size * etcdEstimates.copiedKey, () =>
+    call.runScanInSlices(scanKeysMemory(lease), (bytes) => call.reserveResult(bytes, read)),
+  );
 }
 
 function* scanKeysMemory({ files }: Lease): Scan<number> {

@@ -16,6 +16,7 @@ import {
 } from '../../../../protocol/etcd/index.ts';
 import type { HttpStream } from '../../../../protocol/http2/index.ts';
 import { Http2MessageStream, type Http2StreamDeps } from '../grpc/index.ts';
+import { encodeStreamLine } from './json-lines.ts';
 
 const jsonHeaders = { 'content-type': 'application/json', 'cache-control': 'no-store' };
 
@@ -54,8 +55,9 @@ export class Http2JsonStream extends Http2MessageStream<HttpStream> {
 
   send(message: unknown): void {
     try {
-      const text = encodeJson(this.method.response, message as never);
-      this.#write(this.method.streamsResponses ? `{"result":${text}}\n` : text);
+      const { method } = this;
+      if (method.streamsResponses) this.#write(encodeStreamLine(method, message));
+      else this.#write(encodeJson(method.response, message as never));
     } catch (error) {
       this.deps.onException(error);
     }
