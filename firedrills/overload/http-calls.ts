@@ -1,5 +1,4 @@
-import type { WebRequest } from '../../src/server/api/web/index.ts';
-import { reportNames } from '../../src/server/api/web/reports/types.ts';
+import { reportNames, type WebRequest } from '../../src/server/api/web/index.ts';
 import type { Call } from './connection.ts';
 import { type DataIds, largeValue, smallValue, times } from './data.ts';
 import { http2Get } from './grpc-client.ts';

@@ -8,6 +8,7 @@ export { compileLegacyGlob, LegacyEventStream } from './legacy-event-stream.ts';
 export type { LiveViewDeps, WebStream } from './live-view.ts';
 export { LiveView } from './live-view.ts';
 export type { ListRow, WebMessage, WebRequest } from './messages.ts';
+export { reportNames } from './reports/types.ts';
 export { toSessionFacts } from './session-facts.ts';
 export { uiDirectory } from './ui-directory.ts';
 export type { WebSink } from './viewer.ts';

@@ -87,6 +87,7 @@ test.each(cases)('the estimate covers %s', async (_, port, count, template) => {
   };
   const getEstimatedBytes = () => server.memory.usedBytes + openCount * connectionBytes;
   await expectEstimate({ count, create, getEstimatedBytes, slack: 5 });
+  expect(server.memory.usedBytes).toBeGreaterThan(openCount * request.length * 0.5);
 });
 
 test('the estimate covers the lists of the web view', async () => {

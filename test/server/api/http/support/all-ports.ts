@@ -50,7 +50,11 @@ export async function serveAllPorts(clientBudget: Partial<ClientBudget> = {}, cl
       metricSources,
       handlePeerUpgrade: () => '404 Not Found',
     }),
-    etcd: new EtcdListener({ ...shared, browserRules }),
+    etcd: new EtcdListener({
+      ...shared,
+      browserRules,
+      endpoints: [{ ...shared, servesApi: true }],
+    }),
     web: new WebListener({ ...shared, nodeAddress }),
   };
   for (const listener of Object.values(listeners)) {
