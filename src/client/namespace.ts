@@ -109,7 +109,7 @@ export class Namespace {
   readonly #requests: Requests;
   readonly #leases: ClientLeases;
   readonly #watches: Watches;
-  readonly #queueClient: QueueClient;
+  readonly #lockQueueClient: QueueClient;
 
   constructor(components: ClientComponents, prefix: PathPrefix) {
     const { cleanups, enqueuer, leases, requests, sessions } = components;
@@ -118,7 +118,7 @@ export class Namespace {
     this.#requests = requests;
     this.#leases = leases;
     this.#watches = new Watches(requests, sessions, prefix);
-    this.#queueClient = {
+    this.#lockQueueClient = {
       joinLimiter: new JoinLimiter(),
       cleanups,
       clock: requests.deps.clock,
@@ -461,7 +461,7 @@ export class Namespace {
   async lock(path: string, options: LockOptions = {}): Promise<Lock> {
     this.#checkNotHeld(path);
     return this.#acquireLock('the lock', path, options, (given) =>
-      acquireLock(this.#queueClient, path, given),
+      acquireLock(this.#lockQueueClient, path, given),
     );
   }
 
@@ -498,7 +498,7 @@ export class Namespace {
     const captured = captureLockOptions(options, tryLockRules);
     const action = `Cannot try the lock ${checkString(path, 'path')}`;
     return this.#withTimeout(action, captured, (bounds) =>
-      tryLock(this.#queueClient, path, { ...captured, ...bounds }),
+      tryLock(this.#lockQueueClient, path, { ...captured, ...bounds }),
     );
   }
 
@@ -510,7 +510,7 @@ export class Namespace {
    */
   async readLock(path: string, options: LockOptions = {}): Promise<Lock> {
     return this.#acquireLock('the read lock', path, options, (given) =>
-      acquireReadWriteLock(this.#queueClient, path, 'read', given),
+      acquireReadWriteLock(this.#lockQueueClient, path, 'read', given),
     );
   }
 
@@ -522,7 +522,7 @@ export class Namespace {
    */
   async writeLock(path: string, options: LockOptions = {}): Promise<Lock> {
     return this.#acquireLock('the write lock', path, options, (given) =>
-      acquireReadWriteLock(this.#queueClient, path, 'write', given),
+      acquireReadWriteLock(this.#lockQueueClient, path, 'write', given),
     );
   }
 
@@ -535,7 +535,7 @@ export class Namespace {
   async semaphore(path: string, permits: number, options: LockOptions = {}): Promise<Lock> {
     checkPermits(permits);
     return this.#acquireLock('a permit of', path, options, (given) =>
-      acquirePermit(this.#queueClient, path, permits, given),
+      acquirePermit(this.#lockQueueClient, path, permits, given),
     );
   }
 
@@ -570,7 +570,7 @@ export class Namespace {
     const file = report && (await this.get(path, captured));
     if (report === null || file?.created !== token) return null;
     return QueueEntry.resume(
-      this.#queueClient,
+      this.#lockQueueClient,
       { path, token },
       this.#leases.createHeldLease(id, report.lengthMs, goodUntilMs, true),
     );
@@ -593,7 +593,7 @@ export class Namespace {
     const bytes = copyBody(value);
     this.#checkNotHeld(path);
     return this.#withTimeout(action, captured, (bounds) =>
-      campaign(this.#queueClient, path, bytes, { ...captured, ...bounds }),
+      campaign(this.#lockQueueClient, path, bytes, { ...captured, ...bounds }),
     );
   }
 
@@ -625,7 +625,7 @@ export class Namespace {
 
   /** Returns the leader of the election at `path`, or `null` if there is none. */
   async leader(path: string, options: CallOptions = {}): Promise<Leader | null> {
-    return getLeader(this.#queueClient, path, captureOptions(options, readRules));
+    return getLeader(this.#lockQueueClient, path, captureOptions(options, readRules));
   }
 
   /**
@@ -639,7 +639,7 @@ export class Namespace {
   ): AsyncIterableIterator<Leader | null, undefined> {
     checkString(path, 'path');
     return cancellableIterator(captureOptions(options, loopRules), (bounds) =>
-      observe(this.#queueClient, path, bounds),
+      observe(this.#lockQueueClient, path, bounds),
     );
   }
 

@@ -28,7 +28,7 @@ const everyAddress = [...firstAddresses, ...laterAddresses];
 /** Records when a machine lost durable data. */
 type DataLoss = {
   /** The number of process starts at that time. */
-  readonly startCount: number;
+  readonly startCountAtLoss: number;
   /** The highest index that any node had applied at that time. */
   readonly commitIndex: number;
 };
@@ -131,7 +131,7 @@ export class SimCluster {
   /** The number of short-lived clients. */
   shortLivedClientCount = 0;
   /** Machines that were ever affected by a fault. `hadNetworkFault` is the same for the network. */
-  readonly faultedMachines = new Set<Machine>();
+  readonly everFaultedMachines = new Set<Machine>();
   hadNetworkFault = false;
   /** True if any clock jumped, so timeouts may have fired early. */
   hasClockJumped = false;
@@ -156,11 +156,12 @@ export class SimCluster {
       minVoters: shape.silenceMs === 0 ? 1 : shape.minVoters,
       hasOperatorShrunkCluster: () => this.hasOperatorShrunkCluster,
       wasRolledBack: (id) => this.rollbackChecker.wasRolledBack(id),
-      isAlwaysReachable: (id) => this.#isAlwaysReachable(id),
+      hasStayedReachable: (id) => this.#hasStayedReachable(id),
       mayHaveLostData: (id) => this.#nodesThatLostData.has(id),
       // A node answers without a quorum after the request timeout, measured on a clock that may be
       // fast.
-      mayBeStale: ({ tookMs }) => this.hasClockJumped || tookMs > limits.requestTimeoutMs / 1.3,
+      mayHaveSkippedQuorum: ({ tookMs }) =>
+        this.hasClockJumped || tookMs > limits.requestTimeoutMs / 1.3,
       hasMonotonicRevisions: (workload) => workload.startsWith('l'),
       getClockBounds: () => this.#getClockBounds(),
       hasSession: (workload) =>
@@ -241,7 +242,7 @@ export class SimCluster {
 
   /** Kills the process or cuts the power, and restarts the machine after `afterMs`. */
   crashAndRestart(machine: Machine, how: 'kill' | 'cutPower', afterMs: number): void {
-    this.faultedMachines.add(machine);
+    this.everFaultedMachines.add(machine);
     this.coverageCounts[how === 'kill' ? 'crashes' : 'powerCuts']++;
     machine[how]();
     this.startMachineLater(machine, afterMs);
@@ -358,7 +359,7 @@ export class SimCluster {
   isQuorumLost(away: ReadonlySet<Machine>): boolean {
     const gone = new Set<NodeId>();
     for (const machine of this.machines) {
-      const { nodeIds, dataDirectoryOwner, isUp } = machine;
+      const { everHostedNodeIds: nodeIds, dataDirectoryOwner, isUp } = machine;
       // A node whose disk lost data may be unable to return under its id.
       const isBroken =
         this.machinesThatLostData.has(machine) && (!isUp || machine.mayHaveLostEntries);
@@ -369,7 +370,7 @@ export class SimCluster {
     // After a permanent loss the checkers no longer track the voters, so query the nodes.
     const isWhole = this.rollbackChecker.permanentLossReason === null;
     const effectiveVoters = isWhole
-      ? clusterModel.effectiveVoterSets()
+      ? clusterModel.possibleVoterSets()
       : votersInNewestLog(this.machines);
     if (!effectiveVoters.flat().some((id) => gone.has(id))) return false;
     for (const machine of this.machines) {
@@ -381,9 +382,9 @@ export class SimCluster {
   /** Records that the machine is about to lose durable data. */
   recordDataLoss(machine: Machine): void {
     this.machinesThatLostData.add(machine);
-    for (const id of machine.nodeIds) this.#nodesThatLostData.add(id);
+    for (const id of machine.everHostedNodeIds) this.#nodesThatLostData.add(id);
     this.unrecoveredLossByMachine.set(machine, {
-      startCount: machine.startCount,
+      startCountAtLoss: machine.startCount,
       commitIndex: this.checkers.clusterModel.lastCommittedEntry.index,
     });
   }
@@ -415,7 +416,7 @@ export class SimCluster {
     return this.haveFaultsStopped ? 150 : 10 * slowMs + 2 * tailMs;
   }
 
-  #isAlwaysReachable(id: NodeId): boolean {
+  #hasStayedReachable(id: NodeId): boolean {
     const { net, disks, paces } = this.plan.shape;
     if (
       this.haveFaultsStopped ||
@@ -426,7 +427,7 @@ export class SimCluster {
       return false;
     const i = this.machines.findIndex(({ dataDirectoryOwner }) => dataDirectoryOwner === id);
     const machine = this.machines[i];
-    if (machine === undefined || this.faultedMachines.has(machine)) return false;
+    if (machine === undefined || this.everFaultedMachines.has(machine)) return false;
     return disks[i]?.tailMs === 0 && paces[i]?.pollMs === 0;
   }
 
@@ -454,7 +455,7 @@ export class SimCluster {
   /** Handles a process that exited on its own, and restarts it as a supervisor would. */
   #onProcessEnded(machine: Machine, error: unknown): void {
     const { coverageCounts } = this;
-    this.faultedMachines.add(machine);
+    this.everFaultedMachines.add(machine);
     if (error !== null) coverageCounts.selfEnded++;
     const restartMs = 50 + this.#prng.below(500);
     const code = error instanceof ClusterError ? error.code : null;

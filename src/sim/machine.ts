@@ -80,13 +80,13 @@ export class Machine {
   startCount = 0;
   /** The addresses of other nodes (the `--join` flag) that the last process was started with. */
   joinAddresses: readonly string[] = [];
-  #isRetired = false;
+  #isRestartPrevented = false;
   #instanceCount = 0;
   /** The node whose data directory is on the disk, or `null` if no node has run on it. */
   dataDirectoryOwner: NodeId | null = null;
   #clockAheadMsMax = 0;
   /** Every node id that has run on this machine. */
-  readonly nodeIds = new Set<NodeId>();
+  readonly everHostedNodeIds = new Set<NodeId>();
 
   constructor(name: string, address: string, deps: MachineDeps) {
     this.name = name;
@@ -156,7 +156,7 @@ export class Machine {
 
   /** Starts `doozerd` with these attach addresses. */
   start(attach: readonly string[]): void {
-    if (this.#process !== null || this.#isRetired) return;
+    if (this.#process !== null || this.#isRestartPrevented) return;
     this.joinAddresses = attach;
     const { world, getClockPace } = this.#deps;
     const process = new SimProcess(world, getClockPace());
@@ -180,7 +180,7 @@ export class Machine {
 
   /** Prevents further starts, but leaves a running process alone. */
   preventRestart(): void {
-    this.#isRetired = true;
+    this.#isRestartPrevented = true;
   }
 
   /** Sends SIGTERM. The process exits after a graceful shutdown. */
@@ -404,7 +404,7 @@ export class Machine {
       view: node.view(),
       isStatusReportDue: true,
     };
-    this.nodeIds.add(instanceId.node);
+    this.everHostedNodeIds.add(instanceId.node);
     this.dataDirectoryOwner = instanceId.node;
     try {
       if (!this.disk.wasCorrupted) checkStoredValues(this.disk, node.view());

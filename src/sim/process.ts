@@ -42,7 +42,7 @@ export class SimProcess implements Clock {
   readonly #pausedInputBySource = new Map<string, (() => void)[]>();
   /** The work that a busy process has not yet run, in order. */
   #queuedWork: (() => void)[] = [];
-  #isDraining = false;
+  #isDrainScheduled = false;
 
   constructor(world: World, clockPace = steadyPace) {
     this.#world = world;
@@ -172,10 +172,10 @@ export class SimProcess implements Clock {
   }
 
   #drainLater(): void {
-    if (this.#isDraining || this.#queuedWork.length === 0) return;
-    this.#isDraining = true;
+    if (this.#isDrainScheduled || this.#queuedWork.length === 0) return;
+    this.#isDrainScheduled = true;
     this.#world.at(this.#busyUntilMs, () => {
-      this.#isDraining = false;
+      this.#isDrainScheduled = false;
       if (this.#state !== 'runs') return;
       this.#queuedWork.shift()?.();
       this.#drainLater();

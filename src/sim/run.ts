@@ -78,9 +78,9 @@ export class Run {
   readonly #planSubset: PlanSubset | null;
   #isOver = false;
   #failure: unknown = null;
-  #busyClientCount = 0;
+  #unfinishedClientCount = 0;
   #healedAtMs = 0;
-  #coreLacksQuorum = false;
+  #healedMachinesLackQuorum = false;
 
   constructor(plan: Plan, options: RunOptions) {
     this.#plan = plan;
@@ -203,10 +203,10 @@ export class Run {
     for (const plan of this.#plan.workloads) {
       const process = new SimProcess(this.#world);
       this.#cluster.clientProcesses.add(process);
-      this.#busyClientCount++;
+      this.#unfinishedClientCount++;
       let isBusy = true;
       const left = (): void => {
-        if (isBusy) this.#busyClientCount--;
+        if (isBusy) this.#unfinishedClientCount--;
         isBusy = false;
       };
       runWorkload(this.#cluster, plan, process, this.#selectedTasks(plan)).then(
@@ -279,7 +279,7 @@ export class Run {
     // that were left down.
     const { tickMs, electionTimeoutTicks } = shape.timing;
     world.after(2.5 * electionTimeoutTicks * tickMs, () => {
-      this.#coreLacksQuorum = !this.#coreHasQuorum(core);
+      this.#healedMachinesLackQuorum = !this.#coreHasQuorum(core);
     });
     return core;
   }
@@ -399,7 +399,7 @@ export class Run {
     const isLost =
       this.#cluster.isQuorumLost(this.#getMachinesOutsideCore(core)) ||
       needsOperatorToProgress(core, haveForgotten);
-    if (!this.#coreLacksQuorum && !isLost) return false;
+    if (!this.#healedMachinesLackQuorum && !isLost) return false;
     this.#world.trace(() => '-- the quorum is permanently lost');
     this.#cluster.coverageCounts.excused++;
     return true;
@@ -429,7 +429,7 @@ export class Run {
     const hasClones = cluster.coverageCounts.clones > 0;
     const core = hasClones ? all.filter((one) => !isOutOfReach(one, all)) : all;
     await this.#until(
-      () => this.#busyClientCount === 0,
+      () => this.#unfinishedClientCount === 0,
       'all clients have their responses',
       drainWithinMs,
     );
@@ -479,7 +479,7 @@ export class Run {
 }
 
 const getNodeIds = (machines: Iterable<Machine>): ReadonlySet<NodeId> =>
-  new Set([...machines].flatMap(({ nodeIds }) => [...nodeIds]));
+  new Set([...machines].flatMap(({ everHostedNodeIds: nodeIds }) => [...nodeIds]));
 
 function describeFailure(failure: unknown): { checker: string; message: string } {
   if (failure instanceof Violation) return { checker: failure.checker, message: failure.message };

@@ -36,7 +36,7 @@ export class SimStore {
   readonly memoryStore: MemoryStore;
   readonly #world: World;
   readonly #prng: Prng;
-  #faults: readonly ScheduledStoreFault[] = [];
+  #activeFaults: readonly ScheduledStoreFault[] = [];
   /** The machines that cannot reach the store. */
   readonly cutOffMachines = new Set<string>();
 
@@ -54,10 +54,10 @@ export class SimStore {
       const { kind, machineLetter, atMs, forMs } = problem;
       this.#world.after(atMs, () => {
         this.#world.trace(() => `store ${kind} for ${machineLetter ?? 'all'}, ${forMs} ms`);
-        this.#faults = [...this.#faults, problem];
+        this.#activeFaults = [...this.#activeFaults, problem];
       });
       this.#world.after(atMs + forMs, () => {
-        this.#faults = this.#faults.filter((one) => one !== problem);
+        this.#activeFaults = this.#activeFaults.filter((one) => one !== problem);
       });
     }
   }
@@ -92,7 +92,7 @@ export class SimStore {
   }
 
   #hasFault(kind: ScheduledStoreFault['kind'], machine: string): boolean {
-    return this.#faults.some(
+    return this.#activeFaults.some(
       (one) =>
         one.kind === kind && (one.machineLetter === null || machine.startsWith(one.machineLetter)),
     );

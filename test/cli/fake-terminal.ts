@@ -26,7 +26,7 @@ export class FakeChild implements ChildProgram {
     this.onSignal(name);
   };
   readonly forwardSignal = this.sendSignal;
-  readonly stopHelpers = (): void => undefined;
+  readonly stopTerminalHelpers = (): void => undefined;
 }
 
 /** A fake terminal that records output and lets tests send input and signals. */

@@ -44,7 +44,7 @@ test('bounds: detects a membership with too many voters', () => {
       minVoters: 1,
       hasOperatorShrunkCluster: no,
       wasRolledBack: no,
-      isAlwaysReachable: no,
+      hasStayedReachable: no,
     };
     const node = new NodeModel(id('A'), 1, entries.sentinel);
     new MembershipChecker(new ClusterModel(), createCounts(), rules).onAppended(node, seenEntry);
@@ -133,7 +133,7 @@ test('outcome: allows an unknown outcome in a session only if the session was lo
       counts: createCounts(),
       writeChecker: new WriteChecker({ history, tree, isWrittenExternally: no }),
       getEntryEndRevision: (at) => at,
-      mayBeStale: no,
+      mayHaveSkippedQuorum: no,
       hasMonotonicRevisions: no,
       hasSession: () => hasSession,
     }).check();
@@ -146,7 +146,11 @@ test('outcome: allows an unknown outcome in a session only if the session was lo
 test('follower: detects a skipped revision in a sequence of waits', () => {
   const tree = new NaiveTree();
   for (const name of ['a', 'b']) tree.set(path(`/${name}`), utf8(name), 0);
-  const reads = new ReadChecker({ tree, getEntryEndRevision: (at) => at, mayBeStale: () => false });
+  const reads = new ReadChecker({
+    tree,
+    getEntryEndRevision: (at) => at,
+    mayHaveSkippedQuorum: () => false,
+  });
   const history = new ClientHistory();
   history.highestAppliedRevision = 2;
   const checkResponse = (from: number) => {

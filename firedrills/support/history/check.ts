@@ -70,7 +70,7 @@ export function check({ history, finals, baseline, newest }: RecordedRun): void 
     writeChecker,
     counts: createCounts(),
     getEntryEndRevision: (revision) => revision,
-    mayBeStale: ({ tookMs }) => tookMs >= localRevMs,
+    mayHaveSkippedQuorum: ({ tookMs }) => tookMs >= localRevMs,
     hasMonotonicRevisions: (client) => client.startsWith('lib'),
     hasSession: () => false,
   }).check();

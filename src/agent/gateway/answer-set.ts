@@ -5,7 +5,7 @@ type RingEntry = { readonly position: number; readonly recordIndex: number };
 /** The complete answer for a name, from which each response takes its records and their order. */
 export class AnswerSet {
   readonly answer: DnsAnswer;
-  readonly #keys: readonly string[];
+  readonly #recordKeys: readonly string[];
   /** Empty if all weights are equal, which allows a cheaper uniform draw. */
   readonly #weights: readonly number[];
   /** The records, ordered by the hashes of their keys. Computed when a subset is first needed. */
@@ -17,7 +17,7 @@ export class AnswerSet {
    */
   constructor(answer: DnsAnswer, keys: readonly string[] = [], weights: readonly number[] = []) {
     this.answer = answer;
-    this.#keys = keys;
+    this.#recordKeys = keys;
     this.#weights = weights.every((weight) => weight === weights[0]) ? [] : weights;
   }
 
@@ -43,7 +43,7 @@ export class AnswerSet {
     const { bytes, endOffsets } = this.answer.records;
     if (bytes.length <= capacity) return this;
     this.#hashRing ??= endOffsets
-      .map((_, index) => ({ position: hash(this.#keys[index] ?? ''), recordIndex: index }))
+      .map((_, index) => ({ position: hash(this.#recordKeys[index] ?? ''), recordIndex: index }))
       .sort((a, b) => a.position - b.position);
     const own = hash(client.replace(/^::ffff:/, ''));
     const start = Math.max(

@@ -27,10 +27,10 @@ export async function handleOutages(deps: OutageDeps, signal: AbortSignal): Prom
   let wasCurrent = true;
   while (!signal.aborted) {
     if (table.isStale && clock.now() >= probeAtMs) {
-      table.restrictToReachable(await findReachable(table.addresses(), signal));
+      table.restrictToReachable(await findReachable(table.instanceAddresses(), signal));
       probeAtMs = clock.now() + limits.tableProbeMs;
     }
-    if (!table.isLoaded) table.useSaved();
+    if (!table.isLoaded) table.startServingSaved();
     const isCurrent = table.ageMs !== null && table.ageMs < limits.tableStaleMs;
     if (isCurrent !== wasCurrent) logFreshness(deps, isCurrent);
     wasCurrent = isCurrent;

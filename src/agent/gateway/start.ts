@@ -115,7 +115,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     throw error;
   }
   const saved = await file.read();
-  if (saved !== null) table.load(saved, Date.now());
+  if (saved !== null) table.loadSaved(saved, Date.now());
   let reason: string | null = null;
   const { signal } = stopped;
   const following = Promise.all([

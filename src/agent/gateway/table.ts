@@ -136,9 +136,9 @@ export class GatewayTable implements ServiceDirectory {
   }
 
   /**
-   * Loads a saved table. It is not served until the cluster has updated it or `useSaved` is called.
+   * Loads a saved table. It is not served until the cluster has updated it or `startServingSaved` is called.
    */
-  load({ cluster, confirmedAtMs, lapsing, routes, services }: SavedTable, atMs: number): void {
+  loadSaved({ cluster, confirmedAtMs, lapsing, routes, services }: SavedTable, atMs: number): void {
     const now = this.#deps.clock.now();
     this.#cluster = cluster;
     this.#confirmedAtMs = now - Math.max(0, atMs - confirmedAtMs);
@@ -153,7 +153,7 @@ export class GatewayTable implements ServiceDirectory {
   /**
    * Starts serving the saved table, if one was loaded. Called when the cluster does not respond.
    */
-  useSaved(): void {
+  startServingSaved(): void {
     if (this.#confirmedAtMs === null) return;
     this.#isLoaded = true;
     this.#notify();
@@ -184,7 +184,7 @@ export class GatewayTable implements ServiceDirectory {
     return (this.ageMs ?? 0) > limits.tableTrustMs;
   }
 
-  addresses(): ReadonlySet<string> {
+  instanceAddresses(): ReadonlySet<string> {
     const all = this.list().flatMap(([, instances]) => instances);
     return new Set(all.flatMap(({ instance }) => (instance === null ? [] : [instance.address])));
   }

@@ -105,7 +105,7 @@ export class SingletonLock {
   readonly #options: SingletonLockOptions;
   readonly #closeController = new AbortController();
   readonly #connectionLoop: Promise<void>;
-  readonly #timer: NodeJS.Timeout;
+  readonly #leaseDeadlineTimer: NodeJS.Timeout;
   readonly #startedAtMs = nowMs();
   #storedLock: StoredLock | null;
   /** Set while this process is connected and certain to hold the lock. */
@@ -116,7 +116,7 @@ export class SingletonLock {
     tenure: SingletonTenure;
   } | null = null;
   #clusterId = '';
-  #health: Pick<InstanceOptions, 'state' | 'reason'> | null = null;
+  #programHealth: Pick<InstanceOptions, 'state' | 'reason'> | null = null;
   #isHandoverRequested = false;
   /** Release the lock to the next waiter once the program has exited. */
   #isHandingOver = false;
@@ -126,7 +126,7 @@ export class SingletonLock {
   constructor(options: SingletonLockOptions) {
     this.#options = options;
     this.#storedLock = parseStoredLock(options.localRecord.read());
-    this.#timer = setInterval(() => this.#enforceLeaseDeadlines(), pollIntervalMs);
+    this.#leaseDeadlineTimer = setInterval(() => this.#enforceLeaseDeadlines(), pollIntervalMs);
     const { signal } = this.#closeController;
     this.#connectionLoop = stayConnected(
       options.cluster,
@@ -139,7 +139,7 @@ export class SingletonLock {
   }
 
   readonly reportHealth = (state: 'passing' | 'failing' | 'draining', reason = ''): void => {
-    this.#health = { state, reason };
+    this.#programHealth = { state, reason };
   };
 
   readonly resumeTenure = async (): Promise<SingletonTenure | null> => {
@@ -175,7 +175,7 @@ export class SingletonLock {
   /** Releases the lock, which also deregisters the instance. */
   readonly close = async (): Promise<void> => {
     this.#tenure = null;
-    clearInterval(this.#timer);
+    clearInterval(this.#leaseDeadlineTimer);
     // Closing the client revokes its leases.
     this.#closeController.abort();
     await this.#connectionLoop;
@@ -331,8 +331,8 @@ export class SingletonLock {
   /** Returns the content of the instance's file, or an empty string while its health is unknown. */
   #instanceText(address: string | null): string {
     const { lengthMs, service } = this.#options;
-    if (service === null || address === null || this.#health === null) return '';
-    const options = { ...service.instance, ...this.#health, address, lengthMs };
+    if (service === null || address === null || this.#programHealth === null) return '';
+    const options = { ...service.instance, ...this.#programHealth, address, lengthMs };
     return formatInstance({ ...validateInstance(service.name, options).instance, isSingle: true });
   }
 

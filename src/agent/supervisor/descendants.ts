@@ -17,13 +17,13 @@ import {
 export class Descendants {
   readonly #leaderPid: number;
   readonly #processMarker: string;
-  readonly #hasSession: boolean;
+  readonly #hasOwnProcessSession: boolean;
   #knownProcesses: readonly ProcessInfo[] = [];
 
   constructor(leaderPid: number, processMarker: string, hasSession: boolean) {
     this.#leaderPid = leaderPid;
     this.#processMarker = processMarker;
-    this.#hasSession = hasSession;
+    this.#hasOwnProcessSession = hasSession;
     if (hasSession) return;
     try {
       this.#knownProcesses = [readProcess(leaderPid) ?? []].flat();
@@ -39,7 +39,7 @@ export class Descendants {
     // and exits during the scan.
     if (found?.length === 0) found = this.#scan();
     if (found !== null) return found.map(({ pid }) => pid);
-    return sendSignal(this.#hasSession ? -this.#leaderPid : this.#leaderPid, 0)
+    return sendSignal(this.#hasOwnProcessSession ? -this.#leaderPid : this.#leaderPid, 0)
       ? [this.#leaderPid]
       : [];
   }
@@ -49,7 +49,8 @@ export class Descendants {
     // Scan first: the signal may end a parent, which is the only link to some of its children.
     const found = this.#scan();
     if (found === null) {
-      if (!skipsOwnGroup) sendSignal(this.#hasSession ? -this.#leaderPid : this.#leaderPid, name);
+      if (!skipsOwnGroup)
+        sendSignal(this.#hasOwnProcessSession ? -this.#leaderPid : this.#leaderPid, name);
       return;
     }
     const skipped = skipsOwnGroup ? readProcess(process.pid)?.group : undefined;
@@ -82,7 +83,7 @@ export class Descendants {
   /** Returns `null` if the system cannot list processes. Only the program or its group is reachable then. */
   #scan(): readonly ProcessInfo[] | null {
     try {
-      const candidates = this.#hasSession || !hasProcFileSystem ? [] : allProcesses();
+      const candidates = this.#hasOwnProcessSession || !hasProcFileSystem ? [] : allProcesses();
       const known = [
         ...this.#knownProcesses,
         ...candidates.filter((one) => hasMarkFile(one, this.#processMarker)),

@@ -105,7 +105,7 @@ export class Supervisor {
   readonly #output: ProgramOutput;
   readonly #log = (line: string): void => this.#output.addSupervisorMessage(line);
   readonly #health: ProgramHealth;
-  readonly #environment = originalEnvironment();
+  readonly #inheritedEnv = originalEnvironment();
   readonly #watchdog: Watchdog | null;
   readonly #stallDetector = new StallDetector();
   readonly #ownProcess = readProcess(process.pid);
@@ -123,13 +123,13 @@ export class Supervisor {
   #consecutiveDeaths = 0;
   #healthySinceMs: number | null = null;
   /** The time of the previous supervisor's last heartbeat. */
-  readonly #previousHeartbeatMs: number;
+  readonly #predecessorHeartbeatAtMs: number;
   readonly #cluster: RunCluster | null;
   readonly #variables: ProgramVariables | null;
   /** `null` if the run needs no lock, or this machine does not hold it. */
   #tenure: Tenure | null = null;
   /** When the program was last healthy for long enough, or when this machine acquired the lock. */
-  #stableAtMs = performance.now();
+  #lastStableAtMs = performance.now();
 
   /**
    * The caller must hold the machine-wide lock `supervisorClaimName`, which excludes other
@@ -138,7 +138,7 @@ export class Supervisor {
   constructor(plan: RunPlan) {
     const { launchedBy, cwd, runDirectory, program } = plan;
     this.#plan = plan;
-    this.#previousHeartbeatMs = runDirectory.writtenAtMs('keeper');
+    this.#predecessorHeartbeatAtMs = runDirectory.writtenAtMs('keeper');
     this.#processMarker = runDirectory.processMarker();
     this.#output = new ProgramOutput(runDirectory, plan.print, () => this.#writeHeartbeat());
     this.#writeHeartbeat();
@@ -170,7 +170,7 @@ export class Supervisor {
       plan.variables &&
       new ProgramVariables(plan.variables, {
         runDirectory,
-        inheritedEnv: this.#environment,
+        inheritedEnv: this.#inheritedEnv,
         log: this.#log,
         onProblem: (envProblem) => this.#updateRecord({ envProblem }),
       });
@@ -268,7 +268,7 @@ export class Supervisor {
   async #stopGracefully(program: SupervisedProgram | null): Promise<void> {
     this.#updateRecord({ state: 'stopping' });
     if (program === null) return;
-    await this.#drain();
+    await this.#drainRequests();
     await this.#terminate(program.wrapperShell, this.#plan.stopGraceMs);
   }
 
@@ -320,7 +320,7 @@ export class Supervisor {
       await this.#recordDeath(
         ending,
         null,
-        Math.max(this.#previousHeartbeatMs, runDirectory.writtenAtMs('status')),
+        Math.max(this.#predecessorHeartbeatAtMs, runDirectory.writtenAtMs('status')),
       );
     }
     await this.#terminate(shell, shell === null ? limits.runLeftoverGraceMs : stopGraceMs);
@@ -339,7 +339,7 @@ export class Supervisor {
     this.#tenure = await turns
       .waitForTenure(this.#stopOrRestartRequested.signal)
       .finally(() => clearTimeout(standbyTimer));
-    if (this.#tenure?.fencingToken !== before) this.#stableAtMs = performance.now();
+    if (this.#tenure?.fencingToken !== before) this.#lastStableAtMs = performance.now();
     return this.#tenure !== null;
   }
 
@@ -375,7 +375,7 @@ export class Supervisor {
     if (name === null) return null;
     if (this.#variables === null) clearVariablesDigest(runDirectory);
     const env: Record<string, string | undefined> = {
-      ...this.#environment,
+      ...this.#inheritedEnv,
       ...this.#variables?.takeForStart(),
       ...this.#plan.env,
       ...this.#tenure?.env,
@@ -457,7 +457,7 @@ export class Supervisor {
   }
 
   /** Tells the cluster to stop sending requests, and gives those in flight time to finish. */
-  async #drain(): Promise<void> {
+  async #drainRequests(): Promise<void> {
     if (this.#cluster === null) return;
     this.#cluster.reportHealth('draining');
     await sleep(drainMs, null, { signal: this.#skipGrace.signal }).catch(() => null);
@@ -522,10 +522,10 @@ export class Supervisor {
     const now = performance.now();
     if (this.#healthySinceMs !== null && now - this.#healthySinceMs >= limits.respawnResetMs) {
       this.#consecutiveDeaths = 0;
-      this.#stableAtMs = now;
+      this.#lastStableAtMs = now;
     }
     const isUnhealthy =
-      this.#healthySinceMs === null && now - this.#stableAtMs > this.#plan.unhealthyHandoverMs;
+      this.#healthySinceMs === null && now - this.#lastStableAtMs > this.#plan.unhealthyHandoverMs;
     if (isUnhealthy || this.#plan.dataSync?.isStuck === true) {
       this.#cluster?.tenureSource?.offerHandover();
     }

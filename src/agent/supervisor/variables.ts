@@ -66,7 +66,7 @@ export class ProgramVariables {
 
   /** Waits until the set differs from that of the last start. Resolves with false if `signal` aborts first. */
   untilChanged(signal: AbortSignal): Promise<boolean> {
-    return this.#until(() => this.#isChanged, signal);
+    return this.#until(() => this.#hasChangedSinceStart, signal);
   }
 
   /** Like `untilChanged`, but also waits for other machines. Call `unlockRestart` afterwards. */
@@ -75,7 +75,7 @@ export class ProgramVariables {
       if (this.#releaseRestartLock !== null) return true;
       const unlock = await this.#source.lockRestart(signal);
       // The change may have been undone meanwhile.
-      if (signal.aborted || !this.#isChanged) unlock();
+      if (signal.aborted || !this.#hasChangedSinceStart) unlock();
       else this.#releaseRestartLock = unlock;
     }
     return false;
@@ -100,7 +100,7 @@ export class ProgramVariables {
     return this.#following;
   }
 
-  get #isChanged(): boolean {
+  get #hasChangedSinceStart(): boolean {
     return this.#latest !== null && this.#latest.digest !== this.#startedDigest;
   }
 

@@ -48,7 +48,7 @@ ${holdHelp.replace('as above', 'as "doozer help lock" shows')}`,
     const value = lastGiven(context.flags, 'value') ?? describeThisProcess();
     return runWithHold(context, words, {
       subcommand: 'elect',
-      description: `leadership "${directory}"`,
+      lockDescription: `leadership "${directory}"`,
       envPrefix: 'DOOZER_LEADER',
       acquire: (client, options) => client.campaign(directory, value, options),
       release: (leadership) => leadership.resign(),

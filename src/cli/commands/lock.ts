@@ -68,7 +68,7 @@ ${holdHelp}`,
     const timeoutMs = context.timeoutMs || (isTry ? tryTimeoutMs : 0);
     return runWithHold({ ...context, timeoutMs }, words, {
       subcommand: 'lock',
-      description: `lock "${directory}"`,
+      lockDescription: `lock "${directory}"`,
       envPrefix: 'DOOZER_LOCK',
       acquire: (client, options) =>
         client[isTry ? 'tryLock' : 'lock'](directory, { ...options, body: describeThisProcess() }),

@@ -23,29 +23,29 @@ const hasNodeFiles = (path: string): boolean =>
 /** The directory of `--data-dir`. */
 export class EtcdDataDirectory {
   /** The node's own data directory. */
-  readonly nodePath: string;
-  readonly hasNode: boolean;
+  readonly doozerDataPath: string;
+  readonly hasDoozerData: boolean;
   /** The URLs of each member, if `etcdutl snapshot restore` has created the directory. */
   readonly restoredPeerUrls: readonly (readonly string[])[] | undefined;
   readonly #path: string;
-  readonly #member: string;
+  readonly #memberDirectory: string;
   #database: SnapshotFile | null = null;
 
   /** @throws CliError if etcd has run in the directory. */
   constructor(path: string) {
     this.#path = path;
-    this.#member = join(path, 'member');
-    this.nodePath = hasNodeFiles(path) ? path : join(this.#member, 'doozer');
-    this.hasNode = hasNodeFiles(this.nodePath);
+    this.#memberDirectory = join(path, 'member');
+    this.doozerDataPath = hasNodeFiles(path) ? path : join(this.#memberDirectory, 'doozer');
+    this.hasDoozerData = hasNodeFiles(this.doozerDataPath);
     const hasEtcdFiles =
-      existsSync(join(this.#member, 'wal')) ||
-      (!this.hasNode && existsSync(join(this.#member, 'snap')));
-    this.restoredPeerUrls = hasEtcdFiles ? this.#readMembers() : undefined;
+      existsSync(join(this.#memberDirectory, 'wal')) ||
+      (!this.hasDoozerData && existsSync(join(this.#memberDirectory, 'snap')));
+    this.restoredPeerUrls = hasEtcdFiles ? this.#readRestoredPeerUrls() : undefined;
   }
 
   /** Reads and checks the restored database. @throws CliError */
   readRestoredData(requiresCredentials: boolean): InitialEtcdData {
-    const path = join(this.#member, 'snap', 'db');
+    const path = join(this.#memberDirectory, 'snap', 'db');
     return explainFailure(path, () => {
       const file = new SnapshotFile(path);
       this.#database = file;
@@ -69,13 +69,14 @@ export class EtcdDataDirectory {
   /** Moves etcd's files to `member/imported`, so that they are never imported again. */
   setRestoredFilesAside(): void {
     this.#database?.close();
-    const aside = join(this.#member, 'imported');
+    const aside = join(this.#memberDirectory, 'imported');
     mkdirSync(aside, { recursive: true });
-    for (const name of ['wal', 'snap']) renameSync(join(this.#member, name), join(aside, name));
+    for (const name of ['wal', 'snap'])
+      renameSync(join(this.#memberDirectory, name), join(aside, name));
   }
 
-  #readMembers(): string[][] {
-    const path = join(this.#member, 'wal', firstLogName);
+  #readRestoredPeerUrls(): string[][] {
+    const path = join(this.#memberDirectory, 'wal', firstLogName);
     const members = existsSync(path)
       ? explainFailure(path, () => readRestoredMembers(readHead(path)))
       : null;

@@ -48,20 +48,20 @@ export async function doozerEtcd(
   const warn = (message: string): void => terminal.printError(`doozer-etcd: ${message}`);
   const given = await collectFlags(flags, terminal.env, warn);
   const t = new Translation(given, await loadSettings({ given: [] }, terminal), warn);
-  const name = t.text('name') ?? 'default';
-  const path = t.text('data-dir') ?? settingValue(t.settings, 'data-dir') ?? `${name}.etcd`;
+  const name = t.flagValue('name') ?? 'default';
+  const path = t.flagValue('data-dir') ?? settingValue(t.settings, 'data-dir') ?? `${name}.etcd`;
   const directory = new EtcdDataDirectory(path);
   const peer = translate(t, name, directory);
   const options = daemonOptions(t.settings, releaseVersion(), findEtcdName);
-  const logFormat = t.matching('log-format', /^(json|console)$/, 'json or console');
+  const logFormat = t.validatedFlagValue('log-format', /^(json|console)$/, 'json or console');
   reportMistakes(t.settings, options.dataDirectory, terminal);
   if (isFlagOn(flags, 'print-config')) return terminal.write(formatSettings(t.settings, options));
 
   const { rejectMistakenDirectory } = await import('../../server/daemon/index.ts');
   const initialEtcdData =
     directory.restoredPeerUrls && directory.readRestoredData(options.secrets.ro !== '');
-  if (!initialEtcdData && !directory.hasNode) await rejectMistakenDirectory(path);
-  const outputs = [...t.list('log-outputs'), ...t.list('log-output')];
+  if (!initialEtcdData && !directory.hasDoozerData) await rejectMistakenDirectory(path);
+  const outputs = [...t.flagList('log-outputs'), ...t.flagList('log-output')];
   const extended: DaemonOptions = {
     ...options,
     // etcd reads the cluster token only when it bootstraps.

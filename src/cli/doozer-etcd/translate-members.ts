@@ -30,52 +30,63 @@ export function translateMembers(
   directory: EtcdDataDirectory,
 ): PeerPort {
   const cluster = parseInitialCluster(t);
-  const listens = t.urls('listen-peer-urls', 'http://localhost:2380');
+  const listens = t.flagUrls('listen-peer-urls', 'http://localhost:2380');
   const advertised =
-    chooseUrl(t.urls('initial-advertise-peer-urls')) ?? chooseUrl(cluster.get(name) ?? []);
+    chooseUrl(t.flagUrls('initial-advertise-peer-urls')) ?? chooseUrl(cluster.get(name) ?? []);
   const listen = chooseListenUrl(t, listens, advertised);
   const own = advertised ?? listen;
   const address = toDialAddress(own);
-  t.set('listen', toGoListenUrl(listen).address, 'listen-peer-urls');
-  t.set('advertise', address, 'initial-advertise-peer-urls');
-  t.set('etcd-name', name, 'name');
-  t.set(
+  t.setOption('listen', toGoListenUrl(listen).address, 'listen-peer-urls');
+  t.setOption('advertise', address, 'initial-advertise-peer-urls');
+  t.setOption('etcd-name', name, 'name');
+  t.setOption(
     'cluster',
-    toClusterName(t.text('initial-cluster-token') ?? 'etcd-cluster'),
+    toClusterName(t.flagValue('initial-cluster-token') ?? 'etcd-cluster'),
     'initial-cluster-token',
   );
-  t.set('member-timeout', '0');
+  t.setOption('member-timeout', '0');
 
   // As in etcd, the members of a restored directory take the place of the flags.
   const restored = directory.restoredPeerUrls?.map((urls) =>
     urls.map((url) => t.parseUrl('data-dir', url)),
   );
   const members = (restored ?? [...cluster.values()]).flatMap((urls) => chooseUrl(urls) ?? []);
-  const state = t.matching('initial-cluster-state', /^(new|existing)$/, 'new or existing');
+  const state = t.validatedFlagValue(
+    'initial-cluster-state',
+    /^(new|existing)$/,
+    'new or existing',
+  );
   const isJoining = state === 'existing' && restored === undefined;
   const isSoleMember = members.length <= 1;
   if ([own, ...(isSoleMember ? [] : members)].some(({ usesTls }) => usesTls !== listen.usesTls))
-    throw t.refuse('listen-peer-urls', 'the peer URLs of all members must have the same scheme');
-  if (!directory.hasNode && restored === undefined) {
+    throw t.unsupportedFlagError(
+      'listen-peer-urls',
+      'the peer URLs of all members must have the same scheme',
+    );
+  if (!directory.hasDoozerData && restored === undefined) {
     if (cluster.size > 0 && !cluster.has(name))
-      throw t.invalid('initial-cluster', `an entry for the name "${name}"`);
+      throw t.invalidFlagError('initial-cluster', `an entry for the name "${name}"`);
     if (isJoining && isSoleMember)
-      throw t.refuse('initial-cluster-state', '--initial-cluster names no other member to join');
+      throw t.unsupportedFlagError(
+        'initial-cluster-state',
+        '--initial-cluster names no other member to join',
+      );
   }
   const addresses = isSoleMember ? [] : members.map(toDialAddress);
   if (new Set(addresses).size < addresses.length)
-    throw t.invalid('initial-cluster', 'a different URL for each member');
+    throw t.invalidFlagError('initial-cluster', 'a different URL for each member');
   if (isJoining)
-    t.set('join', addresses.filter((other) => other !== address).join(), 'initial-cluster');
-  else t.set('seed', addresses.join(), restored ? 'data-dir' : 'initial-cluster');
+    t.setOption('join', addresses.filter((other) => other !== address).join(), 'initial-cluster');
+  else t.setOption('seed', addresses.join(), restored ? 'data-dir' : 'initial-cluster');
   return { url: formatEndpointUrl(own), address, usesTls: listen.usesTls, isSoleMember };
 }
 
 function parseInitialCluster(t: Translation): Map<string, EndpointUrl[]> {
   const urlsByName = new Map<string, EndpointUrl[]>();
-  for (const entry of t.list('initial-cluster')) {
+  for (const entry of t.flagList('initial-cluster')) {
     const [, name, url] = /^([^=]*)=(.*)$/.exec(entry) ?? [];
-    if (name === undefined || url === undefined) throw t.invalid('initial-cluster', 'NAME=URL,...');
+    if (name === undefined || url === undefined)
+      throw t.invalidFlagError('initial-cluster', 'NAME=URL,...');
     urlsByName.set(name, [...(urlsByName.get(name) ?? []), t.parseUrl('initial-cluster', url)]);
   }
   return urlsByName;
@@ -91,7 +102,8 @@ function chooseListenUrl(
     tcp.find(({ address }) => address === advertised?.address) ??
     tcp.find(({ address }) => !/^(127\.|localhost:|\[::1\])/.test(address)) ??
     tcp[0];
-  if (chosen === undefined) throw t.refuse('listen-peer-urls', 'peers need an http or https URL');
+  if (chosen === undefined)
+    throw t.unsupportedFlagError('listen-peer-urls', 'peers need an http or https URL');
   if (urls.length > 1)
     t.warn(`listening for peers only at ${formatEndpointUrl(chosen)}: a member has one address`);
   return chosen;

@@ -27,17 +27,22 @@ const peerFlags = [
 export function translateTls(t: Translation, peer: PeerPort, hasTlsClients: boolean): void {
   copy(t, ['cipher-suites', 'self-signed-cert-validity']);
   for (const flag of ['tls-min-version', 'tls-max-version'])
-    t.set(flag, t.matching(flag, /^TLS1\.[23]$/, 'TLS1.2 or TLS1.3')?.replace('TLS', ''), flag);
+    t.setOption(
+      flag,
+      t.validatedFlagValue(flag, /^TLS1\.[23]$/, 'TLS1.2 or TLS1.3')?.replace('TLS', ''),
+      flag,
+    );
 
   if (hasTlsClients) {
     requireCa(t, '');
     copy(t, clientFlags);
-    if (t.isOn('auto-tls') && !t.text('cert-file')) t.set('etcd-tls-auto', 'true', 'auto-tls');
+    if (t.isOn('auto-tls') && !t.flagValue('cert-file'))
+      t.setOption('etcd-tls-auto', 'true', 'auto-tls');
   } else reportUnused(t, clientFlags, 'client');
 
   if (peer.usesTls) requireCa(t, 'peer-');
   else reportUnused(t, peerFlags, 'peer');
-  const verifiesPeers = peer.usesTls && t.text('peer-trusted-ca-file') !== undefined;
+  const verifiesPeers = peer.usesTls && t.flagValue('peer-trusted-ca-file') !== undefined;
   if (t.settings.has('etcd-tls-ca') && !verifiesPeers) protectPeerPort(t, peer);
   else if (peer.usesTls) translatePeerTls(t);
 }
@@ -45,11 +50,15 @@ export function translateTls(t: Translation, peer: PeerPort, hasTlsClients: bool
 function translatePeerTls(t: Translation): void {
   copy(t, peerFlags);
   // In etcd, a CA alone makes certificates mandatory.
-  if (t.text('peer-trusted-ca-file')) t.set('tls-client-auth', 'true', 'peer-trusted-ca-file');
-  if (t.text('peer-cert-file')) return;
+  if (t.flagValue('peer-trusted-ca-file'))
+    t.setOption('tls-client-auth', 'true', 'peer-trusted-ca-file');
+  if (t.flagValue('peer-cert-file')) return;
   if (!t.isOn('peer-auto-tls'))
-    throw t.refuse('listen-peer-urls', 'https needs --peer-cert-file or --peer-auto-tls');
-  t.set('tls-auto', 'unverified', 'peer-auto-tls');
+    throw t.unsupportedFlagError(
+      'listen-peer-urls',
+      'https needs --peer-cert-file or --peer-auto-tls',
+    );
+  t.setOption('tls-auto', 'unverified', 'peer-auto-tls');
 }
 
 /**
@@ -57,28 +66,29 @@ function translatePeerTls(t: Translation): void {
  * requires certificates. It takes the client port's settings if they suit a peer.
  */
 function protectPeerPort(t: Translation, { address, isSoleMember, usesTls }: PeerPort): void {
-  const rule = peerFlags.find((flag) => /crl|allowed/.test(flag) && t.text(flag));
-  if (usesTls && rule !== undefined) throw t.refuse(rule, 'it needs --peer-trusted-ca-file');
+  const rule = peerFlags.find((flag) => /crl|allowed/.test(flag) && t.flagValue(flag));
+  if (usesTls && rule !== undefined)
+    throw t.unsupportedFlagError(rule, 'it needs --peer-trusted-ca-file');
   const [certFile, keyFile, caFile] = ['cert-file', 'key-file', 'trusted-ca-file'].map((flag) =>
-    t.text(flag),
+    t.flagValue(flag),
   );
   const problem =
-    certFile && keyFile && caFile && !t.text('client-cert-allowed-hostname')
+    certFile && keyFile && caFile && !t.flagValue('client-cert-allowed-hostname')
       ? explainUnusableCertificate({ certFile, keyFile, caFile }, address, Date.now())
       : 'the settings for clients do not suit peers';
   const cause = 'clients need a certificate, but peers would not';
   const remedy = 'https peer URLs with --peer-cert-file and --peer-trusted-ca-file';
   if (problem === null) {
     t.warn(`${cause}, so the peer port uses TLS with the certificate and CA of the client port`);
-    t.set('tls-cert', certFile, 'cert-file');
-    t.set('tls-key', keyFile, 'key-file');
-    t.set('tls-ca', caFile, 'trusted-ca-file');
-    t.set('tls-client-auth', 'true', 'trusted-ca-file');
+    t.setOption('tls-cert', certFile, 'cert-file');
+    t.setOption('tls-key', keyFile, 'key-file');
+    t.setOption('tls-ca', caFile, 'trusted-ca-file');
+    t.setOption('tls-client-auth', 'true', 'trusted-ca-file');
   } else if (isSoleMember) {
     t.warn(`${cause}, so the peer port admits only this node; to add members, use ${remedy}`);
-    t.set('tls-auto', 'private', 'trusted-ca-file');
+    t.setOption('tls-auto', 'private', 'trusted-ca-file');
   } else {
-    throw t.refuse(
+    throw t.unsupportedFlagError(
       'trusted-ca-file',
       `${cause}, and could read all data; use ${remedy} (${problem})`,
     );
@@ -88,19 +98,22 @@ function protectPeerPort(t: Translation, { address, isSoleMember, usesTls }: Pee
 function copy(t: Translation, names: readonly string[]): void {
   for (const flag of etcdFlags) {
     if (flag.treatment === 'honoured' && flag.sameAs && names.includes(flag.name))
-      t.set(flag.sameAs, t.text(flag.name), flag.name);
+      t.setOption(flag.sameAs, t.flagValue(flag.name), flag.name);
   }
 }
 
 function requireCa(t: Translation, prefix: '' | 'peer-'): void {
-  if (t.isOn(`${prefix}client-cert-auth`) && !t.text(`${prefix}trusted-ca-file`))
-    throw t.refuse(`${prefix}client-cert-auth`, `it needs --${prefix}trusted-ca-file`);
+  if (t.isOn(`${prefix}client-cert-auth`) && !t.flagValue(`${prefix}trusted-ca-file`))
+    throw t.unsupportedFlagError(
+      `${prefix}client-cert-auth`,
+      `it needs --${prefix}trusted-ca-file`,
+    );
 }
 
 function reportUnused(t: Translation, flags: readonly string[], side: 'client' | 'peer'): void {
   const labels = flags
-    .filter((flag) => (t.text(flag) ?? 'false') !== 'false')
-    .map((flag) => t.label(flag));
+    .filter((flag) => (t.flagValue(flag) ?? 'false') !== 'false')
+    .map((flag) => t.flagLabel(flag));
   if (labels.length > 0)
     t.warn(`no ${side} URL uses TLS, so these have no effect, as in etcd: ${labels.join(', ')}`);
 }

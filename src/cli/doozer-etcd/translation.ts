@@ -12,71 +12,80 @@ import { type GivenFlags, invalidValueError, type Warn } from './given.ts';
 export class Translation {
   readonly settings: Map<string, Setting>;
   readonly warn: Warn;
-  readonly #given: GivenFlags;
+  readonly #givenEtcdFlags: GivenFlags;
 
   constructor(given: GivenFlags, own: Settings, warn: Warn) {
-    this.#given = given;
+    this.#givenEtcdFlags = given;
     this.settings = new Map(own);
     this.warn = warn;
   }
 
-  text(flag: string): string | undefined {
-    return this.#given.get(flag)?.text;
+  flagValue(flag: string): string | undefined {
+    return this.#givenEtcdFlags.get(flag)?.text;
   }
 
   isOn(flag: string): boolean {
-    return this.text(flag) === 'true';
+    return this.flagValue(flag) === 'true';
   }
 
-  label(flag: string): string {
-    return this.#given.get(flag)?.label ?? `--${flag}`;
+  flagLabel(flag: string): string {
+    return this.#givenEtcdFlags.get(flag)?.label ?? `--${flag}`;
   }
 
-  list(flag: string, byDefault = ''): string[] {
-    return (this.text(flag) ?? byDefault)
+  flagList(flag: string, byDefault = ''): string[] {
+    return (this.flagValue(flag) ?? byDefault)
       .split(',')
       .map((item) => item.trim())
       .filter(Boolean);
   }
 
-  urls(flag: string, byDefault = ''): EndpointUrl[] {
-    return this.list(flag, byDefault).map((text) => this.parseUrl(flag, text));
+  flagUrls(flag: string, byDefault = ''): EndpointUrl[] {
+    return this.flagList(flag, byDefault).map((text) => this.parseUrl(flag, text));
   }
 
   parseUrl(flag: string, text: string): EndpointUrl {
     const url = parseEndpointUrl(text);
     if (url !== null) return url;
-    throw invalidValueError({ label: this.label(flag), text }, 'a URL such as http://HOST:PORT');
+    throw invalidValueError(
+      { label: this.flagLabel(flag), text },
+      'a URL such as http://HOST:PORT',
+    );
   }
 
   /** Returns the flag's value, or `undefined` if it was not given. @throws CliError */
-  matching(flag: string, pattern: RegExp, expected: string): string | undefined {
-    const text = this.text(flag);
+  validatedFlagValue(flag: string, pattern: RegExp, expected: string): string | undefined {
+    const text = this.flagValue(flag);
     if (text === undefined || pattern.test(text)) return text;
-    throw this.invalid(flag, expected);
+    throw this.invalidFlagError(flag, expected);
   }
 
-  invalid(flag: string, expected: string): Error {
-    return invalidValueError({ label: this.label(flag), text: this.text(flag) ?? '' }, expected);
+  invalidFlagError(flag: string, expected: string): Error {
+    return invalidValueError(
+      { label: this.flagLabel(flag), text: this.flagValue(flag) ?? '' },
+      expected,
+    );
   }
 
-  refuse(flag: string, reason: string): Error {
-    return unusableOptionError(`cannot honour ${this.label(flag)}: ${reason}`);
+  unsupportedFlagError(flag: string, reason: string): Error {
+    return unusableOptionError(`cannot honour ${this.flagLabel(flag)}: ${reason}`);
   }
 
   /**
    * Sets an option on behalf of `flag`, unless `value` is empty. If the flag was not given, the value
    * is a default, which a `DOOZERD_` variable overrides.
    */
-  set(option: string, value: string | undefined, flag = ''): void {
+  setOption(option: string, value: string | undefined, flag = ''): void {
     if (!value) return;
-    const label = this.#given.get(flag)?.label;
+    const label = this.#givenEtcdFlags.get(flag)?.label;
     const own = this.settings.get(option);
     if (own === undefined) {
       const name = label ?? (flag ? `the default of --${flag}` : 'default');
       this.settings.set(option, { source: 'flag', name, values: [value] });
     } else if (label !== undefined) {
-      throw this.refuse(flag, `${describeSetting(own)} sets the same option; remove one`);
+      throw this.unsupportedFlagError(
+        flag,
+        `${describeSetting(own)} sets the same option; remove one`,
+      );
     }
   }
 }

@@ -125,7 +125,7 @@ function planLines(plan: EpochPlan, others: readonly MemberProbe[]): ReportLine[
       'node',
       `${nodeId} of cluster "${clusterName}" (${from.clusterId}, epoch ${formatEpoch(from)})`,
     ],
-    ['log', `through ${formatPosition(getLogEnd(plan))}, revision ${plan.revision}`],
+    ['log', `through ${formatPosition(getLogEnd(plan))}, revision ${plan.revisionBefore}`],
     ['voters', voters],
     ['holds', describeRetainedWrites(plan)],
     ...others.map(

@@ -52,7 +52,7 @@ export class DocumentCollector implements DocumentContents {
   readonly #text: string;
   readonly #offsetsByPath = new Map<string, number>();
   #lineStarts: readonly number[] | null = null;
-  #bytesLeft: number = limits.importBytesMax;
+  #importBytesLeft: number = limits.importBytesMax;
   #hasSelectedDocument = false;
 
   constructor(text: string, options: DocumentReadOptions) {
@@ -100,8 +100,8 @@ export class DocumentCollector implements DocumentContents {
     const path = `${this.pathPrefix}${name}`;
     const reason = this.#checkFile(path, name, body);
     if (reason !== null) throw new InputError(offset, reason);
-    this.#bytesLeft -= body.length + name.length;
-    if (this.files.size >= limits.importKeysMax || this.#bytesLeft < 0) {
+    this.#importBytesLeft -= body.length + name.length;
+    if (this.files.size >= limits.importKeysMax || this.#importBytesLeft < 0) {
       throw new InputError(
         offset,
         `the document expands to more than ${limits.importKeysMax} keys or ${limits.importBytesMax} bytes`,
@@ -122,7 +122,7 @@ export class DocumentCollector implements DocumentContents {
     return `the value of ${quoteKey(name)} has ${body.length} bytes, and the limit is ${valueBytesMaxAt(path)}`;
   }
 
-  addList(name: string): void {
+  recordListPath(name: string): void {
     this.listPaths.add(`${this.pathPrefix}${name}`);
   }
 

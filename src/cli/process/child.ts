@@ -24,7 +24,7 @@ export type ChildProgram = {
   /** Like `signal`, for a signal that this process received and that some of them may have too. */
   readonly forwardSignal: (name: NodeJS.Signals) => void;
   /** Stops the helpers that a program on the terminal needs. */
-  readonly stopHelpers: () => void;
+  readonly stopTerminalHelpers: () => void;
   /** The ids of its running processes, including descendants that outlived it. */
   readonly listRunningPids: () => readonly number[];
 };
@@ -97,7 +97,7 @@ export async function startChild(
           if (group === null) descendants.signal(name);
           else void group.wasSignalled().then((was) => descendants.signal(name, was));
         },
-        stopHelpers: () => group?.close(),
+        stopTerminalHelpers: () => group?.close(),
         listRunningPids: () => descendants.runningPids(),
       });
     });

@@ -14,7 +14,7 @@ import type { TerminatingSignal } from './signals.ts';
 type HoldPlan<H extends Hold> = {
   readonly subcommand: 'lock' | 'elect';
   /** The description used in messages, such as `lock "/lock/a"`. */
-  readonly description: string;
+  readonly lockDescription: string;
   /** The prefix of the environment variables that pass the path and token to the program. */
   readonly envPrefix: string;
   /** Resolves with `null` if another process holds it and this one should not wait. */
@@ -116,7 +116,7 @@ export async function runWithHold<H extends Hold>(
       // Cron mails any output, so report this only on a terminal or as JSON.
       if (context.isJson || terminal.showProgressLine !== undefined) {
         context.printNotice(
-          `doozer: ${plan.description} is held by another process; the program was not run`,
+          `doozer: ${plan.lockDescription} is held by another process; the program was not run`,
         );
       }
       return status.busy;
@@ -134,7 +134,7 @@ export async function runWithHold<H extends Hold>(
       guard = child.identity && startGuardProcess(child.identity, times.graceMs);
       if (signalled !== null) child.sendSignal(signalled);
       const printNotice = (line: string): void =>
-        context.printNotice(`doozer: ${plan.description} ${line}`);
+        context.printNotice(`doozer: ${plan.lockDescription} ${line}`);
       const running = { child, programName: command[0] ?? '', graceMs: times.graceMs, printNotice };
       const exit = await waitForProgramEnd(
         running,
@@ -147,7 +147,7 @@ export async function runWithHold<H extends Hold>(
       await holdUntil(heldUntilMs, AbortSignal.any([any.signal, held.lost]));
       return exit;
     } finally {
-      child?.stopHelpers();
+      child?.stopTerminalHelpers();
       guard?.stop();
       await release(context, plan, times.leaseLengthMs, held);
     }
@@ -169,7 +169,7 @@ async function holdUntil(endMs: number, signal: AbortSignal): Promise<void> {
 /** Acquires the lock or leadership, giving up after `--timeout`. */
 async function acquire<H extends Hold>(
   { connect, timeoutMs }: CommandContext,
-  { description, acquire: take }: HoldPlan<H>,
+  { lockDescription: description, acquire: take }: HoldPlan<H>,
   lengthMs: number,
   stopped: AbortSignal,
 ): Promise<H | null> {
@@ -201,6 +201,6 @@ async function release<H extends Hold>(
   done.abort();
   if (failure === null) return;
   printNotice(
-    `doozer: ${plan.description} could not be released (${failure}); it will expire within ${durationText(lengthMs)}`,
+    `doozer: ${plan.lockDescription} could not be released (${failure}); it will expire within ${durationText(lengthMs)}`,
   );
 }

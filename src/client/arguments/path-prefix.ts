@@ -7,11 +7,11 @@ export class PathPrefix {
   /** The namespace's directory, or the empty string for the whole tree. */
   readonly #directory: string;
   /** The prefix was given with a trailing slash, as `/tenants/${id}` is for an empty id. */
-  readonly #endsInEmptyName: boolean;
+  readonly #hadTrailingSlash: boolean;
 
   constructor(directory = '', endsInEmptyName = false) {
     this.#directory = directory;
-    this.#endsInEmptyName = endsInEmptyName;
+    this.#hadTrailingSlash = endsInEmptyName;
   }
 
   /** Returns the prefix of a nested namespace. A trailing slash is optional. */
@@ -32,7 +32,7 @@ export class PathPrefix {
         'Cannot delete "/": to delete the whole tree, pass a guard, such as { guard: -1 }';
       throw new ClusterError('ERR_BAD_PATH', message);
     }
-    if (directory !== '' && this.#endsInEmptyName) {
+    if (directory !== '' && this.#hadTrailingSlash) {
       const message = `Cannot delete the namespace "${directory}/": it ends in an empty name; to delete all of "${directory}", omit the last slash`;
       throw new ClusterError('ERR_BAD_PATH', message);
     }

@@ -69,7 +69,7 @@ export class Keys<Key extends string | number = string | number> {
   #form: KeyForm | null = null;
   #issuedSinceRefill = 0;
   #refilledAtMs = 0;
-  #backoffUntilMs = 0;
+  #prefetchBackoffUntilMs = 0;
 
   constructor(clock: Clock, reserve: ReserveKeys) {
     this.#clock = clock;
@@ -174,7 +174,7 @@ export class Keys<Key extends string | number = string | number> {
   /** Requests the missing keys and, for forms that tolerate gaps, prefetches more. */
   #refill(shortfall: number): void {
     const nowMs = this.#clock.now();
-    if (shortfall === 0 && nowMs < this.#backoffUntilMs) return;
+    if (shortfall === 0 && nowMs < this.#prefetchBackoffUntilMs) return;
     const prefetchCount = this.#sampleRateAndSizePrefetch(nowMs);
     this.#lowWatermark = prefetchCount / 2;
     this.#isRefilling = true;
@@ -193,7 +193,7 @@ export class Keys<Key extends string | number = string | number> {
       },
       (error: unknown) => {
         this.#isRefilling = false;
-        this.#backoffUntilMs = this.#clock.now() + prefetchBackoffMs;
+        this.#prefetchBackoffUntilMs = this.#clock.now() + prefetchBackoffMs;
         for (const { reject } of this.#waiters.splice(0)) reject(error);
       },
     );

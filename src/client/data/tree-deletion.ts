@@ -64,10 +64,10 @@ export class TreeDeletion {
   revision = 0;
   readonly #deps: TreeDeletionDeps;
   readonly #path: string;
-  readonly #hasGuard: boolean;
+  readonly #hasRevisionGuard: boolean;
   #deletableRevisionMax: number;
   #isFile = false;
-  #usesTransactions = false;
+  #usesTransactionFallback = false;
 
   /**
    * @param guard  if not `null`, a file with a later revision is a conflict.
@@ -78,7 +78,7 @@ export class TreeDeletion {
     if (isInControl(path)) throw badPathError(path, `the cluster manages ${controlDirectory}`);
     this.#deps = deps;
     this.#path = path;
-    this.#hasGuard = guard !== null;
+    this.#hasRevisionGuard = guard !== null;
     this.#deletableRevisionMax = guard ?? Number.POSITIVE_INFINITY;
   }
 
@@ -86,11 +86,11 @@ export class TreeDeletion {
   async run(): Promise<void> {
     try {
       this.#isFile = this.#path !== '/' && (await this.#deps.isFile(this.#path));
-      this.#usesTransactions = this.#isFile;
+      this.#usesTransactionFallback = this.#isFile;
       // Check the whole subtree first, so that an existing conflict leaves it intact.
-      const conflict = this.#hasGuard ? await this.#runPass(true) : null;
+      const conflict = this.#hasRevisionGuard ? await this.#runPass(true) : null;
       const firstKept = conflict ?? (await this.#runPass(false));
-      if (!this.#hasGuard || firstKept === null) return;
+      if (!this.#hasRevisionGuard || firstKept === null) return;
       const message = `"${firstKept}" was written after revision ${this.#deletableRevisionMax}`;
       throw new ClusterError('ERR_REV_MISMATCH', message);
     } catch (cause) {
@@ -121,7 +121,7 @@ export class TreeDeletion {
   }
 
   async #runStep(cursor: string | null, isCheck: boolean): Promise<DeletionStep> {
-    if (this.#usesTransactions) return this.#stepWithTransaction(cursor, isCheck);
+    if (this.#usesTransactionFallback) return this.#stepWithTransaction(cursor, isCheck);
     try {
       const step = await this.#deps.sendDeleteStep({
         kind: 'deleteTree',
@@ -135,7 +135,7 @@ export class TreeDeletion {
       return step;
     } catch (error) {
       if (cursor !== null || !isRejection(error, fallbackCodes)) throw error;
-      this.#usesTransactions = true;
+      this.#usesTransactionFallback = true;
       return this.#stepWithTransaction(null, isCheck);
     }
   }

@@ -74,7 +74,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
   readonly #bufferedEvents: Event[] = [];
   readonly #waitingReaders: PendingNext[] = [];
   /** The connection and tag of the active request. */
-  #inFlight: { readonly connection: Connection; readonly tag: number } | null = null;
+  #activeRequest: { readonly connection: Connection; readonly tag: number } | null = null;
   /**
    * The number of events that the node may still send. Credits plus queued events never exceed the
    * capacity.
@@ -141,7 +141,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     const { bufferedEventsMax, glob, includesPreviousBody } = this.#plan;
     const credits = bufferedEventsMax - this.#bufferedEvents.length;
     assert(credits >= 0, 'N3: a watch must not buffer more events than its capacity');
-    this.#inFlight = { connection, tag };
+    this.#activeRequest = { connection, tag };
     this.#credits = credits;
     return {
       kind: 'watch',
@@ -160,8 +160,8 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
       this.#advanceNextRevision(reply.progress + 1);
       return 'more';
     }
-    const connection = this.#inFlight?.connection;
-    this.#inFlight = null;
+    const connection = this.#activeRequest?.connection;
+    this.#activeRequest = null;
     const action = `${this.#plan.errorPrefix} from revision ${this.#nextRevision}`;
     if (reply.kind === 'error') {
       this.#onRejection(toClusterError(reply, action));
@@ -177,7 +177,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
   }
 
   onConnectionLost(): void {
-    this.#inFlight = null;
+    this.#activeRequest = null;
     if (this.#ended === null && this.#retryTimer === null) this.#deps.connections.submit(this);
   }
 
@@ -189,7 +189,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     // Drop events below the requested revision, which the consumer would see as duplicates.
     if (sent.revision < this.#nextRevision) return;
     if (sent.revision > this.#throughRevision) return this.#end(null);
-    const event = new Event(this.#plan.prefix.strip(sent), this.#reportsLeases);
+    const event = new Event(this.#plan.prefix.strip(sent), this.#nodeReportsLeases);
     this.#credits -= 1;
     const reader = this.#waitingReaders.shift();
     if (reader === undefined) this.#bufferedEvents.push(event);
@@ -203,9 +203,10 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
   /**
    * An older node does not report leases, and an unknown lease must not be mistaken for no lease.
    */
-  get #reportsLeases(): boolean {
+  get #nodeReportsLeases(): boolean {
     return (
-      (this.#inFlight?.connection.welcome.version ?? leaseProtocolVersion) >= leaseProtocolVersion
+      (this.#activeRequest?.connection.welcome.version ?? leaseProtocolVersion) >=
+      leaseProtocolVersion
     );
   }
 
@@ -218,9 +219,13 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
 
   #giveCredit(): void {
     const more = this.#plan.bufferedEventsMax - this.#bufferedEvents.length - this.#credits;
-    if (this.#inFlight === null || more < creditBatchMin) return;
+    if (this.#activeRequest === null || more < creditBatchMin) return;
     this.#credits += more;
-    this.#inFlight.connection.sendWithoutReply({ kind: 'credit', tag: this.#inFlight.tag, more });
+    this.#activeRequest.connection.sendWithoutReply({
+      kind: 'credit',
+      tag: this.#activeRequest.tag,
+      more,
+    });
   }
 
   #onRejection(failure: ClusterError): void {
@@ -247,8 +252,8 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     this.#retryTimer?.cancel();
     offAbort(this.#plan.signal, this.#onAbort);
     this.#deps.connections.withdraw(this);
-    const inFlight = this.#inFlight;
-    this.#inFlight = null;
+    const inFlight = this.#activeRequest;
+    this.#activeRequest = null;
     inFlight?.connection.abandonRequest(inFlight.tag);
     for (const reader of this.#waitingReaders.splice(0)) {
       if (failure === null) reader.resolve({ value: undefined, done: true });

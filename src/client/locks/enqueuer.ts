@@ -35,7 +35,7 @@ export class Enqueuer {
   readonly #requests: Requests;
   readonly #leases: ClientLeases;
   readonly #leaseLengthMsMax: number;
-  readonly #pendingWork: PendingWork;
+  readonly #pendingEnqueues: PendingWork;
   #isClosed = false;
 
   constructor(requests: Requests, leases: ClientLeases, sessionLengthMs: number | null) {
@@ -43,7 +43,7 @@ export class Enqueuer {
     this.#leases = leases;
     // The retries end with the session. An entry on a longer lease could outlive it by far.
     this.#leaseLengthMsMax = sessionLengthMs ?? 0;
-    this.#pendingWork = new PendingWork(requests.deps.clock);
+    this.#pendingEnqueues = new PendingWork(requests.deps.clock);
   }
 
   /** Returns `null` if the caller must grant the lease and create the file with separate requests. */
@@ -68,15 +68,15 @@ export class Enqueuer {
         reject(new ClusterError('ERR_STOPPED', `${action}: this client is closed`));
         await entry.lease.release();
       };
-      this.#pendingWork.track(join).catch(reject);
+      this.#pendingEnqueues.track(join).catch(reject);
     });
   }
 
   /** Waits briefly for the requests in flight, so that their entries are removed. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    const mustWait = !this.#pendingWork.isIdle && this.#requests.deps.connections.isConnected;
-    if (mustWait) await this.#pendingWork.drain(responseWaitMs);
+    const mustWait = !this.#pendingEnqueues.isIdle && this.#requests.deps.connections.isConnected;
+    if (mustWait) await this.#pendingEnqueues.drain(responseWaitMs);
   }
 
   async #send(

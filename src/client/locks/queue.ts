@@ -123,15 +123,15 @@ export class QueueEntry implements Lock {
   readonly #ownsLease: boolean;
   readonly #lostController = new AbortController();
   /** Aborted on loss, or when the file is deleted by its path, to stop watching the file. */
-  readonly #watchController = new AbortController();
+  readonly #ownFileWatchController = new AbortController();
   /** The predecessor that joining reported, until it is used. `null` means that this entry is first. */
   #initialBlocker: QueueBlocker | null | undefined;
   /** False once the file may have been moved off its lease, or is no longer watched. */
   #endsWithLease: boolean;
   /** The deletion of a file that was found to be off its lease after the release had started. */
-  #lateDeletion: Promise<void> | undefined;
+  #detachedFileDeletion: Promise<void> | undefined;
   /** Starts the watch on the entry's own file. `null` once it has fired. */
-  #watchTimer: Timer | null;
+  #watchStartTimer: Timer | null;
   #isReleased = false;
   /** The release that is under way or has succeeded. */
   #releasePromise: Promise<void> | null = null;
@@ -151,8 +151,8 @@ export class QueueEntry implements Lock {
     this.#ownsLease = ownsLease;
     this.#endsWithLease = ownsLease;
     bindMethods(this);
-    this.#watchTimer = client.clock.after(watchDelayMs, () => {
-      this.#watchTimer = null;
+    this.#watchStartTimer = client.clock.after(watchDelayMs, () => {
+      this.#watchStartTimer = null;
       void this.#watchOwnFile();
     });
     onAbort(lease.lost, this.#onLeaseLost);
@@ -289,10 +289,10 @@ export class QueueEntry implements Lock {
     forgetEntry(this.lease, this.path);
     // A watch continues until the file is gone, in case a concurrent write moves it off the lease.
     if (this.#endsWithLease) {
-      const wasWatched = this.#watchTimer === null;
+      const wasWatched = this.#watchStartTimer === null;
       await this.lease.release();
-      if (!wasWatched) await this.#checkUnwatchedFile();
-      return this.#lateDeletion;
+      if (!wasWatched) await this.#deleteFileIfOutlivedLease();
+      return this.#detachedFileDeletion;
     }
     const deleted = this.#deleteFile();
     if (!this.#ownsLease) return deleted;
@@ -301,8 +301,8 @@ export class QueueEntry implements Lock {
   }
 
   /** Deletes the file if it has outlived its lease. */
-  async #checkUnwatchedFile(): Promise<void> {
-    this.#watchTimer?.cancel();
+  async #deleteFileIfOutlivedLease(): Promise<void> {
+    this.#watchStartTimer?.cancel();
     // A local read is never older than the revocation.
     const mayExist = await this.#client.read(this.path, { local: true }).then(
       ({ file }) => file !== null,
@@ -312,8 +312,8 @@ export class QueueEntry implements Lock {
   }
 
   #deleteFile(): Promise<void> {
-    this.#watchTimer?.cancel();
-    this.#watchController.abort();
+    this.#watchStartTimer?.cancel();
+    this.#ownFileWatchController.abort();
     return this.#client.cleanups.runWithBackgroundRetries(this.path, () =>
       this.#client.transact({ compares: [this.guard], ifTrue: [del(this.path)] }),
     );
@@ -324,8 +324,8 @@ export class QueueEntry implements Lock {
     if (!this.#endsWithLease) return;
     this.#endsWithLease = false;
     if (!this.#isReleased) return;
-    this.#lateDeletion = this.#deleteFile();
-    this.#lateDeletion.catch(() => undefined);
+    this.#detachedFileDeletion = this.#deleteFile();
+    this.#detachedFileDeletion.catch(() => undefined);
   }
 
   /**
@@ -385,7 +385,7 @@ export class QueueEntry implements Lock {
 
   /** Deleting the file revokes the lock, so watch for that. */
   async #watchOwnFile(): Promise<void> {
-    const { signal } = this.#watchController;
+    const { signal } = this.#ownFileWatchController;
     let from = this.token + 1;
     const isFinal = (event: Event): boolean => {
       if (event.kind === 'set' && event.lease !== this.lease.id) this.#onDetachedFromLease();
@@ -415,8 +415,8 @@ export class QueueEntry implements Lock {
     if (this.#isReleased || this.#lostController.signal.aborted) return;
     const text = `The lock or leadership "${this.path}" is lost: ${reason}`;
     this.#lostController.abort(new ClusterError('ERR_LOCK_LOST', text, { cause }));
-    this.#watchTimer?.cancel();
-    this.#watchController.abort();
+    this.#watchStartTimer?.cancel();
+    this.#ownFileWatchController.abort();
     this.#endsWithLease = false;
     // Release the lease, or it would keep its other files alive; if the release fails, the lease
     // expires. Keep the lease if the lock's file may still exist, because the file blocks the next

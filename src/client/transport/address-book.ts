@@ -20,10 +20,10 @@ export class AddressBook {
    * The leader's address, as reported by a node. It is tried first until the attempt succeeds or
    * fails.
    */
-  #leaderAddress: string | null = null;
+  #leaderAddressToTry: string | null = null;
   /** The sequence number (from 1) of each address's last failure. Contains only known addresses. */
-  readonly #failureNumberByAddress = new Map<string, number>();
-  #failureCount = 0;
+  readonly #lastFailureOrderByAddress = new Map<string, number>();
+  #failureSequence = 0;
 
   constructor(configured: readonly string[], prng: Prng, near: readonly string[] = []) {
     this.preferredAddresses = [...new Set(near)];
@@ -43,19 +43,23 @@ export class AddressBook {
         ...this.#hintedAddresses,
       ]),
     ]);
-    const failedAt = (address: string) => this.#failureNumberByAddress.get(address) ?? 0;
+    const failedAt = (address: string) => this.#lastFailureOrderByAddress.get(address) ?? 0;
     // The sort is stable, so addresses that compare equal stay shuffled.
     all.sort((a, b) => failedAt(a) - failedAt(b));
     const near = all.filter(
       (address) => this.preferredAddresses.includes(address) && failedAt(address) === 0,
     );
     return [
-      ...new Set([...(this.#leaderAddress === null ? [] : [this.#leaderAddress]), ...near, ...all]),
+      ...new Set([
+        ...(this.#leaderAddressToTry === null ? [] : [this.#leaderAddressToTry]),
+        ...near,
+        ...all,
+      ]),
     ];
   }
 
   preferLeader(address: string): void {
-    this.#leaderAddress = address;
+    this.#leaderAddressToTry = address;
   }
 
   /**
@@ -82,14 +86,14 @@ export class AddressBook {
   }
 
   recordFailure(address: string): void {
-    if (this.#leaderAddress === address) this.#leaderAddress = null;
+    if (this.#leaderAddressToTry === address) this.#leaderAddressToTry = null;
     if (!this.#isKnown(address)) return;
-    this.#failureNumberByAddress.set(address, ++this.#failureCount);
+    this.#lastFailureOrderByAddress.set(address, ++this.#failureSequence);
   }
 
   recordSuccess(address: string): void {
-    if (this.#leaderAddress === address) this.#leaderAddress = null;
-    this.#failureNumberByAddress.delete(address);
+    if (this.#leaderAddressToTry === address) this.#leaderAddressToTry = null;
+    this.#lastFailureOrderByAddress.delete(address);
   }
 
   #isKnown(address: string): boolean {
@@ -99,8 +103,8 @@ export class AddressBook {
   }
 
   #pruneFailures(): void {
-    for (const address of this.#failureNumberByAddress.keys()) {
-      if (!this.#isKnown(address)) this.#failureNumberByAddress.delete(address);
+    for (const address of this.#lastFailureOrderByAddress.keys()) {
+      if (!this.#isKnown(address)) this.#lastFailureOrderByAddress.delete(address);
     }
   }
 

@@ -75,14 +75,14 @@ export class ConnectionManager {
    * The cluster that this client's revisions belong to. Another cluster at an old address must not
    * be mistaken for it.
    */
-  #lineage: Lineage | null;
+  #expectedLineage: Lineage | null;
   #lastFailure: ClusterError | null = null;
   #behaviourVersion = 0;
 
   constructor(deps: ConnectionManagerDeps, options: ConnectionManagerOptions) {
     this.#deps = deps;
     this.#options = options;
-    this.#lineage = options.lineage;
+    this.#expectedLineage = options.lineage;
     this.#addressBook = new AddressBook(options.addresses, deps.prng, options.preferredAddresses);
   }
 
@@ -261,7 +261,7 @@ export class ConnectionManager {
 
   /** Returns the connection if it leads to the expected cluster. Otherwise closes it and throws. */
   #verifyCluster(connection: Connection): Connection {
-    const known = this.#lineage;
+    const known = this.#expectedLineage;
     const { address, welcome } = connection;
     const { clusterId, epoch, epochId } = welcome;
     if (known === null) return connection;
@@ -303,7 +303,7 @@ export class ConnectionManager {
     this.#behaviourVersion = welcome.behaviourVersion ?? 0;
     this.#failedDialRounds = 0;
     this.#lastFailure = null;
-    if (clusterId !== null) this.#lineage = { clusterId, epoch, epochId };
+    if (clusterId !== null) this.#expectedLineage = { clusterId, epoch, epochId };
     this.#addressBook.recordSuccess(address);
     this.#setAddressHints(members.map((member) => member.address));
     connection.start({

@@ -81,7 +81,7 @@ export class Connection {
   #bytesInFlight = 0;
   /** A request timed out, and no successful response has arrived since. */
   #hasRecentTimeout = false;
-  #progressAtMs = Number.NEGATIVE_INFINITY;
+  #transferProgressAtMs = Number.NEGATIVE_INFINITY;
   #livenessTimer: Timer | null = null;
   #closeReason: ClusterError | null = null;
   #retireReason: ClusterError | null = null;
@@ -194,7 +194,7 @@ export class Connection {
 
   /** When a slow message last made progress in either direction, or `-Infinity` if none has. */
   get progressAtMs(): number {
-    return this.#progressAtMs;
+    return this.#transferProgressAtMs;
   }
 
   /**
@@ -203,7 +203,7 @@ export class Connection {
    */
   onProgress(): void {
     this.#liveness.recordActivity();
-    this.#progressAtMs = this.#clock.now();
+    this.#transferProgressAtMs = this.#clock.now();
   }
 
   onMessage(bytes: Uint8Array): void {

@@ -40,15 +40,15 @@ export class SessionManager implements RequestNumbering {
    * The writes waiting for a request number, in arrival order, each mapped to the id of the last
    * `holdLaterWrites` call before it.
    */
-  readonly #holdIdByWaiter = new Map<NumberWaiter, number>();
+  readonly #writeBarrierIdByWaiter = new Map<NumberWaiter, number>();
   /** The ids of the `holdLaterWrites` calls that are still in effect, in ascending order. */
-  readonly #activeHoldIds = new Set<number>();
-  #lastHoldId = 0;
+  readonly #activeWriteBarrierIds = new Set<number>();
+  #lastWriteBarrierId = 0;
   #session: Session | null = null;
   #openSessionCall: Call<'grant'> | null = null;
-  #retryCount = 0;
-  #retryTimer: Timer | null = null;
-  #lastRefusal: ClusterError | null = null;
+  #openRetryCount = 0;
+  #openRetryTimer: Timer | null = null;
+  #lastOpenError: ClusterError | null = null;
   #isClosed = false;
 
   constructor(deps: CallDeps, options: SessionManagerOptions, keepAlives: ClientKeepAlives) {
@@ -58,22 +58,23 @@ export class SessionManager implements RequestNumbering {
   }
 
   get lastRefusal(): ClusterError | null {
-    return this.#openSessionCall?.lastRefusal ?? this.#lastRefusal;
+    return this.#openSessionCall?.lastRefusal ?? this.#lastOpenError;
   }
 
   queueForNumber(waiter: NumberWaiter): void {
     if (this.#isClosed) return waiter.onRefused(closed());
-    if (this.#holdIdByWaiter.size >= limits.proposalsMax) return waiter.onRefused(overloaded());
-    this.#holdIdByWaiter.set(waiter, this.#lastHoldId);
+    if (this.#writeBarrierIdByWaiter.size >= limits.proposalsMax)
+      return waiter.onRefused(overloaded());
+    this.#writeBarrierIdByWaiter.set(waiter, this.#lastWriteBarrierId);
     this.#assignNumbers();
   }
 
   releaseNumber(waiter: NumberWaiter, number: RequestNumber | null, isInDoubt = false): void {
-    this.#holdIdByWaiter.delete(waiter);
+    this.#writeBarrierIdByWaiter.delete(waiter);
     if (number === null) return;
     number.session.closeNumber(number.seq, isInDoubt);
     // Deferred, because the signal that cancelled this request may also cancel the queued ones.
-    if (this.#holdIdByWaiter.size > 0) this.#deps.clock.soon(() => this.#assignNumbers());
+    if (this.#writeBarrierIdByWaiter.size > 0) this.#deps.clock.soon(() => this.#assignNumbers());
   }
 
   onSessionLost(session: Session): void {
@@ -88,10 +89,10 @@ export class SessionManager implements RequestNumbering {
    * so overlapping holds cannot starve them.
    */
   holdLaterWrites(): () => void {
-    const id = ++this.#lastHoldId;
-    this.#activeHoldIds.add(id);
+    const id = ++this.#lastWriteBarrierId;
+    this.#activeWriteBarrierIds.add(id);
     return () => {
-      this.#activeHoldIds.delete(id);
+      this.#activeWriteBarrierIds.delete(id);
       this.#assignNumbers();
     };
   }
@@ -99,36 +100,36 @@ export class SessionManager implements RequestNumbering {
   /** Rejects all queued and future writes. */
   close(): void {
     this.#isClosed = true;
-    this.#retryTimer?.cancel();
+    this.#openRetryTimer?.cancel();
     this.#rejectAll(closed());
   }
 
   /** Assigns numbers while the window has capacity. The callbacks may re-enter this method. */
   #assignNumbers(): void {
-    for (const [first, lastHold] of this.#holdIdByWaiter) {
-      const [oldestHold = Number.POSITIVE_INFINITY] = this.#activeHoldIds;
+    for (const [first, lastHold] of this.#writeBarrierIdByWaiter) {
+      const [oldestHold = Number.POSITIVE_INFINITY] = this.#activeWriteBarrierIds;
       if (oldestHold <= lastHold) return;
       const session = this.#session;
       if (this.#options.sessionLengthMs === null) {
-        this.#holdIdByWaiter.delete(first);
+        this.#writeBarrierIdByWaiter.delete(first);
         first.onNumber(null);
       } else if (session === null) {
         return this.#openSession(this.#options.sessionLengthMs);
       } else if (session.hasCapacity) {
-        this.#holdIdByWaiter.delete(first);
+        this.#writeBarrierIdByWaiter.delete(first);
         first.onNumber({ session, seq: session.issueNumber() });
       } else return;
     }
   }
 
   #openSession(lengthMs: number): void {
-    if (this.#openSessionCall !== null || this.#retryTimer !== null || this.#isClosed) return;
+    if (this.#openSessionCall !== null || this.#openRetryTimer !== null || this.#isClosed) return;
     const opening = new Call(this.#deps, {
       errorPrefix: 'Cannot open a session',
       request: { kind: 'grant', lengthMs, window: windowSize },
       retryRule: 'repeat',
       // If one node does not respond, the queued writes still have time to try another.
-      timeoutMs: backoffMs(this.#retryCount, firstAttemptMs, this.#options.timeoutMs / 2),
+      timeoutMs: backoffMs(this.#openRetryCount, firstAttemptMs, this.#options.timeoutMs / 2),
     });
     this.#openSessionCall = opening;
     opening.start().then(
@@ -146,8 +147,8 @@ export class SessionManager implements RequestNumbering {
 
   #onOpened(session: Session, lengthMs: number, goodUntilMs: number): void {
     if (this.#isClosed) return;
-    this.#retryCount = 0;
-    this.#lastRefusal = null;
+    this.#openRetryCount = 0;
+    this.#lastOpenError = null;
     this.#session = session;
     this.#keepAlives.add({
       id: session.lease,
@@ -164,17 +165,17 @@ export class SessionManager implements RequestNumbering {
     if (this.#isClosed) return;
     if (error.retry === 'never') return this.#rejectAll(error);
     // Only record the error: each queued request fails on its own timeout.
-    this.#lastRefusal = error.cause instanceof ClusterError ? error.cause : error;
+    this.#lastOpenError = error.cause instanceof ClusterError ? error.cause : error;
     const { clock, prng } = this.#deps;
-    this.#retryTimer = clock.after(retryDelayMs(this.#retryCount++, prng), () => {
-      this.#retryTimer = null;
+    this.#openRetryTimer = clock.after(retryDelayMs(this.#openRetryCount++, prng), () => {
+      this.#openRetryTimer = null;
       this.#assignNumbers();
     });
   }
 
   #rejectAll(error: ClusterError): void {
-    const waiting = [...this.#holdIdByWaiter.keys()];
-    this.#holdIdByWaiter.clear();
+    const waiting = [...this.#writeBarrierIdByWaiter.keys()];
+    this.#writeBarrierIdByWaiter.clear();
     for (const waiter of waiting) waiter.onRefused(error);
   }
 }

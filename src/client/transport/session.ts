@@ -21,7 +21,7 @@ export class Session {
    * The numbers of unfinished requests. They are in ascending order, because a set keeps insertion
    * order.
    */
-  readonly #openNumbers = new Set<number>();
+  readonly #unfinishedRequestNumbers = new Set<number>();
   #nextNumber = 1;
   /** The highest abandoned number for which an attempt may still be in flight. */
   #highestInDoubt = 0;
@@ -33,7 +33,7 @@ export class Session {
 
   /** The lowest open number, or the next number if none is open. */
   get ackedBelow(): number {
-    const { value } = this.#openNumbers.values().next();
+    const { value } = this.#unfinishedRequestNumbers.values().next();
     return value ?? this.#nextNumber;
   }
 
@@ -46,19 +46,22 @@ export class Session {
   issueNumber(): number {
     assert(this.hasCapacity, 'the open requests of a session must fit in its window');
     const seq = this.#nextNumber++;
-    this.#openNumbers.add(seq);
+    this.#unfinishedRequestNumbers.add(seq);
     return seq;
   }
 
   /** Closes a completed or abandoned number. `isInDoubt` means that the request may still run. */
   closeNumber(seq: number, isInDoubt = false): void {
-    this.#openNumbers.delete(seq);
+    this.#unfinishedRequestNumbers.delete(seq);
     if (isInDoubt) this.#highestInDoubt = Math.max(this.#highestInDoubt, seq);
   }
 
   /** Returns the current session fields for request `seq`. */
   toSessionFields(seq: number): InSession {
-    assert(this.#openNumbers.has(seq), 'a request must not be sent after its number was closed');
+    assert(
+      this.#unfinishedRequestNumbers.has(seq),
+      'a request must not be sent after its number was closed',
+    );
     return { session: sessionId(this.lease), seq, ackedBelow: this.ackedBelow };
   }
 }

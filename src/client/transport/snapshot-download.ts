@@ -33,7 +33,7 @@ export class SnapshotDownload implements PendingRequest {
   readonly expectsPromptReply = false;
   readonly sizeBytes = 0;
   readonly #deps: SnapshotDownloadDeps;
-  readonly #chunks: ChunkReply[] = [];
+  readonly #unreadChunks: ChunkReply[] = [];
   #inFlight: { readonly connection: Connection; readonly tag: number } | null = null;
   #receivedBytes = 0;
   #error: ClusterError | null = null;
@@ -81,7 +81,7 @@ export class SnapshotDownload implements PendingRequest {
   onReply(reply: NativeReply): 'more' | 'done' {
     if (reply.kind === 'piece' && reply.position === this.#receivedBytes) {
       this.#receivedBytes += reply.bytes.length;
-      this.#chunks.push(reply);
+      this.#unreadChunks.push(reply);
       const isLast = this.#receivedBytes >= reply.size;
       if (isLast) this.#inFlight = null;
       this.#wakeReader();
@@ -116,7 +116,7 @@ export class SnapshotDownload implements PendingRequest {
     });
     try {
       for (;;) {
-        const chunk = this.#chunks.shift();
+        const chunk = this.#unreadChunks.shift();
         if (chunk !== undefined) return chunk;
         if (this.#error !== null) throw this.#error;
         await new Promise<void>((resolve) => {
@@ -130,7 +130,7 @@ export class SnapshotDownload implements PendingRequest {
 
   readonly #onAbort = (): void => {
     const cause: unknown = this.#deps.signal?.reason;
-    this.#chunks.length = 0;
+    this.#unreadChunks.length = 0;
     this.#end(new ClusterError('ERR_CANCELLED', `${action}: cancelled`, { cause, effect: 'none' }));
   };
 

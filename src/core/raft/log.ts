@@ -79,14 +79,14 @@ export class RaftLog {
 
   get last(): Position {
     const entry = this.#unpackedEntries.at(-1);
-    return this.#isEmpty() || entry === undefined
+    return this.#hasNoUnpackedEntries() || entry === undefined
       ? { index: this.#base.index, term: this.#base.term }
       : { index: entry.index, term: entry.term };
   }
 
   get lastTime(): ClusterTime {
     const entry = this.#unpackedEntries.at(-1);
-    return this.#isEmpty() || entry === undefined ? this.#base.time : entry.time;
+    return this.#hasNoUnpackedEntries() || entry === undefined ? this.#base.time : entry.time;
   }
 
   /** Returns the entry at `index`, or `null` if it is compacted or beyond the end of the log. */
@@ -140,7 +140,7 @@ export class RaftLog {
   }
 
   append(entry: Entry): void {
-    const last = (this.#isEmpty() ? null : this.#unpackedEntries.at(-1)) ?? this.#base;
+    const last = (this.#hasNoUnpackedEntries() ? null : this.#unpackedEntries.at(-1)) ?? this.#base;
     assert(entry.index === last.index + 1, 'an append must not leave a gap');
     assert(entry.term >= last.term, 'R2: terms in the log must not decrease');
     assert(entry.time >= last.time, 'cluster time in the log must not decrease');
@@ -215,7 +215,7 @@ export class RaftLog {
     return logIndex(low);
   }
 
-  #isEmpty(): boolean {
+  #hasNoUnpackedEntries(): boolean {
     return this.#unpackedEntries.length === this.#firstUnpackedSlot;
   }
 

@@ -42,7 +42,7 @@ export class PackedEntries {
   readonly #terms: Term[];
   readonly #times: ClusterTime[];
   /** Entries other than small commands, by index. */
-  readonly #unpackedByIndex = new Map<LogIndex, Entry>();
+  readonly #unpackableEntriesByIndex = new Map<LogIndex, Entry>();
 
   constructor(entries: readonly Entry[]) {
     this.firstIndex = must(entries[0], 'cannot pack an empty list of entries').index;
@@ -58,14 +58,14 @@ export class PackedEntries {
         this.#bytes.set(entry.bytes, at);
         at += entry.bytes.length;
       } else {
-        this.#unpackedByIndex.set(entry.index, entry);
+        this.#unpackableEntriesByIndex.set(entry.index, entry);
       }
     }
   }
 
   /** Returns the entry at `index`. For a small command, each call allocates a new object. */
   at(index: LogIndex): Entry {
-    const unpacked = this.#unpackedByIndex.get(index);
+    const unpacked = this.#unpackableEntriesByIndex.get(index);
     if (unpacked !== undefined) return unpacked;
     const nth = index - this.firstIndex;
     const term = must(this.#terms[nth], 'the index must be within the packed entries');
@@ -82,7 +82,7 @@ export class PackedEntries {
 
   /** Releases the unpacked entries up to and including `through`, which will not be read again. */
   releaseUnpackedThrough(through: LogIndex): void {
-    for (const index of this.#unpackedByIndex.keys())
-      if (index <= through) this.#unpackedByIndex.delete(index);
+    for (const index of this.#unpackableEntriesByIndex.keys())
+      if (index <= through) this.#unpackableEntriesByIndex.delete(index);
   }
 }

@@ -58,7 +58,7 @@ export class Draft {
   /**
    * Leases that were granted for just one file and no longer have it, or `null` if there are none.
    */
-  #unusedLeaseIds: LeaseId[] | null = null;
+  #emptiedSingleFileLeaseIds: LeaseId[] | null = null;
   /** The lease that `endLease` last ended. Its files are not detached one by one, which saves a third of the time. */
   #endingLeaseId: LeaseId = noLease;
   readonly #authorship: Authorship;
@@ -144,8 +144,8 @@ export class Draft {
     const file = new WrittenFile(path, body, created, changed, lease, authorship, digest);
     this.#emitEvent('set', path, file, old ?? null);
     this.#files = this.#files.with(path, file);
-    this.#countFile(path, file, 1);
-    if (old !== undefined) this.#countFile(path, old, -1);
+    this.#adjustByteTotals(path, file, 1);
+    if (old !== undefined) this.#adjustByteTotals(path, old, -1);
     this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
     if (old !== undefined) this.#filesDigestSum.subtractFile(path, old);
     else this.#directories = this.#directories.withFile(path);
@@ -176,7 +176,7 @@ export class Draft {
     this.#emitEvent('delete', path, null, old ?? null);
     if (old === undefined) return false;
     this.#files = this.#files.withoutAll([path]);
-    this.#countFile(path, old, -1);
+    this.#adjustByteTotals(path, old, -1);
     this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
     this.#filesDigestSum.subtractFile(path, old);
     this.#directories = this.#directories.withoutFile(path);
@@ -196,7 +196,7 @@ export class Draft {
       const found = files[i];
       const old = found instanceof WrittenFile ? found : (this.#files.get(path) as File);
       this.#emitEvent('delete', path, null, old);
-      this.#countFile(path, old, -1);
+      this.#adjustByteTotals(path, old, -1);
       this.#filesDigestSum.subtractFile(path, old);
       if (old.lease !== noLease) this.#detachFromLease(path, old.lease);
       this.#updateEtcdIndex(path, null);
@@ -263,8 +263,8 @@ export class Draft {
    * another lease.
    */
   endEmptySingleFileLeases(): void {
-    if (this.#unusedLeaseIds === null) return;
-    for (const id of this.#unusedLeaseIds)
+    if (this.#emptiedSingleFileLeaseIds === null) return;
+    for (const id of this.#emptiedSingleFileLeaseIds)
       if (this.lease(id)?.files.size === 0) runAllSteps(this.endLease(id));
   }
 
@@ -336,7 +336,7 @@ export class Draft {
     this.leaseBytes -= overheadBytes.leasedFile;
     this.#leases = this.#leases.with(leaseKey(id), { ...lease, files });
     if (files.size > 0 || !isSingleFileLease(lease)) return;
-    this.#unusedLeaseIds = appended(this.#unusedLeaseIds, id);
+    this.#emptiedSingleFileLeaseIds = appended(this.#emptiedSingleFileLeaseIds, id);
   }
 
   #emitEvent(kind: Event['kind'], path: Path, file: File | null, before: File | null): void {
@@ -345,7 +345,7 @@ export class Draft {
     this.#events = appended(this.#events, event);
   }
 
-  #countFile(path: Path, file: File, sign: 1 | -1): void {
+  #adjustByteTotals(path: Path, file: File, sign: 1 | -1): void {
     this.fileBytes += sign * fileUsage(path, file);
     this.largeValueBytes += sign * fileLargePartBytes(path, bodyLength(file));
   }

@@ -38,7 +38,7 @@ class ValueList {
   readonly files: File[] = [];
   #bytes = 0;
   /** Twice the limit of `apply`, which evaluates only one branch of each transaction. */
-  keysLeft = 2 * limits.etcdCompareWorkMax;
+  compareKeysBudget = 2 * limits.etcdCompareWorkMax;
 
   add(file: File | null | undefined): void {
     if (file === null || file === undefined || this.#bytes >= limits.applyValueBytesMax) return;
@@ -78,7 +78,10 @@ function addEtcdCompare(list: ValueList, keys: EtcdKeys, compare: EtcdCompare): 
   const [from, to] = findRanks(keys, compare);
   for (let at = from; at < to; at += 64) {
     for (const { file } of keys.slice(at, Math.min(to, at + 64))) {
-      if (list.keysLeft-- <= 0 || !list.addCompared(file, compare.operand, compare.relation))
+      if (
+        list.compareKeysBudget-- <= 0 ||
+        !list.addCompared(file, compare.operand, compare.relation)
+      )
         return;
     }
   }

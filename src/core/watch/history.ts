@@ -290,7 +290,7 @@ class DelayedValue {
   readonly #callsPerSample: number;
   readonly #samples = new Ring<DelayedSample>(0);
   #callCount = 0;
-  #value = 0;
+  #delayedValue = 0;
 
   constructor(delayCalls: number) {
     this.#delayCalls = delayCalls;
@@ -307,8 +307,8 @@ class DelayedValue {
       this.#samples.push({ callNumber: now, value });
     for (;;) {
       const first = this.#samples.at(this.#samples.firstIndex);
-      if (first === null || now - first.callNumber < this.#delayCalls) return this.#value;
-      this.#value = first.value;
+      if (first === null || now - first.callNumber < this.#delayCalls) return this.#delayedValue;
+      this.#delayedValue = first.value;
       this.#samples.shift();
     }
   }

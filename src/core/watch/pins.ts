@@ -29,7 +29,7 @@ type Pin = {
   /** The number of listings in progress. */
   listingCount: number;
   /** Sweeps since the view was last read. */
-  idleSweeps: number;
+  sweepsSinceRead: number;
   /** An upper bound on what the view still retains through the undo log. */
   undoLogBytes: number;
   /** The pin's size at the last update. */
@@ -69,7 +69,7 @@ export class Pins {
   /** Returns the pinned view of `revision`, and restarts its idle time. */
   viewAt(revision: number): PastView | null {
     const pin = this.#find(revision);
-    if (pin !== null) pin.idleSweeps = 0;
+    if (pin !== null) pin.sweepsSinceRead = 0;
     return pin?.view ?? null;
   }
 
@@ -78,13 +78,13 @@ export class Pins {
       firstRevision: revision,
       view,
       listingCount: 0,
-      idleSweeps: 0,
+      sweepsSinceRead: 0,
       undoLogBytes: lags(view) ? history.bytes : 0,
       bytes: 0,
     };
     pin.firstRevision = Math.min(pin.firstRevision, revision);
     pin.listingCount = isNewListing ? pin.listingCount + 1 : Math.max(1, pin.listingCount);
-    pin.idleSweeps = 0;
+    pin.sweepsSinceRead = 0;
     this.#pins.delete(view.revision);
     if (this.#pins.size >= limits.pinnedRevisionsMax) this.#evictOnePin(history.oldestRevision);
     this.#pins.set(view.revision, pin);
@@ -136,7 +136,7 @@ export class Pins {
   expireIdlePins(): void {
     for (const [revision, pin] of this.#pins) {
       const sweepsMax = pin.listingCount > 0 ? limits.pinIdleSeconds : limits.pinLingerSeconds;
-      if (++pin.idleSweeps > sweepsMax) this.#pins.delete(revision);
+      if (++pin.sweepsSinceRead > sweepsMax) this.#pins.delete(revision);
     }
   }
 

@@ -38,12 +38,12 @@ export class WatchHub {
   /** The group that new watchers of a glob join, keyed by the glob's text. */
   readonly #sharedGroupsByGlob = new Map<string, WatchGroup>();
   /**
-   * Groups with a backlog. Each gets one short attempt in `#delayedGroups` before it moves to
-   * `#slowGroups`, so expensive globs delay each other but not the ordinary ones.
+   * Groups with a backlog. Each gets one short attempt in `#backloggedGroups` before it moves to
+   * `#expensiveGlobGroups`, so expensive globs delay each other but not the ordinary ones.
    */
-  readonly #delayedGroups = new Set<WatchGroup>();
-  readonly #slowGroups = new Set<WatchGroup>();
-  #isScheduled = false;
+  readonly #backloggedGroups = new Set<WatchGroup>();
+  readonly #expensiveGlobGroups = new Set<WatchGroup>();
+  #isBacklogRunScheduled = false;
   #watcherCount = 0;
   /** The revision of the last event that went through `publish`. */
   #lastPublishedRevision = 0;
@@ -218,8 +218,8 @@ export class WatchHub {
     if (group.subscriptions.size > 0) return true;
     this.#unindexByGroup.get(group)?.();
     this.#unindexByGroup.delete(group);
-    this.#delayedGroups.delete(group);
-    this.#slowGroups.delete(group);
+    this.#backloggedGroups.delete(group);
+    this.#expensiveGlobGroups.delete(group);
     if (this.#sharedGroupsByGlob.get(group.glob.text) === group)
       this.#sharedGroupsByGlob.delete(group.glob.text);
     return true;
@@ -231,18 +231,19 @@ export class WatchHub {
   }
 
   #enqueueDelayedGroup(group: WatchGroup): void {
-    this.#delayedGroups.add(group);
+    this.#backloggedGroups.add(group);
     this.#scheduleBacklogProcessing();
   }
 
   #scheduleBacklogProcessing(): void {
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
+    if (this.#isBacklogRunScheduled) return;
+    this.#isBacklogRunScheduled = true;
     this.#defer(() => {
-      this.#isScheduled = false;
-      this.#processBacklogs(this.#delayedGroups, limits.watchMatchWork);
-      this.#processBacklogs(this.#slowGroups, limits.watchSearchWork);
-      if (this.#delayedGroups.size + this.#slowGroups.size > 0) this.#scheduleBacklogProcessing();
+      this.#isBacklogRunScheduled = false;
+      this.#processBacklogs(this.#backloggedGroups, limits.watchMatchWork);
+      this.#processBacklogs(this.#expensiveGlobGroups, limits.watchSearchWork);
+      if (this.#backloggedGroups.size + this.#expensiveGlobGroups.size > 0)
+        this.#scheduleBacklogProcessing();
     });
   }
 
@@ -257,14 +258,14 @@ export class WatchHub {
       if (work >= limits.watchSearchWork || budget.deliveriesLeft <= 0) return;
       queue.delete(group);
       budget.matchCostLeft = workPerGroup;
-      const lost = group.catchUp(this.#history, budget, queue === this.#slowGroups);
+      const lost = group.catchUp(this.#history, budget, queue === this.#expensiveGlobGroups);
       work += limits.watchEventReadWork + workPerGroup - budget.matchCostLeft;
       budget.deliveriesLeft -= lost.length;
       this.#endCompacted(lost, this.#history.oldestEventRevision);
       if (!group.isDelayed || group.subscriptions.size === 0) continue;
       // A group that ran out of deliveries only has many watchers. Its glob is not expensive, so it
-      // does not move to `#slowGroups`.
-      (budget.deliveriesLeft <= 0 ? queue : this.#slowGroups).add(group);
+      // does not move to `#expensiveGlobGroups`.
+      (budget.deliveriesLeft <= 0 ? queue : this.#expensiveGlobGroups).add(group);
     }
   }
 

@@ -82,14 +82,16 @@ export class CatalogServer {
     }
     this.#activeRequestCount += 1;
     try {
-      const result = await this.#findResult(call).then((found) => this.#reserve(call, found));
+      const result = await this.#evaluateOrBlock(call).then((found) =>
+        this.#reserveResultMemory(call, found),
+      );
       if (result !== null) await this.#send(call, result);
     } finally {
       this.#activeRequestCount -= 1;
     }
   }
 
-  async #findResult(call: CatalogCall): Promise<CatalogResult> {
+  async #evaluateOrBlock(call: CatalogCall): Promise<CatalogResult> {
     const changes = this.#changeCount;
     const result = await this.#evaluate(call, this.#catalog.nextLogicalTime());
     if (!isKnown(call, result) || isClosed(call.response) || call.signal?.aborted === true)
@@ -98,7 +100,10 @@ export class CatalogServer {
     return this.#waitForChange(call);
   }
 
-  async #reserve(call: CatalogCall, result: CatalogResult): Promise<CatalogResult | null> {
+  async #reserveResultMemory(
+    call: CatalogCall,
+    result: CatalogResult,
+  ): Promise<CatalogResult | null> {
     if (isClosed(call.response)) return null;
     if (call.reservation?.tryGrowTo(result.byteCount) !== false) return result;
     return this.#waitForMemory(call, result.byteCount);

@@ -28,7 +28,7 @@ const defaultEndpoints = {
 export class CredentialSource {
   readonly #findCredentials: () => Promise<Credentials>;
   #cached: Credentials | null = null;
-  #pending: Promise<Credentials> | null = null;
+  #pendingRefresh: Promise<Credentials> | null = null;
   #nextRefreshAllowedAtMs = 0;
 
   constructor(find: () => Promise<Credentials>) {
@@ -64,15 +64,15 @@ export class CredentialSource {
 
   #refresh(): Promise<Credentials> {
     this.#nextRefreshAllowedAtMs = Date.now() + limits.storeRenewRetryMs;
-    this.#pending ??= this.#findCredentials()
+    this.#pendingRefresh ??= this.#findCredentials()
       .then((found) => {
         this.#cached = found;
         return found;
       })
       .finally(() => {
-        this.#pending = null;
+        this.#pendingRefresh = null;
       });
-    return this.#pending;
+    return this.#pendingRefresh;
   }
 }
 

@@ -88,7 +88,7 @@ export class S3Client {
       );
       // Time and attempts during which the transfer made progress do not count towards the retry
       // limits.
-      until += transfer.watchdog.activeMs;
+      until += transfer.watchdog.startToLastProgressMs;
       if (download.peakReceivedBytes > peakReceivedBytes) {
         tries = 1;
         until = performance.now() + limits.storeCallMs;

@@ -26,7 +26,7 @@ export class ProgressWatchdog {
   }
 
   /** The time from the start of the attempt to its latest progress. */
-  get activeMs(): number {
+  get startToLastProgressMs(): number {
     return this.#lastProgressAtMs - this.#startedAtMs;
   }
 

@@ -54,24 +54,24 @@ export class HeapAllowance {
   readonly #setGrowthPercent: (percent: number) => void;
   #growthPercent = 0;
   /** The size of the heap after the last full collection. */
-  #liveBytes: number;
+  #heapBytesAfterFullGc: number;
   #hasExceededGrowthLimit = false;
 
   /** @param setGrowthPercent sets how much the heap may grow; 0 lets V8 decide. */
   constructor(heapBytes: number, setGrowthPercent: (percent: number) => void) {
     this.#setGrowthPercent = setGrowthPercent;
-    this.#liveBytes = heapBytes;
+    this.#heapBytesAfterFullGc = heapBytes;
   }
 
   /** Call after each collection, with the size of the heap. */
   onGarbageCollected(isFull: boolean, heapBytes: number): void {
-    this.#hasExceededGrowthLimit ||= heapBytes - this.#liveBytes > heapGrowthBytesMax;
+    this.#hasExceededGrowthLimit ||= heapBytes - this.#heapBytesAfterFullGc > heapGrowthBytesMax;
     // V8 itself never allows less than 10 %.
     const percent = Math.max(10, Math.round((100 * allowanceBytes) / heapBytes));
     if (this.#hasExceededGrowthLimit) this.#updateGrowthPercent(0);
     else if (isFull) this.#updateGrowthPercent(percent);
     if (!isFull) return;
-    this.#liveBytes = heapBytes;
+    this.#heapBytesAfterFullGc = heapBytes;
     this.#hasExceededGrowthLimit = false;
   }
 

@@ -37,20 +37,20 @@ type Response = { readonly buffer: ArrayBuffer; readonly failed: readonly number
 class ReaderThread {
   readonly #worker: Worker;
   /** The callbacks of the requests in progress, in order. They get `null` if the thread fails. */
-  readonly pending: ((response: Response | null) => void)[] = [];
+  readonly pendingCallbacks: ((response: Response | null) => void)[] = [];
   readonly #idleTimer: NodeJS.Timeout;
 
   constructor(onEnd: () => void) {
     const resourceLimits = { maxYoungGenerationSizeMb: 2, codeRangeSizeMb: 4, stackSizeMb: 1 };
     this.#worker = new Worker(program, { eval: true, execArgv: [], env: {}, resourceLimits });
     this.#idleTimer = setTimeout(() => {
-      if (this.pending.length > 0) return;
+      if (this.pendingCallbacks.length > 0) return;
       onEnd();
       void this.#worker.terminate();
     }, idleMsMax).unref();
     this.#worker.on('message', (response: Response) => {
-      const respond = this.pending.shift();
-      if (this.pending.length === 0) {
+      const respond = this.pendingCallbacks.shift();
+      if (this.pendingCallbacks.length === 0) {
         this.#worker.unref();
         this.#idleTimer.refresh();
       }
@@ -59,14 +59,14 @@ class ReaderThread {
     this.#worker.on('error', () => {});
     this.#worker.on('exit', () => {
       onEnd();
-      for (const respond of this.pending.splice(0)) respond(null);
+      for (const respond of this.pendingCallbacks.splice(0)) respond(null);
     });
   }
 
   read(ranges: Float64Array, totalBytes: number): Promise<Response | null> {
-    if (this.pending.length === 0) this.#worker.ref();
+    if (this.pendingCallbacks.length === 0) this.#worker.ref();
     this.#worker.postMessage({ ranges, totalBytes });
-    return new Promise((resolve) => this.pending.push(resolve));
+    return new Promise((resolve) => this.pendingCallbacks.push(resolve));
   }
 }
 
@@ -99,9 +99,10 @@ export class RangeReader {
   /** Returns `null` if no thread can be started. */
   #chooseThread(): ReaderThread | null {
     const [leastBusy = null] = [...this.#threads].sort(
-      (a, b) => a.pending.length - b.pending.length,
+      (a, b) => a.pendingCallbacks.length - b.pendingCallbacks.length,
     );
-    if (leastBusy?.pending.length === 0 || this.#threads.size >= threadsMax) return leastBusy;
+    if (leastBusy?.pendingCallbacks.length === 0 || this.#threads.size >= threadsMax)
+      return leastBusy;
     try {
       const thread: ReaderThread = new ReaderThread(() => this.#threads.delete(thread));
       this.#threads.add(thread);

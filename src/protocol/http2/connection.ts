@@ -80,13 +80,15 @@ export class GrpcConnection {
   }
 
   /** The memory that holds incomplete frames and headers, and input that has not been admitted. */
-  get waitingBytes(): number {
-    return this.#receiver.isClosed ? 0 : this.#reader.partialBytes + this.#streams.waitingBytes;
+  get unadmittedInputBytes(): number {
+    return this.#receiver.isClosed
+      ? 0
+      : this.#reader.partialBytes + this.#streams.unadmittedInputBytes;
   }
 
-  /** `waitingBytes`, and the received part of admitted messages. */
+  /** `unadmittedInputBytes`, and the received part of admitted messages. */
   get bufferedInputBytes(): number {
-    return this.waitingBytes + this.#streams.arrivingBytes;
+    return this.unadmittedInputBytes + this.#streams.partialMessageBytes;
   }
 
   /** Counts complete messages and header blocks, so that the caller can detect stalled input. */
@@ -111,7 +113,7 @@ export class GrpcConnection {
     let idSum = 0;
     for (const stream of this.#streams.openById.values())
       if (stream.awaitsInput) idSum += stream.id;
-    return idSum === 0 ? null : idSum + this.#streams.arrivingBytes;
+    return idSum === 0 ? null : idSum + this.#streams.partialMessageBytes;
   }
 
   /**

@@ -53,7 +53,7 @@ export class FrameReader {
   #partialSize = 0;
   #openHeaderBlock: OpenHeaderBlock | null = null;
   /** Frames that had no effect since the last one that carried headers or data. */
-  #emptyFrameCount = 0;
+  #consecutiveNoOpFrames = 0;
 
   constructor(handler: FrameHandler) {
     this.#handler = handler;
@@ -148,7 +148,7 @@ export class FrameReader {
       throw protocolError(`the padding on stream ${streamId} is longer than its frame`);
     if (hasPriority) checkDependency(streamId, bytes, from - priorityBytes);
     const endsStream = (flags & frameFlags.endStream) !== 0;
-    if (from < to) this.#emptyFrameCount = 0;
+    if (from < to) this.#consecutiveNoOpFrames = 0;
     else if (!endsStream) this.#countEmptyFrame();
     if (type === frameTypes.data) {
       this.#handler.onData(streamId, bytes, from, to, endsStream, end - start);
@@ -240,7 +240,7 @@ export class FrameReader {
   }
 
   #countEmptyFrame(): void {
-    if (++this.#emptyFrameCount <= limits.http2EmptyFramesMax) return;
+    if (++this.#consecutiveNoOpFrames <= limits.http2EmptyFramesMax) return;
     throw new ConnectionError(
       http2Errors.enhanceYourCalm,
       `more than ${limits.http2EmptyFramesMax} consecutive frames had no content`,

@@ -30,21 +30,21 @@ export class MessageQueue {
     if (message.length === 0) return this.pushPrefix(0);
     if (this.#items === null) this.#items = [message.length, message];
     else this.#items.push(message.length, message);
-    this.#count(messagePrefixBytes + message.length, 1);
+    this.#adjustTotals(messagePrefixBytes + message.length, 1);
     this.#isCompact = false;
   }
 
   pushPrefix(length: number): void {
     this.#items ??= [];
     this.#items.push(length);
-    this.#count(messagePrefixBytes, 0);
+    this.#adjustTotals(messagePrefixBytes, 0);
   }
 
   push(part: Uint8Array): void {
     if (part.length === 0) return;
     this.#items ??= [];
     this.#items.push(part);
-    this.#count(part.length, 1);
+    this.#adjustTotals(part.length, 1);
     this.#isCompact = false;
   }
 
@@ -78,7 +78,7 @@ export class MessageQueue {
       left -= to - from;
       this.#firstItemSentBytes = to === length ? 0 : to;
       if (to === length) items[this.#firstItemIndex++] = 0;
-      this.#count(from - to, to === length && typeof item !== 'number' ? -1 : 0);
+      this.#adjustTotals(from - to, to === length && typeof item !== 'number' ? -1 : 0);
     }
     if (this.unsentBytes === 0) {
       this.clear();
@@ -89,13 +89,13 @@ export class MessageQueue {
   }
 
   clear(): void {
-    this.#count(-this.unsentBytes, -this.#partCount);
+    this.#adjustTotals(-this.unsentBytes, -this.#partCount);
     this.#items = null;
     this.#firstItemIndex = 0;
     this.#firstItemSentBytes = 0;
   }
 
-  #count(bytes: number, parts: number): void {
+  #adjustTotals(bytes: number, parts: number): void {
     this.unsentBytes += bytes;
     this.#partCount += parts;
     this.#totals.queuedBytes += bytes;

@@ -18,28 +18,28 @@ export class MessageReader {
   #unreadEnd = 0;
   #usesCallerBuffer = false;
   /** The size of the started message with its prefix, or 0 between messages. */
-  #messageBytes = 0;
+  #startedMessageBytes = 0;
 
   get isEmpty(): boolean {
     return this.#unreadStart === this.#unreadEnd;
   }
 
   get hasStartedMessage(): boolean {
-    return this.#messageBytes > 0;
+    return this.#startedMessageBytes > 0;
   }
 
   /** The bytes of the started message that have not arrived. */
   get missingBytes(): number {
-    return Math.max(0, this.#messageBytes - (this.#unreadEnd - this.#unreadStart));
+    return Math.max(0, this.#startedMessageBytes - (this.#unreadEnd - this.#unreadStart));
   }
 
   get arrivedBytes(): number {
-    return this.#messageBytes - this.missingBytes;
+    return this.#startedMessageBytes - this.missingBytes;
   }
 
   /** The size of our own buffer, apart from the started message. */
   get waitingBytes(): number {
-    return this.#usesCallerBuffer ? 0 : Math.max(0, this.#bytes.length - this.#messageBytes);
+    return this.#usesCallerBuffer ? 0 : Math.max(0, this.#bytes.length - this.#startedMessageBytes);
   }
 
   /** Adds data. Call `detachFromCallerBuffer` before the next `push`. */
@@ -66,15 +66,15 @@ export class MessageReader {
 
   /** Allows a buffer for the whole of the next message. */
   startMessage(length: number): void {
-    this.#messageBytes = messagePrefixBytes + length;
+    this.#startedMessageBytes = messagePrefixBytes + length;
   }
 
   /** Returns the started message, which must be complete. */
   takeMessage(): Uint8Array {
     const { buffer, byteOffset } = this.#bytes;
     const from = this.#unreadStart + messagePrefixBytes;
-    this.#unreadStart += this.#messageBytes;
-    this.#messageBytes = 0;
+    this.#unreadStart += this.#startedMessageBytes;
+    this.#startedMessageBytes = 0;
     return new Uint8Array(buffer, byteOffset + from, this.#unreadStart - from);
   }
 
@@ -89,13 +89,13 @@ export class MessageReader {
     this.#bytes = noBytes;
     this.#unreadStart = 0;
     this.#unreadEnd = 0;
-    this.#messageBytes = 0;
+    this.#startedMessageBytes = 0;
   }
 
   #reallocate(extraBytes: number): void {
     const unread = this.#unreadEnd - this.#unreadStart;
     const grown = Math.min(2 * unread, defaultWindowBytes);
-    const planned = this.#messageBytes || (extraBytes === 0 ? 0 : grown);
+    const planned = this.#startedMessageBytes || (extraBytes === 0 ? 0 : grown);
     const bytes = new Uint8Array(Math.max(planned, unread + extraBytes));
     copyBytes(this.#bytes, this.#unreadStart, this.#unreadEnd, bytes, 0);
     this.#bytes = bytes;

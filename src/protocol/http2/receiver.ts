@@ -66,7 +66,7 @@ export class Receiver implements FrameHandler {
 
   /** Applies changes of the initial windows once per chunk, which can hold thousands of frames. */
   applyInitialWindows(): void {
-    const { openById, receiveWindows, waitingBytes } = this.#streams;
+    const { openById, receiveWindows, unadmittedInputBytes: waitingBytes } = this.#streams;
     if (receiveWindows.adapt(waitingBytes)) {
       for (const stream of openById.values()) stream.openReceiveWindow();
     }

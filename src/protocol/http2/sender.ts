@@ -70,8 +70,8 @@ export class Sender {
       if (stream === null) break;
       stream.queue?.remove(stream);
       this.#writeData(stream);
-      if (stream.output.unsentBytes === 0 && stream.status !== null) {
-        this.#writeStatus(stream, stream.status);
+      if (stream.output.unsentBytes === 0 && stream.pendingStatus !== null) {
+        this.#writeStatus(stream, stream.pendingStatus);
         continue;
       }
       this.#enqueue(stream);
@@ -102,7 +102,7 @@ export class Sender {
     if (stream.queue !== null || stream.holdsOutput) return;
     if (stream.output.unsentBytes > 0) {
       if (stream.sendWindow > 0) this.#streamsWithData.push(stream);
-    } else if (stream.status !== null) {
+    } else if (stream.pendingStatus !== null) {
       this.#streamsWithOnlyTrailers.push(stream);
     }
   }

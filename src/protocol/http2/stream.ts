@@ -32,9 +32,9 @@ export class StreamTable {
   closedAwaitingEndCount = 0;
   pausedCount = 0;
   /** The buffered input that is not part of an admitted message. */
-  waitingBytes = 0;
+  unadmittedInputBytes = 0;
   /** The received part of the admitted messages that are incomplete. */
-  arrivingBytes = 0;
+  partialMessageBytes = 0;
   completedMessageAndHeaderCount = 0;
   readonly receiveWindows: ReceiveWindows;
   readonly getMessageBytesMax: () => number;
@@ -55,7 +55,7 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
   readonly id: number;
   readonly output: MessageQueue;
   /** The status to send after `output`. */
-  status: EncodedStatus | null = null;
+  pendingStatus: EncodedStatus | null = null;
   /** The headers of a plain HTTP response, which has no trailers. */
   httpHead: Uint8Array | null = null;
   hasSentHeaders = false;
@@ -77,16 +77,16 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
   /** The receive window relative to the initial one. */
   #receiveWindowDelta = 0;
   /** This stream's shares of the totals in `StreamTable`. */
-  #waitingBytes = 0;
-  #arrivingBytes = 0;
+  #unadmittedInputBytes = 0;
+  #partialMessageBytes = 0;
   #hasDeliveredMessage = false;
   /** True while the call may send and receive. */
   #isActive = true;
-  #isEnded = false;
-  #isClosed = false;
+  #isCallEnded = false;
+  #isClosedOnWire = false;
   #isPaused = false;
   #isDelivering = false;
-  #hasDeliveredEnd = false;
+  #hasDeliveredHalfClose = false;
   #needsDrain = false;
   #discardsBody = false;
 
@@ -152,7 +152,7 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
   }
 
   abort(): void {
-    if (!this.#isClosed) this.reset(http2Errors.internal);
+    if (!this.#isClosedOnWire) this.reset(http2Errors.internal);
     this.end(grpcCodes.internal);
     this.#sender.scheduleFlush();
   }
@@ -163,13 +163,13 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
   }
 
   end(code: number, message = ''): void {
-    if (!this.#isEnded) this.endWith(toStatus(code, message));
+    if (!this.#isCallEnded) this.endWith(toStatus(code, message));
   }
 
   endWith(status: EncodedStatus): void {
-    this.#isEnded = true;
+    this.#isCallEnded = true;
     this.#handler = null;
-    if (this.#isClosed) this.#table.closedAwaitingEndCount--;
+    if (this.#isClosedOnWire) this.#table.closedAwaitingEndCount--;
     else this.#queueStatusAndDeactivate(status);
   }
 
@@ -186,7 +186,7 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
   /** Sets the handler that `openById` returned. */
   attachHandler(handler: StreamHandler | null): void {
     if (this.#isActive) this.#handler = handler;
-    else if (!this.#isEnded) handler?.onCancel();
+    else if (!this.#isCallEnded) handler?.onCancel();
   }
 
   /** Handles DATA, or the END_STREAM flag of HEADERS. `frameBytes` includes padding. */
@@ -204,7 +204,8 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
       if (!this.#isActive) return this.#sender.schedule(this);
       this.#input.push(bytes, from, to, isLast);
       this.#deliverInput();
-      if (this.#waitingBytes > limits.http2ThrottledWindowBytes) this.#handler?.onInputBuffered();
+      if (this.#unadmittedInputBytes > limits.http2ThrottledWindowBytes)
+        this.#handler?.onInputBuffered();
     }
   }
 
@@ -253,14 +254,14 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
 
   /** Discards unsent output, and cancels the call if it is still active. */
   close(): void {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
+    if (this.#isClosedOnWire) return;
+    this.#isClosedOnWire = true;
     this.#table.openById.delete(this.id);
-    if (!this.#isEnded) this.#table.closedAwaitingEndCount++;
+    if (!this.#isCallEnded) this.#table.closedAwaitingEndCount++;
     this.queue?.remove(this);
-    this.#sender.queuedBytes -= this.status?.trailers.length ?? 0;
+    this.#sender.queuedBytes -= this.pendingStatus?.trailers.length ?? 0;
     this.output.clear();
-    this.status = null;
+    this.pendingStatus = null;
     this.#deactivate();
   }
 
@@ -276,7 +277,7 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
     if (this.#isDelivering) return;
     this.#isDelivering = true;
     const input = this.#input;
-    while (!this.#isPaused && this.#startMessage() && input.missingBytes === 0) {
+    while (!this.#isPaused && this.#tryAdmitNextMessage() && input.missingBytes === 0) {
       const message = input.takeMessage();
       this.#hasDeliveredMessage = true;
       this.#table.completedMessageAndHeaderCount++;
@@ -289,14 +290,14 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
     if (input.error !== null) this.#queueStatusAndDeactivate(input.error);
     else if (!this.isHalfClosed) this.openReceiveWindow();
     else if (!input.isEmpty) this.#queueStatusAndDeactivate(truncated);
-    else if (!this.#hasDeliveredEnd) {
-      this.#hasDeliveredEnd = true;
+    else if (!this.#hasDeliveredHalfClose) {
+      this.#hasDeliveredHalfClose = true;
       this.#handler?.onHalfClose();
     }
   }
 
   /** Returns true if the next message has been admitted. */
-  #startMessage(): boolean {
+  #tryAdmitNextMessage(): boolean {
     const input = this.#input;
     if (input.hasStartedMessage) return true;
     const length = input.peekLength(this.#table.getMessageBytesMax());
@@ -309,7 +310,7 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
   #queueStatusAndDeactivate(status: EncodedStatus): void {
     if (!this.#isActive) return;
     if (this.httpHead !== null) this.#discardRestOfBody();
-    this.status = status;
+    this.pendingStatus = status;
     this.#sender.queuedBytes += status.trailers.length;
     this.#sender.schedule(this);
     this.#deactivate();
@@ -344,9 +345,9 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
 
   #updateBufferedBytes(): void {
     const { waitingBytes, arrivedBytes } = this.#input;
-    this.#table.waitingBytes += waitingBytes - this.#waitingBytes;
-    this.#table.arrivingBytes += arrivedBytes - this.#arrivingBytes;
-    this.#waitingBytes = waitingBytes;
-    this.#arrivingBytes = arrivedBytes;
+    this.#table.unadmittedInputBytes += waitingBytes - this.#unadmittedInputBytes;
+    this.#table.partialMessageBytes += arrivedBytes - this.#partialMessageBytes;
+    this.#unadmittedInputBytes = waitingBytes;
+    this.#partialMessageBytes = arrivedBytes;
   }
 }

@@ -70,12 +70,12 @@ export class MembershipController {
    */
   readonly #downVotersWithBlockedStateFile = new Set<NodeId>();
   #timer: Timer | null = null;
-  #isActing = false;
+  #isStepInFlight = false;
   #lastTransferAtMs = Number.NEGATIVE_INFINITY;
   #transferBackoffMs = 0;
   #transferAttempts = 0;
   #isStopped = false;
-  #lastRefusal = '';
+  #lastLoggedRejection = '';
 
   constructor(deps: MembershipControllerDeps, options: ControllerOptions) {
     this.#deps = deps;
@@ -106,14 +106,14 @@ export class MembershipController {
     const status = node.status();
     const view = node.view();
     this.#trackCaughtUp(status, clock.now());
-    if (this.#isActing || status.phase !== 'ready' || view.lineage === null) return;
+    if (this.#isStepInFlight || status.phase !== 'ready' || view.lineage === null) return;
     if (!isSettled(status, view)) return;
     const decision = decideMembershipStep(
       this.#createView(status, view, clock.now()),
       this.#options,
     );
     if (decision === null) return;
-    if (decision.kind === 'transfer' && !this.#mayTransfer()) return;
+    if (decision.kind === 'transfer' && !this.#hasTransferBackoffElapsed()) return;
     void this.#act(decision, status);
   }
 
@@ -121,7 +121,7 @@ export class MembershipController {
    * Returns true if the backoff since the last transfer has passed. A long time without transfers
    * resets it.
    */
-  #mayTransfer(): boolean {
+  #hasTransferBackoffElapsed(): boolean {
     const sinceMs = this.#deps.clock.now() - this.#lastTransferAtMs;
     if (sinceMs < this.#transferBackoffMs) return false;
     if (sinceMs > 2 * transferBackoffMsMax) this.#transferBackoffMs = 0;
@@ -182,14 +182,14 @@ export class MembershipController {
   }
 
   async #act(decision: MembershipDecision, status: NodeStatus): Promise<void> {
-    this.#isActing = true;
+    this.#isStepInFlight = true;
     try {
       await this.#execute(decision, status);
-      this.#lastRefusal = '';
+      this.#lastLoggedRejection = '';
     } catch (error) {
       this.#logRejection(decision, error);
     } finally {
-      this.#isActing = false;
+      this.#isStepInFlight = false;
     }
   }
 
@@ -255,8 +255,8 @@ export class MembershipController {
   #logRejection(decision: MembershipDecision, error: unknown): void {
     if (!(error instanceof ClusterError)) throw error;
     const text = `${decision.kind} ${decision.reason} ${error.message}`;
-    if (text === this.#lastRefusal) return;
-    this.#lastRefusal = text;
+    if (text === this.#lastLoggedRejection) return;
+    this.#lastLoggedRejection = text;
     this.#deps.logger.debug(
       { decision: decision.kind, why: decision.reason, error: error.message },
       'membership step rejected',

@@ -21,7 +21,7 @@ const sampleIntervalMsMax = 86_400_000;
  */
 export class RetentionCompactor {
   readonly #deps: RetentionCompactorDeps;
-  #samples: { readonly atMs: number; readonly revision: number }[] = [];
+  #revisionSamples: { readonly atMs: number; readonly revision: number }[] = [];
   #timer: Timer | null = null;
   #isStopped = false;
 
@@ -68,8 +68,8 @@ export class RetentionCompactor {
   /** Returns the latest revision that is known to be `ageMs` old, or 0. */
   #sampleAndLookBack(revision: number, ageMs: number): number {
     const nowMs = this.#deps.clock.now();
-    const old = this.#samples.filter(({ atMs }) => nowMs - atMs >= ageMs);
-    this.#samples = [...this.#samples.slice(old.length), { atMs: nowMs, revision }];
+    const old = this.#revisionSamples.filter(({ atMs }) => nowMs - atMs >= ageMs);
+    this.#revisionSamples = [...this.#revisionSamples.slice(old.length), { atMs: nowMs, revision }];
     return old.at(-1)?.revision ?? 0;
   }
 }

@@ -62,16 +62,16 @@ export class NodeFilePublisher {
   #timer: Timer | null = null;
   #isProposalInFlight = false;
   #isStopped = false;
-  #nextHeartbeatAtMs = 0;
+  #nextAppliedWriteAtMs = 0;
   /** The revision that was last published in `applied`, or 0 if it must be published again. */
   #publishedRevision = 0;
   /** True if all files are up to date, apart from `applied`. */
-  #isUpToDate = false;
+  #areStaticFilesCurrent = false;
   /**
    * The files that were missing at the last attempt. They may stay missing if a client's directory
    * blocks the path.
    */
-  #lastMissingFiles = '';
+  #lastOutdatedFileNames = '';
 
   constructor(deps: PublisherDeps) {
     this.#deps = deps;
@@ -80,7 +80,7 @@ export class NodeFilePublisher {
   start(): void {
     if (this.#isStopped) return;
     const { clock, heartbeatIntervalMs } = this.#deps;
-    const checkMs = this.#isUpToDate ? steadyCheckMs : initialCheckMs;
+    const checkMs = this.#areStaticFilesCurrent ? steadyCheckMs : initialCheckMs;
     this.#timer = clock.after(Math.min(checkMs, heartbeatIntervalMs), () => {
       this.#publish();
       this.start();
@@ -101,16 +101,17 @@ export class NodeFilePublisher {
     const files = this.#findOutdatedFiles(status);
     const nowMs = clock.now();
     const missing = files.map(({ name }) => name).join();
-    this.#isUpToDate = missing === '';
-    const isDue = nowMs >= this.#nextHeartbeatAtMs && status.workRevision > this.#publishedRevision;
-    if (!isDue && missing === this.#lastMissingFiles) return;
-    this.#lastMissingFiles = missing;
+    this.#areStaticFilesCurrent = missing === '';
+    const isDue =
+      nowMs >= this.#nextAppliedWriteAtMs && status.workRevision > this.#publishedRevision;
+    if (!isDue && missing === this.#lastOutdatedFileNames) return;
+    this.#lastOutdatedFileNames = missing;
     if (isDue && isVoter(status.raft.membership, status.id)) {
       files.push({ name: 'applied', body: utf8(String(status.revision)) });
       this.#publishedRevision = status.revision;
     }
     if (files.length === 0) return;
-    this.#nextHeartbeatAtMs = nowMs + heartbeatIntervalMs;
+    this.#nextAppliedWriteAtMs = nowMs + heartbeatIntervalMs;
     this.#propose({ kind: 'publish', node: status.id, files });
   }
 
@@ -183,7 +184,7 @@ export class NodeFilePublisher {
       },
       onFailed: () => {
         this.#isProposalInFlight = false;
-        this.#lastMissingFiles = '';
+        this.#lastOutdatedFileNames = '';
         this.#publishedRevision = 0;
       },
     });

@@ -10,7 +10,7 @@ const samplesMax = 1024;
 export class UploadBacklog {
   readonly #clock: Clock;
   /** Entries through `index` were first seen at `firstSeenAtMs`. In log order. */
-  #samples: { index: number; readonly firstSeenAtMs: number }[] = [];
+  #unstoredCommitSamples: { index: number; readonly firstSeenAtMs: number }[] = [];
   #storedIndex = 0;
 
   constructor(clock: Clock) {
@@ -18,28 +18,30 @@ export class UploadBacklog {
   }
 
   get isEmpty(): boolean {
-    return this.#samples.length === 0;
+    return this.#unstoredCommitSamples.length === 0;
   }
 
   /** The age of the oldest missing entry; 0 only if none is missing. */
   get oldestEntryAgeMs(): number {
-    const [oldest] = this.#samples;
+    const [oldest] = this.#unstoredCommitSamples;
     return oldest === undefined
       ? 0
       : Math.max(1, Math.round(this.#clock.now() - oldest.firstSeenAtMs));
   }
 
   recordCommitted(index: number): void {
-    const last = this.#samples.at(-1);
+    const last = this.#unstoredCommitSamples.at(-1);
     if (index <= (last?.index ?? this.#storedIndex)) return;
-    if (last !== undefined && this.#samples.length >= samplesMax) last.index = index;
-    else this.#samples.push({ index, firstSeenAtMs: this.#clock.now() });
+    if (last !== undefined && this.#unstoredCommitSamples.length >= samplesMax) last.index = index;
+    else this.#unstoredCommitSamples.push({ index, firstSeenAtMs: this.#clock.now() });
   }
 
   /** Records that the store contains at least the entries through `index`. */
   recordStored(index: number): void {
     this.#storedIndex = Math.max(this.#storedIndex, index);
-    this.#samples = this.#samples.filter((sample) => sample.index > index);
+    this.#unstoredCommitSamples = this.#unstoredCommitSamples.filter(
+      (sample) => sample.index > index,
+    );
   }
 
   /**
@@ -53,7 +55,7 @@ export class UploadBacklog {
 
   /** Resets the backlog when the node moves to another epoch or cluster. */
   clear(): void {
-    this.#samples = [];
+    this.#unstoredCommitSamples = [];
     this.#storedIndex = 0;
   }
 }

@@ -28,21 +28,21 @@ type BackwardClockStep<State> = {
  */
 export class ClockStepDetector<State extends Candidate> {
   readonly #targetWallMs: number;
-  #wallClockOffsetMs: number | null;
+  #wallMinusClusterTimeMs: number | null;
   #offsetBeforeForwardStepMs = Number.NaN;
   #backwardStep: BackwardClockStep<State> | null = null;
 
   /** @param offsetMs  wall time minus cluster time of the initial state; `null` for the empty one. */
   constructor(targetWallMs: number, wallClockOffsetMs: number | null) {
     this.#targetWallMs = targetWallMs;
-    this.#wallClockOffsetMs = wallClockOffsetMs;
+    this.#wallMinusClusterTimeMs = wallClockOffsetMs;
   }
 
   /** Call before applying an entry that was committed at `clusterMs`, when the clock showed `wallMs`. */
   observe(clusterMs: number, wallMs: number, current: () => State): void {
     const offsetMs = wallMs - clusterMs;
-    const previousMs = this.#wallClockOffsetMs ?? offsetMs;
-    this.#wallClockOffsetMs = offsetMs;
+    const previousMs = this.#wallMinusClusterTimeMs ?? offsetMs;
+    this.#wallMinusClusterTimeMs = offsetMs;
     if (offsetMs - previousMs >= stepMsMin) this.#onForwardStep(previousMs, offsetMs);
     if (previousMs - offsetMs >= stepMsMin) this.#onBackwardStep(clusterMs, previousMs, offsetMs);
     const step = this.#backwardStep;

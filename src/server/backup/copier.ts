@@ -58,34 +58,34 @@ export class Copier {
   readonly #backlog: UploadBacklog;
   readonly #peerCopiers: PeerCopiers;
   readonly #takeoverWatch: TakeoverWatch;
-  #running: Promise<void> | null = null;
+  #loopsFinished: Promise<void> | null = null;
   #isStopped = false;
   readonly #stopController = new AbortController();
   /** Aborted to interrupt any wait when there is urgent work. */
-  #expediteController = new AbortController();
+  #interruptAnyWaitController = new AbortController();
   /** Aborted to interrupt only the pause between rounds. */
-  #wakeController = new AbortController();
+  #interruptPauseController = new AbortController();
   /** The epoch being copied, or `null` before the first round. */
   #lineage: Lineage | null = null;
   #settledEpochs: SettledEpochs = { throughEpoch: 0 };
   /** The end of the stored log, or `null` if it must be read from the store. */
   #storedLogEnd: StoredLogEnd | null = null;
-  #isCopying = false;
+  #isActiveCopier = false;
   /** The first index of the latest known increment. Listings start there. */
   #listingStartIndex = 0;
-  #peerCheckDueMs = 0;
-  #storeCheckDueMs = 0;
+  #nextPeerCheckAtMs = 0;
+  #nextStoreCheckAtMs = 0;
   #storedIndexAtLastListing = -1;
   #isLeader = false;
   /** The store is verified to contain every entry up to this index that a restore needs. */
-  #storedIndex = 0;
+  #verifiedStoredIndex = 0;
   #uploadedAtMs = 0;
   #uploadedDigestIndex = 0;
-  #failureCount = 0;
+  #consecutiveFailureCount = 0;
   /** When the current run of failures started. Since then the backlog is unknown. */
   #failingSinceMs: number | null = null;
   #error: string | null = null;
-  #successor: CopyReport['successor'] = null;
+  #successorCluster: CopyReport['successor'] = null;
   #onFlushed: (() => void) | null = null;
 
   constructor(deps: CopierDeps) {
@@ -97,17 +97,17 @@ export class Copier {
       clock: deps.clock,
       objectToAnyTakeover: () => this.#pollForSuccessorCluster(),
       peerCheckedAtMs: () =>
-        this.#isCopying ? Number.NEGATIVE_INFINITY : this.#peerCopiers.takeoverCheckedAtMs,
+        this.#isActiveCopier ? Number.NEGATIVE_INFINITY : this.#peerCopiers.takeoverCheckedAtMs,
       onChecked: (hasFailed) => {
         // The next round hits the same error and reports it.
         if (hasFailed) this.#requestStoreCheck();
-        if (this.#isCopying) deps.onReport(this.report());
+        if (this.#isActiveCopier) deps.onReport(this.report());
       },
     });
   }
 
   start(): void {
-    this.#running ??= Promise.all([
+    this.#loopsFinished ??= Promise.all([
       this.#run(),
       this.#runReportLoop(),
       this.#takeoverWatch.run(this.#stopController.signal),
@@ -118,14 +118,14 @@ export class Copier {
   onPeerProgress(progress: BackupProgress): void {
     if (this.#lineage === null || !sameLineage(this.#lineage, progress.lineage)) return;
     this.#peerCopiers.onPeerReport(progress);
-    if (!this.#isCopying) this.#adoptPeerProgress();
+    if (!this.#isActiveCopier) this.#adoptPeerProgress();
   }
 
   /** Uploads now instead of at the next interval, unless another copier is active. */
   requestUpload(): void {
-    if (!this.#isCopying && this.#peerCopiers.activePeers.length > 0) return;
-    this.#isCopying = true;
-    this.#wakeController.abort();
+    if (!this.#isActiveCopier && this.#peerCopiers.activePeers.length > 0) return;
+    this.#isActiveCopier = true;
+    this.#interruptPauseController.abort();
   }
 
   /**
@@ -135,16 +135,16 @@ export class Copier {
   flush(): Promise<void> {
     return new Promise((resolve) => {
       this.#onFlushed = resolve;
-      this.#isCopying = true;
-      this.#expediteController.abort();
+      this.#isActiveCopier = true;
+      this.#interruptAnyWaitController.abort();
     });
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#stopController.abort();
-    this.#expediteController.abort();
-    await this.#running;
+    this.#interruptAnyWaitController.abort();
+    await this.#loopsFinished;
   }
 
   #endFlush(): void {
@@ -153,35 +153,35 @@ export class Copier {
   }
 
   report(): CopyReport {
-    const wallMs = this.#storedLogEnd?.wallMs ?? 0;
+    const wallMs = this.#storedLogEnd?.lastEntryWallMs ?? 0;
     return {
       state: this.#state(),
       index: this.#storedLogEnd?.lastEntry.index ?? 0,
       wallMs: wallMs === 0 ? null : wallMs,
       behindMs: Math.max(this.#backlog.oldestEntryAgeMs, this.#failingForMs),
       trouble: this.#error ?? (this.#isOverdue ? overdueMessage : null),
-      successor: this.#successor,
+      successor: this.#successorCluster,
       progress: this.#progress(),
     };
   }
 
   #state(): CopyReport['state'] {
-    if (this.#successor !== null) return 'stopped';
+    if (this.#successorCluster !== null) return 'stopped';
     if (this.#error !== null) return 'failing';
     if (this.#lineage === null) return 'starting';
-    return this.#isCopying ? 'copying' : 'standby';
+    return this.#isActiveCopier ? 'copying' : 'standby';
   }
 
   #progress(): BackupProgress | null {
     const { address, clock } = this.#deps;
     const [lineage, lastObject] = [this.#lineage, this.#storedLogEnd?.objectName ?? null];
     if (lineage === null) return null;
-    const { checkedAtMs } = this.#takeoverWatch;
+    const { successfulCheckStartedAtMs: checkedAtMs } = this.#takeoverWatch;
     const isActive = this.#state() === 'copying' && checkedAtMs !== null && lastObject !== null;
     const active = isActive
       ? { leads: this.#isLeader, checkedAgoMs: Math.ceil(clock.now() - checkedAtMs), lastObject }
       : null;
-    return { lineage, address, storedIndex: this.#storedIndex, active };
+    return { lineage, address, storedIndex: this.#verifiedStoredIndex, active };
   }
 
   /** Committed entries have waited much longer than the interval allows. */
@@ -198,8 +198,8 @@ export class Copier {
 
   async #run(): Promise<void> {
     while (!this.#isStopped) {
-      this.#expediteController = new AbortController();
-      this.#wakeController = new AbortController();
+      this.#interruptAnyWaitController = new AbortController();
+      this.#interruptPauseController = new AbortController();
       const pauseMs = await this.#runRound();
       this.#deps.onReport(this.report());
       await this.#pause(pauseMs);
@@ -229,40 +229,44 @@ export class Copier {
   /** Runs one round of the copy loop. @returns the delay until the next round, in ms. */
   async #runRound(): Promise<number> {
     try {
-      const pauseMs = await (this.#isCopying ? this.#runCopyRound() : this.#runStandbyRound());
-      this.#failureCount = 0;
+      const pauseMs = await (this.#isActiveCopier ? this.#runCopyRound() : this.#runStandbyRound());
+      this.#consecutiveFailureCount = 0;
       this.#error = null;
       this.#failingSinceMs = null;
       return pauseMs;
     } catch (error) {
-      if (this.#expediteController.signal.aborted) return 0;
+      if (this.#interruptAnyWaitController.signal.aborted) return 0;
       if (!(error instanceof ClusterError)) throw error;
       // A superseded cluster cannot upload, so there is nothing to flush.
-      if (this.#successor !== null) this.#endFlush();
+      if (this.#successorCluster !== null) this.#endFlush();
       // Reread the store: the last upload may or may not have arrived, and the store may have been
       // replaced.
       this.#storedLogEnd = null;
-      this.#storeCheckDueMs = 0;
+      this.#nextStoreCheckAtMs = 0;
       if (this.#error !== error.message) {
         this.#deps.logger.error({ error: error.message }, 'backup failed, will retry');
       }
       this.#error = error.message;
       this.#failingSinceMs ??= this.#deps.clock.now();
-      return backoffMs(this.#failureCount++, limits.backupRetryMsMin, limits.backupRetryMsMax);
+      return backoffMs(
+        this.#consecutiveFailureCount++,
+        limits.backupRetryMsMin,
+        limits.backupRetryMsMax,
+      );
     }
   }
 
   // --- choosing the active copier ---
 
   async #runStandbyRound(): Promise<number> {
-    const response = await this.#node.readStatus(this.#expediteController.signal);
+    const response = await this.#node.readStatus(this.#interruptAnyWaitController.signal);
     // The node may have just started. Poll again soon so that its first writes are copied in time.
     if (response === null) return this.#deps.uploadIntervalMs / 2;
     await this.#registerEpochAndCheckStore(response);
     if (!response.leads) {
       this.#backlog.recordCommitted(response.committed.index);
       await this.#updateBacklogFromPeersOrStore(response.lineage);
-      if (this.#isCopying) return 0;
+      if (this.#isActiveCopier) return 0;
       if (!this.#isOverdue) return limits.backupStandbyPollMs;
       const behindMs = this.#backlog.oldestEntryAgeMs;
       this.#deps.logger.info(
@@ -270,7 +274,7 @@ export class Copier {
         'no other node is copying; this node takes over the backup',
       );
     }
-    this.#isCopying = true;
+    this.#isActiveCopier = true;
     return 0;
   }
 
@@ -303,13 +307,13 @@ export class Copier {
    */
   async #shouldStayActive({ lineage, leads }: NodeResponse): Promise<boolean> {
     const { clock, uploadIntervalMs, store } = this.#deps;
-    if (leads || this.#onFlushed !== null || clock.now() < this.#peerCheckDueMs) return true;
-    this.#peerCheckDueMs = clock.now() + limits.backupTakeoverMs;
+    if (leads || this.#onFlushed !== null || clock.now() < this.#nextPeerCheckAtMs) return true;
+    this.#nextPeerCheckAtMs = clock.now() + limits.backupTakeoverMs;
     // After one interval, any other active copier has stored more than this one.
     await this.#pause(uploadIntervalMs);
     await this.#peerCopiers.dropStaleAndProbeSharedStore(store);
     const leader = this.#peerCopiers.activePeers.find((peer) => peer.isLeader);
-    if (leader !== undefined) return leader.storedIndex < this.#storedIndex;
+    if (leader !== undefined) return leader.storedIndex < this.#verifiedStoredIndex;
     const index = this.#storedLogEnd?.lastEntry.index ?? 0;
     if (index === this.#storedIndexAtLastListing) return true;
     this.#storedIndexAtLastListing = index;
@@ -323,7 +327,7 @@ export class Copier {
    */
   #setStoredEnd(end: StoredLogEnd, committed: number = end.lastEntry.index): void {
     this.#storedLogEnd = end;
-    this.#storedIndex = Math.min(end.lastEntry.index, committed);
+    this.#verifiedStoredIndex = Math.min(end.lastEntry.index, committed);
     this.#backlog.resetStoredIndex(end.lastEntry.index);
   }
 
@@ -331,7 +335,7 @@ export class Copier {
 
   async #pollForSuccessorCluster(): Promise<boolean> {
     const lineage = this.#lineage;
-    if (lineage === null || this.#successor !== null) return false;
+    if (lineage === null || this.#successorCluster !== null) return false;
     // If another cluster has replaced this one, the next check of the store reports it in
     // `#registerEpochAndCheckStore`.
     if ((await findSuccessor(this.#deps, lineage, this.#settledEpochs)) !== null)
@@ -340,8 +344,8 @@ export class Copier {
   }
 
   #requestStoreCheck(): void {
-    this.#storeCheckDueMs = 0;
-    if (this.#error === null) this.#wakeController.abort();
+    this.#nextStoreCheckAtMs = 0;
+    if (this.#error === null) this.#interruptPauseController.abort();
   }
 
   /**
@@ -352,7 +356,7 @@ export class Copier {
     this.#isLeader = leads;
     const nowMs = this.#deps.clock.now();
     const isKnown = this.#lineage !== null && sameLineage(this.#lineage, lineage);
-    if (isKnown && nowMs < this.#storeCheckDueMs) return;
+    if (isKnown && nowMs < this.#nextStoreCheckAtMs) return;
     // Recheck periodically, because a directory may have been unmounted.
     await checkStore(this.#deps);
     // The store may have been replaced by one that has no record of this cluster.
@@ -371,7 +375,7 @@ export class Copier {
       });
       if (!isKnown && this.#lineage !== null) this.#backlog.clear();
       this.#peerCopiers.clear();
-      this.#storedIndex = 0;
+      this.#verifiedStoredIndex = 0;
       this.#lineage = lineage;
       this.#settledEpochs = { throughEpoch: lineage.epoch };
       this.#storedLogEnd = null;
@@ -380,22 +384,22 @@ export class Copier {
     }
     if (this.#storedLogEnd !== null && (await this.#isLastObjectMissing(this.#storedLogEnd)))
       this.#storedLogEnd = null;
-    this.#storeCheckDueMs = nowMs + limits.backupStoreCheckMs;
-    this.#successor = await describeSuccessor(
+    this.#nextStoreCheckAtMs = nowMs + limits.backupStoreCheckMs;
+    this.#successorCluster = await describeSuccessor(
       this.#deps,
       clusterName,
       lineage,
       this.#settledEpochs,
     );
-    if (this.#successor === null) return;
-    throw new ClusterError('ERR_STORE_REFUSED', this.#successor.why);
+    if (this.#successorCluster === null) return;
+    throw new ClusterError('ERR_STORE_REFUSED', this.#successorCluster.why);
   }
 
   // --- copying ---
 
   async #runCopyRound(): Promise<number> {
     const { clock, uploadIntervalMs } = this.#deps;
-    const { signal } = this.#expediteController;
+    const { signal } = this.#interruptAnyWaitController;
     const end = this.#storedLogEnd ?? (await this.#loadAndVerifyStoredEnd());
     if (end === null) return uploadIntervalMs / 2;
     const isFlushing = this.#onFlushed !== null;
@@ -423,12 +427,12 @@ export class Copier {
     this.#backlog.recordCommitted(response.committed.index);
     const mayDefer = !isFlushing && fetchedMs - this.#uploadedAtMs < limits.backupCheckpointsMs;
     if (mayDefer && hasOnlyCheckpoints(response)) {
-      this.#storedIndex = response.committed.index;
+      this.#verifiedStoredIndex = response.committed.index;
       this.#backlog.recordStored(response.committed.index);
     } else if (response.entries.length > 0) {
       if (await this.#isLastObjectMissing(end)) {
         this.#storedLogEnd = null;
-        this.#storeCheckDueMs = 0;
+        this.#nextStoreCheckAtMs = 0;
         return 0;
       }
       await this.#upload(end, await this.#node.readMoreEntries(response, signal));
@@ -438,11 +442,12 @@ export class Copier {
       this.#endFlush();
     }
     if (!(await this.#shouldStayActive(response)) && this.#onFlushed === null) {
-      this.#isCopying = false;
+      this.#isActiveCopier = false;
       this.#storedLogEnd = null;
     }
     // One increment per interval could not catch up before the node drops its log.
-    if (this.#storedIndex < response.committed.index && response.entries.length > 0) return 0;
+    if (this.#verifiedStoredIndex < response.committed.index && response.entries.length > 0)
+      return 0;
     return Math.max(0, fetchedMs + uploadIntervalMs / 2 - clock.now());
   }
 
@@ -457,7 +462,7 @@ export class Copier {
 
   /** Reads the end of the stored log and checks that the node's log continues it. */
   async #loadAndVerifyStoredEnd(): Promise<StoredLogEnd | null> {
-    const { signal } = this.#expediteController;
+    const { signal } = this.#interruptAnyWaitController;
     const nodeState = await this.#node.readStatus(signal);
     if (nodeState === null) return null;
     await this.#registerEpochAndCheckStore(nodeState);
@@ -470,7 +475,13 @@ export class Copier {
   async #checkNoFork(nodeState: NodeResponse, end: StoredLogEnd): Promise<void> {
     // A stopping node that is behind the store has nothing to copy, and no time for a full listing.
     if (nodeState.committed.index < end.lastEntry.index && this.#onFlushed !== null) return;
-    await checkNoFork(this.#deps, this.#node, nodeState, end, this.#expediteController.signal);
+    await checkNoFork(
+      this.#deps,
+      this.#node,
+      nodeState,
+      end,
+      this.#interruptAnyWaitController.signal,
+    );
   }
 
   async #upload(end: StoredLogEnd, response: NodeResponse): Promise<void> {
@@ -494,7 +505,7 @@ export class Copier {
    */
   async #storeSnapshot(lineage: Lineage): Promise<void> {
     const { wallMs, logger } = this.#deps;
-    const { pieces } = await this.#node.openSnapshot(this.#expediteController.signal);
+    const { pieces } = await this.#node.openSnapshot(this.#interruptAnyWaitController.signal);
     const toWallMs = (time: number) => this.#node.wallMsAt(time) ?? wallMs();
     const stored = await storeSnapshot(this.#deps, lineage, pieces, toWallMs);
     const { index, term } = stored.meta;
@@ -506,8 +517,8 @@ export class Copier {
     const lastEntry = { index, term, hash: noHash };
     this.#setStoredEnd({
       lastEntry,
-      previousEntry: lastEntry,
-      wallMs: stored.wallMs,
+      secondToLastEntry: lastEntry,
+      lastEntryWallMs: stored.wallMs,
       objectName: fullCopyEndName(stored.name),
     });
   }
@@ -517,8 +528,8 @@ export class Copier {
       await pause(
         this.#deps.clock,
         ms,
-        this.#expediteController.signal,
-        this.#wakeController.signal,
+        this.#interruptAnyWaitController.signal,
+        this.#interruptPauseController.signal,
       );
   }
 }

@@ -20,7 +20,7 @@ export async function checkNoFork(
     index < end.lastEntry.index
       ? await readStoredEnd(backupStore, nodeState.lineage, 0, index)
       : end;
-  const { lastEntry, previousEntry } = common;
+  const { lastEntry, secondToLastEntry: previousEntry } = common;
   if (lastEntry === previousEntry) return;
   const response = await node.readEntriesAfter(previousEntry, 0, signal);
   const [first] = response?.entries ?? [];

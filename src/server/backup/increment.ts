@@ -37,12 +37,12 @@ export async function storeIncrement(
   const range = {
     firstIndex: index + 1,
     lastIndex: lastEntry.index,
-    wallMs: Math.max(end.wallMs, Math.round(committedMs)),
+    wallMs: Math.max(end.lastEntryWallMs, Math.round(committedMs)),
     isFinal: totalBytes(entries) >= limits.backupIncrementBytesMax / 2,
   };
   const objectName = formatIncrementName(lineage, range, hashEntry(body));
   await store.create(objectName, seal(objectName, body, key));
   const previous = entries.at(-2);
   const previousEntry = previous === undefined ? end.lastEntry : identifyEntry(previous);
-  return { lastEntry, previousEntry, wallMs: range.wallMs, objectName };
+  return { lastEntry, secondToLastEntry: previousEntry, lastEntryWallMs: range.wallMs, objectName };
 }

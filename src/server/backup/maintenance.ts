@@ -75,7 +75,7 @@ export async function runMaintenance(
 
 /** The stored objects of a cluster at the start of a run. */
 type StoreInventory = {
-  readonly nowMs: number;
+  readonly storeNowMs: number;
   readonly lineage: Lineage;
   readonly epochs: readonly StoredEpoch[];
   readonly epochObjects: EpochObjects;
@@ -110,7 +110,7 @@ class MaintenanceRun {
     const inventory = await this.#readInventory();
     if (inventory === null) return null;
     if (!mayWork) return this.#buildReport(inventory, proof);
-    const { epochObjects, nowMs } = inventory;
+    const { epochObjects, storeNowMs: nowMs } = inventory;
     const extraDelayMs = isCopying ? limits.backupMaintenanceMs : 0;
     const isDue = (sinceMs: number | null) => sinceMs !== null && sinceMs + extraDelayMs <= nowMs;
     // Prune first, because the store may be full.
@@ -141,7 +141,7 @@ class MaintenanceRun {
     const nowMs = await this.#deps.store.nowMs();
     const verifications = await listVerifications(this.#deps, lineage);
     return {
-      nowMs,
+      storeNowMs: nowMs,
       lineage,
       epochs,
       epochObjects: await this.#listObjects(lineage),
@@ -163,7 +163,7 @@ class MaintenanceRun {
    */
   async #testRestoreOrStoreFullCopy({
     lineage,
-    nowMs,
+    storeNowMs: nowMs,
   }: StoreInventory): Promise<Partial<VerificationReport>> {
     const { clock, logger, wallMs } = this.#deps;
     const startMs = clock.now();
@@ -197,7 +197,7 @@ class MaintenanceRun {
    * backup.
    */
   async #buildReport(
-    { epochObjects, nowMs, verifications }: StoreInventory,
+    { epochObjects, storeNowMs: nowMs, verifications }: StoreInventory,
     known: VerificationReport,
   ): Promise<VerificationReport> {
     const { fullCopies, increments } = epochObjects;
@@ -224,7 +224,7 @@ class MaintenanceRun {
     epochs,
     epochObjects,
     lineage,
-    nowMs,
+    storeNowMs: nowMs,
     verifications,
   }: StoreInventory): Promise<void> {
     const { retentionPolicy, logger, wallMs } = this.#deps;

@@ -217,7 +217,7 @@ class LogReplay {
   readonly #lastStoredIndex: number;
   #state: TreeState;
   #lastAppliedEntry: EntryIdentity;
-  #wallMs: number;
+  #lastAppliedWallMs: number;
   #verifiedIndex: number;
   #verifiedRevision: Revision;
   /** The majority's digests for indexes that have not been applied yet. */
@@ -230,7 +230,7 @@ class LogReplay {
    * The candidate state for the requested time. It is dropped if the next entries only seem later
    * because a clock ran ahead.
    */
-  #candidateResult: RestoredState | null = null;
+  #candidateAtTargetTime: RestoredState | null = null;
   #clockStepDetector: ClockStepDetector<RestoredState> | null = null;
   /**
    * Offset of the first increment that may still be needed. Avoids rescanning, as a busy day has
@@ -238,7 +238,7 @@ class LogReplay {
    */
   #incrementCursor = 0;
   /** True once a state may be returned, whose values must then stay readable. */
-  #hasCapturedState = false;
+  #mustRetainOldValues = false;
 
   constructor(
     deps: ReplayDeps,
@@ -257,7 +257,7 @@ class LogReplay {
     );
     this.#state = state;
     this.#lastAppliedEntry = lastEntry;
-    this.#wallMs = wallMs;
+    this.#lastAppliedWallMs = wallMs;
     this.#verifiedIndex = lastEntry.index;
     this.#verifiedRevision = state.revision;
   }
@@ -265,10 +265,12 @@ class LogReplay {
   async run(target: RestoreTarget): Promise<RestoredState> {
     // The starting state may already be the target. For older days only a full copy is retained,
     // without the log after it.
-    let result = hasReachedRevision(this.#state.revision, target) ? this.#currentResult() : null;
+    let result = hasReachedRevision(this.#state.revision, target)
+      ? this.#captureCurrentState()
+      : null;
     const { index } = this.#lastAppliedEntry;
     if (target.kind === 'time') {
-      const offsetMs = index === 0 ? null : this.#wallMs - this.#state.clusterTime;
+      const offsetMs = index === 0 ? null : this.#lastAppliedWallMs - this.#state.clusterTime;
       this.#clockStepDetector = new ClockStepDetector(target.wallMs, offsetMs);
     }
     const isAlone =
@@ -277,12 +279,13 @@ class LogReplay {
       this.#incrementsContaining(index + 1).length === 0;
     if (result === null && isAlone && target.kind !== 'newest') throw this.#prunedError(target);
     while (this.#lastAppliedEntry.index < this.#lastStoredIndex && result === null) {
-      const next = await (this.#candidateResult === null
+      const next = await (this.#candidateAtTargetTime === null
         ? this.#readNextIncrement()
         : this.#tryReadNextIncrement());
-      result = next === null ? this.#candidateResult : await this.#applyIncrement(next, target);
+      result =
+        next === null ? this.#candidateAtTargetTime : await this.#applyIncrement(next, target);
     }
-    result ??= this.#candidateResult ?? this.#currentResult();
+    result ??= this.#candidateAtTargetTime ?? this.#captureCurrentState();
     const choice = this.#clockStepDetector?.chooseRestoreState(result);
     if (choice !== undefined) result = { ...choice.chosen, clockWarning: choice.warning };
     if (result.lastEntry.index === 0) throw tooEarlyError(this.#increments, target);
@@ -307,11 +310,15 @@ class LogReplay {
     }
   }
 
-  #currentResult(): RestoredState {
-    const [state, lastEntry, wallMs] = [this.#state, this.#lastAppliedEntry, this.#wallMs];
+  #captureCurrentState(): RestoredState {
+    const [state, lastEntry, wallMs] = [
+      this.#state,
+      this.#lastAppliedEntry,
+      this.#lastAppliedWallMs,
+    ];
     const [verifiedIndex, damageWarnings] = [this.#verifiedIndex, this.#damageWarnings];
     const { values } = this.#deps;
-    this.#hasCapturedState = true;
+    this.#mustRetainOldValues = true;
     return { state, values, lastEntry, wallMs, verifiedIndex, damageWarnings, clockWarning: null };
   }
 
@@ -372,14 +379,14 @@ class LogReplay {
     const what = formatTarget(target);
     return new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `Cannot restore ${what}: only one state is kept for that day; the closest earlier state is --at ${revision} (from ${formatWallTime(this.#wallMs)})`,
+      `Cannot restore ${what}: only one state is kept for that day; the closest earlier state is --at ${revision} (from ${formatWallTime(this.#lastAppliedWallMs)})`,
     );
   }
 
   #recoveryHint(): string {
     if (this.#lastAppliedEntry.index === 0) return 'nothing is stored before it';
     const { revision } = this.#state;
-    const at = formatWallTime(this.#wallMs);
+    const at = formatWallTime(this.#lastAppliedWallMs);
     return `everything before it can be restored with --at ${revision} (revision ${revision}, from ${at})`;
   }
 
@@ -448,23 +455,24 @@ class LogReplay {
     target: RestoreTarget,
   ): Promise<RestoredState | null> {
     const { before, clocks, entries } = increment;
-    if (!this.#hasCapturedState) await this.#deps.values.cleanIfDue(this.#state);
+    if (!this.#mustRetainOldValues) await this.#deps.values.cleanIfDue(this.#state);
     for (let at = this.#lastAppliedEntry.index - before.index; at < entries.length; at++) {
       const bytes = entries[at] as Uint8Array;
       const entry = decodeEntry(bytes);
       const shownMs = wallMsAt(clocks, entry.time);
       if (shownMs !== null)
-        this.#clockStepDetector?.observe(entry.time, shownMs, () => this.#currentResult());
+        this.#clockStepDetector?.observe(entry.time, shownMs, () => this.#captureCurrentState());
       // Keep the time monotonic, because the clocks of different machines differ slightly.
-      const wallMs = Math.max(this.#wallMs, shownMs ?? 0);
+      const wallMs = Math.max(this.#lastAppliedWallMs, shownMs ?? 0);
       if (target.kind === 'time' && wallMs > target.wallMs) {
-        this.#candidateResult ??= this.#currentResult();
-        if (isAfter(this.#candidateResult, entry.time, target.wallMs)) return this.#candidateResult;
+        this.#candidateAtTargetTime ??= this.#captureCurrentState();
+        if (isAfter(this.#candidateAtTargetTime, entry.time, target.wallMs))
+          return this.#candidateAtTargetTime;
       } else {
-        this.#candidateResult = null;
-        this.#wallMs = wallMs;
+        this.#candidateAtTargetTime = null;
+        this.#lastAppliedWallMs = wallMs;
       }
-      if (hasReachedRevision(this.#state.revision, target)) return this.#currentResult();
+      if (hasReachedRevision(this.#state.revision, target)) return this.#captureCurrentState();
       this.#state = await this.#deps.values.apply(this.#state, entry);
       this.#lastAppliedEntry = { index: entry.index, term: entry.term, hash: noHash };
       this.#checkDigest(entry.index);
@@ -473,7 +481,7 @@ class LogReplay {
     const last = entries.at(-1);
     if (last !== undefined)
       this.#lastAppliedEntry = { ...this.#lastAppliedEntry, hash: hashEntry(last) };
-    return hasReachedRevision(this.#state.revision, target) ? this.#currentResult() : null;
+    return hasReachedRevision(this.#state.revision, target) ? this.#captureCurrentState() : null;
   }
 
   #checkDigest(index: number): void {

@@ -22,8 +22,8 @@ export type StoredLogEnd = {
    * The entry before the last. Reading a node's log from here returns the last entry for
    * comparison.
    */
-  readonly previousEntry: EntryIdentity;
-  readonly wallMs: number;
+  readonly secondToLastEntry: EntryIdentity;
+  readonly lastEntryWallMs: number;
   /** The object that ends with the last entry, or `null` if nothing is stored. */
   readonly objectName: string | null;
 };
@@ -31,8 +31,8 @@ export type StoredLogEnd = {
 const noEntry: EntryIdentity = { index: 0 as LogIndex, term: noTerm, hash: noHash };
 const emptyEnd: StoredLogEnd = {
   lastEntry: noEntry,
-  previousEntry: noEntry,
-  wallMs: 0,
+  secondToLastEntry: noEntry,
+  lastEntryWallMs: 0,
   objectName: null,
 };
 
@@ -104,7 +104,12 @@ async function readFullCopyEnd(
 ): Promise<StoredLogEnd> {
   const { meta, entryHash } = await readFullCopy(backupStore, prefix);
   const lastEntry = { index: meta.index, term: meta.term, hash: entryHash };
-  return { lastEntry, previousEntry: lastEntry, wallMs, objectName: fullCopyEndName(prefix) };
+  return {
+    lastEntry,
+    secondToLastEntry: lastEntry,
+    lastEntryWallMs: wallMs,
+    objectName: fullCopyEndName(prefix),
+  };
 }
 
 async function readIncrementEnd(
@@ -116,5 +121,5 @@ async function readIncrementEnd(
   const previousEntry = increment && identifyEntryAt(increment, index - 1);
   if (lastEntry === null || previousEntry === null)
     throw corruptObjectError(objectName, `it does not contain entry ${index}`);
-  return { lastEntry, previousEntry, wallMs, objectName };
+  return { lastEntry, secondToLastEntry: previousEntry, lastEntryWallMs: wallMs, objectName };
 }

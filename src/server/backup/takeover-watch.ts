@@ -27,7 +27,7 @@ const peerSlackMs = 400;
 export class TakeoverWatch {
   readonly #deps: TakeoverWatchDeps;
   /** When the latest check started, or `null` if it failed or there was none. */
-  checkedAtMs: number | null = null;
+  successfulCheckStartedAtMs: number | null = null;
 
   constructor(deps: TakeoverWatchDeps) {
     this.#deps = deps;
@@ -51,11 +51,11 @@ export class TakeoverWatch {
     const { objectToAnyTakeover: checkForTakeover, onChecked } = this.#deps;
     try {
       if (!(await checkForTakeover())) return;
-      this.checkedAtMs = startMs;
+      this.successfulCheckStartedAtMs = startMs;
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      this.checkedAtMs = null;
+      this.successfulCheckStartedAtMs = null;
     }
-    onChecked(this.checkedAtMs === null);
+    onChecked(this.successfulCheckStartedAtMs === null);
   }
 }

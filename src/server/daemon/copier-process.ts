@@ -84,9 +84,9 @@ export class CopierProcess {
   readonly #deps: CopierProcessDeps;
   #child: ChildProcess | null = null;
   #isStopped = false;
-  #restartCount = 0;
+  #restartsSinceHealthyReport = 0;
   #onFlushed: () => void = () => {};
-  #successor: CopierReport['successor'] = null;
+  #successorCluster: CopierReport['successor'] = null;
   #latestReport: CopierReportMessage = {
     kind: 'report',
     report: initialReport,
@@ -95,7 +95,7 @@ export class CopierProcess {
   };
   #reportTimeoutTimer: Timer | null = null;
   /** True while the copier has not yet read an earlier message. */
-  #isChannelFull = false;
+  #isIpcChannelFull = false;
 
   constructor(deps: CopierProcessDeps) {
     this.#deps = deps;
@@ -110,7 +110,7 @@ export class CopierProcess {
       createInterface(child.stderr).on('line', (line) => onLogLine(`${line}\n`));
     }
     this.#child = child;
-    this.#isChannelFull = false;
+    this.#isIpcChannelFull = false;
     if (this.#reportTimeoutTimer === null) this.#setReportDeadline();
     this.send({ kind: 'begin', orders: getConfig() });
     child.on('message', (message: MessageFromCopier) => this.#onMessage(message));
@@ -120,7 +120,11 @@ export class CopierProcess {
       this.#child = null;
       this.#onFlushed();
       if (this.#isStopped) return;
-      const againMs = backoffMs(this.#restartCount++, restartDelayMsMin, restartDelayMsMax);
+      const againMs = backoffMs(
+        this.#restartsSinceHealthyReport++,
+        restartDelayMsMin,
+        restartDelayMsMax,
+      );
       logger.error({ how: String(how), againMs }, 'the copier exited; restarting it');
       clock.after(againMs, () => {
         if (!this.#isStopped) this.start();
@@ -148,11 +152,11 @@ export class CopierProcess {
    * copier is not reading.
    */
   #sendUnlessBusy(message: MessageToCopier): void {
-    if (this.#isChannelFull || this.#child === null) return;
+    if (this.#isIpcChannelFull || this.#child === null) return;
     const hasCapacity = this.#child.send(message, () => {
-      this.#isChannelFull = false;
+      this.#isIpcChannelFull = false;
     });
-    this.#isChannelFull = !hasCapacity;
+    this.#isIpcChannelFull = !hasCapacity;
   }
 
   /** Resolves when everything that this node has committed is stored, or after a timeout. */
@@ -181,7 +185,7 @@ export class CopierProcess {
   #onMessage(message: MessageFromCopier): void {
     if (message.kind === 'flushed') return this.#onFlushed();
     if (message.kind !== 'report') return;
-    if (message.report.trouble === null) this.#restartCount = 0;
+    if (message.report.trouble === null) this.#restartsSinceHealthyReport = 0;
     this.#latestReport = message;
     this.#setReportDeadline();
     this.#publishReport(message);
@@ -209,8 +213,8 @@ export class CopierProcess {
   }
 
   #publishReport(message: CopierReportMessage): void {
-    if (knowsSuccessor(message.report)) this.#successor = message.report.successor;
-    const report = { ...message.report, successor: this.#successor };
+    if (knowsSuccessor(message.report)) this.#successorCluster = message.report.successor;
+    const report = { ...message.report, successor: this.#successorCluster };
     this.#updateAlarms(report);
     this.#updateVerificationAlarm(report);
     this.#deps.onReport({ ...message, report });

@@ -48,7 +48,7 @@ export class LoadingListener {
   #start(): void {
     const { addresses, clock } = this.#deps;
     this.#startedAtMs = clock.now();
-    this.#logTimer = clock.after(limits.progressLogMs, this.#log);
+    this.#logTimer = clock.after(limits.progressLogMs, this.#logProgressPeriodically);
     this.#listenTimer = clock.after(listenAfterMs, () => {
       const { main, etcd } = addresses;
       this.#listening = Promise.all([
@@ -87,12 +87,12 @@ export class LoadingListener {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  readonly #log = (): void => {
+  readonly #logProgressPeriodically = (): void => {
     const { clock, logger } = this.#deps;
     const seconds = Math.round((clock.now() - this.#startedAtMs) / 1000);
     if (this.#progress !== null)
       logger.info({ step: this.#progress.step, seconds }, 'loading the data directory');
-    this.#logTimer = clock.after(limits.progressLogMs, this.#log);
+    this.#logTimer = clock.after(limits.progressLogMs, this.#logProgressPeriodically);
   };
 
   async #listen(

@@ -184,7 +184,7 @@ class RunningDaemon implements Daemon {
   readonly #host: ProcessHost;
   readonly #connectionLimiter: ConnectionLimiter;
   /** Keeps the process alive. The components' timers do not, and at times no socket is open. */
-  readonly #keepAliveTimer = setInterval(() => {}, keepAliveMs);
+  readonly #processKeepAliveTimer = setInterval(() => {}, keepAliveMs);
   readonly #tls: NodeCertificates;
   readonly #etcdEndpoints: readonly EtcdEndpoint[];
   #environment: SystemEnvironment | null = null;
@@ -255,13 +255,13 @@ class RunningDaemon implements Daemon {
     } catch (error) {
       await this.#instance?.stop();
       this.#tls.stop();
-      clearInterval(this.#keepAliveTimer);
+      clearInterval(this.#processKeepAliveTimer);
       throw error;
     }
     this.#copier?.start();
     const cleanUp = () => {
       this.#copier?.stop();
-      clearInterval(this.#keepAliveTimer);
+      clearInterval(this.#processKeepAliveTimer);
       this.#tls.stop();
     };
     this.stopped.then(cleanUp, cleanUp);

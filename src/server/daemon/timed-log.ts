@@ -18,7 +18,7 @@ export class LogWriteTimes {
   readonly secondsHistogram = new Histogram(secondsBounds);
   readonly #clock: Clock;
   readonly #samples: { readonly endedAtMs: number; readonly durationMs: number }[] = [];
-  #saveStartMs: number | null = null;
+  #pendingWriteStartedAtMs: number | null = null;
   #windowStartMs: number;
   #currentWindow = { count: 0, ms: 0 };
   #previousWindow = { count: 0, ms: 0 };
@@ -30,11 +30,11 @@ export class LogWriteTimes {
 
   async measure(save: () => Promise<void>): Promise<void> {
     const startMs = this.#clock.now();
-    this.#saveStartMs ??= startMs;
+    this.#pendingWriteStartedAtMs ??= startMs;
     try {
       await save();
     } finally {
-      this.#saveStartMs = null;
+      this.#pendingWriteStartedAtMs = null;
     }
     const durationMs = this.#clock.now() - startMs;
     this.secondsHistogram.observe(durationMs / 1000);
@@ -53,8 +53,8 @@ export class LogWriteTimes {
     this.#rotateWindow();
     const count = this.#currentWindow.count + this.#previousWindow.count;
     const meanMs = count === 0 ? null : (this.#currentWindow.ms + this.#previousWindow.ms) / count;
-    if (this.#saveStartMs === null) return meanMs;
-    return Math.max(meanMs ?? 0, this.#clock.now() - this.#saveStartMs);
+    if (this.#pendingWriteStartedAtMs === null) return meanMs;
+    return Math.max(meanMs ?? 0, this.#clock.now() - this.#pendingWriteStartedAtMs);
   }
 
   /**
@@ -66,7 +66,7 @@ export class LogWriteTimes {
     const nowMs = this.#clock.now();
     const recent = this.#samples.filter(({ endedAtMs }) => nowMs - endedAtMs < sampleAgeMsMax);
     const slowest = recent.map(({ durationMs }) => durationMs).sort((a, b) => b - a);
-    return Math.max(slowest[slowCount - 1] ?? 0, nowMs - (this.#saveStartMs ?? nowMs));
+    return Math.max(slowest[slowCount - 1] ?? 0, nowMs - (this.#pendingWriteStartedAtMs ?? nowMs));
   }
 
   #rotateWindow(): void {

@@ -29,7 +29,7 @@ export class NodeCertificates {
   /** `null` if the etcd API has no certificate of its own. */
   etcd: ListenerTls | null = null;
   readonly #deps: NodeCertificatesDeps;
-  readonly #renewals: (() => Promise<void>)[] = [];
+  readonly #selfSignedRenewers: (() => Promise<void>)[] = [];
   readonly #raisedAlarms: Record<PortKind, Map<string, Alarm>> = {
     node: new Map(),
     etcd: new Map(),
@@ -54,7 +54,7 @@ export class NodeCertificates {
     const report = (error: unknown): void =>
       this.#deps.logger.error({ error: errorMessage(error) }, 'cannot renew a certificate');
     this.#renewalTimer = setInterval(() => {
-      for (const renew of this.#renewals) renew().catch(report);
+      for (const renew of this.#selfSignedRenewers) renew().catch(report);
     }, renewalCheckMs);
   }
 
@@ -71,7 +71,9 @@ export class NodeCertificates {
     const { address, logger, options } = this.#deps;
     const { allowedHosts, allowedNames, clientsCertified, crlFiles } = tls;
     const isSelfSigned = 'selfSignedYears' in tls;
-    const { certFile, keyFile } = isSelfSigned ? await this.#sign(kind, tls.selfSignedYears) : tls;
+    const { certFile, keyFile } = isSelfSigned
+      ? await this.#ensureSelfSignedFiles(kind, tls.selfSignedYears)
+      : tls;
     const caFile = tls.caFile ?? (isSelfSigned && clientsCertified ? certFile : undefined);
     const revocation = crlFiles && {
       files: crlFiles,
@@ -92,7 +94,10 @@ export class NodeCertificates {
     return { certificates, clientsCertified };
   }
 
-  async #sign(kind: PortKind, years: number): Promise<{ certFile: string; keyFile: string }> {
+  async #ensureSelfSignedFiles(
+    kind: PortKind,
+    years: number,
+  ): Promise<{ certFile: string; keyFile: string }> {
     const { address, etcdHosts, options } = this.#deps;
     if (options.dataDirectory === null) {
       const reason = 'Cannot store a self-signed certificate: give --data-dir a directory';
@@ -102,7 +107,7 @@ export class NodeCertificates {
     const files = { certFile: `${base}.pem`, keyFile: `${base}-key.pem` };
     const hosts = ['localhost', '127.0.0.1', getAddressHost(address), ...etcdHosts];
     const renew = () => ensureSelfSigned(files, hosts.map(stripHostBrackets), years);
-    this.#renewals.push(renew);
+    this.#selfSignedRenewers.push(renew);
     await renew();
     return files;
   }

@@ -48,7 +48,7 @@ async function startWithRetries(
 ): Promise<{ readonly nodes: readonly ThreadNode[]; readonly thread: NodeThread }> {
   const thread = idleThread ?? new NodeThread();
   idleThread = null;
-  thread.setKeepAlive(true);
+  thread.setKeepsProcessAlive(true);
   try {
     return {
       nodes: await startNodesInThread(thread, { target: 'cluster', count }, config, options),
@@ -121,7 +121,7 @@ function manageCluster(
     const errors = await Promise.all(nodes.map(({ ended }) => ended));
     if (idleThread !== null || errors.some((error) => error !== null)) return thread.terminate();
     thread.discardCluster();
-    thread.setKeepAlive(false);
+    thread.setKeepsProcessAlive(false);
     idleThread = thread;
   };
   const stop = () => {

@@ -21,7 +21,7 @@ export class ThreadNode implements RunningNode {
   #etcdAddress: string | null = null;
   /** The reason why startup has not finished. */
   #startupWaitReason: string | null = null;
-  readonly #started: Promise<void>;
+  readonly #ready: Promise<void>;
   readonly ended: Promise<Error | null>;
 
   /**
@@ -73,13 +73,13 @@ export class ThreadNode implements RunningNode {
       }
     });
     void thread.exited.then(end);
-    this.#started = Promise.race([
+    this.#ready = Promise.race([
       isReady,
       this.ended.then((error) => {
         throw error ?? new Error('The node was stopped');
       }),
     ]);
-    this.#started.catch(() => {});
+    this.#ready.catch(() => {});
   }
 
   /**
@@ -107,7 +107,7 @@ export class ThreadNode implements RunningNode {
       };
     });
     try {
-      await Promise.race([this.#started, givenUp]);
+      await Promise.race([this.#ready, givenUp]);
     } finally {
       cleanUp();
     }

@@ -35,7 +35,7 @@ export class NodeThread {
   }
 
   /** Sets whether the thread keeps the program alive. An idle thread should not. */
-  setKeepAlive(isEnabled: boolean): void {
+  setKeepsProcessAlive(isEnabled: boolean): void {
     if (isEnabled) this.#worker.ref();
     else this.#worker.unref();
   }

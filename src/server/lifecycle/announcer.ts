@@ -58,11 +58,11 @@ const failuresMax = 3;
 export class Announcer {
   readonly #deps: AnnouncerDeps;
   readonly #stopping = new AbortController();
-  #client: Client | null;
+  #bootClusterClient: Client | null;
   #lease: Lease | null;
   #publishedSummary = '';
   #recordsCheckedAtMs = Number.NEGATIVE_INFINITY;
-  #isDisconnected = false;
+  #hasLastAttemptFailed = false;
   #consecutiveFailureCount = 0;
   #timer: Timer | null = null;
   #currentAttempt: Promise<void> = Promise.resolve();
@@ -70,7 +70,7 @@ export class Announcer {
   /** `claim` is the client and lease with which this node bootstrapped the cluster, if it did. */
   constructor(deps: AnnouncerDeps, claim: { client: Client; lease: Lease } | null) {
     this.#deps = deps;
-    this.#client = claim?.client ?? null;
+    this.#bootClusterClient = claim?.client ?? null;
     this.#lease = claim?.lease ?? null;
   }
 
@@ -88,8 +88,8 @@ export class Announcer {
     this.#stopping.abort();
     this.#timer?.cancel();
     await this.#currentAttempt;
-    const client = this.#client;
-    this.#client = null;
+    const client = this.#bootClusterClient;
+    this.#bootClusterClient = null;
     await this.#lease?.release({ timeoutMs: releaseMs }).catch(() => undefined);
     await client?.close();
   }
@@ -100,17 +100,17 @@ export class Announcer {
       const announcement = this.#deps.currentAnnouncement();
       if (announcement === null) return;
       await this.#announce(announcement);
-      if (this.#isDisconnected) logger.info({}, 'announced in the boot cluster again');
-      this.#isDisconnected = false;
+      if (this.#hasLastAttemptFailed) logger.info({}, 'announced in the boot cluster again');
+      this.#hasLastAttemptFailed = false;
       this.#consecutiveFailureCount = 0;
     } catch (error) {
       if (this.#stopping.signal.aborted) return;
       if (!(error instanceof ClusterError)) throw error;
       // The outcome is unknown, so the next poll writes the files again.
       this.#publishedSummary = '';
-      if (!this.#isDisconnected)
+      if (!this.#hasLastAttemptFailed)
         logger.info({ error: error.message }, 'cannot announce this node in the boot cluster');
-      this.#isDisconnected = true;
+      this.#hasLastAttemptFailed = true;
       if (++this.#consecutiveFailureCount % failuresMax === 0) await this.#resetClient();
     }
   }
@@ -120,8 +120,8 @@ export class Announcer {
    * rejecting it as the wrong cluster.
    */
   async #resetClient(): Promise<void> {
-    const client = this.#client;
-    this.#client = null;
+    const client = this.#bootClusterClient;
+    this.#bootClusterClient = null;
     this.#lease = null;
     await client?.close();
   }
@@ -129,8 +129,8 @@ export class Announcer {
   async #announce(announcement: Announcement): Promise<void> {
     const { clock, connect } = this.#deps;
     const { signal } = this.#stopping;
-    this.#client ??= await connect(signal);
-    const client = this.#client;
+    this.#bootClusterClient ??= await connect(signal);
+    const client = this.#bootClusterClient;
     const isNew = this.#lease === null || this.#lease.isLost;
     if (this.#lease === null || isNew) this.#lease = await client.grant(nameLeaseMs, { signal });
     const text = [announcement.address, announcement.clusterId, announcement.isVoter].join(' ');

@@ -30,7 +30,7 @@ export type AttachPlan = {
    * Returns true if the data directory was rolled back. The node is then about to leave the cluster
    * and must not attach under this id.
    */
-  readonly isOlderCopy: () => boolean;
+  readonly isDataDirectoryOutdated: () => boolean;
 };
 
 const attemptTimeoutMsMax = 3000;
@@ -66,7 +66,8 @@ export async function attach(
   for (let attempt = 0; ; attempt++) {
     const pauseMs = backoffMs(attempt, backoffMsMin, backoffMsMax);
     try {
-      if (plan.isOlderCopy()) throw new Error("this node's data directory is an outdated copy");
+      if (plan.isDataDirectoryOutdated())
+        throw new Error("this node's data directory is an outdated copy");
       const leftMs = Math.ceil(deadlineMs - clock.now());
       const timeoutMs = Math.max(attemptTimeoutMsMin, Math.min(attemptTimeoutMsMax, leftMs));
       return await join(deps, plan, timeoutMs, signal);

@@ -68,7 +68,7 @@ export class BackupSearch {
   /** The state last read from the backup. It is reused until more data is added to the backup. */
   #cachedRestore: { readonly lineage: Lineage; readonly restored: RestoredState } | null = null;
   /** Set once an objection is known. It is final, so the store is not read again. */
-  #objection: DiscoveryDecision | null = null;
+  #decisionAfterObjection: DiscoveryDecision | null = null;
 
   constructor(context: SearchContext, signal: AbortSignal) {
     this.#context = context;
@@ -130,7 +130,7 @@ export class BackupSearch {
   async #withBackup<T>(
     action: (found: FoundBackup) => Promise<T>,
   ): Promise<T | DiscoveryDecision | null> {
-    if (this.#objection !== null) return this.#objection;
+    if (this.#decisionAfterObjection !== null) return this.#decisionAfterObjection;
     try {
       const found = await this.#findBackup();
       return found && (await action(found));
@@ -261,11 +261,11 @@ export class BackupSearch {
   async #giveUpAfterObjection(backupStore: BackupStore): Promise<DiscoveryDecision> {
     const { clusterName } = this.#context.deps.options;
     await this.close();
-    this.#objection = waitDecision(
+    this.#decisionAfterObjection = waitDecision(
       `for an operator: cluster "${clusterName}" runs elsewhere and has objected to a restore, so these nodes will not restore it by themselves; give them another --backup, or, if that cluster is permanently gone, stop this node, empty its data directory and run: ${restoreCommand(backupStore, clusterName)}`,
       true,
     );
-    return this.#objection;
+    return this.#decisionAfterObjection;
   }
 }
 

@@ -85,7 +85,7 @@ export type EpochPlan = {
   /** The end of the log. Every entry is kept, including entries that were never acknowledged. */
   readonly lastIndex: number;
   readonly lastTerm: number;
-  readonly revision: number;
+  readonly revisionBefore: number;
   readonly revisionAfter: number;
   /**
    * The position up to which this node may have acknowledged entries that it has lost, or `null` if
@@ -155,7 +155,7 @@ export async function startEpoch(
       to,
       lastIndex: end.index,
       lastTerm: end.term,
-      revision: before.revision,
+      revisionBefore: before.revision,
       revisionAfter: after.revision,
       lostThrough: recovered.suspect,
       voters: listVoters(membership),

@@ -78,7 +78,7 @@ export async function buildStateFromEtcd(
       throw fail(
         `it exceeds the memory quota of ${formatByteSize(memory.quotaBytes)}; give the node more memory`,
       );
-    await values.drain();
+    await values.waitIfBacklogged();
   }
   const { path, revision } = data;
   logger.info({ path, revision }, 'imported the restored etcd snapshot');

@@ -160,7 +160,13 @@ export class Joiner {
     this.#isAttaching = true;
     try {
       const isOlderCopy = () => node.status().isDataDirectoryOutdated;
-      const plan = { nodeId: node.id, lineage: known, addresses, retryForMs, isOlderCopy };
+      const plan = {
+        nodeId: node.id,
+        lineage: known,
+        addresses,
+        retryForMs,
+        isDataDirectoryOutdated: isOlderCopy,
+      };
       const { lineage, membership } = await attach(deps, plan, signal);
       await onAttached(lineage);
       if (signal.aborted) return;

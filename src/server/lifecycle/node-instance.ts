@@ -56,7 +56,7 @@ export class NodeInstance {
   readonly #announcer: Announcer | null;
   #lineage: Lineage | null;
   /** Addresses of this cluster's nodes, as listed in the boot cluster. */
-  #announcedAddresses: readonly string[] = [];
+  #addressesFromBootCluster: readonly string[] = [];
   #onLineageKnown: () => void = () => {};
   #storeUpdates: Promise<void> = Promise.resolve();
   #isConfirmingRemoval = false;
@@ -129,7 +129,7 @@ export class NodeInstance {
       () => this.#lineage,
       permission?.bootClusterLease ?? null,
       (addresses) => {
-        this.#announcedAddresses = addresses;
+        this.#addressesFromBootCluster = addresses;
       },
     );
   }
@@ -147,12 +147,13 @@ export class NodeInstance {
       const { signal } = this.#lifetime;
       // `null` if the log was only just bootstrapped, so that there is nothing to check.
       const storedLineage = this.#lineage;
-      if (storedLineage !== null) this.#inBackground(checkForSuccessor(deps, node, storedLineage));
+      if (storedLineage !== null)
+        this.#haltIfRejected(checkForSuccessor(deps, node, storedLineage));
       const { voters } = await this.#startAndListen();
       void keepAddressCurrent(node, deps, () => signal.aborted);
       // The other nodes may be down, and the cluster may need this node to start, so do not wait.
       if (storedLineage !== null) {
-        this.#inBackground(checkSameCluster(deps, node, storedLineage, signal));
+        this.#haltIfRejected(checkSameCluster(deps, node, storedLineage, signal));
       }
       if (founders !== undefined) await this.#initialiseTreeWithFounders(founders);
       await this.#startMemberTasks(voters);
@@ -206,7 +207,7 @@ export class NodeInstance {
       getExtraAddresses: () => [
         ...configuredAddresses(options),
         ...joinAddresses,
-        ...this.#announcedAddresses,
+        ...this.#addressesFromBootCluster,
       ],
       clusterName: options.clusterName,
       lineage: () => this.#lineage,
@@ -223,13 +224,13 @@ export class NodeInstance {
     const hasHints = configuredAddresses(options).some((other) => other !== this.#deps.address);
     // A cluster or epoch that is only starting now has no other members yet.
     const isNewCluster = this.#lineage === null || this.#bootstrapPermission !== null;
-    const hasPeerAddresses = !isNewCluster && hasHints;
+    const wasStartedWithPeers = !isNewCluster && hasHints;
     return new Node(
       {
         ...defaultNodeOptions,
         ...options,
         id: nodeId,
-        hasPeerAddresses,
+        wasStartedWithPeers,
         seedCount: options.seeds?.length ?? 0,
       },
       {
@@ -291,7 +292,7 @@ export class NodeInstance {
   }
 
   /** Lets `task` run without waiting for it. Its failure is fatal. */
-  #inBackground(task: Promise<void>): void {
+  #haltIfRejected(task: Promise<void>): void {
     task.catch((error) => this.#halt(error));
   }
 
@@ -400,7 +401,7 @@ export class NodeInstance {
   #recordLineage(lineage: Lineage): void {
     this.#lineage = lineage;
     this.#onLineageKnown();
-    this.#inBackground(this.#saveLineage(lineage));
+    this.#haltIfRejected(this.#saveLineage(lineage));
   }
 
   #saveLineage(lineage: Lineage): Promise<void> {

@@ -92,8 +92,8 @@ export class ReplicaFeed implements PeerLinks {
   #leaderlessMsMax: number = limits.replicaRetryMsMax;
   readonly #permanentErrorByAddress = new Map<string, ClusterError>();
   /** A better source, already connected, to switch to next. */
-  #nextSource: { readonly address: string; readonly client: Client } | null = null;
-  #probing: Promise<void> = Promise.resolve();
+  #connectedBetterSource: { readonly address: string; readonly client: Client } | null = null;
+  #betterSourceProbe: Promise<void> = Promise.resolve();
 
   constructor(deps: ReplicaFeedDeps) {
     this.#deps = deps;
@@ -133,8 +133,8 @@ export class ReplicaFeed implements PeerLinks {
     this.#lifetime.abort();
     this.#onProgress();
     await this.#running;
-    await this.#probing;
-    await this.#nextSource?.client.close();
+    await this.#betterSourceProbe;
+    await this.#connectedBetterSource?.client.close();
   }
 
   async #run(): Promise<void> {
@@ -142,9 +142,9 @@ export class ReplicaFeed implements PeerLinks {
     const { signal } = this.#lifetime;
     let failures = 0;
     while (!signal.aborted) {
-      await this.#probing;
-      const better = this.#nextSource;
-      this.#nextSource = null;
+      await this.#betterSourceProbe;
+      const better = this.#connectedBetterSource;
+      this.#connectedBetterSource = null;
       const address = better?.address ?? sources.selectBest(clock.now());
       let client = better?.client ?? null;
       let lost: ClusterError | null = null;
@@ -228,11 +228,14 @@ export class ReplicaFeed implements PeerLinks {
    */
   async #probeBetterSource(address: string): Promise<void> {
     const { clock, onFatalError, sources } = this.#deps;
-    while (this.#nextSource === null && !this.#lifetime.signal.aborted) {
+    while (this.#connectedBetterSource === null && !this.#lifetime.signal.aborted) {
       const better = sources.findBetter(address, clock.now());
       if (better === null) return;
       try {
-        this.#nextSource = { address: better, client: await this.#connectToSource(better) };
+        this.#connectedBetterSource = {
+          address: better,
+          client: await this.#connectToSource(better),
+        };
       } catch (error) {
         if (!(error instanceof ClusterError)) return onFatalError(error);
         sources.recordFailure(better, clock.now());
@@ -271,7 +274,7 @@ export class ReplicaFeed implements PeerLinks {
         this.#leaderlessMsMax = Math.min(2 * this.#leaderlessMsMax, limits.replicaSourceCheckMs);
         throw unusableSource(`${address} knows no leader`);
       }
-      await this.#waitUntil(
+      await this.#resendUntil(
         () => this.#durableIndex >= from.index && !this.#deps.node().status().isLogFull,
       );
       throwIfReplicaFull(this.#deps.node());
@@ -280,9 +283,11 @@ export class ReplicaFeed implements PeerLinks {
       const freshAtMs = Math.min(atMs, requestedMs + limits.replicaPollMs);
       from = this.#deliverToRaft(response, from, address, freshAtMs);
       if (sources.recordSuccess(address, response, clock.now()) === 'findBetter') {
-        this.#probing = this.#probing.then(() => this.#probeBetterSource(address));
+        this.#betterSourceProbe = this.#betterSourceProbe.then(() =>
+          this.#probeBetterSource(address),
+        );
       }
-      if (this.#nextSource !== null) return;
+      if (this.#connectedBetterSource !== null) return;
       // Pause between requests to batch the entries of a busy cluster.
       await pause(clock, Math.max(0, requestedMs + limits.replicaPollMsMin - clock.now()), signal);
       requestedMs = clock.now();
@@ -396,10 +401,10 @@ export class ReplicaFeed implements PeerLinks {
       };
       position += bytes.length;
       const send = () => frame({ nodeMessages: [{ kind: 'snapshotPiece', ...chunk, bytes }] });
-      await this.#waitUntil(() => this.#ackedSnapshotBytes >= position, send);
+      await this.#resendUntil(() => this.#ackedSnapshotBytes >= position, send);
     }
     const install = { kind: 'snapshot', term: this.#term, meta } as const;
-    await this.#waitUntil(
+    await this.#resendUntil(
       () => this.#durableIndex >= index,
       () => frame({ messages: [install] }),
     );
@@ -417,7 +422,7 @@ export class ReplicaFeed implements PeerLinks {
    * Calls `send` immediately and then periodically until `isDone` returns true. @throws if the
    * replica's disk stalls.
    */
-  async #waitUntil(isDone: () => boolean, send: () => void = () => {}): Promise<void> {
+  async #resendUntil(isDone: () => boolean, send: () => void = () => {}): Promise<void> {
     const { clock } = this.#deps;
     const endMs = clock.now() + limits.feedIdleTimeoutMs;
     let sentMs = Number.NEGATIVE_INFINITY;

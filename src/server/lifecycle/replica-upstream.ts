@@ -14,7 +14,7 @@ export type ReplicaUpstreamDeps = {
 type UpstreamConnection = {
   readonly source: string | null;
   readonly client: Promise<Client>;
-  pendingRequests: number;
+  pendingRequestCount: number;
 };
 
 /**
@@ -66,12 +66,12 @@ class UpstreamChannel {
 
   async request<T>(send: (client: Client) => Promise<T>): Promise<T> {
     const connection = this.#getOrOpenConnection();
-    connection.pendingRequests++;
+    connection.pendingRequestCount++;
     try {
       return await send(await connection.client);
     } finally {
-      connection.pendingRequests--;
-      this.#closeUnused(connection);
+      connection.pendingRequestCount--;
+      this.#closeIfReplacedAndIdle(connection);
     }
   }
 
@@ -82,7 +82,7 @@ class UpstreamChannel {
     const connection: UpstreamConnection = {
       source,
       client: this.#deps.connect(source),
-      pendingRequests: 0,
+      pendingRequestCount: 0,
     };
     this.#connection = connection;
     this.#connections.add(connection);
@@ -90,14 +90,14 @@ class UpstreamChannel {
       this.#connections.delete(connection);
       if (this.#connection === connection) this.#connection = null;
     });
-    if (before !== null) this.#closeUnused(before);
+    if (before !== null) this.#closeIfReplacedAndIdle(before);
     return connection;
   }
 
-  #closeUnused(connection: UpstreamConnection): void {
+  #closeIfReplacedAndIdle(connection: UpstreamConnection): void {
     if (
       connection === this.#connection ||
-      connection.pendingRequests > 0 ||
+      connection.pendingRequestCount > 0 ||
       !this.#connections.delete(connection)
     )
       return;

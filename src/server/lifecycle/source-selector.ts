@@ -14,7 +14,7 @@ export class SourceSelector {
   readonly #ownAddress: string;
   readonly #prng: Prng;
   readonly #states = new Map<string, SourceState>();
-  #members: readonly string[] = [];
+  #memberAddresses: readonly string[] = [];
   #leader: NodeId | null = null;
   #rankedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -25,7 +25,7 @@ export class SourceSelector {
   }
 
   get addresses(): readonly string[] {
-    return [...new Set([...this.#configuredAddresses, ...this.#members])].filter(
+    return [...new Set([...this.#configuredAddresses, ...this.#memberAddresses])].filter(
       (at) => at !== this.#ownAddress,
     );
   }
@@ -34,7 +34,7 @@ export class SourceSelector {
   setMembers(addresses: readonly string[]): void {
     // The log lists no members before the first state is loaded.
     if (addresses.length === 0) return;
-    this.#members = addresses;
+    this.#memberAddresses = addresses;
     const all = this.addresses;
     for (const at of this.#states.keys()) if (!all.includes(at)) this.#states.delete(at);
   }

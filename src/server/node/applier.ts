@@ -49,8 +49,8 @@ export class Applier {
    * log.
    */
   #queue: Ring<Entry>;
-  #isFrozen = false;
-  #workRevision: Revision;
+  #isFrozenByDivergence = false;
+  #lastNonHeartbeatRevision: Revision;
   /** See `Node.onEtcdChange`. */
   readonly etcdListeners = new Set<() => void>();
   /** The etcd index as of the last call of those listeners. */
@@ -60,7 +60,7 @@ export class Applier {
     this.#deps = deps;
     this.#runner = new EntryRunner(deps);
     this.#state = state;
-    this.#workRevision = state.revision;
+    this.#lastNonHeartbeatRevision = state.revision;
     this.#notifiedEtcd = state.etcd;
     this.history = new History({
       revisionsMax: deps.options.historyRevisions,
@@ -89,9 +89,11 @@ export class Applier {
    * The number of entries that `applyQueued` would apply, or 0 while applying is suspended because the
    * state has diverged or values are being loaded. Entries queued meanwhile are shared with the log.
    */
-  get pendingCount(): number {
+  get applicableEntryCount(): number {
     const isSuspended =
-      this.#isFrozen || this.#deps.entryValues.isLoading || this.#runner.isSleeping;
+      this.#isFrozenByDivergence ||
+      this.#deps.entryValues.isLoading ||
+      this.#runner.isInSimulatedStepDelay;
     return isSuspended ? 0 : this.#queue.endIndex - this.#queue.firstIndex;
   }
 
@@ -104,8 +106,8 @@ export class Applier {
    * The latest revision, ignoring writes in which a node only publishes its applied index. A
    * revision loaded at startup or from a snapshot also counts.
    */
-  get workRevision(): Revision {
-    return this.#workRevision;
+  get lastNonHeartbeatRevision(): Revision {
+    return this.#lastNonHeartbeatRevision;
   }
 
   get oldestRevision(): Revision {
@@ -113,8 +115,8 @@ export class Applier {
   }
 
   /** Returns true if requests and keep-alives are waiting, or have just waited, for a large entry. */
-  delaysRequests(nowMs: number): boolean {
-    return !this.#isFrozen && this.#runner.delaysRequests(nowMs);
+  isLargeEntryDelayingRequests(nowMs: number): boolean {
+    return !this.#isFrozenByDivergence && this.#runner.isLargeEntryDelayingRequests(nowMs);
   }
 
   /** Returns the metadata for a snapshot of the current state. */
@@ -136,15 +138,15 @@ export class Applier {
    * now. A large entry may take many calls, and `state` shows nothing of it until the last.
    */
   applyQueued(isLate: () => boolean): boolean {
-    assert(!this.#isFrozen, 'C2: entries must not be applied to a diverged state');
+    assert(!this.#isFrozenByDivergence, 'C2: entries must not be applied to a diverged state');
     this.#deps.entryValues.withLoaded(() => this.#applyUntil(isLate));
     this.#notifyEtcd();
-    return this.pendingCount === 0;
+    return this.applicableEntryCount === 0;
   }
 
   #applyUntil(isLate: () => boolean): void {
     let count = 0;
-    while (this.pendingCount > 0) {
+    while (this.applicableEntryCount > 0) {
       const entry = must(this.#peek(0), 'the queue must have an entry while its count is positive');
       const { pausedChange } = this.#runner;
       const change = pausedChange ?? toChange(entry);
@@ -153,7 +155,7 @@ export class Applier {
       const result = this.#runner.run(this.#state, change);
       if (result !== null) {
         this.#queue.shift();
-        this.#publish(entry, change, result);
+        this.#adoptEntryResult(entry, change, result);
       }
       if ((++count & 63) === 0) this.#evictViewsIfBacklogged();
       // Check after every entry, since a single entry can take milliseconds.
@@ -180,11 +182,11 @@ export class Applier {
 
   /** True while the state has diverged. No entries are applied until it is replaced. */
   get isFrozen(): boolean {
-    return this.#isFrozen;
+    return this.#isFrozenByDivergence;
   }
 
   freeze(): void {
-    this.#isFrozen = true;
+    this.#isFrozenByDivergence = true;
   }
 
   /**
@@ -192,7 +194,7 @@ export class Applier {
    * it. The log is not affected, so `meta` must lie within the entries that were already queued.
    */
   replaceDivergedState(state: TreeState, meta: SnapshotMeta): void {
-    assert(this.#isFrozen, 'C2: only a diverged state may be replaced');
+    assert(this.#isFrozenByDivergence, 'C2: only a diverged state may be replaced');
     assert(
       meta.index >= this.#applied.index,
       'C2: the replacement must not be older than the applied state',
@@ -207,11 +209,11 @@ export class Applier {
 
   #resetTo(state: TreeState, meta: SnapshotMeta): void {
     assert(state.appliedIndex === meta.index, 'the state of a snapshot must match its index');
-    this.#isFrozen = false;
+    this.#isFrozenByDivergence = false;
     this.#runner.discardPaused();
     this.#deps.entryValues.reset();
     this.#state = state;
-    this.#workRevision = state.revision;
+    this.#lastNonHeartbeatRevision = state.revision;
     this.#applied = { index: meta.index, term: meta.term };
     this.history.resetTo(state);
     this.#setMembership(meta.membership, meta.membershipAt);
@@ -247,7 +249,7 @@ export class Applier {
       this.history.evictPastViews();
   }
 
-  #publish(entry: Entry, change: Change, result: EntryResult): void {
+  #adoptEntryResult(entry: Entry, change: Change, result: EntryResult): void {
     assert(
       entry.index === this.#applied.index + 1,
       'R1: entries must be applied one by one, in order',
@@ -258,7 +260,7 @@ export class Applier {
     // Watches that keep up must receive the earlier entries of this batch before they are compacted.
     if (state.etcd?.compactRevision !== this.#state.etcd?.compactRevision) this.#notifyEtcd();
     if (state.revision > this.#state.revision && !isAppliedReport(change)) {
-      this.#workRevision = state.revision;
+      this.#lastNonHeartbeatRevision = state.revision;
     }
     this.#state = state;
     const newTerm = entry.term > this.#applied.term;

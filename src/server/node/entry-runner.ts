@@ -28,8 +28,8 @@ export class EntryRunner {
   readonly #deps: EntryRunnerDeps;
   readonly #stepsPerRun: number;
   #paused: PausedEntry | null = null;
-  #isSleeping = false;
-  #delaysRequestsUntilMs = Number.NEGATIVE_INFINITY;
+  #isInSimulatedStepDelay = false;
+  #longEntryGraceUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: EntryRunnerDeps) {
     this.#deps = deps;
@@ -41,14 +41,14 @@ export class EntryRunner {
   }
 
   /** See `NodeOptions.applyStepDelayMs`. */
-  get isSleeping(): boolean {
-    return this.#isSleeping;
+  get isInSimulatedStepDelay(): boolean {
+    return this.#isInSimulatedStepDelay;
   }
 
   /** See `limits.longEntryMs`. */
-  delaysRequests(nowMs: number): boolean {
+  isLargeEntryDelayingRequests(nowMs: number): boolean {
     const pausedMs = nowMs - (this.#paused?.startMs ?? nowMs);
-    return pausedMs >= limits.longEntryMs || nowMs < this.#delaysRequestsUntilMs;
+    return pausedMs >= limits.longEntryMs || nowMs < this.#longEntryGraceUntilMs;
   }
 
   /** Returns `null` if the entry is not complete. The next call must then have the same arguments. */
@@ -71,11 +71,11 @@ export class EntryRunner {
     const nowMs = clock.now();
     this.#paused ??= { change, steps: summariseEventsAfter(steps), startMs: nowMs };
     if (nowMs - this.#paused.startMs >= limits.longEntryMs)
-      this.#delaysRequestsUntilMs = nowMs + limits.longEntryGraceMs;
+      this.#longEntryGraceUntilMs = nowMs + limits.longEntryGraceMs;
     if (options.applyStepDelayMs === undefined) return;
-    this.#isSleeping = true;
+    this.#isInSimulatedStepDelay = true;
     clock.after(options.applyStepDelayMs, () => {
-      this.#isSleeping = false;
+      this.#isInSimulatedStepDelay = false;
       owner.wakeLoop();
     });
   }

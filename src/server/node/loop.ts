@@ -52,9 +52,9 @@ export class Loop {
   #reportedAppliedIndex: LogIndex;
   #readRetryAtMs = 0;
   /** If true, messages to peers are sent at the end of the step, after the replies to clients. */
-  #shouldReplyFirst = false;
+  #repliesToClientsBeforePeers = false;
   /** When the log write in progress started, on a clock that excludes stalls of this process. */
-  #saveStartMs: number | null = null;
+  #pendingSaveStartAwakeMs: number | null = null;
 
   constructor(components: Components, notifications: Notifications) {
     this.#components = components;
@@ -65,7 +65,9 @@ export class Loop {
 
   /** How long the loop has been waiting for the current log write, or 0 if there is none. */
   get diskWaitMs(): number {
-    return this.#saveStartMs === null ? 0 : this.#awakeMs() - this.#saveStartMs;
+    return this.#pendingSaveStartAwakeMs === null
+      ? 0
+      : this.#awakeMs() - this.#pendingSaveStartAwakeMs;
   }
 
   /** Dispatches the messages in a peer's frame. Most are queued for the next iteration. */
@@ -85,7 +87,7 @@ export class Loop {
       // another successor.
       if (message.kind === 'timeoutNow' && diskSpace.isFull) continue;
       // Dropping the request is safe, because the leader will resend the entries.
-      if (message.kind === 'appendRequest' && this.#mustWaitForSnapshot(message.entries)) continue;
+      if (message.kind === 'appendRequest' && this.#isLogTooFullFor(message.entries)) continue;
       const input: Input = { kind: 'message', from, boot, message };
       if (message.kind === 'appendRequest' && this.#deferredAppends.defer(input, message)) continue;
       if (message.kind === 'appendReply' || message.kind === 'appendRefusal')
@@ -152,7 +154,7 @@ export class Loop {
     return liveness.awakeMs(clock.now());
   }
 
-  #mustWaitForSnapshot(entries: readonly Entry[]): boolean {
+  #isLogTooFullFor(entries: readonly Entry[]): boolean {
     return (
       this.#components.snapshotWriter.isLogFull && isLargeBatch(entries.map(encodedEntryLength))
     );
@@ -197,9 +199,9 @@ export class Loop {
         saving.catch(() => {});
         // A small batch is already written at this point. Apply entries while the disk syncs.
         this.#flushAndApplySlice();
-        this.#saveStartMs = this.#awakeMs();
+        this.#pendingSaveStartAwakeMs = this.#awakeMs();
         await saving;
-        this.#saveStartMs = null;
+        this.#pendingSaveStartAwakeMs = null;
         // Report the save to the core before any input that arrived meanwhile. If a truncation came
         // in between, the report would confirm entries that the truncation replaced (the ABA
         // problem of etcd's asynchronous appends).
@@ -252,15 +254,15 @@ export class Loop {
     }
     for (const notice of out.notices) this.#notifications.onRaftNotice(notice);
     const { committed, persist } = out;
-    this.#shouldReplyFirst =
+    this.#repliesToClientsBeforePeers =
       persist === null && committed.length > 0 && committed.length <= replyFirstEntriesMax;
     const entries = persist?.entries.length ?? 0;
     const isWrittenFirst = entries > 0 && entries <= writeFirstEntriesMax;
     for (const { to, message } of out.sendNow) {
-      if (message.kind === 'snapshot') logSender.send(to, message);
+      if (message.kind === 'snapshot') logSender.sendLogOrSnapshot(to, message);
       else outbox.addRaftMessage(to, message);
     }
-    if (!this.#shouldReplyFirst && !isWrittenFirst) outbox.flush();
+    if (!this.#repliesToClientsBeforePeers && !isWrittenFirst) outbox.flush();
     // Entries committed after a snapshot must wait until the snapshot is installed.
     if ((persist?.snapshot ?? null) === null) this.#queueCommittedAndReleaseReads(out);
   }
@@ -273,9 +275,9 @@ export class Loop {
     const { applier, clock, outbox } = this.#components;
     // An iteration can have peer messages without any output from the core, usually forwarded
     // writes.
-    if (!this.#shouldReplyFirst) outbox.flush();
-    if (applier.pendingCount === 0) return true;
-    const isSmall = applier.pendingCount <= limits.smallBatchEntriesMax;
+    if (!this.#repliesToClientsBeforePeers) outbox.flush();
+    if (applier.applicableEntryCount === 0) return true;
+    const isSmall = applier.applicableEntryCount <= limits.smallBatchEntriesMax;
     const endMs = clock.now() + (isSmall ? limits.smallBatchSliceMs : limits.applySliceMs);
     const isDone = applier.applyQueued(() => clock.now() >= endMs);
     this.#notifyWaiters();
@@ -301,7 +303,7 @@ export class Loop {
   #afterPersist(out: Output): void {
     const { outbox } = this.#components;
     for (const { to, message } of out.sendAfterPersist) outbox.addRaftMessage(to, message);
-    this.#shouldReplyFirst = false;
+    this.#repliesToClientsBeforePeers = false;
     outbox.flush();
     const snapshot = out.persist?.snapshot ?? null;
     if (snapshot === null) return;

@@ -249,7 +249,7 @@ export class Node {
     if (leader === null || this.#supersededError !== null) return null;
     const nowMs = this.#components.clock.now();
     const { applied } = applier;
-    const isExcused = ignoresLongEntry && applier.delaysRequests(nowMs);
+    const isExcused = ignoresLongEntry && applier.isLargeEntryDelayingRequests(nowMs);
     if (leader !== this.id) {
       const ageMs = stateAge.followerAgeMs(term, applied, nowMs);
       return isExcused && ageMs !== null ? liveness.silentMs(leader, nowMs) : ageMs;
@@ -441,7 +441,7 @@ export class Node {
   status(): NodeStatus {
     return createNodeStatus(
       {
-        phase: this.#shutdownPhase ?? (this.#notifications.isReady ? 'ready' : 'joining'),
+        phase: this.#shutdownPhase ?? (this.#notifications.hasJoinedCluster ? 'ready' : 'joining'),
         diskWaitMs: this.#loop.diskWaitMs,
         isSuperseded: this.#supersededError !== null,
       },
@@ -522,7 +522,7 @@ export class Node {
     const parts = this.#components;
     const { raft, writes, reads, membershipChanges } = parts;
     parts.lagTracker.sample(raft, parts.liveness.awakeMs(nowMs));
-    if (!parts.applier.delaysRequests(nowMs)) {
+    if (!parts.applier.isLargeEntryDelayingRequests(nowMs)) {
       writes.expireAndResend(nowMs, raft.term, parts.liveness.linkProgressAtMs);
       reads.expire(nowMs, () => unavailableError('quorum'));
       parts.keepAlives.expireAndResend(nowMs);

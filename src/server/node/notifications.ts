@@ -22,23 +22,23 @@ export class Notifications {
   readonly #components: Components;
   readonly #events: NodeEvents;
   /** The last index in the log at startup. */
-  readonly #recoveredThrough: LogIndex;
+  readonly #lastIndexAtStartup: LogIndex;
   #lineage: Lineage | null = null;
   #behaviourVersion = 0;
   #formattedVoters: string;
-  #leader: NodeId | null = null;
-  #isReady = false;
+  #lastKnownLeader: NodeId | null = null;
+  #hasJoinedCluster = false;
 
   constructor(components: Components, events: NodeEvents, recoveredThrough: LogIndex) {
     this.#components = components;
     this.#events = events;
-    this.#recoveredThrough = recoveredThrough;
+    this.#lastIndexAtStartup = recoveredThrough;
     this.#formattedVoters = formatVoters(components.applier.snapshotMeta().membership);
   }
 
   /** True once this node knows its cluster and has been a member of it. */
-  get isReady(): boolean {
-    return this.#isReady;
+  get hasJoinedCluster(): boolean {
+    return this.#hasJoinedCluster;
   }
 
   onRaftNotice(notice: Notice): void {
@@ -95,7 +95,7 @@ export class Notifications {
     const joint = outgoing !== null;
     const fields = { voters, learners, joint, index: at.index };
     // Entries that are replayed at startup are not new changes.
-    const isOld = joint || at.index <= this.#recoveredThrough;
+    const isOld = joint || at.index <= this.#lastIndexAtStartup;
     logger[isOld ? 'debug' : 'info'](fields, 'voters changed');
   }
 
@@ -107,7 +107,7 @@ export class Notifications {
     const known = this.#lineage;
     if (lineage === null) return;
     const { raft, id } = this.#components;
-    this.#isReady ||= isMember(raft.membership, id);
+    this.#hasJoinedCluster ||= isMember(raft.membership, id);
     const isSameVersion = behaviourVersion === this.#behaviourVersion;
     if (lineage === known && isSameVersion) return;
     this.#lineage = lineage;
@@ -119,8 +119,8 @@ export class Notifications {
   #onRoleChanged({ role, term, leader }: NoticeOf<'role'>): void {
     const { liveness, leaderClock, membershipChanges, clock, logger, counters } = this.#components;
     if (role === 'candidate') counters.electionCount += 1;
-    if (leader !== null && leader !== this.#leader) {
-      this.#leader = leader;
+    if (leader !== null && leader !== this.#lastKnownLeader) {
+      this.#lastKnownLeader = leader;
       counters.leaderChangeCount += 1;
     }
     liveness.setLeading(role === 'leader', clock.now());

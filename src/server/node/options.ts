@@ -65,7 +65,7 @@ export type NodeOptions = {
   /** The length of the node's seed list. A new or restored cluster waits for a majority of it. */
   readonly seedCount?: number;
   /** True if the node was started with addresses of other nodes. */
-  readonly hasPeerAddresses?: boolean;
+  readonly wasStartedWithPeers?: boolean;
   /**
    * True if the log receives only committed entries. The node then applies all of them at startup,
    * without waiting for a leader.

@@ -68,7 +68,7 @@ export class Replica extends Node {
   readonly #upstream: Upstream;
   readonly memory: MemoryBudget;
   readonly #commitTracker = new CommitTracker();
-  #freshAtMs = Number.NEGATIVE_INFINITY;
+  #sourceFreshAtMs = Number.NEGATIVE_INFINITY;
   #source: SourceStatus | null = null;
   /** Reads that have no barrier yet. */
   #queuedReads: ViewWaiter[] = [];
@@ -87,9 +87,9 @@ export class Replica extends Node {
     if (sourceStatus === null || sourceStatus.ageMs === null) return;
     const { index, term } = sourceStatus.committed;
     // Keep the later time, since a report with a higher age does not invalidate an earlier report.
-    this.#freshAtMs = Math.max(this.#freshAtMs, sourceStatus.atMs - sourceStatus.ageMs);
+    this.#sourceFreshAtMs = Math.max(this.#sourceFreshAtMs, sourceStatus.atMs - sourceStatus.ageMs);
     const beat = { kind: 'heartbeat', term, commit: index, newest: index, round: 0 } as const;
-    this.#commitTracker.onLeaderMessage(beat, this.#freshAtMs);
+    this.#commitTracker.onLeaderMessage(beat, this.#sourceFreshAtMs);
   }
 
   override propose(

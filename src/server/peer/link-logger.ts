@@ -15,14 +15,14 @@ export class LinkLogger {
   readonly #logger: Logger;
   /** The boot number of each peer that was logged as connected. */
   readonly #bootByConnectedPeer = new Map<NodeId, number>();
-  readonly #lastReasons = new Map<string, string>();
+  readonly #lastDownReasonByPeer = new Map<string, string>();
 
   constructor(logger: Logger) {
     this.#logger = logger;
   }
 
   logUp(peer: NodeId, boot: number, dialled: boolean): void {
-    this.#lastReasons.delete(peer);
+    this.#lastDownReasonByPeer.delete(peer);
     const fields = { peer, boot, dialled };
     // Peers dial each other, so log the second link only at debug level.
     if (this.#bootByConnectedPeer.get(peer) === boot) this.#logger.debug(fields, 'link up');
@@ -36,10 +36,10 @@ export class LinkLogger {
    */
   logDown(peer: NodeId | null, reason: string, from: string | null, isUnreachable = false): void {
     const key = peer ?? from ?? '';
-    const before = this.#lastReasons.get(key);
+    const before = this.#lastDownReasonByPeer.get(key);
     if (before === reason) return;
-    if (this.#lastReasons.size >= reasonsMax) this.#lastReasons.clear();
-    this.#lastReasons.set(key, reason);
+    if (this.#lastDownReasonByPeer.size >= reasonsMax) this.#lastDownReasonByPeer.clear();
+    this.#lastDownReasonByPeer.set(key, reason);
     if (peer !== null) this.#bootByConnectedPeer.delete(peer);
     const fields = { peer, from, reason };
     // It is expected that a peer is unreachable after its link has closed.
@@ -55,11 +55,11 @@ export class LinkLogger {
    * nothing is known.
    */
   lastErrorFor(peer: NodeId): string | null {
-    return this.#lastReasons.get(peer) ?? null;
+    return this.#lastDownReasonByPeer.get(peer) ?? null;
   }
 
   forget(peer: NodeId): void {
-    this.#lastReasons.delete(peer);
+    this.#lastDownReasonByPeer.delete(peer);
     this.#bootByConnectedPeer.delete(peer);
   }
 }

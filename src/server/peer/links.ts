@@ -65,7 +65,7 @@ export class Links implements PeerLinks {
   readonly #deps: LinksDeps;
   protected readonly linkLogger: LinkLogger;
   /** The other members and their addresses in the membership. */
-  #peers: ReadonlyMap<NodeId, string> = new Map();
+  #memberAddressByPeer: ReadonlyMap<NodeId, string> = new Map();
   /**
    * This node's own address in the membership. If this node has moved, another member may be there
    * now.
@@ -134,10 +134,10 @@ export class Links implements PeerLinks {
     assert(this.#events !== null, 'links must be started before they are given peers');
     if (this.#stopped !== null) return;
     const { nodeId } = this.#deps;
-    const before = this.#peers;
+    const before = this.#memberAddressByPeer;
     const peers = new Map(addresses);
     peers.delete(nodeId);
-    this.#peers = peers;
+    this.#memberAddressByPeer = peers;
     this.#framesDroppedByPeer = new Map(
       [...peers.keys()].map((id) => [id, this.#framesDroppedByPeer.get(id) ?? 0]),
     );
@@ -181,7 +181,7 @@ export class Links implements PeerLinks {
   }
 
   /** True if no more inbound links can be accepted. */
-  get isFull(): boolean {
+  get isAtInboundLinkLimit(): boolean {
     return this.#inbound.size >= limits.peerLinksMax;
   }
 
@@ -344,9 +344,9 @@ export class Links implements PeerLinks {
 
   #candidateAddresses(): ReadonlySet<string> {
     const { address, getExtraAddresses } = this.#deps;
-    const candidates = new Set(this.#peers.values());
+    const candidates = new Set(this.#memberAddressByPeer.values());
     for (const [peer, { peer: hello }] of this.#inboundByPeer) {
-      const needsLink = this.#peers.has(peer) && !this.#outboundByPeer.has(peer);
+      const needsLink = this.#memberAddressByPeer.has(peer) && !this.#outboundByPeer.has(peer);
       if (needsLink && hello !== null) candidates.add(hello.address);
     }
     if (this.#dialsExtraAddresses) {
@@ -406,14 +406,14 @@ export class Links implements PeerLinks {
    * an unconnected one is preferred.
    */
   #memberAt(address: string): NodeId | null {
-    const ids = [...this.#peers].filter(([, at]) => at === address).map(([id]) => id);
+    const ids = [...this.#memberAddressByPeer].filter(([, at]) => at === address).map(([id]) => id);
     return ids.find((id) => this.#linkTo(id) === null) ?? ids[0] ?? null;
   }
 
   #checkIdentity({ nodeId }: PeerHello, address: string): string | null {
     // Accept a peer with this node's own id for now, so that the boot histories can decide which of
     // the two gives up the id.
-    if (this.#peers.has(nodeId) || nodeId === this.#deps.nodeId) return null;
+    if (this.#memberAddressByPeer.has(nodeId) || nodeId === this.#deps.nodeId) return null;
     // All members that this node knew may be gone, and their successors may not know its address.
     if (this.#dialsExtraAddresses && this.#deps.getExtraAddresses().includes(address)) return null;
     const member = this.#memberAt(address);
@@ -430,7 +430,7 @@ export class Links implements PeerLinks {
       dialled?.terminate(`peer has restarted (boot ${boot})`);
     if (this.#stopped !== null) return;
     this.#updateDiallers();
-    for (const at of [this.#peers.get(nodeId), address]) {
+    for (const at of [this.#memberAddressByPeer.get(nodeId), address]) {
       if (at !== undefined) this.#diallers.get(at)?.dialNow();
     }
   }
@@ -483,8 +483,8 @@ export class Links implements PeerLinks {
       // A member that knows no others may have been restored from a data directory that predates
       // them.
       const isMissing =
-        (this.#peers.size === 0 && this.#ownMembershipAddress !== null) ||
-        [...this.#peers.keys()].some((peer) => this.#linkTo(peer) === null);
+        (this.#memberAddressByPeer.size === 0 && this.#ownMembershipAddress !== null) ||
+        [...this.#memberAddressByPeer.keys()].some((peer) => this.#linkTo(peer) === null);
       this.#dialsExtraAddresses = isMissing && this.#wasPeerMissing;
       this.#wasPeerMissing = isMissing;
       this.#updateDiallers();

@@ -81,9 +81,9 @@ export class PeerLink implements Link {
   #handshakeTimer: Timer;
   #hasRejectedPeerProof = false;
   #hasReceivedSinceCheck = true;
-  #missedHeartbeats = 0;
+  #silentIntervalCount = 0;
   #isClosed = false;
-  #isUnreachable = false;
+  #hasFailedToConnect = false;
 
   constructor(deps: PeerLinkDeps) {
     const { clock, isOutbound, helloTimeoutMs = limits.peerHelloTimeoutMs } = deps;
@@ -130,10 +130,10 @@ export class PeerLink implements Link {
     // The cluster may have moved to a behaviour version that the peer does not support.
     const refusal = checkHellos(this.#deps.createHello(), this.#peer);
     if (refusal !== null) return this.close(closeCodes.refused, refusal, false);
-    this.#missedHeartbeats = this.#hasReceivedSinceCheck ? 0 : this.#missedHeartbeats + 1;
+    this.#silentIntervalCount = this.#hasReceivedSinceCheck ? 0 : this.#silentIntervalCount + 1;
     this.#hasReceivedSinceCheck = false;
-    if (this.#missedHeartbeats >= limits.peerIdleIntervalsMax) {
-      this.terminate(`no response to ${this.#missedHeartbeats} heartbeats`);
+    if (this.#silentIntervalCount >= limits.peerIdleIntervalsMax) {
+      this.terminate(`no response to ${this.#silentIntervalCount} heartbeats`);
     } else {
       // Ping even while messages arrive: a peer that is sending a lot may receive nothing else from
       // this node for a while.
@@ -163,12 +163,12 @@ export class PeerLink implements Link {
 
   /** Records why the link is about to close, unless a reason is already set. */
   recordFailure(reason: string, isUnreachable = false): void {
-    this.#isUnreachable ||= isUnreachable;
+    this.#hasFailedToConnect ||= isUnreachable;
     this.#closeReason ??= reason;
   }
 
   get isUnreachable(): boolean {
-    return this.#isUnreachable;
+    return this.#hasFailedToConnect;
   }
 
   /** Records a ping or a pong. */

@@ -16,7 +16,7 @@ type Batch = {
   readonly bodies: Uint8Array[];
   bytes: number;
   /** True if the file ends with this batch. */
-  isLast: boolean;
+  isLastOfFile: boolean;
 };
 
 type AppenderEvents = {
@@ -84,7 +84,7 @@ export class ValueAppender {
   endFile(): void {
     if (this.#current === null) return;
     this.#openBatch ??= createBatch(this.#current);
-    this.#openBatch.isLast = true;
+    this.#openBatch.isLastOfFile = true;
     this.#current = null;
     this.#submit();
   }
@@ -94,7 +94,7 @@ export class ValueAppender {
    *
    * @throws ERR_DISK_FAILED
    */
-  async drain(): Promise<void> {
+  async waitIfBacklogged(): Promise<void> {
     if (this.#queue.length > queuedBatchesMax) await this.#lastOperation;
     if (this.#failure !== null) throw this.#failure.error;
   }
@@ -143,7 +143,14 @@ export class ValueAppender {
     this.#queue.shift();
   }
 
-  async #writeBatch({ file, offset, owners, bodies, bytes, isLast }: Batch): Promise<void> {
+  async #writeBatch({
+    file,
+    offset,
+    owners,
+    bodies,
+    bytes,
+    isLastOfFile: isLast,
+  }: Batch): Promise<void> {
     const { disk } = this.#files;
     if (file.handle === null) {
       await disk.makeDirectory(valuesDirectory);
@@ -207,5 +214,5 @@ const createBatch = (file: ValueFile): Batch => ({
   owners: [],
   bodies: [],
   bytes: 0,
-  isLast: false,
+  isLastOfFile: false,
 });

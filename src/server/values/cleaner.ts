@@ -41,7 +41,7 @@ export class ValueCleaner {
   /** Returns the size of the files that it emptied. */
   async moveLiveValues(census: ValueCensus, isShortOfSpace: boolean): Promise<number> {
     const shareMax = isShortOfSpace ? garbageShareMaxOnFullDisk : garbageShareMax;
-    const verifyWrites = this.#values.guardWrites();
+    const verifyWrites = this.#values.createLostWriteCheck();
     let emptiedBytes = 0;
     try {
       for (const usage of this.#selectFiles(census, shareMax)) {
@@ -92,7 +92,7 @@ export class ValueCleaner {
         if (body !== null) this.#values.move(owner, body);
       }
       if (bodies.includes(null)) void this.#values.events?.onDamage(file);
-      await this.#values.drain();
+      await this.#values.waitIfBacklogged();
       if (!(await this.#pause())) return false;
     }
     return true;

@@ -45,7 +45,7 @@ export class ValueFile implements ValueSource {
   /** When the file was deleted, or `null`. It stays readable until it is closed. */
   deletedAtMs: number | null = null;
   /** The number of the last hold that keeps this file open, once its grace period is over. */
-  lastHold: number | null = null;
+  lastBlockingHoldId: number | null = null;
   /** `null` if the file is missing, not created yet, or closed. */
   handle: DiskFile | null = null;
   readsInProgress = 0;
@@ -96,8 +96,8 @@ export class ValueFiles {
   /** Includes deleted files that are still open. */
   readonly #byNumber = new Map<number, ValueFile>();
   #nextNumber = 1;
-  readonly #holds = new Set<number>();
-  #lastHold = 0;
+  readonly #activeHoldIds = new Set<number>();
+  #lastHoldId = 0;
   readonly #reads = new Set<Promise<unknown>>();
 
   private constructor(disk: Disk, options: ValueOptions) {
@@ -110,7 +110,7 @@ export class ValueFiles {
     const files = new ValueFiles(disk, options);
     try {
       for (const name of (await disk.list(valuesDirectory)).filter(isValueFileName)) {
-        const file = files.get(Number.parseInt(name, 10));
+        const file = files.getOrRegister(Number.parseInt(name, 10));
         file.handle = await disk.open(file.path, 'read');
         files.addBytes(file, (await file.handle?.size()) ?? 0);
       }
@@ -136,7 +136,7 @@ export class ValueFiles {
   }
 
   /** Returns a file by its number. If there is no such file, all its values are damaged. */
-  get(number: number): ValueFile {
+  getOrRegister(number: number): ValueFile {
     let file = this.#byNumber.get(number);
     if (file === undefined) {
       file = new ValueFile(this, number);
@@ -147,12 +147,12 @@ export class ValueFiles {
   }
 
   resolve({ fileNumber, offset, length, checksum }: ValueReference): ValueRead {
-    return { file: this.get(fileNumber), offset, length, checksum };
+    return { file: this.getOrRegister(fileNumber), offset, length, checksum };
   }
 
   /** Returns a new, unsealed file, which the caller creates on disk. */
   allocate(): ValueFile {
-    const file = this.get(this.#nextNumber);
+    const file = this.getOrRegister(this.#nextNumber);
     file.isSealed = false;
     return file;
   }
@@ -210,9 +210,9 @@ export class ValueFiles {
 
   /** Keeps all values readable that are readable now, until the result is called. */
   hold(): () => void {
-    const hold = ++this.#lastHold;
-    this.#holds.add(hold);
-    return () => void this.#holds.delete(hold);
+    const hold = ++this.#lastHoldId;
+    this.#activeHoldIds.add(hold);
+    return () => void this.#activeHoldIds.delete(hold);
   }
 
   /** Closes the deleted files whose grace period is over, unless they are held. Returns their size. */
@@ -220,9 +220,9 @@ export class ValueFiles {
     let freedBytes = 0;
     for (const file of [...this.#byNumber.values()]) {
       if (file.deletedAtMs === null || nowMs < file.deletedAtMs + limits.valueFileGraceMs) continue;
-      file.lastHold ??= this.#lastHold;
-      const [oldestHold = Number.POSITIVE_INFINITY] = this.#holds;
-      if (oldestHold <= file.lastHold || file.readsInProgress > 0) continue;
+      file.lastBlockingHoldId ??= this.#lastHoldId;
+      const [oldestHold = Number.POSITIVE_INFINITY] = this.#activeHoldIds;
+      if (oldestHold <= file.lastBlockingHoldId || file.readsInProgress > 0) continue;
       freedBytes += file.bytes;
       await this.#close(file);
     }

@@ -21,8 +21,8 @@ const sectionBytes = 1024 * 1024;
 export type Section = {
   readonly localFrom: number;
   readonly localTo: number;
-  readonly from: number;
-  readonly to: number;
+  readonly portableFrom: number;
+  readonly portableTo: number;
 };
 
 export const isLocalSnapshot = async (source: SnapshotSource): Promise<boolean> =>
@@ -44,7 +44,7 @@ export async function listSections(source: SnapshotSource): Promise<Section[]> {
       localTo += prefixBytes + recordLength(prefix);
       to += prefixBytes + recordLength(prefix) - skipped + valueBytes;
       if (to - from < sectionBytes && localTo < source.sizeBytes) continue;
-      sections.push({ localFrom, localTo, from, to });
+      sections.push({ localFrom, localTo, portableFrom: from, portableTo: to });
       [localFrom, from] = [localTo, to];
     }
   }
@@ -90,25 +90,28 @@ class PortableSnapshot implements SnapshotSource {
   readonly #source: SnapshotSource;
   readonly #values: Values;
   readonly #sections: readonly Section[];
-  readonly #release: () => void;
+  readonly #releaseValueHold: () => void;
   /** The section that was read last and the one after it, because callers read sequentially. */
-  #expanded = new Map<number, Promise<Uint8Array>>();
+  #currentAndNextSections = new Map<number, Promise<Uint8Array>>();
 
   constructor(source: SnapshotSource, values: Values, sections: Section[], release: () => void) {
     this.meta = source.meta;
-    this.sizeBytes = sections.at(-1)?.to ?? 1;
+    this.sizeBytes = sections.at(-1)?.portableTo ?? 1;
     this.#source = source;
     this.#values = values;
     this.#sections = sections;
-    this.#release = release;
+    this.#releaseValueHold = release;
   }
 
   readonly read = async (position: number, length: number): Promise<Uint8Array> => {
     const end = Math.min(position + length, this.sizeBytes);
     const parts: Uint8Array[] = position === 0 && end > 0 ? [portableFormat] : [];
     for (let at = Math.max(position, 1); at < end; ) {
-      const nth = this.#sections.findIndex(({ to }) => to > at);
-      const { from } = must(this.#sections[nth], 'the sections must cover the snapshot');
+      const nth = this.#sections.findIndex(({ portableTo: to }) => to > at);
+      const { portableFrom: from } = must(
+        this.#sections[nth],
+        'the sections must cover the snapshot',
+      );
       const part = (await this.#getSection(nth)).subarray(at - from, end - from);
       parts.push(part);
       at += part.length;
@@ -117,21 +120,22 @@ class PortableSnapshot implements SnapshotSource {
   };
 
   readonly close = async (): Promise<void> => {
-    await Promise.allSettled(this.#expanded.values());
-    this.#release();
+    await Promise.allSettled(this.#currentAndNextSections.values());
+    this.#releaseValueHold();
     await this.#source.close();
   };
 
   async #getSection(nth: number): Promise<Uint8Array> {
-    if (!this.#expanded.has(nth)) await Promise.allSettled(this.#expanded.values());
-    const current = this.#expanded.get(nth) ?? this.#expand(nth);
-    let next = this.#expanded.get(nth + 1);
+    if (!this.#currentAndNextSections.has(nth))
+      await Promise.allSettled(this.#currentAndNextSections.values());
+    const current = this.#currentAndNextSections.get(nth) ?? this.#expand(nth);
+    let next = this.#currentAndNextSections.get(nth + 1);
     if (next === undefined && nth + 1 < this.#sections.length) {
       next = current.then(() => this.#expand(nth + 1));
       next.catch(() => {});
     }
-    this.#expanded = new Map([[nth, current]]);
-    if (next !== undefined) this.#expanded.set(nth + 1, next);
+    this.#currentAndNextSections = new Map([[nth, current]]);
+    if (next !== undefined) this.#currentAndNextSections.set(nth + 1, next);
     return current;
   }
 
@@ -141,7 +145,7 @@ class PortableSnapshot implements SnapshotSource {
     const { records, references } = await readSection(this.#source, section);
     const reads = references.map((reference) => files.resolve(reference));
     const found = await files.read(reads);
-    const expanded = new Uint8Array(section.to - section.from);
+    const expanded = new Uint8Array(section.portableTo - section.portableFrom);
     const view = new DataView(expanded.buffer);
     let [to, next] = [0, 0];
     for (let at = 0; at < records.length; ) {

@@ -25,17 +25,17 @@ export class LocalSnapshot {
   readonly census: ValueCensus = new Map();
   readonly #values: Values;
   readonly #state: TreeState;
-  readonly #isLocalForm: boolean;
-  #verifyWrites = (): void => {};
+  readonly #referencesValueFiles: boolean;
+  #throwIfValueWritesLost = (): void => {};
   #bytes = 0;
   /** True if the last chunk queued values. Otherwise it need not wait for those of new entries. */
-  #hasAdopted = false;
+  #didLastChunkQueueValues = false;
 
   /** Create it before a later state exists, whose values the census would take for dead. */
   constructor(values: Values, state: TreeState) {
     this.#values = values;
     this.#state = state;
-    this.#isLocalForm = values.shouldStore(state);
+    this.#referencesValueFiles = values.shouldStore(state);
     for (const file of values.files?.list() ?? []) if (file.isSealed) this.census.set(file, []);
   }
 
@@ -46,14 +46,14 @@ export class LocalSnapshot {
    */
   async encode(): Promise<Iterable<Uint8Array>> {
     this.#bytes = 0;
-    if (!this.#isLocalForm) return encodeSnapshot(this.#state);
+    if (!this.#referencesValueFiles) return encodeSnapshot(this.#state);
     for (const live of this.census.values()) live.length = 0;
     const lastEvent = await this.#loadLastEvent();
-    this.#verifyWrites = this.#values.guardWrites();
+    this.#throwIfValueWritesLost = this.#values.createLostWriteCheck();
     return encodeSnapshot({ ...this.#state, lastEvent }, (file, path) => {
       if (file.source === null && this.#values.isLarge(path, file.length)) {
         this.#values.adopt(file);
-        this.#hasAdopted = true;
+        this.#didLastChunkQueueValues = true;
       }
       this.census.get(file.source as ValueFile)?.push(file);
       return file.source !== null;
@@ -63,13 +63,13 @@ export class LocalSnapshot {
   async write(sink: SnapshotSink, chunk: Uint8Array): Promise<void> {
     this.#bytes += chunk.length;
     await sink.write(chunk);
-    if (this.#hasAdopted) await this.#values.drain();
-    this.#hasAdopted = false;
+    if (this.#didLastChunkQueueValues) await this.#values.waitIfBacklogged();
+    this.#didLastChunkQueueValues = false;
   }
 
   async finish(sink: SnapshotSink): Promise<void> {
     await this.#values.flush();
-    this.#verifyWrites();
+    this.#throwIfValueWritesLost();
     await sink.finish();
     this.#values.snapshotBytes = this.#bytes;
   }
@@ -127,7 +127,7 @@ export class IncomingSnapshot {
     const stored = this.#appender === null ? bytes : this.decoder.takeCopy();
     this.#storedBytes += stored.length;
     await this.#sink?.write(stored);
-    await this.#appender?.drain();
+    await this.#appender?.waitIfBacklogged();
   }
 
   /** Makes the values and the snapshot durable. Verify the state with `decoder.finish` first. */
@@ -157,7 +157,7 @@ const createDecoderValues = (
   referenced?: Set<ValueFile>,
 ): DecoderValues => ({
   attach: (file, { fileNumber, offset, checksum }) => {
-    const source = values.files?.get(fileNumber) ?? null;
+    const source = values.files?.getOrRegister(fileNumber) ?? null;
     if (source !== null) referenced?.add(source);
     file.source = source;
     file.offset = offset;
@@ -191,7 +191,7 @@ export async function loadSnapshot(
       decoder.push(bytes);
       offset += bytes.length;
       // On a full disk the values stay in memory, so that the node can start and delete data.
-      await values.drain().catch((error: unknown) => {
+      await values.waitIfBacklogged().catch((error: unknown) => {
         if (!isDiskFull(error)) throw error;
       });
       onProgress?.(offset, sizeBytes);

@@ -39,7 +39,7 @@ export class Values {
   readonly #cache = new Ring<StoredFile>(0);
   #cachedBytes = 0;
   /** The calls of `withBodies` in progress, during which nothing is evicted. */
-  #userCount = 0;
+  #evictionBlockerCount = 0;
   readonly #appenders = new Set<ValueAppender>();
   /** New values and moved ones go to separate files, because the latter tend to live longer. */
   #newValues: ValueAppender | null = null;
@@ -56,13 +56,13 @@ export class Values {
   }
 
   /** True if some value may be evicted. */
-  get isInUse(): boolean {
+  get hasValueFiles(): boolean {
     return this.files !== null && !this.files.isEmpty;
   }
 
   /** The disk space that a snapshot and the cleaning of one file need before they free any. */
   get workingSpaceBytes(): number {
-    if (this.files === null || !this.isInUse) return 0;
+    if (this.files === null || !this.hasValueFiles) return 0;
     return Math.ceil(1.25 * this.snapshotBytes + this.files.fileBytesMax);
   }
 
@@ -80,7 +80,7 @@ export class Values {
   shouldStore({ behaviourVersion, fileBytes, etcd }: TreeState): boolean {
     if (this.files === null || behaviourVersion < diskValuesVersion) return false;
     const bytes = fileBytes + (etcd?.history.bytes ?? 0);
-    return this.isInUse || bytes > this.files.options.valueCacheBytes;
+    return this.hasValueFiles || bytes > this.files.options.valueCacheBytes;
   }
 
   isLarge(path: string, length: number): boolean {
@@ -146,11 +146,11 @@ export class Values {
   }
 
   /** See `ValueAppender.drain`. */
-  async drain(): Promise<void> {
+  async waitIfBacklogged(): Promise<void> {
     // Only a node can free space and resume.
     if (this.#isAdoptionPaused && this.events === null) throw this.#lastDiskFullError;
-    await this.#newValues?.drain();
-    await this.#movedValues?.drain();
+    await this.#newValues?.waitIfBacklogged();
+    await this.#movedValues?.waitIfBacklogged();
   }
 
   /** Makes every location durable that `adopt` and `move` have assigned. @throws ERR_DISK_FAILED */
@@ -160,7 +160,7 @@ export class Values {
   }
 
   /** Returns a function that throws ERR_DISK_FAILED if a full disk has undone a write since this call. */
-  guardWrites(): () => void {
+  createLostWriteCheck(): () => void {
     const before = this.#lastDiskFullError;
     return () => {
       if (this.#lastDiskFullError !== before) throw this.#lastDiskFullError;
@@ -181,7 +181,7 @@ export class Values {
    * @param caches  false for a scan, whose values would only displace more useful ones.
    */
   load(files: Iterable<File>, done: (error: ClusterError | null) => void, caches = true): void {
-    if (!this.isInUse) return done(null);
+    if (!this.hasValueFiles) return done(null);
     const list: StoredFile[] = [];
     let isLoaded = true;
     for (const file of files) {
@@ -215,11 +215,11 @@ export class Values {
       file.restoreBody(must(bodies[i], 'every file must have a body'));
       restored.push(file);
     }
-    this.#userCount++;
+    this.#evictionBlockerCount++;
     try {
       use();
     } finally {
-      this.#userCount--;
+      this.#evictionBlockerCount--;
       for (const file of restored) {
         if (caches) this.#addToCache(file);
         else file.evictBody();
@@ -269,7 +269,7 @@ export class Values {
 
   #evict(): void {
     const bytesMax = this.files?.options.valueCacheBytes ?? 0;
-    while (this.#cachedBytes > bytesMax && this.#userCount === 0) {
+    while (this.#cachedBytes > bytesMax && this.#evictionBlockerCount === 0) {
       const file = must(this.#cache.shift(), 'the cache must hold the bytes that it counts');
       this.#cachedBytes -= file.length + cachedValueOverheadBytes;
       const source = file.source as ValueFile | null;

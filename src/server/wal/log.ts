@@ -62,18 +62,18 @@ export class DiskLog implements LogStore {
   readonly #sparseIndex: SparseIndex;
   readonly #reader: EntryReader;
   /** The segments before `#segments`, which are retained only for log readers. */
-  readonly #oldSegments: OldSegments;
+  readonly #segmentsKeptForReaders: OldSegments;
   /** In log order. The last one is the active segment. */
   #segments: Segment[];
   /** Paths of earlier, unusable segments that a snapshot covers. */
   #obsoleteSegmentPaths: readonly string[];
   #activeFile: DiskFile;
-  #activeSegmentBytes: number;
+  #activeSegmentCapacityBytes: number;
   #lastSyncMark: SyncMark;
   #isSoleVoter = false;
-  #baseSnapshotPosition: Position;
+  #lastRestartPosition: Position;
   /** The last position, including the records in the batch. */
-  #lastPendingPosition: Position;
+  #lastPositionIncludingBatch: Position;
   /** Changes to apply to `#extent` once the current batch of records is durable. */
   #pendingTruncationIndex: LogIndex | null = null;
   #pendingEntries: Entry[] = [];
@@ -94,14 +94,17 @@ export class DiskLog implements LogStore {
     });
     this.#segments = image.segments.slice(image.skippedSegmentCount);
     const old = { disk: deps.disk, sparseIndex: this.#sparseIndex, bytesMax: deps.readableBytes };
-    this.#oldSegments = new OldSegments(old, image.segments.slice(0, image.skippedSegmentCount));
+    this.#segmentsKeptForReaders = new OldSegments(
+      old,
+      image.segments.slice(0, image.skippedSegmentCount),
+    );
     this.#preallocator = new SegmentPreallocator(deps.disk, deps.logger, () =>
-      this.#oldSegments.shrinkTo(0),
+      this.#segmentsKeptForReaders.shrinkTo(0),
     );
     this.#reserve = new DiskReserve({
       disk: deps.disk,
       preallocator: this.#preallocator,
-      oldSegments: this.#oldSegments,
+      oldSegments: this.#segmentsKeptForReaders,
       reserveBytes: deps.reserveBytes,
       values: deps.values,
       nextSegmentBytes: () => this.#nextSegmentBytes(),
@@ -109,10 +112,10 @@ export class DiskLog implements LogStore {
     this.#batch = new RecordBatch();
     this.#obsoleteSegmentPaths = image.obsoleteSegmentPaths;
     this.#activeFile = activeFile;
-    this.#activeSegmentBytes = activeSegmentBytes;
+    this.#activeSegmentCapacityBytes = activeSegmentBytes;
     this.#lastSyncMark = image.lastSyncMark;
-    this.#baseSnapshotPosition = image.replay.restartPosition;
-    this.#lastPendingPosition = this.#extent.lastPosition;
+    this.#lastRestartPosition = image.replay.restartPosition;
+    this.#lastPositionIncludingBatch = this.#extent.lastPosition;
     this.#beginBatch();
     this.#preallocator.start(this.#nextSegmentBytes());
   }
@@ -143,10 +146,10 @@ export class DiskLog implements LogStore {
     await this.#flushOrRollToFit(0);
     this.#sparseIndex.clear();
     this.#batch.addBodilessRecord({ kind: restartKind, index: base.index, term: base.term });
-    this.#lastPendingPosition = { index: base.index, term: base.term };
+    this.#lastPositionIncludingBatch = { index: base.index, term: base.term };
     await this.#flush();
-    this.#extent.restartAfter(this.#lastPendingPosition);
-    this.#baseSnapshotPosition = this.#lastPendingPosition;
+    this.#extent.restartAfter(this.#lastPositionIncludingBatch);
+    this.#lastRestartPosition = this.#lastPositionIncludingBatch;
   }
 
   /** Writes a truncation record again. The original was durable but has become unreadable. */
@@ -215,7 +218,7 @@ export class DiskLog implements LogStore {
       if (!this.#fitsInSegment(length)) await this.#flushOrRollToFit(length);
       const { index, term } = entry;
       assert(
-        index === this.#lastPendingPosition.index + 1,
+        index === this.#lastPositionIncludingBatch.index + 1,
         'D1: appended entries must be consecutive',
       );
       assert(
@@ -223,7 +226,7 @@ export class DiskLog implements LogStore {
         'R2: the term of an entry must not exceed the current term',
       );
       this.#batch.addEntry(entry);
-      this.#lastPendingPosition = entry;
+      this.#lastPositionIncludingBatch = entry;
       this.#pendingEntries.push(entry);
     }
     if (!this.#batch.isEmpty) await this.#flush();
@@ -244,7 +247,7 @@ export class DiskLog implements LogStore {
   }
 
   async #truncate(from: LogIndex): Promise<void> {
-    if (from > this.#lastPendingPosition.index) return;
+    if (from > this.#lastPositionIncludingBatch.index) return;
     assert(
       from > this.#extent.earliestPosition.index,
       'D1: entries covered by a snapshot must not be truncated',
@@ -253,14 +256,14 @@ export class DiskLog implements LogStore {
     const before = logIndex(from - 1);
     const term = this.#extent.termAt(before) ?? noTerm;
     this.#batch.addBodilessRecord({ kind: truncateKind, index: from, term });
-    this.#lastPendingPosition = { index: before, term };
+    this.#lastPositionIncludingBatch = { index: before, term };
     this.#pendingTruncationIndex = from;
   }
 
   #fitsInSegment(bodyLength: number): boolean {
     const bytes = this.#batch.sizeWithRecord(bodyLength);
     const fitsInSync = bytes <= syncBytesMax || this.#batch.isEmpty;
-    return fitsInSync && this.#lastSyncMark.offset + bytes <= this.#activeSegmentBytes;
+    return fitsInSync && this.#lastSyncMark.offset + bytes <= this.#activeSegmentCapacityBytes;
   }
 
   /**
@@ -279,7 +282,7 @@ export class DiskLog implements LogStore {
    * syncs once.
    */
   async #flush(): Promise<void> {
-    const lastPosition = this.#lastPendingPosition;
+    const lastPosition = this.#lastPositionIncludingBatch;
     const { buffers, bytes, chainChecksum } = this.#batch.finish(lastPosition);
     const syncNumber = this.#lastSyncMark.syncNumber + 1;
     const endOffset = this.#lastSyncMark.offset + bytes;
@@ -297,7 +300,7 @@ export class DiskLog implements LogStore {
     // therefore writes the slot after the sync, and the slot becomes durable one sync later.
     if (this.#isSoleVoter) await this.#activeFile.write(slot, [this.#syncRingEntryBuffer]);
     this.#lastSyncMark = { offset: endOffset, syncNumber, chainChecksum };
-    this.#activeSegmentBytes = Math.max(this.#activeSegmentBytes, endOffset);
+    this.#activeSegmentCapacityBytes = Math.max(this.#activeSegmentCapacityBytes, endOffset);
     this.#applyBatchToExtent();
     this.#sparseIndex.recordSyncEnd(this.#lastSyncMark, lastPosition);
     this.#beginBatch();
@@ -334,7 +337,7 @@ export class DiskLog implements LogStore {
    * small on disk.
    */
   #nextSegmentBytes(): number {
-    return Math.min(this.#deps.segmentBytes, this.#activeSegmentBytes * 2);
+    return Math.min(this.#deps.segmentBytes, this.#activeSegmentCapacityBytes * 2);
   }
 
   async #rollSegment(): Promise<void> {
@@ -348,20 +351,23 @@ export class DiskLog implements LogStore {
       lineage: lineage(),
       segmentNumber: header.segmentNumber + 1,
       previousPosition: this.#extent.lastPosition,
-      restartPosition: this.#baseSnapshotPosition,
+      restartPosition: this.#lastRestartPosition,
       previousSyncNumber: this.#lastSyncMark.syncNumber,
       previousChecksum: this.#lastSyncMark.chainChecksum,
     });
     const { segmentNumber } = segment.header;
     await this.#activeFile.write(nextMarkerOffset, [
-      encodeNextMarker({ segmentNumber, lowestEndIndex: this.#sparseIndex.lowestEndIndex }),
+      encodeNextMarker({
+        segmentNumber,
+        lowestEndIndex: this.#sparseIndex.lowestLogEndInActiveSegment,
+      }),
     ]);
     await this.#activeFile.sync();
     await this.#activeFile.close();
-    this.#activeSegment.fileBytes = this.#activeSegmentBytes;
+    this.#activeSegment.fileBytes = this.#activeSegmentCapacityBytes;
     this.#segments.push(segment);
     this.#activeFile = prepared.file;
-    this.#activeSegmentBytes = prepared.size;
+    this.#activeSegmentCapacityBytes = prepared.size;
     this.#lastSyncMark = { ...this.#lastSyncMark, offset: recordsOffset };
     this.#sparseIndex.beginSegment(segment, this.#lastSyncMark, this.#extent.lastPosition);
     this.#beginBatch();
@@ -387,12 +393,12 @@ export class DiskLog implements LogStore {
       )
         break;
       this.#segments.shift();
-      this.#oldSegments.add(first);
+      this.#segmentsKeptForReaders.add(first);
       closed++;
     }
     this.#extent.discardBefore(upTo);
-    if (upTo > 0) await this.#oldSegments.removeUnreachable();
-    await this.#oldSegments.shrinkForFreeSpace((await disk.getFreeBytes?.()) ?? null);
+    if (upTo > 0) await this.#segmentsKeptForReaders.removeUnreachable();
+    await this.#segmentsKeptForReaders.shrinkForFreeSpace((await disk.getFreeBytes?.()) ?? null);
     if (closed === 0) return;
     logger.debug({ through: upTo, segments: closed }, 'log compacted');
   }
@@ -404,8 +410,8 @@ export class DiskLog implements LogStore {
       disk,
       logger,
       clock,
-      oldSegments: () => this.#oldSegments.segments,
-      removeOldSegmentsThrough: (segment) => this.#oldSegments.removeThrough(segment),
+      oldSegments: () => this.#segmentsKeptForReaders.segments,
+      removeOldSegmentsThrough: (segment) => this.#segmentsKeptForReaders.removeThrough(segment),
       segments: () => this.#segments,
       snapshots: () => snapshots.snapshots,
       onDamage: (path, through) => {

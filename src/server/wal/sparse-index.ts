@@ -44,7 +44,7 @@ export class SparseIndex {
   #earliestReadableIndex: LogIndex = logIndex(0);
   #activeSegment: Segment | null = null;
   #endMark: SyncMark = { offset: recordsOffset, syncNumber: 0, chainChecksum: 0 };
-  #lowestEndIndex: LogIndex | null = null;
+  #lowestLogEndInActiveSegment: LogIndex | null = null;
 
   constructor(spanBytes: number = spanBytesMin) {
     this.#spanBytesMin = spanBytes;
@@ -54,8 +54,8 @@ export class SparseIndex {
    * The lowest index at which the log has ended in the active segment, or `null` if readers cannot
    * use the whole segment.
    */
-  get lowestEndIndex(): LogIndex | null {
-    return this.#lowestEndIndex;
+  get lowestLogEndInActiveSegment(): LogIndex | null {
+    return this.#lowestLogEndInActiveSegment;
   }
 
   /** Returns true if the index covers this segment or an earlier one. */
@@ -69,7 +69,7 @@ export class SparseIndex {
   /** Records that the log, which ends at `last`, continues in `segment`. */
   beginSegment(segment: Segment, mark: SyncMark, last: Position): void {
     this.#activeSegment = segment;
-    this.#lowestEndIndex = last.index;
+    this.#lowestLogEndInActiveSegment = last.index;
     this.#endMark = mark;
     this.#addSpan(mark, last, true);
   }
@@ -114,7 +114,8 @@ export class SparseIndex {
 
   /** Records that the entries after `last` were discarded. */
   truncate(last: LogIndex): void {
-    if (this.#lowestEndIndex !== null && last < this.#lowestEndIndex) this.#lowestEndIndex = last;
+    if (this.#lowestLogEndInActiveSegment !== null && last < this.#lowestLogEndInActiveSegment)
+      this.#lowestLogEndInActiveSegment = last;
     if (last < this.#earliestReadableIndex) this.#earliestReadableIndex = last;
     for (let i = this.#spans.length - 1; i >= 0; i--) {
       const span = this.#spans[i];
@@ -129,7 +130,7 @@ export class SparseIndex {
    */
   clear(): void {
     this.#spans = [];
-    this.#lowestEndIndex = null;
+    this.#lowestLogEndInActiveSegment = null;
   }
 
   /** Removes the spans of all segments up to and including the given one. */

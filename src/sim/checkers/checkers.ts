@@ -45,7 +45,7 @@ export type CheckersDeps = {
   /** Whether this node was ever rolled back to an outdated copy of its data directory. */
   readonly wasRolledBack: (node: NodeId) => boolean;
   /** Whether this node was reachable by its peers throughout the run. */
-  readonly isAlwaysReachable: (node: NodeId) => boolean;
+  readonly hasStayedReachable: (node: NodeId) => boolean;
   /**
    * Whether a disk fault may have made this node lose durable data without noticing. A data loss
    * that the node does suspect is reported in its status instead.
@@ -55,7 +55,7 @@ export type CheckersDeps = {
    * Whether a node may have answered the legacy REV request without a quorum, because the request
    * lasted as long as the quorum timeout.
    */
-  readonly mayBeStale: (operation: HistoryOperation) => boolean;
+  readonly mayHaveSkippedQuorum: (operation: HistoryOperation) => boolean;
   /**
    * Whether this client guarantees monotonic revisions across all its connections, as the native
    * client does.

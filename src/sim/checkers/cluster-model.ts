@@ -28,7 +28,7 @@ export class ClusterModel {
    */
   #committableIndex = 0;
   /** The latest committed membership entry. */
-  membershipEntry: SeenEntry | null = null;
+  committedMembershipEntry: SeenEntry | null = null;
 
   getNode(id: NodeId): NodeModel {
     let node = this.nodes.get(id);
@@ -45,7 +45,7 @@ export class ClusterModel {
   }
 
   get membership(): Membership | null {
-    return this.membershipEntry?.membership ?? null;
+    return this.committedMembershipEntry?.membership ?? null;
   }
 
   /** The highest index that was committed in a term before `term`. */
@@ -143,7 +143,7 @@ export class ClusterModel {
     fresh.reverse();
     for (const one of fresh) {
       committedEntries.push(one);
-      if (one.membership !== null) this.membershipEntry = one;
+      if (one.membership !== null) this.committedMembershipEntry = one;
     }
     return fresh;
   }
@@ -177,7 +177,7 @@ export class ClusterModel {
    * Returns the voter sets of every membership that may be in force: two sets for a joint
    * membership.
    */
-  effectiveVoterSets(): (readonly NodeId[])[] {
+  possibleVoterSets(): (readonly NodeId[])[] {
     const lists: (readonly NodeId[])[] = [];
     const add = ({ voters, outgoing }: Membership): void => {
       lists.push(voters);
@@ -196,7 +196,7 @@ export class ClusterModel {
   }
 
   /** Returns true if every membership that may be in force keeps its quorum without these nodes. */
-  hasQuorumWithout(gone: ReadonlySet<NodeId>, lists = this.effectiveVoterSets()): boolean {
+  hasQuorumWithout(gone: ReadonlySet<NodeId>, lists = this.possibleVoterSets()): boolean {
     return lists.length > 0 && lists.every((voters) => keepsMajority(voters, gone));
   }
 

@@ -142,7 +142,7 @@ export class ElectionChecker {
    * 4.2.2).
    */
   #checkLeaderIsVoter(node: NodeModel, term: number): void {
-    const { membershipEntry } = this.#cluster;
+    const { committedMembershipEntry: membershipEntry } = this.#cluster;
     const membership = membershipEntry?.membership ?? null;
     if (membershipEntry === null || membership === null || membership.outgoing !== null) return;
     if (node.appliedIndex < membershipEntry.index || membership.voters.includes(node.id)) return;

@@ -28,11 +28,11 @@ export class EventTable {
   }
 
   onStarted(node: NodeModel, revision: number): void {
-    node.nextEventRevisions = { min: 1, max: revision + 1 };
+    node.allowedNextRevisionRange = { min: 1, max: revision + 1 };
   }
 
   onSnapshotInstalled(node: NodeModel, oldest: number): void {
-    const next = node.nextEventRevisions?.min ?? 1;
+    const next = node.allowedNextRevisionRange?.min ?? 1;
     if (oldest + 1 < next) {
       throw new Violation(
         'revision',
@@ -40,12 +40,15 @@ export class EventTable {
       );
     }
     // The event at the snapshot's own revision may already have been emitted.
-    node.nextEventRevisions = { min: oldest, max: Math.max(oldest, Math.min(oldest + 1, next)) };
+    node.allowedNextRevisionRange = {
+      min: oldest,
+      max: Math.max(oldest, Math.min(oldest + 1, next)),
+    };
   }
 
   onEvent(node: NodeModel, event: Event): void {
     const { revision } = event;
-    const { nextEventRevisions } = node;
+    const { allowedNextRevisionRange: nextEventRevisions } = node;
     if (
       nextEventRevisions !== null &&
       (revision < nextEventRevisions.min || revision > nextEventRevisions.max)
@@ -55,7 +58,7 @@ export class EventTable {
         `${node.id} emits ${describeEvent(event)}, expected revision ${nextEventRevisions.min === nextEventRevisions.max ? nextEventRevisions.min : `${nextEventRevisions.min} to ${nextEventRevisions.max}`}`,
       );
     }
-    node.nextEventRevisions = { min: revision + 1, max: revision + 1 };
+    node.allowedNextRevisionRange = { min: revision + 1, max: revision + 1 };
     const other = this.#events[revision];
     if (other === undefined) this.#events[revision] = event;
     else if (!isSameEvent(other, event)) {

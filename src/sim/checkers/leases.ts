@@ -63,7 +63,7 @@ export class LeaseChecker {
       // A client that learns of the grant after its deadline never held the lock.
       if (this.#heldUntilMs(hold) <= hold.acquiredAtMs) continue;
       const others = byPath.get(hold.path) ?? [];
-      for (const other of others) this.#checkLockHolds(other, hold);
+      for (const other of others) this.#checkMutualExclusion(other, hold);
       others.push(hold);
       byPath.set(hold.path, others);
     }
@@ -154,7 +154,7 @@ export class LeaseChecker {
     );
   }
 
-  #checkLockHolds(first: LockHold, second: LockHold): void {
+  #checkMutualExclusion(first: LockHold, second: LockHold): void {
     const text = `${second.workload} holds ${second.path} with ${second.fencingToken} from ${second.acquiredAtMs.toFixed(1)}, ${first.workload} with ${first.fencingToken} from ${first.acquiredAtMs.toFixed(1)}`;
     if (second.fencingToken <= first.fencingToken)
       throw new Violation('lock', `${text}: tokens must increase`);

@@ -16,7 +16,7 @@ export type MembershipRules = {
    */
   readonly wasRolledBack: (id: NodeId) => boolean;
   /** Whether the node was reachable by its peers throughout the run. */
-  readonly isAlwaysReachable: (id: NodeId) => boolean;
+  readonly hasStayedReachable: (id: NodeId) => boolean;
 };
 
 const formatMembership = ({ voters, outgoing, learners }: Membership): string =>
@@ -56,7 +56,7 @@ export class MembershipChecker {
   onAppended(node: NodeModel, entry: SeenEntry): void {
     const { membership, previous } = entry;
     if (membership === null || previous === null) return;
-    this.#checkSizes(node, entry, membership);
+    this.#checkMemberLimits(node, entry, membership);
     const before = findMembershipEntry(previous);
     if (before === null || before.membership === null) return;
     this.#checkTransition(node, entry, membership, before.membership);
@@ -125,7 +125,7 @@ export class MembershipChecker {
   }
 
   onDataSetAside(node: NodeModel): void {
-    const { membershipEntry } = this.#cluster;
+    const { committedMembershipEntry: membershipEntry } = this.#cluster;
     this.#removedNodes.add(node.id);
     if (membershipEntry?.membership?.addresses.has(node.id) !== true) return;
     throw new Violation(
@@ -169,7 +169,7 @@ export class MembershipChecker {
    * its peers as unresponsive.
    */
   #checkDemotion(entry: SeenEntry, id: NodeId): void {
-    const { hasOperatorShrunkCluster, isAlwaysReachable } = this.#rules;
+    const { hasOperatorShrunkCluster, hasStayedReachable: isAlwaysReachable } = this.#rules;
     if (hasOperatorShrunkCluster() || !isAlwaysReachable(id)) return;
     throw new Violation(
       'membership',
@@ -206,7 +206,7 @@ export class MembershipChecker {
     );
   }
 
-  #checkSizes(node: NodeModel, entry: SeenEntry, { voters, addresses }: Membership): void {
+  #checkMemberLimits(node: NodeModel, entry: SeenEntry, { voters, addresses }: Membership): void {
     if (voters.length <= limits.votersMax && addresses.size <= limits.membersMax) return;
     throw new Violation(
       'bounds',

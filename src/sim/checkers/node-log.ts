@@ -36,7 +36,7 @@ export class NodeModel {
   appliedRevision = 0;
   view: TreeState | null = null;
   /** The range of revisions allowed for its next event, or `null` for any. */
-  nextEventRevisions: { readonly min: number; readonly max: number } | null = null;
+  allowedNextRevisionRange: { readonly min: number; readonly max: number } | null = null;
   /** All votes that the node ever sent, by term. */
   readonly votesByTerm = new Map<number, NodeId>();
   /**

@@ -59,7 +59,7 @@ export class RollbackChecker implements NodeObserver {
    * The machines that hold a copy of another machine's data directory, with the state of the
    * instance started there.
    */
-  readonly #duplicatesByMachine = new Map<InstanceId['machineName'], DuplicateNode>();
+  readonly #clonesByMachine = new Map<InstanceId['machineName'], DuplicateNode>();
   /**
    * The node whose data directory each machine holds. Votes and acknowledgements in a directory
    * that was set aside or overwritten by a copy no longer count.
@@ -88,7 +88,7 @@ export class RollbackChecker implements NodeObserver {
     const copiedAtMs = this.#now();
     if (id === null) return { ownerId: id, copiedAtMs, log: emptyCopy, peerContacts: new Map() };
     const log =
-      this.#getDuplicate(machine, id)?.log ??
+      this.#getClone(machine, id)?.log ??
       this.#checkers.clusterModel.getNode(id).captureDurableState();
     return { ownerId: id, copiedAtMs, log, peerContacts: this.#startHistory.copyPeerContacts(id) };
   }
@@ -102,7 +102,7 @@ export class RollbackChecker implements NodeObserver {
     this.#nodeByMachine.set(machine, id);
     this.#startHistory.recordCopy(machine, id, copiedAtMs);
     if (this.#originalMachines.get(id) !== machine) {
-      this.#duplicatesByMachine.set(machine, { id, log, status: null, view: null });
+      this.#clonesByMachine.set(machine, { id, log, status: null, view: null });
       this.#checkers.onRolledBack(id, null);
       return;
     }
@@ -131,20 +131,24 @@ export class RollbackChecker implements NodeObserver {
   #checkParticipation(instanceId: InstanceId, isVisible = false): void {
     if (this.permanentLossReason !== null || !this.#startHistory.runsOnOlderCopy(instanceId))
       return;
-    if (this.#isDuplicate(instanceId) && !isVisible && !this.#isUnchangedSinceCopy(instanceId))
+    if (
+      this.#runsOnCloneMachine(instanceId) &&
+      !isVisible &&
+      !this.#isUnchangedSinceCopy(instanceId)
+    )
       return;
     const { node } = instanceId;
     const log = this.#checkers.clusterModel.getNode(node);
     const isRecent = this.#startHistory.wasCopiedDuringLastInstance(instanceId);
     const detector = this.#startHistory.findPeerDetectingRollback(instanceId);
     this.#startHistory.recordParticipation(instanceId);
-    const isDuplicate = this.#isDuplicate(instanceId);
+    const isDuplicate = this.#runsOnCloneMachine(instanceId);
     const isHome = !isDuplicate || this.#tryMoveToMachine(instanceId);
     if (isHome && !log.mayHaveForgottenVotes) return;
     log.mayHaveForgottenVotes = false;
     // A non-voter on a copied data directory does not wait for its peers to confirm that its data
     // is current.
-    const hasVote = this.#checkers.clusterModel.effectiveVoterSets().flat().includes(node);
+    const hasVote = this.#checkers.clusterModel.possibleVoterSets().flat().includes(node);
     const isNeeded =
       (isDuplicate && !hasVote) ||
       this.#instancesSuspectingLoss.has(instanceId) ||
@@ -178,7 +182,7 @@ export class RollbackChecker implements NodeObserver {
    * Returns true if the node has done nothing since its data directory was copied to this machine.
    */
   #isUnchangedSinceCopy({ node, machineName }: InstanceId): boolean {
-    const duplicate = this.#getDuplicate(machineName, node);
+    const duplicate = this.#getClone(machineName, node);
     const log = this.#checkers.clusterModel.getNode(node);
     const isNew = log.everDurableIndex === 0 && log.durableTerm === 0;
     return (
@@ -192,7 +196,7 @@ export class RollbackChecker implements NodeObserver {
    */
   #tryMoveToMachine(instanceId: InstanceId): boolean {
     const { node, machineName } = instanceId;
-    const duplicate = this.#getDuplicate(machineName, node);
+    const duplicate = this.#getClone(machineName, node);
     const log = this.#checkers.clusterModel.getNode(node);
     if (duplicate === undefined || !this.#isUnchangedSinceCopy(instanceId)) return false;
     const { status, view } = duplicate;
@@ -201,7 +205,7 @@ export class RollbackChecker implements NodeObserver {
     if (before !== undefined) {
       // The previous machine now holds the outdated copy.
       this.#startHistory.recordMoveFrom(before, node);
-      this.#duplicatesByMachine.set(before, {
+      this.#clonesByMachine.set(before, {
         id: node,
         log: log.captureDurableState(),
         status: null,
@@ -209,7 +213,7 @@ export class RollbackChecker implements NodeObserver {
       });
     }
     this.#originalMachines.set(node, machineName);
-    this.#duplicatesByMachine.delete(machineName);
+    this.#clonesByMachine.delete(machineName);
     if (log.isAlive) this.#checkers.onEnded(instanceId);
     log.rollBack(duplicate.log);
     this.#checkers.onStarted(instanceId, status, view);
@@ -218,15 +222,15 @@ export class RollbackChecker implements NodeObserver {
 
   /** Returns true if the other checkers apply to this instance. */
   shouldCheckInstance(instanceId: InstanceId): boolean {
-    return this.permanentLossReason === null && !this.#isDuplicate(instanceId);
+    return this.permanentLossReason === null && !this.#runsOnCloneMachine(instanceId);
   }
 
-  #getDuplicate(machine: InstanceId['machineName'], id: NodeId): DuplicateNode | undefined {
-    const duplicate = this.#duplicatesByMachine.get(machine);
+  #getClone(machine: InstanceId['machineName'], id: NodeId): DuplicateNode | undefined {
+    const duplicate = this.#clonesByMachine.get(machine);
     return duplicate?.id === id ? duplicate : undefined;
   }
 
-  #isDuplicate({ node, machineName }: InstanceId): boolean {
+  #runsOnCloneMachine({ node, machineName }: InstanceId): boolean {
     return this.#originalMachines.get(node) !== machineName;
   }
 
@@ -241,8 +245,8 @@ export class RollbackChecker implements NodeObserver {
     if (copy !== undefined && copy.ownerId !== node && log.boot !== null) {
       this.#rolledBackNodes.add(node);
       this.#startHistory.recordCopy(machineName, node, copy.copiedAtMs);
-      if (this.#isDuplicate(instanceId)) {
-        this.#duplicatesByMachine.set(machineName, {
+      if (this.#runsOnCloneMachine(instanceId)) {
+        this.#clonesByMachine.set(machineName, {
           id: node,
           log: emptyCopy,
           status: null,
@@ -256,9 +260,9 @@ export class RollbackChecker implements NodeObserver {
     }
     if (status.raft.suspect !== null) this.#instancesSuspectingLoss.add(instanceId);
     this.#startHistory.onStarted(instanceId);
-    const duplicate = this.#getDuplicate(machineName, node);
+    const duplicate = this.#getClone(machineName, node);
     if (duplicate !== undefined)
-      this.#duplicatesByMachine.set(machineName, { ...duplicate, status, view });
+      this.#clonesByMachine.set(machineName, { ...duplicate, status, view });
     this.#runningInstances.add(instanceId);
     if (this.shouldCheckInstance(instanceId)) this.#checkers.onStarted(instanceId, status, view);
   };
@@ -266,7 +270,7 @@ export class RollbackChecker implements NodeObserver {
   readonly onEnded = (instanceId: InstanceId): void => {
     this.#runningInstances.delete(instanceId);
     this.#startHistory.onEnded(instanceId);
-    if (!this.#isDuplicate(instanceId)) this.#checkers.onEnded(instanceId);
+    if (!this.#runsOnCloneMachine(instanceId)) this.#checkers.onEnded(instanceId);
   };
 
   readonly onSaveStarted = (instanceId: InstanceId, batch: PersistRequest): void => {
@@ -287,7 +291,7 @@ export class RollbackChecker implements NodeObserver {
   };
 
   readonly onReceive = (instanceId: InstanceId, from: NodeId, localMs: number): void => {
-    if (!this.#isDuplicate(instanceId)) this.#startHistory.onReceive(instanceId.node, from);
+    if (!this.#runsOnCloneMachine(instanceId)) this.#startHistory.onReceive(instanceId.node, from);
     if (this.shouldCheckInstance(instanceId)) this.#checkers.onReceive(instanceId, from, localMs);
   };
 

@@ -15,7 +15,7 @@ export type ReadCheckerDeps = {
    */
   readonly getEntryEndRevision: (revision: number) => number;
   /** Whether REV may have been answered without a quorum, after the timeout. */
-  readonly mayBeStale: (operation: HistoryOperation) => boolean;
+  readonly mayHaveSkippedQuorum: (operation: HistoryOperation) => boolean;
 };
 
 /**
@@ -65,7 +65,7 @@ export class ReadChecker {
 
   #checkRev(operation: HistoryOperation, revision: number, floor: number): number | null {
     const isStale = revision < floor;
-    if (isStale && this.#deps.mayBeStale(operation)) return null;
+    if (isStale && this.#deps.mayHaveSkippedQuorum(operation)) return null;
     if (!isStale && revision <= operation.ceiling) return revision;
     throw new Violation(
       'linearizable',

@@ -71,7 +71,7 @@ export class RestoreChecker implements NodeObserver {
   readonly #events = new Map<number, Event>();
   /** The revision at each applied index. */
   readonly #revisionByIndex = new Map<number, number>();
-  #etcdRevision = 0;
+  #highestEtcdRevision = 0;
   /** The initial state of the first restored node, or `null` if none has started. */
   firstRestoredState: TreeState | null = null;
   /** The largest number of voters that the restored cluster has had. */
@@ -108,7 +108,7 @@ export class RestoreChecker implements NodeObserver {
     if (view.lineage === null) return;
     this.firstRestoredState ??= view;
     this.peakVoterCount = Math.max(this.peakVoterCount, view.membership.voters.length);
-    this.#etcdRevision = Math.max(this.#etcdRevision, view.etcd?.revision ?? 0);
+    this.#highestEtcdRevision = Math.max(this.#highestEtcdRevision, view.etcd?.revision ?? 0);
     this.#revisionByIndex.set(view.appliedIndex, view.revision);
   }
 
@@ -155,7 +155,7 @@ export class RestoreChecker implements NodeObserver {
     return {
       lineage: must(first.lineage, 'the restored cluster must have a lineage'),
       highestSeenRevision: Math.max(first.revision, ...this.#events.keys()),
-      etcdRevision: this.#etcdRevision,
+      etcdRevision: this.#highestEtcdRevision,
       revisionAt: (index) =>
         Math.max(0, ...[...this.#revisionByIndex].flatMap(([at, is]) => (at <= index ? is : []))),
       findRevisionWithFiles: (files) => this.#findRevision(files, first),

@@ -56,7 +56,7 @@ const hasUnknownOutcome = ({ told }: HistoryOperation): boolean =>
  */
 export class WriteChecker {
   readonly #deps: WriteCheckerDeps;
-  readonly #operationsByMark = new Map<string, HistoryOperation>();
+  readonly #operationsByUniqueValue = new Map<string, HistoryOperation>();
   readonly #executedByOperation = new Map<HistoryOperation, ExecutedCommand>();
   /** Revisions produced by transactions, counters, sequential names and lease ends. */
   readonly #compoundCommandRevisions = new Set<number>();
@@ -66,7 +66,7 @@ export class WriteChecker {
     this.#deps = deps;
     for (const operation of deps.history.operations) {
       const mark = getMark(operation.asked);
-      if (mark !== null) this.#operationsByMark.set(mark, operation);
+      if (mark !== null) this.#operationsByUniqueValue.set(mark, operation);
     }
   }
 
@@ -81,7 +81,7 @@ export class WriteChecker {
     }
     const mark = getMark(command);
     if (mark === null) return;
-    const operation = this.#operationsByMark.get(mark);
+    const operation = this.#operationsByUniqueValue.get(mark);
     if (operation === undefined) {
       if (
         command.kind === 'set' &&

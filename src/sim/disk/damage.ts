@@ -53,20 +53,20 @@ export type Damage = (disk: SimDisk) => string | null;
 
 /** Flips a durable bit in a critical file. */
 export const flipBit: Damage = (disk) => {
-  const found = chooseFile(disk, (file) => file.durableSectors().length > 0);
-  return flip(disk, found, found?.file.durableSectors() ?? []);
+  const found = chooseFile(disk, (file) => file.nonZeroDurableSectors().length > 0);
+  return flip(disk, found, found?.file.nonZeroDurableSectors() ?? []);
 };
 
 /** Flips a bit at the tail of the log, in the most recently acknowledged entries. */
 export const flipTailBit: Damage = (disk) => {
   const found = listDurableFiles(disk, isSegment).at(-1) ?? null;
-  return flip(disk, found, found?.file.durableSectors().slice(-2) ?? []);
+  return flip(disk, found, found?.file.nonZeroDurableSectors().slice(-2) ?? []);
 };
 
 /** Makes a durable page of a critical file unreadable. */
 export const loseSector: Damage = (disk) => {
-  const found = chooseFile(disk, (file) => file.durableSectors().length > 0);
-  const sector = pickOne(found?.file.durableSectors() ?? [], disk.prng);
+  const found = chooseFile(disk, (file) => file.nonZeroDurableSectors().length > 0);
+  const sector = pickOne(found?.file.nonZeroDurableSectors() ?? [], disk.prng);
   if (found === null || sector === null) return null;
   const page = Math.floor((sector * sectorBytes) / pageBytes);
   found.file.unreadablePages.add(page);
@@ -110,13 +110,13 @@ export const damageValues: Damage = (disk) => {
   const { below } = disk.prng;
   const found = listDurableFiles(
     disk,
-    (path, file) => isValueFile(path) && file.durableSectors().length > 0 && below(2) === 0,
+    (path, file) => isValueFile(path) && file.nonZeroDurableSectors().length > 0 && below(2) === 0,
   );
   for (const each of found) {
     const how = below(4);
     if (how === 0) disk.directoryTree.loseEntry(each.location);
     else if (how === 1) each.file.unreadablePages.add(0);
-    else flip(disk, each, each.file.durableSectors());
+    else flip(disk, each, each.file.nonZeroDurableSectors());
     recordDamage(disk, 'valueFilesDamaged', `values of ${each.path}`);
   }
   return found.length === 0 ? null : 'values';

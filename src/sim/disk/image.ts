@@ -84,7 +84,7 @@ export class FileImage {
    * real contents on disk. A failed sync leaves this state on ext4 and XFS (Rebello et al., "Can
    * Applications Recover from fsync Failures?", ATC 2020).
    */
-  #droppedSectors: Map<number, Uint8Array> | null = null;
+  #sectorsDroppedByFailedSync: Map<number, Uint8Array> | null = null;
 
   /** The numbers of pages that are unreadable until they are completely overwritten. */
   readonly unreadablePages = new Set<number>();
@@ -95,7 +95,9 @@ export class FileImage {
 
   get isDirty(): boolean {
     return (
-      this.#undoLog.length > 0 || this.#size !== this.#durableSize || this.#droppedSectors !== null
+      this.#undoLog.length > 0 ||
+      this.#size !== this.#durableSize ||
+      this.#sectorsDroppedByFailedSync !== null
     );
   }
 
@@ -167,8 +169,8 @@ export class FileImage {
       const written = this.#getSectorBytes(sector).slice();
       this.#rollBack(sector, undos, 0);
       if (prng.below(2) === 0) continue;
-      this.#droppedSectors ??= new Map();
-      this.#droppedSectors.set(sector, this.#getSectorBytes(sector).slice());
+      this.#sectorsDroppedByFailedSync ??= new Map();
+      this.#sectorsDroppedByFailedSync.set(sector, this.#getSectorBytes(sector).slice());
       this.#getSectorBytes(sector).set(written);
     }
     this.#bytes.fill(0, this.#size);
@@ -182,12 +184,13 @@ export class FileImage {
     if (size !== this.#size) counts.sizesLost++;
     for (const [sector, undos] of this.#dirtySectors())
       this.#decideSectorFate(sector, undos, prng, mode, counts);
-    for (const [sector, held] of this.#droppedSectors ?? []) this.#getSectorBytes(sector).set(held);
+    for (const [sector, held] of this.#sectorsDroppedByFailedSync ?? [])
+      this.#getSectorBytes(sector).set(held);
     this.#bytes.fill(0, size);
     this.#size = size;
     this.#durableSize = size;
     this.#undoLog = [];
-    this.#droppedSectors = null;
+    this.#sectorsDroppedByFailedSync = null;
   }
 
   /** Returns the file as it would be on disk after a power cut at this moment. */
@@ -197,7 +200,7 @@ export class FileImage {
     copy.#size = this.#size;
     copy.#durableSize = this.#durableSize;
     copy.#undoLog = [...this.#undoLog];
-    copy.#droppedSectors = this.#droppedSectors;
+    copy.#sectorsDroppedByFailedSync = this.#sectorsDroppedByFailedSync;
     copy.powerCut(prng, mode, createTally(diskCountNames));
     return copy;
   }
@@ -284,8 +287,8 @@ export class FileImage {
   truncateDurably(size: number): void {
     this.resize(size);
     this.sync();
-    for (const sector of this.#droppedSectors?.keys() ?? [])
-      if (sector * sectorBytes >= size) this.#droppedSectors?.delete(sector);
+    for (const sector of this.#sectorsDroppedByFailedSync?.keys() ?? [])
+      if (sector * sectorBytes >= size) this.#sectorsDroppedByFailedSync?.delete(sector);
   }
 
   flipBit(at: number, bit: number): void {
@@ -294,12 +297,13 @@ export class FileImage {
   }
 
   /** Returns the sectors that are durable and not all zeros. */
-  durableSectors(): number[] {
+  nonZeroDurableSectors(): number[] {
     const dirty = this.#undoLog.length === 0 ? null : new Set(this.#dirtySectors().keys());
     const sectors: number[] = [];
     const end = Math.min(this.#size, this.#durableSize);
     for (let sector = 0; sector * sectorBytes < end; sector++) {
-      if (dirty?.has(sector) === true || this.#droppedSectors?.has(sector) === true) continue;
+      if (dirty?.has(sector) === true || this.#sectorsDroppedByFailedSync?.has(sector) === true)
+        continue;
       if (this.findLastNonZeroByte(sector) >= 0) sectors.push(sector);
     }
     return sectors;
@@ -336,18 +340,18 @@ export class FileImage {
    * sync writes all of it.
    */
   #redirtyDroppedSectors(from: number, to: number): void {
-    if (this.#droppedSectors === null) return;
+    if (this.#sectorsDroppedByFailedSync === null) return;
     for (let sector = Math.floor(from / sectorBytes); sector * sectorBytes < to; sector++) {
-      const previousBytes = this.#droppedSectors.get(sector);
+      const previousBytes = this.#sectorsDroppedByFailedSync.get(sector);
       if (previousBytes === undefined) continue;
-      this.#droppedSectors.delete(sector);
+      this.#sectorsDroppedByFailedSync.delete(sector);
       this.#undoLog.push({
         from: sector * sectorBytes,
         to: (sector + 1) * sectorBytes,
         previousBytes,
       });
     }
-    if (this.#droppedSectors.size === 0) this.#droppedSectors = null;
+    if (this.#sectorsDroppedByFailedSync.size === 0) this.#sectorsDroppedByFailedSync = null;
   }
 
   #reserve(end: number): void {

@@ -29,7 +29,7 @@ export class MountedDisk implements Disk {
     return this.#disk.name;
   }
 
-  get #isStale(): boolean {
+  get #hasProcessEnded(): boolean {
     return (
       this.#process.state === 'ended' || this.#processGeneration !== this.#disk.processGeneration
     );
@@ -98,8 +98,8 @@ export class MountedDisk implements Disk {
       this.#disk.lock(this.#process);
       return {
         release: () => {
-          if (!this.#isStale) this.#disk.unlock(this.#process);
-          return this.#isStale ? never<void>() : Promise.resolve();
+          if (!this.#hasProcessEnded) this.#disk.unlock(this.#process);
+          return this.#hasProcessEnded ? never<void>() : Promise.resolve();
         },
       };
     });
@@ -128,7 +128,7 @@ export class MountedDisk implements Disk {
 
   /** Runs a read-only operation, which may complete immediately. */
   #runReadOnly<T>(read: () => T): Promise<T> {
-    if (this.#isStale) return never();
+    if (this.#hasProcessEnded) return never();
     const ms = this.#disk.drawDurationMs(readShare);
     if (ms > 0)
       return this.#disk.startOperation(this.#process, ms, { apply: read, isReadOnly: true });
@@ -140,7 +140,7 @@ export class MountedDisk implements Disk {
   }
 
   #runChange<T>(apply: () => T, applyPart?: () => void): Promise<T> {
-    if (this.#isStale) return never();
+    if (this.#hasProcessEnded) return never();
     const request = applyPart === undefined ? { apply } : { apply, applyPart };
     return this.#disk.startOperation(this.#process, this.#disk.drawDurationMs(1), request);
   }

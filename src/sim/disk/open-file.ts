@@ -95,19 +95,19 @@ export class OpenFile implements DiskFile {
     });
 
   readonly close = (): Promise<void> => {
-    if (this.#isStale) return new Promise(() => {});
+    if (this.#hasProcessEnded) return new Promise(() => {});
     this.#isOpen = false;
     return Promise.resolve();
   };
 
-  get #isStale(): boolean {
+  get #hasProcessEnded(): boolean {
     return (
       this.#process.state === 'ended' || this.#processGeneration !== this.#disk.processGeneration
     );
   }
 
   #enqueue<T>(step: FileOperation, apply: () => T): Promise<T> {
-    if (this.#isStale) return new Promise(() => {});
+    if (this.#hasProcessEnded) return new Promise(() => {});
     assert(this.#isOpen, 'a closed file must not be used');
     if (this.#isBusy) {
       return new Promise((resolve, reject) => {

@@ -17,7 +17,7 @@ export class RequestSource {
   readonly #prng: Prng;
   readonly #client: { readonly name: string; readonly highestSeenRevision: number };
   readonly #getLeases: () => readonly { readonly id: bigint }[];
-  #valueCount = 0;
+  #uniqueValueCounter = 0;
 
   /**
    * @param getLeases  returns the latest responses about leases, whichever client received them.
@@ -49,7 +49,7 @@ export class RequestSource {
 
   drawPut(key = this.#pick(keys)): Put {
     const lease = this.#oneIn(4) ? (this.#getLeases().at(-1 - this.#prng.below(3))?.id ?? 0n) : 0n;
-    const value = `${this.#client.name}.${++this.#valueCount}`;
+    const value = `${this.#client.name}.${++this.#uniqueValueCounter}`;
     return { kind: 'put', key, value, lease, prevKv: this.#oneIn(2) };
   }
 

@@ -23,7 +23,12 @@ import type { Machine } from '../machine.ts';
  * data. Returns whether it did.
  */
 export function corrupt(cluster: SimCluster, damage: (machine: Machine) => string | null): boolean {
-  const { corruptibleMachine, machines, coverageCounts, faultedMachines } = cluster;
+  const {
+    corruptibleMachine,
+    machines,
+    coverageCounts,
+    everFaultedMachines: faultedMachines,
+  } = cluster;
   if (corruptibleMachine === null || !mayLose(cluster, corruptibleMachine)) return false;
   cluster.machinesWithDiskFaults.add(corruptibleMachine);
   for (const each of machines) faultedMachines.add(each);
@@ -44,12 +49,12 @@ function mayLose(
   { checkers, unrecoveredLossByMachine, machines }: SimCluster,
   victim: Machine,
 ): boolean {
-  for (const [machine, { startCount, commitIndex }] of unrecoveredLossByMachine) {
+  for (const [machine, { startCountAtLoss: startCount, commitIndex }] of unrecoveredLossByMachine) {
     const applied = machine.node?.view().appliedIndex ?? -1;
     if (machine.startCount > startCount && applied >= commitIndex && !machine.mayHaveLostEntries)
       unrecoveredLossByMachine.delete(machine);
   }
-  if (unrecoveredLossByMachine.get(victim)?.startCount === victim.startCount) return false;
+  if (unrecoveredLossByMachine.get(victim)?.startCountAtLoss === victim.startCount) return false;
   // A node never returns once its machine has switched to a new node id.
   const isIntact = (id: NodeId): boolean =>
     machines.some(
@@ -60,10 +65,10 @@ function mayLose(
         !candidate.mayHaveLostEntries,
     );
   return checkers.clusterModel
-    .effectiveVoterSets()
+    .possibleVoterSets()
     .every(
       (voters) =>
-        !voters.some((id) => victim.nodeIds.has(id)) ||
+        !voters.some((id) => victim.everHostedNodeIds.has(id)) ||
         voters.filter(isIntact).length * 2 > voters.length,
     );
 }

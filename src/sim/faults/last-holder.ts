@@ -19,7 +19,7 @@ const restartMsMax = 120;
 export function restartLastHolder(cluster: SimCluster, _: Machine, step: PlanStep): void {
   const { corruptibleMachine, world, plan, checkers } = cluster;
   const leader = cluster.findLeader();
-  const voters = checkers.clusterModel.effectiveVoterSets().at(-1) ?? [];
+  const voters = checkers.clusterModel.possibleVoterSets().at(-1) ?? [];
   const available = cluster.machines.filter(
     ({ nodeId, isUp }) => isUp && nodeId !== null && voters.includes(nodeId),
   );

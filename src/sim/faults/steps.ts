@@ -34,7 +34,7 @@ const pickMachine = ({ machines }: SimCluster, { choice }: PlanStep): Machine =>
 
 const pause =
   (clockStops: boolean): StepHandler =>
-  ({ coverageCounts, faultedMachines, world }, machine, { forMs }) => {
+  ({ coverageCounts, everFaultedMachines: faultedMachines, world }, machine, { forMs }) => {
     faultedMachines.add(machine);
     coverageCounts.pauses++;
     machine.pause(clockStops);
@@ -44,7 +44,7 @@ const pause =
 const failNext =
   (what: FailingOperation): StepHandler =>
   (cluster, machine) => {
-    cluster.faultedMachines.add(machine);
+    cluster.everFaultedMachines.add(machine);
     cluster.machinesWithDiskFaults.add(machine);
     cluster.coverageCounts.diskErrors++;
     machine.disk.failNext(what);
@@ -77,7 +77,7 @@ const remove = membershipStep((id) => ({ kind: 'remove', id }));
  * Crashes the machine in the middle of its startup or shutdown, and restarts it shortly afterwards.
  */
 function killSoon(cluster: SimCluster, machine: Machine, ms: number): void {
-  cluster.faultedMachines.add(machine);
+  cluster.everFaultedMachines.add(machine);
   cluster.world.after(ms, () => {
     if (machine.state === 'down') return;
     cluster.crashAndRestart(machine, ms % 2 === 0 ? 'kill' : 'cutPower', ms);
@@ -109,7 +109,7 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
   blackout: (cluster, _, { choice, forMs }) => {
     cluster.coverageCounts.blackouts++;
     for (const [i, each] of cluster.machines.entries()) {
-      cluster.faultedMachines.add(each);
+      cluster.everFaultedMachines.add(each);
       if (each.state === 'down') continue;
       cluster.world.after((choice >> i) % 7, () => each.cutPower());
       cluster.startMachineLater(each, 10 + ((choice >> (2 * i)) % (forMs + 1)));
@@ -118,7 +118,7 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
   pause: pause(false),
   freeze: pause(true),
   terminate: (cluster, machine, { forMs }) => {
-    cluster.faultedMachines.add(machine);
+    cluster.everFaultedMachines.add(machine);
     machine.terminate();
     // A running process is restarted by its exit handler, so start only a machine that is already
     // down.
@@ -135,12 +135,12 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
       [[machine], [machine, pickMachine(cluster, step)]][(step.choice >> 8) % 3] ?? machines;
     cluster.killAndChangeAddresses([...new Set(some)]);
     for (const each of some) {
-      cluster.faultedMachines.add(each);
+      cluster.everFaultedMachines.add(each);
       cluster.startMachineLater(each, step.forMs);
     }
   },
   jumpClock: (cluster, machine, { choice }) => {
-    cluster.faultedMachines.add(machine);
+    cluster.everFaultedMachines.add(machine);
     cluster.hasClockJumped = true;
     machine.jumpClock(choice % 20_000);
   },
@@ -166,7 +166,7 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
   },
   throttle,
   quota: (
-    { coverageCounts, faultedMachines, machinesWithDiskFaults, world },
+    { coverageCounts, everFaultedMachines: faultedMachines, machinesWithDiskFaults, world },
     machine,
     { forMs },
   ) => {
@@ -190,7 +190,7 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
   failWrite: failNext('write'),
   failSync: failNext('sync'),
   full: (
-    { coverageCounts, faultedMachines, machinesWithDiskFaults, world },
+    { coverageCounts, everFaultedMachines: faultedMachines, machinesWithDiskFaults, world },
     machine,
     { choice, forMs },
   ) => {

@@ -60,7 +60,7 @@ export class TotalLoss {
   readonly #store: SimStore;
   #restoreChecker = new RestoreChecker();
   #acknowledgedWrites: AckedWrite[] = [];
-  #lineage: Lineage | null = null;
+  #lostClusterLineage: Lineage | null = null;
   /** A lock that a surviving client holds while the cluster is lost. */
   #lockHeldAcrossLoss: Lock | null = null;
   /** True while the restored cluster is being lost in turn, which always happens by SIGKILL. */
@@ -90,7 +90,7 @@ export class TotalLoss {
   startStoreFaults(): void {
     const { storeFaultsBefore } = this.#lossPlan;
     const [first] = this.#cluster.machines;
-    this.#lineage = first?.node?.view().lineage ?? null;
+    this.#lostClusterLineage = first?.node?.view().lineage ?? null;
     this.#scheduleStoreFaults(storeFaultsBefore);
   }
 
@@ -139,7 +139,7 @@ export class TotalLoss {
     this.#cluster.reportStateChanges();
     const past = toLostCluster(
       this.#cluster.checkers.finish(false),
-      must(this.#lineage, 'the cluster must have been bootstrapped'),
+      must(this.#lostClusterLineage, 'the cluster must have been bootstrapped'),
     );
     this.#checkRestoredState(past, {
       lostAtMs,
@@ -366,7 +366,9 @@ export class TotalLoss {
     const { checkers, world } = this.#cluster;
     const { storeFaultsAfter, startSpreadMs, mode } = this.#lossPlan;
     const { voters } = checkers.membership;
-    const votes = survivors.some(({ nodeIds }) => voters.some((id) => nodeIds.has(id)));
+    const votes = survivors.some(({ everHostedNodeIds: nodeIds }) =>
+      voters.some((id) => nodeIds.has(id)),
+    );
     // A survivor eventually joins the new machines.
     const untilMs = world.nowMs + startSpreadMs + survivorUptimeMs;
     while (world.nowMs < untilMs && this.#restoreChecker.firstRestoredState === null)
@@ -444,7 +446,10 @@ export class TotalLoss {
 
   /** True if the backup held nothing of the lost cluster, so a new cluster was bootstrapped. */
   get #wasBootstrappedAfresh(): boolean {
-    return this.#restoreChecker.firstRestoredState?.lineage?.clusterId !== this.#lineage?.clusterId;
+    return (
+      this.#restoreChecker.firstRestoredState?.lineage?.clusterId !==
+      this.#lostClusterLineage?.clusterId
+    );
   }
 
   /** Checks that the old cluster finds its successor in the store and rejects requests. */
@@ -508,7 +513,7 @@ export class TotalLoss {
     const { coverageCounts } = this.#cluster;
     coverageCounts.returns++;
     if (backedUpIndex === 0 && this.#wasBootstrappedAfresh) {
-      this.#lineage = this.#restoreChecker.firstRestoredState?.lineage ?? null;
+      this.#lostClusterLineage = this.#restoreChecker.firstRestoredState?.lineage ?? null;
       return;
     }
     const restored = this.#restoreChecker.firstRestoredState;
@@ -542,8 +547,8 @@ export class TotalLoss {
  * Picks a surviving voter that is not a majority by itself. Returns an empty list if there is none.
  */
 function pickSurvivor({ checkers, machines }: SimCluster, choice: number): readonly Machine[] {
-  const inForce = checkers.clusterModel.effectiveVoterSets();
-  const candidates = machines.filter(({ nodeIds }) =>
+  const inForce = checkers.clusterModel.possibleVoterSets();
+  const candidates = machines.filter(({ everHostedNodeIds: nodeIds }) =>
     inForce.every((voters) => {
       const own = voters.filter((id) => nodeIds.has(id)).length;
       return own > 0 && own * 2 <= voters.length;

@@ -42,7 +42,7 @@ export class Lane {
   readonly #inTransit: QueueSlot[] = [];
   /** Messages that reached the machine, but that the process has not read. */
   readonly #unreadSlots: QueueSlot[] = [];
-  #lastArrivalAtMs = 0;
+  #lastScheduledArrivalMs = 0;
   /** When the last byte of the last message leaves the sender. */
   #lastByteSentAtMs = 0;
   /** The number of deliveries deferred while the receiver was paused. */
@@ -68,12 +68,15 @@ export class Lane {
       world.at(startMs + sent * msPerByte + delayMs, () => this.#onChunkArrival(slot));
     }
     this.#lastByteSentAtMs = startMs + size * msPerByte;
-    this.#lastArrivalAtMs = Math.max(this.#lastArrivalAtMs, this.#lastByteSentAtMs + delayMs);
+    this.#lastScheduledArrivalMs = Math.max(
+      this.#lastScheduledArrivalMs,
+      this.#lastByteSentAtMs + delayMs,
+    );
     this.#inTransit.push(slot);
     this.undeliveredBytes += size;
     this.#route.sentBytes += size;
     if (parcel.kind === 'frame') this.#evictExcessFrame();
-    world.at(this.#lastArrivalAtMs, this.#onArrival);
+    world.at(this.#lastScheduledArrivalMs, this.#onArrival);
   }
 
   /** True if a ping or pong sent now would wait behind more than one chunk of data. */

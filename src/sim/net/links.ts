@@ -34,7 +34,7 @@ export class SimLinks extends Links {
    * Accepts an inbound peer connection. If it returns false, the connection is closed immediately.
    */
   acceptInbound(end: Endpoint): boolean {
-    if (!this.isRunning || this.isFull) return false;
+    if (!this.isRunning || this.isAtInboundLinkLimit) return false;
     const events = this.createInboundEvents('a peer');
     this.accept(
       linkOver(end, this.#identity, { isOutbound: false, checkHello: () => null, events }),

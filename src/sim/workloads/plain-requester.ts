@@ -16,7 +16,7 @@ const hotPaths = ['/hot/a', '/hot/b', '/hot/deep/c', '/hot'] as const;
 export class PlainRequester {
   readonly name: string;
   readonly history: ClientHistory;
-  #bodyCount = 0;
+  #uniqueBodyCounter = 0;
   /** The last revision seen for each path. */
   readonly #revisionByPath = new Map<string, number>();
   readonly #ownPaths: string[] = [];
@@ -38,7 +38,7 @@ export class PlainRequester {
     const at = randomChoice % 4 === 0 ? past : null;
     switch (verb) {
       case 'create': {
-        const path = `/new/${this.name}/${this.#bodyCount}`;
+        const path = `/new/${this.name}/${this.#uniqueBodyCounter}`;
         this.#ownPaths.push(path);
         return {
           kind: 'set',
@@ -113,7 +113,7 @@ export class PlainRequester {
 
   /** Returns a body that is unique within the run. */
   protected createUniqueBody(bulk: number): string {
-    return `${this.name}.${this.#bodyCount++}${bulk === 0 ? '' : ` ${'x'.repeat(bulk)}`}`;
+    return `${this.name}.${this.#uniqueBodyCounter++}${bulk === 0 ? '' : ` ${'x'.repeat(bulk)}`}`;
   }
 
   /** Returns the last revision seen for a path, or 0. */

@@ -25,7 +25,7 @@ export class Requester extends PlainRequester {
   readonly #clientNumber = Number(this.name.slice(1)) % workloadsMax;
   /** True if the client sends commands directly, not through the library. */
   readonly #sendsCommandsDirectly = this.name.startsWith('c');
-  #markCount = 0;
+  #uniqueMarkCounter = 0;
   /** The lease that this client believes it has, or 0. */
   #lease = 0;
   #lockHold: LockHold | null = null;
@@ -137,7 +137,7 @@ export class Requester extends PlainRequester {
 
   /** Returns a number that is unique across all clients. */
   #nextUniqueMark(): number {
-    return 1 + this.#clientNumber + workloadsMax * this.#markCount++;
+    return 1 + this.#clientNumber + workloadsMax * this.#uniqueMarkCounter++;
   }
 
   #buildGrant(choice: number): ClientRequest {

@@ -36,7 +36,7 @@ async function written(given: ReturnType<typeof createTable> = createTable(files
 async function started(path: string, atMs = Date.now()) {
   const of = createTable(null);
   const saved = await new TableFile(path, of.clock, lineLogger(of.lines)).read();
-  if (saved !== null) of.table.load(saved, atMs);
+  if (saved !== null) of.table.loadSaved(saved, atMs);
   const end = new AbortController();
   const { clock, lines, table } = of;
   const parts = {

@@ -205,14 +205,14 @@ describe('input', () => {
     const bytes = message(Buffer.alloc(limits.grpcMessageBytesMax, 'abc'));
     const sent = limits.http2StreamWindowBytes;
     expect(client.exchange(headers(1), data(1, bytes.subarray(0, sent)))).toEqual([]);
-    expect([client.connection.waitingBytes, client.connection.getSendProgress()]).toEqual([
+    expect([client.connection.unadmittedInputBytes, client.connection.getSendProgress()]).toEqual([
       sent,
       null,
     ]);
     isAdmitted = true;
     client.calls[0].stream.resume();
     expect(client.read()).toEqual([`WINDOW 1 ${bytes.length}`, `WINDOW 0 ${bytes.length}`]);
-    expect(client.connection.waitingBytes).toBe(0);
+    expect(client.connection.unadmittedInputBytes).toBe(0);
     client.send(data(1, bytes.subarray(sent)));
     expect(client.connection.bufferedInputBytes).toBe(0);
     expect(client.calls[0].events[0] === bytes.toString('latin1', 5)).toBe(true);

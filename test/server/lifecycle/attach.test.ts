@@ -10,7 +10,7 @@ const plan = {
   lineage: null,
   addresses: ['127.0.0.1:1'],
   retryForMs: 300,
-  isOlderCopy: () => false,
+  isDataDirectoryOutdated: () => false,
 };
 const createDeps = (lines: string[]) =>
   ({

@@ -69,7 +69,7 @@ class LoopHarness {
         get applied() {
           return harness.applied;
         },
-        pendingCount: 1,
+        applicableEntryCount: 1,
         enqueue: (entries: readonly Entry[]) => {
           if (entries.length > 0) note(`push ${entries.length}`);
         },

@@ -154,9 +154,9 @@ test('a snapshot arrives complete and durable despite lost and duplicated chunks
   expect(harness.arrived).toEqual(['B']);
   expect(harness.stores.get('B')?.snapshotsWritten).toBe(1);
   // No other snapshot may replace it until the core has installed or declined it.
-  expect(receiver.isActive).toBe(true);
+  expect(receiver.isReceivingOrAwaitingInstall).toBe(true);
   expect(installed(receiver)?.filesDigest).toEqual(state.filesDigest);
-  expect(receiver.isActive).toBe(false);
+  expect(receiver.isReceivingOrAwaitingInstall).toBe(false);
 });
 
 test('sends at most one window of unacknowledged bytes', async () => {
@@ -224,7 +224,7 @@ test('does not acknowledge a corrupt snapshot or one with the wrong index', asyn
   const meta = { ...metaOf(treeOf(3)), index: logIndex(4) };
   receiver.onChunk(leader, { ...chunk, index: logIndex(4), meta });
   await harness.clock.quiet();
-  expect([harness.arrived, receiver.isActive]).toEqual([[], false]);
+  expect([harness.arrived, receiver.isReceivingOrAwaitingInstall]).toEqual([[], false]);
   expect(harness.stores.get('B')?.snapshotsWritten).toBe(0);
 });
 
@@ -259,7 +259,7 @@ async function stalledTransfer(state: TreeState) {
   harness.copies = ({ kind }) => (kind === 'snapshotAck' ? 0 : 1);
   harness.send('B', state);
   await harness.clock.advance(100);
-  expect(receiver.isActive).toBe(true);
+  expect(receiver.isReceivingOrAwaitingInstall).toBe(true);
   return { stage: harness, receiver };
 }
 
@@ -268,11 +268,11 @@ test('aborts a transfer whose sender is gone', async () => {
   void harness.sender.stop();
   await harness.clock.advance(9000);
   receiver.discardIfStalled(harness.clock.now());
-  expect(receiver.isActive).toBe(true);
+  expect(receiver.isReceivingOrAwaitingInstall).toBe(true);
   await harness.clock.advance(2000);
   receiver.discardIfStalled(harness.clock.now());
   await harness.clock.quiet();
-  expect(receiver.isActive).toBe(false);
+  expect(receiver.isReceivingOrAwaitingInstall).toBe(false);
 });
 
 test('a new snapshot replaces a partial one, but not one that is waiting to be installed', async () => {
@@ -296,7 +296,7 @@ test('stop ends transfers on both sides', async () => {
   const stopped = Promise.all([harness.sender.stop(), receiver.stop()]);
   await harness.clock.quiet();
   await stopped;
-  expect(receiver.isActive).toBe(false);
+  expect(receiver.isReceivingOrAwaitingInstall).toBe(false);
   const sent = harness.pieces.length;
   await harness.clock.advance(10_000);
   expect(harness.pieces.length).toBe(sent);

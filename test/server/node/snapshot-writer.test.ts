@@ -29,7 +29,7 @@ function createWriter({
   const store = new FakeNodeStore(clock);
   const lines: string[] = [];
   const compacted: number[] = [];
-  const snapshotReceiver = { isActive: false };
+  const snapshotReceiver = { isReceivingOrAwaitingInstall: false };
   let left = failures;
   const begin = async (meta) => {
     if (stalls) await new Promise(() => {});
@@ -90,7 +90,7 @@ test('unapplied entries do not make a snapshot due', async () => {
 
 test('no snapshot is due while one from the leader is arriving or waiting to be installed', () => {
   const { writer, snapshotReceiver } = createWriter();
-  snapshotReceiver.isActive = true;
+  snapshotReceiver.isReceivingOrAwaitingInstall = true;
   expect(writer.isDue).toBe(false);
 });
 

@@ -59,8 +59,8 @@ const bugs = [
     file: `${api}/watch/hub.js`,
     edits: [
       [
-        'const from = this.#revision + 1;',
-        'const from = Math.max(this.#revision + 1, (this.#undeliveredStates[0]?.revision ?? 0) - 5);',
+        'const from = this.#roundEndRevision + 1;',
+        'const from = Math.max(this.#roundEndRevision + 1, (this.#undeliveredStates[0]?.revision ?? 0) - 5);',
       ],
     ],
   },

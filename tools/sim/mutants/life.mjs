@@ -28,7 +28,7 @@ export const life = [
     id: 'stall-counts-against-others',
     bug: 'a leader that was stalled treats the other nodes as unresponsive',
     file: 'src/server/node/peers/liveness.js',
-    edits: [['return this.#stalledMs + (lateMs >= stallMsMin ? lateMs : 0);', 'return 0;']],
+    edits: [['return this.#ownStallTotalMs + (lateMs >= stallMsMin ? lateMs : 0);', 'return 0;']],
   },
   {
     id: 'rejoin-keeps-id',

@@ -54,8 +54,8 @@ export const recipes = [
     file: 'src/server/node/leases/leases.js',
     edits: [
       [
-        'leadership.queue.add(id, endMs);\n            if (this.#lacksDeadline(lease))',
-        'if (this.#lacksDeadline(lease))',
+        'leadership.queue.add(id, endMs);\n            if (this.#needsFirstLoggedDeadline(lease))',
+        'if (this.#needsFirstLoggedDeadline(lease))',
       ],
     ],
   },
@@ -69,7 +69,7 @@ export const recipes = [
     id: 'age-of-a-leader-is-none',
     bug: 'a partitioned leader reports its state as fresh until it steps down',
     file: 'src/server/node/node.js',
-    edits: [['stateAge.leaderAgeMs(this.id, raft, applied, nowMs)', '0']],
+    edits: [['stateAge.leaderAgeMs(this.id, raft, reached, nowMs)', '0']],
   },
   {
     id: 'age-before-caught-up',

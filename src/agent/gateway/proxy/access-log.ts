@@ -19,7 +19,7 @@ export class AccessLog {
   readonly #path: string;
   readonly #logger: Logger;
   #fd: number;
-  #pending: string[] = [];
+  #pendingLines: string[] = [];
   /** Includes the batch that is being written. */
   #pendingBytes = 0;
   #flushing: Promise<void> | null = null;
@@ -42,7 +42,7 @@ export class AccessLog {
     if (this.#pendingBytes + json.length >= limits.proxyAccessLogBytesMax) {
       return this.#recordDroppedLines(1, 'the output is too slow');
     }
-    this.#pending.push(`${json}\n`);
+    this.#pendingLines.push(`${json}\n`);
     this.#pendingBytes += json.length + 1;
     this.#flushing ??= this.#flush();
   }
@@ -69,14 +69,14 @@ export class AccessLog {
       await sleep(flushMs);
       if (this.#shouldReopen) this.#reopenNow();
       const lostBefore = this.droppedLineCount;
-      const batch = Buffer.from(this.#pending.splice(0).join(''), 'latin1');
+      const batch = Buffer.from(this.#pendingLines.splice(0).join(''), 'latin1');
       await this.#write(batch);
       this.#pendingBytes -= batch.length;
       if (this.#isDroppingLines && batch.length > 0 && this.droppedLineCount === lostBefore) {
         this.#isDroppingLines = false;
         this.#logger.info({ lost: this.droppedLineCount }, 'the access log is being written again');
       }
-    } while (this.#pending.length > 0 || this.#shouldReopen);
+    } while (this.#pendingLines.length > 0 || this.#shouldReopen);
     this.#flushing = null;
   }
 

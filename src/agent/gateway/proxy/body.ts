@@ -20,10 +20,10 @@ export type BodyDeps = {
 export class RequestBody {
   readonly #deps: BodyDeps;
   /** `null` once the body is too long or can no longer be needed. */
-  #buffered: Buffer[] | null = [];
-  #bufferedBytes = 0;
-  #isComplete = false;
-  #socket: Socket | null = null;
+  #replayChunks: Buffer[] | null = [];
+  #receivedBytes = 0;
+  #isFullyReceived = false;
+  #instanceSocket: Socket | null = null;
   #isStarted = false;
   readonly #resume = (): void => void this.#deps.source.resume();
 
@@ -32,30 +32,30 @@ export class RequestBody {
   }
 
   get canReplay(): boolean {
-    return this.#buffered !== null;
+    return this.#replayChunks !== null;
   }
 
   /** Sends the whole body to `socket`, with backpressure. */
   sendTo(socket: Socket): void {
-    this.#socket = socket;
-    for (const chunk of this.#buffered ?? []) this.#write(socket, chunk);
-    if (this.#isComplete) return this.#onEnd();
+    this.#instanceSocket = socket;
+    for (const chunk of this.#replayChunks ?? []) this.#write(socket, chunk);
+    if (this.#isFullyReceived) return this.#onEnd();
     if (!this.#isStarted) this.#start();
     // Resume explicitly: a failed connection attempt may have left the stream paused, and adding a
     // listener does not resume it.
-    if (!this.#isComplete) this.#resume();
+    if (!this.#isFullyReceived) this.#resume();
   }
 
   /** Pauses the body after an instance failed, until the next `sendTo`. */
   detachSocket(): void {
-    this.#socket?.off('drain', this.#resume);
-    this.#socket = null;
-    if (!this.#isComplete) this.#deps.source.pause();
+    this.#instanceSocket?.off('drain', this.#resume);
+    this.#instanceSocket = null;
+    if (!this.#isFullyReceived) this.#deps.source.pause();
   }
 
   /** Drops the buffer. Called when a response has started and a retry is no longer possible. */
   dropBuffer(): void {
-    this.#buffered = null;
+    this.#replayChunks = null;
   }
 
   #start(): void {
@@ -69,17 +69,17 @@ export class RequestBody {
     source.on('data', (chunk: Buffer) => {
       if (this.#onData(chunk)) return;
       source.pause();
-      this.#socket?.once('drain', this.#resume);
+      this.#instanceSocket?.once('drain', this.#resume);
     });
     source.on('end', () => this.#onEnd());
   }
 
   /** Returns false if the socket is full. */
   #onData(chunk: Buffer): boolean {
-    this.#bufferedBytes += chunk.length;
-    if (this.#bufferedBytes > limits.proxyRetryBodyBytesMax) this.#buffered = null;
-    this.#buffered?.push(chunk);
-    return this.#socket === null || this.#write(this.#socket, chunk);
+    this.#receivedBytes += chunk.length;
+    if (this.#receivedBytes > limits.proxyRetryBodyBytesMax) this.#replayChunks = null;
+    this.#replayChunks?.push(chunk);
+    return this.#instanceSocket === null || this.#write(this.#instanceSocket, chunk);
   }
 
   #write(socket: Socket, chunk: Buffer): boolean {
@@ -96,8 +96,8 @@ export class RequestBody {
 
   #onEnd(): void {
     const { isChunked, onSent, request } = this.#deps;
-    const socket = this.#socket;
-    this.#isComplete = true;
+    const socket = this.#instanceSocket;
+    this.#isFullyReceived = true;
     if (socket === null) return;
     if (isChunked) {
       const lines = filterTrailers(request.rawTrailers).map(

@@ -55,12 +55,12 @@ export class Exchange implements ConnectionUser {
   readonly #triedInstances = new Set<ProxiedInstance>();
   #instance: ProxiedInstance | null = null;
   #connection: InstanceConnection | null = null;
-  #wasReused = false;
+  #isConnectionReused = false;
   /** How much of the request the current attempt has written. */
   #requestProgress: 'nothing' | 'head' | 'all' = 'nothing';
   #responseProgress: 'nothing' | 'head' | 'all' = 'nothing';
-  #waitingSinceMs: number | null = null;
-  #cancelWait: (() => void) | null = null;
+  #awaitingInstanceSinceMs: number | null = null;
+  #cancelInstanceWait: (() => void) | null = null;
   #connectOrResponseTimer: NodeJS.Timeout | undefined;
   /** An instance has already received the request, so the current attempt is the last retry. */
   #isLastRetry = false;
@@ -98,7 +98,7 @@ export class Exchange implements ConnectionUser {
 
   /** Called when the response has been sent or the client has disconnected. */
   close(): void {
-    this.#cancelWait?.();
+    this.#cancelInstanceWait?.();
     if (this.#responseProgress !== 'all') this.#runCatching(this.#abortAttempt);
   }
 
@@ -114,7 +114,7 @@ export class Exchange implements ConnectionUser {
   onException(error: unknown): void {
     const { errors, response } = this.#deps;
     errors.report('proxy', error, 'exchange');
-    this.#cancelWait?.();
+    this.#cancelInstanceWait?.();
     this.#abortAttempt();
     if (response.headersSent || response.statusCode === 101) return this.#relay.abort();
     response.shouldKeepAlive = false;
@@ -132,13 +132,15 @@ export class Exchange implements ConnectionUser {
   #waitForInstance(): void {
     const { clock, service, timeouts } = this.#deps;
     const nowMs = clock.now();
-    this.#waitingSinceMs ??= nowMs;
-    const passedMs = nowMs - this.#waitingSinceMs;
+    this.#awaitingInstanceSinceMs ??= nowMs;
+    const passedMs = nowMs - this.#awaitingInstanceSinceMs;
     this.#triedInstances.clear();
     // Back off, so that waiting requests do not keep the gateway busy.
     const ms = Math.min(Math.max(20, passedMs / 2), timeouts.waitMs - passedMs);
-    this.#cancelWait = ms <= 0 ? null : service.waitingRequests.wait(ms, () => this.start());
-    if (this.#cancelWait === null) this.#reject(503, 'No instance of the service is available.');
+    this.#cancelInstanceWait =
+      ms <= 0 ? null : service.waitingRequests.wait(ms, () => this.start());
+    if (this.#cancelInstanceWait === null)
+      this.#reject(503, 'No instance of the service is available.');
   }
 
   #connectionNeed(): ConnectionNeed {
@@ -152,13 +154,13 @@ export class Exchange implements ConnectionUser {
     const connection = instance.connections.acquire(this.#connectionNeed());
     connection.assign(this);
     this.#connection = connection;
-    this.#wasReused = connection.idleSinceMs !== null;
+    this.#isConnectionReused = connection.idleSinceMs !== null;
     this.#requestProgress = 'nothing';
     this.#instance = instance;
     this.lastInstanceAddress = instance.endpoint.address;
     this.#triedInstances.add(instance);
     instance.startRequest();
-    if (!this.#wasReused) {
+    if (!this.#isConnectionReused) {
       const fail = () => connection.socket.destroy(new Error('the connection attempt timed out'));
       this.#connectOrResponseTimer = setTimeout(fail, this.#deps.timeouts.connectMs);
     } else if (this.#isRetryable && this.#body === null) this.onConnect();
@@ -216,7 +218,7 @@ export class Exchange implements ConnectionUser {
 
   onFailure(error: Error): void {
     const { request, service, timeouts } = this.#deps;
-    const [instance, wasReused] = [this.#instance, this.#wasReused];
+    const [instance, wasReused] = [this.#instance, this.#isConnectionReused];
     const wasSent = this.#requestProgress !== 'nothing';
     this.#abortAttempt();
     if (this.#responseProgress === 'all') return discardRemainingBody(request, timeouts.restMs);

@@ -27,7 +27,7 @@ export class InstancePool {
   /** Until then no connection counts as recent, because the instance closed a recent one. */
   #distrustIdleUntilMs = 0;
   #recentCloses = { sinceMs: 0, count: 0 };
-  readonly #owner: ConnectionOwner = {
+  readonly #connectionCallbacks: ConnectionOwner = {
     release: (connection, isReusable) => this.#release(connection, isReusable),
     onKeptConnectionLost: (connection) => {
       const nowMs = performance.now();
@@ -62,7 +62,12 @@ export class InstancePool {
     }
     const oldest = this.#idleConnections.shift();
     if (oldest !== undefined) this.#discard(oldest);
-    const created = new InstanceConnection(this.#host, this.#port, need === 'upgrade', this.#owner);
+    const created = new InstanceConnection(
+      this.#host,
+      this.#port,
+      need === 'upgrade',
+      this.#connectionCallbacks,
+    );
     this.#connections.add(created);
     return created;
   }

@@ -17,7 +17,7 @@ const errorRateGain = 1 / 8;
 export class ProxiedInstance {
   endpoint: Endpoint;
   /** The instance fails its checks while others pass, so it is only a fallback. */
-  readonly isSpare: boolean;
+  readonly isUnhealthyFallback: boolean;
   readonly connections: InstancePool;
   /** The number of requests in flight. */
   open = 0;
@@ -33,14 +33,14 @@ export class ProxiedInstance {
    * How often the instance was ejected since its last good response, and when the current ejection
    * ends.
    */
-  #ejectionCount = 0;
+  #consecutiveEjections = 0;
   #ejectedUntilMs = 0;
   /** A trial request is in flight after an ejection. */
   #hasTrialRequest = false;
 
   constructor(endpoint: Endpoint, isSpare: boolean, timeouts: ProxyTimeouts) {
     this.endpoint = endpoint;
-    this.isSpare = isSpare;
+    this.isUnhealthyFallback = isSpare;
     this.#timeouts = timeouts;
     const { address } = endpoint;
     const colon = address.lastIndexOf(':');
@@ -53,17 +53,19 @@ export class ProxiedInstance {
    * in flight.
    */
   isReady(nowMs: number): boolean {
-    return this.#ejectionCount === 0 || (nowMs >= this.#ejectedUntilMs && !this.#hasTrialRequest);
+    return (
+      this.#consecutiveEjections === 0 || (nowMs >= this.#ejectedUntilMs && !this.#hasTrialRequest)
+    );
   }
 
   /** True if the instance failed again after an ejection. */
   get hasFailedAfterEjection(): boolean {
-    return this.#ejectionCount > 1;
+    return this.#consecutiveEjections > 1;
   }
 
   startRequest(): void {
     this.open++;
-    if (this.#ejectionCount > 0) this.#hasTrialRequest = true;
+    if (this.#consecutiveEjections > 0) this.#hasTrialRequest = true;
   }
 
   endRequest(): void {
@@ -78,7 +80,7 @@ export class ProxiedInstance {
 
   recordSuccess(): void {
     this.#consecutiveFailures = 0;
-    this.#ejectionCount = 0;
+    this.#consecutiveEjections = 0;
     this.#ejectedUntilMs = 0;
   }
 
@@ -92,8 +94,8 @@ export class ProxiedInstance {
     // Failures of requests that were already in flight do not extend an ejection.
     if (!shouldEject || nowMs < this.#ejectedUntilMs) return 0;
     const { leftOutMsMax, leftOutMsMin } = this.#timeouts;
-    const ms = backoffMs(this.#ejectionCount, leftOutMsMin, leftOutMsMax);
-    this.#ejectionCount++;
+    const ms = backoffMs(this.#consecutiveEjections, leftOutMsMin, leftOutMsMax);
+    this.#consecutiveEjections++;
     this.#ejectedUntilMs = nowMs + ms;
     return ms;
   }

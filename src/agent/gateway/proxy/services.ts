@@ -23,7 +23,7 @@ const noEndpoints: readonly Endpoint[] = [];
 export class ProxiedService {
   readonly name: string;
   /** The service name and tag. */
-  readonly key: string;
+  readonly nameAndTagKey: string;
   readonly #tag: string | null;
   /** The number of requests in flight. */
   inFlightCount = 0;
@@ -40,7 +40,7 @@ export class ProxiedService {
   constructor(route: Route, deps: ServicesDeps) {
     const { service, tag } = route;
     this.name = service;
-    this.key = serviceKey(route);
+    this.nameAndTagKey = serviceKey(route);
     this.#tag = tag;
     this.#deps = deps;
   }
@@ -73,7 +73,7 @@ export class ProxiedService {
       const known = before.get(address);
       // An instance that starts failing its checks may have died with requests in flight, so treat
       // it as if it had been removed.
-      const isSame = known?.isSpare === isSpare;
+      const isSame = known?.isUnhealthyFallback === isSpare;
       const instance = isSame ? known : new ProxiedInstance(endpoint, isSpare, this.#deps.timeouts);
       instance.endpoint = endpoint;
       if (isSame) before.delete(address);
@@ -98,10 +98,11 @@ export class ProxiedService {
     const ready: ProxiedInstance[] = [];
     const all = [...this.#instances.values()];
     const isServed = all.some(
-      ({ hasFailedAfterEjection, isSpare }) => !isSpare && !hasFailedAfterEjection,
+      ({ hasFailedAfterEjection, isUnhealthyFallback: isSpare }) =>
+        !isSpare && !hasFailedAfterEjection,
     );
     for (const instance of all) {
-      if (tried.has(instance) || (isServed && instance.isSpare)) continue;
+      if (tried.has(instance) || (isServed && instance.isUnhealthyFallback)) continue;
       (instance.isReady(nowMs) ? ready : ejected).push(instance);
     }
     const candidates = ready.length > 0 ? ready : ejected;
@@ -141,7 +142,7 @@ export class ProxiedService {
     return [...this.instances].some(
       (peer) =>
         peer !== instance &&
-        !peer.isSpare &&
+        !peer.isUnhealthyFallback &&
         peer.isReady(nowMs) &&
         peer.errorRate <= errorRateTolerance,
     );
@@ -177,7 +178,7 @@ export class ProxiedServices {
   /** Returns the service for a route and retains it until `release`. */
   acquire(route: Route): ProxiedService {
     const service = this.#services.get(serviceKey(route)) ?? new ProxiedService(route, this.#deps);
-    this.#services.set(service.key, service);
+    this.#services.set(service.nameAndTagKey, service);
     service.inFlightCount++;
     return service;
   }
@@ -195,7 +196,7 @@ export class ProxiedServices {
 
   release(service: ProxiedService): void {
     service.inFlightCount--;
-    if (service.isIdle) this.#services.delete(service.key);
+    if (service.isIdle) this.#services.delete(service.nameAndTagKey);
   }
 
   stop(): void {

@@ -31,7 +31,7 @@ export class StickyCookies {
     if (key !== this.#key) this.#digests = new WeakMap();
     this.#key = key;
     // Each service and tag has its own cookie, because one host may route to several.
-    const start = `doozer-${this.#digest(service, service.key).slice(0, 8)}=`;
+    const start = `doozer-${this.#digest(service, service.nameAndTagKey).slice(0, 8)}=`;
     const cookieOf = (instance: ProxiedInstance): string =>
       start + this.#digest(instance, `${service.name}/${instance.endpoint.address}`);
     const sent = cookieHeader

@@ -80,8 +80,8 @@ export class DataSync {
   #tenure: Tenure | null = null;
   /** The current operation. Operations run one at a time. */
   #currentOperation: Promise<unknown> = Promise.resolve();
-  #retryCount = 0;
-  #isStuck = false;
+  #prepareRetryCount = 0;
+  #isPrepareFailing = false;
   #log: (line: string) => void = () => undefined;
 
   constructor(runDirectory: RunDirectory, options: DataSyncOptions) {
@@ -112,7 +112,7 @@ export class DataSync {
 
   /** True while the data cannot be prepared here. Another machine may have it. */
   get isStuck(): boolean {
-    return this.#isStuck;
+    return this.#isPrepareFailing;
   }
 
   #createKeptData(
@@ -178,9 +178,9 @@ export class DataSync {
     } catch (error) {
       if (!signal.aborted) throw error;
     }
-    this.#isStuck = false;
+    this.#isPrepareFailing = false;
     if (signal.aborted) return false;
-    this.#retryCount = 0;
+    this.#prepareRetryCount = 0;
     this.#startSaving();
     return true;
   }
@@ -258,9 +258,9 @@ export class DataSync {
         logged = problem;
         if (isDone) return undefined;
       }
-      const pauseMs = backoffMs(this.#retryCount, retryDelayMs, limits.keptRetryMsMax);
-      this.#isStuck = !(await this.#sleepUnlessAnswered(pauseMs, signal));
-      this.#retryCount++;
+      const pauseMs = backoffMs(this.#prepareRetryCount, retryDelayMs, limits.keptRetryMsMax);
+      this.#isPrepareFailing = !(await this.#sleepUnlessAnswered(pauseMs, signal));
+      this.#prepareRetryCount++;
     }
   }
 

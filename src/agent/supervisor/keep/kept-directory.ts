@@ -59,13 +59,13 @@ export class KeptDirectory implements KeptData {
    * Identifies this machine as the directory's holder (current owner) in the backup store. `null`
    * until the directory is ready.
    */
-  #holder: Holder | null = null;
+  #ownHolderMark: Holder | null = null;
   #latestSave: SaveRecord | null = null;
   /**
    * The number of saves since this machine took over the directory, or `null` if it must be read
    * from the store.
    */
-  #saveCount: number | null = null;
+  #saveCountSinceTakeover: number | null = null;
   /**
    * A holder number that this machine has claimed in the backup store, but not yet marked as
    * started.
@@ -74,7 +74,7 @@ export class KeptDirectory implements KeptData {
   /** A holder number that this machine claimed and then abandoned. Its claim is deleted later. */
   #abandonedHolder: number | null;
   /** The holder number and store that `recordStart` will record as owning the directory. */
-  #nextHolder: { readonly mark: Holder; readonly isStarted: boolean } | null = null;
+  #preparedHolder: { readonly mark: Holder; readonly isStarted: boolean } | null = null;
   #isStoreConfirmed = false;
   #unreferencedObjects: ReadonlySet<string> = new Set();
   #prunedAtMs = performance.now();
@@ -112,7 +112,7 @@ export class KeptDirectory implements KeptData {
       mark !== null && matchesLocalMetadata && latestHolder > 0 && mark.holder === latestHolder;
     this.#isStoreConfirmed = true;
     if (isNewest && !(await hasLaterClaim(store, latestHolder))) {
-      this.#nextHolder = { mark, isStarted: true };
+      this.#preparedHolder = { mark, isStarted: true };
       return null;
     }
     if (isNewest || baseSave === null) {
@@ -125,7 +125,7 @@ export class KeptDirectory implements KeptData {
       // Save now, or the next machine would start with no data or with older data.
       await this.#save(next, { findProcesses: null, isForced: true });
       if (isNewest) writeMark(root, { ...mark, state: 'renewing' });
-      this.#nextHolder = { mark: next, isStarted: false };
+      this.#preparedHolder = { mark: next, isStarted: false };
       if (isNewest) return null;
       return latestHolder === 0
         ? `${store.name} was empty, so "${root}" starts with its current contents`
@@ -141,13 +141,13 @@ export class KeptDirectory implements KeptData {
       matchesLocalMetadata && mark?.state === 'loaded',
       signal,
     );
-    this.#nextHolder = { mark: next, isStarted: false };
+    this.#preparedHolder = { mark: next, isStarted: false };
     return line;
   }
 
   async recordStart(note: string | null): Promise<void> {
-    assert(this.#nextHolder !== null, 'a directory must be prepared before its program starts');
-    const { isStarted, mark } = this.#nextHolder;
+    assert(this.#preparedHolder !== null, 'a directory must be prepared before its program starts');
+    const { isStarted, mark } = this.#preparedHolder;
     // Clear the claim first: the write may take effect even if no response arrives.
     this.#pendingClaim = null;
     if (!isStarted) await recordStarted(this.#location.store, mark.holder);
@@ -170,7 +170,7 @@ export class KeptDirectory implements KeptData {
     { answers = {}, log }: SaveOptions = {},
   ): Promise<SaveRecord> {
     const { root, store } = this.#location;
-    const held = this.#holder;
+    const held = this.#ownHolderMark;
     if (held === null) throw new ClusterError('ERR_STOPPED', `"${root}" is not ready yet`);
     const fresh = await confirmStore(this.#location, this.#runName, {
       mark: { ...held, state: 'held' },
@@ -181,7 +181,7 @@ export class KeptDirectory implements KeptData {
     if (fresh !== null) {
       const next = { store: fresh.id, holder: await this.#claimHolder(null, 0) };
       const saved = await this.#save(next, { findProcesses, isForced: true });
-      this.#nextHolder = { mark: next, isStarted: false };
+      this.#preparedHolder = { mark: next, isStarted: false };
       await this.recordStart(held.note ?? null);
       log?.(`"${root}" is now the newest save in ${store.name}`);
       return saved;
@@ -210,7 +210,7 @@ export class KeptDirectory implements KeptData {
 
   async #claimHolder(baseSave: string | null, started: number): Promise<number> {
     const { store } = this.#location;
-    this.#saveCount = null;
+    this.#saveCountSinceTakeover = null;
     if (
       this.#pendingClaim === null ||
       this.#pendingClaim.baseSave !== baseSave ||
@@ -236,13 +236,13 @@ export class KeptDirectory implements KeptData {
       ...request,
       previousSave,
       damagedObjects: this.#verifier.damagedObjects,
-      checkStore: () => assertIdentity(this.#location, this.#runName, id),
+      assertStoreIdentity: () => assertIdentity(this.#location, this.#runName, id),
       nextSaveName: async () => {
         // Read the count from the store, because a killed process may have made more saves than it
         // recorded locally.
-        this.#saveCount ??= await readSaveCount(this.#location.store, holder);
-        this.#saveCount += 1;
-        return saveName(holder, this.#saveCount);
+        this.#saveCountSinceTakeover ??= await readSaveCount(this.#location.store, holder);
+        this.#saveCountSinceTakeover += 1;
+        return saveName(holder, this.#saveCountSinceTakeover);
       },
     });
     this.#latestSave = saved;
@@ -258,8 +258,8 @@ export class KeptDirectory implements KeptData {
   #becomeHolder(mark: Holder): void {
     const { root } = this.#location;
     writeMark(root, { ...mark, state: 'held' });
-    this.#nextHolder = { mark, isStarted: true };
-    this.#holder = mark;
+    this.#preparedHolder = { mark, isStarted: true };
+    this.#ownHolderMark = mark;
     this.#latestSave ??= readSaveRecord(root);
   }
 

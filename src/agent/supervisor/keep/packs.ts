@@ -24,8 +24,8 @@ export class PackWriter {
   readonly #store: ObjectStore;
   readonly #sealing: ObjectSealer;
   #packId = randomPackId();
-  #parts: Uint8Array[] = [];
-  #bytes = 0;
+  #currentPackParts: Uint8Array[] = [];
+  #currentPackBytes = 0;
   readonly #uploads = new Set<Promise<void>>();
   #failure: { readonly error: unknown } | null = null;
 
@@ -35,24 +35,24 @@ export class PackWriter {
   }
 
   async add(part: Uint8Array): Promise<FilePart> {
-    const location: FilePart = [this.#packId, this.#bytes, part.length];
-    this.#parts.push(part);
-    this.#bytes += part.length;
-    if (this.#bytes >= limits.keptPackBytes) await this.#uploadPack();
+    const location: FilePart = [this.#packId, this.#currentPackBytes, part.length];
+    this.#currentPackParts.push(part);
+    this.#currentPackBytes += part.length;
+    if (this.#currentPackBytes >= limits.keptPackBytes) await this.#uploadPack();
     return location;
   }
 
   /** Resolves when all packs are in the store. */
   async end(): Promise<void> {
-    if (this.#bytes > 0) await this.#uploadPack();
+    if (this.#currentPackBytes > 0) await this.#uploadPack();
     await Promise.all(this.#uploads);
     this.#throwIfFailed();
   }
 
   async #uploadPack(): Promise<void> {
     const name = packsPrefix + this.#packId;
-    const sealed = this.#sealing.seal(name, concatBytes(this.#parts));
-    [this.#packId, this.#parts, this.#bytes] = [randomPackId(), [], 0];
+    const sealed = this.#sealing.seal(name, concatBytes(this.#currentPackParts));
+    [this.#packId, this.#currentPackParts, this.#currentPackBytes] = [randomPackId(), [], 0];
     const sending = this.#store
       .create(name, sealed)
       .catch((error: unknown) => {

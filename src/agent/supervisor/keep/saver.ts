@@ -49,7 +49,7 @@ export type SaveRequest = {
   /** Objects in the store that failed verification, and that the new save must not reference. */
   readonly damagedObjects: ReadonlySet<string>;
   /** Throws if the store is no longer the expected one. */
-  readonly checkStore: () => Promise<void>;
+  readonly assertStoreIdentity: () => Promise<void>;
   readonly nextSaveName: () => Promise<string>;
   readonly log?: ((line: string) => void) | undefined;
 };
@@ -146,7 +146,7 @@ async function findLosses(store: ObjectStore, { damagedObjects, previousSave }: 
  */
 async function publish(
   { root, sealing, store }: KeptLocation,
-  { checkStore, nextSaveName }: SaveRequest,
+  { assertStoreIdentity: checkStore, nextSaveName }: SaveRequest,
   state: Omit<SaveRecord, 'name'>,
 ): Promise<SaveRecord> {
   const { fallback, isConsistent, known } = state;

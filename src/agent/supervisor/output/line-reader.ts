@@ -28,7 +28,7 @@ export class OutputLineReader {
    */
   readonly #supervisorMessages: { readonly text: string; readonly afterOffsets: Offsets }[] = [];
   /** When an unfinished line was first seen at the current offset. */
-  readonly #unfinishedSinceMs = new Map<Stream, number>();
+  readonly #partialLineSinceMs = new Map<Stream, number>();
   #streamOrder: readonly Stream[] = streams;
   #isStdoutMidLine = false;
 
@@ -71,7 +71,7 @@ export class OutputLineReader {
       const bytes = this.#readLines(stream, end, note === undefined);
       if (bytes.length === 0) continue;
       this.offsets[stream] += bytes.length;
-      this.#unfinishedSinceMs.delete(stream);
+      this.#partialLineSinceMs.delete(stream);
       if (stream === 'stdout') this.#isStdoutMidLine = bytes.at(-1) !== newline;
       // Alternates, so that a flood on one stream does not starve the other.
       this.#streamOrder = stream === 'stdout' ? streams.toReversed() : streams;
@@ -93,8 +93,8 @@ export class OutputLineReader {
       if (bytes.length < length) break;
     }
     if (bytes.length === 0 || bytes.length === limits.runLineBytesMax) return bytes;
-    const sinceMs = this.#unfinishedSinceMs.get(stream) ?? performance.now();
-    this.#unfinishedSinceMs.set(stream, sinceMs);
+    const sinceMs = this.#partialLineSinceMs.get(stream) ?? performance.now();
+    this.#partialLineSinceMs.set(stream, sinceMs);
     const isOld = mayExpire && performance.now() - sinceMs >= limits.runLineWaitMs;
     return isOld ? bytes : Buffer.alloc(0);
   }

@@ -40,8 +40,8 @@ export class ProgramOutput {
   readonly #relayTitlePrefix: string;
   readonly #spools: Spools;
   readonly #log: OutputLog;
-  readonly #logReader: OutputLineReader;
-  readonly #printReader: OutputLineReader;
+  readonly #spoolReaderForLog: OutputLineReader;
+  readonly #spoolReaderForPrinter: OutputLineReader;
   readonly #printer: Printer;
   readonly #saveCheckpoint: () => void;
   readonly #preallocatedAtMs = new Map<string, number>();
@@ -67,16 +67,24 @@ export class ProgramOutput {
     this.#spools = { stdout, stderr };
     const ends = { stdout: stdout.endOffset, stderr: stderr.endOffset };
     const { logged, printed } = checkpoint ?? { logged: ends, printed: ends };
-    this.#logReader = new OutputLineReader(this.#spools, logged, 4 * limits.runOutputBytesMax);
-    this.#printReader = new OutputLineReader(this.#spools, printed, limits.runBacklogBytesMax);
-    this.#printer = new Printer(this.#printReader, print, saveCheckpoint);
+    this.#spoolReaderForLog = new OutputLineReader(
+      this.#spools,
+      logged,
+      4 * limits.runOutputBytesMax,
+    );
+    this.#spoolReaderForPrinter = new OutputLineReader(
+      this.#spools,
+      printed,
+      limits.runBacklogBytesMax,
+    );
+    this.#printer = new Printer(this.#spoolReaderForPrinter, print, saveCheckpoint);
     this.#preallocate(this.#log.path);
   }
 
   get checkpoint(): string {
     return formatCheckpoint({
       printed: this.#printer.printedOffsets,
-      logged: this.#logReader.offsets,
+      logged: this.#spoolReaderForLog.offsets,
     });
   }
 
@@ -113,8 +121,8 @@ export class ProgramOutput {
   /** Appends a supervisor message after the output so far. */
   addSupervisorMessage(line: string): void {
     this.#refreshSpools();
-    this.#logReader.addSupervisorMessage(line);
-    this.#printReader.addSupervisorMessage(line);
+    this.#spoolReaderForLog.addSupervisorMessage(line);
+    this.#spoolReaderForPrinter.addSupervisorMessage(line);
     this.#logAndPrint();
   }
 
@@ -124,7 +132,7 @@ export class ProgramOutput {
     this.#warnIfDiskFull();
     this.#logAndPrint();
     for (const stream of streams) {
-      const needed = [this.#logReader, this.#printReader].map((one) =>
+      const needed = [this.#spoolReaderForLog, this.#spoolReaderForPrinter].map((one) =>
         one.firstNeededOffset(stream),
       );
       this.#spools[stream].rotateAndTrim(Math.min(...needed));
@@ -180,9 +188,9 @@ export class ProgramOutput {
   }
 
   #logAndPrint(): void {
-    let chunk = this.#logReader.next();
+    let chunk = this.#spoolReaderForLog.next();
     const isNew = chunk !== null;
-    for (; chunk !== null; chunk = this.#logReader.next()) {
+    for (; chunk !== null; chunk = this.#spoolReaderForLog.next()) {
       if (this.#log.append(chunk)) this.#preallocate(this.#log.path);
     }
     if (isNew) this.#saveCheckpoint();

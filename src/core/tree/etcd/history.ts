@@ -23,7 +23,7 @@ type ChangeChunk = {
   /** The position of the first change. */
   readonly firstPosition: number;
   /** The live keys, and the size of all changes ever recorded, before that change. */
-  readonly keysBefore: EtcdKeys;
+  readonly liveKeysAtStart: EtcdKeys;
   readonly bytesBefore: number;
   readonly largeBytesBefore: number;
   readonly versions: EtcdKeyValue[];
@@ -84,9 +84,9 @@ export class EtcdHistory {
     return this.#cumulativeBytesAtEnd - this.#cumulativeBytesAtStart;
   }
 
-  /** Appends a change. `keysBefore` are the live keys before it. */
-  with(kv: EtcdKeyValue, previous: EtcdKeyValue | null, keysBefore: EtcdKeys): EtcdHistory {
-    const list = this.#listForAppend(keysBefore);
+  /** Appends a change. `liveKeysAtStart` are the live keys before it. */
+  with(kv: EtcdKeyValue, previous: EtcdKeyValue | null, liveKeysAtStart: EtcdKeys): EtcdHistory {
+    const list = this.#listForAppend(liveKeysAtStart);
     const chunk = list.chunks[list.chunks.length - 1] as ChangeChunk;
     chunk.versions.push(kv);
     chunk.previousVersions.push(previous);
@@ -206,18 +206,18 @@ export class EtcdHistory {
     const nth = this.#findChunk(({ firstPosition }) => firstPosition <= position);
     const {
       firstPosition: first,
-      keysBefore,
+      liveKeysAtStart,
       versions,
       previousVersions,
     } = list.chunks[nth] as ChangeChunk;
     const [at, length] = [position - first, this.#chunkEnd(nth) - first];
-    let keys = keysBefore;
+    let keys = liveKeysAtStart;
     if (at <= length - at) {
       for (const kv of versions.slice(0, at)) {
         keys = kv.version === 0 ? keys.without(kv.key) : keys.with(kv);
       }
     } else {
-      keys = list.chunks[nth + 1]?.keysBefore ?? latest;
+      keys = list.chunks[nth + 1]?.liveKeysAtStart ?? latest;
       for (let i = length - 1; i >= at; i--) {
         const old = previousVersions[i] ?? null;
         keys = old === null ? keys.without((versions[i] as EtcdKeyValue).key) : keys.with(old);
@@ -227,7 +227,7 @@ export class EtcdHistory {
     return keys;
   }
 
-  #listForAppend(keysBefore: EtcdKeys): ChunkList {
+  #listForAppend(liveKeysAtStart: EtcdKeys): ChunkList {
     const { chunks } = this.#list;
     const last = chunks[chunks.length - 1];
     const length = this.endPosition - (last?.firstPosition ?? 0);
@@ -250,7 +250,7 @@ export class EtcdHistory {
     const bytesBefore = this.#cumulativeBytesAtEnd;
     const chunk = {
       firstPosition: this.endPosition,
-      keysBefore,
+      liveKeysAtStart,
       bytesBefore,
       largeBytesBefore: this.#cumulativeLargeBytesAtEnd,
       versions: [],

@@ -37,7 +37,7 @@ class TxnReplay {
   readonly #deletedCounts: Iterator<number>;
   readonly #revisionBefore: number;
   readonly #isHistoryRetained: boolean;
-  #changeCount = 0;
+  #replayedChangeCount = 0;
 
   constructor(etcd: EtcdState, txn: EtcdTxn, decision: EtcdDecision, revision: number) {
     const { branches, deleted } = decision;
@@ -65,11 +65,11 @@ class TxnReplay {
   }
 
   get #revision(): number {
-    return this.#revisionBefore + (this.#changeCount > 0 ? 1 : 0);
+    return this.#revisionBefore + (this.#replayedChangeCount > 0 ? 1 : 0);
   }
 
   get #historyPosition(): number {
-    return this.#etcd.history.findPosition(this.#revisionBefore + 1) + this.#changeCount;
+    return this.#etcd.history.findPosition(this.#revisionBefore + 1) + this.#replayedChangeCount;
   }
 
   *#replayOperation(it: EtcdOperation): ValueScan<EtcdResult | null> {
@@ -96,7 +96,7 @@ class TxnReplay {
         }
       }
     }
-    this.#changeCount += count;
+    this.#replayedChangeCount += count;
     const revision = this.#revision;
     if (it.kind === 'put') return { kind: 'put', revision, previous: previous[0] ?? null };
     return { kind: 'deleteRange', revision, deletedCount, previous };

@@ -135,15 +135,15 @@ export class EtcdIndexReader {
   readonly #values: DecoderValues | null;
   readonly #slabs = new SlabAllocator();
   /** Has only the leases. */
-  #etcd: EtcdState;
-  readonly #baseKeys: EtcdKeyValue[] = [];
+  #leaseOnlyState: EtcdState;
+  readonly #keysBeforeHistory: EtcdKeyValue[] = [];
   #keys: EtcdKeys = new KeyTree();
   #history = EtcdHistory.empty();
   #lastChangeRevision = 1;
   readonly #liveKeysDigest = new DigestSum(zeroDigest);
   #liveKeyBytes = 0;
   /** The keys from before the first change that are still to come, or `null` before their count. */
-  #baseKeysLeft: number | null = null;
+  #keysBeforeHistoryLeft: number | null = null;
   #liveKeyCount = 0;
   #nextFileIndex = 0;
 
@@ -158,15 +158,15 @@ export class EtcdIndexReader {
     this.#values = values;
     this.#header = header;
     this.#tree = tree;
-    this.#etcd = createEtcdState(header.historyBytesMax);
+    this.#leaseOnlyState = createEtcdState(header.historyBytesMax);
   }
 
   /** The part of the index that has been read. */
   get partialState(): EtcdState {
-    const digest = new DigestSum(this.#etcd.digest);
+    const digest = new DigestSum(this.#leaseOnlyState.digest);
     digest.addDigest(this.#liveKeysDigest);
     return {
-      ...this.#etcd,
+      ...this.#leaseOnlyState,
       keys: this.#keys,
       history: this.#history,
       digest,
@@ -175,7 +175,9 @@ export class EtcdIndexReader {
   }
 
   get isComplete(): boolean {
-    return this.#baseKeysLeft === 0 && this.#history.endPosition === this.#header.changeCount;
+    return (
+      this.#keysBeforeHistoryLeft === 0 && this.#history.endPosition === this.#header.changeCount
+    );
   }
 
   /**
@@ -188,12 +190,12 @@ export class EtcdIndexReader {
     bytes: Uint8Array,
     reference: ValueReference | null,
   ): StoredFile | null {
-    if (this.#etcd.leases.size < this.#header.leaseCount) {
+    if (this.#leaseOnlyState.leases.size < this.#header.leaseCount) {
       this.#readLease(reader);
       return null;
     }
-    if (this.#baseKeysLeft === null) {
-      this.#baseKeysLeft = reader.varint();
+    if (this.#keysBeforeHistoryLeft === null) {
+      this.#keysBeforeHistoryLeft = reader.varint();
       return null;
     }
     const { offset, remainingBytes } = reader;
@@ -206,8 +208,8 @@ export class EtcdIndexReader {
     const valueBytes = hasValueChecksum && reference === null ? file.length : 0;
     this.checksum.addDigest(mixBytes(bytes, remainingBytes - valueBytes, offset));
     if (hasValueChecksum) addValueChecksum(this.checksum, file);
-    if (this.#baseKeysLeft > 0) {
-      this.#baseKeysLeft--;
+    if (this.#keysBeforeHistoryLeft > 0) {
+      this.#keysBeforeHistoryLeft--;
       this.#addBaseKey(reader, kv);
     } else this.#addChange(reader, kv, previous);
     return file;
@@ -224,7 +226,7 @@ export class EtcdIndexReader {
   }
 
   #readLease(reader: ByteReader): void {
-    const etcd = this.#etcd;
+    const etcd = this.#leaseOnlyState;
     const [id, lease] = [readEtcdLeaseId(reader), leaseId(reader.varint())];
     if (id === 0n || etcd.leases.rank(String(id)) < etcd.leases.size) {
       reader.fail('etcd leases out of order');
@@ -232,7 +234,7 @@ export class EtcdIndexReader {
     if (!this.#tree.leases.has(leaseKey(lease)) || etcdLeaseId(etcd, lease) !== 0n) {
       reader.fail('an etcd lease refers to a missing or shared lease');
     }
-    this.#etcd = withLease(etcd, id, lease);
+    this.#leaseOnlyState = withLease(etcd, id, lease);
   }
 
   #readVersion(reader: ByteReader, key: string, reference: ValueReference | null): EtcdKeyValue {
@@ -251,7 +253,7 @@ export class EtcdIndexReader {
     }
     if (kind !== versionKinds.live) reader.fail('unknown kind of etcd version');
     const file = this.#findFile(key) ?? reader.fail('an etcd key has no file');
-    const lease = etcdLeaseId(this.#etcd, file.lease);
+    const lease = etcdLeaseId(this.#leaseOnlyState, file.lease);
     if (lease === 0n && file.lease !== noLease) reader.fail('the lease of an etcd key has no id');
     const kv = new EtcdKeyValue(key, created, modRevision, version, lease, file);
     this.#liveKeyCount++;
@@ -264,7 +266,7 @@ export class EtcdIndexReader {
   #findFile(key: string): File | undefined {
     const { etcdFiles, files } = this.#tree;
     const path = etcdKeyToPath(key);
-    while (this.#baseKeysLeft !== 0 && this.#nextFileIndex < etcdFiles.length) {
+    while (this.#keysBeforeHistoryLeft !== 0 && this.#nextFileIndex < etcdFiles.length) {
       const next = etcdFiles[this.#nextFileIndex] as UnpackedFile;
       const order = next.path === path ? 0 : comparePaths(next.path, path);
       if (order > 0) break;
@@ -283,11 +285,11 @@ export class EtcdIndexReader {
   }
 
   #addBaseKey(reader: ByteReader, kv: EtcdKeyValue): void {
-    const base = this.#baseKeys;
+    const base = this.#keysBeforeHistory;
     if (kv.version === 0 || kv.key <= (base.at(-1)?.key ?? ''))
       reader.fail('etcd keys out of order');
     base.push(kv);
-    if (this.#baseKeysLeft === 0) this.#keys = KeyTree.fromSorted(base.splice(0));
+    if (this.#keysBeforeHistoryLeft === 0) this.#keys = KeyTree.fromSorted(base.splice(0));
   }
 
   #addChange(reader: ByteReader, kv: EtcdKeyValue, previous: EtcdKeyValue | null): void {

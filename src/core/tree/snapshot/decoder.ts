@@ -142,12 +142,12 @@ class TreeSnapshotDecoder {
     this.#fail(reason, at - this.#window.readOffset),
   );
   #formatVersion: number | null = null;
-  #isLocal = false;
-  #values: DecoderValues | null;
-  readonly #copy: ByteWriter | null;
+  #isLocalFormat = false;
+  #diskValues: DecoderValues | null;
+  readonly #localCopyWriter: ByteWriter | null;
   readonly #slabs = new SlabAllocator();
   /** The length prefix of the next record, or `null` until it has been read. */
-  #nextPrefix: number | null = null;
+  #nextLengthPrefix: number | null = null;
   /** The offset of the current record in the snapshot, for error messages. */
   #recordOffset = 0;
   #header: SnapshotHeader | null = null;
@@ -166,12 +166,12 @@ class TreeSnapshotDecoder {
   readonly #etcdFiles: UnpackedFile[] = [];
 
   constructor({ values = null, copies = false }: DecoderOptions) {
-    this.#values = values;
-    this.#copy = copies ? new ByteWriter() : null;
+    this.#diskValues = values;
+    this.#localCopyWriter = copies ? new ByteWriter() : null;
   }
 
   takeCopy(): Uint8Array {
-    const copy = must(this.#copy, 'the decoder must have been asked to copy');
+    const copy = must(this.#localCopyWriter, 'the decoder must have been asked to copy');
     return copy.takeFirstBytes(copy.length);
   }
 
@@ -183,7 +183,7 @@ class TreeSnapshotDecoder {
     const etcd = this.#etcdReader?.partialState;
     const etcdBytes = etcd === undefined ? 0 : etcdIndexUsage(etcd) + etcd.history.bytes;
     const diskBytes =
-      this.#values === null ? 0 : this.#largeValueBytes + (etcd?.history.largeValueBytes ?? 0);
+      this.#diskValues === null ? 0 : this.#largeValueBytes + (etcd?.history.largeValueBytes ?? 0);
     return this.#fileBytes + this.#leases.usageBytes + etcdBytes - diskBytes;
   }
 
@@ -191,7 +191,7 @@ class TreeSnapshotDecoder {
     const window = this.#window;
     window.add(bytes);
     for (;;) {
-      const recordPart = this.#nextPrefix === null ? 4 : recordLength(this.#nextPrefix);
+      const recordPart = this.#nextLengthPrefix === null ? 4 : recordLength(this.#nextLengthPrefix);
       const needed = this.#formatVersion === null ? 1 : recordPart;
       if (!window.ensureContiguous(needed)) return;
       this.#readNextPart(needed);
@@ -215,34 +215,36 @@ class TreeSnapshotDecoder {
     const { bytes, readOffset } = this.#window;
     if (this.#expectedDigest !== null) this.#fail('unexpected data after the digest');
     if (this.#formatVersion === null) this.#acceptFormat(bytes[readOffset] ?? 0);
-    else if (this.#nextPrefix === null) {
+    else if (this.#nextLengthPrefix === null) {
       const prefix = readUint32LE(bytes, readOffset);
-      const hasReference = this.#isLocal && referenceLength(prefix) > 0;
+      const hasReference = this.#isLocalFormat && referenceLength(prefix) > 0;
       if ((hasReference ? recordLength(prefix) : prefix) > recordBytesMax)
         this.#fail('record too long');
-      this.#nextPrefix = prefix;
+      this.#nextLengthPrefix = prefix;
     } else {
-      const skippedBytes = referenceLength(this.#nextPrefix);
+      const skippedBytes = referenceLength(this.#nextLengthPrefix);
       const end = readOffset + length;
-      this.#nextPrefix = null;
+      this.#nextLengthPrefix = null;
       this.#reader.beginRecord(bytes, readOffset, end);
       this.#reader.skip(skippedBytes);
       const reference = skippedBytes === 0 ? null : readReference(bytes, readOffset);
       const digest = skippedBytes > referenceBytes ? readReferenceDigest(bytes, readOffset) : null;
       const file = this.#readRecord(this.#reader, reference, digest);
       if (reference !== null && file === null) this.#fail('a record without a value refers to one');
-      if (this.#copy !== null) copyRecord(this.#copy, bytes, readOffset, end, file);
+      if (this.#localCopyWriter !== null)
+        copyRecord(this.#localCopyWriter, bytes, readOffset, end, file);
     }
   }
 
   #acceptFormat(format: number): void {
     // A copy is made of what another node sent, which must not refer to this node's values.
-    this.#isLocal = format === localSnapshotFormat && this.#values !== null && this.#copy === null;
-    if (!this.#isLocal && (format < 1 || format > newestSnapshotFormat))
+    this.#isLocalFormat =
+      format === localSnapshotFormat && this.#diskValues !== null && this.#localCopyWriter === null;
+    if (!this.#isLocalFormat && (format < 1 || format > newestSnapshotFormat))
       this.#fail(`unknown format ${format}`);
-    this.#formatVersion = this.#isLocal ? 3 : format;
-    if (this.#formatVersion < 3) this.#values = null;
-    this.#copy?.byte(this.#values === null ? format : localSnapshotFormat);
+    this.#formatVersion = this.#isLocalFormat ? 3 : format;
+    if (this.#formatVersion < 3) this.#diskValues = null;
+    this.#localCopyWriter?.byte(this.#diskValues === null ? format : localSnapshotFormat);
   }
 
   /** Returns the file that holds the record's value, if it has one and that file is an object. */
@@ -265,7 +267,7 @@ class TreeSnapshotDecoder {
         header.etcd,
         { ...this.#finishTree(header), etcdFiles: this.#etcdFiles },
         snapshotFormatFor(header.state.behaviourVersion),
-        this.#values,
+        this.#diskValues,
       );
       file = this.#etcdReader.readRecord(reader, this.#window.bytes, reference);
     } else {
@@ -314,12 +316,12 @@ class TreeSnapshotDecoder {
     this.#filesDigestSum.addDigest(digest);
     this.#fileBytes += overheadBytes.file + length + bodyBytes;
     const needsName =
-      header.etcd !== null || this.#values !== null || largePartBytes(bodyBytes) > 0;
+      header.etcd !== null || this.#diskValues !== null || largePartBytes(bodyBytes) > 0;
     const name = needsName ? decodePathBytes(path) : rootPath;
     this.#largeValueBytes += fileLargePartBytes(name, bodyBytes);
     // The etcd index refers to its files, and every lookup of a packed file would make a copy.
     const isEtcdFile = header.etcd !== null && isInEtcd(name);
-    const isAdopted = reference === null && this.#values?.shouldAdopt(name, bodyBytes) === true;
+    const isAdopted = reference === null && this.#diskValues?.shouldAdopt(name, bodyBytes) === true;
     const isLarge =
       reference !== null ||
       isAdopted ||
@@ -333,8 +335,8 @@ class TreeSnapshotDecoder {
     const file = isLarge
       ? new WrittenFile(name, body, created, changed, lease, record, digest)
       : new StoredFile(body, created, changed, lease, record.by, record.wallSeconds);
-    if (reference !== null) this.#values?.attach(file, reference);
-    else if (isAdopted) this.#values?.adopt(file);
+    if (reference !== null) this.#diskValues?.attach(file, reference);
+    else if (isAdopted) this.#diskValues?.adopt(file);
     const unpacked = { path: name, file };
     if (isEtcdFile) this.#etcdFiles.push(unpacked);
     this.#namespace.add(path, record, end, unpacked);

@@ -54,7 +54,7 @@ export class PackedFiles implements PackedValues<File> {
   readonly #removedFlags: Uint8Array;
   readonly #hasAuthors: boolean;
   readonly #slabs = new SlabAllocator();
-  #size: number;
+  #stillPackedCount: number;
 
   /** @param gone  1 for each file whose path is stored here but whose record is not. */
   constructor(blocks: PackedBlock[], numbers: Int32Array, gone: Uint8Array, hasAuthors: boolean) {
@@ -62,11 +62,11 @@ export class PackedFiles implements PackedValues<File> {
     this.#hashTable = numbers;
     this.#removedFlags = gone;
     this.#hasAuthors = hasAuthors;
-    this.#size = blocks.reduce((sum, { packedFileCount }) => sum + packedFileCount, 0);
+    this.#stillPackedCount = blocks.reduce((sum, { packedFileCount }) => sum + packedFileCount, 0);
   }
 
   get size(): number {
-    return this.#size;
+    return this.#stillPackedCount;
   }
 
   find(path: Path): number {
@@ -94,7 +94,7 @@ export class PackedFiles implements PackedValues<File> {
     const file = this.value(nth);
     this.#removedFlags[nth] = 1;
     this.#blockForFile(nth).packedFileCount--;
-    this.#size--;
+    this.#stillPackedCount--;
     return file;
   }
 
@@ -192,18 +192,18 @@ export type UnpackedFile = { readonly path: Path; readonly file: File };
 export class PackedFilesBuilder {
   readonly #blocks: PackedBlock[] = [];
   /** One for each path in a block. */
-  readonly #hashes: number[] = [];
+  readonly #pathHashes: number[] = [];
   /** Files that are not packed. */
   readonly #unpackedFiles = new ShardedMap<File>();
   /** The indexes of the paths in blocks whose files are in `#unpackedFiles`. */
   readonly #unpackedIndexes: number[] = [];
   /** The unpacked files since the end of the last block. A block would only copy their paths. */
-  #leadingPaths: Path[] = [];
+  #pendingUnpackedPaths: Path[] = [];
   /** Such lists of paths, each with the index of the packed path that follows it. */
-  readonly #plainChunks: { readonly paths: Path[]; readonly nextIndex: number }[] = [];
+  readonly #unpackedPathChunks: { readonly paths: Path[]; readonly nextIndex: number }[] = [];
   readonly #writer = new ByteWriter();
-  #offsets: number[] = [];
-  #authors: (Author | null)[] = [];
+  #blockPathOffsets: number[] = [];
+  #blockAuthors: (Author | null)[] = [];
   #size = 0;
 
   get size(): number {
@@ -218,28 +218,28 @@ export class PackedFilesBuilder {
    */
   add(path: PathBytes, file: FileRecord, end: number, unpacked: UnpackedFile | null): void {
     const { bytes, offset, length } = path;
-    if (this.#authors.length === filesPerBlock) this.#endBlock();
+    if (this.#blockAuthors.length === filesPerBlock) this.#endBlock();
     this.#size++;
     if (unpacked !== null) this.#unpackedFiles.set(unpacked.path, unpacked.file);
-    if (unpacked !== null && this.#authors.length === 0) {
-      if (this.#leadingPaths.push(unpacked.path) === chunkPathsMax) this.#endPlainChunk();
+    if (unpacked !== null && this.#blockAuthors.length === 0) {
+      if (this.#pendingUnpackedPaths.push(unpacked.path) === chunkPathsMax) this.#endPlainChunk();
       return;
     }
     this.#endPlainChunk();
     const from = this.#writer.length;
-    this.#offsets.push(from, from + length);
+    this.#blockPathOffsets.push(from, from + length);
     this.#writer.raw(bytes, offset, unpacked === null ? end : offset + length);
-    if (unpacked !== null) this.#unpackedIndexes.push(this.#hashes.length);
-    this.#authors.push(file.by);
-    this.#hashes.push(hashPathBytes(bytes, offset, length));
+    if (unpacked !== null) this.#unpackedIndexes.push(this.#pathHashes.length);
+    this.#blockAuthors.push(file.by);
+    this.#pathHashes.push(hashPathBytes(bytes, offset, length));
   }
 
   /** Returns the map. No files may be added afterwards. */
   finish(hasAuthors: boolean): PathMap<File> {
     if (this.size === 0) return PathMap.empty<File>(bodyLength);
     this.#endPlainChunk();
-    if (this.#authors.length > 0) this.#endBlock();
-    const gone = new Uint8Array(this.#hashes.length);
+    if (this.#blockAuthors.length > 0) this.#endBlock();
+    const gone = new Uint8Array(this.#pathHashes.length);
     for (const index of this.#unpackedIndexes) {
       gone[index] = 1;
       const block = this.#blocks[Math.floor(index / filesPerBlock)];
@@ -256,31 +256,34 @@ export class PackedFilesBuilder {
   #buildOrder(files: PackedFiles): SortedPaths<File> {
     const chunks: (Path[] | PackedRun)[] = [];
     let first = 0;
-    for (const { paths, nextIndex } of this.#plainChunks) {
+    for (const { paths, nextIndex } of this.#unpackedPathChunks) {
       chunks.push(new PackedRun(files, first, nextIndex), paths);
       first = nextIndex;
     }
-    chunks.push(new PackedRun(files, first, this.#hashes.length));
+    chunks.push(new PackedRun(files, first, this.#pathHashes.length));
     return new SortedPaths(chunks.filter(({ length }) => length > 0));
   }
 
   #endPlainChunk(): void {
-    if (this.#leadingPaths.length === 0) return;
-    this.#plainChunks.push({ paths: this.#leadingPaths.slice(), nextIndex: this.#hashes.length });
-    this.#leadingPaths = [];
+    if (this.#pendingUnpackedPaths.length === 0) return;
+    this.#unpackedPathChunks.push({
+      paths: this.#pendingUnpackedPaths.slice(),
+      nextIndex: this.#pathHashes.length,
+    });
+    this.#pendingUnpackedPaths = [];
   }
 
   #endBlock(): void {
     this.#blocks.push({
       bytes: this.#writer.toBytes(),
-      pathOffsets: Uint32Array.from([...this.#offsets, this.#writer.length]),
+      pathOffsets: Uint32Array.from([...this.#blockPathOffsets, this.#writer.length]),
       // Copying drops the spare capacity that `push` leaves in an array.
-      authors: this.#authors.slice(),
-      packedFileCount: this.#authors.length,
+      authors: this.#blockAuthors.slice(),
+      packedFileCount: this.#blockAuthors.length,
     });
     this.#writer.clear();
-    this.#offsets = [];
-    this.#authors = [];
+    this.#blockPathOffsets = [];
+    this.#blockAuthors = [];
   }
 
   /**
@@ -288,11 +291,11 @@ export class PackedFilesBuilder {
    * `overflowIndexes` lists the files that found no free slot within `probesMax`.
    */
   #buildHashTable(): { hashTable: Int32Array; overflowIndexes: number[] } {
-    const mask = 2 ** Math.ceil(Math.log2(2 * Math.max(1, this.#hashes.length))) - 1;
+    const mask = 2 ** Math.ceil(Math.log2(2 * Math.max(1, this.#pathHashes.length))) - 1;
     const hashTable = new Int32Array(mask + 1);
     const overflowIndexes: number[] = [];
-    for (let index = 0; index < this.#hashes.length; index++) {
-      const hash = this.#hashes[index] ?? 0;
+    for (let index = 0; index < this.#pathHashes.length; index++) {
+      const hash = this.#pathHashes[index] ?? 0;
       let probe = 0;
       while (probe < probesMax && hashTable[(hash + probe) & mask] !== 0) probe++;
       if (probe < probesMax) hashTable[(hash + probe) & mask] = index + 1;

@@ -146,7 +146,7 @@ export class PathMap<V> {
   readonly size: number;
   readonly #latest: LatestVersion<V>;
   /** The total number of writes when this version was the latest. */
-  #writeCount: number;
+  #writeCountAtVersion: number;
   /** The undo log position of the first write after this version. */
   #undoChunk: UndoChunk<V>;
   #undoOffset: number;
@@ -164,7 +164,7 @@ export class PathMap<V> {
   ) {
     this.size = size;
     this.#latest = latest;
-    this.#writeCount = writeCount;
+    this.#writeCountAtVersion = writeCount;
     this.#undoChunk = undoChunk;
     this.#undoOffset = undoOffset;
   }
@@ -239,7 +239,7 @@ export class PathMap<V> {
     return (
       sharesStorage &&
       this.#undoChunk === before.#undoChunk &&
-      this.#writeCount === before.#writeCount + writes
+      this.#writeCountAtVersion === before.#writeCountAtVersion + writes
     );
   }
 
@@ -251,7 +251,7 @@ export class PathMap<V> {
     if (this.#differences !== null) return null;
     let [undo, at] = [this.#undoChunk, this.#undoOffset + writes];
     for (; undo.next !== null && at >= undo.paths.length; undo = undo.next) at -= undo.paths.length;
-    return new PathMap(this.#latest, this.size, this.#writeCount + writes, undo, at);
+    return new PathMap(this.#latest, this.size, this.#writeCountAtVersion + writes, undo, at);
   }
 
   /** Returns the first path after `position`, which need not be in the map. */
@@ -346,7 +346,9 @@ export class PathMap<V> {
 
   /** The number of later writes that this version keeps in memory through the undo log. */
   get laterWriteCount(): number {
-    return this.#latest.writeCount - this.#writeCount - (this.#differences?.writeCount ?? 0);
+    return (
+      this.#latest.writeCount - this.#writeCountAtVersion - (this.#differences?.writeCount ?? 0)
+    );
   }
 
   /** Yields the values of this version that later writes replaced, and `null` for other work. */
@@ -397,7 +399,7 @@ export class PathMap<V> {
     const { lastUndoChunk, writeCount } = this.#latest;
     this.#undoChunk = lastUndoChunk;
     this.#undoOffset = lastUndoChunk.paths.length;
-    this.#writeCount = writeCount;
+    this.#writeCountAtVersion = writeCount;
     this.#differences = null;
   }
 

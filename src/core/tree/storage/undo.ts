@@ -21,15 +21,15 @@ export class UndoChunk<V> {
   readonly previousValues: (V | undefined)[] = [];
   /** The next chunk, or `null` if this chunk is still being appended to. */
   next: UndoChunk<V> | null = null;
-  #bytes = 0;
+  #replacedValueBytes = 0;
   #originalValues: Map<Path, V | undefined> | null = null;
 
   /** Records a write and returns the chunk for the next one. */
   recordWrite(path: Path, was: V | undefined, bytes: number): UndoChunk<V> {
     this.paths.push(path);
     this.previousValues.push(was);
-    this.#bytes += bytes;
-    if (this.paths.length < undoWritesMax && this.#bytes < undoBytesMax) return this;
+    this.#replacedValueBytes += bytes;
+    if (this.paths.length < undoWritesMax && this.#replacedValueBytes < undoBytesMax) return this;
     this.next = new UndoChunk<V>();
     return this.next;
   }

@@ -33,13 +33,14 @@ export class CallAuthenticator {
   readonly #server: Server;
   readonly #peer: EtcdPeer;
   /** The latest valid token, or an empty string for the certificate, and its permissions. */
-  #lastVerified: { readonly token: string; readonly permissions: ClientPermissions } | null = null;
+  #lastVerifiedToken: { readonly token: string; readonly permissions: ClientPermissions } | null =
+    null;
   /**
    * The latest wrong token. Repeating it is not another guess, so the concurrent calls of a client
    * with an outdated token do not lock out its address. It is verified again after the longest
    * delay, because this node may have lagged behind the one that issued it.
    */
-  #lastRejected: { readonly token: string; readonly untilMs: number } | null = null;
+  #lastRejectedToken: { readonly token: string; readonly untilMs: number } | null = null;
   #hasLoggedCommonName = false;
 
   constructor(server: Server, peer: EtcdPeer) {
@@ -50,7 +51,7 @@ export class CallAuthenticator {
   authenticate(token: string): ClientPermissions | CallRejection {
     const server = this.#server;
     if (!server.requiresSecret) return server.anonymousPermissions;
-    const verified = this.#lastVerified;
+    const verified = this.#lastVerifiedToken;
     if (verified?.token === token && verified.permissions.getAccessError() === null) {
       return verified.permissions;
     }
@@ -61,7 +62,7 @@ export class CallAuthenticator {
       return refusal === null ? permissions : new CallRejection(etcdErrors.userNameEmpty);
     }
     if (refusal !== null) return new CallRejection(toEtcdError(refusal));
-    this.#lastVerified = { token, permissions };
+    this.#lastVerifiedToken = { token, permissions };
     return permissions;
   }
 
@@ -83,7 +84,7 @@ export class CallAuthenticator {
   #checkToken(token: string): ClientPermissions | CallRejection {
     const { credentialVerifier, environment } = this.#server;
     const nowMs = environment.clock.now();
-    if (this.#lastRejected?.token === token && nowMs < this.#lastRejected.untilMs) {
+    if (this.#lastRejectedToken?.token === token && nowMs < this.#lastRejectedToken.untilMs) {
       return new CallRejection(etcdErrors.invalidToken);
     }
     const result = credentialVerifier.authenticateToken(
@@ -93,7 +94,7 @@ export class CallAuthenticator {
     );
     if (result.kind === 'accepted') return result.permissions;
     if (result.kind === 'rejected')
-      this.#lastRejected = { token, untilMs: nowMs + limits.wrongSecretMsMax };
+      this.#lastRejectedToken = { token, untilMs: nowMs + limits.wrongSecretMsMax };
     return toCallRejection(result, etcdErrors.invalidToken);
   }
 }

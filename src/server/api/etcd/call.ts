@@ -97,11 +97,11 @@ export class EtcdCall<Response> implements CallInput {
   #backlog: ResponseBacklog | null = null;
   #finishesAfterBacklog = false;
   #areRequestsPaused = false;
-  #isAdmitted = false;
+  #hasReservedMemory = false;
   #isEnded = false;
   #isStreamEnded = false;
   /** The proposals and read barriers that the node has yet to complete. */
-  #pendingNodeRequests = 0;
+  #pendingNodeRequestCount = 0;
   /** The proposals that have taken effect or still may. */
   #possiblyAppliedWriteCount = 0;
 
@@ -125,7 +125,7 @@ export class EtcdCall<Response> implements CallInput {
   }
 
   /** True if the call has its result, and only its responses are left to send. */
-  get isResponding(): boolean {
+  get hasOnlyResponsesLeft(): boolean {
     return this.#finishesAfterBacklog;
   }
 
@@ -146,7 +146,8 @@ export class EtcdCall<Response> implements CallInput {
 
   start(): void {
     const { handler } = this;
-    if (!handler.isLongLived || !this.#reserveStream() || handler.kind !== 'stream') return;
+    if (!handler.isLongLived || !this.#reserveStreamMemoryOrFail() || handler.kind !== 'stream')
+      return;
     this.runGuarded(() => {
       this.#receiver = handler.open(this);
     });
@@ -166,7 +167,7 @@ export class EtcdCall<Response> implements CallInput {
     const { handler } = this;
     try {
       if (handler.kind === 'stream') this.#receiver?.message(request);
-      else if (this.#reserveStream()) handler.handle(this, request);
+      else if (this.#reserveStreamMemoryOrFail()) handler.handle(this, request);
     } catch (error) {
       this.onException(error);
     }
@@ -187,7 +188,7 @@ export class EtcdCall<Response> implements CallInput {
 
   /** Ends the call. It counts towards the limits until the node has completed its requests. */
   cancel(reason: EtcdError = cancelledError): void {
-    if (this.#markEndedAndCleanUp() && this.#pendingNodeRequests === 0)
+    if (this.#markEndedAndCleanUp() && this.#pendingNodeRequestCount === 0)
       this.#releaseAndEndStream(reason);
   }
 
@@ -196,7 +197,7 @@ export class EtcdCall<Response> implements CallInput {
   /** Pauses a stream of requests while they or their responses pile up, and resumes it afterwards. */
   updateRequestFlow(): void {
     // A message that has its memory, or waits for it, must be able to complete.
-    if (this.#receiver === null || this.#isEnded || this.memory.hasRequest) return;
+    if (this.#receiver === null || this.#isEnded || this.memory.holdsOrAwaitsRequestMemory) return;
     const shouldPause = this.#receiver.isFull === true || !this.hasCapacity();
     if (shouldPause === this.#areRequestsPaused) return;
     this.#areRequestsPaused = shouldPause;
@@ -216,7 +217,7 @@ export class EtcdCall<Response> implements CallInput {
   }
 
   /** Returns false after failing a long-lived call for which the node has no memory. */
-  #reserveStream(): boolean {
+  #reserveStreamMemoryOrFail(): boolean {
     if (this.memory.tryReserveStream()) {
       this.#markAdmitted();
       return true;
@@ -229,8 +230,8 @@ export class EtcdCall<Response> implements CallInput {
   }
 
   #markAdmitted(): void {
-    if (!this.#isAdmitted) this.#owner.admittedCallCount += 1;
-    this.#isAdmitted = true;
+    if (!this.#hasReservedMemory) this.#owner.admittedCallCount += 1;
+    this.#hasReservedMemory = true;
   }
 
   // The node
@@ -241,7 +242,7 @@ export class EtcdCall<Response> implements CallInput {
    */
   propose(action: EtcdAction, applied: (outcome: EtcdOutcome, revision: number) => void): void {
     if (this.#isEnded) return;
-    this.#pendingNodeRequests += 1;
+    this.#pendingNodeRequestCount += 1;
     this.#possiblyAppliedWriteCount += 1;
     const command = { kind: 'etcd', action } as const;
     submit(this.client, command, {
@@ -280,7 +281,7 @@ export class EtcdCall<Response> implements CallInput {
   /** Calls `ready` once this node has every write that was acknowledged before now. */
   afterReadBarrier(ready: () => void): void {
     if (this.#isEnded) return;
-    this.#pendingNodeRequests += 1;
+    this.#pendingNodeRequestCount += 1;
     this.client.node.read({
       onReady: () => {
         if (this.#completeNodeRequest()) this.runGuarded(ready);
@@ -415,8 +416,9 @@ export class EtcdCall<Response> implements CallInput {
 
   /** Records that the node has completed a request. Returns false if the call has ended. */
   #completeNodeRequest(): boolean {
-    this.#pendingNodeRequests -= 1;
-    if (this.#isEnded && this.#pendingNodeRequests === 0) this.#releaseAndEndStream(cancelledError);
+    this.#pendingNodeRequestCount -= 1;
+    if (this.#isEnded && this.#pendingNodeRequestCount === 0)
+      this.#releaseAndEndStream(cancelledError);
     return !this.#isEnded;
   }
 
@@ -433,13 +435,13 @@ export class EtcdCall<Response> implements CallInput {
   }
 
   #releaseAndEndStream(error: EtcdError | null): void {
-    if (this.#pendingNodeRequests === 0) {
+    if (this.#pendingNodeRequestCount === 0) {
       this.memory.release();
       this.#owner.release(this);
     }
     if (this.#isStreamEnded) return;
     this.#isStreamEnded = true;
-    if (this.#isAdmitted) this.#owner.admittedCallCount -= 1;
+    if (this.#hasReservedMemory) this.#owner.admittedCallCount -= 1;
     this.#stats.recordEnd(error, this.#owner.context.clock.now() - this.startedAtMs);
     this.#stream.end(error);
   }

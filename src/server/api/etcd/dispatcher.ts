@@ -42,7 +42,7 @@ export class CallDispatcher implements CallOwner {
   readonly #peer: EtcdPeer;
   readonly #authenticator: CallAuthenticator;
   /** Each call has its own token, so a connection can have several identities. */
-  readonly #clients = new Map<ClientPermissions, ClientConnection>();
+  readonly #clientByPermissions = new Map<ClientPermissions, ClientConnection>();
   readonly #calls = new Set<EtcdCall<unknown>>();
   #shortLivedCallCount = 0;
   #isStopping = false;
@@ -57,7 +57,7 @@ export class CallDispatcher implements CallOwner {
   }
 
   /** True if only long-lived calls are open. */
-  get isIdle(): boolean {
+  get hasOnlyLongLivedCalls(): boolean {
     return this.#shortLivedCallCount === 0;
   }
 
@@ -98,7 +98,8 @@ export class CallDispatcher implements CallOwner {
    */
   endAllCalls(): void {
     this.rejectNewCalls();
-    for (const call of [...this.#calls]) if (!call.isResponding) call.fail(etcdErrors.stopped);
+    for (const call of [...this.#calls])
+      if (!call.hasOnlyResponsesLeft) call.fail(etcdErrors.stopped);
   }
 
   failAllCalls(error: EtcdError): void {
@@ -112,8 +113,8 @@ export class CallDispatcher implements CallOwner {
     for (const { memory } of this.#calls)
       memory.moveRequestTo(this.context.server.memory.abandonedRequests);
     this.#deadlines.stop();
-    for (const client of this.#clients.values()) client.close();
-    this.#clients.clear();
+    for (const client of this.#clientByPermissions.values()) client.close();
+    this.#clientByPermissions.clear();
     this.#deps.onClosed(this);
   }
 
@@ -140,9 +141,9 @@ export class CallDispatcher implements CallOwner {
       ? context.server.anonymousPermissions
       : this.#authenticator.authenticate(stream.token);
     if (permissions instanceof CallRejection) return permissions;
-    const client = this.#clients.get(permissions) ?? this.#addClient(permissions);
+    const client = this.#clientByPermissions.get(permissions) ?? this.#addClient(permissions);
     if (!handler.isPublic || this.latestClient === null) this.latestClient = client;
-    client.requestCount += 1;
+    client.receivedRequestCount += 1;
     return new EtcdCall(stream, handler, client, this);
   }
 
@@ -169,16 +170,16 @@ export class CallDispatcher implements CallOwner {
     client.onScopeChanged = () => {
       for (const call of longLivedCalls()) call.runGuarded(() => call.onPermissionsChanged?.());
     };
-    this.#clients.set(permissions, client);
+    this.#clientByPermissions.set(permissions, client);
     return client;
   }
 
   #closeUnusedClients(): void {
     const used = new Set([...this.#calls].map(({ client }) => client));
-    for (const [permissions, client] of this.#clients) {
+    for (const [permissions, client] of this.#clientByPermissions) {
       if (used.has(client) || client === this.latestClient) continue;
       client.close();
-      this.#clients.delete(permissions);
+      this.#clientByPermissions.delete(permissions);
     }
   }
 }

@@ -8,16 +8,16 @@ export class MethodStats {
   startedCount = 0;
   /** Indexed by gRPC status code, with holes for those that have not occurred. */
   readonly endedCountByCode: number[] = [0];
-  readonly seconds = new Histogram(callSecondsBounds);
+  readonly durationSeconds = new Histogram(callSecondsBounds);
 
   get openCount(): number {
-    return this.startedCount - this.seconds.count;
+    return this.startedCount - this.durationSeconds.count;
   }
 
   recordEnd(error: EtcdError | null, elapsedMs: number): void {
     const code = error?.code ?? 0;
     this.endedCountByCode[code] = (this.endedCountByCode[code] ?? 0) + 1;
-    this.seconds.observe(elapsedMs / 1000);
+    this.durationSeconds.observe(elapsedMs / 1000);
   }
 }
 

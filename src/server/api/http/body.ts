@@ -73,11 +73,11 @@ export function receiveBody(
       return onBody(null);
     }
     body.append(chunk);
-    if (body.length < fullBytes && !memory.continueBody(body.length, fullBytes, resume))
+    if (body.length < fullBytes && !memory.tryReserveArrivingBody(body.length, fullBytes, resume))
       request.pause();
   };
   const onEnd = (): void => {
-    memory.completeBody(body.length);
+    memory.chargeArrivedBody(body.length);
     onBody(stop());
   };
   request.on('data', onData).on('end', onEnd);

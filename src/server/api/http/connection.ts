@@ -19,7 +19,7 @@ export class HttpConnection {
   readonly #deps: ConnectionDeps;
   readonly #socket: Socket;
   readonly memory: SocketMemory;
-  #session: HttpSession | null = null;
+  #cachedSession: HttpSession | null = null;
   #runningRequestCount = 0;
   /** Ends the current response if it is a watch, which would not end by itself. */
   #endWatch: (() => void) | null = null;
@@ -32,14 +32,14 @@ export class HttpConnection {
     this.#socket = firstRequest.socket;
     this.memory = getRequestMemory(firstRequest);
     this.memory.shares.streams.charge(estimates.httpSession);
-    this.#socket.on('drain', () => this.#session?.onDrain());
+    this.#socket.on('drain', () => this.#cachedSession?.onDrain());
     this.#socket.on('close', () => this.closeSession());
   }
 
   get usage(): ConnectionUsage {
     return {
       protocol: 'http',
-      client: this.#session?.client ?? null,
+      client: this.#cachedSession?.client ?? null,
       program: this.#programName,
       requestCount: this.#requestCount,
       unsentBytes: this.#socket.writableLength,
@@ -89,12 +89,12 @@ export class HttpConnection {
    * same.
    */
   async getSession(secret: string): Promise<HttpSession> {
-    if (this.#session?.secret === secret) return this.#session;
+    if (this.#cachedSession?.secret === secret) return this.#cachedSession;
     this.closeSession();
     const from = { address: this.#socket.remoteAddress ?? '', program: this.#programName };
     const session = await openSession(this.#deps, secret, from, this);
     if (this.#socket.destroyed) session.close();
-    this.#session = session;
+    this.#cachedSession = session;
     return session;
   }
 
@@ -103,8 +103,8 @@ export class HttpConnection {
    * been revoked.
    */
   closeSession(): void {
-    this.#session?.close();
-    this.#session = null;
+    this.#cachedSession?.close();
+    this.#cachedSession = null;
   }
 
   /** False while the socket's write buffer is full. */

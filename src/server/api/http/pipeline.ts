@@ -56,7 +56,7 @@ export class RequestPipeline {
   readonly #memory: SocketMemory;
   readonly #handle: (response: ServerResponse) => void;
   /** The first one is running. */
-  readonly #queue: PipelinedRequest[] = [];
+  readonly #runningAndQueuedRequests: PipelinedRequest[] = [];
 
   constructor(deps: SocketMemoryDeps, socket: Socket, handle: (response: ServerResponse) => void) {
     this.#socket = socket;
@@ -65,31 +65,32 @@ export class RequestPipeline {
   }
 
   get currentResponse(): ServerResponse | undefined {
-    return this.#queue[0]?.response;
+    return this.#runningAndQueuedRequests[0]?.response;
   }
 
   add(response: MeteredResponse): void {
     const { streams } = this.#memory.shares;
     const headBytes = estimateHead(response.req);
-    const isFirst = this.#queue.length === 0;
+    const isFirst = this.#runningAndQueuedRequests.length === 0;
     const bytes =
       headBytes +
       (isFirst
         ? estimates.httpRequest
         : estimates.pipelinedRequest + estimateReadAhead(response.req));
-    if (this.#queue.length >= limits.httpPipelinedMax)
+    if (this.#runningAndQueuedRequests.length >= limits.httpPipelinedMax)
       return this.#drop(`the client has pipelined more than ${limits.httpPipelinedMax} requests`);
     // The connection limit bounds these, so a health check is never rejected.
     if (isFirst && headBytes <= limits.guaranteedClientBytes) streams.charge(bytes);
     else if (!streams.tryReserve(bytes))
       return this.#drop('there is no memory for its pipelined requests or large headers');
-    this.#queue.push({ response, bytes });
+    this.#runningAndQueuedRequests.push({ response, bytes });
     if (isFirst) this.#start(response);
   }
 
   /** Closes an idle connection, unless it is waiting for the node. */
   onTimeout(): void {
-    const isNodesTurn = this.#memory.isWaiting || this.currentResponse?.req.complete === true;
+    const isNodesTurn =
+      this.#memory.isWaitingForMemory || this.currentResponse?.req.complete === true;
     if (this.#socket.writableLength > 0) this.#memory.disconnectUnread();
     else if (isNodesTurn) this.#socket.setTimeout(limits.httpIdleTimeoutMs);
     else this.#socket.destroy();
@@ -102,9 +103,9 @@ export class RequestPipeline {
   }
 
   readonly #onFinish = (): void => {
-    this.#memory.shares.streams.release(this.#queue.shift()?.bytes ?? 0);
+    this.#memory.shares.streams.release(this.#runningAndQueuedRequests.shift()?.bytes ?? 0);
     this.#memory.sendBuffer.update();
-    const next = this.#queue[0]?.response;
+    const next = this.#runningAndQueuedRequests[0]?.response;
     if (next === undefined) return;
     // Yield, so that a connection runs only one request per iteration of the event loop.
     setImmediate(() => {

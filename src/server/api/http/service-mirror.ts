@@ -63,19 +63,19 @@ export class ServiceMirror implements CatalogSource {
 
   /** Stops following the tree, and frees the table. */
   stop(): void {
-    this.#unfollow();
+    this.#abortLoadAndWatch();
     this.#table = new ServiceTable();
     this.#isLoaded = false;
   }
 
-  #unfollow(): void {
+  #abortLoadAndWatch(): void {
     this.#followAbortController?.abort();
     this.#followAbortController = null;
     this.#subscription = null;
   }
 
   #start(): void {
-    this.#unfollow();
+    this.#abortLoadAndWatch();
     this.#followAbortController = new AbortController();
     const { signal } = this.#followAbortController;
     signal.addEventListener('abort', this.#deps.node.onDiverged(this.#markUnusable));
@@ -84,7 +84,7 @@ export class ServiceMirror implements CatalogSource {
 
   /** Queries that are being evaluated still read the table, so it is only marked as unusable. */
   readonly #markUnusable = (): void => {
-    this.#unfollow();
+    this.#abortLoadAndWatch();
     this.#isLoaded = false;
     this.#deps.onChange();
   };

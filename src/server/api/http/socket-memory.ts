@@ -67,7 +67,7 @@ export class SocketMemory {
     const shares = memory.open({
       address: socket.remoteAddress,
       getReadProgress: () => getReadProgress(socket),
-      getSendProgress: () => this.#bodyTimeout.progress,
+      getSendProgress: () => this.#bodyTimeout.awaitedMessageReceivedBytes,
       onStalled: destroy,
     });
     this.#account = memory;
@@ -81,7 +81,7 @@ export class SocketMemory {
     this.#bodyTimeout = new MessageTimeout({
       clock,
       timeoutMs: partialMessageTimeoutMs,
-      isPaused: () => this.isWaiting || socket.isPaused(),
+      isPaused: () => this.isWaitingForMemory || socket.isPaused(),
       dropConnection: destroy,
     });
     const close = (): void => {
@@ -95,7 +95,7 @@ export class SocketMemory {
     socket.on('close', close);
   }
 
-  get isWaiting(): boolean {
+  get isWaitingForMemory(): boolean {
     const { input, requests, results, responses } = this.shares;
     return input.isWaiting || requests.isWaiting || results.isWaiting || responses.isWaiting;
   }
@@ -105,7 +105,7 @@ export class SocketMemory {
    * must stop reading until `onGranted`. The whole message is reserved at once, because uploads
    * that each held a part could wait for each other forever.
    */
-  continueBody(receivedBytes: number, bytesMax: number, onGranted: () => void): boolean {
+  tryReserveArrivingBody(receivedBytes: number, bytesMax: number, onGranted: () => void): boolean {
     this.#bodyTimeout.setBufferedBytes(receivedBytes, false);
     if (receivedBytes <= limits.httpSmallBodyBytes) return true;
     if (this.#arrivingBody.tryGrowTo(bytesMax)) return true;
@@ -114,7 +114,7 @@ export class SocketMemory {
   }
 
   /** Counts a message that has arrived, until `releaseBody`. */
-  completeBody(bytes: number): void {
+  chargeArrivedBody(bytes: number): void {
     this.releaseBody();
     this.#arrivingBody.setBytes(bytes);
   }

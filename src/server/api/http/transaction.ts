@@ -176,7 +176,7 @@ function stripPadding(base64: string): string {
  * value.
  */
 class JsonFieldReader {
-  readonly #values: Map<string, unknown>;
+  readonly #unreadFields: Map<string, unknown>;
   readonly #location: string;
 
   constructor(value: unknown, location: string) {
@@ -184,7 +184,7 @@ class JsonFieldReader {
     if (!isRecord(value)) {
       throw this.#createProblem('expected an object');
     }
-    this.#values = new Map(Object.entries(value));
+    this.#unreadFields = new Map(Object.entries(value));
   }
 
   #createProblem(reason: string): Problem {
@@ -192,8 +192,8 @@ class JsonFieldReader {
   }
 
   #takeField(name: string): unknown {
-    const value = this.#values.get(name);
-    this.#values.delete(name);
+    const value = this.#unreadFields.get(name);
+    this.#unreadFields.delete(name);
     return value;
   }
 
@@ -229,7 +229,7 @@ class JsonFieldReader {
 
   /** Reads the body from `body` (text) or `bodyBase64`. */
   body(): Uint8Array {
-    if (!this.#values.has('bodyBase64')) {
+    if (!this.#unreadFields.has('bodyBase64')) {
       const text = this.text('body');
       // A lone surrogate has no UTF-8 encoding, and would be stored as a replacement character.
       if (!/\p{Surrogate}/u.test(text)) return Buffer.from(text);
@@ -256,7 +256,7 @@ class JsonFieldReader {
 
   /** Rejects any field that was not read. */
   rejectUnreadFields(): void {
-    const [name] = this.#values.keys();
+    const [name] = this.#unreadFields.keys();
     if (name !== undefined) throw this.#createProblem(`unknown field "${name.slice(0, 80)}"`);
   }
 }

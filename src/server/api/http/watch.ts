@@ -61,7 +61,7 @@ class HttpWatch {
   readonly #longPollTimeoutMs: number | null;
   readonly #output: StreamedResponse;
   /** The client has been sent every change up to this revision. */
-  #sentRevision = 0;
+  #sentThroughRevision = 0;
   #unwrittenChanges: Uint8Array[] = [];
   #heartbeatTimer: Timer | null = null;
   #blockedHeartbeatCount = 0;
@@ -109,7 +109,9 @@ class HttpWatch {
       const problem = await this.#stream(from);
       if (problem !== null && !response.headersSent) throw problem;
       const mark: ControlEvent =
-        problem === null ? { event: 'current', revision: this.#sentRevision } : toEndEvent(problem);
+        problem === null
+          ? { event: 'current', revision: this.#sentThroughRevision }
+          : toEndEvent(problem);
       this.#output.end(this.#format.formatControlEvent(mark, this.#resumeId));
     } finally {
       cleanup();
@@ -122,7 +124,7 @@ class HttpWatch {
       if (next === null) {
         await this.#sendAllFiles();
         if (this.#longPollTimeoutMs !== null) return null;
-      } else this.#sentRevision = next;
+      } else this.#sentThroughRevision = next;
       const problem = await this.#streamChanges();
       if (problem?.code !== 'ERR_COMPACTED') return problem;
     }
@@ -134,7 +136,7 @@ class HttpWatch {
     for (;;) {
       const { revision } = await session.request({ kind: 'rev', tag: session.nextTag() });
       // A client that is disconnected during the listing must start again.
-      this.#sentRevision = 0;
+      this.#sentThroughRevision = 0;
       // This event is sent together with the first files, so that an invalid glob can still produce
       // an HTTP error status.
       let next = this.#format.formatControlEvent({ event: 'forgotten', revision }, this.#resumeId);
@@ -149,7 +151,7 @@ class HttpWatch {
         if (error instanceof Problem && error.code === 'ERR_COMPACTED') continue;
         throw error;
       }
-      this.#sentRevision = revision;
+      this.#sentThroughRevision = revision;
       if (this.#longPollTimeoutMs === null)
         next += this.#format.formatControlEvent({ event: 'current', revision }, this.#resumeId);
       await this.#output.write(next);
@@ -166,7 +168,7 @@ class HttpWatch {
         this.#finish = noop;
         resolve(reason);
       };
-      const [glob, from] = [this.#glob, this.#sentRevision + 1];
+      const [glob, from] = [this.#glob, this.#sentThroughRevision + 1];
       session.watch({ kind: 'watch', tag, glob, from, credits, previous: false }, this.#onReply);
       const isOver = this.#finish === noop;
       // Confirm that the watch has started, and send its position.
@@ -184,7 +186,7 @@ class HttpWatch {
     if (reply.kind === 'error') return this.#finish(toProblem(reply));
     if (reply.kind !== 'events') return;
     const { events: changes, progress } = reply;
-    this.#sentRevision = progress;
+    this.#sentThroughRevision = progress;
     if (changes.length === 0) return;
     const { connection, session } = this.#exchange;
     const { unwrittenOutput } = connection.memory;
@@ -226,6 +228,6 @@ class HttpWatch {
   };
 
   get #resumeId(): string {
-    return this.#exchange.session.formatResumeId(this.#sentRevision);
+    return this.#exchange.session.formatResumeId(this.#sentThroughRevision);
   }
 }

@@ -124,7 +124,7 @@ export class ClientListener {
   }
 
   async #stop(): Promise<void> {
-    this.#port.close();
+    this.#port.stopAccepting();
     const all = () => [
       ...this.#clients.connections.values(),
       ...this.#httpApi.connections.values(),

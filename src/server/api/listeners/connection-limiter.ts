@@ -142,7 +142,7 @@ export class ConnectionLimiter {
   /** Stops counting a connection as a client, for example because it belongs to a peer. */
   markAsNonClient(socket: Socket): void {
     this.#exemptFromEviction(socket);
-    this.#countAsNonClient(socket);
+    this.#countAsNonClientUntilClose(socket);
   }
 
   #evictOldest({ evictable }: ConnectionTally, full: LimitScope): boolean {
@@ -160,7 +160,7 @@ export class ConnectionLimiter {
     this.#nodeTally.evictable.get(connectionKey(socket))?.unmarkEvictable();
   }
 
-  #countAsNonClient(socket: Socket): void {
+  #countAsNonClientUntilClose(socket: Socket): void {
     const addressTally = this.#tallyByAddress.get(getRemoteAddress(socket));
     const tallies =
       addressTally === undefined ? [this.#nodeTally] : [this.#nodeTally, addressTally];
@@ -192,7 +192,7 @@ export class ConnectionLimiter {
     }
     // Stop counting the rejected connection as a client now. Otherwise every connection in a burst
     // would be rejected.
-    this.#countAsNonClient(socket);
+    this.#countAsNonClientUntilClose(socket);
     const isLocal = socket.remoteAddress === socket.localAddress;
     if (isLocal && this.#localReserveUsedCount < limits.localConnectionsReserve) {
       this.#exemptFromEviction(socket);

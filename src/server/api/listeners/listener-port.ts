@@ -213,7 +213,7 @@ export class ListenerPort {
   }
 
   /** Stops accepting connections and destroys those that no handler owns. */
-  close(): void {
+  stopAccepting(): void {
     if (this.#server.listening) this.#server.close();
     this.#deps.httpServer.close();
     this.#unsubscribeCertificates();
@@ -300,7 +300,7 @@ export class ListenerPort {
         return;
       }
       timeout?.cancel();
-      const admit = () => this.#dispatch(socket, first, isBinary ? binaryProtocol : null);
+      const admit = () => this.#routeByProtocol(socket, first, isBinary ? binaryProtocol : null);
       this.#deps.errors.runCatching(
         'connection',
         'first bytes',
@@ -311,7 +311,7 @@ export class ListenerPort {
     socket.once('data', onFirstBytes);
   }
 
-  #dispatch(socket: Socket, first: Buffer, binary: BinaryProtocol | null): void {
+  #routeByProtocol(socket: Socket, first: Buffer, binary: BinaryProtocol | null): void {
     if (this.#tlsServer === null && first[0] === tlsHandshake) {
       const from = socket.remoteAddress ?? null;
       this.#deps.logger.debug({ from }, 'rejected a TLS client because --tls-cert is not set');

@@ -46,7 +46,7 @@ function toSamples(name: string, labels: Labels, value: number | HistogramView):
 /** Exports values that are recorded elsewhere. The library's own metrics export only what they record. */
 export class MetricSet<Scrape> {
   readonly #registry = new Registry();
-  #scrape: Scrape | null = null;
+  #currentScrapeData: Scrape | null = null;
 
   constructor({ gauges, counters, histograms }: MetricTables<Scrape>) {
     for (const metric of gauges) this.#add('gauge', metric);
@@ -55,13 +55,13 @@ export class MetricSet<Scrape> {
   }
 
   render(scrape: Scrape): Promise<string> {
-    this.#scrape = scrape;
+    this.#currentScrapeData = scrape;
     return this.#registry.metrics();
   }
 
   #add(type: string, { name, help, read }: MetricDefinition<Scrape, number | HistogramView>): void {
     const get = () => {
-      const result = read(must(this.#scrape, 'metrics are read only during a scrape'));
+      const result = read(must(this.#currentScrapeData, 'metrics are read only during a scrape'));
       const values =
         typeof result === 'number' || 'bounds' in result
           ? toSamples(name, {}, result)

@@ -67,7 +67,7 @@ export class Metrics {
   readonly sources: MetricsDeps;
   readonly contentType: string = Registry.PROMETHEUS_CONTENT_TYPE;
   readonly scrape = shareRendering(() => this.render());
-  readonly #set = new MetricSet<Scrape>({ gauges, counters, histograms });
+  readonly #nodeMetricSet = new MetricSet<Scrape>({ gauges, counters, histograms });
 
   constructor(deps: MetricsDeps) {
     this.sources = deps;
@@ -77,7 +77,11 @@ export class Metrics {
   async render(): Promise<string> {
     const deps = this.sources;
     const { node } = deps.server;
-    const own = await this.#set.render({ status: node.status(), counts: node.counts(), deps });
+    const own = await this.#nodeMetricSet.render({
+      status: node.status(),
+      counts: node.counts(),
+      deps,
+    });
     if (!deps.includesProcessMetrics || sharedProcessRegistry === null) return own;
     return `${own}\n${await sharedProcessRegistry.metrics()}`;
   }
@@ -195,7 +199,7 @@ const counters: readonly Metric[] = [
     read: ({ deps }) => deps.server.errors.counts.map(([source, count]) => [{ source }, count]) },
   { name: 'doozer_connections_refused_total', help: 'Connections rejected because the limit per node or per address was reached', labels: ['full'],
     read: ({ deps }) => Object.entries(deps.getConnectionCounts().refused).map(([full, count]) => [{ full }, count]) },
-  { name: 'doozer_stalled_clients_total', help: 'Clients that were disconnected because they stopped reading or sending', read: ({ deps }) => deps.server.memory.stalledClientCount },
+  { name: 'doozer_stalled_clients_total', help: 'Clients that were disconnected because they stopped reading or sending', read: ({ deps }) => deps.server.memory.stallDisconnectCount },
   { name: 'doozer_received_bytes_total', help: 'Bytes received from clients', read: ({ deps }) => sumPorts(deps, 'receivedBytes') },
   { name: 'doozer_sent_bytes_total', help: 'Bytes sent to clients', read: ({ deps }) => sumPorts(deps, 'sentBytes') },
   { name: 'doozer_log_lines_lost_total', help: 'Log lines that could not be written', read: ({ deps }) => deps.server.host?.lostLogLines() ?? 0 },

@@ -43,7 +43,7 @@ export class ViewerGroup {
   readonly viewers = new Set<Viewer>();
   readonly #errors: InternalErrors;
   readonly #onTreeChanged: () => void;
-  readonly #changedFiles = new Set<Path>();
+  readonly #changedSelectedPaths = new Set<Path>();
   readonly #loadValues: ValueLoader;
   readonly #viewersAwaitingValue = new Set<Viewer>();
   readonly #lane: Lane;
@@ -143,8 +143,8 @@ export class ViewerGroup {
   }
 
   *#sendSelectedFileCards(): Scan<void> {
-    const changed = new Set(this.#changedFiles);
-    this.#changedFiles.clear();
+    const changed = new Set(this.#changedSelectedPaths);
+    this.#changedSelectedPaths.clear();
     for (const viewer of this.#viewersNotAheadOf(this.node.view())) {
       const { selectedPath, needsSelectedFileSent: needsFile } = viewer;
       if (selectedPath === null || !(needsFile || changed.has(selectedPath))) continue;
@@ -177,7 +177,7 @@ export class ViewerGroup {
 
   /** Yields the viewers that have not already seen a revision newer than `view`. */
   *#viewersNotAheadOf(view: View): Generator<Viewer, void> {
-    for (const viewer of this.viewers) if (viewer.seenRevision <= view.revision) yield viewer;
+    for (const viewer of this.viewers) if (viewer.resumeRevision <= view.revision) yield viewer;
   }
 
   #ensureTreeWatch(): void {
@@ -185,7 +185,7 @@ export class ViewerGroup {
     // Changes were not recorded while there was no watch.
     this.lists.invalidate();
     this.reports.invalidate();
-    this.#changedFiles.clear();
+    this.#changedSelectedPaths.clear();
     for (const viewer of this.viewers) viewer.needsSelectedFileSent = viewer.selectedPath !== null;
     let isOver = false;
     const watcher: EventWatcher & ErrorBoundary = {
@@ -213,7 +213,7 @@ export class ViewerGroup {
 
   #recordFileChange(path: Path): void {
     for (const viewer of this.viewers) {
-      if (viewer.selectedPath === path) this.#changedFiles.add(path);
+      if (viewer.selectedPath === path) this.#changedSelectedPaths.add(path);
     }
   }
 }

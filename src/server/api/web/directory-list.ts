@@ -18,7 +18,7 @@ import { RowWindow } from './row-window.ts';
 export class DirectoryList {
   readonly id: string;
   readonly path: Path;
-  readonly #rows: RowWindow;
+  readonly #firstRows: RowWindow;
   /** The names that changed since the last update, each with its latest revision. */
   readonly #changeRevisionByName = new Map<string, number>();
   /** The revision of the latest change under each listed subdirectory. */
@@ -34,7 +34,7 @@ export class DirectoryList {
   constructor(id: string, path: Path, pages: number) {
     this.id = id;
     this.path = path;
-    this.#rows = new RowWindow(pages * limits.webRows, compareText);
+    this.#firstRows = new RowWindow(pages * limits.webRows, compareText);
   }
 
   get isDirty(): boolean {
@@ -72,15 +72,15 @@ export class DirectoryList {
     this.#isUpdating = true;
     const stat = yield* scanStat(view, this.path, null);
     this.#entryCount = stat.kind === 'directory' ? stat.childCount : 0;
-    if (isFirst) this.#rows.clear();
+    if (isFirst) this.#firstRows.clear();
     for (const [name, revision] of changed) yield* this.#refreshRow(view, name, revision);
-    this.#rows.trim();
+    this.#firstRows.trim();
     yield* this.#fillRows(view);
     this.#isUpdating = false;
-    const changes = this.#rows.takeChanges(
+    const changes = this.#firstRows.takeChanges(
       this.id,
       view.revision,
-      this.#remainingCount,
+      this.#entryCountBeyondRows,
       before !== this.#entryCount,
     );
     return isFirst ? this.toListing(view.revision) : changes;
@@ -88,30 +88,30 @@ export class DirectoryList {
 
   /** Returns the full listing as of the last update. */
   toListing(revision: number): Listing {
-    return this.#rows.toListing(this.id, revision, this.#remainingCount);
+    return this.#firstRows.toListing(this.id, revision, this.#entryCountBeyondRows);
   }
 
-  get #remainingCount(): number {
-    return Math.max(0, this.#entryCount - this.#rows.size);
+  get #entryCountBeyondRows(): number {
+    return Math.max(0, this.#entryCount - this.#firstRows.size);
   }
 
   #isBeyondLastRow(name: string): boolean {
-    return this.#remainingCount > 0 && !this.#rows.isAtOrBeforeLastRow(name);
+    return this.#entryCountBeyondRows > 0 && !this.#firstRows.isAtOrBeforeLastRow(name);
   }
 
   *#refreshRow(view: View, name: string, revision: number): Scan<void> {
     this.#changeRevisionBySubdirectory.set(name, revision);
     if (!(yield* this.#putRow(view, name))) {
-      this.#rows.remove(name);
+      this.#firstRows.remove(name);
       this.#changeRevisionBySubdirectory.delete(name);
     }
   }
 
   /** Adds the names after the last row, until the rows are full. */
   *#fillRows(view: View): Scan<void> {
-    const count = Math.min(this.#rows.freeCapacity, this.#remainingCount);
+    const count = Math.min(this.#firstRows.freeCapacity, this.#entryCountBeyondRows);
     if (count <= 0) return;
-    const { lastName } = this.#rows;
+    const { lastName } = this.#firstRows;
     const after = lastName === null ? null : endOfSubtree(joinPath(this.path, lastName));
     const names: string[] = [];
     yield* scanEach(listNames(view, this.path), after, (name) => names.push(name) < count);
@@ -125,7 +125,7 @@ export class DirectoryList {
       name,
       this.#changeRevisionBySubdirectory.get(name) ?? 0,
     );
-    if (row !== null) this.#rows.put(row);
+    if (row !== null) this.#firstRows.put(row);
     yield 1;
     return row !== null;
   }

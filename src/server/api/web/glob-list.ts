@@ -12,7 +12,7 @@ import { RowWindow } from './row-window.ts';
 export class GlobList {
   readonly id: string;
   readonly #glob: Glob;
-  readonly #rows: RowWindow;
+  readonly #firstMatchRows: RowWindow;
   readonly #changedPaths = new Set<Path>();
   /** The position from which the scan resumes, or `null` if it has finished. */
   #scanPosition: { readonly after: Path | null } | null = null;
@@ -26,7 +26,7 @@ export class GlobList {
   constructor(id: string, glob: Glob, pages: number) {
     this.id = id;
     this.#glob = glob;
-    this.#rows = new RowWindow(pages * limits.webRows, (a, b) =>
+    this.#firstMatchRows = new RowWindow(pages * limits.webRows, (a, b) =>
       comparePaths(a as Path, b as Path),
     );
   }
@@ -59,12 +59,12 @@ export class GlobList {
   *update(view: View): Scan<ListChanges | Listing | null> {
     if (this.#needsReload) {
       this.#needsReload = false;
-      this.#rows.clear();
+      this.#firstMatchRows.clear();
       this.#mayHaveMoreMatches = false;
       this.#scanPosition = { after: null };
       yield* this.#scanSlice(view);
       yield* this.#applyChanges(view);
-      this.#rows.takeChanges(this.id, view.revision, this.#moreRowsStatus);
+      this.#firstMatchRows.takeChanges(this.id, view.revision, this.#moreRowsStatus);
       this.#isScanEndUnreported = false;
       return this.toListing(view.revision);
     }
@@ -72,11 +72,11 @@ export class GlobList {
     yield* this.#applyChanges(view);
     const ended = this.#isScanEndUnreported;
     this.#isScanEndUnreported = false;
-    return this.#rows.takeChanges(this.id, view.revision, this.#moreRowsStatus, ended);
+    return this.#firstMatchRows.takeChanges(this.id, view.revision, this.#moreRowsStatus, ended);
   }
 
   toListing(revision: number): Listing {
-    return this.#rows.toListing(this.id, revision, this.#moreRowsStatus);
+    return this.#firstMatchRows.toListing(this.id, revision, this.#moreRowsStatus);
   }
 
   get #moreRowsStatus(): RemainingRows {
@@ -91,9 +91,9 @@ export class GlobList {
       if (
         step !== null &&
         step.item !== null &&
-        this.#rows.get(step.lastExaminedPath) === undefined
+        this.#firstMatchRows.get(step.lastExaminedPath) === undefined
       ) {
-        if (this.#rows.isFull) return this.#finishScan(true);
+        if (this.#firstMatchRows.isFull) return this.#finishScan(true);
         this.#putRow(view, step.lastExaminedPath);
       }
       if (step !== null && --left === 0) {
@@ -118,22 +118,22 @@ export class GlobList {
   *#applyChanges(view: View): Scan<void> {
     if (this.#scanPosition !== null) return;
     for (const path of this.#changedPaths) {
-      if (this.#mayHaveMoreMatches && !this.#rows.isAtOrBeforeLastRow(path)) continue;
-      if (!this.#putRow(view, path)) this.#rows.remove(path);
+      if (this.#mayHaveMoreMatches && !this.#firstMatchRows.isAtOrBeforeLastRow(path)) continue;
+      if (!this.#putRow(view, path)) this.#firstMatchRows.remove(path);
       yield 1;
     }
     this.#changedPaths.clear();
-    if (this.#rows.trim()) this.#mayHaveMoreMatches = true;
+    if (this.#firstMatchRows.trim()) this.#mayHaveMoreMatches = true;
     // Rows were deleted, so scan for further matches.
-    if (this.#mayHaveMoreMatches && !this.#rows.isFull)
-      this.#scanPosition = { after: this.#rows.lastName as Path | null };
+    if (this.#mayHaveMoreMatches && !this.#firstMatchRows.isFull)
+      this.#scanPosition = { after: this.#firstMatchRows.lastName as Path | null };
   }
 
   #putRow(view: View, path: Path): boolean {
     const file = view.files.get(path);
     if (file === undefined) return false;
     const { changed, lease } = file;
-    this.#rows.put({ name: path, revision: changed, bytes: bodyLength(file), lease });
+    this.#firstMatchRows.put({ name: path, revision: changed, bytes: bodyLength(file), lease });
     return true;
   }
 }

@@ -52,7 +52,7 @@ export class LegacyEventStream {
    */
   readonly #strippedPrefixLength: number;
   #cancelWatch: Cancel | null = null;
-  #releaseValues: Cancel | null = null;
+  #releaseValueHold: Cancel | null = null;
   #timer: Timer | null = null;
   #isStopped = false;
 
@@ -104,7 +104,7 @@ export class LegacyEventStream {
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
-    this.#releaseValues?.();
+    this.#releaseValueHold?.();
     this.#cancelWatch?.();
   }
 
@@ -140,11 +140,11 @@ export class LegacyEventStream {
   /** Waits for space and for the body of `file`. It then calls `send`, and soon after `resume`. */
   #sendLater(file: File | undefined, send: () => void, resume: () => void): void {
     const { clock, loadValues, node, sink } = this.#deps;
-    this.#releaseValues = node.values.hold();
+    this.#releaseValueHold = node.values.hold();
     const endMs = clock.now() + limits.webUnreadMs;
     const attempt = (): void => {
       if (this.#canSend(file)) {
-        this.#releaseValues?.();
+        this.#releaseValueHold?.();
         send();
         clock.soon(() => this.#runGuarded(resume));
       } else if (file !== undefined && this.#hasSpaceFor(file)) {

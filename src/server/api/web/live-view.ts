@@ -76,8 +76,8 @@ export class LiveView {
   #clusterUpdatedAtMs = 0;
   #sampledAtMs = 0;
   /** The earliest time for the next update pass, after one that sent messages. */
-  #pausedUntilMs = 0;
-  #isPassImminent = false;
+  #noImmediatePassBeforeMs = 0;
+  #isImmediatePassScheduled = false;
   #isStopped = false;
 
   constructor(deps: LiveViewDeps) {
@@ -185,7 +185,7 @@ export class LiveView {
       lineage === null ? '' : `${lineage.clusterId}.${lineage.epoch}.${lineage.epochId}`;
     viewer.hasSentHello = true;
     // Revisions from another cluster are meaningless here.
-    viewer.seenRevision = cluster === clusterKey ? (from ?? 0) : 0;
+    viewer.resumeRevision = cluster === clusterKey ? (from ?? 0) : 0;
     viewer.queueMessage({
       kind: 'welcome',
       clusterName: status.clusterName,
@@ -273,7 +273,7 @@ export class LiveView {
   #update(): void {
     const { clock, node } = this.#deps;
     const startMs = clock.now();
-    this.#isPassImminent = false;
+    this.#isImmediatePassScheduled = false;
     // Check before sending more, or a slow reader's buffer would always appear full.
     for (const viewer of this.#viewers) viewer.closeIfStalled(startMs);
     const status = node.status();
@@ -292,14 +292,15 @@ export class LiveView {
     for (const viewer of this.#viewers) sent = viewer.flush() || sent;
     const tookMs = clock.now() - startMs;
     const restMs = Math.max(limits.webTickMs, tookMs * limits.webTickShare);
-    if (sent) this.#pausedUntilMs = startMs + restMs;
+    if (sent) this.#noImmediatePassBeforeMs = startMs + restMs;
     this.#schedulePass(this.#viewers.size === 0 ? sampleIntervalMs : restMs - tookMs);
   }
 
   /** Runs an update pass immediately for the first change after an idle period. */
   #requestPass(): void {
-    if (this.#isPassImminent || this.#deps.clock.now() < this.#pausedUntilMs) return;
-    this.#isPassImminent = true;
+    if (this.#isImmediatePassScheduled || this.#deps.clock.now() < this.#noImmediatePassBeforeMs)
+      return;
+    this.#isImmediatePassScheduled = true;
     this.#schedulePass(0);
   }
 
@@ -353,7 +354,7 @@ export class LiveView {
 }
 
 type HeartbeatRecord = {
-  readonly revision: Revision;
+  readonly appliedFileRevision: Revision;
   readonly seenAtMs: number;
   /** Since when the member has had a committed change to report, or `null` if it is up to date. */
   readonly behindSinceMs: number | null;
@@ -382,11 +383,11 @@ export class MemberHeartbeats {
       if (file === null) continue;
       const { body, changed: revision } = file;
       const before = this.#recordByNodeId.get(id);
-      const isSame = before?.revision === revision;
+      const isSame = before?.appliedFileRevision === revision;
       const owedSinceMs = before?.behindSinceMs ?? null;
       const isBehind = Number(decodeUtf8(body.subarray(0, 20))) < workRevision;
       next.set(id, {
-        revision,
+        appliedFileRevision: revision,
         seenAtMs: isSame ? before.seenAtMs : nowMs,
         behindSinceMs: isBehind ? ((isSame ? owedSinceMs : null) ?? nowMs) : null,
         lastReportDelayMs:

@@ -25,11 +25,11 @@ export class OpenLists {
   readonly #listsByDirectory = new Map<Path, Set<DirectoryList>>();
   readonly #globLists = new Set<GlobList>();
   /** Changed files that have not been matched against the globs yet. */
-  #changedPaths = new Set<Path>();
-  readonly #totals: ListTotals;
+  #pathsAwaitingGlobMatch = new Set<Path>();
+  readonly #nodeWideTotals: ListTotals;
 
   constructor(totals: ListTotals) {
-    this.#totals = totals;
+    this.#nodeWideTotals = totals;
   }
 
   get all(): readonly LiveList[] {
@@ -44,11 +44,11 @@ export class OpenLists {
       shared.subscriberCount += 1;
       return shared.list;
     }
-    if (this.#totals.count >= limits.webListsTotalMax)
+    if (this.#nodeWideTotals.count >= limits.webListsTotalMax)
       return `No more than ${limits.webListsTotalMax} directories can be open at once in all pages of this node`;
-    if (!this.#totals.memory.tryReserve(estimateList(pages)))
+    if (!this.#nodeWideTotals.memory.tryReserve(estimateList(pages)))
       return 'This node has no memory for another list: close some directories, or use another node';
-    this.#totals.count += 1;
+    this.#nodeWideTotals.count += 1;
     const list = this.#createList(name, pages);
     this.#sharedListByKey.set(key, { list, subscriberCount: 1 });
     return list;
@@ -61,8 +61,8 @@ export class OpenLists {
     shared.subscriberCount -= 1;
     if (shared.subscriberCount > 0) return;
     this.#sharedListByKey.delete(key);
-    this.#totals.count -= 1;
-    this.#totals.memory.release(estimateList(pages));
+    this.#nodeWideTotals.count -= 1;
+    this.#nodeWideTotals.memory.release(estimateList(pages));
     if (shared.list instanceof GlobList) this.#globLists.delete(shared.list);
     else this.#removeDirectoryList(shared.list);
   }
@@ -78,9 +78,9 @@ export class OpenLists {
       for (const list of lists) list.recordChange(name, revision);
     }
     if (this.#globLists.size === 0) return;
-    this.#changedPaths.add(path);
-    if (this.#changedPaths.size > limits.webChangedMax) {
-      this.#changedPaths.clear();
+    this.#pathsAwaitingGlobMatch.add(path);
+    if (this.#pathsAwaitingGlobMatch.size > limits.webChangedMax) {
+      this.#pathsAwaitingGlobMatch.clear();
       for (const list of this.#globLists) list.invalidate();
     }
   }
@@ -90,8 +90,8 @@ export class OpenLists {
    * an update rather than on every change.
    */
   *forwardChangesToGlobLists(): Scan<void> {
-    const changed = this.#changedPaths;
-    this.#changedPaths = new Set();
+    const changed = this.#pathsAwaitingGlobMatch;
+    this.#pathsAwaitingGlobMatch = new Set();
     for (const path of changed) {
       for (const list of this.#globLists) {
         list.recordChange(path);

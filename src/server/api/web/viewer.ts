@@ -33,14 +33,14 @@ type ListSubscription = {
 /** The subscriptions and pending output of one page. */
 export class Viewer {
   readonly #sink: WebSink;
-  readonly #lists: OpenLists;
+  readonly #sharedLists: OpenLists;
   readonly #subscriptionByListId = new Map<string, ListSubscription>();
   /** The lists for which the page needs a full listing. */
   readonly #listIdsNeedingListing = new Set<string>();
   /** True once the page has sent `hello`. */
   hasSentHello = false;
   /** The page has already seen this revision, so it is sent nothing older. */
-  seenRevision = 0;
+  resumeRevision = 0;
   selectedPath: Path | null = null;
   /** True if the selected file must be sent. */
   needsSelectedFileSent = false;
@@ -56,7 +56,7 @@ export class Viewer {
 
   constructor(sink: WebSink, lists: OpenLists) {
     this.#sink = sink;
-    this.#lists = lists;
+    this.#sharedLists = lists;
   }
 
   /** False while the send buffer is full. */
@@ -125,10 +125,10 @@ export class Viewer {
         return `No more than ${limits.webFiltersMax} filters can be open at once`;
       }
     }
-    const list = this.#lists.open(name, pages);
+    const list = this.#sharedLists.open(name, pages);
     if (typeof list === 'string') return list;
     this.#subscriptionByListId.set(name.id, { name, pages, list });
-    if (before !== undefined) this.#lists.close(before.name, before.pages);
+    if (before !== undefined) this.#sharedLists.close(before.name, before.pages);
     this.#listIdsNeedingListing.add(name.id);
     return null;
   }
@@ -138,7 +138,7 @@ export class Viewer {
     if (before === undefined) return;
     this.#subscriptionByListId.delete(name.id);
     this.#listIdsNeedingListing.delete(name.id);
-    this.#lists.close(before.name, before.pages);
+    this.#sharedLists.close(before.name, before.pages);
   }
 
   /** Closes `list` if this page has it open, and sends the page an error. */

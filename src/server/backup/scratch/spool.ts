@@ -13,7 +13,7 @@ export type ScratchSpace = {
 export class Spool {
   sizeBytes = 0;
   readonly #space: ScratchSpace | undefined;
-  #parts: Uint8Array[] = [];
+  #inMemoryParts: Uint8Array[] = [];
   #file: DiskFile | null = null;
   #fileBytes = 0;
 
@@ -22,18 +22,18 @@ export class Spool {
   }
 
   readonly write = async (bytes: Uint8Array): Promise<void> => {
-    this.#parts.push(bytes);
+    this.#inMemoryParts.push(bytes);
     this.sizeBytes += bytes.length;
     if (this.#space === undefined || this.sizeBytes <= this.#space.memoryBytesMax) return;
     this.#file ??= must(await this.#space.disk.open('spool', 'create'), 'a new file must be open');
-    await this.#file.write(this.#fileBytes, this.#parts.splice(0));
+    await this.#file.write(this.#fileBytes, this.#inMemoryParts.splice(0));
     this.#fileBytes = this.sizeBytes;
   };
 
   readonly read = async (position: number, length: number): Promise<Uint8Array> => {
     if (this.#file !== null) return this.#file.read(position, length);
-    if (this.#parts.length > 1) this.#parts = [concatBytes(this.#parts)];
-    return (this.#parts[0] ?? noBytes).subarray(position, position + length);
+    if (this.#inMemoryParts.length > 1) this.#inMemoryParts = [concatBytes(this.#inMemoryParts)];
+    return (this.#inMemoryParts[0] ?? noBytes).subarray(position, position + length);
   };
 
   readonly close = async (): Promise<void> => {

@@ -50,7 +50,7 @@ export class ScratchValues {
   }
 
   get isOnDisk(): boolean {
-    return this.#values.isInUse;
+    return this.#values.hasValueFiles;
   }
 
   /** @throws ERR_DISK_CORRUPT if the snapshot is invalid; ERR_DISK_FAILED */
@@ -90,7 +90,7 @@ export class ScratchValues {
   async apply(before: TreeState, entry: Entry): Promise<TreeState> {
     const { state, events } = await applyWithValues(this.#values, before, entry);
     this.#values.adoptWritten(state, events);
-    if (this.isOnDisk) await this.#values.drain();
+    if (this.isOnDisk) await this.#values.waitIfBacklogged();
     return state;
   }
 
@@ -143,7 +143,7 @@ export class ScratchValues {
   }
 
   async #evacuate(census: ValueCensus, target: Values): Promise<void> {
-    const verifyWrites = target.guardWrites();
+    const verifyWrites = target.createLostWriteCheck();
     for (const [file, live] of census) {
       for (const batch of batchByBytes([...new Set(live)], ({ length }) => length)) {
         const bodies = await this.#values.readCopies(batch);
@@ -152,7 +152,7 @@ export class ScratchValues {
           if (body === null) throw file.createError(owner);
           target.move(owner, body);
         }
-        await target.drain();
+        await target.waitIfBacklogged();
         verifyWrites();
       }
       await target.flush();
@@ -171,7 +171,9 @@ export function applyWithValues(
   const change = toChange(entry);
   const { body } = change;
   const files =
-    values.isInUse && body.kind === 'command' ? listValuesRead(state, body.envelope.command) : [];
+    values.hasValueFiles && body.kind === 'command'
+      ? listValuesRead(state, body.envelope.command)
+      : [];
   return withLoaded(values, files, () => apply(state, change));
 }
 

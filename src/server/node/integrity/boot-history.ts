@@ -9,8 +9,8 @@ import type { NodeStart } from '../../../protocol/index.ts';
 export class BootHistory {
   readonly #store: BootHistoryStore;
   readonly #onError: (error: unknown) => void;
-  #ownStarts: readonly NodeStart[];
-  readonly #startsByPeer: Map<NodeId, NodeStart>;
+  #savedOwnStarts: readonly NodeStart[];
+  readonly #latestStartByPeer: Map<NodeId, NodeStart>;
   /**
    * The starts of peers that were still waiting for startup confirmation when they connected. They
    * are not recorded yet, because such a peer has not voted or acknowledged anything until it sends
@@ -27,21 +27,21 @@ export class BootHistory {
   constructor(store: BootHistoryStore, onError: (error: unknown) => void) {
     this.#store = store;
     this.#onError = onError;
-    this.#ownStarts = store.loadedHistory.ownStarts;
-    this.#startsByPeer = new Map(store.loadedHistory.latestStartByPeer);
+    this.#savedOwnStarts = store.loadedHistory.ownStarts;
+    this.#latestStartByPeer = new Map(store.loadedHistory.latestStartByPeer);
   }
 
   /**
    * The starts of this node that are saved on disk. Only these may be reported: if a peer knew of
    * more, the data directory would look like an outdated copy after a restart.
    */
-  get ownStarts(): readonly NodeStart[] {
-    return this.#ownStarts;
+  get savedOwnStarts(): readonly NodeStart[] {
+    return this.#savedOwnStarts;
   }
 
   /** The latest known start of each peer. */
-  get startsByPeer(): ReadonlyMap<NodeId, NodeStart> {
-    return this.#startsByPeer;
+  get latestStartByPeer(): ReadonlyMap<NodeId, NodeStart> {
+    return this.#latestStartByPeer;
   }
 
   getUnconfirmedStart(peer: NodeId): NodeStart | null {
@@ -62,17 +62,18 @@ export class BootHistory {
   /** Records a peer's start, and saves it if it is new. */
   recordPeerStart(peer: NodeId, start: NodeStart): void {
     this.#unconfirmedStarts.delete(peer);
-    if (start.nonce === this.#startsByPeer.get(peer)?.nonce) return;
-    this.#startsByPeer.set(peer, start);
+    if (start.nonce === this.#latestStartByPeer.get(peer)?.nonce) return;
+    this.#latestStartByPeer.set(peer, start);
     this.#unsavedPeers.add(peer);
     void this.#save().then(() => {
-      if (this.#startsByPeer.get(peer)?.nonce === start.nonce) this.#unsavedPeers.delete(peer);
+      if (this.#latestStartByPeer.get(peer)?.nonce === start.nonce) this.#unsavedPeers.delete(peer);
     });
   }
 
   /** Updates the heartbeat count of a peer's recorded start. The next save makes it durable. */
   recordHeartbeat(peer: NodeId, start: NodeStart): void {
-    if (this.#startsByPeer.get(peer)?.nonce === start.nonce) this.#startsByPeer.set(peer, start);
+    if (this.#latestStartByPeer.get(peer)?.nonce === start.nonce)
+      this.#latestStartByPeer.set(peer, start);
   }
 
   /**
@@ -83,16 +84,16 @@ export class BootHistory {
     if (nowMs < this.#nextHeartbeatMs) return;
     const isFirst = this.#nextHeartbeatMs === 0;
     this.#nextHeartbeatMs = nowMs + limits.startHeartbeatMs;
-    const running = this.#ownStarts.at(-1);
+    const running = this.#savedOwnStarts.at(-1);
     if (isFirst || running === undefined || !isActive) return;
     const start = { ...running, beats: running.beats + 1 };
-    void this.#save([...this.#ownStarts.slice(0, -1), start]).then((isDurable) => {
+    void this.#save([...this.#savedOwnStarts.slice(0, -1), start]).then((isDurable) => {
       if (isDurable) onDurable();
     });
   }
 
   evict(shouldEvict: (peer: NodeId) => boolean): void {
-    for (const map of [this.#startsByPeer, this.#unconfirmedStarts]) {
+    for (const map of [this.#latestStartByPeer, this.#unconfirmedStarts]) {
       for (const peer of map.keys()) if (shouldEvict(peer)) map.delete(peer);
     }
   }
@@ -110,14 +111,14 @@ export class BootHistory {
   #save(next?: readonly NodeStart[]): Promise<boolean> {
     if (this.#isStopped) return Promise.resolve(false);
     const saved = this.#saving.then(async () => {
-      const ownStarts = next ?? this.#ownStarts;
+      const ownStarts = next ?? this.#savedOwnStarts;
       try {
         assert(
-          heartbeats(ownStarts) >= heartbeats(this.#ownStarts),
+          heartbeats(ownStarts) >= heartbeats(this.#savedOwnStarts),
           'N6: the heartbeat count must not decrease',
         );
-        await this.#store.save({ ownStarts, latestStartByPeer: new Map(this.#startsByPeer) });
-        this.#ownStarts = ownStarts;
+        await this.#store.save({ ownStarts, latestStartByPeer: new Map(this.#latestStartByPeer) });
+        this.#savedOwnStarts = ownStarts;
         return true;
       } catch (error) {
         if (!isDiskFull(error)) this.#onError(error);

@@ -40,13 +40,13 @@ export class DigestExchange {
    */
   readonly #claimsByPeer = new Map<NodeId, DigestClaim>();
   /** Peers that have not been sent this round's digests yet. */
-  readonly #peersToNotify = new Set<NodeId>();
+  readonly #peersAwaitingRoundDigests = new Set<NodeId>();
   /** How many digest reports this node has created since it started. */
   #ownClaimSequence = 0;
   #nextRoundAtMs = 0;
   #comparison: DigestComparison = allAgree;
   #agreedDigests: readonly DigestPoint[] = [];
-  #disputeRounds = 0;
+  #consecutiveDisputeRoundCount = 0;
   #loggedSummary = '';
 
   constructor(deps: CommonDeps) {
@@ -59,7 +59,7 @@ export class DigestExchange {
    */
   get comparison(): DigestComparison {
     const { dispute } = this.#comparison;
-    return dispute === null || this.#disputeRounds >= disputeRoundsMin
+    return dispute === null || this.#consecutiveDisputeRoundCount >= disputeRoundsMin
       ? this.#comparison
       : { ...this.#comparison, dispute: null };
   }
@@ -80,7 +80,7 @@ export class DigestExchange {
   onTreeReplaced(): void {
     this.#points.clear();
     this.#comparison = allAgree;
-    this.#disputeRounds = 0;
+    this.#consecutiveDisputeRoundCount = 0;
   }
 
   onMessage(message: DigestMessage): void {
@@ -98,7 +98,7 @@ export class DigestExchange {
    * this round.
    */
   takeMessageFor(to: NodeId): NodeMessage | null {
-    if (!this.#peersToNotify.delete(to)) return null;
+    if (!this.#peersAwaitingRoundDigests.delete(to)) return null;
     const { term, role, membership } = this.#deps.raft;
     const claims = [this.#ownClaim()];
     if (role === 'leader') {
@@ -122,14 +122,15 @@ export class DigestExchange {
       if (!isMember(membership, id)) this.#claimsByPeer.delete(id);
     this.#points.sample(state);
     this.#ownClaimSequence++;
-    this.#peersToNotify.clear();
+    this.#peersAwaitingRoundDigests.clear();
     for (const id of membership.addresses.keys())
-      if (id !== this.#deps.id) this.#peersToNotify.add(id);
+      if (id !== this.#deps.id) this.#peersAwaitingRoundDigests.add(id);
     const own = this.#ownClaim();
     const claims = [own, ...this.#claimsByPeer.values()];
     this.#comparison = compareDigests(this.#deps.id, membership, claims);
     this.#agreedDigests = findAgreedDigests(membership, claims).slice(0, agreedMax);
-    this.#disputeRounds = this.#comparison.dispute === null ? 0 : this.#disputeRounds + 1;
+    this.#consecutiveDisputeRoundCount =
+      this.#comparison.dispute === null ? 0 : this.#consecutiveDisputeRoundCount + 1;
     this.#logDisagreement();
     return true;
   }

@@ -19,7 +19,7 @@ export class DuplicateIdDetector {
    * The last node with the same id that connected while still waiting for startup confirmation, and
    * whether it must give up the id.
    */
-  #rival: { readonly nonce: string; readonly mustYieldId: boolean } | null = null;
+  #unconfirmedDuplicate: { readonly nonce: string; readonly mustYieldId: boolean } | null = null;
 
   constructor(awakeMs: () => number) {
     this.#awakeMs = awakeMs;
@@ -43,8 +43,8 @@ export class DuplicateIdDetector {
     );
   }
 
-  setRival(nonce: string, mustYieldId: boolean): void {
-    this.#rival = { nonce, mustYieldId };
+  setUnconfirmedDuplicate(nonce: string, mustYieldId: boolean): void {
+    this.#unconfirmedDuplicate = { nonce, mustYieldId };
   }
 
   /**
@@ -58,7 +58,7 @@ export class DuplicateIdDetector {
     }
     const nowMs = this.#awakeMs();
     const nonce = report.waitingElsewhere?.nonce;
-    const rival = this.#rival?.nonce === nonce ? this.#rival : null;
+    const rival = this.#unconfirmedDuplicate?.nonce === nonce ? this.#unconfirmedDuplicate : null;
     // If both nodes with this id are still waiting for startup confirmation, only one of them must
     // give up the id.
     const otherYields = nonce !== undefined && (rival?.mustYieldId ?? nonce < ownNonce);

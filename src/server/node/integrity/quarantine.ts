@@ -139,7 +139,7 @@ export class Quarantine {
     const source =
       others[Math.floor(this.#snapshotRequestCount / requestsPerSource) % others.length];
     this.#snapshotRequestCount++;
-    if (source === undefined || snapshotReceiver.isActive) return;
+    if (source === undefined || snapshotReceiver.isReceivingOrAwaitingInstall) return;
     outbox.add(source, { kind: 'snapshotWanted', term, index: applier.applied.index });
     outbox.flush();
   }

@@ -46,7 +46,7 @@ export class RollbackDetector {
    * Peers that had an outdated data directory at their last handshake. The value is true if a frame
    * from a later boot of that peer has arrived since.
    */
-  readonly #outdatedPeers = new Map<NodeId, boolean>();
+  readonly #hasSentFrameByOutdatedPeer = new Map<NodeId, boolean>();
 
   /** `hasPast` is true if this node may have voted or acknowledged entries before this start. */
   constructor(deps: CommonDeps, store: BootHistoryStore, hasPast: boolean) {
@@ -54,7 +54,7 @@ export class RollbackDetector {
     this.#bootHistory = new BootHistory(store, (error) => deps.owner.onFatalError(error));
     this.#duplicateIdDetector = new DuplicateIdDetector(() => deps.awakeMs());
     const isAlone = this.#otherMembers(deps.raft.membership).length === 0;
-    const mustWait = hasPast && (!isAlone || deps.options.hasPeerAddresses === true);
+    const mustWait = hasPast && (!isAlone || deps.options.wasStartedWithPeers === true);
     this.#confirmation = new StartupConfirmation(deps.id, mustWait);
   }
 
@@ -72,7 +72,8 @@ export class RollbackDetector {
 
   /** Returns true if frames from this peer may be passed to the core. */
   recordAndAdmitFrame(peer: NodeId): boolean {
-    if (this.#outdatedPeers.has(peer)) this.#outdatedPeers.set(peer, true);
+    if (this.#hasSentFrameByOutdatedPeer.has(peer))
+      this.#hasSentFrameByOutdatedPeer.set(peer, true);
     const start = this.#bootHistory.getUnconfirmedStart(peer);
     if (start !== null) this.#bootHistory.recordPeerStart(peer, start);
     return this.mayParticipate && !this.#bootHistory.isUnsaved(peer);
@@ -94,10 +95,10 @@ export class RollbackDetector {
   encodeReport(peer: NodeId, isLinkedElsewhere: boolean): Uint8Array {
     const { term, membership, membershipAt, suspect } = this.#deps.raft.view();
     return encodeStartsReport({
-      own: this.#bootHistory.ownStarts,
-      yours: this.#bootHistory.startsByPeer.get(peer) ?? null,
+      own: this.#bootHistory.savedOwnStarts,
+      yours: this.#bootHistory.latestStartByPeer.get(peer) ?? null,
       // A node on a copied data directory may use the same address as the original node.
-      isElsewhere: isLinkedElsewhere || this.#outdatedPeers.get(peer) === true,
+      isElsewhere: isLinkedElsewhere || this.#hasSentFrameByOutdatedPeer.get(peer) === true,
       waitingElsewhere: isLinkedElsewhere ? this.#bootHistory.getUnconfirmedStart(peer) : null,
       isOlderCopy: this.isDataDirectoryOutdated,
       isInDoubt: suspect !== null,
@@ -127,11 +128,11 @@ export class RollbackDetector {
     this.#observeDuplicate(peer, report);
     this.#deps.owner.queueRaftInput({
       kind: 'membershipReported',
-      membershipAt: this.#reportedMembershipAt(),
+      membershipAt: this.#latestVoterReportedMembershipAt(),
     });
     const newest = report?.own.at(-1);
     if (report !== null && newest !== undefined) {
-      if (report.yours !== null && lacksStart(this.#bootHistory.ownStarts, report.yours)) {
+      if (report.yours !== null && lacksStart(this.#bootHistory.savedOwnStarts, report.yours)) {
         this.#markDataOutdated(
           'this data directory is an outdated copy: the node has run since the copy was made',
         );
@@ -141,11 +142,11 @@ export class RollbackDetector {
           'this data directory is an outdated copy: the node has added other voters since the copy was made',
         );
       }
-      const known = this.#bootHistory.startsByPeer.get(peer);
+      const known = this.#bootHistory.latestStartByPeer.get(peer);
       // Skip the check if the peer has not restarted, since a later heartbeat count may have
       // arrived first on another link.
       if (known !== undefined && newest.nonce !== known.nonce && lacksStart(report.own, known)) {
-        this.#outdatedPeers.set(peer, false);
+        this.#hasSentFrameByOutdatedPeer.set(peer, false);
         return `data directory: node ${peer} runs on an outdated copy, which lacks its start ${known.boot}`;
       }
     }
@@ -159,7 +160,7 @@ export class RollbackDetector {
     if (report?.isOlderCopy === true)
       return `data directory: node ${peer} runs on an outdated copy`;
     this.#confirmation.confirm(peer);
-    this.#outdatedPeers.delete(peer);
+    this.#hasSentFrameByOutdatedPeer.delete(peer);
     if (newest !== undefined) {
       if (report?.isWaiting === true) this.#bootHistory.setUnconfirmedStart(peer, newest);
       else this.#bootHistory.recordPeerStart(peer, newest);
@@ -253,8 +254,8 @@ export class RollbackDetector {
       kind: 'resume',
       term: this.highestKnownTerm,
       knownStarts: {
-        ownStarts: mergeStarts(this.#bootHistory.ownStarts, known),
-        latestStartByPeer: this.#bootHistory.startsByPeer,
+        ownStarts: mergeStarts(this.#bootHistory.savedOwnStarts, known),
+        latestStartByPeer: this.#bootHistory.latestStartByPeer,
       },
     };
   }
@@ -309,7 +310,7 @@ export class RollbackDetector {
    * Returns the position of the latest membership reported by a peer that is a voter in it and
    * could be leader. This node may no longer be in that membership.
    */
-  #reportedMembershipAt(): Position | null {
+  #latestVoterReportedMembershipAt(): Position | null {
     let last: Position | null = null;
     for (const [peer, report] of this.#startsReportByPeer) {
       if (report === null || report.isOlderCopy) continue;
@@ -352,7 +353,10 @@ export class RollbackDetector {
   #onDuplicateIdLink(report: StartsReport | null): null {
     const waitingElsewhere = report?.isWaiting === true ? (report.own.at(-1) ?? null) : null;
     if (report !== null && waitingElsewhere !== null) {
-      this.#duplicateIdDetector.setRival(waitingElsewhere.nonce, this.#isNewerThan(report));
+      this.#duplicateIdDetector.setUnconfirmedDuplicate(
+        waitingElsewhere.nonce,
+        this.#ranLaterThanDuplicate(report),
+      );
     }
     const isRunning = report !== null && !report.isOlderCopy;
     const theirs = isRunning ? { ...report, isElsewhere: true, waitingElsewhere } : null;
@@ -364,16 +368,16 @@ export class RollbackDetector {
    * Returns true if this node ran more recently than the other node with the same id, when both are
    * waiting for startup confirmation. A higher term shows later participation.
    */
-  #isNewerThan({ own, term }: StartsReport): boolean {
+  #ranLaterThanDuplicate({ own, term }: StartsReport): boolean {
     const { term: ours } = this.#deps.raft;
-    return term === ours ? ranLast(this.#bootHistory.ownStarts, own) : term < ours;
+    return term === ours ? ranLast(this.#bootHistory.savedOwnStarts, own) : term < ours;
   }
 
   #observeDuplicate(peer: NodeId, report: StartsReport | null): void {
     this.#duplicateIdDetector.observe(
       peer,
       report,
-      this.#bootHistory.ownStarts.at(-1)?.nonce ?? '',
+      this.#bootHistory.savedOwnStarts.at(-1)?.nonce ?? '',
     );
   }
 
@@ -384,7 +388,7 @@ export class RollbackDetector {
   /** Sends a heartbeat for the current start to peers with protocol version 3 or later. */
   #sendHeartbeat(): void {
     const { raft, outbox, owner } = this.#deps;
-    const start = this.#bootHistory.ownStarts.at(-1);
+    const start = this.#bootHistory.savedOwnStarts.at(-1);
     if (start === undefined) return;
     for (const [peer, report] of this.#startsReportByPeer) {
       if (report !== null) outbox.add(peer, { kind: 'beat', term: raft.term, start });
@@ -396,12 +400,16 @@ export class RollbackDetector {
   #evictNonMembers(): void {
     if (
       this.#startsReportByPeer.size < limits.peerLinksMax &&
-      this.#bootHistory.startsByPeer.size < limits.peerLinksMax
+      this.#bootHistory.latestStartByPeer.size < limits.peerLinksMax
     )
       return;
     const { membership } = this.#deps.raft;
     const isNonMember = (id: NodeId) => !isMember(membership, id);
-    for (const map of [this.#startsReportByPeer, this.#reportAddressByPeer, this.#outdatedPeers]) {
+    for (const map of [
+      this.#startsReportByPeer,
+      this.#reportAddressByPeer,
+      this.#hasSentFrameByOutdatedPeer,
+    ]) {
       for (const id of map.keys()) if (isNonMember(id)) map.delete(id);
     }
     for (const part of [this.#bootHistory, this.#confirmation, this.#duplicateIdDetector])

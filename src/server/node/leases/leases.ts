@@ -31,7 +31,7 @@ export type LeasesDeps = CommonDeps & {
 type Leadership = {
   readonly term: Term;
   /** When this leadership started, in `awakeMs`. */
-  readonly startedAtMs: number;
+  readonly startedAtAwakeMs: number;
   /** The same moment in cluster time. */
   readonly startClusterTime: ClusterTime;
   /**
@@ -44,7 +44,7 @@ type Leadership = {
    * Leases that were taken from the queue but not checked yet. All leases of a cluster may be due
    * at once.
    */
-  readonly dueLeases: LeaseId[];
+  readonly leasesDueForCheck: LeaseId[];
   /** Leases whose expiry was proposed. No client may be told that they are still alive (L2). */
   readonly expiringLeases: Set<LeaseId>;
   readonly deadlineRecorder: DeadlineRecorder;
@@ -111,11 +111,11 @@ export class LeaderLeases {
     const startedAtMs = this.#deps.awakeMs();
     const leadership: Leadership = {
       term,
-      startedAtMs,
+      startedAtAwakeMs: startedAtMs,
       startClusterTime: this.#deps.clusterTime(),
       expiryMsByLease: new Map(),
       queue: new LeaseQueue(startedAtMs),
-      dueLeases: [],
+      leasesDueForCheck: [],
       expiringLeases: new Set(),
       deadlineRecorder: new DeadlineRecorder(this.#deps, term, leaderChanged),
       logClusterTimeUntilMs: Number.NEGATIVE_INFINITY,
@@ -137,7 +137,7 @@ export class LeaderLeases {
     // released immediately need none.
     leadership.queue.add(
       id,
-      this.#lacksDeadline(lease) ? nowMs + this.#deadlineSlackMs / 5 : endMs,
+      this.#needsFirstLoggedDeadline(lease) ? nowMs + this.#deadlineSlackMs / 5 : endMs,
     );
   }
 
@@ -187,11 +187,11 @@ export class LeaderLeases {
     const leadership = this.#currentLeadership();
     if (leadership === null) return;
     const nowMs = this.#deps.awakeMs();
-    for (const id of leadership.queue.takeDue(nowMs)) leadership.dueLeases.push(id);
+    for (const id of leadership.queue.takeDue(nowMs)) leadership.leasesDueForCheck.push(id);
     if (this.#expiryProposalsInFlight >= entriesMax) return;
     const over: Lease[] = [];
     const ends = new Map<LeaseId, number>();
-    for (const id of leadership.dueLeases.splice(0, checksMax)) {
+    for (const id of leadership.leasesDueForCheck.splice(0, checksMax)) {
       const lease = this.#lease(id);
       if (lease === undefined) {
         leadership.expiryMsByLease.delete(id);
@@ -204,7 +204,7 @@ export class LeaderLeases {
         continue;
       }
       leadership.queue.add(id, endMs);
-      if (this.#lacksDeadline(lease)) ends.set(id, endMs);
+      if (this.#needsFirstLoggedDeadline(lease)) ends.set(id, endMs);
       if (this.#needsClusterTimeLogged(lease))
         leadership.logClusterTimeUntilMs = nowMs + 2 * checkIntervalMsMax;
     }
@@ -215,7 +215,7 @@ export class LeaderLeases {
     while (over.length > 0 && this.#expiryProposalsInFlight < entriesMax) {
       this.#proposeExpiry(leadership, takeBatch(over), nowMs);
     }
-    for (const { id } of over) leadership.dueLeases.push(id);
+    for (const { id } of over) leadership.leasesDueForCheck.push(id);
   }
 
   /**
@@ -232,7 +232,7 @@ export class LeaderLeases {
   }
 
   /** Returns true if the lease has a deadline in the log, or is long enough to need one. */
-  #isLong({ deadline, lengthMs }: Lease): boolean {
+  #usesLoggedDeadline({ deadline, lengthMs }: Lease): boolean {
     const { behaviourVersion } = this.#deps.applier.state;
     return (
       deadline !== null ||
@@ -240,8 +240,8 @@ export class LeaderLeases {
     );
   }
 
-  #lacksDeadline(lease: Lease): boolean {
-    return lease.deadline === null && this.#isLong(lease);
+  #needsFirstLoggedDeadline(lease: Lease): boolean {
+    return lease.deadline === null && this.#usesLoggedDeadline(lease);
   }
 
   /**
@@ -252,7 +252,7 @@ export class LeaderLeases {
   #needsClusterTimeLogged(lease: Lease): boolean {
     const isBareSession =
       lease.session !== null && !isSingleFileLease(lease) && lease.files.size === 0;
-    return !isBareSession && this.#isLong(lease);
+    return !isBareSession && this.#usesLoggedDeadline(lease);
   }
 
   /**
@@ -292,12 +292,12 @@ export class LeaderLeases {
       const { done, value } = leases.next();
       if (done === true) return;
       const [, lease] = value;
-      const checkMs = this.#lacksDeadline(lease)
-        ? leadership.startedAtMs
+      const checkMs = this.#needsFirstLoggedDeadline(lease)
+        ? leadership.startedAtAwakeMs
         : getExpiryMs(leadership, lease);
       leadership.queue.add(lease.id, checkMs);
       if (this.#needsClusterTimeLogged(lease))
-        leadership.logClusterTimeUntilMs = leadership.startedAtMs + 2 * checkIntervalMsMax;
+        leadership.logClusterTimeUntilMs = leadership.startedAtAwakeMs + 2 * checkIntervalMsMax;
     }
     this.#deps.clock.soon(() => this.#queueInheritedLeases(leadership, leases));
   }
@@ -335,7 +335,7 @@ export class LeaderLeases {
     const marginMs = this.#deadlineSlackMs / 5;
     for (const id of ids) {
       const lease = this.#findLiveLease(leadership, id);
-      if (lease === undefined || !this.#isLong(lease)) continue;
+      if (lease === undefined || !this.#usesLoggedDeadline(lease)) continue;
       const { deadline, lengthMs } = lease;
       if (!renew || isFromEarlierEpoch(applier.state, id)) {
         if (deadline === null) ends.set(id, getExpiryMs(leadership, lease));
@@ -393,7 +393,7 @@ export class LeaderLeases {
 }
 
 function getExpiryMs(
-  { expiryMsByLease, startedAtMs, startClusterTime }: Leadership,
+  { expiryMsByLease, startedAtAwakeMs: startedAtMs, startClusterTime }: Leadership,
   { id, lengthMs, deadline }: Lease,
 ): number {
   const inheritedMs =

@@ -36,7 +36,8 @@ export class DeferredAppends {
       // A commit may be waiting for this node's acknowledgement.
       if ((entries.at(-1)?.index ?? Infinity) > commit) return false;
       this.#backlogEntriesMax = backlogAppendsMax * entries.length;
-      if (!this.#hasBacklog || !isLargeBatch(entries.map(encodedEntryLength))) return false;
+      if (!this.#isApplyBacklogTooLarge || !isLargeBatch(entries.map(encodedEntryLength)))
+        return false;
     }
     if (this.#inputs.length < deferredMax) this.#inputs.push(input);
     return true;
@@ -44,10 +45,11 @@ export class DeferredAppends {
 
   /** Moves the appends to `inbox` once the backlog has shrunk. */
   releaseInto(inbox: Input[]): void {
-    if (this.#inputs.length > 0 && !this.#hasBacklog) inbox.push(...this.#inputs.splice(0));
+    if (this.#inputs.length > 0 && !this.#isApplyBacklogTooLarge)
+      inbox.push(...this.#inputs.splice(0));
   }
 
-  get #hasBacklog(): boolean {
+  get #isApplyBacklogTooLarge(): boolean {
     const { applied, isFrozen, lastQueuedIndex } = this.#applier;
     return !isFrozen && lastQueuedIndex - applied.index > this.#backlogEntriesMax;
   }

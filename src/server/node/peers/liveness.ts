@@ -1,6 +1,6 @@
 import type { NodeId } from '../../../base/index.ts';
 
-type Timestamp = { readonly atMs: number; readonly stalledMs: number };
+type Timestamp = { readonly atMs: number; readonly ownStallTotalMs: number };
 
 /** A tick that is late by less than this counts as event loop jitter, not as a stall. */
 const stallMsMin = 100;
@@ -13,7 +13,7 @@ export class PeerLiveness {
   readonly #lastHeard = new Map<NodeId, Timestamp>();
   readonly #tickMs: number;
   #linkProgressAtMs = Number.NEGATIVE_INFINITY;
-  #stalledMs = 0;
+  #ownStallTotalMs = 0;
   #lastTickAtMs: number;
   #leadingSince: Timestamp | null = null;
   #votersChangedAt: Timestamp;
@@ -34,7 +34,7 @@ export class PeerLiveness {
   }
 
   onTick(nowMs: number): void {
-    this.#stalledMs = this.#totalStalledMs(nowMs);
+    this.#ownStallTotalMs = this.#totalStalledMs(nowMs);
     this.#lastTickAtMs = nowMs;
   }
 
@@ -106,7 +106,7 @@ export class PeerLiveness {
   }
 
   #createTimestamp(nowMs: number): Timestamp {
-    return { atMs: nowMs, stalledMs: this.#totalStalledMs(nowMs) };
+    return { atMs: nowMs, ownStallTotalMs: this.#totalStalledMs(nowMs) };
   }
 
   /**
@@ -115,10 +115,10 @@ export class PeerLiveness {
    */
   #totalStalledMs(nowMs: number): number {
     const lateMs = nowMs - this.#lastTickAtMs - this.#tickMs;
-    return this.#stalledMs + (lateMs >= stallMsMin ? lateMs : 0);
+    return this.#ownStallTotalMs + (lateMs >= stallMsMin ? lateMs : 0);
   }
 
   #awakeMsSince(from: Timestamp, nowMs: number): number {
-    return Math.max(0, nowMs - from.atMs - (this.#totalStalledMs(nowMs) - from.stalledMs));
+    return Math.max(0, nowMs - from.atMs - (this.#totalStalledMs(nowMs) - from.ownStallTotalMs));
   }
 }

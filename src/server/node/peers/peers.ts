@@ -6,12 +6,12 @@ export class Peers {
   readonly #self: NodeId;
   readonly #links: PeerLinks;
   readonly #removedMemberLingerMs: number;
-  #members: ReadonlyMap<NodeId, string> = new Map();
+  #otherMemberAddressById: ReadonlyMap<NodeId, string> = new Map();
   /** Members that other nodes reported. Used only while this node knows no other members. */
-  #reportedMembers: ReadonlyMap<NodeId, string> = new Map();
+  #fallbackMemberAddresses: ReadonlyMap<NodeId, string> = new Map();
   /** This node's own address in the membership. */
   #ownAddress: string | undefined;
-  readonly #removedMembers = new Map<
+  readonly #lingeringRemovedMembers = new Map<
     NodeId,
     { readonly address: string; readonly untilMs: number }
   >();
@@ -28,15 +28,18 @@ export class Peers {
 
   /** Sets the current members, which may come from an uncommitted entry (R10). */
   setMembers(addresses: ReadonlyMap<NodeId, string>, nowMs: number): void {
-    for (const [id, address] of this.#members) {
+    for (const [id, address] of this.#otherMemberAddressById) {
       if (!addresses.has(id))
-        this.#removedMembers.set(id, { address, untilMs: nowMs + this.#removedMemberLingerMs });
+        this.#lingeringRemovedMembers.set(id, {
+          address,
+          untilMs: nowMs + this.#removedMemberLingerMs,
+        });
     }
     const members = new Map(addresses);
     this.#ownAddress = members.get(this.#self);
     members.delete(this.#self);
-    for (const id of members.keys()) this.#removedMembers.delete(id);
-    this.#members = members;
+    for (const id of members.keys()) this.#lingeringRemovedMembers.delete(id);
+    this.#otherMemberAddressById = members;
     this.#updateDialledPeers();
   }
 
@@ -45,7 +48,7 @@ export class Peers {
    * was the only member.
    */
   setReportedMembers(addresses: ReadonlyMap<NodeId, string>): void {
-    this.#reportedMembers = addresses;
+    this.#fallbackMemberAddresses = addresses;
     this.#updateDialledPeers();
   }
 
@@ -56,7 +59,7 @@ export class Peers {
   }
 
   ids(): Iterable<NodeId> {
-    return this.#members.keys();
+    return this.#otherMemberAddressById.keys();
   }
 
   /**
@@ -64,7 +67,7 @@ export class Peers {
    * with an older version, and false if it is not connected.
    */
   membersWithoutVersion(version: number): { readonly id: NodeId; readonly isConnected: boolean }[] {
-    return [...this.#members.keys()].flatMap((id) => {
+    return [...this.#otherMemberAddressById.keys()].flatMap((id) => {
       const peerVersion = this.#links.getProtocolVersion(id);
       return peerVersion !== null && peerVersion >= version
         ? []
@@ -73,7 +76,7 @@ export class Peers {
   }
 
   isPeer(id: NodeId): boolean {
-    return this.#members.has(id);
+    return this.#otherMemberAddressById.has(id);
   }
 
   /**
@@ -83,17 +86,21 @@ export class Peers {
   expireRemovedMembers(nowMs: number, shouldRedial = false): void {
     if (shouldRedial) this.redial();
     let ended = false;
-    for (const [id, { untilMs }] of this.#removedMembers) {
+    for (const [id, { untilMs }] of this.#lingeringRemovedMembers) {
       if (untilMs > nowMs) continue;
-      this.#removedMembers.delete(id);
+      this.#lingeringRemovedMembers.delete(id);
       ended = true;
     }
     if (ended) this.#updateDialledPeers();
   }
 
   #updateDialledPeers(): void {
-    const dialled = new Map(this.#members.size === 0 ? this.#reportedMembers : this.#members);
-    for (const [id, { address }] of this.#removedMembers) dialled.set(id, address);
+    const dialled = new Map(
+      this.#otherMemberAddressById.size === 0
+        ? this.#fallbackMemberAddresses
+        : this.#otherMemberAddressById,
+    );
+    for (const [id, { address }] of this.#lingeringRemovedMembers) dialled.set(id, address);
     if (this.#ownAddress !== undefined) dialled.set(this.#self, this.#ownAddress);
     this.#links.setPeers(dialled);
   }

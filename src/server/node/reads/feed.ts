@@ -177,7 +177,7 @@ type ClockPair = { readonly clusterMs: number; readonly wallMs: number };
  * The cluster time and wall-clock time used to convert the timestamps of entries from index `from`
  * onwards.
  */
-type ClockRecord = ClockPair & { readonly from: LogIndex };
+type ClockRecord = ClockPair & { readonly firstIndex: LogIndex };
 
 /**
  * Smaller changes in the offset between the clocks are ignored, because a node learns of commits
@@ -204,7 +204,7 @@ class CommitTimes {
     const movedMs =
       last === undefined ? Infinity : clockOffset({ clusterMs, wallMs }) - clockOffset(last);
     if (Math.abs(movedMs) < offsetToleranceMs) return;
-    this.#records.push({ from, clusterMs, wallMs });
+    this.#records.push({ firstIndex: from, clusterMs, wallMs });
     if (this.#records.length > recordsMax) this.#records.shift();
   }
 
@@ -216,9 +216,9 @@ class CommitTimes {
     readonly clock: ClockPair | null;
     readonly validBeforeIndex: number;
   } {
-    const next = this.#records.findIndex(({ from }) => from > index);
+    const next = this.#records.findIndex(({ firstIndex: from }) => from > index);
     const note = this.#records.at(next < 0 ? -1 : next - 1);
-    const validBeforeIndex = next < 0 ? Infinity : (this.#records[next]?.from ?? Infinity);
+    const validBeforeIndex = next < 0 ? Infinity : (this.#records[next]?.firstIndex ?? Infinity);
     if (next === 0 || note === undefined) return { clock: null, validBeforeIndex };
     return { clock: { clusterMs: note.clusterMs, wallMs: note.wallMs }, validBeforeIndex };
   }

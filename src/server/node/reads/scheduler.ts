@@ -97,7 +97,7 @@ export class Scheduler {
   readonly #priorityLanes: Set<Task>[] = [];
   /** The time slices that new tasks have used in this event loop iteration. */
   #slicesUsedByNewTasks = 0;
-  #isRunning = false;
+  #isInsideSlice = false;
   #isScheduled = false;
 
   /** @param sliceSteps  lower than the default in the simulator, so that small trees need many slices. */
@@ -128,7 +128,7 @@ export class Scheduler {
   }
 
   #start(tasks: Set<Task>, task: Task): void {
-    const hasTime = !this.#isRunning && this.#slicesUsedByNewTasks < limits.scanSlices;
+    const hasTime = !this.#isInsideSlice && this.#slicesUsedByNewTasks < limits.scanSlices;
     const runsNow = hasTime && tasks.size === 0;
     this.#enqueue(tasks, task);
     if (runsNow) this.#slicesUsedByNewTasks += this.#runLaneSlice(tasks);
@@ -144,7 +144,7 @@ export class Scheduler {
    */
   #runLaneSlice(tasks: Set<Task>): number {
     const slice = new Slice(this.#clock, this.#sliceSteps);
-    this.#isRunning = true;
+    this.#isInsideSlice = true;
     try {
       for (const task of tasks) {
         slice.spend(taskSteps);
@@ -154,7 +154,7 @@ export class Scheduler {
         if (slice.isExhausted) break;
       }
     } finally {
-      this.#isRunning = false;
+      this.#isInsideSlice = false;
     }
     this.#waitingLanes.delete(tasks);
     if (tasks.size > 0) this.#waitingLanes.add(tasks);

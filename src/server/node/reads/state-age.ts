@@ -48,7 +48,7 @@ export class CommitTracker {
   /**
    * The commit index in the first append request of this term that arrived since the node started.
    */
-  #initialCommit: LogIndex | null = null;
+  #firstCommitReportedInTerm: LogIndex | null = null;
   /**
    * The commit indexes that the leader reported, sorted by index and by time. The first may already
    * be applied; the others are not known to be.
@@ -69,9 +69,9 @@ export class CommitTracker {
     );
     // A new leader may not yet know everything its predecessor committed, so its reports cannot
     // prove that a state from an earlier term is fresh.
-    if (message.term !== this.#term) this.#initialCommit = null;
+    if (message.term !== this.#term) this.#firstCommitReportedInTerm = null;
     this.#term = message.term;
-    if (message.kind === 'appendRequest') this.#initialCommit ??= message.commit;
+    if (message.kind === 'appendRequest') this.#firstCommitReportedInTerm ??= message.commit;
   }
 
   /**
@@ -117,8 +117,12 @@ export class CommitTracker {
    * Returns true once this node has applied an entry of `term` and everything that the leader had
    * committed at first contact.
    */
-  isCaughtUp(term: Term, applied: Position): boolean {
-    if (this.#term !== term || this.#initialCommit === null || applied.index < this.#initialCommit)
+  hasCaughtUpInTerm(term: Term, applied: Position): boolean {
+    if (
+      this.#term !== term ||
+      this.#firstCommitReportedInTerm === null ||
+      applied.index < this.#firstCommitReportedInTerm
+    )
       return false;
     return applied.term === term;
   }
@@ -222,7 +226,7 @@ export class StateAge {
    * newer was committed.
    */
   followerAgeMs(term: Term, applied: Position, nowMs: number): number | null {
-    if (!this.commitTracker.isCaughtUp(term, applied)) return null;
+    if (!this.commitTracker.hasCaughtUpInTerm(term, applied)) return null;
     const freshAtMs = this.commitTracker.freshAtMs(applied);
     return freshAtMs === null ? null : nowMs - freshAtMs;
   }

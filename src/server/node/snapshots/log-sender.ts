@@ -19,7 +19,7 @@ type AppendResponse = Extract<Message, { kind: 'appendReply' | 'appendRefusal' }
 type CatchUp = {
   readonly to: NodeId;
   /** The core's latest request for a snapshot, which this transfer answers instead. */
-  request: SnapshotMessage;
+  snapshotRequest: SnapshotMessage;
   /** The end of the last append that was sent, and the follower's response to it. */
   sentIndex: number;
   response: AppendResponse | null;
@@ -45,18 +45,24 @@ export class LogSender {
   }
 
   /** Handles the core's request for a snapshot, and passes it on unless the log will do. */
-  send(to: NodeId, request: SnapshotMessage): void {
+  sendLogOrSnapshot(to: NodeId, request: SnapshotMessage): void {
     const { logger, owner, raft, snapshotSender } = this.#deps;
     const running = this.#catchUps.get(to);
     if (running !== undefined) {
-      running.request = request;
+      running.snapshotRequest = request;
       return;
     }
     const index = logIndex((raft.nextIndexFor(to) ?? 1) - 1);
     if (snapshotSender.isSending(to) || !this.#isLogCheaper(index, request.meta.index))
       return snapshotSender.send(to, request);
     logger.info({ to, after: index }, 'sending the log from disk');
-    const catchUp: CatchUp = { to, request, sentIndex: index, response: null, wake: () => {} };
+    const catchUp: CatchUp = {
+      to,
+      snapshotRequest: request,
+      sentIndex: index,
+      response: null,
+      wake: () => {},
+    };
     this.#catchUps.set(to, catchUp);
     this.#run(catchUp, index)
       .then((outcome) => this.#finish(catchUp, outcome))
@@ -65,7 +71,7 @@ export class LogSender {
 
   onResponse(from: NodeId, response: AppendResponse): void {
     const catchUp = this.#catchUps.get(from);
-    if (catchUp?.request.term !== response.term) return;
+    if (catchUp?.snapshotRequest.term !== response.term) return;
     const { sentIndex } = catchUp;
     if (
       response.kind === 'appendReply'
@@ -118,7 +124,7 @@ export class LogSender {
 
   #finish(catchUp: CatchUp, outcome: 'ended' | 'unreadable'): void {
     const { owner, snapshotSender, snapshotWriter } = this.#deps;
-    const { to, request } = catchUp;
+    const { to, snapshotRequest: request } = catchUp;
     this.#catchUps.delete(to);
     if (outcome === 'unreadable' && this.#isNeeded(catchUp)) {
       if (catchUp.sentIndex >= request.meta.index) snapshotWriter.writeFresh();
@@ -176,14 +182,17 @@ export class LogSender {
     });
   }
 
-  #isNeeded({ to, request }: CatchUp): boolean {
+  #isNeeded({ to, snapshotRequest: request }: CatchUp): boolean {
     const { raft, timing } = this.#deps;
     if (this.#isStopped || raft.term !== request.term) return false;
     const progress = raft.followerProgress.find(({ id }) => id === to);
     return progress?.mode === 'snapshot' && progress.ticksQuiet < timing.electionTimeoutTicks;
   }
 
-  async #readPosition({ request: { meta } }: CatchUp, index: number): Promise<Position | null> {
+  async #readPosition(
+    { snapshotRequest: { meta } }: CatchUp,
+    index: number,
+  ): Promise<Position | null> {
     if (index === meta.index) return { index: meta.index, term: meta.term };
     const [entry] = index < 1 ? [] : await this.#readEntries(logIndex(index - 1), 0);
     return entry === undefined ? null : { index: entry.index, term: entry.term };

@@ -59,7 +59,7 @@ export class SnapshotReceiver {
   /** True if the snapshot's Raft message was passed to the core in the current loop iteration. */
   #wasPassedToCore = false;
   /** True from just before a transfer starts until its sink is finished or aborted. */
-  #isActive = false;
+  #isSinkOpen = false;
   #progressAtMs = 0;
   #isStopped = false;
   /** The index of the latest snapshot that did not fit into memory. */
@@ -75,15 +75,15 @@ export class SnapshotReceiver {
    * True while a snapshot is being received or waits to be installed. The store can hold only one
    * such snapshot.
    */
-  get isActive(): boolean {
-    return this.#isActive || this.#received !== null;
+  get isReceivingOrAwaitingInstall(): boolean {
+    return this.#isSinkOpen || this.#received !== null;
   }
 
   /**
    * True if this node cannot catch up, because the snapshot that it needs does not fit into its
    * memory.
    */
-  get isTooLarge(): boolean {
+  get isNeededSnapshotTooLarge(): boolean {
     return this.#tooLargeIndex !== null && this.#deps.applier.applied.index < this.#tooLargeIndex;
   }
 
@@ -208,7 +208,7 @@ export class SnapshotReceiver {
       "disk is full: cannot store the leader's snapshot",
     );
     await this.#abort().catch(owner.onFatalError);
-    this.#isActive = false;
+    this.#isSinkOpen = false;
   }
 
   async #receiveChunk(from: NodeId, chunk: SnapshotChunk): Promise<void> {
@@ -307,7 +307,7 @@ export class SnapshotReceiver {
     await this.#abort();
     if (this.#deps.snapshotWriter.isBusy || this.#isReservedForCore) return null;
     this.#received = null;
-    this.#isActive = true;
+    this.#isSinkOpen = true;
     const sink = await this.#deps.snapshotStore.begin(meta);
     const snapshot = new IncomingSnapshot(this.#deps.values, size, sink);
     this.#transfer = {
@@ -325,7 +325,7 @@ export class SnapshotReceiver {
     await transfer.snapshot.finish();
     this.#progressAtMs = this.#deps.clock.now();
     this.#transfer = null;
-    this.#isActive = false;
+    this.#isSinkOpen = false;
     this.#tooLargeIndex = null;
     this.#received = { meta: transfer.meta, state };
   }
@@ -335,7 +335,7 @@ export class SnapshotReceiver {
     this.#transfer = null;
     if (transfer === null) return;
     await transfer.snapshot.abort();
-    this.#isActive = false;
+    this.#isSinkOpen = false;
   }
 }
 

@@ -68,21 +68,21 @@ export class SnapshotWriter {
   readonly #deps: SnapshotWriterDeps;
   #committedLogBytes = 0;
   /** The part of `#committedLogBytes` that the latest snapshot covers. */
-  #coveredBytes = 0;
+  #logBytesCoveredBySnapshot = 0;
   /** The part of `#committedLogBytes` that was dropped from memory without a snapshot. */
-  #evictedBytes = 0;
+  #logBytesEvictedFromMemory = 0;
   /** The log's last index, sampled at regular byte intervals. */
   #logMarks: LogMark[] = [];
   #runningWrite: Promise<void> | null = null;
   #startedAtMs = 0;
   /** The index of the latest snapshot that was started. */
-  #latestSnapshotIndex: LogIndex = noIndex;
+  #lastStartedSnapshotIndex: LogIndex = noIndex;
   /** A snapshot at or after this index is needed to repair corruption on disk. */
-  #repairIndex: LogIndex = noIndex;
+  #repairSnapshotIndexMin: LogIndex = noIndex;
   /** The earliest time to retry after the disk was full. */
   #retryAtMs = 0;
   /** The earliest time to rewrite an unreadable snapshot. */
-  #rewriteAtMs = 0;
+  #nextUnreadableRewriteAtMs = 0;
   /** The largest size of the tree since the latest snapshot was started. */
   #peakTreeBytes = 0;
   #shrunkTimer: Timer | null = null;
@@ -118,12 +118,12 @@ export class SnapshotWriter {
   /** Call when a snapshot from the leader has replaced all committed entries. */
   onSnapshotInstalled(): void {
     this.#peakTreeBytes = 0;
-    this.#coveredBytes = this.#committedLogBytes;
+    this.#logBytesCoveredBySnapshot = this.#committedLogBytes;
   }
 
   /** Bytes of committed entries after the latest snapshot. */
   get logTailBytes(): number {
-    return this.#committedLogBytes - this.#coveredBytes;
+    return this.#committedLogBytes - this.#logBytesCoveredBySnapshot;
   }
 
   /**
@@ -131,7 +131,7 @@ export class SnapshotWriter {
    * not be applied yet.
    */
   get appliedLogTailBytes(): number {
-    return this.#bytesThrough(this.#deps.applier.applied.index) - this.#coveredBytes;
+    return this.#bytesThrough(this.#deps.applier.applied.index) - this.#logBytesCoveredBySnapshot;
   }
 
   /**
@@ -152,15 +152,15 @@ export class SnapshotWriter {
   /** A large state has a long log between snapshots, which lagging followers can get from the disk. */
   #evictLog(): void {
     const { applier, options, owner, values } = this.#deps;
-    const isLarge = values.isInUse || values.snapshotBytes > options.snapshotEveryBytes;
+    const isLarge = values.hasValueFiles || values.snapshotBytes > options.snapshotEveryBytes;
     if (!isLarge || values.files === null) return;
     const evictableBytes = this.#committedLogBytes - options.logKeptBytes;
-    if (evictableBytes - this.#evictedBytes < options.logKeptBytes / 4) return;
+    if (evictableBytes - this.#logBytesEvictedFromMemory < options.logKeptBytes / 4) return;
     const mark = this.#logMarks.findLast(
       ({ index, bytes }) => bytes <= evictableBytes && index <= applier.applied.index,
     );
-    if (mark === undefined || mark.bytes <= this.#evictedBytes) return;
-    this.#evictedBytes = mark.bytes;
+    if (mark === undefined || mark.bytes <= this.#logBytesEvictedFromMemory) return;
+    this.#logBytesEvictedFromMemory = mark.bytes;
     owner.queueRaftInput({ kind: 'evict', through: mark.index });
   }
 
@@ -182,7 +182,7 @@ export class SnapshotWriter {
 
   /** Without a snapshot, a restart, a new member and a replica would need memory for the deleted data. */
   #scheduleIfShrunk(): void {
-    if (this.#shrunkTimer !== null || this.#isStopped || !this.#hasShrunk) return;
+    if (this.#shrunkTimer !== null || this.#isStopped || !this.#hasTreeShrunkByHalf) return;
     this.#shrunkTimer = this.#deps.clock.after(shrunkDelayMs, () => {
       this.#shrunkTimer = null;
       this.replaceIfShrunk();
@@ -195,11 +195,11 @@ export class SnapshotWriter {
    * than the tree and is being replaced.
    */
   replaceIfShrunk(): boolean {
-    if (this.#hasShrunk && this.#mayWrite && !this.#isBackingOff) this.startWrite();
-    return this.isBusy && (this.#startedAfterShrinking || this.#hasShrunk);
+    if (this.#hasTreeShrunkByHalf && this.#mayWrite && !this.#isBackingOff) this.startWrite();
+    return this.isBusy && (this.#startedAfterShrinking || this.#hasTreeShrunkByHalf);
   }
 
-  get #hasShrunk(): boolean {
+  get #hasTreeShrunkByHalf(): boolean {
     const usage = stateUsage(this.#deps.applier.state);
     return this.#peakTreeBytes - usage >= Math.max(usage, shrunkBytesMin);
   }
@@ -214,7 +214,12 @@ export class SnapshotWriter {
    */
   get #mayWrite(): boolean {
     const { applier, snapshotReceiver } = this.#deps;
-    return !this.isBusy && !this.#isStopped && !applier.isFrozen && !snapshotReceiver.isActive;
+    return (
+      !this.isBusy &&
+      !this.#isStopped &&
+      !applier.isFrozen &&
+      !snapshotReceiver.isReceivingOrAwaitingInstall
+    );
   }
 
   get #isBackingOff(): boolean {
@@ -228,13 +233,13 @@ export class SnapshotWriter {
   startWrite(): void {
     const { applier, owner } = this.#deps;
     const meta = applier.snapshotMeta();
-    const isNeeded = this.#isRewriteDue || this.#repairIndex !== noIndex;
-    if (this.isBusy || (meta.index <= this.#latestSnapshotIndex && !isNeeded)) return;
-    this.#latestSnapshotIndex = meta.index;
+    const isNeeded = this.#isRewriteDue || this.#repairSnapshotIndexMin !== noIndex;
+    if (this.isBusy || (meta.index <= this.#lastStartedSnapshotIndex && !isNeeded)) return;
+    this.#lastStartedSnapshotIndex = meta.index;
     this.#startedAtMs = this.#deps.clock.now();
-    this.#startedAfterShrinking = this.#hasShrunk;
+    this.#startedAfterShrinking = this.#hasTreeShrunkByHalf;
     this.#peakTreeBytes = stateUsage(applier.state);
-    this.#runningWrite = this.#writeAndCompactLog(applier.state, meta, this.#repairIndex)
+    this.#runningWrite = this.#writeAndCompactLog(applier.state, meta, this.#repairSnapshotIndexMin)
       .catch(owner.onFatalError)
       .finally(() => {
         this.#runningWrite = null;
@@ -275,7 +280,7 @@ export class SnapshotWriter {
   get #isSnapshotCheaperThanLog(): boolean {
     const { applier, options } = this.#deps;
     const bytes = this.appliedLogTailBytes;
-    const first = this.#logMarks.find((mark) => mark.bytes > this.#coveredBytes);
+    const first = this.#logMarks.find((mark) => mark.bytes > this.#logBytesCoveredBySnapshot);
     // Compaction retains `logKeptBytes`, and a member that can start from the log gets no snapshot.
     if (first === undefined || bytes < 2 * options.logKeptBytes) return false;
     const entries = applier.applied.index - first.index;
@@ -288,9 +293,9 @@ export class SnapshotWriter {
    */
   rewriteUnreadable(): void {
     const nowMs = this.#deps.clock.now();
-    if (this.isBusy || nowMs < this.#rewriteAtMs) return;
-    this.#rewriteAtMs = nowMs + limits.diskRetryMs;
-    this.#latestSnapshotIndex = noIndex;
+    if (this.isBusy || nowMs < this.#nextUnreadableRewriteAtMs) return;
+    this.#nextUnreadableRewriteAtMs = nowMs + limits.diskRetryMs;
+    this.#lastStartedSnapshotIndex = noIndex;
     this.writeFresh();
   }
 
@@ -299,21 +304,22 @@ export class SnapshotWriter {
    * that index is applied.
    */
   requestRepair(through: LogIndex): void {
-    if (through > this.#repairIndex) this.#repairIndex = through;
-    this.repairIfNeeded();
+    if (through > this.#repairSnapshotIndexMin) this.#repairSnapshotIndexMin = through;
+    this.writeIfRequested();
   }
 
   /** Requests a snapshot that starts after this call, because values have moved or died. */
   rewrite(): void {
     this.#isRewriteDue = this.#deps.applier.applied.index > noIndex;
-    this.repairIfNeeded();
+    this.writeIfRequested();
   }
 
   /** Writes the snapshot that `requestRepair` or `rewrite` requested, if that is possible now. */
-  repairIfNeeded(): void {
+  writeIfRequested(): void {
     if (this.#isRewriteDue && this.#mayWrite && !this.#isBackingOff) this.startWrite();
-    const isApplied = this.#deps.applier.applied.index >= this.#repairIndex;
-    if (this.#repairIndex !== noIndex && isApplied && !this.#isBackingOff) this.writeFresh();
+    const isApplied = this.#deps.applier.applied.index >= this.#repairSnapshotIndexMin;
+    if (this.#repairSnapshotIndexMin !== noIndex && isApplied && !this.#isBackingOff)
+      this.writeFresh();
   }
 
   /** Requests a snapshot of the current state, so that the log before it can be deleted. */
@@ -353,8 +359,11 @@ export class SnapshotWriter {
     this.#isRewriteDue ||= isRewrite && stats === null;
     if (stats === null) return;
     this.#deps.valueMaintenance.onSnapshotWritten(state, snapshot.census);
-    this.#coveredBytes = Math.max(this.#coveredBytes, this.#bytesThrough(index));
-    if (index >= this.#repairIndex) this.#repairIndex = noIndex;
+    this.#logBytesCoveredBySnapshot = Math.max(
+      this.#logBytesCoveredBySnapshot,
+      this.#bytesThrough(index),
+    );
+    if (index >= this.#repairSnapshotIndexMin) this.#repairSnapshotIndexMin = noIndex;
     counters.snapshotsWritten += 1;
     counters.latestSnapshotBytes = stats.bytes;
     logger.info({ index, ...stats }, 'snapshot written');
@@ -389,7 +398,7 @@ export class SnapshotWriter {
   }
 
   #retryLater(): null {
-    this.#latestSnapshotIndex = noIndex;
+    this.#lastStartedSnapshotIndex = noIndex;
     this.#retryAtMs = this.#deps.clock.now() + limits.diskRetryMs;
     return null;
   }

@@ -29,7 +29,7 @@ const advice = 'start the other members; without one, restore the cluster from a
 export class EntryValues {
   readonly #deps: EntryValuesDeps;
   /** Identifies the load in progress, or the delay after a failed one. */
-  #pending: object | null = null;
+  #currentLoadToken: object | null = null;
   #loaded: { readonly files: File[]; readonly bodies: Uint8Array[] } | null = null;
   #failureCount = 0;
 
@@ -38,7 +38,7 @@ export class EntryValues {
   }
 
   get isLoading(): boolean {
-    return this.#pending !== null;
+    return this.#currentLoadToken !== null;
   }
 
   /** Runs `applyEntries` with the values of the last load in memory. */
@@ -55,7 +55,7 @@ export class EntryValues {
    * @param peek  returns the nth entry after that of `change`, if it is queued.
    */
   prepare(state: TreeState, change: Change, peek: (nth: number) => Entry | null): boolean {
-    if (!this.#deps.values.isInUse) return true;
+    if (!this.#deps.values.hasValueFiles) return true;
     const files = listChangeValues(state, change);
     if (files.every(isLoaded)) return true;
     // After a failure, a later entry's damaged value must not hold up this one.
@@ -73,7 +73,7 @@ export class EntryValues {
 
   /** Call when the state is replaced. */
   reset(): void {
-    this.#pending = null;
+    this.#currentLoadToken = null;
     this.#loaded = null;
     this.#failureCount = 0;
   }
@@ -81,14 +81,14 @@ export class EntryValues {
   #load(files: File[]): void {
     const { clock, logger, owner, quarantine, valueRepair, values } = this.#deps;
     const pending = {};
-    this.#pending = pending;
+    this.#currentLoadToken = pending;
     const resume = (): void => {
-      if (this.#pending !== pending) return;
-      this.#pending = null;
+      if (this.#currentLoadToken !== pending) return;
+      this.#currentLoadToken = null;
       owner.wakeLoop();
     };
     values.load(files, (error) => {
-      if (this.#pending !== pending) return;
+      if (this.#currentLoadToken !== pending) return;
       if (error === null) {
         this.#failureCount = 0;
         this.#loaded = { files, bodies: files.map(({ body }) => body) };

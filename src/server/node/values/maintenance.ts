@@ -32,7 +32,7 @@ export class ValueMaintenance {
   #isSealing = false;
   /** The largest size of the data and history since the last snapshot. */
   #peakLiveBytes = 0;
-  #hasCleaned = false;
+  #hasCleanedSinceStartup = false;
   /** What the next snapshot can free, apart from the values that have died since the last one. */
   #freeableBytes = 0;
 
@@ -46,7 +46,7 @@ export class ValueMaintenance {
     const { applier, diskSpace, snapshotWriter, valueRepair, values, valueWork } = this.#deps;
     const { files } = values;
     if (!diskSpace.isFull) values.resumeAdoption();
-    if (files === null || !values.isInUse) return;
+    if (files === null || !values.hasValueFiles) return;
     valueWork.start(async () => {
       const freedBytes = await files.closeDeleted(nowMs);
       // The cleaner may have stopped for lack of this space.
@@ -57,7 +57,7 @@ export class ValueMaintenance {
     const liveBytes = this.#estimateLiveBytes(applier.state);
     this.#peakLiveBytes = Math.max(this.#peakLiveBytes, liveBytes);
     // An earlier process may have left any amount of garbage.
-    if (!this.#hasCleaned)
+    if (!this.#hasCleanedSinceStartup)
       this.#freeableBytes = Math.max(0, liveShareMin * files.bytes - this.#peakLiveBytes);
     if (this.#isMoving || this.#isSealing || snapshotWriter.isBusy) return;
     if (this.#freeableBytes + this.#peakLiveBytes - liveBytes >= this.#getGainBytesMin(files))
@@ -71,7 +71,7 @@ export class ValueMaintenance {
     if (snapshotStore.hasOnly?.(state.appliedIndex) !== true) return;
     this.#peakLiveBytes = this.#estimateLiveBytes(state);
     this.#freeableBytes = 0;
-    this.#hasCleaned = true;
+    this.#hasCleanedSinceStartup = true;
     if (census.size > 0) valueWork.start(() => this.#clean(state.revision, census));
   }
 

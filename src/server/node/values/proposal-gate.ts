@@ -35,16 +35,16 @@ export class ProposalGate {
   mustHold(command: Command): boolean {
     const { applier, values } = this.#deps;
     if (this.#held.firstIndex < this.#held.endIndex) return true;
-    if (!values.isInUse || applier.state.membership.voters.length > 1) return false;
+    if (!values.hasValueFiles || applier.state.membership.voters.length > 1) return false;
     return !listValuesRead(applier.state, command).every(isLoaded);
   }
 
   hold(proposal: HeldProposal): void {
     this.#held.push(proposal);
-    if (this.#held.endIndex - this.#held.firstIndex === 1) this.#release();
+    if (this.#held.endIndex - this.#held.firstIndex === 1) this.#submitHeldInOrder();
   }
 
-  #release(): void {
+  #submitHeldInOrder(): void {
     const { applier, values } = this.#deps;
     const held = this.#held;
     for (let next = held.at(held.firstIndex); next !== null; next = held.at(held.firstIndex)) {
@@ -55,7 +55,7 @@ export class ProposalGate {
           if (error === null) submit();
           else waiter.onFailed(error);
           held.shift();
-          this.#release();
+          this.#submitHeldInOrder();
         });
       }
       submit();

@@ -45,9 +45,9 @@ export class ValueRepair {
   #suspects = new Set<ValueFile>();
   #isRunning = false;
   readonly #passWaiters = new Set<() => void>();
-  readonly #losses = new Map<ValueFile, Loss>();
-  #requestCount = 0;
-  #awaited: { readonly n: number; readonly onFound: (found: Found) => void } | null = null;
+  readonly #unrepairedByFile = new Map<ValueFile, Loss>();
+  #lastRequestNumber = 0;
+  #pendingPeerFetch: { readonly n: number; readonly onFound: (found: Found) => void } | null = null;
   readonly #peersBeingServed = new Set<NodeId>();
 
   constructor(deps: ValueRepairDeps) {
@@ -56,7 +56,7 @@ export class ValueRepair {
 
   /** The values that are damaged and could not be repaired, with a few of their paths or keys. */
   get lostValues(): { readonly count: number; readonly names: readonly string[] } {
-    const losses = [...this.#losses.values()];
+    const losses = [...this.#unrepairedByFile.values()];
     const count = losses.reduce((sum, loss) => sum + loss.count, 0);
     return { count, names: losses.flatMap(({ names }) => names).slice(0, reportedNamesMax) };
   }
@@ -68,8 +68,8 @@ export class ValueRepair {
   /** Starts a repair. Resolves when it has ended, or after `limits.valueRepairWaitMs`. */
   readonly onDamage = async (file: ValueFile): Promise<void> => {
     const { valueWork } = this.#deps;
-    if (file.deletedAtMs !== null || this.#losses.has(file)) return;
-    this.#examine(file);
+    if (file.deletedAtMs !== null || this.#unrepairedByFile.has(file)) return;
+    this.#queueFileForRepair(file);
     let waiter = (): void => {};
     await valueWork.pause(limits.valueRepairWaitMs, (wake) => {
       waiter = wake;
@@ -79,10 +79,10 @@ export class ValueRepair {
   };
 
   tick(nowMs: number): void {
-    for (const [file, { retryAtMs }] of this.#losses) {
+    for (const [file, { retryAtMs }] of this.#unrepairedByFile) {
       if (nowMs >= retryAtMs && !this.#isRunning) this.#suspects.add(file);
     }
-    for (const file of this.#suspects) this.#examine(file);
+    for (const file of this.#suspects) this.#queueFileForRepair(file);
   }
 
   onRequest(from: NodeId, request: Wanted): void {
@@ -95,10 +95,10 @@ export class ValueRepair {
   }
 
   onResponse(found: Found): void {
-    if (this.#awaited?.n === found.n) this.#awaited.onFound(found);
+    if (this.#pendingPeerFetch?.n === found.n) this.#pendingPeerFetch.onFound(found);
   }
 
-  #examine(file: ValueFile): void {
+  #queueFileForRepair(file: ValueFile): void {
     this.#suspects.add(file);
     if (this.#isRunning) return;
     this.#isRunning = true;
@@ -151,7 +151,7 @@ export class ValueRepair {
   #recordOutcome(suspect: ValueFile, repaired: number, unrepaired: readonly StoredValue[]): void {
     const { clock, counters, logger, options, quarantine, snapshotWriter } = this.#deps;
     const lost = unrepaired.filter(({ isPast }) => isPast !== true);
-    const before = this.#losses.get(suspect);
+    const before = this.#unrepairedByFile.get(suspect);
     const names = lost.slice(0, reportedNamesMax).map(({ name }) => name);
     if (repaired > 0 || lost.length !== (before?.count ?? 0))
       logger.error(
@@ -161,8 +161,9 @@ export class ValueRepair {
     counters.valuesRepaired += repaired;
     const delayMs = Math.min(before === undefined ? retryMsMin : 2 * before.delayMs, retryMsMax);
     const loss = { names, count: lost.length, delayMs, retryAtMs: clock.now() + delayMs };
-    if (unrepaired.length > 0 && suspect.deletedAtMs === null) this.#losses.set(suspect, loss);
-    else this.#losses.delete(suspect);
+    if (unrepaired.length > 0 && suspect.deletedAtMs === null)
+      this.#unrepairedByFile.set(suspect, loss);
+    else this.#unrepairedByFile.delete(suspect);
     // The stored snapshot still refers to the damaged copies.
     if (repaired > 0) snapshotWriter.rewrite();
     // A replica has no peers to ask, so it loads a snapshot again.
@@ -171,7 +172,7 @@ export class ValueRepair {
 
   async #replaceDurably(damaged: readonly StoredValue[]): Promise<readonly StoredValue[]> {
     const { values } = this.#deps;
-    const verifyWrites = values.guardWrites();
+    const verifyWrites = values.createLostWriteCheck();
     try {
       const missing = await this.#replace(damaged);
       await values.flush();
@@ -204,7 +205,7 @@ export class ValueRepair {
 
   async #fetch(peer: NodeId, wanted: readonly StoredValue[]): Promise<readonly Uint8Array[]> {
     const { outbox, raft, valueWork } = this.#deps;
-    const n = ++this.#requestCount;
+    const n = ++this.#lastRequestNumber;
     const identities = wanted.map(({ file, ...named }) => ({ ...named, length: file.length }));
     let bodies: readonly Uint8Array[] = [];
     await valueWork.pause(responseMsMax, (wake) => {
@@ -212,11 +213,11 @@ export class ValueRepair {
         bodies = found.bodies;
         wake();
       };
-      this.#awaited = { n, onFound };
+      this.#pendingPeerFetch = { n, onFound };
       outbox.add(peer, { kind: 'valuesWanted', term: raft.term, n, identities });
       outbox.flush();
     });
-    this.#awaited = null;
+    this.#pendingPeerFetch = null;
     return bodies;
   }
 

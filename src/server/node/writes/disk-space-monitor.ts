@@ -19,9 +19,9 @@ export class DiskSpaceMonitor {
   #checking: Promise<void> | null = null;
   #checkAtMs: number;
   #nextLeadershipTransferAtMs = 0;
-  #isTransferring = false;
+  #isTransferringLeadership = false;
   /** True if no other voter has taken over leadership since the disk filled up. */
-  #hasNoSuccessor = false;
+  #haveAllLeadershipTransfersFailed = false;
   #isStopped = false;
 
   constructor(deps: DiskSpaceMonitorDeps) {
@@ -38,7 +38,7 @@ export class DiskSpaceMonitor {
    * writes wait.
    */
   get refusesGrowth(): boolean {
-    return this.isFull && this.#hasNoSuccessor;
+    return this.isFull && this.#haveAllLeadershipTransfersFailed;
   }
 
   checkSpaceIfDue(nowMs: number): void {
@@ -76,26 +76,26 @@ export class DiskSpaceMonitor {
     } else if (wasFull && !isFull) {
       logger.info({ freeBytes }, 'disk has free space again');
       this.#nextLeadershipTransferAtMs = 0;
-      this.#hasNoSuccessor = false;
+      this.#haveAllLeadershipTransfersFailed = false;
     }
-    snapshotWriter.repairIfNeeded();
+    snapshotWriter.writeIfRequested();
     if (!isFull) return;
     if (snapshotWriter.appliedLogTailBytes >= snapshotBytesMin)
       snapshotWriter.requestLogCompaction();
     if (raft.role !== 'leader') {
-      this.#hasNoSuccessor = false;
+      this.#haveAllLeadershipTransfersFailed = false;
       this.#nextLeadershipTransferAtMs = 0;
     }
     if (
       raft.role !== 'leader' ||
       clock.now() < this.#nextLeadershipTransferAtMs ||
-      this.#isTransferring
+      this.#isTransferringLeadership
     )
       return;
     this.#nextLeadershipTransferAtMs = clock.now() + limits.diskTransferMs;
-    this.#isTransferring = true;
+    this.#isTransferringLeadership = true;
     void this.#transferLeadership().finally(() => {
-      this.#isTransferring = false;
+      this.#isTransferringLeadership = false;
     });
   }
 
@@ -107,12 +107,12 @@ export class DiskSpaceMonitor {
       try {
         await owner.transferLeadership(to);
         logger.info({ to }, 'transferred leadership because the disk is full');
-        this.#hasNoSuccessor = false;
+        this.#haveAllLeadershipTransfersFailed = false;
         return;
       } catch (error) {
         logger.debug({ to, error: String(error) }, 'leadership transfer failed');
       }
     }
-    this.#hasNoSuccessor = this.isFull && raft.role === 'leader';
+    this.#haveAllLeadershipTransfersFailed = this.isFull && raft.role === 'leader';
   }
 }

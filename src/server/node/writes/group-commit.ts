@@ -33,7 +33,7 @@ const fullBatchBytes = 128 * 1024;
 export class GroupCommit {
   readonly #wakeIn: (ms: number) => void;
   /** The observed concurrency: the number of commands that were pending at the same time. */
-  #concurrency = 0;
+  #peakPendingCommandCount = 0;
   #flushedAtMs = 0;
   /** When the batch started to wait for more commands with nothing in flight. */
   #gatheringSinceMs: number | null = null;
@@ -49,16 +49,17 @@ export class GroupCommit {
    */
   shouldFlush(waiting: number, bytes: number, inFlight: number, nowMs: number): boolean {
     const all = waiting + inFlight;
-    if (all > this.#concurrency) this.#concurrency = all;
+    if (all > this.#peakPendingCommandCount) this.#peakPendingCommandCount = all;
     const isFull = waiting >= fullBatchCommands;
     const isComplete =
-      this.#concurrency < concurrencyMin || waiting >= completeFraction * this.#concurrency;
+      this.#peakPendingCommandCount < concurrencyMin ||
+      waiting >= completeFraction * this.#peakPendingCommandCount;
     const isEnough = isFull || isComplete || bytes >= fullBatchBytes;
     const isReadyToFlush = isEnough && (isFull || waiting >= inFlight);
     if (!isReadyToFlush && !this.#hasWaitedEnough(inFlight, nowMs)) return false;
     // The wait timed out, so lower the expected concurrency instead of waiting again for clients
     // that sent no further request.
-    if (!isEnough) this.#concurrency = all;
+    if (!isEnough) this.#peakPendingCommandCount = all;
     this.#gatheringSinceMs = null;
     this.#flushedAtMs = nowMs;
     return true;

@@ -30,12 +30,12 @@ type GuardedSpace = {
 
 type HeldReply = {
   readonly keySpace: string;
-  readonly index: number;
+  readonly requiredBackupIndex: number;
   /** One above the last key of the reply. */
   readonly endKey: number;
   readonly deadlineMs: number;
   readonly release: () => void;
-  readonly failed: ProposalWaiter['onFailed'];
+  readonly onFailed: ProposalWaiter['onFailed'];
   /**
    * True if the request was applied and only its reply is delayed. False if the request itself is
    * delayed, and has not drawn any unique keys yet.
@@ -78,7 +78,7 @@ export class KeyGuard {
    * When the wait for a needed backup upload started, or `null` if no upload is needed. Reset
    * whenever the backup advances.
    */
-  #waitingSinceMs: number | null = null;
+  #awaitingBackupSinceMs: number | null = null;
   #uploadRequestedAtMs = 0;
 
   constructor(deps: KeyGuardDeps) {
@@ -97,7 +97,9 @@ export class KeyGuard {
   }
 
   get #backupStalledMs(): number {
-    return this.#waitingSinceMs === null ? 0 : this.#deps.clock.now() - this.#waitingSinceMs;
+    return this.#awaitingBackupSinceMs === null
+      ? 0
+      : this.#deps.clock.now() - this.#awaitingBackupSinceMs;
   }
 
   /**
@@ -149,7 +151,7 @@ export class KeyGuard {
     if (index <= this.#backedUpIndex) return;
     this.#backedUpIndex = index;
     for (const [name, space] of this.#spacesAwaitingBackup) this.#refreshSafeCeiling(name, space);
-    this.#waitingSinceMs = null;
+    this.#awaitingBackupSinceMs = null;
     this.#requestUploadIfNeeded();
     const safe = this.#heldReplies.filter((reply) => this.#isSafe(reply));
     this.#heldReplies = this.#heldReplies.filter((reply) => !this.#isSafe(reply));
@@ -195,11 +197,11 @@ export class KeyGuard {
       return waiter.onFailed(overloadedError('requests for keys', heldRepliesMax));
     this.#heldReplies.push({
       keySpace,
-      index: 1,
+      requiredBackupIndex: 1,
       endKey: Number.POSITIVE_INFINITY,
       deadlineMs: clock.now() + limits.backupKeysWaitMs,
       release: propose,
-      failed: (error) => waiter.onFailed(error),
+      onFailed: (error) => waiter.onFailed(error),
       isApplied: false,
     });
     this.#hasEverHeldReply = true;
@@ -220,11 +222,11 @@ export class KeyGuard {
         const deadlineMs = clock.now() + limits.backupKeysWaitMs;
         const held = {
           keySpace,
-          index: appliedIndex(),
+          requiredBackupIndex: appliedIndex(),
           endKey,
           deadlineMs,
           release,
-          failed: onFailed,
+          onFailed,
           isApplied: true,
         };
         if (this.#isSafe(held)) return release();
@@ -238,19 +240,22 @@ export class KeyGuard {
   expire(nowMs: number): void {
     const due = this.#heldReplies.findIndex(({ deadlineMs }) => deadlineMs > nowMs);
     const expired = this.#heldReplies.splice(0, due < 0 ? this.#heldReplies.length : due);
-    for (const { failed, isApplied, keySpace } of expired) {
+    for (const { onFailed: failed, isApplied, keySpace } of expired) {
       failed(notBackedUp(keySpace, isApplied ? ' (the keys of this request are skipped)' : ''));
     }
-    if (this.#waitingSinceMs !== null && nowMs - this.#uploadRequestedAtMs >= expediteEveryMs) {
+    if (
+      this.#awaitingBackupSinceMs !== null &&
+      nowMs - this.#uploadRequestedAtMs >= expediteEveryMs
+    ) {
       this.#requestUpload();
     }
   }
 
   failAll(error: ClusterError): void {
-    for (const { failed } of this.#heldReplies.splice(0)) failed(error);
+    for (const { onFailed: failed } of this.#heldReplies.splice(0)) failed(error);
   }
 
-  #isSafe({ endKey, index, keySpace }: HeldReply): boolean {
+  #isSafe({ endKey, requiredBackupIndex: index, keySpace }: HeldReply): boolean {
     return (
       index <= this.#backedUpIndex || endKey <= (this.#spaces.get(keySpace)?.safeKeyCeiling ?? -1)
     );
@@ -272,9 +277,13 @@ export class KeyGuard {
     // After startup, every key space looks at risk until the first backup report arrives. Do not
     // request an early upload for that reason alone.
     const isProgressKnown = this.#backedUpIndex > 0 || this.#hasEverHeldReply;
-    if (this.#waitingSinceMs !== null || this.#spacesRunningLow.size === 0 || !isProgressKnown)
+    if (
+      this.#awaitingBackupSinceMs !== null ||
+      this.#spacesRunningLow.size === 0 ||
+      !isProgressKnown
+    )
       return;
-    this.#waitingSinceMs = this.#deps.clock.now();
+    this.#awaitingBackupSinceMs = this.#deps.clock.now();
     this.#requestUpload();
   }
 

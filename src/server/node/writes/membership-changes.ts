@@ -23,7 +23,7 @@ type PendingChange = {
   /** The log position of the change, once the core has appended it. */
   appendedAt: { readonly first: LogIndex; readonly term: Term } | null;
   /** True once the Raft core has accepted the leadership transfer. */
-  isInProgress: boolean;
+  isLeadershipTransferAccepted: boolean;
 };
 
 /** Tracks pending membership changes and leadership transfers. There are only a few at a time. */
@@ -49,7 +49,11 @@ export class MembershipChanges {
     // Use negative references, since positive ones identify proposals.
     const ref = --this.#lastRef;
     const done = new Promise<void>((resolve, reject) => {
-      const state = { unsubmittedInput: createInput(ref), appendedAt: null, isInProgress: false };
+      const state = {
+        unsubmittedInput: createInput(ref),
+        appendedAt: null,
+        isLeadershipTransferAccepted: false,
+      };
       this.#pendingByRef.set(ref, { kind, deadlineMs, resolve, reject, ...state });
     });
     return { ref, done };
@@ -75,7 +79,7 @@ export class MembershipChanges {
       this.#pendingByRef.delete(receipt.requestId);
       waiting.reject(refusalError(receipt.reason, receipt.detail, core));
     } else if (waiting.kind === 'transfer') {
-      waiting.isInProgress = true;
+      waiting.isLeadershipTransferAccepted = true;
     } else {
       this.#pendingByRef.delete(receipt.requestId);
       waiting.resolve();
@@ -102,8 +106,9 @@ export class MembershipChanges {
    * core aborted the transfer.
    */
   settleTransfers(led: 'stillLeader' | 'steppedDown'): void {
-    for (const [ref, { kind, isInProgress, resolve, reject }] of this.#pendingByRef) {
-      if (kind !== 'transfer' || !isInProgress) continue;
+    for (const [ref, { kind, isLeadershipTransferAccepted, resolve, reject }] of this
+      .#pendingByRef) {
+      if (kind !== 'transfer' || !isLeadershipTransferAccepted) continue;
       this.#pendingByRef.delete(ref);
       if (led === 'steppedDown') resolve();
       else

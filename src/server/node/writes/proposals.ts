@@ -19,7 +19,7 @@ type PendingProposal = {
   readonly bytes: Uint8Array;
   readonly waiter: ProposalWaiter;
   /** The bytes of the memory quota that the command has reserved. */
-  readonly reservedBytes: number;
+  readonly reservedQuotaBytes: number;
   readonly orderGroup: OrderGroup;
   readonly proposedAtMs: number;
   readonly deadlineMs: number;
@@ -73,14 +73,14 @@ export class Proposals {
   readonly #pending: Ring<PendingProposal>;
   /** The pending commands that may pass the others. */
   readonly #urgent = new Set<PendingProposal>();
-  readonly #overtaking = new Set<PendingProposal>();
+  readonly #smallOvertakingProposals = new Set<PendingProposal>();
   #size = 0;
   /** The number of unsent commands, and a lower bound for their sequence numbers. */
   #unsentCount = 0;
   #firstUnsentNumber: number;
   #pendingBytes = 0;
   #unsentBytes = 0;
-  #reservedBytes = 0;
+  #reservedQuotaBytes = 0;
   /** Indexed by batch number. The oldest batches may already be complete. */
   readonly #batches: Ring<BatchRange>;
   readonly #counters: Counters;
@@ -115,7 +115,7 @@ export class Proposals {
   hasCapacityFor(priority: Priority): boolean {
     if (priority === 'normal') return !this.isFull;
     if (priority === 'urgent') return this.#urgent.size < urgentCountMax;
-    return this.#overtaking.size < overtakingCountMax;
+    return this.#smallOvertakingProposals.size < overtakingCountMax;
   }
 
   get size(): number {
@@ -123,8 +123,8 @@ export class Proposals {
   }
 
   /** Bytes of the memory quota that commands without an outcome have reserved. */
-  get reservedBytes(): number {
-    return this.#reservedBytes;
+  get reservedQuotaBytes(): number {
+    return this.#reservedQuotaBytes;
   }
 
   get unsentBytes(): number {
@@ -155,7 +155,7 @@ export class Proposals {
     waiter: ProposalWaiter,
     deadlineMs: number,
     proposedAtMs = 0,
-    reservedBytes = 0,
+    reservedQuotaBytes = 0,
     priority: Priority = 'normal',
     orderGroup: OrderGroup = null,
   ): void {
@@ -165,7 +165,7 @@ export class Proposals {
       sequenceNumber,
       bytes,
       waiter,
-      reservedBytes,
+      reservedQuotaBytes,
       orderGroup,
       proposedAtMs,
       deadlineMs,
@@ -174,12 +174,12 @@ export class Proposals {
     };
     this.#pending.push(pending);
     if (priority === 'urgent') this.#urgent.add(pending);
-    else if (priority === 'overtaking') this.#overtaking.add(pending);
+    else if (priority === 'overtaking') this.#smallOvertakingProposals.add(pending);
     this.#size++;
     this.#unsentCount++;
     this.#pendingBytes += bytes.length;
     this.#unsentBytes += bytes.length;
-    this.#reservedBytes += reservedBytes;
+    this.#reservedQuotaBytes += reservedQuotaBytes;
   }
 
   /**
@@ -302,7 +302,7 @@ export class Proposals {
       const isInFlight = isTransferring && pending.sentInTerm !== null;
       const extraMs = isInFlight ? 2 * slowTransferMs(pending.bytes.length) : 0;
       if (pending.deadlineMs + extraMs > nowMs) {
-        if (this.#urgent.has(pending) || this.#overtaking.has(pending)) continue;
+        if (this.#urgent.has(pending) || this.#smallOvertakingProposals.has(pending)) continue;
         break;
       }
       this.#remove(pending);
@@ -336,19 +336,19 @@ export class Proposals {
   }
 
   #remove(proposal: PendingProposal): void {
-    const { sequenceNumber, bytes, reservedBytes, sentInTerm } = proposal;
+    const { sequenceNumber, bytes, reservedQuotaBytes, sentInTerm } = proposal;
     const pending = this.#pending;
     if (pending.at(sequenceNumber) === null) return;
     pending.clearAt(sequenceNumber);
     if (this.#urgent.size > 0) this.#urgent.delete(proposal);
-    if (this.#overtaking.size > 0) this.#overtaking.delete(proposal);
+    if (this.#smallOvertakingProposals.size > 0) this.#smallOvertakingProposals.delete(proposal);
     this.#size--;
     if (sentInTerm === null) {
       this.#unsentCount--;
       this.#unsentBytes -= bytes.length;
     }
     this.#pendingBytes -= bytes.length;
-    this.#reservedBytes -= reservedBytes;
+    this.#reservedQuotaBytes -= reservedQuotaBytes;
     while (pending.firstIndex < pending.endIndex && pending.at(pending.firstIndex) === null)
       pending.shift();
   }

@@ -120,7 +120,7 @@ export class Writes {
   /** The term on disk at startup. All entries that this boot appends have later terms. */
   readonly #bootTerm: Term;
   readonly #proposals: Proposals;
-  readonly #waiting = new WaitingWrites();
+  readonly #writesAwaitingAdmission = new WaitingWrites();
   readonly #forwardTracker = new ForwardTracker();
   readonly #groupCommit: GroupCommit;
   #receivedForwards: ReceivedForward[] = [];
@@ -128,7 +128,7 @@ export class Writes {
   #forwardedBatches: ForwardedBatch[] = [];
   #lastProposalRef = 0;
   #retryAtMs = 0;
-  #throttle: Throttle | null = null;
+  #leaderOverloadThrottle: Throttle | null = null;
   /**
    * Until this time, the leader's disk is assumed to be full and writes that add data are rejected
    * locally.
@@ -146,11 +146,11 @@ export class Writes {
 
   /** The number of this node's commands that have no outcome yet. */
   get pendingCount(): number {
-    return this.#proposals.size + this.#waiting.size;
+    return this.#proposals.size + this.#writesAwaitingAdmission.size;
   }
 
   /** No command is appended while this is above 0. */
-  get missingVoterCount(): number {
+  get missingSeedVoterCount(): number {
     const { applier, options } = this.#deps;
     return options.seedCount ? countMissingVoters(applier.state, options.seedCount) : 0;
   }
@@ -164,14 +164,15 @@ export class Writes {
   ): void {
     const write = { command, waiter, inSession, author, arrivedAtMs: nowMs };
     let result = isClusterCommand(write) ? this.#tryStart(write, 'urgent') : 'wait';
-    if (result === 'wait' && this.#waiting.size === 0) result = this.#tryStart(write, 'normal');
-    if (result === 'wait' && this.#waiting.mayBeOvertakenBy(write))
+    if (result === 'wait' && this.#writesAwaitingAdmission.size === 0)
+      result = this.#tryStart(write, 'normal');
+    if (result === 'wait' && this.#writesAwaitingAdmission.mayBeOvertakenBy(write))
       result = this.#tryStart(write, 'overtaking');
     if (result === 'started') return;
     if (result !== 'wait') this.#fail(write, result);
-    else if (this.#waiting.isFull)
+    else if (this.#writesAwaitingAdmission.isFull)
       this.#fail(write, overloadedError('writes', limits.waitingWritesMax));
-    else this.#waiting.add(write);
+    else this.#writesAwaitingAdmission.add(write);
   }
 
   #fail({ waiter }: Write, error: ClusterError): void {
@@ -191,7 +192,11 @@ export class Writes {
     }
     return (
       checkVersion(command, applier.state.behaviourVersion) ??
-      quota.admit(command, inSession, priority === 'normal' ? this.#proposals.reservedBytes : 0)
+      quota.admit(
+        command,
+        inSession,
+        priority === 'normal' ? this.#proposals.reservedQuotaBytes : 0,
+      )
     );
   }
 
@@ -238,11 +243,11 @@ export class Writes {
     const proposals = this.#proposals;
     const bytesMax = proposals.unsentBytes + admittedBytesMax;
     for (let count = 0; count < admittedWritesMax && proposals.unsentBytes < bytesMax; count++) {
-      const write = this.#waiting.oldest;
+      const write = this.#writesAwaitingAdmission.oldest;
       if (write === null) return;
       const result = this.#tryStartGuarded(write);
       if (result === 'wait') return;
-      this.#waiting.removeOldest();
+      this.#writesAwaitingAdmission.removeOldest();
       if (result !== 'started') this.#fail(write, result);
     }
     this.#deps.owner.wakeLoop();
@@ -259,7 +264,7 @@ export class Writes {
   }
 
   #failWaiting(arrivedByMs: number, createError: () => ClusterError): void {
-    const count = this.#waiting.failArrivedBy(arrivedByMs, createError);
+    const count = this.#writesAwaitingAdmission.failArrivedBy(arrivedByMs, createError);
     this.#deps.counters.proposalsFailed += count;
   }
 
@@ -273,7 +278,7 @@ export class Writes {
 
   /** Submits the queued commands to the core, or forwards them to the leader. */
   submit(nowMs: number): void {
-    if (this.#waiting.size > 0) this.#admitWaiting();
+    if (this.#writesAwaitingAdmission.size > 0) this.#admitWaiting();
     const hasArrived = this.#receivedForwards.length > 0;
     const hasOwn = this.#proposals.hasUnsent && nowMs >= this.#retryAtMs;
     if ((!hasArrived && !hasOwn) || !this.#isSubmitDue(nowMs)) return;
@@ -310,7 +315,7 @@ export class Writes {
    */
   onBatchRefused(batch: number, reason: RefusalReason, nowMs: number): void {
     if (reason === 'overloaded')
-      this.#throttle = { retryAtMs: nowMs + overloadRetryMs, latestBatch: null };
+      this.#leaderOverloadThrottle = { retryAtMs: nowMs + overloadRetryMs, latestBatch: null };
     if (reason === 'diskFull') {
       this.#leaderDiskFullUntilMs = nowMs + limits.diskCheckMs;
       this.#proposals.failBatch(batch, diskFullError(), bytesGrow);
@@ -324,12 +329,13 @@ export class Writes {
   /** Completes this node's command `n`, which was just applied. */
   onApplied(n: number, reply: Reply): void {
     this.#proposals.onApplied(n, reply, this.#deps.clock.now());
-    if (this.#waiting.size > 0 || this.#proposals.hasUnsent) this.#deps.owner.wakeLoop();
+    if (this.#writesAwaitingAdmission.size > 0 || this.#proposals.hasUnsent)
+      this.#deps.owner.wakeLoop();
   }
 
   /** Called when the first entry of `term` is applied. */
   onTermApplied(term: Term): void {
-    this.#throttle = null;
+    this.#leaderOverloadThrottle = null;
     this.#proposals.onTermApplied(term);
   }
 
@@ -370,7 +376,9 @@ export class Writes {
     const { requestTimeoutMs } = this.#deps.options;
     const isTransferring = nowMs - progressAtMs < requestTimeoutMs;
     const isBusy =
-      this.#deps.raft.role === 'leader' || this.#throttle !== null || this.#isWindowFull;
+      this.#deps.raft.role === 'leader' ||
+      this.#leaderOverloadThrottle !== null ||
+      this.#isInFlightWindowFull;
     const toError = (sent: boolean): ClusterError =>
       sent
         ? proposalTimeoutError(true, requestTimeoutMs)
@@ -409,7 +417,7 @@ export class Writes {
 
   /** Creates the error for a command that timed out before any leader accepted it. */
   #createUnsentError(isBusy: boolean, waitedMs: number): ClusterError {
-    if (this.missingVoterCount > 0) return awaitingSeedsError(this.missingVoterCount);
+    if (this.missingSeedVoterCount > 0) return awaitingSeedsError(this.missingSeedVoterCount);
     return isBusy && this.#deps.raft.leader !== null
       ? waitedTooLongError(waitedMs)
       : proposalTimeoutError(false, waitedMs);
@@ -418,21 +426,21 @@ export class Writes {
   #submitOwn(nowMs: number): void {
     const { term, leader } = this.#deps.raft;
     if (leader === null) return;
-    if (this.missingVoterCount > 0) {
+    if (this.missingSeedVoterCount > 0) {
       this.#retryAtMs = nowMs + retryMs;
       return;
     }
     const proposals = this.#proposals;
     // A batch that is rejected synchronously is requeued, so check the retry time on every pass.
     while (proposals.hasUnsent && nowMs >= this.#retryAtMs) {
-      if (this.#throttle !== null || this.#isWindowFull) {
+      if (this.#leaderOverloadThrottle !== null || this.#isInFlightWindowFull) {
         const urgent = proposals.takeUrgentBatch(term);
         if (urgent !== null) this.#submitBatch(urgent, leader, nowMs, true);
         const small = proposals.takeSmallBatch(term);
         if (small !== null) this.#submitBatch(small, leader, nowMs);
         // This comes last, because its rejection would delay the other commands every time.
-        if (this.#throttle !== null && proposals.hasUnsent)
-          this.#submitThrottled(this.#throttle, leader, nowMs);
+        if (this.#leaderOverloadThrottle !== null && proposals.hasUnsent)
+          this.#submitThrottled(this.#leaderOverloadThrottle, leader, nowMs);
         return;
       }
       this.#submitBatch(proposals.takeBatch(term, batchBytesMax), leader, nowMs);
@@ -440,7 +448,7 @@ export class Writes {
   }
 
   /** True if the next batch should wait for the outcome of earlier ones. */
-  get #isWindowFull(): boolean {
+  get #isInFlightWindowFull(): boolean {
     const { raft, memory } = this.#deps;
     const { sentBytes } = this.#proposals;
     if (raft.role !== 'leader' && sentBytes >= forwardWindowBytes) return true;
@@ -455,7 +463,7 @@ export class Writes {
     if (latestBatch !== null && proposals.isBatchPending(latestBatch)) return;
     const batch = proposals.takeBatch(term, batchBytesMax);
     throttle.latestBatch = batch;
-    if (!proposals.hasUnsent) this.#throttle = null;
+    if (!proposals.hasUnsent) this.#leaderOverloadThrottle = null;
     this.#submitBatch(batch, leader, nowMs);
   }
 
@@ -508,7 +516,7 @@ export class Writes {
     const { id, raft, diskSpace, links, quota, clusterTime } = this.#deps;
     const forward = { from, term, batch };
     // The sender treats this reason as transient, and submits the batch again.
-    if (this.missingVoterCount > 0) return this.#refuse(forward, 'transferring', nowMs);
+    if (this.missingSeedVoterCount > 0) return this.#refuse(forward, 'transferring', nowMs);
     if (raft.role === 'leader' && diskSpace.isFull && commands.some(bytesGrow)) {
       return this.#refuse(forward, diskSpace.refusesGrowth ? 'diskFull' : 'transferring', nowMs);
     }

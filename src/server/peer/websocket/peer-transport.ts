@@ -41,7 +41,7 @@ export class PeerTransport extends Links {
   /** Creates the handshake options for a new link. */
   readonly #handshakeOptions: () => ReturnType<typeof createHandshakeOptions>;
   /** When each node last reported that it is loading. */
-  readonly #loadingAtMsById: Map<string, number>;
+  readonly #lastLoadingReportAtMsById: Map<string, number>;
   readonly #authThrottle = new AuthThrottle();
   readonly #server = new WebSocketServer({
     noServer: true,
@@ -86,13 +86,14 @@ export class PeerTransport extends Links {
       },
     });
     this.#options = options;
-    this.#loadingAtMsById = loadingAtMsById;
+    this.#lastLoadingReportAtMsById = loadingAtMsById;
     this.#handshakeOptions = () => createHandshakeOptions(options, proofs);
   }
 
   isLoading(peer: NodeId): boolean {
     return (
-      this.#options.clock.now() - (this.#loadingAtMsById.get(peer) ?? -Infinity) < loadingValidMs
+      this.#options.clock.now() - (this.#lastLoadingReportAtMsById.get(peer) ?? -Infinity) <
+      loadingValidMs
     );
   }
 
@@ -105,7 +106,7 @@ export class PeerTransport extends Links {
     const events = this.createInboundEvents(from);
     // Attempts with a wrong secret are throttled, but their address is never blocked, because a
     // real peer may share it.
-    if (this.isFull) return '503 too many links to this node';
+    if (this.isAtInboundLinkLimit) return '503 too many links to this node';
     if (!this.isRunning) {
       socket.destroy();
       return null;

@@ -40,7 +40,7 @@ export class RecordBatch {
   #stagingBuffer = this.#firstStagingBuffer;
   #view = toDataView(this.#firstStagingBuffer);
   /** The range of the staging buffer that has not yet been added to the output buffers. */
-  #unflushedOffset = 0;
+  #unemittedStagingOffset = 0;
   #writeOffset = 0;
   #checksumSeed = 0;
   #syncNumber = 0;
@@ -64,7 +64,7 @@ export class RecordBatch {
     this.#buffers = [];
     this.#stagingBuffer = this.#firstStagingBuffer;
     this.#view = toDataView(this.#firstStagingBuffer);
-    this.#unflushedOffset = 0;
+    this.#unemittedStagingOffset = 0;
     this.#writeOffset = 0;
     this.#checksumSeed = seed;
     this.#syncNumber = sync;
@@ -136,13 +136,15 @@ export class RecordBatch {
     this.#emitStagedBytes();
     this.#stagingBuffer = new Uint8Array(stageBytes);
     this.#view = toDataView(this.#stagingBuffer);
-    this.#unflushedOffset = 0;
+    this.#unemittedStagingOffset = 0;
     this.#writeOffset = 0;
   }
 
   #emitStagedBytes(): void {
-    if (this.#writeOffset > this.#unflushedOffset)
-      this.#buffers.push(this.#stagingBuffer.subarray(this.#unflushedOffset, this.#writeOffset));
-    this.#unflushedOffset = this.#writeOffset;
+    if (this.#writeOffset > this.#unemittedStagingOffset)
+      this.#buffers.push(
+        this.#stagingBuffer.subarray(this.#unemittedStagingOffset, this.#writeOffset),
+      );
+    this.#unemittedStagingOffset = this.#writeOffset;
   }
 }

@@ -50,7 +50,7 @@ export class Scrubber {
    * Paths already reported. Without this, every pass would report a file again until it is
    * repaired.
    */
-  readonly #reportedPaths = new Set<string>();
+  readonly #reportedDamagedPaths = new Set<string>();
   #isStopped = false;
   #timer: Timer | null = null;
   #wake: () => void = () => {};
@@ -110,7 +110,7 @@ export class Scrubber {
     path: string,
     verify: (file: ReadableFile) => Promise<Damage | null>,
   ): Promise<Damage | null> {
-    if (this.#isStopped || this.#reportedPaths.has(path)) return null;
+    if (this.#isStopped || this.#reportedDamagedPaths.has(path)) return null;
     const file = await this.#deps.disk.open(path, 'read');
     if (file === null) return null;
     try {
@@ -171,7 +171,7 @@ export class Scrubber {
 
   #report(damage: Damage, what: string, through: LogIndex): void {
     if (this.#isStopped) return;
-    this.#reportedPaths.add(damage.file);
+    this.#reportedDamagedPaths.add(damage.file);
     const advice = 'this node will write a new snapshot and remove the file; check the disk';
     this.#deps.logger.error({ ...damage, through, advice }, what);
     this.#deps.onDamage(damage.file, through);

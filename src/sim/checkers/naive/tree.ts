@@ -30,7 +30,7 @@ export class NaiveTree {
   readonly #events: Event[] = [];
   readonly #versionsByPath = new Map<string, FileVersion[]>();
   /** Maps a directory to all paths below it that ever held a file. */
-  readonly #pathsByDirectory = new Map<string, Path[]>();
+  readonly #everWrittenPathsByAncestor = new Map<string, Path[]>();
   /** Caches the paths that match each glob. Cleared when a new path is added. */
   readonly #pathsByGlob = new Map<string, readonly Path[]>();
   readonly #clientEventCache: ClientEvent[] = [];
@@ -93,7 +93,7 @@ export class NaiveTree {
 
   isDirectory(path: string, revision = this.revision): boolean {
     const holds = (below: Path): boolean => this.fileAt(below, revision) !== null;
-    return path === rootPath || (this.#pathsByDirectory.get(path)?.some(holds) ?? false);
+    return path === rootPath || (this.#everWrittenPathsByAncestor.get(path)?.some(holds) ?? false);
   }
 
   isBelowFile(path: Path, revision = this.revision): boolean {
@@ -104,7 +104,7 @@ export class NaiveTree {
   namesAt(directory: string, revision: number): string[] {
     const start = directory === rootPath ? 1 : directory.length + 1;
     const names = new Set<string>();
-    for (const path of this.#pathsByDirectory.get(directory) ?? []) {
+    for (const path of this.#everWrittenPathsByAncestor.get(directory) ?? []) {
       if (this.fileAt(path, revision) !== null) names.add(path.slice(start).split('/', 1)[0] ?? '');
     }
     return [...names].sort((a, b) => (a < b ? -1 : 1));
@@ -185,8 +185,8 @@ export class NaiveTree {
     this.#versionsByPath.set(path, []);
     this.#pathsByGlob.clear();
     for (const above of ancestorPaths(path)) {
-      const below = this.#pathsByDirectory.get(above);
-      if (below === undefined) this.#pathsByDirectory.set(above, [path]);
+      const below = this.#everWrittenPathsByAncestor.get(above);
+      if (below === undefined) this.#everWrittenPathsByAncestor.set(above, [path]);
       else below.push(path);
     }
   }

@@ -41,14 +41,18 @@ test('lets calls finish while the node stops, and then reports pending writes as
   const fake = new FakeEtcd();
   const { node, connection } = fake;
   const stream = fake.call('watch', watch);
-  expect(connection.isIdle).toBe(true);
+  expect(connection.hasOnlyLongLivedCalls).toBe(true);
   node.holdsWrites = true;
   const first = fake.call('put', { key });
   connection.rejectNewCalls();
   expect(fake.call('put', { key }).status).toBe('server stopped');
-  expect(connection.isIdle).toBe(false);
+  expect(connection.hasOnlyLongLivedCalls).toBe(false);
   node.releaseWrites();
-  expect([first.status, connection.isIdle, stream.status]).toEqual(['ok', true, 'open']);
+  expect([first.status, connection.hasOnlyLongLivedCalls, stream.status]).toEqual([
+    'ok',
+    true,
+    'open',
+  ]);
   connection.endAllCalls();
   expect(stream.status).toBe('server stopped');
 

@@ -96,7 +96,7 @@ test('does not count pings as requests', async () => {
   const sink = { sendReply: () => {}, hasCapacity: () => true };
   const { session } = server.openNativeSession(hello, sink, () => {});
   for (const kind of ['ping', 'self', 'ping'] as const) session?.handle({ kind, tag: 1 });
-  expect(session?.client.requestCount).toBe(1);
+  expect(session?.client.receivedRequestCount).toBe(1);
   session?.close();
 });
 

@@ -110,13 +110,13 @@ function readQueue(call: EtcdCall<never>, name: string, ready: () => void): void
 class LeaderObserver {
   readonly #context: ServiceContext;
   readonly #call: EtcdCall<Init<LeaderResponse>>;
-  readonly #name: string;
+  readonly #electionName: string;
   readonly #watches: WatchSet;
 
   constructor(context: ServiceContext, call: EtcdCall<Init<LeaderResponse>>, name: string) {
     this.#context = context;
     this.#call = call;
-    this.#name = name;
+    this.#electionName = name;
     this.#watches = new WatchSet({ context, call, hasCapacity: () => call.hasCapacity() });
     call.onDrain = () => this.#watches.resume();
     call.onPermissionsChanged = () => this.#checkPermission();
@@ -125,9 +125,9 @@ class LeaderObserver {
   findAndFollowLeader(): void {
     const etcd = this.#context.etcdState();
     this.#watches.clear();
-    this.#call.runScanInSlices(scanQueue(etcd, this.#name), (leader) => {
+    this.#call.runScanInSlices(scanQueue(etcd, this.#electionName), (leader) => {
       if (leader !== null) return this.#follow(leader, etcd.revision);
-      const range = toQueueRange(this.#name);
+      const range = toQueueRange(this.#electionName);
       this.#replaceWatch(
         { ...range, eventOptions: EventOption.noDelete },
         etcd.revision,
@@ -165,7 +165,7 @@ class LeaderObserver {
   }
 
   #checkPermission(): void {
-    const { key, rangeEnd } = toQueueRange(this.#name);
+    const { key, rangeEnd } = toQueueRange(this.#electionName);
     if (!this.#call.mayRead(key, rangeEnd)) this.#call.fail(this.#call.permissionError);
   }
 }

@@ -9,16 +9,16 @@ export class CallMemory {
   readonly #shares: ClientMemory;
   #request: Reservation;
   /** `null` unless the call is long-lived. */
-  readonly #stream: Reservation | null;
+  readonly #longLivedCallReservation: Reservation | null;
   #result: Reservation | null = null;
 
   constructor(shares: ClientMemory, isLongLived: boolean) {
     this.#shares = shares;
     this.#request = new Reservation(shares.requests);
-    this.#stream = isLongLived ? new Reservation(shares.streams) : null;
+    this.#longLivedCallReservation = isLongLived ? new Reservation(shares.streams) : null;
   }
 
-  get hasRequest(): boolean {
+  get holdsOrAwaitsRequestMemory(): boolean {
     return this.#request.bytes > 0 || this.#request.isWaiting;
   }
 
@@ -30,7 +30,9 @@ export class CallMemory {
   /** Reserves a long-lived call and the request that it has received, if any. Never waits. */
   tryReserveStream(): boolean {
     const messageBytes = Math.max(0, this.#request.bytes - etcdEstimates.call);
-    return this.#stream?.tryGrowTo(etcdEstimates.longLivedCall + messageBytes) ?? true;
+    return (
+      this.#longLivedCallReservation?.tryGrowTo(etcdEstimates.longLivedCall + messageBytes) ?? true
+    );
   }
 
   /** See `CallInput.admit`. */
@@ -53,7 +55,7 @@ export class CallMemory {
 
   /** Moves the request to `share`, because the node still holds it and the connection is closing. */
   moveRequestTo(share: MemoryShare): void {
-    const bytes = this.#request.bytes + (this.#stream?.bytes ?? 0);
+    const bytes = this.#request.bytes + (this.#longLivedCallReservation?.bytes ?? 0);
     this.release();
     this.#request = new Reservation(share);
     this.#request.setBytes(bytes);
@@ -61,7 +63,7 @@ export class CallMemory {
 
   release(): void {
     this.#request.release();
-    this.#stream?.release();
+    this.#longLivedCallReservation?.release();
     this.#result?.release();
   }
 }

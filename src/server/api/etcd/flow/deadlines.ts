@@ -34,16 +34,16 @@ export class DeadlineTimer {
     const delayMs = Math.min(Math.max(Math.ceil(timeoutMs), checkIntervalMsMin), timerMsMax);
     this.stop();
     this.#checkAtMs = this.#clock.now() + delayMs;
-    this.#timer = this.#clock.after(delayMs, () => this.#check());
+    this.#timer = this.#clock.after(delayMs, () => this.#failExpiredCalls());
   }
 
-  #check(): void {
+  #failExpiredCalls(): void {
     this.stop();
     const nowMs = this.#clock.now();
     let nextMs = Number.POSITIVE_INFINITY;
     for (const call of this.#calls) {
       if (call.deadlineMs === null) continue;
-      const endMs = call.deadlineMs + (call.isResponding ? respondingGraceMs : 0);
+      const endMs = call.deadlineMs + (call.hasOnlyResponsesLeft ? respondingGraceMs : 0);
       if (endMs <= nowMs) call.fail(deadlineError);
       else nextMs = Math.min(nextMs, endMs);
     }

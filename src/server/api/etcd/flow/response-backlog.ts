@@ -80,12 +80,15 @@ export class ResponseBacklog {
 
   /** A short backlog accepts more, so that a read from disk does not make a watch fall behind. */
   get hasCapacity(): boolean {
-    return this.#queuedBytes < limits.etcdWholeResponseBytesMax && !this.#memory.results.isFull;
+    return (
+      this.#queuedBytes < limits.etcdWholeResponseBytesMax &&
+      !this.#memory.results.isShareOrPoolFull
+    );
   }
 
   push(response: QueuedResponse): void {
     this.#queue.push(response);
-    this.#count(response, 1);
+    this.#adjustQueuedBytes(response, 1);
   }
 
   discard(): void {
@@ -94,7 +97,7 @@ export class ResponseBacklog {
     this.#queue.length = 0;
   }
 
-  #count(response: QueuedResponse, sign: 1 | -1): void {
+  #adjustQueuedBytes(response: QueuedResponse, sign: 1 | -1): void {
     this.#queuedBytes += sign * response.contents.bytes;
     this.#queueMemory.setBytes(this.#queueMemory.bytes + sign * estimateQueued(response));
   }
@@ -104,13 +107,14 @@ export class ResponseBacklog {
       let sentCount = 1;
       if (first.fragments !== undefined) yield* this.#sendFragments(first.fragments);
       else if (first.contents.exceedsMax) yield* this.#sendInParts(first.message);
-      else sentCount = yield* this.#sendWhole();
-      for (const response of this.#queue.splice(0, sentCount)) this.#count(response, -1);
+      else sentCount = yield* this.#sendUnsplitBatch();
+      for (const response of this.#queue.splice(0, sentCount))
+        this.#adjustQueuedBytes(response, -1);
     }
   }
 
   /** Sends the first responses after one read from disk, and returns their number. */
-  *#sendWhole(): CallScan<number> {
+  *#sendUnsplitBatch(): CallScan<number> {
     while (!this.#stream.hasCapacity()) yield 'pause';
     const batch: QueuedResponse[] = [];
     let bytes = 0;

@@ -27,9 +27,9 @@ export class ScanRunner<T> {
   readonly #onDone: (result: T) => void;
   #batchMemory: Reservation | null = null;
   #unhandledStep: IteratorResult<Step, T> | null = null;
-  #releaseHold: Cancel | null = null;
+  #releaseValueHold: Cancel | null = null;
   /** Set while the scan is paused. */
-  #holdTimer: Timer | null = null;
+  #pausedValueReleaseTimer: Timer | null = null;
   #isLoading = false;
   #isStopped = false;
 
@@ -48,21 +48,21 @@ export class ScanRunner<T> {
   start(mayRunAtOnce = true): void {
     if (mayRunAtOnce) this.#owner.client.lane.start(this);
     else this.#enqueue();
-    if (!this.#isStopped) this.#releaseHold = this.#environment.node.values.hold();
+    if (!this.#isStopped) this.#releaseValueHold = this.#environment.node.values.hold();
   }
 
   resume(): void {
-    if (this.#holdTimer === null) return;
-    this.#holdTimer.cancel();
-    this.#holdTimer = null;
+    if (this.#pausedValueReleaseTimer === null) return;
+    this.#pausedValueReleaseTimer.cancel();
+    this.#pausedValueReleaseTimer = null;
     this.#enqueue();
   }
 
   stop(): void {
     this.#isStopped = true;
     this.#owner.client.lane.cancel(this);
-    this.#holdTimer?.cancel();
-    this.#releaseHold?.();
+    this.#pausedValueReleaseTimer?.cancel();
+    this.#releaseValueHold?.();
     if (!this.#isLoading) this.#batchMemory?.release();
   }
 
@@ -94,7 +94,9 @@ export class ScanRunner<T> {
     }
     if (value === 'pause') {
       const { clock } = this.#environment;
-      this.#holdTimer = clock.after(limits.etcdUnreadHoldMs, () => this.#releaseHold?.());
+      this.#pausedValueReleaseTimer = clock.after(limits.etcdUnreadHoldMs, () =>
+        this.#releaseValueHold?.(),
+      );
       return false;
     }
     this.#batchMemory ??= new Reservation(this.#owner.client.memory.responses);

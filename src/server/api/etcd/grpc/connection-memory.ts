@@ -60,7 +60,10 @@ export class ConnectionMemory {
     if (usedBytes <= limits.etcdInputOverdraftFactor * bytesMax) return false;
     const isExhausted = usedBytes > (limits.etcdInputOverdraftFactor + 0.5) * bytesMax;
     if (!isExhausted && this.#inputBytes <= limits.lightClientBytes) return false;
-    return this.#unadmittedCount > 1 || this.#deps.http2.waitingBytes > limits.lightClientBytes;
+    return (
+      this.#unadmittedStreamCount > 1 ||
+      this.#deps.http2.unadmittedInputBytes > limits.lightClientBytes
+    );
   }
 
   updateOutput(): void {
@@ -82,12 +85,15 @@ export class ConnectionMemory {
     this.shares.close();
   }
 
-  get #unadmittedCount(): number {
+  get #unadmittedStreamCount(): number {
     return Math.max(0, this.#deps.http2.streamCount - this.#deps.getAdmittedCallCount());
   }
 
   get #inputBytes(): number {
-    return this.#deps.http2.waitingBytes + this.#unadmittedCount * etcdEstimates.unadmittedStream;
+    return (
+      this.#deps.http2.unadmittedInputBytes +
+      this.#unadmittedStreamCount * etcdEstimates.unadmittedStream
+    );
   }
 
   /** The account sees only whole connections, but a client can read some streams and ignore others. */
@@ -98,7 +104,8 @@ export class ConnectionMemory {
     http2.checkBacklog(this.#deps.wire.isSendBufferFull);
     this.updateOutput();
     const isNeeded = [input, requests, results, responses].some(
-      ({ isFull, usedBytes }) => isFull && usedBytes > limits.guaranteedClientBytes,
+      ({ isShareOrPoolFull: isFull, usedBytes }) =>
+        isFull && usedBytes > limits.guaranteedClientBytes,
     );
     if (isNeeded) this.#resetUnreadStreams();
     else this.#resetRoundCount = 0;

@@ -51,9 +51,9 @@ export class GrpcTransport implements Connection {
   readonly #streamDeps: Http2StreamDeps;
   /** Closes a connection that does not complete its handshake, or stays after an error. */
   #closeTimer: Timer | null;
-  #program: string | null = null;
+  #clientProgramName: string | null = null;
   #requestCount = 0;
-  #httpRequestCount = 0;
+  #nonGrpcRequestCount = 0;
 
   /** With a `refusal`, every call fails with it, and the connection closes soon. */
   constructor(
@@ -71,7 +71,7 @@ export class GrpcTransport implements Connection {
       onCall: this.#openStream,
       onHttpRequest: deps.serveHttp && this.#openHttpStream,
       scheduleFlush: () => this.#writer.scheduleWrite(),
-      mayBufferOutput: (): boolean => !this.#memory.shares.responses.isFull,
+      mayBufferOutput: (): boolean => !this.#memory.shares.responses.isShareOrPoolFull,
     });
     this.#http2 = http2;
     const memory = new ConnectionMemory({
@@ -116,9 +116,10 @@ export class GrpcTransport implements Connection {
     const requestCount = this.#requestCount;
     const { unsentBytes } = this.#writer;
     return {
-      protocol: requestCount > 0 && requestCount === this.#httpRequestCount ? 'etcd-json' : 'etcd',
+      protocol:
+        requestCount > 0 && requestCount === this.#nonGrpcRequestCount ? 'etcd-json' : 'etcd',
       client,
-      program: this.#program ?? '',
+      program: this.#clientProgramName ?? '',
       requestCount,
       unsentBytes,
     };
@@ -126,7 +127,9 @@ export class GrpcTransport implements Connection {
 
   get isIdle(): boolean {
     return (
-      !this.#http2.awaitsShutdownAck && this.#dispatcher.isIdle && this.#writer.unsentBytes === 0
+      !this.#http2.awaitsShutdownAck &&
+      this.#dispatcher.hasOnlyLongLivedCalls &&
+      this.#writer.unsentBytes === 0
     );
   }
 
@@ -204,7 +207,7 @@ export class GrpcTransport implements Connection {
   readonly #openHttpStream = (stream: HttpStream, head: CallHead): StreamHandler | null => {
     const { clock, serveHttp } = this.#deps;
     this.#countRequest(head);
-    if (++this.#httpRequestCount === 1 && this.#refusal !== null) {
+    if (++this.#nonGrpcRequestCount === 1 && this.#refusal !== null) {
       // Probes work without a certificate and on a full node. Their clients must not reuse the connection.
       this.#http2.shutdown();
       this.#closeTimer?.cancel();
@@ -218,7 +221,7 @@ export class GrpcTransport implements Connection {
 
   #countRequest(head: CallHead): void {
     this.#requestCount += 1;
-    this.#program ??= sanitiseProgramName(head.header('user-agent') ?? '');
+    this.#clientProgramName ??= sanitiseProgramName(head.header('user-agent') ?? '');
   }
 
   /** Closes the socket. It may run inside a call, so the calls end only later, in `onClosed`. */

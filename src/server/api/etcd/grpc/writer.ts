@@ -37,7 +37,7 @@ const pingAckDelayBytes = 32 * 1024;
 export class GrpcWriter {
   readonly #deps: GrpcWriterDeps;
   /** Runs while the acknowledgement of a PING is delayed. */
-  #pingTimer: Timer | null = null;
+  #pingAckDelayTimer: Timer | null = null;
   #bytesSincePing = 0;
   #isScheduled = false;
   #isFlushing = false;
@@ -62,8 +62,8 @@ export class GrpcWriter {
 
   /** Schedules a later write for the acknowledgement of a PING. */
   delayPingAck(): void {
-    this.#pingTimer ??= this.#deps.clock.after(pingAckDelayMs, () => {
-      this.#pingTimer = null;
+    this.#pingAckDelayTimer ??= this.#deps.clock.after(pingAckDelayMs, () => {
+      this.#pingAckDelayTimer = null;
       this.#bytesSincePing = 0;
       this.scheduleWrite();
     });
@@ -71,7 +71,7 @@ export class GrpcWriter {
 
   close(): void {
     this.#isClosed = true;
-    this.#pingTimer?.cancel();
+    this.#pingAckDelayTimer?.cancel();
   }
 
   readonly #flush = (): void => {
@@ -88,7 +88,7 @@ export class GrpcWriter {
 
   /** Counts the queued responses, and returns true if they may overtake the acknowledgement. */
   #tryOvertakePingAck(): boolean {
-    if (this.#pingTimer === null) return false;
+    if (this.#pingAckDelayTimer === null) return false;
     this.#bytesSincePing += this.#deps.http2.unsentBytes;
     return this.#bytesSincePing < pingAckDelayBytes;
   }

@@ -53,8 +53,8 @@ export class TxnExecution<Response> {
     if (!isReadOnlyEtcdTxn(this.#txn)) {
       return call.propose(this.#txn, (outcome, revision) => this.#onApplied(outcome, revision));
     }
-    if (isSerializable) this.#admitReadOnly();
-    else call.afterReadBarrier(() => this.#admitReadOnly());
+    if (isSerializable) this.#executeReadOnlyOnceReserved();
+    else call.afterReadBarrier(() => this.#executeReadOnlyOnceReserved());
   }
 
   /** The state machine decides a transaction that may write. */
@@ -68,7 +68,7 @@ export class TxnExecution<Response> {
     );
   }
 
-  #admitReadOnly(): void {
+  #executeReadOnlyOnceReserved(): void {
     const bytes = estimateResults(this.#context.etcdState(), this.#txn, 0);
     this.#call.reserveResult(bytes, () => this.#executeReadOnly());
   }

@@ -182,13 +182,15 @@ class KeepAliveStream implements RequestReceiver<LeaseReference> {
     const { length } = this.#waitingIds;
     return (
       length >=
-      (this.#call.client.memory.streams.isFull ? includedRenewals : limits.keepAliveLeasesMax)
+      (this.#call.client.memory.streams.isShareOrPoolFull
+        ? includedRenewals
+        : limits.keepAliveLeasesMax)
     );
   }
 
   message({ id }: LeaseReference): void {
     this.#waitingIds.push(id);
-    this.#countRenewals();
+    this.#updateRenewalMemory();
     this.#sendNextBatch();
   }
 
@@ -211,13 +213,13 @@ class KeepAliveStream implements RequestReceiver<LeaseReference> {
     confirmLeases(this.#context, call, this.#batcher, ids, (leases) => {
       for (const [i, id] of ids.entries()) call.send({ header, id, ttl: this.#toTtl(leases[i]) });
       this.#inFlightCount = 0;
-      this.#countRenewals();
+      this.#updateRenewalMemory();
       this.#sendNextBatch();
     });
     call.updateRequestFlow();
   }
 
-  #countRenewals(): void {
+  #updateRenewalMemory(): void {
     const count = this.#waitingIds.length + this.#inFlightCount - includedRenewals;
     this.#renewalMemory.setBytes(Math.max(0, count) * etcdEstimates.renewal);
   }

@@ -15,7 +15,7 @@ export class EtcdListener {
   readonly #deps: EtcdListenerDeps;
   readonly #etcd: EtcdServer;
   readonly #ports: readonly EtcdPort[];
-  #started: Promise<unknown> = Promise.resolve();
+  #portStartsSettled: Promise<unknown> = Promise.resolve();
   #stopped: Promise<void> | null = null;
 
   constructor(deps: EtcdListenerDeps) {
@@ -32,7 +32,7 @@ export class EtcdListener {
   /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT. Both messages include the address. */
   async start(): Promise<void> {
     const starts = this.#ports.map((port) => port.start());
-    this.#started = Promise.allSettled(starts);
+    this.#portStartsSettled = Promise.allSettled(starts);
     await Promise.all(starts);
   }
 
@@ -64,7 +64,7 @@ export class EtcdListener {
   }
 
   async #stop(): Promise<void> {
-    await this.#started;
+    await this.#portStartsSettled;
     await Promise.all(this.#ports.map((port) => port.stop()));
     this.#etcd.close();
   }

@@ -112,7 +112,7 @@ const histograms: readonly MetricDefinition<Scrape, HistogramView>[] = [
   { name: 'etcd_disk_wal_fsync_duration_seconds', help: 'Time to write and sync one batch of the log, with the buckets of doozer',
     read: ({ sources }) => sources.saveSeconds },
   { name: 'grpc_server_handling_seconds', help: 'Duration of calls',
-    read: ({ stats }) => [...stats.byMethod].map(([method, { seconds }]) => [toLabels(method), seconds]) },
+    read: ({ stats }) => [...stats.byMethod].map(([method, { durationSeconds: seconds }]) => [toLabels(method), seconds]) },
 ];
 
 const formatId = (id: string): string => toEtcdId(id).toString(16);

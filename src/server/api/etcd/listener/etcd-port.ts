@@ -96,7 +96,9 @@ export class EtcdPort {
     const monitoringHandlers = new Map(probes.handlerByPath);
     if (metrics !== null)
       monitoringHandlers.set('/metrics', (request, response) =>
-        this.#admitMonitor(request, response, () => this.#sendMetrics(metrics, response)),
+        this.#authorizeMetricsRequest(request, response, () =>
+          this.#sendMetrics(metrics, response),
+        ),
       );
     this.#routes = { gateway, monitoringHandlers };
     const httpServer = createHttpServer({
@@ -146,7 +148,7 @@ export class EtcdPort {
 
   /** Announces the shutdown, lets pending calls finish, ends all streams and closes. */
   async stop(): Promise<void> {
-    this.#port.close();
+    this.#port.stopAccepting();
     for (const socket of this.#socketsAwaitingStartup) socket.destroy();
     const isClosed = () => this.#port.connectionCount === 0;
     await drainAndClose(() => this.#transports.values(), this.#deps.clock, isClosed);
@@ -173,7 +175,7 @@ export class EtcdPort {
     else send();
   }
 
-  readonly #admitMonitor = (
+  readonly #authorizeMetricsRequest = (
     request: HttpRequestHead,
     response: TextResponse,
     then: () => void,

@@ -122,7 +122,11 @@ export class JsonRequestReader {
     }
     return (
       this.#messages.length > 0 ||
-      this.#memory.continueBody(this.#splitter.pendingBytes, limits.etcdJsonBytesMax, this.#advance)
+      this.#memory.tryReserveArrivingBody(
+        this.#splitter.pendingBytes,
+        limits.etcdJsonBytesMax,
+        this.#advance,
+      )
     );
   }
 
@@ -130,7 +134,7 @@ export class JsonRequestReader {
     const { call, scheduler } = this.#deps;
     const onAdmitted = (): void =>
       runInTurn(scheduler, bytes, () => this.#runGuarded(() => this.#deliver()));
-    this.#memory.completeBody(bytes);
+    this.#memory.chargeArrivedBody(bytes);
     if (call.admit(bytes, onAdmitted)) onAdmitted();
   }
 

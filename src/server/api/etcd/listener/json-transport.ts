@@ -10,7 +10,7 @@ import { JsonMessageStream, type JsonMessageStreamDeps } from './json-message-st
 export class JsonTransport {
   readonly #socket: Socket;
   readonly #streamDeps: JsonMessageStreamDeps;
-  #program = '';
+  #clientProgramName = '';
   #requestCount = 0;
 
   constructor(
@@ -34,19 +34,19 @@ export class JsonTransport {
     return {
       protocol: 'etcd-json',
       client,
-      program: this.#program,
+      program: this.#clientProgramName,
       requestCount,
       unsentBytes,
     };
   }
 
   get isIdle(): boolean {
-    return this.#streamDeps.dispatcher.isIdle && this.#socket.writableLength === 0;
+    return this.#streamDeps.dispatcher.hasOnlyLongLivedCalls && this.#socket.writableLength === 0;
   }
 
   startCall(method: Method, response: ServerResponse): void {
     this.#requestCount += 1;
-    this.#program ||= sanitiseProgramName(response.req.headers['user-agent'] ?? '');
+    this.#clientProgramName ||= sanitiseProgramName(response.req.headers['user-agent'] ?? '');
     new JsonMessageStream(this.#streamDeps, method, response).start();
   }
 

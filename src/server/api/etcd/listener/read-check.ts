@@ -5,7 +5,7 @@ type OnResult = (isConfirmed: boolean) => void;
 /** Tests whether linearizable reads work. Any number of probes share one read at a time. */
 export class ReadCheck {
   readonly #server: Pick<Server, 'errors' | 'node'>;
-  #waiting = new Set<OnResult>();
+  #callbacksAwaitingNextRead = new Set<OnResult>();
   #isReading = false;
 
   constructor(server: Pick<Server, 'errors' | 'node'>) {
@@ -14,13 +14,13 @@ export class ReadCheck {
 
   /** Returns a function that cancels. Only a read that starts after this call can confirm. */
   request(onResult: OnResult): () => void {
-    const batch = this.#waiting.add(onResult);
+    const batch = this.#callbacksAwaitingNextRead.add(onResult);
     this.#readIfDue();
     return () => batch.delete(onResult);
   }
 
   #readIfDue(): void {
-    if (this.#isReading || this.#waiting.size === 0) return;
+    if (this.#isReading || this.#callbacksAwaitingNextRead.size === 0) return;
     const { errors, node } = this.#server;
     const batch = this.#takeWaiting();
     const finish = (isConfirmed: boolean): void => {
@@ -39,8 +39,8 @@ export class ReadCheck {
   }
 
   #takeWaiting(): Set<OnResult> {
-    const batch = this.#waiting;
-    this.#waiting = new Set();
+    const batch = this.#callbacksAwaitingNextRead;
+    this.#callbacksAwaitingNextRead = new Set();
     return batch;
   }
 }

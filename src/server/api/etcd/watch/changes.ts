@@ -11,7 +11,7 @@ export type ChangeBatch = {
   /** May be iterated only once. */
   readonly changes: Iterable<EtcdChange>;
   readonly changeCount: number;
-  readonly through: number;
+  readonly throughRevision: number;
 };
 
 /** The events that a watch receives at once, and their encoded size. */
@@ -35,13 +35,17 @@ export function readBatch(etcd: EtcdState, from: number, to: number): ChangeBatc
     return i === limits.etcdWatchBatchEvents || bytes > limits.etcdWatchBatchBytes;
   });
   if (excess === undefined && !changes.some(followsPutInRevision))
-    return { changes, changeCount: changes.length, through: to };
+    return { changes, changeCount: changes.length, throughRevision: to };
   const through =
     excess === undefined
       ? to
       : Math.max((changes[0] ?? excess).kv.modRevision, excess.kv.modRevision - 1);
   const stop = history.findPosition(through + 1);
-  return { changes: iterateChanges(etcd, start, stop), changeCount: stop - start, through };
+  return {
+    changes: iterateChanges(etcd, start, stop),
+    changeCount: stop - start,
+    throughRevision: through,
+  };
 }
 
 function* iterateChanges(etcd: EtcdState, start: number, end: number): Generator<EtcdChange, void> {
@@ -65,22 +69,24 @@ function rewindDelete({ history, keys }: EtcdState, { kv }: EtcdChange): EtcdCha
 
 /** A change with its two event objects. Watches share them, so that each is encoded only once. */
 export class SharedChange {
-  readonly #plain: WatchEvent;
-  readonly #withPrevious: WatchEvent;
+  readonly #eventWithoutPrevKv: WatchEvent;
+  readonly #eventWithPrevKv: WatchEvent;
   readonly revision: number;
 
   constructor({ kv, previous }: EtcdChange) {
     const type = kv.version === 0 ? 'DELETE' : 'PUT';
     this.revision = kv.modRevision;
-    this.#plain = { type, kv, prevKv: null };
-    this.#withPrevious = previous === null ? this.#plain : { type, kv, prevKv: previous };
+    this.#eventWithoutPrevKv = { type, kv, prevKv: null };
+    this.#eventWithPrevKv =
+      previous === null ? this.#eventWithoutPrevKv : { type, kv, prevKv: previous };
   }
 
   /** Returns `null` if the options filter this change out. */
   toEvent(options: number): WatchEvent | null {
-    const filter = this.#plain.type === 'PUT' ? EventOption.noPut : EventOption.noDelete;
+    const filter =
+      this.#eventWithoutPrevKv.type === 'PUT' ? EventOption.noPut : EventOption.noDelete;
     if ((options & filter) !== 0) return null;
-    return (options & EventOption.prevKv) === 0 ? this.#plain : this.#withPrevious;
+    return (options & EventOption.prevKv) === 0 ? this.#eventWithoutPrevKv : this.#eventWithPrevKv;
   }
 }
 

@@ -48,7 +48,7 @@ export class EtcdWatchHub {
   /** The latest state, preceded by the last one before each compaction that came too early. */
   #undeliveredStates: EtcdState[] = [];
   #round: Scan<void> | null = null;
-  #revision = 0;
+  #roundEndRevision = 0;
   #retainCount = 0;
   #unsubscribe: Cancel | null = null;
 
@@ -61,7 +61,7 @@ export class EtcdWatchHub {
 
   /** The last revision of the current or latest round. A new subscriber must start after it. */
   get revision(): number {
-    return this.#revision;
+    return this.#roundEndRevision;
   }
 
   /** True between rounds, when every subscriber has exactly the events up to `revision`. */
@@ -72,7 +72,7 @@ export class EtcdWatchHub {
   /** Keeps the hub running until the result is called. Unless retained, it costs a write nothing. */
   retain(): Cancel {
     if (this.#retainCount++ === 0) {
-      this.#revision = this.#node.view().etcd?.revision ?? 0;
+      this.#roundEndRevision = this.#node.view().etcd?.revision ?? 0;
       this.#unsubscribe = this.#node.onEtcdChange(() => this.#onChange());
     }
     return () => {
@@ -126,7 +126,7 @@ export class EtcdWatchHub {
 
   #onChange(): void {
     const { etcd } = this.#node.view();
-    if (etcd === null || etcd.revision <= this.#revision) return;
+    if (etcd === null || etcd.revision <= this.#roundEndRevision) return;
     const states = this.#undeliveredStates;
     if (states.at(-1)?.compactRevision === etcd.compactRevision || states.length === statesMax) {
       states.pop();
@@ -136,20 +136,23 @@ export class EtcdWatchHub {
   }
 
   #startRound(): Scan<void> | null {
-    const from = this.#revision + 1;
+    const from = this.#roundEndRevision + 1;
     this.#undeliveredStates = this.#undeliveredStates.filter(({ revision }) => revision >= from);
     const [etcd] = this.#undeliveredStates;
     if (etcd === undefined) return null;
     if (from < etcd.compactRevision) {
-      this.#revision = etcd.compactRevision - 1;
-      return this.#markSubscribersBehind(from, this.#revision);
+      this.#roundEndRevision = etcd.compactRevision - 1;
+      return this.#markSubscribersBehind(from, this.#roundEndRevision);
     }
     const batch = readBatch(etcd, from, etcd.revision);
-    this.#revision = batch.through;
+    this.#roundEndRevision = batch.throughRevision;
     return this.#deliver(batch, from);
   }
 
-  *#deliver({ changes, changeCount, through }: ChangeBatch, from: number): Scan<void> {
+  *#deliver(
+    { changes, changeCount, throughRevision: through }: ChangeBatch,
+    from: number,
+  ): Scan<void> {
     const matches = new Map<SubscriberGroup, SharedChange[]>();
     let count = 0;
     for (const change of changes) {

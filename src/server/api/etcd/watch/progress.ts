@@ -13,7 +13,7 @@ export type TrackedWatch = {
   /** The lowest revision that a progress response may carry. */
   readonly progressRevisionMin: number;
   /** True if the watch has had no event since the last interval ended. */
-  isIdle: boolean;
+  hadNoEventThisInterval: boolean;
 };
 
 export type ProgressDeps = {
@@ -103,8 +103,8 @@ export class ProgressReporter {
     const header = context.header(revision);
     this.#isIntervalOver = false;
     for (const tracked of this.#withProgressNotify) {
-      const { id, watch, progressRevisionMin, isIdle } = tracked;
-      tracked.isIdle = true;
+      const { id, watch, progressRevisionMin, hadNoEventThisInterval: isIdle } = tracked;
+      tracked.hadNoEventThisInterval = true;
       if (isIdle && revision >= progressRevisionMin && !watches.isBehind(watch)) {
         call.send({ header, watchId: id });
       }

@@ -110,7 +110,7 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
         onCompacted: (compactRevision) => this.#endCompacted(entry, compactRevision),
       }),
       progressRevisionMin: startRevision === 0 ? header.revision : startRevision,
-      isIdle: true,
+      hadNoEventThisInterval: true,
       allowsFragments: request.fragment,
       checkedScope: client.scope,
       // The connection cancels the call before it closes the client.
@@ -160,7 +160,7 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
   ): void {
     if (this.#cancelIfDenied(entry)) return;
     const header = this.#context.header(through);
-    entry.isIdle = false;
+    entry.hadNoEventThisInterval = false;
     this.#context.stats.sentEventCount += events.length;
     const response = { header, watchId: entry.id, events };
     const fragmentBytes = limits.etcdRequestBytesMax;

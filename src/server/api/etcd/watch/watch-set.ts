@@ -27,7 +27,7 @@ export type RangeWatch = HubSubscriber & { nextRevision: number; readonly spec: 
 type HistoryRead = {
   readonly watch: RangeWatch;
   readonly scan: Scan<EventBatch>;
-  readonly through: number;
+  readonly throughRevision: number;
 };
 
 export type WatchSetDeps = {
@@ -50,13 +50,13 @@ export class WatchSet {
   readonly #watchesBehind = new Set<RangeWatch>();
   /** The memory for the next delivery, if the set has had to wait for it. */
   readonly #eventMemory: Reservation;
-  #read: HistoryRead | null = null;
-  /** The memory for `#read`, if that is a revision above the size of a batch. */
-  readonly #readMemory: Reservation;
+  #currentHistoryRead: HistoryRead | null = null;
+  /** The memory for `#currentHistoryRead`, if that is a revision above the size of a batch. */
+  readonly #oversizedReadMemory: Reservation;
 
   constructor(deps: WatchSetDeps) {
     this.#eventMemory = new Reservation(deps.call.client.memory.results);
-    this.#readMemory = new Reservation(deps.call.client.memory.results);
+    this.#oversizedReadMemory = new Reservation(deps.call.client.memory.results);
     this.#deps = deps;
     const release = deps.context.watchHub.retain();
     deps.call.onEnd(() => {
@@ -98,7 +98,7 @@ export class WatchSet {
 
   delete(watch: RangeWatch): void {
     this.#watches.delete(watch);
-    if (this.#read?.watch === watch) {
+    if (this.#currentHistoryRead?.watch === watch) {
       this.#endRead();
       this.resume();
     }
@@ -117,13 +117,13 @@ export class WatchSet {
   runSlice(slice: Slice): boolean {
     try {
       for (const watch of this.#watchesBehind) {
-        if (this.#read === null && !this.#deps.hasCapacity()) return false;
-        this.#read ??= this.#beginRead(watch);
-        if (this.#readMemory.isWaiting) return false;
-        if (this.#read !== null) {
-          const step = slice.run(this.#read.scan);
+        if (this.#currentHistoryRead === null && !this.#deps.hasCapacity()) return false;
+        this.#currentHistoryRead ??= this.#beginRead(watch);
+        if (this.#oversizedReadMemory.isWaiting) return false;
+        if (this.#currentHistoryRead !== null) {
+          const step = slice.run(this.#currentHistoryRead.scan);
           if (step.done !== true) return true;
-          if (!this.#deliverRead(this.#read, step.value)) return false;
+          if (!this.#deliverRead(this.#currentHistoryRead, step.value)) return false;
           slice.spend(Math.min(step.value.events.length, limits.etcdWatchBatchEvents));
         }
         slice.spend(responseSteps);
@@ -134,7 +134,7 @@ export class WatchSet {
       this.#deps.call.onException(error);
     } finally {
       // A granted reservation must outlast a paused read, or the read would wait for it again.
-      const isPaused = this.#read !== null && !this.#readMemory.isWaiting;
+      const isPaused = this.#currentHistoryRead !== null && !this.#oversizedReadMemory.isWaiting;
       if (!isPaused && !this.#eventMemory.isWaiting) this.#eventMemory.release();
     }
     return false;
@@ -183,23 +183,27 @@ export class WatchSet {
       return null;
     }
     const to = Math.max(context.watchHub.revision, nextRevision - 1);
-    const { changes, changeCount, through } = readBatch(etcd, nextRevision, to);
+    const { changes, changeCount, throughRevision: through } = readBatch(etcd, nextRevision, to);
     if (endKey !== null && changeCount > limits.etcdWatchBatchEvents) {
       const bytes = changeCount * etcdEstimates.queuedEvent;
-      if (!this.#readMemory.tryGrowTo(bytes)) this.#readMemory.wait(bytes, this.resume);
+      if (!this.#oversizedReadMemory.tryGrowTo(bytes))
+        this.#oversizedReadMemory.wait(bytes, this.resume);
     }
     const scan = scanEvents(changes, (change) => {
       const { kv } = change;
       const isWatched = endKey === null ? kv.key === key : kv.key >= key && kv.key < endKey;
       return isWatched ? new SharedChange(change).toEvent(eventOptions) : null;
     });
-    return { watch, scan, through };
+    return { watch, scan, throughRevision: through };
   }
 
   /** Returns false if the events must wait for memory. They are then read again. */
-  #deliverRead({ watch, through }: HistoryRead, { events, bytes }: EventBatch): boolean {
+  #deliverRead(
+    { watch, throughRevision: through }: HistoryRead,
+    { events, bytes }: EventBatch,
+  ): boolean {
     const hub = this.#deps.context.watchHub;
-    const isAdmitted = this.#readMemory.bytes > 0 || this.#admitEvents(events);
+    const isAdmitted = this.#oversizedReadMemory.bytes > 0 || this.#admitEvents(events);
     this.#endRead();
     if (!isAdmitted) return false;
     watch.nextRevision = through + 1;
@@ -211,7 +215,7 @@ export class WatchSet {
   }
 
   #endRead(): void {
-    this.#read = null;
-    this.#readMemory.release();
+    this.#currentHistoryRead = null;
+    this.#oversizedReadMemory.release();
   }
 }

@@ -79,8 +79,8 @@ type PermissionsListener = (error: ClusterError | null) => void;
  * poll.
  */
 type ListenerGroup = {
-  scope: Scope | null;
-  isRefused: boolean;
+  scopeAtLastPoll: Scope | null;
+  wasRefusedAtLastPoll: boolean;
   readonly listeners: Set<PermissionsListener>;
 };
 
@@ -283,8 +283,8 @@ export class Authenticator {
     let group = this.#listenerGroups.get(permissions);
     if (group === undefined) {
       group = {
-        scope: permissions.scope(),
-        isRefused: permissions.getAccessError() !== null,
+        scopeAtLastPoll: permissions.scope(),
+        wasRefusedAtLastPoll: permissions.getAccessError() !== null,
         listeners: new Set(),
       };
       this.#listenerGroups.set(permissions, group);
@@ -314,12 +314,12 @@ export class Authenticator {
     for (const [rights, group] of [...this.#listenerGroups]) {
       const [error, scope] = [rights.getAccessError(), rights.scope()];
       const isRefused = error !== null;
-      if (isRefused === group.isRefused && scope === group.scope) {
+      if (isRefused === group.wasRefusedAtLastPoll && scope === group.scopeAtLastPoll) {
         if (!isRefused) rights.recordSeen?.();
         continue;
       }
-      group.isRefused = isRefused;
-      group.scope = scope;
+      group.wasRefusedAtLastPoll = isRefused;
+      group.scopeAtLastPoll = scope;
       for (const listener of [...group.listeners]) {
         this.#errors.runCatching(
           'connection',

@@ -51,7 +51,7 @@ export type CurrentPermissions = {
 export class AuthorizedNode implements ClientNode {
   readonly #node: NodeHandle;
   readonly #permissions: CurrentPermissions;
-  #views: { readonly scope: Scope; readonly views: ScopedViews } | null = null;
+  #cachedScopedViews: { readonly scope: Scope; readonly views: ScopedViews } | null = null;
 
   constructor(node: NodeHandle, permissions: CurrentPermissions) {
     this.#node = node;
@@ -203,8 +203,9 @@ export class AuthorizedNode implements ClientNode {
 
   #filterView(view: View): View {
     const scope = this.#permissions.scope();
-    if (this.#views?.scope !== scope) this.#views = { scope, views: new ScopedViews(scope) };
-    return this.#views.views.filter(view);
+    if (this.#cachedScopedViews?.scope !== scope)
+      this.#cachedScopedViews = { scope, views: new ScopedViews(scope) };
+    return this.#cachedScopedViews.views.filter(view);
   }
 
   #withFilteredView(waiter: ViewWaiter & ErrorBoundary): ViewWaiter {

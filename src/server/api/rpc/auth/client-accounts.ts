@@ -181,7 +181,7 @@ class AccountPermissions implements ClientPermissions {
   readonly secretHash: SecretHash | null;
   readonly #credential: Credential;
   readonly #accounts: ClientAccounts;
-  #accountFile: File | undefined;
+  #lastParsedAccountFile: File | undefined;
   #scope: Scope = emptyScope;
   #lastSeenAddress = '';
   /** True if the account has a newer secret. */
@@ -208,8 +208,8 @@ class AccountPermissions implements ClientPermissions {
 
   readonly scope = (): Scope => {
     const file = this.#deps.node.view().files.get(getAccountPath(this.name));
-    if (file !== this.#accountFile) {
-      this.#accountFile = file;
+    if (file !== this.#lastParsedAccountFile) {
+      this.#lastParsedAccountFile = file;
       this.#scope = file === undefined ? emptyScope : this.#parseScope(file);
     }
     return this.#scope;

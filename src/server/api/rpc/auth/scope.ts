@@ -190,7 +190,7 @@ export class Scope {
       case 'nop':
       case 'grant':
       case 'revoke':
-        return this.#checkCanWriteAnyPath();
+        return this.#checkCanWriteSomePath();
       case 'etcd':
         return this.#checkEtcd(command.action);
       case 'deleteTree':
@@ -228,7 +228,7 @@ export class Scope {
     return permissionDenied(`permission to write all of "${truncateForMessage(prefix)}**"`);
   }
 
-  #checkCanWriteAnyPath(): ClusterError | null {
+  #checkCanWriteSomePath(): ClusterError | null {
     return this.canWriteAny ? null : permissionDenied('permission to write at least one path');
   }
 
@@ -254,7 +254,7 @@ export class Scope {
         return this.#checkRange('write', { key: '\0', rangeEnd: '\0' });
       case 'grant':
       case 'revoke':
-        return this.mayOwnEtcdLeases ? null : this.#checkCanWriteAnyPath();
+        return this.mayOwnEtcdLeases ? null : this.#checkCanWriteSomePath();
       default:
         return permissionDenied(operatorRequirementText);
     }

@@ -113,7 +113,7 @@ export class ClientConnection {
   readonly memory: ClientMemory;
   readonly #deps: ClientConnectionDeps;
   /** The open waits, with their estimated bytes. */
-  readonly #openWaits = new Map<AbandonableWait, number>();
+  readonly #bytesByOpenWait = new Map<AbandonableWait, number>();
   #permissions: ClientPermissions;
   #author: Author;
   #unwatchPermissions: Cancel | null = null;
@@ -122,10 +122,10 @@ export class ClientConnection {
   /** Set by the session. Called when the paths that the client may access have changed. */
   onScopeChanged: () => void = () => {};
   /** The number of requests received so far, excluding pings. */
-  requestCount = 0;
+  receivedRequestCount = 0;
   #pendingRequestCount = 0;
   #pendingRequestBytes = 0;
-  #isStalled = false;
+  #isThrottled = false;
   #isClosed = false;
 
   constructor(deps: ClientConnectionDeps) {
@@ -188,7 +188,7 @@ export class ClientConnection {
    * towards this, because they have a separate limit.
    */
   get isAtCapacity(): boolean {
-    return this.#isStalled || this.#pendingRequestCount >= this.limits.requestsPerConnectionMax;
+    return this.#isThrottled || this.#pendingRequestCount >= this.limits.requestsPerConnectionMax;
   }
 
   /** The number of requests in flight. */
@@ -198,7 +198,7 @@ export class ClientConnection {
 
   /** The number of open waits and watches. */
   get waitCount(): number {
-    return this.#openWaits.size;
+    return this.#bytesByOpenWait.size;
   }
 
   /**
@@ -281,35 +281,35 @@ export class ClientConnection {
     return this.#isClosed ? this.#deps.abandonedRequests : this.memory.requests;
   }
 
-  /** Stops accepting requests until `unstall`, to throttle the client. */
-  stall(): void {
-    assert(!this.#isStalled, 'a stalled client cannot be stalled again');
-    this.#isStalled = true;
+  /** Stops accepting requests until `stopThrottling`, to throttle the client. */
+  startThrottling(): void {
+    assert(!this.#isThrottled, 'a stalled client cannot be stalled again');
+    this.#isThrottled = true;
   }
 
-  unstall(): void {
-    this.#isStalled = false;
+  stopThrottling(): void {
+    this.#isThrottled = false;
     if (!this.isAtCapacity && !this.#isClosed) this.#deps.onCapacity();
   }
 
   /** Registers a wait until `unregisterWait` is called. Returns false if a limit on waits is reached. */
   registerWait(wait: AbandonableWait, bytes: number = estimates.wait): boolean {
-    if (this.#openWaits.size >= this.limits.watchersPerConnectionMax) return false;
+    if (this.#bytesByOpenWait.size >= this.limits.watchersPerConnectionMax) return false;
     if (this.#deps.waitCounter.waitCount >= this.limits.watchersMax) return false;
     if (!this.memory.streams.tryReserve(bytes)) return false;
-    this.#openWaits.set(wait, bytes);
+    this.#bytesByOpenWait.set(wait, bytes);
     this.#deps.waitCounter.waitCount += 1;
     assert(
-      this.#openWaits.size <= this.limits.watchersPerConnectionMax,
+      this.#bytesByOpenWait.size <= this.limits.watchersPerConnectionMax,
       'N3: the number of waits on a connection must not exceed its limit',
     );
     return true;
   }
 
   unregisterWait(wait: AbandonableWait): void {
-    const bytes = this.#openWaits.get(wait);
+    const bytes = this.#bytesByOpenWait.get(wait);
     if (bytes === undefined) return;
-    this.#openWaits.delete(wait);
+    this.#bytesByOpenWait.delete(wait);
     this.#deps.waitCounter.waitCount -= 1;
     this.memory.streams.release(bytes);
   }
@@ -324,7 +324,7 @@ export class ClientConnection {
     this.memory.requests.release(this.#pendingRequestBytes);
     this.#deps.abandonedRequests.charge(this.#pendingRequestBytes);
     this.#unwatchPermissions?.();
-    const waiting = [...this.#openWaits.keys()];
+    const waiting = [...this.#bytesByOpenWait.keys()];
     for (const wait of waiting) this.unregisterWait(wait);
     for (const wait of waiting) wait.abandon();
   }

@@ -55,7 +55,7 @@ class EventSearch<R> implements EventWatcher, ErrorBoundary {
   #cancelScan: Cancel | null = null;
   #cancelWatch: Cancel | null = null;
   #slot: ResponseSlot | null = null;
-  #isInFlight = false;
+  #countsAsPendingRequest = false;
 
   constructor(responder: Responder<R>, wait: WaitingRequest<R>, glob: Glob, from: Revision) {
     this.#responder = responder;
@@ -71,7 +71,7 @@ class EventSearch<R> implements EventWatcher, ErrorBoundary {
   }
 
   stop(): void {
-    this.#setInFlight(false);
+    this.#setCountsAsPendingRequest(false);
     this.#cancelScan?.();
     this.#cancelWatch?.();
     this.#slot?.release();
@@ -95,7 +95,7 @@ class EventSearch<R> implements EventWatcher, ErrorBoundary {
 
   #sendLater(event: Event): void {
     this.#cancelWatch?.();
-    this.#setInFlight(true);
+    this.#setCountsAsPendingRequest(true);
     this.#fromRevision = event.revision;
     // A closure here would retain the event.
     this.#slot ??= new ResponseSlot(this.#responder.responseGate, this.#searchHistory.bind(this));
@@ -110,7 +110,7 @@ class EventSearch<R> implements EventWatcher, ErrorBoundary {
 
   #searchHistory(): void {
     const { lane, node } = this.#responder.client;
-    this.#setInFlight(true);
+    this.#setCountsAsPendingRequest(true);
     this.#cancelScan = runScan(
       lane,
       scanHistory(node, this.#glob, this.#fromRevision),
@@ -123,7 +123,7 @@ class EventSearch<R> implements EventWatcher, ErrorBoundary {
     if (past.kind === 'found') return this.onEvent(past.event);
     if (past.kind === 'compacted') return this.onCompacted(past.oldestRevision);
     this.#slot?.release();
-    this.#setInFlight(false);
+    this.#setCountsAsPendingRequest(false);
     this.#watch(past.nextRevision);
     this.#responder.onWaitStarted?.();
   }
@@ -136,9 +136,9 @@ class EventSearch<R> implements EventWatcher, ErrorBoundary {
    * A half-closed connection stays open for requests in flight, and so still gets a past event.
    * The memory is already counted as that of a wait.
    */
-  #setInFlight(isInFlight: boolean): void {
-    if (isInFlight === this.#isInFlight) return;
-    this.#isInFlight = isInFlight;
+  #setCountsAsPendingRequest(isInFlight: boolean): void {
+    if (isInFlight === this.#countsAsPendingRequest) return;
+    this.#countsAsPendingRequest = isInFlight;
     if (isInFlight) this.#responder.client.beginRequest(0);
     else this.#responder.client.endRequest(0);
   }

@@ -186,7 +186,7 @@ export class PendingRequest<R> implements ProposalWaiter, ViewWaiter, ErrorBound
   readonly #request: R;
   /** The effect to report after an exception. A proposal may already be in the log by then. */
   readonly #effectOnException: Effect;
-  readonly #bytes: number;
+  readonly #chargedMemoryBytes: number;
   #isDone = false;
 
   constructor(
@@ -198,7 +198,7 @@ export class PendingRequest<R> implements ProposalWaiter, ViewWaiter, ErrorBound
     this.#responder = responder;
     this.#request = request;
     this.#effectOnException = effect;
-    this.#bytes = bytes;
+    this.#chargedMemoryBytes = bytes;
     responder.client.beginRequest(bytes);
   }
 
@@ -243,7 +243,7 @@ export class PendingRequest<R> implements ProposalWaiter, ViewWaiter, ErrorBound
   #tryEnd(): boolean {
     if (this.#isDone) return false;
     this.#isDone = true;
-    this.#responder.client.endRequest(this.#bytes);
+    this.#responder.client.endRequest(this.#chargedMemoryBytes);
     return !this.#responder.client.isClosed;
   }
 }

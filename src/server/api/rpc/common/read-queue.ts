@@ -131,16 +131,16 @@ class QueuedRead<R, A> implements Task {
   readonly request: R;
   readonly #deps: ReadQueueDeps<R, A>;
   readonly #onEnded: (read: QueuedRead<R, A>) => void;
-  readonly #startedAtMs: number;
+  readonly #queuedAtMs: number;
   readonly #wantsLatest: boolean;
   /** `null` until a read of the latest state starts. */
   #revision: Revision | null;
   readonly #requestBytes: number;
   #slot: ResponseSlot | null = null;
   #scan: ReadScan<A> | null = null;
-  #scope: Scope | null = null;
+  #scopeAtScanStart: Scope | null = null;
   #isPinned = false;
-  #isPastDeadline = false;
+  #isPastPageDeadline = false;
   #isDone = false;
 
   constructor(
@@ -154,7 +154,7 @@ class QueuedRead<R, A> implements Task {
     this.#onEnded = onEnded;
     this.#wantsLatest = rev === null;
     this.#revision = rev === null ? null : clampRevision(rev);
-    this.#startedAtMs = deps.clock.now();
+    this.#queuedAtMs = deps.clock.now();
     this.#requestBytes = deps.responder.estimateRequest(request);
     deps.responder.client.beginRequest(this.#requestBytes);
   }
@@ -198,7 +198,7 @@ class QueuedRead<R, A> implements Task {
       }
       if (!this.#reserve(handler.estimateScan(this.request))) return false;
       this.pinRevision();
-      this.#isPastDeadline = clock.now() - this.#startedAtMs >= responder.client.limits.pageMs;
+      this.#isPastPageDeadline = clock.now() - this.#queuedAtMs >= responder.client.limits.pageMs;
       return true;
     } catch (error) {
       this.#onException(error);
@@ -266,10 +266,10 @@ class QueuedRead<R, A> implements Task {
     if (typeof view === 'string') return compactedError(this.#revision ?? 0, node.oldestRevision());
     // Before the first write there is no revision to pin.
     if (view.revision > 0) this.#revision ??= view.revision;
-    if (this.#scan !== null && scope === this.#scope) return this.#scan;
+    if (this.#scan !== null && scope === this.#scopeAtScanStart) return this.#scan;
     this.#stopScan();
-    this.#scope = scope;
-    const context = { view, scope, cursors, isPastDeadline: () => this.#isPastDeadline };
+    this.#scopeAtScanStart = scope;
+    const context = { view, scope, cursors, isPastDeadline: () => this.#isPastPageDeadline };
     this.#scan = withIndex(view, handler.scan(this.request, context));
     return this.#scan;
   }

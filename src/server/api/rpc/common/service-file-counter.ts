@@ -7,8 +7,8 @@ const servicesPerStepMax = 500;
 /** Counts the files in the directories of /service. Each call examines a bounded number of services. */
 export class ServiceFileCounter {
   #resumeAfterPath: Path | null = null;
-  #currentPassCount = 0;
-  #lastPassCount = 0;
+  #fileCountInCurrentPass = 0;
+  #fileCountOfLastPass = 0;
 
   /** Continues the current pass, and returns the result of the last complete one. */
   continueCounting(state: TreeState): number {
@@ -16,13 +16,13 @@ export class ServiceFileCounter {
     for (const step of listNames(state, servicesDirectory).stepsAfter(this.#resumeAfterPath)) {
       if (step === null || step.item === null) continue;
       const service = joinPath(servicesDirectory, step.item);
-      this.#currentPassCount += state.directories.get(service) ?? 0;
+      this.#fileCountInCurrentPass += state.directories.get(service) ?? 0;
       this.#resumeAfterPath = endOfSubtree(service);
-      if (++examined === servicesPerStepMax) return this.#lastPassCount;
+      if (++examined === servicesPerStepMax) return this.#fileCountOfLastPass;
     }
-    this.#lastPassCount = this.#currentPassCount;
-    this.#currentPassCount = 0;
+    this.#fileCountOfLastPass = this.#fileCountInCurrentPass;
+    this.#fileCountInCurrentPass = 0;
     this.#resumeAfterPath = null;
-    return this.#lastPassCount;
+    return this.#fileCountOfLastPass;
   }
 }

@@ -28,10 +28,10 @@ export class FlowControl<R, A> {
   readonly responses: ResponseWriter<A>;
   readonly #deps: FlowControlDeps<R, A>;
   readonly #partialMessage: PartialMessage;
-  readonly #timeout: MessageTimeout;
-  #chunkCount = 0;
+  readonly #partialMessageTimeout: MessageTimeout;
+  #receivedChunkCount = 0;
   #isPaused = false;
-  #pauseTimer: Timer | null = null;
+  #stillPausedReportTimer: Timer | null = null;
 
   constructor(deps: FlowControlDeps<R, A>) {
     const { account, clock, onStalled, requests, responses, wire } = deps;
@@ -40,7 +40,10 @@ export class FlowControl<R, A> {
       address: wire.address,
       getReadProgress: () =>
         wire.unsentBytes === 0 ? null : (wire.readProgress ?? wire.unsentBytes),
-      getSendProgress: () => (this.#timeout.progress === null ? null : this.#chunkCount),
+      getSendProgress: () =>
+        this.#partialMessageTimeout.awaitedMessageReceivedBytes === null
+          ? null
+          : this.#receivedChunkCount,
       onStalled,
     });
     this.memory = memory;
@@ -63,7 +66,7 @@ export class FlowControl<R, A> {
       canHandleRequest: () => this.responses.acceptsSmallResponses && requests.canHandleRequest(),
     });
     this.#partialMessage = new PartialMessage(memory.input, this.#updatePause);
-    this.#timeout = new MessageTimeout({
+    this.#partialMessageTimeout = new MessageTimeout({
       clock,
       timeoutMs: deps.messageTimeoutMs,
       isPaused: () => this.#isPaused,
@@ -80,8 +83,8 @@ export class FlowControl<R, A> {
    */
   setPartialBytes(bytes: number, isNew: boolean): void {
     if (this.requests.isClosed) return;
-    this.#chunkCount += 1;
-    this.#timeout.setBufferedBytes(bytes, isNew);
+    this.#receivedChunkCount += 1;
+    this.#partialMessageTimeout.setBufferedBytes(bytes, isNew);
     if (isNew) this.#partialMessage.release();
     if (bytes > 0) this.#partialMessage.growTo(bytes);
     this.#updatePause();
@@ -89,7 +92,7 @@ export class FlowControl<R, A> {
 
   stopReading(): void {
     this.requests.close();
-    this.#timeout.close();
+    this.#partialMessageTimeout.close();
     this.#deps.wire.pause();
   }
 
@@ -97,7 +100,7 @@ export class FlowControl<R, A> {
   end(): void {
     this.requests.close();
     this.responses.end();
-    this.#timeout.close();
+    this.#partialMessageTimeout.close();
     // A paused transport would never notice that the client has closed its side.
     this.#deps.wire.resume();
   }
@@ -106,20 +109,20 @@ export class FlowControl<R, A> {
   close(): void {
     this.requests.close();
     this.responses.close();
-    this.#timeout.close();
-    this.#pauseTimer?.cancel();
+    this.#partialMessageTimeout.close();
+    this.#stillPausedReportTimer?.cancel();
     this.memory.close();
   }
 
   readonly #updatePause = (): void => {
-    const shouldPause = this.requests.isBlocked || this.#partialMessage.isWaiting;
+    const shouldPause = this.requests.isBlocked || this.#partialMessage.isWaitingForMemory;
     if (shouldPause === this.#isPaused || this.requests.isClosed) return;
     this.#isPaused = shouldPause;
     if (shouldPause) {
       this.#deps.wire.pause();
       this.#startPauseTimer();
     } else {
-      this.#timeout.restart();
+      this.#partialMessageTimeout.restart();
       this.#deps.wire.resume();
     }
   };
@@ -127,8 +130,8 @@ export class FlowControl<R, A> {
   #startPauseTimer(): void {
     const { clock, onStillPaused } = this.#deps;
     if (onStillPaused === undefined) return;
-    this.#pauseTimer ??= clock.after(limits.pausedReportMs, () => {
-      this.#pauseTimer = null;
+    this.#stillPausedReportTimer ??= clock.after(limits.pausedReportMs, () => {
+      this.#stillPausedReportTimer = null;
       if (!this.#isPaused || this.requests.isClosed) return;
       onStillPaused();
       this.#startPauseTimer();

@@ -30,7 +30,7 @@ export class MessageTimeout {
   }
 
   /** The received bytes of the incomplete message, or `null` unless the node is waiting for more. */
-  get progress(): number | null {
+  get awaitedMessageReceivedBytes(): number | null {
     return this.#bufferedBytes === 0 || this.#deps.isPaused() ? null : this.#bufferedBytes;
   }
 

@@ -13,31 +13,33 @@ export class PartialMessage {
   readonly #share: MemoryShare;
   readonly #onGranted: () => void;
   readonly #received: Reservation;
-  readonly #rest: Reservation;
+  readonly #worstCaseRemainder: Reservation;
 
   constructor(share: MemoryShare, onGranted: () => void) {
     this.#share = share;
     this.#onGranted = onGranted;
     this.#received = new Reservation(share);
-    this.#rest = new Reservation(share);
+    this.#worstCaseRemainder = new Reservation(share);
   }
 
   /** True while the transport must not be read. */
-  get isWaiting(): boolean {
-    return this.#rest.isWaiting;
+  get isWaitingForMemory(): boolean {
+    return this.#worstCaseRemainder.isWaiting;
   }
 
   growTo(bytes: number): void {
-    if (this.#rest.bytes > 0 || this.isWaiting) return;
-    if (this.#share.hasSpare(bytes - this.#received.bytes)) return this.#received.setBytes(bytes);
+    if (this.#worstCaseRemainder.bytes > 0 || this.isWaitingForMemory) return;
+    if (this.#share.fitsInHalfOfPool(bytes - this.#received.bytes))
+      return this.#received.setBytes(bytes);
     // A small message, such as a keep-alive, may be split between two chunks.
     if (bytes <= limits.smallMessageBytes) return;
     const restBytes = limits.requestFrameBytesMax - this.#received.bytes;
-    if (!this.#rest.tryGrowTo(restBytes)) this.#rest.wait(restBytes, this.#onGranted);
+    if (!this.#worstCaseRemainder.tryGrowTo(restBytes))
+      this.#worstCaseRemainder.wait(restBytes, this.#onGranted);
   }
 
   release(): void {
-    this.#rest.release();
+    this.#worstCaseRemainder.release();
     this.#received.release();
   }
 }

@@ -31,7 +31,7 @@ export class RequestReader<R> {
   readonly #deps: RequestReaderDeps<R>;
   /** Includes the message that is being decoded. */
   readonly #messages: Uint8Array[] = [];
-  #messageBytes = 0;
+  #queuedMessageBytes = 0;
   #decodeNext: (() => R | null) | null = null;
   #nextRequest: R | null = null;
   readonly #input: Reservation;
@@ -57,7 +57,7 @@ export class RequestReader<R> {
   push(bytes: Uint8Array): void {
     if (this.isClosed) return;
     this.#messages.push(bytes);
-    this.#messageBytes += bytes.length + estimates.queuedRequest;
+    this.#queuedMessageBytes += bytes.length + estimates.queuedRequest;
     this.#process();
   }
 
@@ -88,7 +88,7 @@ export class RequestReader<R> {
       this.#deps.onError(error);
     }
     if (this.isClosed) return;
-    this.#input.setBytes(this.#messageBytes);
+    this.#input.setBytes(this.#queuedMessageBytes);
     // Block even if nothing is queued, so that the next chunk stays in the kernel.
     const isBlocked = !this.isEmpty || !this.#deps.canHandleRequest();
     if (isBlocked === this.isBlocked) return;
@@ -117,7 +117,7 @@ export class RequestReader<R> {
       if (this.#nextRequest !== null) break;
       this.#decodeNext = null;
       this.#messages.shift();
-      this.#messageBytes -= bytes.length + estimates.queuedRequest;
+      this.#queuedMessageBytes -= bytes.length + estimates.queuedRequest;
     }
     return this.#nextRequest;
   }

@@ -27,7 +27,7 @@ export class ResponseGate {
   /** Returns false while the client is behind. `onDrained` must follow. */
   readonly hasCapacity: () => boolean;
   /** The slots that wait for the client to read, oldest first. */
-  readonly blockedSlots = new Set<ResponseSlot>();
+  readonly slotsAwaitingDrain = new Set<ResponseSlot>();
   readonly #heldResponseReleasers = new Set<() => void>();
 
   constructor(client: GatedClient, hasCapacity: () => boolean) {
@@ -72,9 +72,9 @@ export class ResponseGate {
   }
 
   onDrained(): void {
-    for (const slot of this.blockedSlots) {
+    for (const slot of this.slotsAwaitingDrain) {
       if (!this.hasCapacity()) return;
-      this.blockedSlots.delete(slot);
+      this.slotsAwaitingDrain.delete(slot);
       slot.onRetry();
     }
   }
@@ -142,7 +142,7 @@ export class ResponseSlot {
 
   /** Cancels a wait or a load, and releases the memory once no read from disk needs it. */
   release(): void {
-    this.#gate.blockedSlots.delete(this);
+    this.#gate.slotsAwaitingDrain.delete(this);
     if (this.#loadState === 'idle') this.#reservation.release();
     else this.#loadState = 'cancelled';
   }
@@ -150,7 +150,7 @@ export class ResponseSlot {
   #blockIfBehind(): boolean {
     if (this.#gate.hasCapacity()) return false;
     this.#reservation.release();
-    this.#gate.blockedSlots.add(this);
+    this.#gate.slotsAwaitingDrain.add(this);
     return true;
   }
 }

@@ -32,7 +32,7 @@ export class ResponseWriter<A> {
   #batch: A[] | null = null;
   #batchBytes = 0;
   /** The responses that were added without capacity, since the last drain. */
-  #excessBytes = 0;
+  #overCapacityBytesSinceDrain = 0;
   #isEnded = false;
 
   constructor(deps: ResponseWriterDeps<A>) {
@@ -47,12 +47,15 @@ export class ResponseWriter<A> {
   get hasCapacity(): boolean {
     const { share, wire } = this.#deps;
     if (this.#isEnded) return false;
-    return share.hasSpare(0) || (this.#batchBytes < limits.batchBytesMax && !wire.isSendBufferFull);
+    return (
+      share.fitsInHalfOfPool(0) ||
+      (this.#batchBytes < limits.batchBytesMax && !wire.isSendBufferFull)
+    );
   }
 
   /** Stays true for longer than `hasCapacity`, so that a slow reader can still renew its leases. */
   get acceptsSmallResponses(): boolean {
-    return this.#excessBytes < limits.lightClientBytes;
+    return this.#overCapacityBytesSinceDrain < limits.lightClientBytes;
   }
 
   /** True if every response has been passed to the transport. */
@@ -67,7 +70,8 @@ export class ResponseWriter<A> {
   /** @param bytes the response's estimated memory. */
   enqueue(response: A, bytes: number): void {
     if (this.#isEnded) return;
-    if (!this.hasCapacity) this.#excessBytes += Math.min(bytes, limits.guaranteedClientBytes);
+    if (!this.hasCapacity)
+      this.#overCapacityBytesSinceDrain += Math.min(bytes, limits.guaranteedClientBytes);
     // A microtask runs after all responses of this iteration are queued, and before the event loop
     // serves another socket.
     if (this.#batch === null) void settled.then(this.#flush);
@@ -79,7 +83,7 @@ export class ResponseWriter<A> {
   /** Call when the transport's buffer has drained. */
   onDrained(): void {
     this.#meter.update();
-    this.#excessBytes = 0;
+    this.#overCapacityBytesSinceDrain = 0;
     if (!this.#isEnded) this.#deps.onDrained();
   }
 

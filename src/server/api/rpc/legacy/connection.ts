@@ -80,7 +80,7 @@ export class LegacyConnection implements Connection {
       protocol: 'doozer',
       client,
       program: '',
-      requestCount: client.requestCount,
+      requestCount: client.receivedRequestCount,
       unsentBytes,
     };
   }

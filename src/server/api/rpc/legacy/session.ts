@@ -79,21 +79,21 @@ export class LegacySession implements Responder<DoozerRequest> {
   readonly responseGate: ResponseGate;
   readonly #authenticator: Authenticator;
   readonly #clock: Clock;
-  readonly #address: string;
+  readonly #clientAddress: string;
   readonly #readQueue: ReadQueue<DoozerRequest, DoozerResponse>;
   readonly #sink: LegacySink;
   readonly #requestCounts: RequestCounts;
   readonly #sequencer: ReplySequencer<DoozerResponse>;
   readonly #unsubscribeDiverged: Cancel;
   /** The timer that delays the response to a wrong secret. */
-  #rejectionTimer: Timer | null = null;
+  #wrongSecretDelayTimer: Timer | null = null;
 
   constructor(deps: LegacySessionDeps) {
     this.client = deps.client;
     this.responseGate = new ResponseGate(deps.client, deps.sink.hasCapacity);
     this.#authenticator = deps.authenticator;
     this.#clock = deps.clock;
-    this.#address = deps.address;
+    this.#clientAddress = deps.address;
     this.#readQueue = new ReadQueue<DoozerRequest, DoozerResponse>({
       responder: this,
       cursors: deps.cursors,
@@ -136,7 +136,7 @@ export class LegacySession implements Responder<DoozerRequest> {
 
   #dispatch(request: DoozerRequest): void {
     this.#requestCounts.countLegacy(request.verb);
-    this.client.requestCount += 1;
+    this.client.receivedRequestCount += 1;
     if (!this.client.node.isServing()) return this.#dropBecauseDiverged();
     switch (request.verb) {
       case doozerVerbs.GET:
@@ -169,7 +169,7 @@ export class LegacySession implements Responder<DoozerRequest> {
   /** Releases the session and its waits after the connection has closed. */
   close(): void {
     this.#unsubscribeDiverged();
-    this.#rejectionTimer?.cancel();
+    this.#wrongSecretDelayTimer?.cancel();
     this.client.close();
     this.#readQueue.cancel();
   }
@@ -268,7 +268,7 @@ export class LegacySession implements Responder<DoozerRequest> {
 
   #handleAccess(request: DoozerRequest): void {
     const given = request.value ?? noBytes;
-    const result = this.#authenticator.authenticate(given, this.#address);
+    const result = this.#authenticator.authenticate(given, this.#clientAddress);
     switch (result.kind) {
       case 'throttled':
         return this.#sink.dropConnection('too many wrong secrets');
@@ -290,13 +290,13 @@ export class LegacySession implements Responder<DoozerRequest> {
   #rejectAfterDelay(request: DoozerRequest, afterMs: number): void {
     if (afterMs === 0) return this.#respondInOrder(errorResponse(request.tag, permissionDenied()));
     this.client.beginRequest();
-    this.client.stall();
-    this.#rejectionTimer = this.#clock.after(afterMs, () => {
-      this.#rejectionTimer = null;
+    this.client.startThrottling();
+    this.#wrongSecretDelayTimer = this.#clock.after(afterMs, () => {
+      this.#wrongSecretDelayTimer = null;
       this.client.endRequest();
       if (!this.client.isClosed)
         this.#respondInOrder(errorResponse(request.tag, permissionDenied()));
-      this.client.unstall();
+      this.client.stopThrottling();
     });
   }
 

@@ -43,12 +43,12 @@ export class MemoryAccount {
   readonly pools: Readonly<Record<Stage, MemoryPool>>;
   /** The requests of closed connections, for as long as the node still works on them. */
   readonly abandonedRequests: MemoryShare;
-  stalledClientCount = 0;
+  stallDisconnectCount = 0;
   readonly #deps: MemoryAccountDeps;
   readonly #stallByClient = new Map<ClientMemory, StallDetector>();
-  #timer: Timer | null = null;
+  #stallCheckTimer: Timer | null = null;
   /** The number of the latest check. It skips one after a time without contention. */
-  #checkNumber = 0;
+  #stallCheckNumber = 0;
 
   constructor(deps: MemoryAccountDeps) {
     this.#deps = deps;
@@ -57,7 +57,7 @@ export class MemoryAccount {
         bytesMax: deps.budget[stage],
         shareBytesMax: stage === 'responses' ? limits.unsentBytesMax : Number.POSITIVE_INFINITY,
         clock: deps.clock,
-        onContended: () => this.#scheduleCheck(),
+        onContended: () => this.#scheduleStallCheck(),
         onException: (error) => deps.errors.report('connection', error, stage),
       });
     this.pools = {
@@ -82,34 +82,36 @@ export class MemoryAccount {
   }
 
   logStalled(address: string | undefined, heldBytes: number, reason = unreadReason): void {
-    this.stalledClientCount += 1;
+    this.stallDisconnectCount += 1;
     const fields = { from: address ?? null, heldBytes, reason };
     this.#deps.logger.info(fields, 'disconnecting a stalled client');
   }
 
-  #scheduleCheck(): void {
-    this.#timer ??= this.#deps.clock.after(limits.stallCheckMs, () => this.#check());
+  #scheduleStallCheck(): void {
+    this.#stallCheckTimer ??= this.#deps.clock.after(limits.stallCheckMs, () =>
+      this.#disconnectStalledClients(),
+    );
   }
 
   /** Disconnects the clients that have stalled with memory of a pool that is full. */
-  #check(): void {
-    this.#timer = null;
-    this.#checkNumber += 1;
+  #disconnectStalledClients(): void {
+    this.#stallCheckTimer = null;
+    this.#stallCheckNumber += 1;
     const contended = stages.filter(
       (stage) => stage !== 'streams' && this.pools[stage].isContended,
     );
     if (contended.length === 0) return;
-    this.#scheduleCheck();
+    this.#scheduleStallCheck();
     // Clients that hold little are spared, unless there are enough of them to keep a pool full.
     const isCrowded = contended.some(
-      (stage) => this.pools[stage].lightBytes >= this.pools[stage].bytesMax / 2,
+      (stage) => this.pools[stage].bytesHeldBySmallShares >= this.pools[stage].bytesMax / 2,
     );
     const sparedBytes = isCrowded ? 0 : limits.guaranteedClientBytes;
     for (const [client, stall] of this.#stallByClient) {
       const heldBytes = contended.reduce((sum, stage) => sum + client[stage].usedBytes, 0);
       if (heldBytes <= sparedBytes) continue;
       const disconnect = (): void => {
-        const reason = stall.check(this.#checkNumber);
+        const reason = stall.check(this.#stallCheckNumber);
         if (reason === null) return;
         this.logStalled(stall.owner.address, heldBytes, reason);
         stall.owner.onStalled(reason);
@@ -151,11 +153,11 @@ export class ClientMemory {
 /** Counts checks instead of time, so that a pause of the node is not blamed on the client. */
 class StallDetector {
   readonly owner: MemoryOwner;
-  #checkNumber = -1;
+  #lastCheckNumber = -1;
   #readProgress: number | null = null;
   #sendProgress: number | null = null;
-  #readStalls = 0;
-  #sendStalls = 0;
+  #checksWithoutReadProgress = 0;
+  #checksWithoutSendProgress = 0;
 
   constructor(owner: MemoryOwner) {
     this.owner = owner;
@@ -163,18 +165,18 @@ class StallDetector {
 
   /** Returns the reason to disconnect the client, or `null`. */
   check(checkNumber: number): string | null {
-    const isConsecutive = checkNumber === this.#checkNumber + 1;
+    const isConsecutive = checkNumber === this.#lastCheckNumber + 1;
     const [read, sent] = [this.owner.getReadProgress(), this.owner.getSendProgress()];
     const isReadStalled = isConsecutive && read !== null && read === this.#readProgress;
     const isSendStalled = isConsecutive && sent !== null && sent === this.#sendProgress;
-    this.#readStalls = isReadStalled ? this.#readStalls + 1 : 0;
-    this.#sendStalls = isSendStalled ? this.#sendStalls + 1 : 0;
-    this.#checkNumber = checkNumber;
+    this.#checksWithoutReadProgress = isReadStalled ? this.#checksWithoutReadProgress + 1 : 0;
+    this.#checksWithoutSendProgress = isSendStalled ? this.#checksWithoutSendProgress + 1 : 0;
+    this.#lastCheckNumber = checkNumber;
     this.#readProgress = read;
     this.#sendProgress = sent;
     const stallsMax = limits.stallMs / limits.stallCheckMs;
-    if (this.#readStalls >= stallsMax) return unreadReason;
-    return this.#sendStalls >= stallsMax
+    if (this.#checksWithoutReadProgress >= stallsMax) return unreadReason;
+    return this.#checksWithoutSendProgress >= stallsMax
       ? 'the client has stopped in the middle of a request'
       : null;
   }

@@ -30,7 +30,7 @@ export class MemoryPool {
   readonly shareBytesMax: number;
   usedBytes = 0;
   /** The part of `usedBytes` that belongs to connections within `limits.lightClientBytes`. */
-  lightBytes = 0;
+  bytesHeldBySmallShares = 0;
   readonly #deps: MemoryPoolDeps;
   /**
    * The waiting shares, by descending `turn`. This is weighted fair queuing: every connection gets
@@ -38,7 +38,7 @@ export class MemoryPool {
    */
   readonly #queue: MemoryShare[] = [];
   /** The bytes that a connection would have been granted if it had always been waiting. */
-  #fairBytes = 0;
+  #virtualTimeBytes = 0;
   #isScheduled = false;
 
   constructor(deps: MemoryPoolDeps) {
@@ -64,20 +64,20 @@ export class MemoryPool {
   }
 
   enqueue(share: MemoryShare, bytes: number): void {
-    share.turn = Math.max(share.turn, this.#fairBytes) + bytes;
-    this.#queue.splice(this.#findPosition(share.turn), 0, share);
+    share.virtualFinishTime = Math.max(share.virtualFinishTime, this.#virtualTimeBytes) + bytes;
+    this.#queue.splice(this.#findPosition(share.virtualFinishTime), 0, share);
     this.#deps.onContended();
-    this.schedule();
+    this.scheduleGrants();
   }
 
   /** Removes a share that was queued for `bytes`. A cancelled wait does not delay its next one. */
   remove(share: MemoryShare, bytes: number): void {
-    this.#queue.splice(this.#queue.indexOf(share, this.#findPosition(share.turn)), 1);
-    share.turn -= bytes;
+    this.#queue.splice(this.#queue.indexOf(share, this.#findPosition(share.virtualFinishTime)), 1);
+    share.virtualFinishTime -= bytes;
   }
 
   /** Grants in a later iteration, because memory is released in the middle of other work. */
-  schedule(): void {
+  scheduleGrants(): void {
     if (this.#isScheduled || this.#queue.length === 0 || this.isFull) return;
     this.#isScheduled = true;
     this.#deps.clock.soon(this.#grant);
@@ -88,7 +88,7 @@ export class MemoryPool {
     let [low, high] = [0, this.#queue.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((this.#queue[middle] as MemoryShare).turn > turn) low = middle + 1;
+      if ((this.#queue[middle] as MemoryShare).virtualFinishTime > turn) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -101,10 +101,13 @@ export class MemoryPool {
       const share = this.#queue.pop();
       if (share === undefined) break;
       const sharers = this.#queue.length + 1;
-      const { turn } = share;
+      const { virtualFinishTime: turn } = share;
       const { bytes, onGranted } = share.grantFirst();
       // A connection that waits alone takes nothing from others, and builds up no debt.
-      this.#fairBytes = Math.max(this.#fairBytes + bytes / sharers, sharers === 1 ? turn : 0);
+      this.#virtualTimeBytes = Math.max(
+        this.#virtualTimeBytes + bytes / sharers,
+        sharers === 1 ? turn : 0,
+      );
       try {
         onGranted();
       } catch (error) {
@@ -113,14 +116,14 @@ export class MemoryPool {
       if (clock.now() >= endMs) break;
     }
     this.#isScheduled = false;
-    this.schedule();
+    this.scheduleGrants();
   };
 }
 
 /** One connection's part of a pool. */
 export class MemoryShare {
   /** The position in the pool's queue. Only the pool uses it. */
-  turn = 0;
+  virtualFinishTime = 0;
   readonly #pool: MemoryPool;
   #usedBytes = 0;
   #waiters: Set<Waiter> | null = null;
@@ -141,7 +144,7 @@ export class MemoryShare {
   }
 
   /** True if this share or its pool is at its limit. */
-  get isFull(): boolean {
+  get isShareOrPoolFull(): boolean {
     return this.#isAtLimit || this.#pool.isFull;
   }
 
@@ -155,7 +158,7 @@ export class MemoryShare {
    * Returns true if the pool stays below half of its limit with `bytes` more. Memory that is only
    * taken on this condition cannot make another connection wait.
    */
-  hasSpare(bytes: number): boolean {
+  fitsInHalfOfPool(bytes: number): boolean {
     return this.#pool.usedBytes + bytes < this.#pool.bytesMax / 2 && !this.#isAtLimit;
   }
 
@@ -166,7 +169,9 @@ export class MemoryShare {
     const total = this.#usedBytes + bytes;
     if (total <= limits.guaranteedClientBytes) return true;
     if (!pool.isContended && !this.#isAtLimit) return true;
-    return total <= limits.lightClientBytes && pool.lightBytes + bytes <= pool.bytesMax / 4;
+    return (
+      total <= limits.lightClientBytes && pool.bytesHeldBySmallShares + bytes <= pool.bytesMax / 4
+    );
   }
 
   /** Reserves `bytes` if that is possible without waiting. */
@@ -199,7 +204,7 @@ export class MemoryShare {
   release(bytes: number): void {
     this.#add(-bytes);
     if (this.#waiters !== null) this.#enqueue();
-    this.#pool.schedule();
+    this.#pool.scheduleGrants();
   }
 
   /** Releases everything and cancels all waits. Later calls count nothing. */
@@ -230,7 +235,7 @@ export class MemoryShare {
     this.#usedBytes += bytes;
     assert(this.#usedBytes >= 0, 'N3: a connection must not release more memory than it reserved');
     this.#pool.usedBytes += bytes;
-    this.#pool.lightBytes += countIfLight(this.#usedBytes) - countIfLight(before);
+    this.#pool.bytesHeldBySmallShares += countIfLight(this.#usedBytes) - countIfLight(before);
   }
 
   #enqueue(): void {

@@ -13,7 +13,7 @@ export class SendBufferMeter {
   readonly #clock: Clock;
   readonly #reservation: Reservation;
   /** The writes that may still be in the buffer. Small ones cost far more than their bytes. */
-  #writeCount = 0;
+  #bufferedWriteCount = 0;
   #timer: Timer | null = null;
   #isClosed = false;
 
@@ -25,7 +25,7 @@ export class SendBufferMeter {
 
   /** Call it after each write. */
   onWrite(): void {
-    this.#writeCount += 1;
+    this.#bufferedWriteCount += 1;
     this.update();
   }
 
@@ -33,8 +33,8 @@ export class SendBufferMeter {
   update(): void {
     const unsentBytes = this.#isClosed ? 0 : this.#buffer.unsentBytes;
     // No write is smaller than this, which bounds the count of a buffer that is never seen empty.
-    this.#writeCount = Math.min(this.#writeCount, Math.ceil(unsentBytes / 16));
-    this.#reservation.setBytes(unsentBytes + this.#writeCount * estimates.socketWrite);
+    this.#bufferedWriteCount = Math.min(this.#bufferedWriteCount, Math.ceil(unsentBytes / 16));
+    this.#reservation.setBytes(unsentBytes + this.#bufferedWriteCount * estimates.socketWrite);
     // No event reports when a buffer that never became full is empty again.
     if (unsentBytes > 0 && !this.#buffer.isSendBufferFull)
       this.#timer ??= this.#clock.after(limits.stallCheckMs, this.#poll);

@@ -91,7 +91,7 @@ export class NativeConnection implements Connection {
   get usage(): ConnectionUsage {
     const client = this.#session?.client ?? null;
     const { unsentBytes } = this.#flow.responses;
-    const requestCount = client?.requestCount ?? 0;
+    const requestCount = client?.receivedRequestCount ?? 0;
     return {
       protocol: 'native',
       client,

@@ -16,7 +16,7 @@ export class KeepAliveHandler {
   }
 
   /** True if the next keep-alive is admitted without waiting for memory. */
-  get isNextUrgent(): boolean {
+  get mayNextSkipMemoryWait(): boolean {
     return this.#pendingRequests.size < limits.urgentKeepAlivesMax;
   }
 

@@ -98,7 +98,7 @@ export class NativeSession implements Responder<NativeRequest> {
   readonly client: ClientConnection;
   readonly responseGate: ResponseGate;
   readonly #keepAlives: KeepAliveHandler;
-  readonly #protocolVersion: number;
+  readonly #clientProtocolVersionMax: number;
   readonly #readQueue: NativeReadQueue;
   readonly #deps: NativeSessionDeps;
   /** The cancellable waits and watches, by tag. The client's limit on waits bounds this map. */
@@ -113,7 +113,7 @@ export class NativeSession implements Responder<NativeRequest> {
     this.client = deps.client;
     this.responseGate = new ResponseGate(deps.client, deps.sink.hasCapacity);
     this.#keepAlives = new KeepAliveHandler(this, deps.sink.sendReply);
-    this.#protocolVersion = deps.protocolVersion;
+    this.#clientProtocolVersionMax = deps.protocolVersion;
     this.#readQueue = new NativeReadQueue(this, deps, (reply) => this.#respond(reply));
     this.#deps = deps;
     this.#progressNotifier = new ProgressNotifier(deps.clock, deps.client.node, this.#watchByTag);
@@ -127,11 +127,13 @@ export class NativeSession implements Responder<NativeRequest> {
       sendError: (request, error) => this.onError(request, error),
       onException: (request, error) => this.onException(request, error, 'none'),
     });
-    this.#unsubscribeDiverged = this.client.node.onDiverged(() => this.#endWaits(divergedError()));
+    this.#unsubscribeDiverged = this.client.node.onDiverged(() =>
+      this.#failAllWaits(divergedError()),
+    );
     this.#unsubscribeMembers = this.client.node.onMembershipChange(() =>
       this.#runGuarded('members', () => this.#pushMembers()),
     );
-    this.client.onRevoked = (reason) => this.#endWaits(reason);
+    this.client.onRevoked = (reason) => this.#failAllWaits(reason);
   }
 
   estimateRequest(request: NativeRequest): number {
@@ -141,7 +143,9 @@ export class NativeSession implements Responder<NativeRequest> {
   /** Returns the memory to wait for before `handle`. Keep-alives and health checks need none. */
   getAdmissionBytes(request: NativeRequest): number {
     const isUrgent =
-      request.kind === 'keepAlive' ? this.#keepAlives.isNextUrgent : urgentKinds.has(request.kind);
+      request.kind === 'keepAlive'
+        ? this.#keepAlives.mayNextSkipMemoryWait
+        : urgentKinds.has(request.kind);
     return isUrgent ? 0 : this.estimateRequest(request);
   }
 
@@ -161,7 +165,7 @@ export class NativeSession implements Responder<NativeRequest> {
   #dispatch(request: NativeRequest): void {
     this.#deps.requestCounts.countNative(request.kind);
     // Idle clients send a ping every few seconds.
-    if (request.kind !== 'ping') this.client.requestCount += 1;
+    if (request.kind !== 'ping') this.client.receivedRequestCount += 1;
     if (!this.client.node.isServing() && dependsOnTree(request)) {
       return this.onError(request, divergedError());
     }
@@ -249,7 +253,7 @@ export class NativeSession implements Responder<NativeRequest> {
       case 'disconnect':
         if (this.#authorize(request, getRequiredPermission(request))) {
           const reply = handleLocalRequest(request, this.client, this.#deps);
-          if (reply.kind === 'connections') this.#respondWhenReady(reply);
+          if (reply.kind === 'connections') this.#respondWhenMemoryAllows(reply);
           else this.#respond(reply);
         }
         return;
@@ -258,7 +262,7 @@ export class NativeSession implements Responder<NativeRequest> {
         if (operated === null) return;
         this.#respondAfterChange(
           request,
-          performClusterChange(operated, request, this.#protocolVersion),
+          performClusterChange(operated, request, this.#clientProtocolVersionMax),
         ).catch((error: unknown) => this.onException(request, error, 'unknown'));
       }
     }
@@ -397,7 +401,7 @@ export class NativeSession implements Responder<NativeRequest> {
    * Fails all waits, because the node's state has diverged or the client's permissions were
    * revoked.
    */
-  #endWaits(reason: ClusterError): void {
+  #failAllWaits(reason: ClusterError): void {
     for (const { request, wait } of [...this.#waitByTag.values()]) {
       try {
         wait.abandon();
@@ -461,7 +465,7 @@ export class NativeSession implements Responder<NativeRequest> {
   onWrite(request: NativeRequest, reply: Reply): void {
     assert('session' in request, 'only write requests may be proposed');
     const response = toWriteReply(request, reply);
-    if (response.kind === 'decided') this.#respondWhenReady(response);
+    if (response.kind === 'decided') this.#respondWhenMemoryAllows(response);
     else this.#respond(response);
   }
 
@@ -485,7 +489,8 @@ export class NativeSession implements Responder<NativeRequest> {
     const reply = errorReply(this.client.node, request.tag, error);
     // Older clients treat an unknown code as ERR_BAD_ARGUMENT, which permanently ends their service
     // registrations.
-    const isUnknown = error.code === 'ERR_QUOTA_EXCEEDED' && this.#protocolVersion < quotaVersion;
+    const isUnknown =
+      error.code === 'ERR_QUOTA_EXCEEDED' && this.#clientProtocolVersionMax < quotaVersion;
     this.#respond(isUnknown ? { ...reply, code: 'ERR_DISK_FULL' } : reply);
   }
 
@@ -521,7 +526,7 @@ export class NativeSession implements Responder<NativeRequest> {
     this.#respond({ kind: 'events', tag, progress, events: all });
   }
 
-  #respondWhenReady(reply: NativeReply): void {
+  #respondWhenMemoryAllows(reply: NativeReply): void {
     this.responseGate.sendWhenReady(estimateReply(reply), () => this.#respond(reply));
   }
 

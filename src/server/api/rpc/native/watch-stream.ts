@@ -107,7 +107,8 @@ export class NativeWatchStream implements AbandonableWait, Task {
    * delivery.
    */
   notifyProgress(latest: Revision, revisionsMin: number): void {
-    if (this.#liveSubscription?.isDelayed === false) this.#sendProgress(latest, revisionsMin);
+    if (this.#liveSubscription?.mayHaveUndeliveredEvents === false)
+      this.#sendProgress(latest, revisionsMin);
   }
 
   #sendProgress(latest: Revision, revisionsMin: number): void {
@@ -288,7 +289,7 @@ class LiveSubscription implements EventWatcher, ErrorBoundary {
   }
 
   /** True while the node may have applied events that it has not yet delivered to this watch. */
-  get isDelayed(): boolean {
+  get mayHaveUndeliveredEvents(): boolean {
     return this.#deliveryState.isDelayed;
   }
 

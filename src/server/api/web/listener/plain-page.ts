@@ -5,7 +5,7 @@ import type { Alarm } from '../../../../core/health/index.ts';
 export type PlainPageData = {
   readonly clusterName: string;
   /** Ends in `/`. */
-  readonly path: string;
+  readonly directoryPath: string;
   readonly entries: readonly PageEntry[];
   /** True if the list of names is truncated. */
   readonly isTruncated: boolean;
@@ -64,7 +64,7 @@ export const escapeHtml = (text: string): string =>
 
 /** Renders a directory as plain HTML without scripts, which also works in a text browser. */
 export function renderPlainPage(data: PlainPageData): string {
-  const title = `${data.clusterName} ${data.path} doozer viewer`;
+  const title = `${data.clusterName} ${data.directoryPath} doozer viewer`;
   return `<!doctype html>
 <html lang="en">
 <head>
@@ -73,7 +73,7 @@ export function renderPlainPage(data: PlainPageData): string {
 <style>${style}</style>
 </head>
 <body>
-<h1>${escapeHtml(data.clusterName)} ${renderBreadcrumbs(data.path)}</h1>
+<h1>${escapeHtml(data.clusterName)} ${renderBreadcrumbs(data.directoryPath)}</h1>
 <p class="age">The state of this node at revision ${data.revision}.</p>
 ${renderAlarms(data)}${renderEntries(data)}
 <h2>Members</h2>

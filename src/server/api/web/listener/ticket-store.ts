@@ -21,7 +21,7 @@ export class TicketStore {
     this.#clock = clock;
   }
 
-  issue(permissions: ClientPermissions): string {
+  issueSingleUseTicket(permissions: ClientPermissions): string {
     const ticket = randomBytes(ticketBytes).toString('base64url');
     this.#issuedTickets.set(ticket, {
       permissions,

@@ -160,7 +160,7 @@ export class WebListener {
   stop(): void {
     this.#liveView.stop();
     this.#sockets.stop();
-    this.#port.close();
+    this.#port.stopAccepting();
     this.#port.destroyAll();
     this.#consoleApi?.stop();
   }
@@ -248,7 +248,7 @@ export class WebListener {
   #sendTicket(response: ServerResponse, permissions: ClientPermissions): void {
     const writable = permissions.scope()?.writableGlobs ?? null;
     const session = toSessionFacts(this.#consoleApi !== null, permissions.name, writable);
-    const text = `${JSON.stringify({ ticket: this.#tickets.issue(permissions), session })}\n`;
+    const text = `${JSON.stringify({ ticket: this.#tickets.issueSingleUseTicket(permissions), session })}\n`;
     sendText(response, 200, text, 'application/json');
   }
 
@@ -280,7 +280,7 @@ export class WebListener {
     const status = server.node.status();
     return renderPlainPage({
       clusterName: status.clusterName,
-      path,
+      directoryPath: path,
       entries: names.slice(0, namesMax),
       isTruncated: names.length > namesMax,
       nodeId: status.id,

@@ -25,8 +25,8 @@ function* listPrograms(context: ReportContext): Scan<RowPage<ProgramRow>> {
   const pager = new Pager<ProgramRow>();
   for (const queue of (yield* scanLocksBelow(context, path('/run'))).values()) {
     yield 1;
-    if (queue.first.kind !== 'program') continue;
-    const [, , name = ''] = queue.first.lock.split('/');
+    if (queue.lowestTokenEntry.kind !== 'program') continue;
+    const [, , name = ''] = queue.lowestTokenEntry.lock.split('/');
     const instance = readInstance(context, name, queue);
     pager.add(name, { name, instance, lock: yield* toLockRow(context, queue) });
   }
@@ -36,7 +36,7 @@ function* listPrograms(context: ReportContext): Scan<RowPage<ProgramRow>> {
 function readInstance(
   { view }: ReportContext,
   name: string,
-  { first }: LockQueue,
+  { lowestTokenEntry: first }: LockQueue,
 ): ProgramRow['instance'] {
   const file = view.files.get(instanceFile(name, singletonId));
   // A file on another lease says nothing about the current holder.

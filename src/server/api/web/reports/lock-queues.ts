@@ -25,23 +25,25 @@ export type QueueEntry = Placement & {
 /** The entries of one lock, in no particular order. */
 export class LockQueue {
   readonly entries: QueueEntry[] = [];
-  first: QueueEntry;
+  lowestTokenEntry: QueueEntry;
   #firstWriterToken = Number.POSITIVE_INFINITY;
 
   constructor(first: QueueEntry) {
-    this.first = first;
+    this.lowestTokenEntry = first;
   }
 
   add(entry: QueueEntry): void {
     this.entries.push(entry);
-    if (entry.token < this.first.token) this.first = entry;
+    if (entry.token < this.lowestTokenEntry.token) this.lowestTokenEntry = entry;
     if (entry.mode !== 'read')
       this.#firstWriterToken = Math.min(this.#firstWriterToken, entry.token);
   }
 
   /** The first entry holds the lock, and so does every reader ahead of all writers. */
   getStatus(entry: QueueEntry): LockEntry['status'] {
-    return entry === this.first || entry.token < this.#firstWriterToken ? 'holding' : 'waiting';
+    return entry === this.lowestTokenEntry || entry.token < this.#firstWriterToken
+      ? 'holding'
+      : 'waiting';
   }
 }
 
@@ -139,7 +141,7 @@ export function toLockEntry(
 }
 
 export function* toLockRow(context: ReportContext, queue: LockQueue): Scan<LockRow> {
-  const { entries, first } = queue;
+  const { entries, lowestTokenEntry: first } = queue;
   let holders = 0;
   for (const entry of entries) {
     if (queue.getStatus(entry) === 'holding') holders += 1;

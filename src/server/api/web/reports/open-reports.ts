@@ -95,7 +95,7 @@ export class OpenReports {
     }
     const all = [...this.#reportByQuery.values()];
     if (!all.some((report) => usesServices(report.query.name))) this.#serviceCache = null;
-    if (all.length === 0) this.#cancel();
+    if (all.length === 0) this.#cancelRunningScan();
   }
 
   recordServiceChange(event: Event): void {
@@ -104,7 +104,7 @@ export class OpenReports {
 
   /** Discards all cached state after changes were missed. */
   invalidate(): void {
-    this.#cancel();
+    this.#cancelRunningScan();
     this.#serviceCache = null;
   }
 
@@ -156,7 +156,7 @@ export class OpenReports {
     );
   }
 
-  #cancel(): void {
+  #cancelRunningScan(): void {
     this.#previews = new ValuePreviews();
     this.#runningScan?.cancel?.();
     this.#runningScan = null;
@@ -181,7 +181,7 @@ export class OpenReports {
     for (const [viewer, last] of lastMessageByViewer) {
       if (
         last === message ||
-        viewer.seenRevision > scannedRevision ||
+        viewer.resumeRevision > scannedRevision ||
         !viewer.canSend(message.length)
       )
         continue;

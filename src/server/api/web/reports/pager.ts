@@ -20,7 +20,7 @@ export class Pager<Item> {
   readonly #pageItems: { readonly key: string; readonly item: Item }[] = [];
   readonly #countByStatus: Record<string, number> = {};
   #matchCount = 0;
-  #earlierMatchCount = 0;
+  #matchCountBeforePage = 0;
 
   constructor({
     search = '',
@@ -42,16 +42,16 @@ export class Pager<Item> {
     if (status !== '') this.#countByStatus[status] = (this.#countByStatus[status] ?? 0) + 1;
     if (this.#statusFilter !== '' && status !== this.#statusFilter) return;
     this.#matchCount += 1;
-    if (key <= this.#afterKey) this.#earlierMatchCount += 1;
+    if (key <= this.#afterKey) this.#matchCountBeforePage += 1;
     else this.#insert(key, item);
   }
 
   toPage<Row>(toRow: (item: Item) => Row): RowPage<Row> {
-    const hasMore = this.#earlierMatchCount + this.#pageItems.length < this.#matchCount;
+    const hasMore = this.#matchCountBeforePage + this.#pageItems.length < this.#matchCount;
     return {
       rows: this.#pageItems.map(({ item }) => toRow(item)),
       total: this.#matchCount,
-      offset: this.#earlierMatchCount,
+      offset: this.#matchCountBeforePage,
       next: hasMore ? (this.#pageItems.at(-1)?.key ?? null) : null,
       statuses: this.#countByStatus,
     };

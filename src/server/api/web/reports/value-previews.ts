@@ -9,15 +9,15 @@ const formatValue = ({ body }: File): string =>
 /** The first characters of values. A report that meets evicted ones runs again after `loadMissing`. */
 export class ValuePreviews {
   readonly #previewByEvictedFile = new WeakMap<File, string>();
-  readonly #missingFiles = new Set<File>();
+  readonly #filesAwaitingLoad = new Set<File>();
 
   get isComplete(): boolean {
-    return this.#missingFiles.size === 0;
+    return this.#filesAwaitingLoad.size === 0;
   }
 
   readonly get = (file: File): string => {
     const preview = isLoaded(file) ? formatValue(file) : this.#previewByEvictedFile.get(file);
-    if (preview === undefined) this.#missingFiles.add(file);
+    if (preview === undefined) this.#filesAwaitingLoad.add(file);
     return preview ?? '';
   };
 
@@ -31,7 +31,7 @@ export class ValuePreviews {
         // Find the damaged value by loading one at a time.
         if (error !== null && batch.length > 1) return loadBatch(0);
         for (const file of batch) {
-          this.#missingFiles.delete(file);
+          this.#filesAwaitingLoad.delete(file);
           this.#previewByEvictedFile.set(file, error === null ? formatValue(file) : '(unreadable)');
         }
         loadBatch(bytesMax);
@@ -43,7 +43,7 @@ export class ValuePreviews {
   #peekMissing(bytesMax: number): File[] {
     const batch: File[] = [];
     let bytes = 0;
-    for (const file of this.#missingFiles) {
+    for (const file of this.#filesAwaitingLoad) {
       batch.push(file);
       bytes += bodyLength(file);
       if (bytes >= bytesMax) break;

@@ -174,10 +174,13 @@ test('expires tickets after ten seconds, and evicts the oldest at the limit', as
   const clock = new FakeClock();
   const tickets = new TicketStore(clock);
   const rights = new ServedNode().server.anonymousPermissions;
-  const [first, second] = [tickets.issue(rights), tickets.issue(rights)];
-  for (let i = 1; i < limits.webTicketsMax; i++) tickets.issue(rights);
+  const [first, second] = [
+    tickets.issueSingleUseTicket(rights),
+    tickets.issueSingleUseTicket(rights),
+  ];
+  for (let i = 1; i < limits.webTicketsMax; i++) tickets.issueSingleUseTicket(rights);
   expect([tickets.redeem(first), tickets.redeem(second)]).toEqual([null, rights]);
-  const late = tickets.issue(rights);
+  const late = tickets.issueSingleUseTicket(rights);
   await clock.advance(limits.webTicketMs + 1);
   expect(tickets.redeem(late)).toBeNull();
 });
