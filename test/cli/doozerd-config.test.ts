@@ -32,7 +32,6 @@ describe('the sources of options', () => {
       listen: ':1',
       advertise: 'a',
       'data-dir': '/d',
-      'disk-quota': '2G',
       seed: 'a,b',
       cluster: '007',
       web: 'false',
