@@ -164,8 +164,12 @@ export class Admin {
    */
   async home(options: CallOptions = {}): Promise<NodeHome> {
     const action = 'Cannot determine which cluster the node belongs to';
-    const { belongs, nodeId, seeds } = await this.#send(action, { kind: 'home' }, options);
-    return { nodeId, belongs, seeds };
+    const { belongs, etcdSnapshot, nodeId, seeds } = await this.#send(
+      action,
+      { kind: 'home' },
+      options,
+    );
+    return { nodeId, belongs, seeds, ...(etcdSnapshot && { etcdSnapshot }) };
   }
 
   /** Returns the cluster's members, as known to the connected node. */

@@ -175,7 +175,13 @@ const kinds = {
   /** Reply to `logLevel`: the current level. */
   logLevel: kind(19, { tag, level }),
   /** Reply to `home`. See `NodeHome`. */
-  home: kind(20, { tag, nodeId, belongs: flag, seeds: list(text, limits.votersMax) }),
+  home: kind(20, {
+    tag,
+    nodeId,
+    belongs: flag,
+    seeds: list(text, limits.votersMax),
+    etcdSnapshot: sinceVersion(12, text),
+  }),
   /** Reply to `entries`. See `LogEntries` in the client library. */
   entries: kind(21, {
     tag,

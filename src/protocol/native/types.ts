@@ -158,6 +158,8 @@ export type NodeHome = {
    * configured.
    */
   readonly seeds: readonly string[];
+  /** Describes the restored etcd snapshot from which it would bootstrap, if there is one. */
+  readonly etcdSnapshot?: string;
 };
 
 /** A node's lifecycle state and Raft status, for operators and tools. */

@@ -47,6 +47,7 @@ export type DiscoveryResponse =
       readonly nodeId: NodeId;
       readonly belongsToCluster: boolean;
       readonly seeds: readonly string[];
+      readonly etcdSnapshot?: string;
     }
   | { readonly kind: 'failed'; readonly error: ClusterError };
 

@@ -337,8 +337,9 @@ export class NodeInstance {
   }
 
   #describeForDiscovery() {
-    const { seeds = [] } = this.#deps.options;
-    return { belongs: this.#belongsToCluster(), seeds };
+    const { initialEtcdData, seeds = [] } = this.#deps.options;
+    const etcdSnapshot = initialEtcdData?.description ?? null;
+    return { belongs: this.#belongsToCluster(), seeds, etcdSnapshot };
   }
 
   /**

@@ -18,6 +18,7 @@ type SeedPlan = {
   /** Sorted, without duplicates. */
   readonly seeds: readonly string[];
   readonly hasBackup: boolean;
+  readonly etcdSnapshot: string | undefined;
 };
 
 /**
@@ -37,13 +38,14 @@ export function discoverBySeeds(
   const { env, address, options } = deps;
   const { seeds = [] } = options;
   const hasBackup = env.backup !== undefined;
+  const etcdSnapshot = options.initialEtcdData?.description;
   const others = seeds.filter((seed) => seed !== address.toLowerCase());
   const poll = async () => {
     const startMs = env.clock.now();
     const responses = await probeNodes(context, others, signal);
     throwIfAborted(signal);
     if (belongsToCluster()) return { kind: 'joined' } as const;
-    const decision = evaluateSeeds({ nodeId, address, seeds, hasBackup }, responses);
+    const decision = evaluateSeeds({ nodeId, address, seeds, hasBackup, etcdSnapshot }, responses);
     if (decision.kind !== 'bootstrap') return decision;
     if (!mayBootstrap())
       return waitDecision('for the cluster that has already contacted this node');
@@ -94,12 +96,28 @@ export function evaluateSeeds(
     );
   }
   // All seeds responded, are empty and have the same list.
-  if (own === seeds[0]) return { kind: 'bootstrap' };
+  if (own === seeds[0]) return waitForMissingSnapshot(plan, responses) ?? { kind: 'bootstrap' };
   return waitDecision(
     plan.hasBackup
       ? `for ${seeds[0]} to restore the cluster from its backup, or to bootstrap it if there is none; see that node's log`
       : `for ${seeds[0]} to bootstrap the cluster`,
   );
+}
+
+/** Prevents a bootstrap that would serve clients without the data that another seed has restored. */
+function waitForMissingSnapshot(
+  plan: SeedPlan,
+  responses: ReadonlyMap<string, DiscoveryResponse>,
+): DiscoveryDecision | null {
+  for (const [address, response] of responses) {
+    const theirs = response.kind === 'responded' ? response.etcdSnapshot : undefined;
+    if (theirs === undefined || theirs === plan.etcdSnapshot) continue;
+    return waitDecision(
+      `${address} has a restored etcd snapshot (${theirs}) that this node lacks; restore the same snapshot into a new directory on each member`,
+      true,
+    );
+  }
+  return null;
 }
 
 const isOtherMember = (response: DiscoveryResponse | undefined, self: NodeId): boolean =>

@@ -200,7 +200,7 @@ test.each([{ allowedNames: ['doozer test node'] }, { allowedHosts: ['localhost']
   },
 );
 
-test('starts from restored directories at the same revision, unless a member lacks the snapshot', async ({
+test('starts from restored directories at the same revision, and rejects a cluster without the snapshot', async ({
   skip,
 }) => {
   skip(lacks('etcdctl'), 'needs etcdctl');
@@ -232,8 +232,15 @@ test('starts from restored directories at the same revision, unless a member lac
   expect(readdirSync(nodes.data('a/member/doozer/values'))).not.toEqual([]);
   expect(existsSync(nodes.data('b/member/wal'))).toBe(false);
   await Promise.all(pair.map((node) => node.stop(true)));
-  const [, error] = await startPair('http', {}, restore([1]));
-  expect(error.message).toContain('did not start from the restored snapshot');
+
+  const urls = pair.map(({ address }) => `http://${address}`);
+  await restore([1])(`a=${urls[0]},b=${urls[1]}`, urls);
+  const failure = start('b', { 'listen-peer-urls': urls[1] }).catch(String);
+  const waiting = await nodes.client(pair[1]);
+  expect(await waiting.home()).toMatchObject({ etcdSnapshot: 'revision 2, 1 keys' });
+  const empty = await nodes.client(await start('a', { 'listen-peer-urls': urls[0] }));
+  await empty.set('/ctl/cal/1', '', 0);
+  expect(await failure).toContain('did not start from the restored snapshot');
 });
 
 test('a self-signed certificate is replaced only before it expires, or for a new host', async () => {

@@ -49,6 +49,17 @@ describe('an empty node with a seed list', () => {
     },
   );
 
+  test.each([
+    [undefined, 'x', 'wait'],
+    ['y', 'x', 'wait'],
+    ['x', 'x', 'bootstrap'],
+    ['x', undefined, 'bootstrap'],
+  ])('with the etcd snapshot %s, while a seed has %s, decides to %s', (ours, theirs, kind) => {
+    const plan = { nodeId: idAt('a:1'), address: 'a:1', seeds: list, etcdSnapshot: ours };
+    const others = { 'b:1': empty('b:1'), 'c:1': { ...empty('c:1'), etcdSnapshot: theirs } };
+    expect(evaluateSeeds(plan, new Map(Object.entries(others))).kind).toBe(kind);
+  });
+
   test('attaches through any seed that belongs to the cluster, regardless of the other responses', () => {
     const responses = { 'b:1': member('b:1'), 'c:1': failed('ERR_ACCESS_DENIED', 'no') };
     expect(evaluate('a:1', responses)).toEqual({ kind: 'attach', addresses: ['b:1'] });

@@ -34,6 +34,7 @@ export type NodeInfo = {
   readonly getBootstrapState?: () => {
     readonly belongs: boolean;
     readonly seeds: readonly string[];
+    readonly etcdSnapshot?: string | null;
   };
 };
 
@@ -204,6 +205,7 @@ export const homeReply = (
   kind: 'home',
   tag,
   nodeId: node.id,
+  etcdSnapshot: null,
   ...(getBootstrapState?.() ?? { belongs: true, seeds: [] }),
 });
 
