@@ -163,6 +163,24 @@ test.each([
   },
 );
 
+test('a stream of small writes does not starve a write that needs the whole quota margin', async () => {
+  const cluster = await Cluster.of('A', withBudget({ quotaBytes: 16 * mib }));
+  const author = { name: '', address: '127.0.0.1' };
+  let smallCount = 0;
+  const proposeSmall = () => {
+    if (++smallCount > 100) return;
+    const waiter = { onApplied: proposeSmall, onFailed: () => {} };
+    cluster.node('A').propose(set(`/small/${smallCount}`, 1), waiter, undefined, author);
+  };
+  const before = cluster.node('A').view().revision;
+  proposeSmall();
+  const ifTrue = ['/a', '/b', '/c'].map((path) => ({ ...set(path, 800 * kib), lease: 0 }));
+  const large = cluster.propose('A', { kind: 'transaction', compares: [], ifTrue, ifFalse: [] });
+  await settle(cluster, [large]);
+  expect(large.error).toBeNull();
+  expect(large.value.revision - before).toBeLessThan(10);
+});
+
 test('a follower whose log grows too large during a snapshot falls behind, and catches up afterwards', async () => {
   const cluster = await Cluster.of('ABC', smallLog());
   const release = holdSnapshots(cluster, 'C');

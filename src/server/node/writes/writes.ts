@@ -231,7 +231,8 @@ export class Writes {
       waiter,
       deadlineMs,
       arrivedAtMs,
-      reserved,
+      // These are few and small, and a waiting write may need all reservations to end.
+      priority === 'overtaking' ? 0 : reserved,
       priority,
       getOrderGroup(write),
     );
