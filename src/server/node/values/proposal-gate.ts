@@ -1,4 +1,4 @@
-import { Ring } from '../../../base/index.ts';
+import { errorMessage, internalError, Ring } from '../../../base/index.ts';
 import {
   type Command,
   isLoaded,
@@ -6,9 +6,10 @@ import {
   type TreeState,
 } from '../../../core/tree/index.ts';
 import type { Values } from '../../values/index.ts';
+import type { CommonDeps } from '../common.ts';
 import type { ProposalWaiter } from '../types.ts';
 
-type ProposalGateDeps = {
+type ProposalGateDeps = Pick<CommonDeps, 'logger'> & {
   readonly applier: { readonly state: TreeState };
   readonly values: Values;
 };
@@ -52,14 +53,24 @@ export class ProposalGate {
       const files = listValuesRead(applier.state, command);
       if (!files.every(isLoaded)) {
         return values.load(files, (error) => {
-          if (error === null) submit();
+          if (error === null) this.#submitGuarded(submit, waiter);
           else waiter.onFailed(error);
           held.shift();
           this.#submitHeldInOrder();
         });
       }
-      submit();
+      this.#submitGuarded(submit, waiter);
       held.shift();
+    }
+  }
+
+  /** Runs after a load, where an exception would stop the node instead of failing one request. */
+  #submitGuarded(submit: () => void, waiter: ProposalWaiter): void {
+    try {
+      submit();
+    } catch (error) {
+      this.#deps.logger.error({ error: errorMessage(error) }, 'cannot propose a waiting write');
+      waiter.onFailed(internalError('none'));
     }
   }
 }
