@@ -167,7 +167,7 @@ describe.each(releases.slice(1))('the other formats of $version', ({ version }) 
     const { kvs } = await owner.call('kv/range', { key: btoa('/own/leased') });
     const lease = { ID: kvs[0].lease };
     const other = await openEtcd(15150, otherSecret, otherName);
-    await expect(other.call('lease/revoke', lease)).rejects.toThrow('lease not found');
+    await expect(other.call('lease/revoke', lease)).rejects.toThrow('permission denied');
     await owner.call('lease/revoke', lease);
     expect(await client.get('/etcd/own/leased=')).toBeNull();
   }

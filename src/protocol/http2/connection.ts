@@ -102,7 +102,7 @@ export class GrpcConnection {
 
   /** The streams that count against the limit, including reset ones whose calls have not ended. */
   get streamCount(): number {
-    return this.#streams.openById.size + this.#streams.closedAwaitingEndCount;
+    return this.#streams.openById.size + this.#streams.closedWithActiveCallCount;
   }
 
   /**

@@ -100,8 +100,8 @@ export class Receiver implements FrameHandler {
       return;
     }
     this.#highestStreamId = id;
-    const { openById, closedAwaitingEndCount } = this.#streams;
-    if (this.phase === 'draining' || openById.size + closedAwaitingEndCount >= this.#streamsMax) {
+    const { openById, closedWithActiveCallCount } = this.#streams;
+    if (this.phase === 'draining' || openById.size + closedWithActiveCallCount >= this.#streamsMax) {
       this.#sender.controlFrames.queueReset(id, http2Errors.refusedStream);
       return;
     }

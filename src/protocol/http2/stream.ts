@@ -29,7 +29,7 @@ export class StreamTable {
   /** The streams that are open on the wire. */
   readonly openById = new Map<number, Stream>();
   /** Streams that are closed on the wire, but whose calls have not been ended yet. */
-  closedAwaitingEndCount = 0;
+  closedWithActiveCallCount = 0;
   pausedCount = 0;
   /** The buffered input that is not part of an admitted message. */
   unadmittedInputBytes = 0;
@@ -169,7 +169,7 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
   endWith(status: EncodedStatus): void {
     this.#isCallEnded = true;
     this.#handler = null;
-    if (this.#isClosedOnWire) this.#table.closedAwaitingEndCount--;
+    if (this.#isClosedOnWire) this.#table.closedWithActiveCallCount--;
     else this.#queueStatusAndDeactivate(status);
   }
 
@@ -257,7 +257,7 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
     if (this.#isClosedOnWire) return;
     this.#isClosedOnWire = true;
     this.#table.openById.delete(this.id);
-    if (!this.#isCallEnded) this.#table.closedAwaitingEndCount++;
+    if (!this.#isCallEnded) this.#table.closedWithActiveCallCount++;
     this.queue?.remove(this);
     this.#sender.queuedBytes -= this.pendingStatus?.trailers.length ?? 0;
     this.output.clear();

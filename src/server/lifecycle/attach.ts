@@ -1,3 +1,4 @@
+// The joining node's side of the request `join`. The client library follows redirects to the leader.
 import {
   backoffMs,
   ClusterError,

@@ -16,7 +16,7 @@ const { client, fill, read, run } = useRealNode();
 const formats = ['json', 'yaml', 'env'] as const;
 
 async function parse(input: string | Uint8Array, format: FormatName | null = null, options = {}) {
-  const document = { source: 'f', bytes: Buffer.from(input), format };
+  const document = { sourceName: 'f', bytes: Buffer.from(input), format };
   const { files } = await readDocument(document, { pathPrefix: '/', ...options });
   return Object.fromEntries(
     [...files].map(([path, body]) => [path.slice(1), Buffer.from(body).toString()]),

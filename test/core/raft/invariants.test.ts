@@ -158,8 +158,8 @@ describe('checkStep()', () => {
     ['R3: the vote must not change within a term', follower, { votedFor: id(3) }],
     ['R1: the commit index must not decrease', follower, { commitIndex: logIndex(3) }],
     ['R1: the applied index must not decrease', follower, { appliedIndex: logIndex(3) }],
-    ['R7: a leader must not shorten its log', leader, { last: at(4, 2) }],
-    ['R7: a leader must not overwrite its log', leader, { last: at(3, 1) }],
+    ['R7: a leader must not shorten its log', leader, { lastLogPosition: at(4, 2) }],
+    ['R7: a leader must not overwrite its log', leader, { lastLogPosition: at(3, 1) }],
   ] as const)('%s', (claim, createState, before) => {
     const state = createState();
     checkStep(createStateBeforeStep(state), state);

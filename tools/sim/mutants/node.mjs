@@ -123,7 +123,7 @@ export const node = [
     source: 'etcd#18055',
     file: 'src/server/node/snapshots/writer.js',
     edits: [
-      ['return !this.isBusy && !this.#isStopped', 'return !this.#isStopped'],
+      ['return (!this.isBusy &&', 'return ('],
       ['if (this.isBusy || (meta.index', 'if ((meta.index'],
     ],
   },

@@ -81,7 +81,7 @@ export class DataSync {
   /** The current operation. Operations run one at a time. */
   #currentOperation: Promise<unknown> = Promise.resolve();
   #prepareRetryCount = 0;
-  #isPrepareFailing = false;
+  #isPrepareStuck = false;
   #log: (line: string) => void = () => undefined;
 
   constructor(runDirectory: RunDirectory, options: DataSyncOptions) {
@@ -112,7 +112,7 @@ export class DataSync {
 
   /** True while the data cannot be prepared here. Another machine may have it. */
   get isStuck(): boolean {
-    return this.#isPrepareFailing;
+    return this.#isPrepareStuck;
   }
 
   #createKeptData(
@@ -178,7 +178,7 @@ export class DataSync {
     } catch (error) {
       if (!signal.aborted) throw error;
     }
-    this.#isPrepareFailing = false;
+    this.#isPrepareStuck = false;
     if (signal.aborted) return false;
     this.#prepareRetryCount = 0;
     this.#startSaving();
@@ -259,7 +259,7 @@ export class DataSync {
         if (isDone) return undefined;
       }
       const pauseMs = backoffMs(this.#prepareRetryCount, retryDelayMs, limits.keptRetryMsMax);
-      this.#isPrepareFailing = !(await this.#sleepUnlessAnswered(pauseMs, signal));
+      this.#isPrepareStuck = !(await this.#sleepUnlessAnswered(pauseMs, signal));
       this.#prepareRetryCount++;
     }
   }

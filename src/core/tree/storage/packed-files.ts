@@ -103,7 +103,7 @@ export class PackedFiles implements PackedValues<File> {
     return 2 * packedFileCount < authors.length;
   }
 
-  *unpackBlockOf(nth: number): Generator<[Path, File]> {
+  *takeBlockContaining(nth: number): Generator<[Path, File]> {
     const first = nth - (nth % filesPerBlock);
     const { length } = this.#blockForFile(nth).authors;
     for (let each = first; each < first + length; each++) {

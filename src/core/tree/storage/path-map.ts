@@ -38,7 +38,7 @@ export type PackedValues<V> = {
   /** Returns true if so many neighbouring values were removed that the rest should be unpacked. */
   readonly shouldUnpackBlockOf: (nth: number) => boolean;
   /** Removes and returns the remaining neighbours. */
-  readonly unpackBlockOf: (nth: number) => Iterable<[Path, V]>;
+  readonly takeBlockContaining: (nth: number) => Iterable<[Path, V]>;
 };
 
 /**
@@ -101,7 +101,7 @@ class LatestVersion<V> {
     const value = packed.take(nth);
     if (packed.shouldUnpackBlockOf(nth)) {
       sortedPaths.unpackChunkFor(path);
-      for (const [each, unpacked] of packed.unpackBlockOf(nth)) values.set(each, unpacked);
+      for (const [each, unpacked] of packed.takeBlockContaining(nth)) values.set(each, unpacked);
     }
     return value;
   }

@@ -1,3 +1,4 @@
+// Handles the requests that change the membership or the leader, including a new node's `join`.
 import {
   ClusterError,
   formatEpoch,
