@@ -3,6 +3,8 @@ import { etcdFlags } from './flags.ts';
 import type { PeerPort } from './translate-members.ts';
 import type { Translation } from './translation.ts';
 
+const loopbackUrl = /^\w+:\/\/(localhost|127\.[\d.]+|\[::1\]):/i;
+
 const clientFlags = [
   'cert-file',
   'key-file',
@@ -43,8 +45,13 @@ export function translateTls(t: Translation, peer: PeerPort, hasTlsClients: bool
   if (peer.usesTls) requireCa(t, 'peer-');
   else reportUnused(t, peerFlags, 'peer');
   const verifiesPeers = peer.usesTls && t.flagValue('peer-trusted-ca-file') !== undefined;
-  if (t.settings.has('etcd-tls-ca') && !verifiesPeers) protectPeerPort(t, peer);
-  else if (peer.usesTls) translatePeerTls(t);
+  if (t.settings.has('etcd-tls-ca') && !verifiesPeers) return protectPeerPort(t, peer);
+  if (peer.usesTls) translatePeerTls(t);
+  const listenUrls = t.flagList('listen-peer-urls');
+  if (!verifiesPeers && listenUrls.some((url) => !loopbackUrl.test(url)))
+    t.warn(
+      'unless DOOZERD_SECRET is set, anyone who can reach the peer port can read and write all data; restrict it with --peer-trusted-ca-file or a firewall',
+    );
 }
 
 function translatePeerTls(t: Translation): void {

@@ -200,3 +200,9 @@ test('lowers a request limit that is too high, with a warning', async () => {
     options: { serverLimits: { etcdRequestBytesMax: 10485760 } },
   });
 });
+
+test('warns about a peer port that other machines can use without a certificate', async () => {
+  const warning = 'anyone who can reach the peer port';
+  expect((await run('--listen-peer-urls http://0.0.0.0:2380')).errors).toContain(warning);
+  expect((await run('--listen-peer-urls http://localhost:2380')).errors).not.toContain(warning);
+});
