@@ -173,6 +173,8 @@ export const clusterLimits = {
    */
   longEntryMs: 250,
   longEntryGraceMs: 1000,
+  /** Long entries that follow each other for longer than this suspend nothing, or no lease would expire. */
+  longEntrySeriesMsMax: 60_000,
   /**
    * The events of one entry that the native history records. With more, it restarts after the entry,
    * and the native watches that may be affected end as compacted.

@@ -30,6 +30,8 @@ export class EntryRunner {
   #paused: PausedEntry | null = null;
   #isInSimulatedStepDelay = false;
   #longEntryGraceUntilMs = Number.NEGATIVE_INFINITY;
+  /** When the first and the latest of the long entries with overlapping grace periods started. */
+  readonly #longEntrySeries = { firstStartMs: 0, latestStartMs: 0 };
 
   constructor(deps: EntryRunnerDeps) {
     this.#deps = deps;
@@ -47,8 +49,11 @@ export class EntryRunner {
 
   /** See `limits.longEntryMs`. */
   isLargeEntryDelayingRequests(nowMs: number): boolean {
+    const { firstStartMs, latestStartMs } = this.#longEntrySeries;
+    if (nowMs < this.#longEntryGraceUntilMs)
+      return latestStartMs - firstStartMs <= limits.longEntrySeriesMsMax;
     const pausedMs = nowMs - (this.#paused?.startMs ?? nowMs);
-    return pausedMs >= limits.longEntryMs || nowMs < this.#longEntryGraceUntilMs;
+    return pausedMs >= limits.longEntryMs;
   }
 
   /** Returns `null` if the entry is not complete. The next call must then have the same arguments. */
@@ -70,8 +75,12 @@ export class EntryRunner {
     const { clock, options, owner } = this.#deps;
     const nowMs = clock.now();
     this.#paused ??= { change, steps: summariseEventsAfter(steps), startMs: nowMs };
-    if (nowMs - this.#paused.startMs >= limits.longEntryMs)
+    const { startMs } = this.#paused;
+    if (nowMs - startMs >= limits.longEntryMs) {
+      if (startMs >= this.#longEntryGraceUntilMs) this.#longEntrySeries.firstStartMs = startMs;
+      this.#longEntrySeries.latestStartMs = startMs;
       this.#longEntryGraceUntilMs = nowMs + limits.longEntryGraceMs;
+    }
     if (options.applyStepDelayMs === undefined) return;
     this.#isInSimulatedStepDelay = true;
     clock.after(options.applyStepDelayMs, () => {

@@ -95,3 +95,12 @@ test('a command that release 0.3.0 cannot receive is proposed only after the upg
   await run(cluster, { kind: 'raiseVersion', behaviourVersion: newestVersion });
   expect((await act(cluster, large)).value.outcome.kind).toBe('decided');
 });
+
+test('a lease expires although large entries keep following each other', async () => {
+  const spy = vi.spyOn(limits, 'longEntrySeriesMsMax', 'get').mockReturnValue(3000);
+  onTestFinished(() => spy.mockRestore());
+  const cluster = await startFilled('A');
+  await act(cluster, { kind: 'grant', id: 2n, ttlSeconds: 2 });
+  for (let i = 0; i < 20; i++) await act(cluster, txn(...keys.slice(0, 5).map((key) => put(key))));
+  expect(findEtcdLease(cluster.node('A').view().etcd, 2n)).toBeUndefined();
+});
