@@ -34,7 +34,9 @@ test.each([
   const script = await ScriptedCluster.of(3, { smallLogs });
   const term = getTerm(script);
   script.stop('C');
-  await script.done(script.client.set('/a', large, -1));
+  // Overwrites make a snapshot cheaper than the log.
+  for (let i = 0; i < (smallLogs ? 8 : 1); i++)
+    await script.done(script.client.set('/a', large, -1));
   await script.done(script.client.set('/b', large, -1));
   await script.write('after', 3);
   await script.pass(2000);

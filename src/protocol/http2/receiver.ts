@@ -101,7 +101,10 @@ export class Receiver implements FrameHandler {
     }
     this.#highestStreamId = id;
     const { openById, closedWithActiveCallCount } = this.#streams;
-    if (this.phase === 'draining' || openById.size + closedWithActiveCallCount >= this.#streamsMax) {
+    if (
+      this.phase === 'draining' ||
+      openById.size + closedWithActiveCallCount >= this.#streamsMax
+    ) {
       this.#sender.controlFrames.queueReset(id, http2Errors.refusedStream);
       return;
     }

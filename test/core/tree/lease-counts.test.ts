@@ -37,7 +37,6 @@ function take(driver: Driver, address: string, command: Command, max = 3 * lease
 describe.each([
   ['the library', lease],
   ['the HTTP API', fileLease],
-  ['the etcd API', etcdLease],
 ])('after a client has leaked leases through %s', (_, leak) => {
   test('its machine can still open sessions and take locks', () => {
     const driver = createTree(5);
@@ -51,7 +50,7 @@ describe.each([
   test('a client with another address or name gets a few leases', () => {
     const driver = createTree(5);
     take(driver, '10.0.0.1', leak);
-    expect(take(driver, '10.0.0.2', etcdLease)).toBe(2);
+    expect(take(driver, '10.0.0.2', lease)).toBe(2);
     expect(take(driver, '10.0.0.1', lease, 10, 'web')).toBe(2);
   });
 
@@ -67,6 +66,13 @@ describe.each([
     driver.command({ kind: 'raiseVersion', behaviourVersion: 5 });
     expect(take(driver, '10.0.0.2', session, 10)).toBe(10);
   });
+});
+
+test('etcd leases count towards the limit only before behaviour version 5', () => {
+  expect(take(createTree(4), '10.0.0.1', etcdLease)).toBe(leasesMax);
+  const driver = createTree(5);
+  expect(take(driver, '10.0.0.1', etcdLease)).toBe(3 * leasesMax);
+  expect(take(driver, '10.0.0.1', lease)).toBe(leasesMax);
 });
 
 test('leaked sessions block neither leases nor the sessions of other clients', () => {

@@ -37,6 +37,7 @@ const repliesWhenFull = 4;
 export class Quota {
   readonly #deps: QuotaDeps;
   #quotas: readonly ClusterQuota[] = [];
+  #behaviourVersionAtRefresh = 0;
   /**
    * The lowest usage by leases and sessions since the quota was reached; infinite below the quota.
    */
@@ -62,6 +63,7 @@ export class Quota {
   refresh(): void {
     const { id, memory, applier } = this.#deps;
     this.#quotas = findClusterQuotas(applier.state, id, memory);
+    this.#behaviourVersionAtRefresh = applier.state.behaviourVersion;
     this.#updateLeaseBytesWhenFull(this.#findTightest());
   }
 
@@ -73,6 +75,7 @@ export class Quota {
    */
   admit(command: Command, inSession: InSession, reserved: number): Admission {
     const { state } = this.#deps.applier;
+    if (state.behaviourVersion !== this.#behaviourVersionAtRefresh) this.refresh();
     const quota = this.#findTightest();
     if (quota === null) return 0;
     const used = quotaUsage(state, quota);

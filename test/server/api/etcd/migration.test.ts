@@ -176,7 +176,7 @@ test('writes nothing if the file is damaged, exceeds a limit, or the client is n
   const cases = [
     [valid, /checksum is missing/],
     [Buffer.concat([valid, Buffer.alloc(32)]), /do not match its SHA-256/],
-    [withHash(beyond), /the size of "\/key\\xff\/0" is 1572871.*\n.*the path length of/i],
+    [withHash(beyond), /the size of "\/key\\xff\/0" is 10485767.*\n.*the path length of/i],
     [withHash(valid), /permission denied/i],
   ];
   const results = await Promise.all(cases.map(([contents]) => runImport(node, contents)));

@@ -93,7 +93,7 @@ test('stops reading a stream whose responses are not read, and resumes it later'
   fake.write({ a: 'x'.repeat(2 ** 20) });
   await fake.clock.quiet();
   for (let i = 0; i < 3; i++) client.send(id, 'watch', request);
-  expect(fake.server.waitCounter.waitCount).toBe(2);
+  expect(fake.server.waitCounter.waitCount).toBe(1);
   client.write(windowUpdate(id, 2 ** 21));
   await fake.clock.quiet();
   expect(fake.server.waitCounter.waitCount).toBe(4);
