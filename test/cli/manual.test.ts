@@ -35,7 +35,7 @@ describe('the man pages', () => {
         .map((file) => `${folder}/${file}`)
         .toSorted(),
     );
-    expect(files).toContain(folder);
+    expect(files).toContain('docs');
   });
 
   it('doozer(1) documents every command, option and exit status', () => {

@@ -44,7 +44,7 @@ const mutateValue = valueMutator(descriptions);
  */
 function encode({ files, leases, ...header }) {
   const [filesDigest, leasesDigest] = [new DigestSum(zeroDigest), new DigestSum(zeroDigest)];
-  for (const file of files) filesDigest.add(file.path, file);
+  for (const file of files) filesDigest.addFile(file.path, file);
   for (const lease of leases) {
     leasesDigest.addDigest(leaseDigest(lease));
     for (const { seq, reply } of lease.session?.replies ?? []) {

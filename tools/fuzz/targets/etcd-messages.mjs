@@ -82,7 +82,7 @@ export const parsers = [
         return bytes.subarray(at, at + length);
       };
       const readAll = () => [
-        ...new etcd.EtcdSnapshotReader({ size: bytes.length, read }).scan().keys(),
+        ...new etcd.EtcdSnapshotReader({ size: bytes.length, read }).readSummary().keys(),
       ];
       return unlessRejected(['SnapshotFileError'], readAll) !== null;
     },
@@ -96,7 +96,7 @@ export const parsers = [
       const split = (...chunks) => {
         const splitter = new etcd.JsonSplitter();
         return unlessRejected([etcd.grpcCodes.invalidArgument], () =>
-          chunks.flatMap((c) => splitter.push(c)),
+          chunks.flatMap((c) => splitter.pushAndTakeObjects(c)),
         );
       };
       const at = random.size(bytes.length);

@@ -102,12 +102,12 @@ export const parsers = [
       const headers = { [random.pick(['if-match', 'if-none-match'])]: text };
       const conditions = unlessRejected(problems, () => new Preconditions(headers));
       if (conditions === null) return false;
-      const { expectedRevision } = conditions;
-      if (expectedRevision !== null)
+      const { guessedCurrentRevision } = conditions;
+      if (guessedCurrentRevision !== null)
         ensureEqual(
-          conditions.evaluate(expectedRevision),
+          conditions.evaluate(guessedCurrentRevision),
           'holds',
-          'the preconditions must hold for their expectedRevision',
+          'the preconditions must hold for their guessedCurrentRevision',
         );
       return true;
     },

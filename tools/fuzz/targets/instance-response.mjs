@@ -58,7 +58,7 @@ function checkComplete({ body, head, trailers }, isHead) {
   const hasBody = !isHead && ![101, 204, 304].includes(head.status);
   const isChunked = hasBody && head.transferCodings.length > 0;
   if (!isChunked)
-    ensureEqual(body.length, hasBody ? head.length : 0, 'the body must have its length');
+    ensureEqual(body.length, hasBody ? head.contentLength : 0, 'the body must have its length');
   const chunk = body === '' ? '' : `${body.length.toString(16)}\r\n${body}\r\n`;
   const framed = isChunked ? `${chunk}0\r\n${formatFields(trailers)}` : body;
   const text = `HTTP/1.1 ${head.status} ${head.reasonPhrase}\r\n${formatFields(head.rawHeaders)}${framed}`;
