@@ -3,6 +3,7 @@
 import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import type { MemoryLimits } from '../../base/index.ts';
+import { BufferBallast } from './buffer-ballast.ts';
 import { memoryLimits } from './memory.ts';
 
 const mib = 1024 * 1024;
@@ -40,9 +41,12 @@ function observeCollections(): void {
   const allowance = new HeapAllowance(getHeapStatistics().used_heap_size, (percent) =>
     setFlagsFromString(`--heap-growing-percent=${percent}`),
   );
+  const ballast = new BufferBallast();
   new PerformanceObserver((list) => {
     const isFull = list.getEntries().some(isFullCollection);
-    allowance.onGarbageCollected(isFull, getHeapStatistics().used_heap_size);
+    const { used_heap_size: heapBytes, external_memory: bufferBytes } = getHeapStatistics();
+    allowance.onGarbageCollected(isFull, heapBytes);
+    ballast.onGarbageCollected(isFull, heapBytes, bufferBytes);
   }).observe({ entryTypes: ['gc'] });
 }
 

@@ -125,7 +125,10 @@ export class ResponseBacklog {
       bytes += response.contents.bytes;
     }
     const files = batch.flatMap(({ contents }) => contents.files);
-    const shouldCache = batch.every(({ contents }) => contents.files.length <= cachedValuesMax);
+    // A watch mostly loads replaced values, which no client reads again.
+    const shouldCache =
+      !this.#stream.method.streamsResponses &&
+      batch.every(({ contents }) => contents.files.length <= cachedValuesMax);
     yield { files, bytes, shouldCache };
     for (const { message } of batch) this.#stream.send(message);
     yield toScanSteps(bytes);
