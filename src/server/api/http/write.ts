@@ -101,13 +101,11 @@ async function storeWithLease(
 ): Promise<PutResult> {
   const request = { kind: 'get', tag: session.nextTag(), path, rev: null, least: null } as const;
   // The stored body may be large, and must not stay in memory during the writes.
-  const found = await session
-    .request(request)
-    .then(({ revision, lease, body: stored }) => ({
-      revision,
-      lease,
-      hasSameBody: sameBytes(stored, body),
-    }));
+  const found = await session.request(request).then(({ revision, lease, body: stored }) => ({
+    revision,
+    lease,
+    hasSameBody: sameBytes(stored, body),
+  }));
   if (conditions.evaluate(found.revision) !== 'holds')
     throw preconditionFailed(path, found.revision);
   const isOwn =

@@ -1,8 +1,21 @@
 // Native and legacy clients without sockets, which read and send exactly when a test says so.
 import { systemRandom } from '../../../../../src/io/system/index.ts';
-import { DoozerFramer, decodeDoozerResponse, encodeDoozerRequest } from '../../../../../src/protocol/legacy/index.ts';
-import { decodeReplies, encodeClientHello, encodeRequests, nativeProtocol } from '../../../../../src/protocol/native/index.ts';
-import { LegacyConnection, NativeConnection, Server } from '../../../../../src/server/api/rpc/index.ts';
+import {
+  DoozerFramer,
+  decodeDoozerResponse,
+  encodeDoozerRequest,
+} from '../../../../../src/protocol/legacy/index.ts';
+import {
+  decodeReplies,
+  encodeClientHello,
+  encodeRequests,
+  nativeProtocol,
+} from '../../../../../src/protocol/native/index.ts';
+import {
+  LegacyConnection,
+  NativeConnection,
+  Server,
+} from '../../../../../src/server/api/rpc/index.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { FakeNode } from './fake-node.ts';
 import { silentLogger } from './silent.ts';
