@@ -1,5 +1,5 @@
 // `npm run bench`: measures throughput and latency, optionally against etcd and ZooKeeper or
-// another build. docs/operations/performance.md describes each case.
+// another build. docs/internals/benchmarks.md describes each case.
 import { writeFileSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';
 import { join } from 'node:path';

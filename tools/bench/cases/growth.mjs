@@ -1,4 +1,4 @@
-// How the cost of a put grows with the amount of data and the number of clients. See docs/operations/performance.md.
+// How the cost of a put grows with the amount of data and the number of clients. See docs/internals/benchmarks.md.
 // Each case varies one dimension and starts a new cluster for every size: one node, except in `growth-members`.
 import { join } from 'node:path';
 import { buildDataDirectory } from '../folder.mjs';

@@ -1,5 +1,5 @@
 // The memory and CPU time that HTTP watches cost a node: while idle, and while a file that all of them watch changes
-// once a second. See docs/operations/performance.md.
+// once a second. See docs/internals/benchmarks.md.
 import { join } from 'node:path';
 import { readFinalOutput, startHelper } from '../helpers.mjs';
 import { readMemory, startCpuMeter } from '../kernel.mjs';

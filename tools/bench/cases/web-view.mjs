@@ -1,4 +1,4 @@
-// The cost and the latency of the web view. See docs/operations/performance.md.
+// The cost and the latency of the web view. See docs/internals/benchmarks.md.
 import { join } from 'node:path';
 import { benchFilePath, buildDataDirectory } from '../folder.mjs';
 import { readFinalOutput, startHelper } from '../helpers.mjs';
