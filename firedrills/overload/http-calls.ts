@@ -22,7 +22,8 @@ const mainRoutes: readonly Route[] = [
   ['PUT /v1/tree/written', { body: largeValue }],
   ['PUT /v1/tree/leased/{n}?length=60s', { body: smallValue }],
   ['DELETE /v1/tree/missing'],
-  ['DELETE /v1/tree/many?recursive&guard=1', { allowedErrors: /^412/ }],
+  // So many deletions are more work than a node can do before their deadline.
+  ['DELETE /v1/tree/many?recursive&guard=1', { allowedErrors: /^(412|503)/ }],
   ['GET /v1/watch?glob=/hot/*', { isStream: true }],
   ['GET /v1/watch?glob=/large/*&from=0', { isStream: true }],
   ['GET /v1/watch?glob=/hot/*&wait=60s', { isStream: true }],

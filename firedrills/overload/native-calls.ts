@@ -75,7 +75,7 @@ const createTable = ({ lease }: DataIds, tag: number, revision: number): Table =
   connections: [{}],
   disconnect: [{ address: '127.0.0.1', port: 1 }],
   barrier: [{}],
-  deleteTree: [{ path: '/many', from: null, upTo: null, limit: 1000, isCheck: true, ...write }],
+  deleteTree: [{ path: '/many', from: null, upTo: null, limit: 1000, isCheck: true, ...write }, { allowedErrors: /^ERR_OVERLOADED/ }],
   enqueue: [{ prefix: '/queue/', body: smallValue, lengthMs: 1000, ...write }],
   leaseList: [{ after: null }],
   usage: [{ path: '/many', depth: 1, after: null }],

@@ -163,6 +163,11 @@ export const clusterLimits = {
   /** The default and minimum of `--member-timeout`, after which an unresponsive member is removed. */
   silenceMs: 60_000,
   silenceMinMs: 1000,
+  /**
+   * The steps of subtree deletions, and etcd writes that compare ranges, that a node has in flight.
+   * Further ones wait, because every later entry and keep-alive would wait for all of them.
+   */
+  slowWritesMax: 32,
   /** Time spent applying entries before yielding to the event loop. */
   applySliceMs: 4,
   /** The keys that a large entry writes or deletes between two opportunities to pause. */

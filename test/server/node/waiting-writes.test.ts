@@ -193,3 +193,18 @@ test('a follower whose log grows too large during a snapshot falls behind, and c
   await cluster.converge();
   expect(cluster.leader()).toBe('A');
 });
+
+test("many subtree deletions do not all enter the log before another client's write", async () => {
+  const cluster = await Cluster.of('A', withBudget({}));
+  await settle(cluster, [cluster.propose('A', { kind: 'raiseVersion', behaviourVersion: 5 })]);
+  const applied = [];
+  const propose = (command) => {
+    const waiter = { onApplied: () => applied.push(command.kind), onFailed: () => {} };
+    cluster.node('A').propose(command, waiter, undefined, { name: '', address: '127.0.0.1' });
+  };
+  const step = { kind: 'deleteTree', path: '/d', from: null, upTo: null, limit: 1, isCheck: true };
+  for (let i = 0; i < 200; i++) propose(step);
+  propose(set('/small', 1));
+  await cluster.until(() => applied.length === 201, 'all writes');
+  expect(applied.indexOf('set')).toBeLessThanOrEqual(limits.slowWritesMax);
+});

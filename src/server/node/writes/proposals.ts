@@ -81,6 +81,7 @@ export class Proposals {
   #pendingBytes = 0;
   #unsentBytes = 0;
   #reservedQuotaBytes = 0;
+  readonly #slowToApply = new Set<PendingProposal>();
   /** Indexed by batch number. The oldest batches may already be complete. */
   readonly #batches: Ring<BatchRange>;
   readonly #counters: Counters;
@@ -127,6 +128,10 @@ export class Proposals {
     return this.#reservedQuotaBytes;
   }
 
+  get slowToApplyCount(): number {
+    return this.#slowToApply.size;
+  }
+
   get unsentBytes(): number {
     return this.#unsentBytes;
   }
@@ -158,6 +163,7 @@ export class Proposals {
     reservedQuotaBytes = 0,
     priority: Priority = 'normal',
     orderGroup: OrderGroup = null,
+    isSlowToApply = false,
   ): void {
     assert(this.hasCapacityFor(priority), 'N3: pending proposals must not exceed their limit');
     const sequenceNumber = this.nextSequenceNumber;
@@ -173,6 +179,7 @@ export class Proposals {
       batchNumber: 0,
     };
     this.#pending.push(pending);
+    if (isSlowToApply) this.#slowToApply.add(pending);
     if (priority === 'urgent') this.#urgent.add(pending);
     else if (priority === 'overtaking') this.#smallOvertakingProposals.add(pending);
     this.#size++;
@@ -340,6 +347,7 @@ export class Proposals {
     const pending = this.#pending;
     if (pending.at(sequenceNumber) === null) return;
     pending.clearAt(sequenceNumber);
+    if (this.#slowToApply.size > 0) this.#slowToApply.delete(proposal);
     if (this.#urgent.size > 0) this.#urgent.delete(proposal);
     if (this.#smallOvertakingProposals.size > 0) this.#smallOvertakingProposals.delete(proposal);
     this.#size--;

@@ -1,5 +1,11 @@
 import { type ClusterError, limits, Ring } from '../../../base/index.ts';
-import type { Author, Command, InSession } from '../../../core/tree/index.ts';
+import type {
+  Author,
+  Command,
+  EtcdOperation,
+  EtcdTxn,
+  InSession,
+} from '../../../core/tree/index.ts';
 import type { ProposalWaiter } from '../types.ts';
 
 export type Write = {
@@ -97,3 +103,20 @@ export function isClusterCommand({ command, author }: Write): boolean {
       return false;
   }
 }
+
+/** Returns true for a command that may examine thousands of files, however small it is. */
+export function isSlowToApply(command: Command): boolean {
+  if (command.kind === 'deleteTree') return true;
+  return command.kind === 'etcd' && command.action.kind === 'txn' && comparesRange(command.action);
+}
+
+function comparesRange({ compares, success, failure }: EtcdTxn): boolean {
+  return (
+    compares.some(({ rangeEnd }) => rangeEnd !== '') ||
+    success.some(nestsRangeCompare) ||
+    failure.some(nestsRangeCompare)
+  );
+}
+
+const nestsRangeCompare = (operation: EtcdOperation): boolean =>
+  operation.kind === 'txn' && comparesRange(operation);

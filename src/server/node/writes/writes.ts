@@ -40,7 +40,13 @@ import { type Forward, ForwardTracker, type PendingForward } from './forward-tra
 import { GroupCommit } from './group-commit.ts';
 import { type Priority, type ProposalBatch, Proposals } from './proposals.ts';
 import { type Admission, mayGrow, type Quota } from './quota.ts';
-import { getOrderGroup, isClusterCommand, WaitingWrites, type Write } from './waiting-writes.ts';
+import {
+  getOrderGroup,
+  isClusterCommand,
+  isSlowToApply,
+  WaitingWrites,
+  type Write,
+} from './waiting-writes.ts';
 
 export type WritesDeps = CommonDeps & {
   readonly prng: Prng;
@@ -184,6 +190,8 @@ export class Writes {
   #admit({ command, inSession, author }: Write, priority: Priority): Admission {
     const { applier, clock, quota } = this.#deps;
     if (!this.#proposals.hasCapacityFor(priority)) return 'wait';
+    if (this.#proposals.slowToApplyCount >= limits.slowWritesMax && isSlowToApply(command))
+      return 'wait';
     // The behaviour version, which determines who may use a lease, is not known yet.
     if (author !== null && applier.state.lineage === null) return unavailableError('empty');
     if (this.#leaderDiskFullUntilMs > 0 && canGrowTree(command)) {
@@ -235,6 +243,7 @@ export class Writes {
       priority === 'overtaking' ? 0 : reserved,
       priority,
       getOrderGroup(write),
+      isSlowToApply(command),
     );
     return 'started';
   }
