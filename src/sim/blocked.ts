@@ -120,14 +120,17 @@ export const isOutOfReach = (machine: Machine, core: readonly Machine[]): boolea
 };
 
 /**
- * Returns true if the data exceeds a storage quota that was published by a member that is now lost.
- * The quota applies until an operator removes that member.
+ * Returns true if the data exceeds a storage quota that was published by a member that is now lost,
+ * or cut off from the leader and unable to publish a new one. The quota applies until an operator
+ * removes that member.
  */
 export function isPermanentlyFull(core: readonly Machine[]): boolean {
   return core.some(({ node }) => {
     const memory = node?.status().memory ?? null;
     if (memory === null || memory.usedBytes < memory.quotaBytes) return false;
-    return !core.some((other) => other.node?.id === memory.limitedBy);
+    const limiting = getStatuses(core).find(({ id }) => id === memory.limitedBy);
+    if (limiting === undefined) return true;
+    return limiting.raft.leader === null && node?.status().raft.leader !== null;
   });
 }
 
