@@ -16,7 +16,13 @@ import {
   listMatches,
 } from '../../../core/tree/index.ts';
 import type { Clock, Timer } from '../../../io/interfaces/index.ts';
-import { type Cancel, type ClientNode, type EventWatcher, Slice } from '../../node/index.ts';
+import {
+  type Cancel,
+  type ClientNode,
+  type EventWatcher,
+  type Lane,
+  Slice,
+} from '../../node/index.ts';
 import type { ValueLoader } from './value-loader.ts';
 import type { WebSink } from './viewer.ts';
 
@@ -26,6 +32,8 @@ export type LegacyEventStreamDeps = {
   readonly errors: InternalErrors;
   readonly loadValues: ValueLoader;
   readonly sink: WebSink;
+  /** Large values are encoded here, so that many streams cannot hold the event loop. */
+  readonly lane: Lane;
   /**
    * The path after `/$events`: a directory with a trailing slash, as in doozerd. See
    * `compileLegacyGlob`.
@@ -35,6 +43,7 @@ export type LegacyEventStreamDeps = {
 
 /** The retry delay while a dashboard's send buffer is full. */
 const retryMs = 50;
+const immediateBytesMax = 8 * 1024;
 
 /** Returns the glob for a stream of `directory`, or `null` if it is invalid. */
 export const compileLegacyGlob = (directory: string): Glob | null => compileGlob(`${directory}**`);
@@ -92,7 +101,7 @@ export class LegacyEventStream {
         const { path, file } = value.item;
         const send = () =>
           this.#send({ seqn: 0, path, body: file.body, rev: file.changed, mut: '' });
-        if (!this.#canSend(file)) return this.#sendLater(file, send, sendFiles);
+        if (!this.#canSendAtOnce(file)) return this.#sendLater(file, send, sendFiles);
         send();
         left--;
       }
@@ -137,9 +146,13 @@ export class LegacyEventStream {
     return isLoaded(file) && this.#hasSpaceFor(file);
   }
 
+  #canSendAtOnce(file: File | undefined): boolean {
+    return bodyLength(file) <= immediateBytesMax && this.#canSend(file);
+  }
+
   /** Waits for space and for the body of `file`. It then calls `send`, and soon after `resume`. */
   #sendLater(file: File | undefined, send: () => void, resume: () => void): void {
-    const { clock, loadValues, node, sink } = this.#deps;
+    const { clock, lane, loadValues, node, sink } = this.#deps;
     this.#releaseValueHold = node.values.hold();
     const endMs = clock.now() + limits.webUnreadMs;
     const attempt = (): void => {
@@ -154,17 +167,23 @@ export class LegacyEventStream {
       } else if (clock.now() > endMs && sink.unsentBytes() > limits.webUnsentBytesMax) {
         this.#end('the client is not reading');
       } else {
-        this.#schedule(retryMs, attempt);
+        this.#schedule(retryMs, attemptInTurn);
       }
     };
-    attempt();
+    const runSlice = (slice: Slice): boolean => {
+      this.#runGuarded(attempt);
+      slice.spend(bodyLength(file) >>> 9);
+      return false;
+    };
+    const attemptInTurn = (): void => lane.enqueue({ runSlice });
+    attemptInTurn();
   }
 
   #follow(glob: Glob, from: Event['revision']): void {
     let isPaused = false;
     const onEvent = (event: Event): void => {
       const [file] = eventFiles(event, false);
-      if (this.#canSend(file)) return this.#sendEvent(event);
+      if (this.#canSendAtOnce(file)) return this.#sendEvent(event);
       isPaused = true;
       this.#cancelWatch?.();
       this.#cancelWatch = null;

@@ -222,7 +222,9 @@ export class LiveView {
       case 'cluster':
         viewer.showsCluster = request.on;
         viewer.needsClusterViewSent = request.on;
-        this.#sendCluster(viewer);
+        // The view is costly, so a page that repeats its request waits for the next update.
+        if (this.#deps.clock.now() >= viewer.clusterViewSentAtMs + clusterIntervalMs)
+          this.#sendCluster(viewer);
     }
   }
 
@@ -230,6 +232,7 @@ export class LiveView {
     const { node, health, clock } = this.#deps;
     if (!viewer.needsClusterViewSent || !viewer.hasCapacity || !node.isServing()) return;
     viewer.needsClusterViewSent = false;
+    viewer.clusterViewSentAtMs = clock.now();
     viewer.queueMessage(this.#clusterFacts(node.status(), health()));
     viewer.queueMessage(this.#encodeTimeline(clock.now()));
     viewer.queueMessage({ kind: 'samples', all: true, samples: this.#samples.all });
@@ -237,10 +240,8 @@ export class LiveView {
 
   #clusterFacts(status: NodeStatus, health: NodeHealth): ClusterFacts {
     const { node, clock } = this.#deps;
-    const statusIntervalMs = clock.now();
-    return toClusterFacts(status, node.view(), health, (id) =>
-      this.#heartbeats.get(id, statusIntervalMs),
-    );
+    const nowMs = clock.now();
+    return toClusterFacts(status, node.view(), health, (id) => this.#heartbeats.get(id, nowMs));
   }
 
   #encodeTimeline(atMs: number): string {

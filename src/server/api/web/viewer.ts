@@ -46,6 +46,7 @@ export class Viewer {
   needsSelectedFileSent = false;
   showsCluster = false;
   needsClusterViewSent = false;
+  clusterViewSentAtMs = Number.NEGATIVE_INFINITY;
   /** The messages for the next frame. */
   #pendingMessages: string[] = [];
   #pendingBytes = 0;

@@ -176,6 +176,7 @@ class Fixture {
       errors: strictErrors,
       clock: this.clock,
       sink: web,
+      lane: this.#server.scheduler.createLane(),
       loadValues: live.loadValues,
       directory: '/',
     }).start();

@@ -203,6 +203,7 @@ export class WebViewSockets {
       clock: this.#deps.clock,
       errors: this.#deps.server.errors,
       sink,
+      lane: this.#deps.server.scheduler.createLane(),
       loadValues: this.#deps.liveView.loadValues,
       directory,
     });
