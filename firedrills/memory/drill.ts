@@ -14,6 +14,7 @@ type Scenario = {
   readonly via: readonly string[];
   readonly valueBytes: number;
   readonly writers: number;
+  readonly alarm: 'memory-full' | 'disk-quota-full';
 };
 
 const scenarios = (): readonly Scenario[] => [
@@ -22,12 +23,14 @@ const scenarios = (): readonly Scenario[] => [
     via: ['env', 'NODE_OPTIONS=--max-old-space-size=64'],
     valueBytes: 100,
     writers: 256,
+    alarm: 'memory-full',
   },
   {
     name: '600 MiB of memory and values of 1 MiB',
     via: limitMemory(600),
     valueBytes: 1024 * 1024,
     writers: 4,
+    alarm: 'disk-quota-full',
   },
 ];
 
@@ -48,6 +51,8 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
 async function run(scratch: Scratch, reporter: Reporter, scenario: Scenario): Promise<void> {
   const cluster = await DrillCluster.plan(scratch, 4);
   for (const nodeIndex of [...voters, replica]) cluster.viaAt.set(nodeIndex, scenario.via);
+  for (const nodeIndex of voters)
+    cluster.argsAt.set(nodeIndex, ['--disk-quota', '256M', '--log-kept', '0']);
   cluster.argsAt.set(replica, ['-replica']);
   const first = scratch.nodes.length;
   const [a, b, c] = await cluster.startThreeVoters(reporter);
@@ -60,7 +65,7 @@ async function run(scratch: Scratch, reporter: Reporter, scenario: Scenario): Pr
   const names = await fill(client, scenario);
   const count = names.length;
   reporter.result(`${scenario.name}: ${count} files, then ERR_QUOTA_EXCEEDED`);
-  await expectAlarm(cluster);
+  await expectAlarm(cluster, scenario);
 
   await c.kill();
   await write(client, scenario, 2 * count, (i) => `/data/${names[i % count]}`);
@@ -135,10 +140,11 @@ async function write(
   return stopped;
 }
 
-async function expectAlarm(cluster: DrillCluster): Promise<void> {
-  await until('`doozer status` to report memory-full', 20_000, async () => {
+async function expectAlarm(cluster: DrillCluster, { alarm }: Scenario): Promise<void> {
+  await until(`the status to report ${alarm}`, 20_000, async () => {
     const { status, stdout } = await cluster.doozer(voters, ['status']);
-    return status === 2 && /memory-full.*NO new data.*1 of 3 voters/s.test(stdout) ? true : null;
+    const expected = new RegExp(`${alarm}.*NO new data.*1 of 3 voters`, 's');
+    return status === 2 && expected.test(stdout) ? true : null;
   });
 }
 
