@@ -40,7 +40,7 @@ export const connectionsLimits = {
   smallMessageBytes: 16 * kib,
   /** Keep-alives in flight on one native connection. Further ones wait like other requests. */
   urgentKeepAlivesMax: 16,
-  /** How often a native client is told that the node, which is not reading from it, is alive. */
+  /** How often a node signals that it is alive to a native client whose requests it has paused. */
   pausedReportMs: 250,
   /** Waiting reservations that one stage grants before it yields to the event loop. */
   memoryGrantsPerSlice: 1024,

@@ -20,7 +20,7 @@ export const mayChangeLease = (call: EtcdCall<never>, lease: Lease): boolean =>
     ? call.client.scope?.canWriteAny !== false
     : maySeeLease(call, lease);
 
-/** Returns the lease in this node's state, whoever owns it. */
+/** Returns the lease in this node's state, regardless of its owner. */
 export function findAnyLease(context: ServiceContext, id: bigint): Lease | null {
   const treeId = findEtcdLease(context.etcdState(), id);
   return treeId === undefined ? null : (context.node.view().leases.get(leaseKey(treeId)) ?? null);
