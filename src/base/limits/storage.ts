@@ -19,8 +19,8 @@ export const storageLimits = {
   valueFileGraceMs: 30_000,
   /** How long a read waits for the repair of a damaged value before it fails. */
   valueRepairWaitMs: 2000,
-  /** The values that a node loads in the background for one command. It reads further ones blocking. */
-  applyValueBytesMax: 64 * mib,
+  /** The values that a node loads ahead of one command. The command pauses for any further ones. */
+  applyValueBytesMax: 4 * mib,
   /** Diverged states that a node saves for inspection. Further ones are not saved. */
   divergedStatesMax: 4,
   /** Log bytes retained in memory and on disk before the latest snapshot, for lagging followers. */

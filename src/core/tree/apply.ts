@@ -72,7 +72,7 @@ export function apply(state: TreeState, change: Change): ApplyResult {
   return 'state' in begun ? begun : runAllSteps(begun);
 }
 
-/** Like `apply`, but returns steps for a command that can delete any number of files. */
+/** Like `apply`, but returns steps for a command that can compare or delete any number of files. */
 export function beginApply(state: TreeState, change: Change): ApplyResult | Steps<ApplyResult> {
   assert(change.index === state.appliedIndex + 1, 'entries must be applied in order, exactly once');
   const { body } = change;
@@ -117,13 +117,18 @@ function applyEnvelope(
   const draft = new Draft(state, envelope);
   const cachedReply = replyWithoutRunning(draft, state, envelope);
   if (cachedReply !== null) return finish(draft, state, change, state, cachedReply);
-  if (command.kind === 'etcd' || command.kind === 'revoke' || command.kind === 'expire')
-    return applyInSteps(draft, state, change, envelope, command);
+  if (isStepped(command)) return applyInSteps(draft, state, change, envelope, command);
   const outcome = applyCommand(draft, state, change, envelope, command);
   return finishCommand(draft, state, change, envelope, outcome);
 }
 
-type SteppedCommand = Extract<Command, { kind: 'etcd' | 'revoke' | 'expire' }>;
+type SteppedCommand = Extract<Command, { kind: 'etcd' | 'transaction' | 'revoke' | 'expire' }>;
+
+const isStepped = (command: Command): command is SteppedCommand =>
+  command.kind === 'etcd' ||
+  command.kind === 'transaction' ||
+  command.kind === 'revoke' ||
+  command.kind === 'expire';
 
 function* applyInSteps(
   draft: Draft,
@@ -132,8 +137,9 @@ function* applyInSteps(
   envelope: CommandEnvelope,
   command: SteppedCommand,
 ): Steps<ApplyResult> {
-  let reply: Reply;
-  if (command.kind === 'revoke') reply = yield* revoke(draft, state, command.lease);
+  let reply: Reply | Refusal;
+  if (command.kind === 'transaction') reply = yield* applyTransaction(draft, state, command);
+  else if (command.kind === 'revoke') reply = yield* revoke(draft, state, command.lease);
   else if (command.kind === 'expire') reply = yield* expire(draft, state, change, command);
   else {
     const holder = toHolder(state, envelope);
@@ -312,8 +318,6 @@ function applyCommand(
     case 'nop':
       draft.nop();
       return applied(draft);
-    case 'transaction':
-      return applyTransaction(draft, state, command);
     case 'deleteTree':
       return deleteTreeStep(draft, state.limits, command);
     case 'takeKeys':

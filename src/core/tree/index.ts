@@ -155,6 +155,6 @@ export {
   stateUsage,
   treeUsage,
 } from './usage.ts';
-export { listValuesRead } from './values.ts';
+export { takeValues, type ValueWalk, walkValuesRead } from './values.ts';
 export type { FileMatch, Stat } from './views.ts';
 export { children, fileAt, isDirectory, stat, walk } from './views.ts';

@@ -2,9 +2,16 @@
 
 import type { Scan } from './scans.ts';
 import type { TreeState } from './state.ts';
+import type { File } from './types.ts';
 
-/** Work that yields after each step, which takes about as long as writing or deleting one file. */
-export type Steps<T> = Generator<void, T, void>;
+/**
+ * Work that yields after each step, which takes about as long as writing or deleting one file. If
+ * the next step reads evicted values, it yields their files, which the caller should load first.
+ */
+export type Steps<T> = Generator<readonly File[] | undefined, T, void>;
+
+/** The next step must run while `neededFiles` are loaded. */
+type Pause = { readonly neededFiles: readonly File[] };
 
 /** Yields once for each unit of cost that `scan` reports. */
 export function* toSteps<T>(scan: Scan<T>): Steps<T> {
@@ -23,17 +30,19 @@ export function runAllSteps<T>(steps: Steps<T>): T {
 }
 
 /**
- * Runs up to `count` steps, and returns `null` if more remain. `before` is the state that they
+ * Runs up to `count` steps, and returns a pause if more remain. `before` is the state that they
  * change. It stays readable, but no other change may be applied to it meanwhile.
  */
-export function runSteps<T>(steps: Steps<T>, count: number, before: TreeState): T | null {
-  for (let i = 0; i < count; i++) {
+export function runSteps<T>(steps: Steps<T>, count: number, before: TreeState): T | Pause {
+  let neededFiles: readonly File[] | undefined;
+  for (let i = 0; i < count && neededFiles === undefined; i++) {
     const step = steps.next();
     if (step.done === true) return step.value;
+    neededFiles = step.value;
   }
   // Otherwise the next reader of `before` would have to process all of these writes at once.
   const { files, directories, leases } = before;
   for (const map of [files, directories.shallowChildCounts, directories.deepChildCounts, leases])
     map.detachFromUndoLog(Number.POSITIVE_INFINITY);
-  return null;
+  return { neededFiles: neededFiles ?? [] };
 }

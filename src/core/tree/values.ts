@@ -1,11 +1,12 @@
 // The values that a command needs in memory.
 import { limits } from '../../base/index.ts';
 import type { EtcdKeys } from './etcd/history.ts';
+import type { EtcdKeyValue } from './etcd/key-value.ts';
 import { findRanks } from './etcd/ranges.ts';
 import type { EtcdCompare, EtcdTxn } from './etcd/types.ts';
 import type { TreeState } from './state.ts';
 import { bodyLength } from './storage/stored.ts';
-import type { Command, File, Operation, Relation } from './types.ts';
+import type { Command, Compare, File, Operation, Relation } from './types.ts';
 
 /** No longer body is a number that a counter accepts. */
 export const counterBytesMax = 32;
@@ -14,75 +15,68 @@ export const counterBytesMax = 32;
 export const differsInLength = (length: number, operand: Uint8Array, relation: Relation): boolean =>
   length !== operand.length && (relation === 'equal' || relation === 'unequal');
 
-/**
- * Returns the files whose bodies `apply` may read for `command`, whichever branch it takes. The list
- * ends once they have `limits.applyValueBytesMax` bytes.
- */
-export function listValuesRead(state: TreeState, command: Command): File[] {
-  const list = new ValueList();
-  if (command.kind === 'count') addOperations(list, state, [command]);
+/** Yields once for each examined path or key: its file if the body is needed. */
+export type ValueWalk = Generator<File | undefined, void>;
+
+const batchKeysMax = 4096;
+
+/** Finds the files whose bodies `apply` may read for `command`, whichever branch it takes. */
+export function* walkValuesRead(state: TreeState, command: Command): ValueWalk {
+  if (command.kind === 'count') yield findOperationValue(state, command);
   else if (command.kind === 'transaction') {
-    for (const compare of command.compares) {
-      if (compare.kind === 'value')
-        list.addCompared(state.files.get(compare.path), compare.body, compare.relation);
-    }
-    addOperations(list, state, command.ifTrue);
-    addOperations(list, state, command.ifFalse);
+    for (const compare of command.compares) yield findComparedValue(state, compare);
+    for (const operation of [...command.ifTrue, ...command.ifFalse])
+      yield findOperationValue(state, operation);
   } else if (command.kind === 'etcd' && command.action.kind === 'txn' && state.etcd !== null) {
-    addEtcdTxn(list, state.etcd.keys, command.action);
-  }
-  return list.files;
-}
-
-class ValueList {
-  readonly files: File[] = [];
-  #bytes = 0;
-  /** Twice the limit of `apply`, which evaluates only one branch of each transaction. */
-  compareKeysBudget = 2 * limits.etcdCompareWorkMax;
-
-  add(file: File | null | undefined): void {
-    if (file === null || file === undefined || this.#bytes >= limits.applyValueBytesMax) return;
-    this.#bytes += bodyLength(file);
-    this.files.push(file);
-  }
-
-  /** Returns false if the compare is known to fail. */
-  addCompared(file: File | null | undefined, operand: Uint8Array, relation: Relation): boolean {
-    if (differsInLength(bodyLength(file), operand, relation)) return relation === 'unequal';
-    this.add(file);
-    return true;
+    yield* walkEtcdTxn(state.etcd.keys, command.action);
   }
 }
 
-function addOperations(list: ValueList, state: TreeState, operations: readonly Operation[]): void {
-  for (const operation of operations) {
-    if (operation.kind !== 'get' && operation.kind !== 'count') continue;
-    const file = state.files.get(operation.path);
-    if (operation.kind === 'get' || bodyLength(file) <= counterBytesMax) list.add(file);
+/** Advances `walk` by as many values as a node loads at once. */
+export function takeValues(walk: ValueWalk): { readonly files: File[]; readonly isLast: boolean } {
+  const files: File[] = [];
+  for (let i = 0, bytes = 0; i < batchKeysMax && bytes < limits.applyValueBytesMax; i++) {
+    const step = walk.next();
+    if (step.done === true) return { files, isLast: true };
+    if (step.value !== undefined) files.push(step.value);
+    bytes += bodyLength(step.value);
+  }
+  return { files, isLast: false };
+}
+
+type Files = Pick<TreeState, 'files'>;
+
+export function findComparedValue({ files }: Files, compare: Compare): File | undefined {
+  if (compare.kind !== 'value') return undefined;
+  const file = files.get(compare.path);
+  return differsInLength(bodyLength(file), compare.body, compare.relation) ? undefined : file;
+}
+
+export function findOperationValue({ files }: Files, operation: Operation): File | undefined {
+  if (operation.kind !== 'get' && operation.kind !== 'count') return undefined;
+  const file = files.get(operation.path);
+  return operation.kind === 'get' || bodyLength(file) <= counterBytesMax ? file : undefined;
+}
+
+export const findComparedEtcdValue = (kv: EtcdKeyValue, compare: EtcdCompare): File | undefined =>
+  compare.kind !== 'value' || differsInLength(kv.valueLength, compare.operand, compare.relation)
+    ? undefined
+    : (kv.file ?? undefined);
+
+function* walkEtcdTxn(keys: EtcdKeys, txn: EtcdTxn): ValueWalk {
+  for (const compare of txn.compares)
+    if (compare.kind === 'value') yield* walkEtcdCompare(keys, compare);
+  for (const operation of [...txn.success, ...txn.failure]) {
+    if (operation.kind === 'txn') yield* walkEtcdTxn(keys, operation);
+    else if (operation.kind === 'put' && operation.ignoreValue)
+      yield keys.get(operation.key)?.file ?? undefined;
   }
 }
 
-function addEtcdTxn(list: ValueList, keys: EtcdKeys, txn: EtcdTxn): void {
-  for (const compare of txn.compares) addEtcdCompare(list, keys, compare);
-  for (const branch of [txn.success, txn.failure]) {
-    for (const operation of branch) {
-      if (operation.kind === 'txn') addEtcdTxn(list, keys, operation);
-      else if (operation.kind === 'put' && operation.ignoreValue)
-        list.add(keys.get(operation.key)?.file);
-    }
-  }
-}
-
-function addEtcdCompare(list: ValueList, keys: EtcdKeys, compare: EtcdCompare): void {
-  if (compare.kind !== 'value') return;
+function* walkEtcdCompare(keys: EtcdKeys, compare: EtcdCompare): ValueWalk {
   const [from, to] = findRanks(keys, compare);
   for (let at = from; at < to; at += 64) {
-    for (const { file } of keys.slice(at, Math.min(to, at + 64))) {
-      if (
-        list.compareKeysBudget-- <= 0 ||
-        !list.addCompared(file, compare.operand, compare.relation)
-      )
-        return;
-    }
+    const kvs = keys.slice(at, Math.min(to, at + 64));
+    for (const kv of kvs) yield findComparedEtcdValue(kv, compare);
   }
 }

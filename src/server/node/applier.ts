@@ -116,7 +116,8 @@ export class Applier {
 
   /** Returns true if requests and keep-alives are waiting, or have just waited, for a large entry. */
   isLargeEntryDelayingRequests(nowMs: number): boolean {
-    return !this.#isFrozenByDivergence && this.#runner.isLargeEntryDelayingRequests(nowMs);
+    if (this.#isFrozenByDivergence || this.#deps.entryValues.isAwaitingRepair) return false;
+    return this.#runner.isLargeEntryDelayingRequests(nowMs);
   }
 
   /** Returns the metadata for a snapshot of the current state. */
@@ -145,13 +146,17 @@ export class Applier {
   }
 
   #applyUntil(isLate: () => boolean): void {
+    const { entryValues } = this.#deps;
     let count = 0;
     while (this.applicableEntryCount > 0) {
       const entry = must(this.#peek(0), 'the queue must have an entry while its count is positive');
       const { pausedChange } = this.#runner;
       const change = pausedChange ?? toChange(entry);
-      if (pausedChange === null && !this.#deps.entryValues.prepare(this.#state, change, this.#peek))
-        return;
+      const isPrepared =
+        pausedChange === null
+          ? entryValues.prepare(this.#state, change, this.#peek)
+          : entryValues.prepareToResume(this.#runner.filesNeededToResume);
+      if (!isPrepared) return;
       const result = this.#runner.run(this.#state, change);
       if (result !== null) {
         this.#queue.shift();

@@ -4,6 +4,7 @@ import {
   type ApplyResult,
   beginApply,
   type Change,
+  type File,
   runSteps,
   type Steps,
   type TreeState,
@@ -28,6 +29,7 @@ export class EntryRunner {
   readonly #deps: EntryRunnerDeps;
   readonly #stepsPerRun: number;
   #paused: PausedEntry | null = null;
+  #filesNeededToResume: readonly File[] = [];
   #isInSimulatedStepDelay = false;
   #longEntryGraceUntilMs = Number.NEGATIVE_INFINITY;
   /** When the first and the latest of the long entries with overlapping grace periods started. */
@@ -40,6 +42,10 @@ export class EntryRunner {
 
   get pausedChange(): Change | null {
     return this.#paused?.change ?? null;
+  }
+
+  get filesNeededToResume(): readonly File[] {
+    return this.#filesNeededToResume;
   }
 
   /** See `NodeOptions.applyStepDelayMs`. */
@@ -61,9 +67,13 @@ export class EntryRunner {
     const begun = this.#paused?.steps ?? beginApply(state, change);
     if ('state' in begun) return begun;
     const result = runSteps(begun, this.#stepsPerRun, state);
-    if (result === null) this.#pause(change, begun);
-    else this.#paused = null;
-    return result;
+    if ('state' in result) {
+      this.#paused = null;
+      return result;
+    }
+    this.#filesNeededToResume = result.neededFiles;
+    this.#pause(change, begun);
+    return null;
   }
 
   /** Call when the state is replaced. */

@@ -181,11 +181,14 @@ export class Node {
    * @param author  the requesting client. Omit it for the cluster's own commands.
    */
   propose(command: Command, waiter: ProposalWaiter, inSession?: InSession, author?: Author): void {
-    const { proposalGate } = this.#components;
-    if (!proposalGate.mustHold(command)) return this.#submit(command, waiter, inSession, author);
+    const { clock, proposalGate } = this.#components;
+    if (!proposalGate.mustHold(command, author ?? null))
+      return this.#submit(command, waiter, inSession, author);
     proposalGate.hold({
       command,
       waiter,
+      author: author ?? null,
+      arrivedAtMs: clock.now(),
       submit: () => this.#submit(command, waiter, inSession, author),
     });
   }
@@ -532,6 +535,7 @@ export class Node {
       membershipChanges.settleTransfers('stillLeader');
     membershipChanges.expire(nowMs);
     parts.peers.expireRemovedMembers(nowMs, parts.rollbackDetector.shouldQueryAgain(nowMs));
+    parts.proposalGate.expire(nowMs);
     parts.keyGuard.expire(nowMs);
     if (this.isServing()) parts.historyCompactor.compactIfNeeded();
     parts.snapshotReceiver.discardIfStalled(nowMs);
@@ -568,6 +572,7 @@ export class Node {
     await Promise.all([snapshotSender.stop(), snapshotWriter.stop(), snapshotReceiver.stop()]);
     await this.#components.valueWork.stop();
     await rollbackDetector.stop();
+    this.#components.proposalGate.failAll();
     writes.failAll();
     this.#components.keyGuard.failAll(proposalTimeoutError(true, limits.backupKeysWaitMs));
     reads.failAll(unavailableError('stopped'));

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
 import { get, put, when } from '../../../src/client/connect/index.ts';
 import { until } from '../../support/until.ts';
 import {
@@ -84,7 +85,12 @@ test('a new member and a node without a disk receive a snapshot with all values'
   await expectData(await only(await nodes.start('b', { ...options, listen: second.address })));
 });
 
-test('every node applies a comparison and a read of evicted values without blocking', async () => {
+test('every node applies a comparison and a read of evicted values without blocking', async ({
+  onTestFinished,
+}) => {
+  // Only the first value of each command is loaded in advance.
+  const spy = vi.spyOn(limits, 'applyValueBytesMax', 'get').mockReturnValue(1);
+  onTestFinished(() => spy.mockRestore());
   const daemons = await nodes.voters(2, options);
   const client = await only(daemons[0]);
   await fill(client);
@@ -92,7 +98,10 @@ test('every node applies a comparison and a read of evicted values without block
   const outcomes = await Promise.all(
     [0, 1, 2].map((i) =>
       client.transact({
-        compares: [when.value(`/data/${i}`, '=', sampleValue(i === 1 ? 7 : i))],
+        compares: [
+          when.value(`/data/${i}`, '=', sampleValue(i === 1 ? 7 : i)),
+          when.value(`/data/${20 + i}`, '=', sampleValue(20 + i)),
+        ],
         ifTrue: [put(`/copy/${i}`, 'yes'), get(`/data/${10 + i}`)],
       }),
     ),

@@ -3,7 +3,8 @@
 import { unreachable } from '../../../base/index.ts';
 import type { Draft } from '../draft.ts';
 import type { TreeState } from '../state.ts';
-import { bodyLength, copyFile } from '../storage/stored.ts';
+import type { Steps } from '../steps.ts';
+import { bodyLength, copyFile, isLoaded } from '../storage/stored.ts';
 import type {
   Command,
   Compare,
@@ -13,7 +14,7 @@ import type {
   Relation,
   Reply,
 } from '../types.ts';
-import { differsInLength } from '../values.ts';
+import { differsInLength, findComparedValue, findOperationValue } from '../values.ts';
 import type { Refusal } from './guards.ts';
 import { applyWrite, isRefusal } from './operations.ts';
 
@@ -21,20 +22,22 @@ type Transaction = Extract<Command, { kind: 'transaction' }>;
 type Decided = Extract<Reply, { kind: 'decided' }>;
 
 /** After a refusal the draft may contain partial changes and must be discarded. */
-export function applyTransaction(
+export function* applyTransaction(
   draft: Draft,
   state: TreeState,
   command: Transaction,
-): Decided | Refusal {
+): Steps<Decided | Refusal> {
   const tooLarge = checkTransaction(state, command);
   if (tooLarge !== null) return tooLarge;
-  const succeeded = command.compares.every((compare) => evaluateCompare(draft, compare));
+  const succeeded = yield* evaluateCompares(draft, command.compares);
   const operations = succeeded ? command.ifTrue : command.ifFalse;
   const results: OperationResult[] = [];
   let readBytesLeft = state.limits.transactionBytesMax;
   for (const [i, operation] of operations.entries()) {
+    const needed = findOperationValue(draft, operation);
+    if (needed !== undefined && !isLoaded(needed)) yield [needed];
     if (operation.kind === 'get') {
-      const file = draft.files.get(operation.path) ?? null;
+      const file = needed ?? null;
       readBytesLeft -= bodyLength(file);
       if (readBytesLeft < 0) return tooManyBytes('What the transaction reads', state);
       // A session may save the reply, whose bytes are part of the digest.
@@ -89,6 +92,15 @@ const tooManyBytes = (what: string, { limits }: Pick<TreeState, 'limits'>): Refu
   errorFileText: 'too large',
   detail: `${what} has more than ${limits.transactionBytesMax} bytes`,
 });
+
+function* evaluateCompares(draft: Draft, compares: readonly Compare[]): Steps<boolean> {
+  for (const compare of compares) {
+    const needed = findComparedValue(draft, compare);
+    if (needed !== undefined && !isLoaded(needed)) yield [needed];
+    if (!evaluateCompare(draft, compare)) return false;
+  }
+  return true;
+}
 
 function evaluateCompare({ files }: Draft, compare: Compare): boolean {
   const file = files.get(compare.path);

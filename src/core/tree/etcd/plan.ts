@@ -1,6 +1,8 @@
 // Evaluates the compares of a transaction and selects the operations that will run.
 import { limits, unreachable } from '../../../base/index.ts';
 import { matchesRelation, matchesValue } from '../commands/transaction.ts';
+import type { Steps } from '../steps.ts';
+import { findComparedEtcdValue } from '../values.ts';
 import type { EtcdKeys } from './history.ts';
 import { createTombstone, type EtcdKeyValue } from './key-value.ts';
 import { checkEtcdRevision, countHeldEtcdKeys, findRanks } from './ranges.ts';
@@ -25,21 +27,23 @@ export type TxnPlan = {
 
 const missingKey = createTombstone('', 0);
 const keysPerStep = 64;
+const scanCostPerStep = 8;
 
 /**
  * Evaluates all compares, including nested ones, against the state before the transaction. Returns
  * `null` if that takes too much work.
  */
-export function planTxn({ keys }: EtcdState, txn: EtcdTxn): TxnPlan | null {
+export function* planTxn({ keys }: EtcdState, txn: EtcdTxn): Steps<TxnPlan | null> {
   const plan: TxnPlan = { branches: [], operations: [], compareCost: 0 };
-  select(keys, txn, plan);
+  let cost = 0;
+  for (const step of scanSelect(keys, txn, plan)) {
+    if (typeof step !== 'number') yield step.files;
+    else for (cost += step; cost >= scanCostPerStep; cost -= scanCostPerStep) yield;
+  }
   return plan.compareCost > limits.etcdCompareWorkMax ? null : plan;
 }
 
-/**
- * Decides a transaction that `checkEtcdTxn` and `isReadOnlyEtcdTxn` accept, without a log entry.
- * Unlike `planTxn`, which `apply` uses, it can pause and wait for values.
- */
+/** Decides a transaction that `checkEtcdTxn` and `isReadOnlyEtcdTxn` accept, without a log entry. */
 export function* scanEtcdDecision(
   etcd: EtcdState,
   txn: EtcdTxn,
@@ -74,30 +78,14 @@ function estimateReadKeys(etcd: EtcdState, range: EtcdRange): number {
   return Math.min(countHeldEtcdKeys(etcd, range), limit);
 }
 
-function select(keys: EtcdKeys, txn: EtcdTxn, plan: TxnPlan): void {
-  const succeeded = txn.compares.every((compare) => evaluate(keys, compare, plan));
-  plan.branches.push(succeeded);
-  for (const operation of succeeded ? txn.success : txn.failure) {
-    if (operation.kind === 'txn') select(keys, operation, plan);
-    else plan.operations.push(operation);
-  }
-}
-
-function evaluate(keys: EtcdKeys, compare: EtcdCompare, plan: TxnPlan): boolean {
-  if (compare.rangeEnd === '') return matches(keys.get(compare.key) ?? missingKey, compare);
-  const [from, to] = findRanks(keys, compare);
-  if (from === to) return matches(missingKey, compare);
-  for (let at = from; at < to; at += keysPerStep) {
-    for (const kv of keys.slice(at, Math.min(to, at + keysPerStep))) {
-      if (!matchesWithinLimit(kv, compare, plan)) return false;
-    }
-  }
-  return true;
-}
-
 function* scanSelect(keys: EtcdKeys, txn: EtcdTxn, plan: TxnPlan): ValueScan<void> {
   let succeeded = true;
-  for (const compare of txn.compares) succeeded &&= yield* scanCompare(keys, compare, plan);
+  for (const compare of txn.compares) {
+    if (compare.rangeEnd === '' && compare.kind !== 'value') {
+      succeeded &&= matches(keys.get(compare.key) ?? missingKey, compare);
+      yield 1;
+    } else succeeded &&= yield* scanCompare(keys, compare, plan);
+  }
   plan.branches.push(succeeded);
   for (const operation of succeeded ? txn.success : txn.failure) {
     if (operation.kind === 'txn') yield* scanSelect(keys, operation, plan);
@@ -112,7 +100,10 @@ function* scanCompare(keys: EtcdKeys, compare: EtcdCompare, plan: TxnPlan): Valu
     compare.rangeEnd === '' ? matches(kv, compare) : matchesWithinLimit(kv, compare, plan);
   for (let at = from; at < to; at += keysPerStep) {
     const kvs = keys.slice(at, Math.min(to, at + keysPerStep));
-    const holds = compare.kind === 'value' ? yield* scanEveryValue(kvs, test) : kvs.every(test);
+    const holds =
+      compare.kind === 'value'
+        ? yield* scanEveryValue(kvs, test, (kv) => findComparedEtcdValue(kv, compare))
+        : kvs.every(test);
     if (!holds) return false;
     yield 2;
   }

@@ -4,6 +4,7 @@ import { etcdKeyToPath, type Path } from '../../paths/index.ts';
 import type { Draft } from '../draft.ts';
 import type { TreeState } from '../state.ts';
 import type { Steps } from '../steps.ts';
+import { isLoaded } from '../storage/stored.ts';
 import { largeEtcdRequestsVersion } from '../types.ts';
 import { etcdLeaseKeysMax, getEtcdRequestLimits } from './limits.ts';
 import { checkReads, planTxn, type TxnPlan } from './plan.ts';
@@ -29,7 +30,7 @@ export function* applyTxn(
 ): Steps<EtcdDecision | EtcdReason> {
   const invalid = checkEtcdTxn(txn, getEtcdRequestLimits(state.behaviourVersion));
   if (invalid !== null) return invalid;
-  const plan = planTxn(etcd, txn);
+  const plan = yield* planTxn(etcd, txn);
   if (plan === null) return 'compareTooLarge';
   // Reading an old revision postpones automatic compaction, so a history that is already too large
   // counts as compacted. Otherwise a client could postpone it for ever.
@@ -41,7 +42,9 @@ export function* applyTxn(
       : checkPutsAroundDeletes(state, plan));
   if (reason !== null) return reason;
   const deleted: number[] = [];
-  const operations = readReusedValues(etcd, plan);
+  const operations = plan.operations.some(reusesValue)
+    ? yield* readReusedValues(etcd, plan)
+    : plan.operations;
   for (let i = 0; i < operations.length; i++) {
     if (i > 0) yield;
     const operation = operations[i] as TxnPlan['operations'][number];
@@ -121,8 +124,12 @@ function checkPutsAroundDeletes(state: TreeState, { operations }: TxnPlan): Etcd
 const reusesValue = (it: EtcdOperation): boolean => it.kind === 'put' && it.ignoreValue;
 
 /** Gives each put with `ignoreValue` its value, which may leave memory during a pause. */
-function readReusedValues({ keys }: EtcdState, { operations }: TxnPlan): TxnPlan['operations'] {
-  if (!operations.some(reusesValue)) return operations;
+function* readReusedValues(
+  { keys }: EtcdState,
+  { operations }: TxnPlan,
+): Steps<TxnPlan['operations']> {
+  const files = operations.filter(reusesValue).flatMap(({ key }) => keys.get(key)?.file ?? []);
+  if (!files.every(isLoaded)) yield files;
   return operations.map((it) =>
     reusesValue(it)
       ? { ...it, value: must(keys.get(it.key), 'a reused key must exist').value }

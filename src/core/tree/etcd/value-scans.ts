@@ -13,10 +13,11 @@ export type ValueScan<T> = Generator<number | ValueBatch, T, undefined>;
 
 const batchKeysMax = 1024;
 
-/** Calls `test` for each key while its value is loaded. Returns false as soon as `test` does. */
+/** Calls `test` for each key while its `neededFile` is loaded. Returns false as soon as `test` does. */
 export function* scanEveryValue(
   kvs: readonly EtcdKeyValue[],
   test: (kv: EtcdKeyValue) => boolean,
+  neededFile: (kv: EtcdKeyValue) => File | null | undefined = ({ file }) => file,
 ): ValueScan<boolean> {
   let [start, bytes] = [0, 0];
   for (let end = 1; end <= kvs.length; end++) {
@@ -24,7 +25,7 @@ export function* scanEveryValue(
     const isFull = bytes >= limits.etcdResponsePartBytes || end - start === batchKeysMax;
     if (!isFull && end < kvs.length) continue;
     const batch = kvs.slice(start, end);
-    const files = batch.flatMap(({ file }) => file ?? []);
+    const files = batch.flatMap((kv) => neededFile(kv) ?? []);
     if (!files.every(isLoaded)) yield { files, bytes };
     if (!batch.every(test)) return false;
     yield 1 + (batch.length >>> 2) + (bytes >>> 10);

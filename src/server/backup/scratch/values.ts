@@ -1,14 +1,17 @@
 import { limits } from '../../../base/index.ts';
 import type { Entry, SnapshotMeta } from '../../../core/raft/index.ts';
 import {
-  apply,
+  type ApplyResult,
+  beginApply,
   encodeSnapshot,
   eventFiles,
   type File,
-  listValuesRead,
+  runSteps,
   StoredFile,
   stateUsage,
   type TreeState,
+  takeValues,
+  walkValuesRead,
 } from '../../../core/tree/index.ts';
 import type { SnapshotSource } from '../../../io/interfaces/index.ts';
 import { toChange } from '../../../protocol/index.ts';
@@ -163,18 +166,23 @@ export class ScratchValues {
 }
 
 /** Applies an entry outside a running node, after loading the values that it reads. */
-export function applyWithValues(
+export async function applyWithValues(
   values: Values,
   state: TreeState,
   entry: Entry,
-): Promise<ReturnType<typeof apply>> {
+): Promise<ApplyResult> {
   const change = toChange(entry);
   const { body } = change;
   const files =
     values.hasValueFiles && body.kind === 'command'
-      ? listValuesRead(state, body.envelope.command)
+      ? takeValues(walkValuesRead(state, body.envelope.command)).files
       : [];
-  return withLoaded(values, files, () => apply(state, change));
+  const begun = await withLoaded(values, files, () => beginApply(state, change));
+  if ('state' in begun) return begun;
+  const resume = () => runSteps(begun, Number.POSITIVE_INFINITY, state);
+  let result = resume();
+  while ('neededFiles' in result) result = await withLoaded(values, result.neededFiles, resume);
+  return result;
 }
 
 const withLoaded = <T>(values: Values, files: readonly File[], use: () => T): Promise<T> =>

@@ -5,8 +5,9 @@ import {
   type Change,
   type File,
   isLoaded,
-  listValuesRead,
   type TreeState,
+  takeValues,
+  walkValuesRead,
 } from '../../../core/tree/index.ts';
 import { toChange } from '../../../protocol/index.ts';
 import type { Values } from '../../values/index.ts';
@@ -16,6 +17,12 @@ type EntryValuesDeps = Pick<CommonDeps, 'clock' | 'logger' | 'owner'> & {
   readonly valueRepair: { readonly isRunning: boolean };
   readonly values: Values;
   readonly quarantine: { readonly onValueLost: () => void };
+};
+
+type LoadedValues = {
+  readonly files: readonly File[];
+  readonly bodies: Uint8Array[];
+  readonly caches: boolean;
 };
 
 /** The values of following entries are loaded too, so that a batch waits for the disk only once. */
@@ -30,7 +37,7 @@ export class EntryValues {
   readonly #deps: EntryValuesDeps;
   /** Identifies the load in progress, or the delay after a failed one. */
   #currentLoadToken: object | null = null;
-  #loaded: { readonly files: File[]; readonly bodies: Uint8Array[] } | null = null;
+  #loaded: LoadedValues | null = null;
   #failureCount = 0;
 
   constructor(deps: EntryValuesDeps) {
@@ -41,12 +48,16 @@ export class EntryValues {
     return this.#currentLoadToken !== null;
   }
 
+  get isAwaitingRepair(): boolean {
+    return this.#failureCount > 0;
+  }
+
   /** Runs `applyEntries` with the values of the last load in memory. */
   withLoaded(applyEntries: () => void): void {
     const loaded = this.#loaded;
     this.#loaded = null;
     if (loaded === null) applyEntries();
-    else this.#deps.values.withBodies(loaded.files, loaded.bodies, applyEntries);
+    else this.#deps.values.withBodies(loaded.files, loaded.bodies, applyEntries, loaded.caches);
   }
 
   /**
@@ -57,7 +68,7 @@ export class EntryValues {
   prepare(state: TreeState, change: Change, peek: (nth: number) => Entry | null): boolean {
     if (!this.#deps.values.hasValueFiles) return true;
     const files = listChangeValues(state, change);
-    if (files.every(isLoaded)) return true;
+    if (this.#confirmLoaded(files)) return true;
     // After a failure, a later entry's damaged value must not hold up this one.
     for (let nth = 1, bytes = 0; nth <= lookAheadEntries && this.#failureCount === 0; nth++) {
       const entry = peek(nth);
@@ -67,7 +78,14 @@ export class EntryValues {
       }
       if (entry === null || bytes > lookAheadBytes) break;
     }
-    this.#load(files);
+    this.#load(files, true);
+    return false;
+  }
+
+  /** Like `prepare`, for a paused entry. It may read any amount, so it bypasses the cache. */
+  prepareToResume(files: readonly File[]): boolean {
+    if (this.#confirmLoaded(files)) return true;
+    this.#load(files, false);
     return false;
   }
 
@@ -78,7 +96,13 @@ export class EntryValues {
     this.#failureCount = 0;
   }
 
-  #load(files: File[]): void {
+  #confirmLoaded(files: readonly File[]): boolean {
+    if (!files.every(isLoaded)) return false;
+    this.#failureCount = 0;
+    return true;
+  }
+
+  #load(files: readonly File[], caches: boolean): void {
     const { clock, logger, owner, quarantine, valueRepair, values } = this.#deps;
     const pending = {};
     this.#currentLoadToken = pending;
@@ -87,11 +111,11 @@ export class EntryValues {
       this.#currentLoadToken = null;
       owner.wakeLoop();
     };
-    values.load(files, (error) => {
+    const onLoaded = (error: Error | null): void => {
       if (this.#currentLoadToken !== pending) return;
       if (error === null) {
         this.#failureCount = 0;
-        this.#loaded = { files, bodies: files.map(({ body }) => body) };
+        this.#loaded = { files, bodies: files.map(({ body }) => body), caches };
         return resume();
       }
       if (++this.#failureCount === attemptsMax)
@@ -99,9 +123,10 @@ export class EntryValues {
       // Repairing a large tree takes a while, but far less than replacing it.
       if (this.#failureCount >= attemptsMax && !valueRepair.isRunning) quarantine.onValueLost();
       clock.after(this.#failureCount === 1 ? 0 : limits.valueRepairWaitMs, resume);
-    });
+    };
+    values.load(files, onLoaded, caches);
   }
 }
 
 const listChangeValues = (state: TreeState, { body }: Change): File[] =>
-  body.kind === 'command' ? listValuesRead(state, body.envelope.command) : [];
+  body.kind === 'command' ? takeValues(walkValuesRead(state, body.envelope.command)).files : [];

@@ -1,71 +1,106 @@
-import { errorMessage, internalError, Ring } from '../../../base/index.ts';
+import { ClusterError, errorMessage, internalError, limits } from '../../../base/index.ts';
 import {
+  type Author,
   type Command,
   isLoaded,
-  listValuesRead,
   type TreeState,
+  takeValues,
+  type ValueWalk,
+  walkValuesRead,
 } from '../../../core/tree/index.ts';
 import type { Values } from '../../values/index.ts';
 import type { CommonDeps } from '../common.ts';
-import type { ProposalWaiter } from '../types.ts';
+import { overloadedError, unavailableError } from '../refusals.ts';
+import { isClusterCommand, WaitingWrites, type Write } from '../writes/waiting-writes.ts';
 
-type ProposalGateDeps = Pick<CommonDeps, 'logger'> & {
+type ProposalGateDeps = Pick<CommonDeps, 'clock' | 'logger' | 'options'> & {
   readonly applier: { readonly state: TreeState };
   readonly values: Values;
 };
 
-type HeldProposal = {
-  readonly command: Command;
-  readonly waiter: ProposalWaiter;
-  readonly submit: () => void;
-};
+type HeldProposal = Omit<Write, 'inSession'> & { readonly submit: () => void };
+
+/** The held proposals that are submitted before the event loop gets a turn. */
+const releasedAtOnceMax = 256;
 
 /**
  * Makes a sole voter load the values that a command reads before it proposes the command. No peer
  * could repair a damaged one, so the entry would stop the node for good instead of failing one request.
- * Later proposals wait too, which keeps their order.
+ * Later proposals wait too if they must keep their order.
  */
 export class ProposalGate {
   readonly #deps: ProposalGateDeps;
-  readonly #held = new Ring<HeldProposal>(0);
+  readonly #held = new WaitingWrites<HeldProposal>();
+  #isReleasing = false;
 
   constructor(deps: ProposalGateDeps) {
     this.#deps = deps;
   }
 
-  mustHold(command: Command): boolean {
-    const { applier, values } = this.#deps;
-    if (this.#held.firstIndex < this.#held.endIndex) return true;
-    if (!values.hasValueFiles || applier.state.membership.voters.length > 1) return false;
-    return !listValuesRead(applier.state, command).every(isLoaded);
+  mustHold(command: Command, author: Author | null): boolean {
+    if (this.#held.size > 0) {
+      const write = { command, author };
+      if (!isClusterCommand(write) && !this.#held.mayBeOvertakenBy(write)) return true;
+    }
+    return this.#needsLoad(command);
   }
 
   hold(proposal: HeldProposal): void {
-    this.#held.push(proposal);
-    if (this.#held.endIndex - this.#held.firstIndex === 1) this.#submitHeldInOrder();
+    if (this.#held.isFull)
+      return proposal.waiter.onFailed(overloadedError('writes', limits.waitingWritesMax));
+    this.#held.add(proposal);
+    if (!this.#isReleasing) this.#releaseInOrder();
   }
 
-  #submitHeldInOrder(): void {
+  expire(nowMs: number): void {
+    const { requestTimeoutMs } = this.#deps.options;
+    this.#held.failArrivedBy(nowMs - requestTimeoutMs, () => slowLoadError(requestTimeoutMs));
+  }
+
+  failAll(): void {
+    this.#held.failArrivedBy(Number.POSITIVE_INFINITY, () => unavailableError('stopped'));
+  }
+
+  #needsLoad(command: Command): boolean {
     const { applier, values } = this.#deps;
-    const held = this.#held;
-    for (let next = held.at(held.firstIndex); next !== null; next = held.at(held.firstIndex)) {
-      const { command, waiter, submit } = next;
-      const files = listValuesRead(applier.state, command);
-      if (!files.every(isLoaded)) {
-        return values.load(files, (error) => {
-          if (error === null) this.#submitGuarded(submit, waiter);
-          else waiter.onFailed(error);
-          held.shift();
-          this.#submitHeldInOrder();
-        });
-      }
-      this.#submitGuarded(submit, waiter);
-      held.shift();
+    if (!values.hasValueFiles || applier.state.membership.voters.length > 1) return false;
+    const { files, isLast } = takeValues(walkValuesRead(applier.state, command));
+    return !isLast || !files.every(isLoaded);
+  }
+
+  #releaseInOrder(): void {
+    const { applier, clock } = this.#deps;
+    for (let count = 0; count < releasedAtOnceMax; count++) {
+      const next = this.#held.oldest;
+      this.#isReleasing = next !== null;
+      if (next === null) return;
+      if (this.#needsLoad(next.command))
+        return this.#loadNextBatch(next, walkValuesRead(applier.state, next.command));
+      this.#held.removeOldest();
+      this.#submitGuarded(next);
     }
+    clock.soon(() => this.#releaseInOrder());
+  }
+
+  #loadNextBatch(proposal: HeldProposal, walk: ValueWalk): void {
+    if (this.#held.oldest !== proposal) return this.#releaseInOrder();
+    const { clock, values } = this.#deps;
+    const { files, isLast } = takeValues(walk);
+    const onLoaded = (error: ClusterError | null): void => {
+      if (error === null && !isLast) return clock.soon(() => this.#loadNextBatch(proposal, walk));
+      // It may have timed out meanwhile.
+      if (this.#held.oldest === proposal) {
+        this.#held.removeOldest();
+        if (error === null) this.#submitGuarded(proposal);
+        else proposal.waiter.onFailed(error);
+      }
+      this.#releaseInOrder();
+    };
+    values.load(files, onLoaded, isLast);
   }
 
   /** Runs after a load, where an exception would stop the node instead of failing one request. */
-  #submitGuarded(submit: () => void, waiter: ProposalWaiter): void {
+  #submitGuarded({ submit, waiter }: HeldProposal): void {
     try {
       submit();
     } catch (error) {
@@ -74,3 +109,9 @@ export class ProposalGate {
     }
   }
 }
+
+const slowLoadError = (waitedMs: number): ClusterError =>
+  new ClusterError(
+    'ERR_OVERLOADED',
+    `The write waited ${waitedMs} ms for values to be read from the disk, and was not applied; retry, or compare fewer values`,
+  );

@@ -16,23 +16,25 @@ export type Write = {
   readonly arrivedAtMs: number;
 };
 
+type AuthoredCommand = Pick<Write, 'author' | 'command'>;
+
 /**
  * The writes of one group keep their order. Each connection has its own `Author` object, and the
  * etcd API does not order concurrent calls. A write without an author overtakes no other.
  */
 export type OrderGroup = Author | 'unordered' | null;
 
-export const getOrderGroup = ({ author, command }: Write): OrderGroup =>
+export const getOrderGroup = ({ author, command }: AuthoredCommand): OrderGroup =>
   author !== null && command.kind === 'etcd' ? 'unordered' : author;
 
 /**
- * The writes that wait, in order of arrival, until earlier writes have an outcome and release their
+ * The writes that wait, in order of arrival, for their values or until earlier writes release their
  * share of the quota or of the proposal queue. They have not been submitted, so a failure has no
  * effect. Their memory belongs to the requests, which hold it until the waiter is called.
  */
-export class WaitingWrites {
-  readonly #writes = new Ring<Write>(0);
-  readonly #lastWriteByGroup = new Map<OrderGroup, Write>();
+export class WaitingWrites<W extends Omit<Write, 'inSession'> = Write> {
+  readonly #writes = new Ring<W>(0);
+  readonly #lastWriteByGroup = new Map<OrderGroup, W>();
 
   get size(): number {
     return this.#writes.endIndex - this.#writes.firstIndex;
@@ -42,17 +44,17 @@ export class WaitingWrites {
     return this.size >= limits.waitingWritesMax;
   }
 
-  get oldest(): Write | null {
+  get oldest(): W | null {
     return this.#writes.at(this.#writes.firstIndex);
   }
 
   /** Returns true if `write` need not follow any of the waiting writes. */
-  mayBeOvertakenBy(write: Write): boolean {
+  mayBeOvertakenBy(write: AuthoredCommand): boolean {
     const group = getOrderGroup(write);
     return group === 'unordered' || (group !== null && !this.#lastWriteByGroup.has(group));
   }
 
-  add(write: Write): void {
+  add(write: W): void {
     this.#writes.push(write);
     this.#lastWriteByGroup.set(getOrderGroup(write), write);
   }
@@ -65,7 +67,7 @@ export class WaitingWrites {
 
   /** Fails the writes that arrived at or before `atMs`, and returns their number. */
   failArrivedBy(atMs: number, createError: () => ClusterError): number {
-    const failed: Write[] = [];
+    const failed: W[] = [];
     for (
       let write = this.oldest;
       write !== null && write.arrivedAtMs <= atMs;
@@ -85,7 +87,7 @@ export class WaitingWrites {
  * Returns true for a command with which the cluster maintains itself. These are few and small, and
  * pass the writes of clients: a late expiry or lease deadline would affect every client.
  */
-export function isClusterCommand({ command, author }: Write): boolean {
+export function isClusterCommand({ command, author }: AuthoredCommand): boolean {
   if (author !== null) return false;
   switch (command.kind) {
     case 'expire':

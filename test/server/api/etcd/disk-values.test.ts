@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import { until } from '../../../support/until.ts';
 import {
@@ -54,6 +54,21 @@ test('a list leaves the cache as it was', async () => {
   expect(await isCached()).toBe(true);
 });
 
+function lowerLoadLimit(): void {
+  const spy = vi.spyOn(limits, 'applyValueBytesMax', 'get').mockReturnValue(1);
+  onTestFinished(() => spy.mockRestore());
+}
+
+test('a write that compares more values than are loaded at once does not block', async () => {
+  lowerLoadLimit();
+  const success = [{ requestPut: { key: 'first', ignoreValue: true } }];
+  for (const limit of ['3', '2']) {
+    const compare = [{ ...all, target: 'VALUE', result: 'LESS', value: bytes(limit) }] as const;
+    expect((await client.call('txn', { compare, success })).succeeded).toBe(limit === '3');
+  }
+  expect(await blockingReads(node.daemon)).toBe(0);
+});
+
 test('no read blocks on the disk', async () => {
   const sorted = await client.call('range', { ...all, sortTarget: 'VALUE', sortOrder: 'DESCEND' });
   const order = [...values.keys()].sort(
@@ -86,7 +101,7 @@ test('no read blocks on the disk', async () => {
   expect(await blockingReads(node.daemon)).toBe(0);
 });
 
-test('a damaged value fails only the calls that read it', async ({ onTestFinished }) => {
+test('a damaged value fails only the calls that read it', async () => {
   const wait = vi.spyOn(limits, 'valueRepairWaitMs', 'get').mockReturnValue(10);
   onTestFinished(() => wait.mockRestore());
   for (const file of valueFiles(directory)) {
@@ -99,5 +114,19 @@ test('a damaged value fails only the calls that read it', async ({ onTestFinishe
     code: 14,
     message: expect.stringContaining('damaged'),
   });
+  lowerLoadLimit();
+  const putIf = (result) =>
+    client.call('txn', {
+      compare: ['first', 'damaged'].map((key) => ({
+        key,
+        target: 'VALUE',
+        result,
+        value: bytes('z'),
+      })),
+      success: [{ requestPut: { key: 'other' } }],
+    });
+  await expect(putIf('LESS')).rejects.toThrow('damaged');
+  // The lengths decide this comparison.
+  expect((await putIf('NOT_EQUAL')).succeeded).toBe(true);
   expect(await client.get('first')).toHaveLength(10_000);
 });
