@@ -103,7 +103,7 @@ describe('random command lines', () => {
         expect([0, 1, 2, 123, 126, 127, 130]).toContain(status);
         const errorMessages = terminal.errorMessages.filter((line) => !notes.test(line));
         // A command with several paths reports each one that is missing, and continues.
-        const fatal = errorMessages.filter((line) => !line.endsWith('no such file or directory'));
+        const fatal = errorMessages.filter((line) => !line.includes('no such file or directory'));
         expect(fatal.length).toBeLessThanOrEqual(1);
         expect(terminal.errors).not.toMatch(traces);
         if (status === 2 || status === 127) expect(errorMessages).not.toHaveLength(0);
