@@ -41,6 +41,8 @@ export const etcdLimits = {
   grpcMessageBytesMax: 2 * mib,
   /** One request message of the etcd API in JSON, where values take a third more. A larger one is rejected. */
   etcdJsonBytesMax: 4 * mib,
+  /** How long an etcd write waits for a busy leader, unless its deadline is earlier. It is then rejected. */
+  etcdWriteWaitMs: 120_000,
   /** How long `MemberList` waits for a new member to publish its own URL. It then responds without it. */
   etcdPublicationWaitMs: 2000,
   /** The encoded text of a gRPC status. A longer one is truncated, to stay within clients' limits. */

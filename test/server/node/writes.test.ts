@@ -175,3 +175,23 @@ test('a leader delays a batch for up to a tick while more commands are in flight
   lead.submit('leader', 4, 102 + limits.tickMs);
   expect(lead.proposed.length).toBe(4);
 });
+
+test('a write that is offered to a busy leader at its deadline gets a definite outcome', () => {
+  const { writes, sent } = new WritesHarness(follower, 1);
+  const codes: string[] = [];
+  const refuseAt = (ms: number) =>
+    writes.onBatchRefused((sent.at(-1) as Forward).batch, 'overloaded', ms);
+  const deadlineMs = limits.requestTimeoutMs;
+  writes.propose(
+    { kind: 'nop' },
+    { onApplied: () => {}, onFailed: ({ code }) => codes.push(code) },
+    0,
+  );
+  writes.submit(0);
+  refuseAt(deadlineMs - 100);
+  writes.submit(deadlineMs - 1);
+  writes.expireAndResend(deadlineMs, inTerm);
+  refuseAt(deadlineMs + 1);
+  writes.expireAndResend(deadlineMs + 2, inTerm);
+  expect(codes).toEqual(['ERR_OVERLOADED']);
+});

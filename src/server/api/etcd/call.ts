@@ -244,10 +244,12 @@ export class EtcdCall<Response> implements CallInput {
     if (this.#isEnded) return;
     this.#pendingNodeRequestCount += 1;
     this.#possiblyAppliedWriteCount += 1;
+    const proposedAtMs = this.#owner.context.clock.now();
     const command = { kind: 'etcd', action } as const;
     submit(this.client, command, {
       onApplied: (reply) => this.#onProposalApplied(reply, applied),
-      onFailed: (error) => this.#onProposalFailed(error),
+      onFailed: (error) =>
+        this.#onProposalFailed(error, proposedAtMs, () => this.propose(action, applied)),
       onException: (error) => this.onException(error),
     });
   }
@@ -273,9 +275,19 @@ export class EtcdCall<Response> implements CallInput {
     }
   }
 
-  #onProposalFailed(error: ClusterError): void {
+  /** etcd's clients do not retry writes, so the call does if its write has timed out in a queue. */
+  #onProposalFailed(error: ClusterError, proposedAtMs: number, retry: () => void): void {
     if (error.effect === 'none') this.#possiblyAppliedWriteCount -= 1;
-    if (this.#completeNodeRequest()) this.runGuarded(() => this.fail(error));
+    if (!this.#completeNodeRequest()) return;
+    const { clock } = this.#owner.context;
+    const nowMs = clock.now();
+    const hasTimedOutInQueue =
+      error.code === 'ERR_OVERLOADED' &&
+      error.effect === 'none' &&
+      nowMs - proposedAtMs >= limits.requestTimeoutMs / 2;
+    if (hasTimedOutInQueue && nowMs - this.startedAtMs < limits.etcdWriteWaitMs)
+      clock.soon(() => this.runGuarded(retry));
+    else this.runGuarded(() => this.fail(error));
   }
 
   /** Calls `ready` once this node has every write that was acknowledged before now. */

@@ -303,11 +303,17 @@ export class Proposals {
    *
    * @param isTransferring data is moving over a slow peer link. A command then gets the time to
    * cross such a link twice: to the leader, and back to a follower.
+   * @param sentGraceMs  extends the deadline of the commands that have been sent.
    */
-  expire(nowMs: number, errorFor: (sent: boolean) => ClusterError, isTransferring = false): void {
+  expire(
+    nowMs: number,
+    errorFor: (sent: boolean) => ClusterError,
+    isTransferring = false,
+    sentGraceMs = 0,
+  ): void {
     for (const pending of this.#all()) {
-      const isInFlight = isTransferring && pending.sentInTerm !== null;
-      const extraMs = isInFlight ? 2 * slowTransferMs(pending.bytes.length) : 0;
+      const transferMs = isTransferring ? 2 * slowTransferMs(pending.bytes.length) : 0;
+      const extraMs = pending.sentInTerm === null ? 0 : transferMs + sentGraceMs;
       if (pending.deadlineMs + extraMs > nowMs) {
         if (this.#urgent.has(pending) || this.#smallOvertakingProposals.has(pending)) continue;
         break;

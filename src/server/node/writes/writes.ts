@@ -134,6 +134,7 @@ export class Writes {
   #forwardedBatches: ForwardedBatch[] = [];
   #lastProposalRef = 0;
   #retryAtMs = 0;
+  #leaderOverloadedAtMs = Number.NEGATIVE_INFINITY;
   #leaderOverloadThrottle: Throttle | null = null;
   /**
    * Until this time, the leader's disk is assumed to be full and writes that add data are rejected
@@ -324,8 +325,10 @@ export class Writes {
    * appended.
    */
   onBatchRefused(batch: number, reason: RefusalReason, nowMs: number): void {
-    if (reason === 'overloaded')
+    if (reason === 'overloaded') {
+      this.#leaderOverloadedAtMs = nowMs;
       this.#leaderOverloadThrottle = { retryAtMs: nowMs + overloadRetryMs, latestBatch: null };
+    }
     if (reason === 'diskFull') {
       this.#leaderDiskFullUntilMs = nowMs + limits.diskCheckMs;
       this.#proposals.failBatch(batch, diskFullError(), bytesGrow);
@@ -393,7 +396,9 @@ export class Writes {
       sent
         ? proposalTimeoutError(true, requestTimeoutMs)
         : this.#createUnsentError(isBusy, requestTimeoutMs);
-    this.#proposals.expire(nowMs, toError, isTransferring);
+    // A busy leader may accept or reject a command just before its deadline. Wait for that outcome.
+    const graceMs = nowMs - this.#leaderOverloadedAtMs < requestTimeoutMs ? requestTimeoutMs : 0;
+    this.#proposals.expire(nowMs, toError, isTransferring, graceMs);
     const waitMs = waitingShare * requestTimeoutMs;
     this.#failWaiting(nowMs - waitMs, () => this.#createUnsentError(true, waitMs));
     if (this.#forwardedBatches.length === 0) return;

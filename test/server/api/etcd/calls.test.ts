@@ -37,6 +37,25 @@ test.each([
   expect(fake.call('put', { key }).status).toBe(status);
 });
 
+test.each([
+  [limits.requestTimeoutMs, 'ERR_OVERLOADED', 'ok'],
+  [limits.requestTimeoutMs, 'ERR_OUTCOME_UNKNOWN', 'request timed out'],
+  [limits.etcdWriteWaitMs, 'ERR_OVERLOADED', 'too many requests'],
+] as const)(
+  'a write that the node gives up after %i ms with %s ends as "%s"',
+  (ms, code, status) => {
+    const fake = new FakeEtcd();
+    fake.node.holdsWrites = true;
+    const call = fake.call('put', { key });
+    fake.clock.pass(ms);
+    const [[, waiter]] = fake.node.heldWrites.splice(0);
+    waiter.onFailed(new ClusterError(code, ''));
+    fake.clock.runAll();
+    fake.node.releaseWrites();
+    expect(call.status).toBe(status);
+  },
+);
+
 test('lets calls finish while the node stops, and then reports pending writes as unknown', () => {
   const fake = new FakeEtcd();
   const { node, connection } = fake;
