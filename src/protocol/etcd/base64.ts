@@ -3,6 +3,7 @@ interface NodeBuffer extends Uint8Array {
   toString(encoding?: 'base64' | 'latin1'): string;
 }
 declare const Buffer: {
+  byteLength(text: string): number;
   from(text: string, encoding: 'base64' | 'latin1'): NodeBuffer;
   from(buffer: ArrayBufferLike, offset: number, length: number): NodeBuffer;
 };
@@ -19,9 +20,13 @@ export const encodeBase64 = (value: Uint8Array | string): string =>
  * anything else, which Buffer would silently skip. The result may share memory with other buffers.
  */
 export function decodeBase64(text: string): NodeBuffer | null {
-  const padded = text.replace(/[\r\n]+/g, '');
+  const padded = text.includes('\n') || text.includes('\r') ? text.replace(/[\r\n]+/g, '') : text;
   const padding = padded.endsWith('==') ? 2 : padded.endsWith('=') ? 1 : 0;
   const digits = padded.slice(0, padded.length - padding);
   const isComplete = padding > 0 ? padded.length % 4 === 0 : digits.length % 4 !== 1;
-  return isComplete && !/[^\w+/-]/.test(digits) ? Buffer.from(digits, 'base64') : null;
+  const isAscii = Buffer.byteLength(digits) === digits.length;
+  if (!isComplete || !isAscii) return null;
+  // A skipped character shortens the result. A regular expression takes far longer than decoding.
+  const bytes = Buffer.from(digits, 'base64');
+  return bytes.length === Math.floor((digits.length * 3) / 4) ? bytes : null;
 }
