@@ -7,28 +7,25 @@ const options = { berOptions: { maxNodes: Number.MAX_SAFE_INTEGER } };
 
 const tags = { integer: 0x02, sequence: 0x30 } as const;
 
-type Element = { readonly tag: number; readonly whole: Buffer; readonly contents: Buffer };
+/** Has offsets into the list, because a view for each element would take most of the time. */
+type Element = {
+  readonly tag: number;
+  readonly start: number;
+  readonly contentsStart: number;
+  readonly end: number;
+};
 
 /**
- * Splits DER into its top-level elements. The library needs over a second for a list of 20,000
- * entries, so a reload with it could cause an election.
+ * Reads the header of a DER element. The library needs over a second for a list of 20,000 entries,
+ * so a reload with it could cause an election.
  */
-function splitElements(der: Buffer): Element[] {
-  const elements: Element[] = [];
-  for (let at = 0; at < der.length; ) {
-    const first = der.readUInt8(at + 1);
-    const lengthBytes = first < 0x80 ? 0 : first - 0x80;
-    const start = at + 2 + lengthBytes;
-    const end = start + (first < 0x80 ? first : der.readUIntBE(at + 2, lengthBytes));
-    if (end > der.length) throw new Error('the list is truncated');
-    elements.push({
-      tag: der.readUInt8(at),
-      whole: der.subarray(at, end),
-      contents: der.subarray(start, end),
-    });
-    at = end;
-  }
-  return elements;
+function readElement(der: Buffer, start: number, endMax: number): Element {
+  const first = der[start + 1] ?? 0;
+  const lengthBytes = first < 0x80 ? 0 : first - 0x80;
+  const contentsStart = start + 2 + lengthBytes;
+  const end = contentsStart + (first < 0x80 ? first : der.readUIntBE(start + 2, lengthBytes));
+  if (end > endMax) throw new Error('the list is truncated');
+  return { tag: der[start] ?? 0, start, contentsStart, end };
 }
 
 function requireTag(element: Element | undefined, tag: number): Element {
@@ -36,8 +33,22 @@ function requireTag(element: Element | undefined, tag: number): Element {
   return element;
 }
 
-const openSequence = (element: Element | undefined): Element[] =>
-  splitElements(requireTag(element, tags.sequence).contents);
+function openSequence(der: Buffer, sequence: Element | undefined): Element[] {
+  const { contentsStart, end } = requireTag(sequence, tags.sequence);
+  const elements: Element[] = [];
+  for (let at = contentsStart; at < end; ) {
+    const element = readElement(der, at, end);
+    elements.push(element);
+    at = element.end;
+  }
+  return elements;
+}
+
+function readSerial(der: Buffer, entry: Element): string {
+  const { contentsStart, end } = requireTag(entry, tags.sequence);
+  const serial = requireTag(readElement(der, contentsStart, end), tags.integer);
+  return normaliseSerial(der.toString('hex', serial.contentsStart, serial.end));
+}
 
 const normaliseSerial = (hex: string): string => hex.toLowerCase().replace(/^0+/, '');
 
@@ -56,19 +67,19 @@ const normaliseName = (name: Name): string =>
  *
  * @throws Error if the list is malformed.
  */
-export function parseRevocationList(der: Uint8Array): (certificate: X509Certificate) => boolean {
-  const [list, ...more] = splitElements(Buffer.from(der));
-  if (more.length > 0) throw new Error('other data follows the list');
+export function parseRevocationList(bytes: Uint8Array): (certificate: X509Certificate) => boolean {
+  const der = Buffer.from(bytes);
+  const list = readElement(der, 0, der.length);
+  if (list.end < der.length) throw new Error('other data follows the list');
   // The sequences of a TBSCertList are the algorithm, the issuer and the entries (RFC 5280, 5.1).
-  const [, name, entries] = openSequence(openSequence(list)[0]).filter(
+  const [, name, entries] = openSequence(der, openSequence(der, list)[0]).filter(
     ({ tag }) => tag === tags.sequence,
   );
-  const issuer = normaliseName(AsnConvert.parse(requireTag(name, tags.sequence).whole, Name));
-  const serials = new Set<string>();
-  for (const entry of entries ? openSequence(entries) : [])
-    serials.add(
-      normaliseSerial(requireTag(openSequence(entry)[0], tags.integer).contents.toString('hex')),
-    );
+  const { start, end } = requireTag(name, tags.sequence);
+  const issuer = normaliseName(AsnConvert.parse(der.subarray(start, end), Name));
+  const serials = new Set(
+    entries && openSequence(der, entries).map((entry) => readSerial(der, entry)),
+  );
   return ({ raw, serialNumber }) =>
     serials.has(normaliseSerial(serialNumber)) &&
     normaliseName(AsnConvert.parse(raw, Certificate, options).tbsCertificate.issuer) === issuer;
