@@ -36,11 +36,20 @@ const doozerd = join(top, 'bin', 'doozerd.js');
 const doozer = join(top, 'bin', 'doozer.js');
 const tether = pathToFileURL(join(top, 'tools', 'tether.mjs')).href;
 
-/** The environment without settings that were meant for another cluster. DOOZER_RWSECRET still applies. */
+/** The environment without settings that were meant for another cluster. Secrets still apply. */
 const env = { ...process.env };
 for (const name of ['DOOZER_URI', 'DOOZER_BOOT_URI']) delete env[name];
-for (const name of Object.keys(env)) if (name.startsWith('DOOZERD_')) delete env[name];
-const secret = env.DOOZER_RWSECRET ? `&sk=${encodeURIComponent(env.DOOZER_RWSECRET)}` : '';
+for (const name of Object.keys(env))
+  if (name.startsWith('DOOZERD_') && !/SECRET(_FILE)?$/.test(name)) delete env[name];
+
+/** Returns the URI parameter for the secret that the nodes will find. Needs the build. */
+async function readSecretParameter() {
+  const loader = pathToFileURL(join(top, 'dist/src/cli/doozerd/load-settings.js'));
+  const { loadSettings } = await import(loader.href);
+  const settings = await loadSettings({ given: [] }, { env, printError: () => {} }, ['secret']);
+  const secret = settings.get('secret')?.values.at(-1);
+  return secret ? `&sk=${encodeURIComponent(secret)}` : '';
+}
 
 /** Thrown when a stop is requested during startup. */
 const interrupted = new Error('interrupted');
@@ -107,6 +116,7 @@ class DemoCluster {
   stopping = false;
   failed = false;
   #reservations;
+  #secretParameter = '';
   #servesEtcd = false;
   #running = new Set();
   #cliProcesses = new Set();
@@ -120,6 +130,7 @@ class DemoCluster {
   }
 
   async start() {
+    this.#secretParameter = await readSecretParameter();
     const isNew = !existsSync(join(top, folder, '0', 'node'));
     console.log(`${isNew ? 'creating a cluster' : 'continuing with the cluster'} in ./${folder}`);
     mkdirSync(join(top, folder), { recursive: true });
@@ -219,7 +230,7 @@ class DemoCluster {
   /** Runs `doozer ARGS` with empty stdin. An `-a` in `args` overrides the cluster URI. */
   #runCli(...args) {
     if (this.stopping) throw interrupted;
-    const child = spawn(process.execPath, [doozer, '-a', uri + secret, ...args], {
+    const child = spawn(process.execPath, [doozer, '-a', uri + this.#secretParameter, ...args], {
       env,
       stdio: ['ignore', 'pipe', 'ignore'],
     });
@@ -249,7 +260,7 @@ class DemoCluster {
   }
 
   async #waitUntilServing(listen) {
-    const rev = ['-a', `doozer:?ca=${listen}${secret}`, 'rev'];
+    const rev = ['-a', `doozer:?ca=${listen}${this.#secretParameter}`, 'rev'];
     if (await this.#until(readyMsMax, async () => (await this.#runCli(...rev)).status === 0))
       return;
     throw new Error(`The node at ${listen} did not respond within ${readyMsMax / 1000} s`);
@@ -274,7 +285,7 @@ Three nodes are up, ${voters === 3 ? 'all three' : voters} vote. Data and logs a
 
 Try, in another terminal:
 
-  export DOOZER_URI='${uri}${secret === '' ? '' : '&sk=SECRET'}'
+  export DOOZER_URI='${uri}${this.#secretParameter === '' ? '' : '&sk=SECRET'}'
   node bin/doozer.js put /greeting hello
   node bin/doozer.js cat /greeting
   node bin/doozer.js watch '/**'
