@@ -107,7 +107,11 @@ test('every node applies a comparison and a read of evicted values without block
     ),
   );
   expect(outcomes.map(({ succeeded }) => succeeded)).toEqual([true, false, true]);
+  // This one pauses after its first write, and is then refused.
+  const ifTrue = [put('/undone', ''), get('/data/30'), get('/data/31'), put('/data/0/child', '')];
+  await expect(client.transact({ compares: [], ifTrue })).rejects.toThrow('Operation 4');
   for (const daemon of daemons) {
+    expect(await (await only(daemon)).get('/undone')).toBeNull();
     expect(await (await only(daemon)).get('/copy/2')).not.toBeNull();
     expect(await blockingReads(daemon)).toBe(0);
     expect(await readMetric(daemon, 'doozer_value_reads_total')).toBeGreaterThan(0);
