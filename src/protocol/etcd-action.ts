@@ -144,6 +144,7 @@ export const etcdAction: BinaryCodec<EtcdAction> = oneOf({
   enable: kind(2, { historyBytesMax: whole }),
   setHistoryLimit: kind(3, { historyBytesMax: whole }),
   compact: kind(4, { revision: integer }),
+  dropHistory: kind(30, { revision: integer }),
   grant: kind(5, { id: lease, ttlSeconds: integer }),
   revoke: kind(6, { id: lease }),
   importBegin: kind(7, {}),

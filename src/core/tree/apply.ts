@@ -23,7 +23,7 @@ import { applyTransaction } from './commands/transaction.ts';
 import { Draft } from './draft.ts';
 import { applyEtcdAction } from './etcd/apply.ts';
 import { compactToLimit } from './etcd/state.ts';
-import type { EtcdOutcome } from './etcd/types.ts';
+import type { EtcdAction, EtcdOutcome } from './etcd/types.ts';
 import { estimateLeasedFileBytes } from './lease.ts';
 import {
   hasLeaseCapacity,
@@ -43,6 +43,7 @@ import {
   type CommandEnvelope,
   deadlinesVersion,
   deleteTreeVersion,
+  diskValuesVersion,
   type Event,
   enqueueVersion,
   etcdVersion,
@@ -106,7 +107,7 @@ function applyEnvelope(
     (given.command.kind !== 'checkpoint' || behaviourVersion >= deadlinesVersion) &&
     (given.command.kind !== 'deleteTree' || behaviourVersion >= deleteTreeVersion) &&
     (given.command.kind !== 'enqueue' || behaviourVersion >= enqueueVersion) &&
-    (given.command.kind !== 'etcd' || behaviourVersion >= etcdVersion);
+    (given.command.kind !== 'etcd' || behaviourVersion >= getFirstVersion(given.command.action));
   const envelope = isReadable ? given : toUnreadable(given);
   const { command } = envelope;
   const needsSessions = envelope.session !== 0 || requiresSessionsVersion(command);
@@ -121,6 +122,9 @@ function applyEnvelope(
   const outcome = applyCommand(draft, state, change, envelope, command);
   return finishCommand(draft, state, change, envelope, outcome);
 }
+
+const getFirstVersion = ({ kind }: EtcdAction): number =>
+  kind === 'dropHistory' ? diskValuesVersion : etcdVersion;
 
 type SteppedCommand = Extract<Command, { kind: 'etcd' | 'transaction' | 'revoke' | 'expire' }>;
 

@@ -7,7 +7,13 @@ import type { TreeState } from '../state.ts';
 import type { Steps } from '../steps.ts';
 import { beginImport, importedRevisionMax, importKeys } from './import.ts';
 import { grantLease, revokeLease } from './leases.ts';
-import { compactAt, createEtcdState, type EtcdState, jumpEtcdRevision } from './state.ts';
+import {
+  compactAt,
+  createEtcdState,
+  type EtcdState,
+  jumpEtcdRevision,
+  restartHistoryAt,
+} from './state.ts';
 import { applyTxn, importedLeaseOwner } from './txn.ts';
 import type { EtcdAction, EtcdOutcome, EtcdReason } from './types.ts';
 
@@ -38,6 +44,9 @@ export function* applyEtcdAction(
       return done;
     case 'compact':
       return compact(draft, etcd, action.revision);
+    case 'dropHistory':
+      if (action.revision === etcd.revision) draft.etcd = restartHistoryAt(etcd, etcd.revision + 1);
+      return done;
     case 'grant':
       return grantLease(draft, state, etcd, action, index, holder);
     case 'importLease':

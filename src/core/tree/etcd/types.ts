@@ -73,6 +73,8 @@ export type EtcdAction =
   | { readonly kind: 'enable'; readonly historyBytesMax: number }
   | { readonly kind: 'setHistoryLimit'; readonly historyBytesMax: number }
   | { readonly kind: 'compact'; readonly revision: number }
+  /** Drops the whole history by moving to an empty revision, if `revision` is still the latest. */
+  | { readonly kind: 'dropHistory'; readonly revision: number }
   /** With `id` 0n, the cluster chooses the id. */
   | { readonly kind: 'grant'; readonly id: bigint; readonly ttlSeconds: number }
   | { readonly kind: 'revoke'; readonly id: bigint }

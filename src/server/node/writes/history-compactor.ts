@@ -1,5 +1,10 @@
 import { limits } from '../../../base/index.ts';
-import { diskValuesVersion, type TreeState } from '../../../core/tree/index.ts';
+import {
+  diskValuesVersion,
+  type EtcdAction,
+  type EtcdState,
+  type TreeState,
+} from '../../../core/tree/index.ts';
 import type { CommonDeps } from '../common.ts';
 import { historyFullness } from './cluster-quotas.ts';
 import type { Quota } from './quota.ts';
@@ -30,7 +35,7 @@ export class HistoryCompactor {
   }
 
   compactIfNeeded(): void {
-    const { applier, owner, raft } = this.#deps;
+    const { applier, raft } = this.#deps;
     const { etcd } = applier.state;
     if (etcd === null || this.#isProposing || raft.role !== 'leader') return;
     const fullness = this.#measureFullness();
@@ -42,15 +47,18 @@ export class HistoryCompactor {
       history.startPosition + Math.floor(fraction * (history.endPosition - history.startPosition));
     const [lastDropped] = history.slice(position, position + 1);
     const revision = Math.min((lastDropped?.kv.modRevision ?? 0) + 1, etcd.revision);
-    if (revision <= etcd.compactRevision) return;
+    if (revision > etcd.compactRevision) this.#propose({ kind: 'compact', revision });
+    // A compaction retains the latest revision, and with it all values that a large delete removed.
+    else if (this.#measureFullnessOfDisk(etcd) > 1)
+      this.#propose({ kind: 'dropHistory', revision });
+  }
+
+  #propose(action: EtcdAction): void {
     const onEnded = (): void => {
       this.#isProposing = false;
     };
     this.#isProposing = true;
-    owner.propose(
-      { kind: 'etcd', action: { kind: 'compact', revision } },
-      { onApplied: onEnded, onFailed: onEnded },
-    );
+    this.#deps.owner.propose({ kind: 'etcd', action }, { onApplied: onEnded, onFailed: onEnded });
   }
 
   /** Returns the Unix time of the oldest change if a limit has cut the history, and otherwise `null`. */
@@ -68,12 +76,16 @@ export class HistoryCompactor {
   }
 
   #measureFullness(): number {
-    const { applier, diskSpace, quota } = this.#deps;
+    const { applier, quota } = this.#deps;
     const { state } = applier;
     if (state.etcd === null || state.behaviourVersion < diskValuesVersion) return 0;
-    const onFullDisk = diskSpace.isFull
-      ? state.etcd.history.bytes / limits.etcdHistoryBytesOnFullDisk
-      : 0;
-    return Math.max(onFullDisk, historyFullness(state, quota.clusterQuotas));
+    return Math.max(
+      this.#measureFullnessOfDisk(state.etcd),
+      historyFullness(state, quota.clusterQuotas),
+    );
+  }
+
+  #measureFullnessOfDisk({ history }: EtcdState): number {
+    return this.#deps.diskSpace.isFull ? history.bytes / limits.etcdHistoryBytesOnFullDisk : 0;
   }
 }

@@ -100,7 +100,7 @@ export function isClusterCommand({ command, author }: AuthoredCommand): boolean 
     case 'delete':
       return command.path.startsWith('/ctl/');
     case 'etcd':
-      return command.action.kind === 'compact' || command.action.kind === 'enable';
+      return ['compact', 'dropHistory', 'enable'].includes(command.action.kind);
     default:
       return false;
   }
