@@ -168,8 +168,8 @@ export const sessions = [
     file: 'src/core/tree/commands/transaction.js',
     edits: [
       [
-        'const succeeded = command.compares.every((compare) => evaluateCompare(draft, compare));',
-        "const [early] = command.ifTrue;\n    if (early?.kind === 'count')\n        applyWrite(draft, state, early);\n    const succeeded = command.compares.every((compare) => evaluateCompare(draft, compare));",
+        'const succeeded = yield* evaluateCompares(draft, command.compares);',
+        "const [early] = command.ifTrue;\n    if (early?.kind === 'count')\n        applyWrite(draft, state, early);\n    const succeeded = yield* evaluateCompares(draft, command.compares);",
       ],
     ],
   },
@@ -178,10 +178,7 @@ export const sessions = [
     bug: "a read in a transaction does not see that transaction's writes",
     file: 'src/core/tree/commands/transaction.js',
     edits: [
-      [
-        'const file = draft.files.get(operation.path) ?? null;',
-        'const file = state.files.get(operation.path) ?? null;',
-      ],
+      ['const file = needed ?? null;', 'const file = state.files.get(operation.path) ?? null;'],
     ],
   },
   {

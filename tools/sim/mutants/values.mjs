@@ -21,7 +21,7 @@ export const values = [
     id: 'value-read-in-apply',
     bug: 'an entry is applied without loading its values first (V2)',
     file: 'src/server/node/values/entry-values.js',
-    edits: [['if (files.every(isLoaded))', 'if (true)']],
+    edits: [['if (!files.every(isLoaded))', 'if (false)']],
   },
   {
     id: 'value-unsynced',
