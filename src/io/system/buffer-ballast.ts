@@ -1,3 +1,5 @@
+/// <reference lib="es2024.arraybuffer" />
+
 const mib = 1024 * 1024;
 const pieceBytes = 4 * mib;
 /** For a smaller heap, V8's own limit is higher than `heapShare`. */
@@ -49,8 +51,9 @@ export class BufferBallast {
     if (heapBytes < heapBytesMin) return;
     this.#isAwaitingFullCollection = true;
     try {
+      // V8 maps a resizable buffer directly. `malloc` would give it pages that are already resident.
       while (this.bytes < heapShare * heapBytes)
-        this.#pieces.push(Buffer.allocUnsafeSlow(pieceBytes).buffer);
+        this.#pieces.push(new ArrayBuffer(pieceBytes, { maxByteLength: pieceBytes }));
     } catch {
       // The process is at its memory limit, and frequent collections are then what it needs.
       this.#pieces.length = 0;
