@@ -165,12 +165,12 @@ export class SnapshotWriter {
   }
 
   /**
-   * The log bytes between two snapshots. It grows with their size, so that they cost no more than the
+   * The log bytes between two snapshots. It grows with their size, so that they cost half as much as the
    * writes do, as far as the memory for replaying the log allows.
    */
   get #intervalBytes(): number {
     const { memory, options, values } = this.#deps;
-    const proportional = Math.min(values.snapshotBytes, memory.logGrowthBytesMax / 2);
+    const proportional = Math.min(2 * values.snapshotBytes, memory.logGrowthBytesMax / 2);
     return Math.max(options.snapshotEveryBytes, proportional);
   }
 
