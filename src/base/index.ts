@@ -110,6 +110,7 @@ export {
   parseRevisionMismatch,
 } from './refusal-details.ts';
 export { Ring } from './ring.ts';
+export { ShortLivedMap, ShortLivedSet } from './short-lived.ts';
 export { createSuspendAwareClock } from './suspend-aware-clock.ts';
 export {
   blanks,

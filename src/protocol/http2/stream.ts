@@ -1,4 +1,4 @@
-import { limits } from '../../base/index.ts';
+import { limits, ShortLivedMap } from '../../base/index.ts';
 import { BodyReader } from './body-reader.ts';
 import type { ControlFrames } from './control-frames.ts';
 import { defaultWindowBytes, http2Errors, uint31Max } from './frames.ts';
@@ -27,7 +27,7 @@ type StreamSender = QueueTotals & {
 /** The streams of one connection, and their totals. */
 export class StreamTable {
   /** The streams that are open on the wire. */
-  readonly openById = new Map<number, Stream>();
+  readonly openById = new ShortLivedMap<number, Stream>();
   /** Streams that are closed on the wire, but whose calls have not been ended yet. */
   closedWithActiveCallCount = 0;
   pausedCount = 0;
@@ -183,7 +183,7 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
     if (this.#handler !== null) this.#deliverInput();
   }
 
-  /** Sets the handler that `openById` returned. */
+  /** Sets the handler that the connection's owner created for this stream. */
   attachHandler(handler: StreamHandler | null): void {
     if (this.#isActive) this.#handler = handler;
     else if (!this.#isCallEnded) handler?.onCancel();

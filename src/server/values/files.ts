@@ -1,6 +1,6 @@
 // The value files of a directory. A file is a plain sequence of values, written once by one appender.
 import { crc32 } from 'node:zlib';
-import { assert, ClusterError, limits } from '../../base/index.ts';
+import { assert, ClusterError, limits, ShortLivedSet } from '../../base/index.ts';
 import type { ValueLocation, ValueReference, ValueSource } from '../../core/tree/index.ts';
 import type { Disk, DiskFile, FileRange } from '../../io/interfaces/index.ts';
 
@@ -96,9 +96,9 @@ export class ValueFiles {
   /** Includes deleted files that are still open. */
   readonly #byNumber = new Map<number, ValueFile>();
   #nextNumber = 1;
-  readonly #activeHoldIds = new Set<number>();
+  readonly #activeHoldIds = new ShortLivedSet<number>();
   #lastHoldId = 0;
-  readonly #reads = new Set<Promise<unknown>>();
+  readonly #reads = new ShortLivedSet<Promise<unknown>>();
 
   private constructor(disk: Disk, options: ValueOptions) {
     this.disk = disk;

@@ -1,4 +1,4 @@
-import { type ClusterError, internalError } from '../../../base/index.ts';
+import { type ClusterError, internalError, ShortLivedSet } from '../../../base/index.ts';
 import {
   type EtcdError,
   etcdErrors,
@@ -43,7 +43,7 @@ export class CallDispatcher implements CallOwner {
   readonly #authenticator: CallAuthenticator;
   /** Each call has its own token, so a connection can have several identities. */
   readonly #clientByPermissions = new Map<ClientPermissions, ClientConnection>();
-  readonly #calls = new Set<EtcdCall<unknown>>();
+  readonly #calls = new ShortLivedSet<EtcdCall<unknown>>();
   #shortLivedCallCount = 0;
   #isStopping = false;
 

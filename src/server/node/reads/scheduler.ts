@@ -83,6 +83,9 @@ export type Lane = {
   readonly cancel: (task: Task) => void;
 };
 
+/** An empty set is replaced, so that it retains no finished tasks. See `ShortLivedSet`. */
+type TaskQueue = { tasks: Set<Task> };
+
 /**
  * Runs reads in time slices, so that none blocks the event loop. Each connection has a task queue,
  * called a lane. In one event loop iteration, new tasks on empty lanes get `limits.scanSlices`
@@ -93,8 +96,8 @@ export class Scheduler {
   readonly #clock: Clock;
   readonly #sliceSteps: number;
   /** The task queues of connections with unfinished tasks, in the order in which they run next. */
-  readonly #waitingLanes = new Set<Set<Task>>();
-  readonly #priorityLanes: Set<Task>[] = [];
+  #waitingLanes = new Set<TaskQueue>();
+  readonly #priorityLanes: TaskQueue[] = [];
   /** The time slices that new tasks have used in this event loop iteration. */
   #slicesUsedByNewTasks = 0;
   #isInsideSlice = false;
@@ -107,42 +110,46 @@ export class Scheduler {
   }
 
   createLane(): Lane {
-    return this.#toLane(new Set());
+    return this.#toLane({ tasks: new Set() });
   }
 
   /** Creates a permanent lane for work that all clients share. It gets a slice in every iteration. */
   createPriorityLane(): Lane {
-    const tasks = new Set<Task>();
-    this.#priorityLanes.push(tasks);
-    return this.#toLane(tasks);
+    const queue = { tasks: new Set<Task>() };
+    this.#priorityLanes.push(queue);
+    return this.#toLane(queue);
   }
 
-  #toLane(tasks: Set<Task>): Lane {
+  #toLane(queue: TaskQueue): Lane {
     return {
-      start: (task) => this.#start(tasks, task),
-      enqueue: (task) => this.#enqueue(tasks, task),
+      start: (task) => this.#start(queue, task),
+      enqueue: (task) => this.#enqueue(queue, task),
       cancel: (task) => {
-        if (tasks.delete(task) && tasks.size === 0) this.#waitingLanes.delete(tasks);
+        if (queue.tasks.delete(task) && queue.tasks.size === 0) this.#waitingLanes.delete(queue);
       },
     };
   }
 
-  #start(tasks: Set<Task>, task: Task): void {
+  #start(queue: TaskQueue, task: Task): void {
     const hasTime = !this.#isInsideSlice && this.#slicesUsedByNewTasks < limits.scanSlices;
-    const runsNow = hasTime && tasks.size === 0;
-    this.#enqueue(tasks, task);
-    if (runsNow) this.#slicesUsedByNewTasks += this.#runLaneSlice(tasks);
+    const runsNow = hasTime && queue.tasks.size === 0;
+    queue.tasks.add(task);
+    this.#schedule();
+    if (runsNow) this.#slicesUsedByNewTasks += this.#runLaneSlice(queue);
+    else this.#waitingLanes.add(queue);
   }
 
-  #enqueue(tasks: Set<Task>, task: Task): void {
-    this.#waitingLanes.add(tasks.add(task));
+  #enqueue(queue: TaskQueue, task: Task): void {
+    queue.tasks.add(task);
+    this.#waitingLanes.add(queue);
     this.#schedule();
   }
 
   /**
    * Runs one time slice for a connection's task queue, and returns how much of the slice was used.
    */
-  #runLaneSlice(tasks: Set<Task>): number {
+  #runLaneSlice(queue: TaskQueue): number {
+    const { tasks } = queue;
     const slice = new Slice(this.#clock, this.#sliceSteps);
     this.#isInsideSlice = true;
     try {
@@ -156,8 +163,9 @@ export class Scheduler {
     } finally {
       this.#isInsideSlice = false;
     }
-    this.#waitingLanes.delete(tasks);
-    if (tasks.size > 0) this.#waitingLanes.add(tasks);
+    this.#waitingLanes.delete(queue);
+    if (tasks.size > 0) this.#waitingLanes.add(queue);
+    else queue.tasks = new Set();
     return slice.usedFraction;
   }
 
@@ -171,12 +179,14 @@ export class Scheduler {
     this.#isScheduled = false;
     this.#slicesUsedByNewTasks = 0;
     let used = 0;
-    for (const tasks of this.#priorityLanes) if (tasks.size > 0) used += this.#runLaneSlice(tasks);
-    for (const tasks of this.#waitingLanes) {
-      used += this.#runLaneSlice(tasks);
+    for (const queue of this.#priorityLanes)
+      if (queue.tasks.size > 0) used += this.#runLaneSlice(queue);
+    for (const queue of this.#waitingLanes) {
+      used += this.#runLaneSlice(queue);
       if (used >= limits.scanSlices) break;
     }
     if (this.#waitingLanes.size > 0) this.#schedule();
+    else this.#waitingLanes = new Set();
   }
 }
 

@@ -1,4 +1,4 @@
-import type { BootNumber, NodeId, Term } from '../../../base/index.ts';
+import { type BootNumber, type NodeId, ShortLivedMap, type Term } from '../../../base/index.ts';
 import type { RefusalReason } from '../../../core/raft/index.ts';
 import type { NodeMessage } from '../../../protocol/index.ts';
 
@@ -28,7 +28,7 @@ const recentMax = 8192;
  */
 export class ForwardTracker {
   readonly #histories = new Map<NodeId, ForwardHistory>();
-  readonly #pending = new Map<number, PendingForward>();
+  readonly #pending = new ShortLivedMap<number, PendingForward>();
 
   /**
    * Returns `new` the first time a batch arrives. For a duplicate, returns the original rejection,

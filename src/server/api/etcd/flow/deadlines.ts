@@ -11,11 +11,11 @@ const respondingGraceMs = 1000;
 /** Fails the calls of one connection at their deadlines. A timer per call would be too costly. */
 export class DeadlineTimer {
   readonly #clock: Clock;
-  readonly #calls: ReadonlySet<EtcdCall<unknown>>;
+  readonly #calls: Iterable<EtcdCall<unknown>>;
   #timer: Timer | null = null;
   #checkAtMs = Number.POSITIVE_INFINITY;
 
-  constructor(clock: Clock, calls: ReadonlySet<EtcdCall<unknown>>) {
+  constructor(clock: Clock, calls: Iterable<EtcdCall<unknown>>) {
     this.#clock = clock;
     this.#calls = calls;
   }

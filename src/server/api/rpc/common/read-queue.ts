@@ -1,4 +1,4 @@
-import { ClusterError, type Revision } from '../../../../base/index.ts';
+import { ClusterError, type Revision, ShortLivedSet } from '../../../../base/index.ts';
 import {
   bodyLength,
   type CursorCache,
@@ -79,7 +79,7 @@ export type ReadQueueDeps<R, A> = {
  */
 export class ReadQueue<R, A> {
   readonly #deps: ReadQueueDeps<R, A>;
-  readonly #running = new Set<QueuedRead<R, A>>();
+  readonly #running = new ShortLivedSet<QueuedRead<R, A>>();
   readonly #waiting = new Set<QueuedRead<R, A>>();
 
   constructor(deps: ReadQueueDeps<R, A>) {
