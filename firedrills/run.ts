@@ -45,6 +45,7 @@ const excludedFromAll: ReadonlySet<string> = new Set([
   'containers',
   'embedded',
   'etcd-clients',
+  'etcd-members',
   'hostile',
   'immortal',
   'keys',

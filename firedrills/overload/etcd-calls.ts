@@ -20,6 +20,7 @@ type Variants<Request> = readonly [Variant<Request>, ...Variant<Request>[]];
 const many = { key: 'many/', rangeEnd: 'many0' };
 const large = { key: 'large/', rangeEnd: 'large0' };
 const formerLeader = { name: 'held', key: 'held/9', rev: 1, lease: 9n };
+const unknownMember = { allowedErrors: /member not found|too many requests/ };
 const waits = { isStream: true, mayHaveNoResult: true };
 
 // biome-ignore format: one request per line is easier to read.
@@ -50,6 +51,13 @@ const requests: { readonly [Name in MethodName]: Variants<Init<RequestOf<Name>>>
   leaseTimeToLive: [[{ id: etcdLeases.holder, keys: true }]],
   leaseLeases: [[{}]],
   memberList: [[{ linearizable: true }]],
+  memberAdd: [[{ peerUrls: ['http://127.0.0.1:1'] }, { allowedErrors: /already exists|too many requests/ }]],
+  memberRemove: [[{ id: 9n }, unknownMember]],
+  memberUpdate: [[{ id: 9n, peerUrls: ['http://127.0.0.1:1'] }, unknownMember]],
+  memberPromote: [[{ id: 9n }, unknownMember]],
+  moveLeader: [[{ targetId: 9n }, { allowedErrors: /not leader|bad leader transferee|too many requests/ }]],
+  hash: [[{}, { mayHaveNoResult: true }]],
+  hashKv: [[{}, { mayHaveNoResult: true }]],
   alarm: [[{}]],
   status: [[{}]],
   defragment: [[{}]],

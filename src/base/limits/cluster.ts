@@ -71,6 +71,8 @@ export const clusterLimits = {
    */
   addressLengthMax: 512,
   votersMax: 15,
+  /** The nodes, and the addresses, that stay out after `etcdctl member remove`. Older ones may join again. */
+  removedMembersMax: 256,
   /**
    * Voter slots, which are the files in /ctl/cal. While there are more, changes to the slots do not
    * affect the membership.

@@ -45,6 +45,10 @@ export const etcdLimits = {
   etcdWriteWaitMs: 120_000,
   /** How long `MemberList` waits for a new member to publish its own URL. It then responds without it. */
   etcdPublicationWaitMs: 2000,
+  /** How long a member call waits for its change, as in etcd. It then fails with `request timed out`. */
+  etcdMemberChangeMs: 7000,
+  /** The peer URLs of one member. More are rejected as invalid. */
+  etcdPeerUrlsMax: 8,
   /** The encoded text of a gRPC status. A longer one is truncated, to stay within clients' limits. */
   grpcStatusBytesMax: 4 * kib,
   /**

@@ -75,10 +75,13 @@ export function translateMembers(
   const addresses = isSoleMember ? [] : members.map(toDialAddress);
   if (new Set(addresses).size < addresses.length)
     throw t.invalidFlagError('initial-cluster', 'a different URL for each member');
+  // As in etcd, a new member finds its reservation by its own entry in --initial-cluster.
+  const listed =
+    (isJoining && !directory.hasDoozerData && chooseUrl(cluster.get(name) ?? [])) || own;
   if (isJoining)
     t.setOption('join', addresses.filter((other) => other !== address).join(), 'initial-cluster');
   else t.setOption('seed', addresses.join(), restored ? 'data-dir' : 'initial-cluster');
-  return { url: formatEndpointUrl(own), address, usesTls: listen.usesTls, isSoleMember };
+  return { url: formatEndpointUrl(listed), address, usesTls: listen.usesTls, isSoleMember };
 }
 
 function parseInitialCluster(t: Translation): Map<string, EndpointUrl[]> {

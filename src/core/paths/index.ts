@@ -55,6 +55,7 @@ export {
   nodeFileNames,
   nodesDirectory,
   parseNodeDirectory,
+  rosterFile,
   seenDirectory,
   slotName,
   slotPath,

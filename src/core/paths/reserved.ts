@@ -7,6 +7,7 @@ import { baseName, isBelow, joinPath, type Path, parentPath, path } from './path
  * - /ctl/name: the cluster's name, written at bootstrap
  * - /ctl/node/ID/NAME: information that node ID publishes, deleted when it is removed
  * - /ctl/cal/SLOT: a voter slot, created by operators and filled by the cluster
+ * - /ctl/roster: the members that were added, updated or removed through the etcd API
  * - /ctl/ns/CLUSTER/ID: an address of CLUSTER (name service)
  * - /ctl/boot/CLUSTER: the node that bootstraps CLUSTER (name service)
  * - /ctl/kept/CLUSTER/ID: a node whose data directory holds CLUSTER (name service)
@@ -18,7 +19,7 @@ import { baseName, isBelow, joinPath, type Path, parentPath, path } from './path
  * - /ctl/err: why the last operation was rejected
  *
  * Writes to slots are validated, and only key requests can write below /ctl/keys. As in the
- * original doozerd, clients may write the other files, of which only /ctl/epoch and
+ * original doozerd, clients may write the other files, of which only /ctl/epoch, /ctl/roster and
  * `awaits-seeds` affect behaviour.
  */
 
@@ -26,6 +27,7 @@ export const controlDirectory: Path = path('/ctl');
 export const clusterNameFile: Path = path('/ctl/name');
 export const nodesDirectory: Path = path('/ctl/node');
 export const slotsDirectory: Path = path('/ctl/cal');
+export const rosterFile: Path = path('/ctl/roster');
 export const nameServiceDirectory: Path = path('/ctl/ns');
 export const bootDirectory: Path = path('/ctl/boot');
 const dataHoldersRoot: Path = path('/ctl/kept');

@@ -14,6 +14,7 @@ export { checkKeysRequest } from './commands/take-keys.ts';
 export { CursorCache } from './cursors.ts';
 export { describeEvent, describeReply } from './describe.ts';
 export { isFromEarlierEpoch, keysInNextEpoch, withoutSessions } from './earlier-epoch.ts';
+export { scanEtcdHash } from './etcd/hash.ts';
 export type { EtcdChange } from './etcd/history.ts';
 export { importedRevisionMax } from './etcd/import.ts';
 export type { EtcdKeyValue } from './etcd/key-value.ts';
@@ -79,6 +80,7 @@ export {
   scanPage,
   scanStat,
 } from './scans.ts';
+export { listSlots } from './slots.ts';
 export type { SnapshotDecoder } from './snapshot/decoder.ts';
 export { createSnapshotDecoder } from './snapshot/decoder.ts';
 export { encodeSnapshot, formatStateDigest } from './snapshot/encoder.ts';
@@ -144,6 +146,7 @@ export {
   laterLimits,
   leaseReserveVersion,
   newestVersion,
+  rosterVersion,
   sessionsVersion,
 } from './types.ts';
 export {

@@ -214,6 +214,8 @@ export const leaseReserveVersion = 5;
 export const diskValuesVersion = 5;
 /** The behaviour version that lifted the limits on etcd deletes and leases, and raised those on requests. */
 export const largeEtcdRequestsVersion = 5;
+/** The behaviour version from which every possible leader acts on /ctl/roster. */
+export const rosterVersion = 5;
 /** The highest behaviour version that this release supports. */
 export const newestVersion = 5;
 

@@ -47,6 +47,22 @@ export const etcdErrors = {
   compacted: define('outOfRange', 'mvcc: required revision has been compacted'),
   futureRevision: define('outOfRange', 'mvcc: required revision is a future revision'),
   leaseTtlTooLarge: define('outOfRange', 'too large lease TTL'),
+  memberBadUrls: define('invalidArgument', 'given member URLs are invalid'),
+  memberNotFound: define('notFound', 'member not found'),
+  peerUrlExists: define('failedPrecondition', 'Peer URLs already exists'),
+  notEnoughStarted: define(
+    'failedPrecondition',
+    're-configuration failed due to not enough started members',
+  ),
+  memberNotLearner: define('failedPrecondition', 'can only promote a learner member'),
+  learnerNotReady: define(
+    'failedPrecondition',
+    'can only promote a learner member which is in sync with leader',
+  ),
+  notLeader: define('failedPrecondition', 'not leader'),
+  badTransferee: define('failedPrecondition', 'bad leader transferee'),
+  unhealthy: define('unavailable', 'unhealthy cluster'),
+  notSupportedForLearner: define('unavailable', 'rpc not supported for learner'),
   /** The request had no effect. */
   noLeader: define('unavailable', 'no leader'),
   /** The outcome is unknown. */

@@ -99,6 +99,7 @@ function readValue(field: Field, json: unknown): unknown {
     case 'unsignedId':
       return readInteger(name, json, field.kind === 'id');
     case 'int64':
+    case 'uint32':
     case 'uint64':
       return clamp(Number(readInteger(name, json, field.kind === 'int64')));
     case 'message':

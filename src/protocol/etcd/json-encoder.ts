@@ -28,7 +28,8 @@ export function encodeJson<T>(type: MessageType<T>, message: NoInfer<Init<T>>): 
 function encodeValue(field: Field, value: unknown): string {
   switch (field.kind) {
     case 'bool':
-      return 'true';
+    case 'uint32':
+      return String(value);
     case 'key':
     case 'bytes':
       return `"${encodeBase64(value as Uint8Array | string)}"`;

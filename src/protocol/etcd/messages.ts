@@ -224,6 +224,46 @@ export const memberListResponse = message<etcd.MemberListResponse>('MemberListRe
   members: [2, member, { repeated }],
 });
 
+export const memberAddRequest = message<etcd.MemberAddRequest>('MemberAddRequest', {
+  peerUrls: [1, 'string', { name: 'peerURLs', repeated }],
+  isLearner: [2, 'bool', { name: 'isLearner' }],
+});
+
+export const memberAddResponse = message<etcd.MemberAddResponse>('MemberAddResponse', {
+  header,
+  member: [2, member],
+  members: [3, member, { repeated }],
+});
+
+export const memberReference = message<etcd.MemberReference>('MemberReference', {
+  id: [1, 'unsignedId', { name: 'ID' }],
+});
+
+export const memberUpdateRequest = message<etcd.MemberUpdateRequest>('MemberUpdateRequest', {
+  id: [1, 'unsignedId', { name: 'ID' }],
+  peerUrls: [2, 'string', { name: 'peerURLs', repeated }],
+});
+
+export const moveLeaderRequest = message<etcd.MoveLeaderRequest>('MoveLeaderRequest', {
+  targetId: [1, 'unsignedId', { name: 'targetID' }],
+});
+
+export const hashResponse = message<etcd.HashResponse>('HashResponse', {
+  header,
+  hash: [2, 'uint32'],
+});
+
+export const hashKvRequest = message<etcd.HashKvRequest>('HashKVRequest', {
+  revision: [1, 'int64'],
+});
+
+export const hashKvResponse = message<etcd.HashKvResponse>('HashKVResponse', {
+  header,
+  hash: [2, 'uint32'],
+  compactRevision: [3, 'int64'],
+  hashRevision: [4, 'int64'],
+});
+
 const alarmMember = message<etcd.AlarmMember>('AlarmMember', {
   memberId: [1, 'unsignedId', { name: 'memberID' }],
   alarm: [2, alarmTypes],

@@ -46,6 +46,13 @@ export const methods = {
   leaseTimeToLive: define('leaseTimeToLive', 'etcdserverpb.Lease/LeaseTimeToLive', ['lease/timetolive', 'kv/lease/timetolive'], m.leaseTimeToLiveRequest, m.leaseTimeToLiveResponse),
   leaseLeases: define('leaseLeases', 'etcdserverpb.Lease/LeaseLeases', ['lease/leases', 'kv/lease/leases'], m.empty, m.leaseLeasesResponse),
   memberList: define('memberList', 'etcdserverpb.Cluster/MemberList', ['cluster/member/list'], m.memberListRequest, m.memberListResponse),
+  memberAdd: define('memberAdd', 'etcdserverpb.Cluster/MemberAdd', ['cluster/member/add'], m.memberAddRequest, m.memberAddResponse),
+  memberRemove: define('memberRemove', 'etcdserverpb.Cluster/MemberRemove', ['cluster/member/remove'], m.memberReference, m.memberListResponse),
+  memberUpdate: define('memberUpdate', 'etcdserverpb.Cluster/MemberUpdate', ['cluster/member/update'], m.memberUpdateRequest, m.memberListResponse),
+  memberPromote: define('memberPromote', 'etcdserverpb.Cluster/MemberPromote', ['cluster/member/promote'], m.memberReference, m.memberListResponse),
+  moveLeader: define('moveLeader', 'etcdserverpb.Maintenance/MoveLeader', ['maintenance/transfer-leadership'], m.moveLeaderRequest, m.headerResponse),
+  hash: define('hash', 'etcdserverpb.Maintenance/Hash', ['maintenance/hash'], m.empty, m.hashResponse),
+  hashKv: define('hashKv', 'etcdserverpb.Maintenance/HashKV', ['maintenance/hashkv'], m.hashKvRequest, m.hashKvResponse),
   alarm: define('alarm', 'etcdserverpb.Maintenance/Alarm', ['maintenance/alarm'], m.alarmRequest, m.alarmResponse),
   status: define('status', 'etcdserverpb.Maintenance/Status', ['maintenance/status'], m.empty, m.statusResponse),
   defragment: define('defragment', 'etcdserverpb.Maintenance/Defragment', ['maintenance/defragment'], m.empty, m.headerResponse),
@@ -69,23 +76,11 @@ export type ResponseOf<Name extends MethodName> = (typeof methods)[Name]['respon
 
 const useAccess = 'use "doozer access"';
 const useSecrets = 'authentication is on if the nodes have secrets; see "doozer help access"';
-const useStatus = 'nodes compare their digests continuously; use "doozer status"';
 
 /** The gRPC method, its JSON path, and what to do instead. */
 const unsupported = [
   ['KV/RangeStream', 'kv/rangestream', 'use Range with a limit'],
-  ['Cluster/MemberAdd', 'cluster/member/add', 'start the new node with "doozerd --join ADDRESS"'],
-  ['Cluster/MemberRemove', 'cluster/member/remove', 'use "doozer kick"'],
-  [
-    'Cluster/MemberUpdate',
-    'cluster/member/update',
-    'restart the node with "doozerd --listen ADDRESS"',
-  ],
-  ['Cluster/MemberPromote', 'cluster/member/promote', 'use "doozer promote"'],
-  ['Maintenance/MoveLeader', 'maintenance/transfer-leadership', 'use "doozer transfer"'],
   ['Maintenance/Downgrade', 'maintenance/downgrade', 'see "doozer help finish-upgrade"'],
-  ['Maintenance/Hash', 'maintenance/hash', useStatus],
-  ['Maintenance/HashKV', 'maintenance/hashkv', useStatus],
   ['Auth/AuthEnable', 'auth/enable', useSecrets],
   ['Auth/AuthDisable', 'auth/disable', useSecrets],
   ['Auth/UserAdd', 'auth/user/add', useAccess],

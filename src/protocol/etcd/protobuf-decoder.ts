@@ -80,6 +80,7 @@ class ProtobufDecoder {
         return BigInt(reader.uint64());
       case 'int64':
         return clamp(Number(reader.int64()));
+      case 'uint32':
       case 'uint64':
         return clamp(Number(reader.uint64()));
       case 'message': {

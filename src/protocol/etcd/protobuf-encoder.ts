@@ -40,6 +40,7 @@ function writeField(writer: BinaryWriter, field: Field, value: unknown): BinaryW
     case 'int64':
       return writer.tag(number, WireType.Varint).int64(value as number | bigint);
     case 'unsignedId':
+    case 'uint32':
     case 'uint64':
       return writer.tag(number, WireType.Varint).uint64(value as number | bigint);
     case 'key':

@@ -6,10 +6,19 @@ import { noBytes } from '../../base/index.ts';
  * | Kind | Protobuf type | Value |
  * |---|---|---|
  * | `key` | bytes | latin1 string |
- * | `int64`, `uint64` | the same | number, clamped |
+ * | `uint32`, `int64`, `uint64` | the same | number, clamped |
  * | `id`, `unsignedId` | int64, uint64 | bigint |
  */
-type Scalar = 'bool' | 'bytes' | 'key' | 'string' | 'int64' | 'uint64' | 'id' | 'unsignedId';
+type Scalar =
+  | 'bool'
+  | 'bytes'
+  | 'key'
+  | 'string'
+  | 'uint32'
+  | 'int64'
+  | 'uint64'
+  | 'id'
+  | 'unsignedId';
 
 export interface Field {
   /** The property of the message object. */
@@ -46,7 +55,7 @@ type ValueSpec<Value> = Value extends boolean
   : Value extends Uint8Array
     ? 'bytes'
     : Value extends number
-      ? 'int64' | 'uint64'
+      ? 'uint32' | 'int64' | 'uint64'
       : Value extends bigint
         ? 'id' | 'unsignedId'
         : Value extends string
@@ -77,6 +86,7 @@ const zeros = {
   bytes: noBytes,
   key: '',
   string: '',
+  uint32: 0,
   int64: 0,
   uint64: 0,
   id: 0n,

@@ -210,6 +210,31 @@ export interface MemberListResponse extends HeaderResponse {
   readonly members: readonly Member[];
 }
 
+export type MemberAddRequest = Pick<Member, 'peerUrls' | 'isLearner'>;
+export type MemberUpdateRequest = Pick<Member, 'id' | 'peerUrls'>;
+export type MemberReference = Pick<Member, 'id'>;
+
+export interface MemberAddResponse extends MemberListResponse {
+  readonly member: Member | null;
+}
+
+export interface MoveLeaderRequest {
+  readonly targetId: bigint;
+}
+
+export interface HashResponse extends HeaderResponse {
+  readonly hash: number;
+}
+
+export interface HashKvRequest {
+  readonly revision: number;
+}
+
+export interface HashKvResponse extends HashResponse {
+  readonly compactRevision: number;
+  readonly hashRevision: number;
+}
+
 export interface AlarmMember {
   readonly memberId: bigint;
   readonly alarm: 'NONE' | 'NOSPACE' | 'CORRUPT';

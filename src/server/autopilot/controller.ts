@@ -24,6 +24,7 @@ import {
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
 import { defaultTiming, type NodeHandle, type NodeStatus } from '../node/index.ts';
 import { decideMembershipStep } from './policy.ts';
+import { decideRosterStep } from './roster-policy.ts';
 import type {
   ControllerOptions,
   MembershipDecision,
@@ -54,7 +55,7 @@ const transferBackoffMsMax = 60_000;
 const downMark = 'down: ';
 
 /**
- * Reconciles the membership with the voter slots in /ctl/cal and with the members' health. Runs
+ * Reconciles the membership with the voter slots in /ctl/cal, the roster and the members' health. Runs
  * every 100 ms, on the leader only, and takes one step at a time. It holds no state that a new
  * leader would need.
  */
@@ -108,10 +109,9 @@ export class MembershipController {
     this.#trackCaughtUp(status, clock.now());
     if (this.#isStepInFlight || status.phase !== 'ready' || view.lineage === null) return;
     if (!isSettled(status, view)) return;
-    const decision = decideMembershipStep(
-      this.#createView(status, view, clock.now()),
-      this.#options,
-    );
+    const members = this.#createView(status, view, clock.now());
+    const decision =
+      decideRosterStep(members, view) ?? decideMembershipStep(members, this.#options);
     if (decision === null) return;
     if (decision.kind === 'transfer' && !this.#hasTransferBackoffElapsed()) return;
     void this.#act(decision, status);
@@ -203,6 +203,8 @@ export class MembershipController {
         this.#logIfVoterRemoved(decision, status);
         return;
       }
+      case 'writeRoster':
+        return this.#propose(decision.command);
       case 'transfer':
         this.#recordTransferAndBackOff();
         await node.transferLeadership(decision.to);

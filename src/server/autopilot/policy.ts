@@ -25,7 +25,7 @@ export function decideMembershipStep(
   );
 }
 
-const change = (
+export const change = (
   c: Extract<MembershipDecision, { kind: 'change' }>['change'],
   reason: string,
 ): MembershipDecision => ({

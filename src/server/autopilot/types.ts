@@ -1,5 +1,6 @@
 import type { NodeId } from '../../base/index.ts';
 import type { MembershipChange } from '../../core/raft/index.ts';
+import type { Command } from '../../core/tree/index.ts';
 import type { Timing } from '../node/index.ts';
 
 /** A voter slot: the file `/ctl/cal/<name>`, which is either empty or contains a member's id. */
@@ -54,6 +55,7 @@ export type ControllerOptions = {
 /** One step towards the desired membership. `reason` is a human-readable reason for the log. */
 export type MembershipDecision =
   | { readonly kind: 'change'; readonly change: MembershipChange; readonly reason: string }
+  | { readonly kind: 'writeRoster'; readonly command: Command; readonly reason: string }
   /** Transfer leadership first; the next leader completes the change. */
   | { readonly kind: 'transfer'; readonly to: NodeId | null; readonly reason: string }
   /** The unresponsive voter cannot be removed, so mark it as down for operators to see. */

@@ -26,7 +26,8 @@ export async function waitForEtcd(
     const obstacles = server.obstacles(etcd === null || node.stateAgeMs() === null);
     if (firstObstacle(obstacles, 'etcdReady') === null) {
       servingSinceMs ??= clock.now();
-      const isListed = isVoter(membership, node.id) && files.has(nodeFile(node.id, 'etcd'));
+      const hasFinalRole = isVoter(membership, node.id) || membership.parked.includes(node.id);
+      const isListed = hasFinalRole && files.has(nodeFile(node.id, 'etcd'));
       if (isListed || clock.now() - servingSinceMs > promotionWaitMs) return instance;
     }
     await pause(clock, pollMs, signal).catch(() => {});

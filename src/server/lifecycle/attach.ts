@@ -1,4 +1,5 @@
 // The joining node's side of the request `join`. The client library follows redirects to the leader.
+
 import {
   backoffMs,
   ClusterError,
@@ -6,11 +7,13 @@ import {
   formatByteSize,
   type Lineage,
   type NodeId,
+  parseMembershipRefusal,
 } from '../../base/index.ts';
 import type { Health, Members } from '../../client/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { NodeQuotas } from '../node/index.ts';
 import { queryWithLeader } from './query.ts';
+import { PermanentRemovalError } from './removal.ts';
 import type { InstanceDeps } from './types.ts';
 
 export type AttachPlan = {
@@ -51,7 +54,8 @@ const isFinal = (error: unknown): error is ClusterError =>
  * or `signal` aborts. The request is idempotent.
  *
  * @throws ERR_WRONG_CLUSTER with both cluster names; ERR_ACCESS_DENIED; ERR_UNREACHABLE with the
- * addresses tried and the last error; ERR_QUOTA_EXCEEDED if the data exceeds this node's quota.
+ * addresses tried and the last error; ERR_QUOTA_EXCEEDED if the data exceeds this node's quota;
+ * `PermanentRemovalError`.
  */
 export async function attach(
   deps: InstanceDeps,
@@ -74,6 +78,8 @@ export async function attach(
       return await join(deps, plan, timeoutMs, signal);
     } catch (cause) {
       const lastError = errorMessage(cause);
+      if (parseMembershipRefusal(lastError) === 'removed')
+        throw new PermanentRemovalError(deps.address);
       if (isFinal(cause)) {
         const hint =
           cause.code === 'ERR_ACCESS_DENIED'

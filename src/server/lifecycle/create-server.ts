@@ -1,11 +1,12 @@
 import type { PeerLinks } from '../../io/interfaces/index.ts';
 import { type NodeInfo, Server } from '../api/rpc/index.ts';
 import type { Node } from '../node/index.ts';
+import { queryLeaderHealth } from './query.ts';
 import type { InstanceDeps } from './types.ts';
 
 /** Creates the server that handles a node's client requests. */
 export const createServer = (
-  { address, logger, options, env }: InstanceDeps,
+  { address, logger, options, env, shutdownSignal }: InstanceDeps,
   node: Node,
   getBootstrapState: NonNullable<NodeInfo['getBootstrapState']>,
   links?: Pick<PeerLinks, 'listOldSecretPeers'>,
@@ -26,6 +27,8 @@ export const createServer = (
       address: () => address,
       version: options.version,
       getBootstrapState,
+      queryLeaderHealth: (leader) =>
+        queryLeaderHealth({ env, options }, node.id, leader, shutdownSignal),
       oldSecretPeers: () => links?.listOldSecretPeers?.() ?? [],
       ...(env.host && { host: env.host }),
     },

@@ -24,6 +24,7 @@
 //
 // A cluster is bootstrapped only on an empty log (invariant E1), and an epoch starts with exactly
 // one voter (E3). A node that was removed or lost acknowledged data rejoins under a new id.
+// After a removal through the etcd API, it exits instead.
 
 export type { Announcement } from './announcer.ts';
 export { Announcer } from './announcer.ts';

@@ -5,6 +5,7 @@ import { BackupSearch } from './auto-restore.ts';
 import { discoverByBootCluster } from './boot-cluster.ts';
 import { type BootstrapPermission, type DiscoveryContext, tryAttach } from './discovery.ts';
 import type { NodeStore } from './node-store.ts';
+import { PermanentRemovalError } from './removal.ts';
 import { discoverBySeeds } from './seeds.ts';
 import type { JoinPlan } from './start-plan.ts';
 import { configuredAddresses, type InstanceDeps } from './types.ts';
@@ -26,6 +27,7 @@ export type JoinerDeps = {
   readonly belongsToCluster: () => boolean;
   /** Checks whether the cluster has removed this node and, if so, makes it rejoin. */
   readonly rejoinIfRemoved: () => void;
+  readonly onPermanentRemoval: (error: PermanentRemovalError) => void;
   /**
    * Called once the cluster has added the node. Resolves when the data directory records that.
    * `lineage` is `null` if the response did not identify the cluster.
@@ -100,6 +102,7 @@ export class Joiner {
       this.#attach(this.#reattachTimeoutMs()).then(
         () => this.scheduleLeaderCheck(),
         (error: unknown) => {
+          if (error instanceof PermanentRemovalError) return this.#deps.onPermanentRemoval(error);
           deps.logger.debug({ error: String(error) }, 'failed to reattach, will retry');
           this.scheduleLeaderCheck(true);
         },

@@ -20,7 +20,7 @@ import { handOver } from './hand-over.ts';
 import { Joiner } from './joiner.ts';
 import type { NodeStore } from './node-store.ts';
 import { resolveOlderCopy } from './older-copy.ts';
-import { confirmRemoved, createRejoinNote } from './removal.ts';
+import { confirmRemoved, createRejoinNote, PermanentRemovalError } from './removal.ts';
 import type { JoinPlan } from './start-plan.ts';
 import {
   configuredAddresses,
@@ -266,6 +266,7 @@ export class NodeInstance {
       // A node that does not know its cluster's id and epoch cannot tell whether it is querying its
       // own cluster.
       rejoinIfRemoved: () => void (this.#lineage !== null && this.#rejoinIfRemoved()),
+      onPermanentRemoval: (error) => this.#stayOut(error),
       onAttached: (lineage) => this.#onAttached(lineage),
       signal: this.#lifetime.signal,
     });
@@ -449,7 +450,8 @@ export class NodeInstance {
         this.#stopping ??= this.#stopForRejoin(joinAddresses, removed);
       }
     } catch (error) {
-      logger.debug({ error: String(error) }, 'removal not confirmed');
+      if (error instanceof PermanentRemovalError) this.#stayOut(error);
+      else logger.debug({ error: String(error) }, 'removal not confirmed');
     } finally {
       this.#isConfirmingRemoval = false;
     }
@@ -467,6 +469,7 @@ export class NodeInstance {
       this.#lifetime.signal,
     );
     if (end === null || this.#stopping !== null) return;
+    if (end.kind === 'stayOut') return this.#stayOut(end.error);
     const { logger } = this.#deps;
     if (end.kind === 'leave') {
       logger.info({}, 'setting the data directory aside; rejoining under a new id');
@@ -496,6 +499,14 @@ export class NodeInstance {
         createRejoinNote(this.#deps, this.#lineage, joinAddresses),
       );
     });
+  }
+
+  /** Lets pending requests finish, and then ends with `error`. The data directory stays as it is. */
+  #stayOut(error: PermanentRemovalError): void {
+    this.#lifetime.abort();
+    this.#stopping ??= this.closeAllButStore()
+      .then(() => this.#store.stop())
+      .then(() => this.#rejectEnded(error), this.#rejectEnded);
   }
 
   /** `prepareNext` updates the data directory for the next instance. */

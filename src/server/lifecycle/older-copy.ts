@@ -5,7 +5,7 @@ import { type Lineage, limits } from '../../base/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Node, OlderCopyPlan } from '../node/index.ts';
 import { queryWithLeader } from './query.ts';
-import { confirmRemoved } from './removal.ts';
+import { confirmRemoved, PermanentRemovalError } from './removal.ts';
 import { configuredAddresses, type InstanceDeps } from './types.ts';
 import { WaitLogger } from './wait-logger.ts';
 
@@ -23,6 +23,7 @@ export type OlderCopyOutcome =
       readonly joinAddresses: readonly string[];
       readonly lineage: Lineage | null;
     }
+  | { readonly kind: 'stayOut'; readonly error: PermanentRemovalError }
   | Extract<OlderCopyPlan, { kind: 'resume' }>;
 
 /** Resolves to the decision on how this node continues, or to `null` if `signal` aborts. */
@@ -59,6 +60,7 @@ export async function resolveOlderCopy(
           const lineage = await leave(node, deps, known, joinAddresses, signal);
           return { kind: 'leave', joinAddresses, lineage };
         } catch (error) {
+          if (error instanceof PermanentRemovalError) return { kind: 'stayOut', error };
           attempts++;
           waitLogger.report(`to leave the cluster: ${String(error)}`, false);
         }

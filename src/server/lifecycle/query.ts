@@ -1,7 +1,7 @@
 // Helpers for querying other nodes as an ordinary client. Each query opens a connection and always
 // closes it afterwards.
 import { ClusterError, type NodeId } from '../../base/index.ts';
-import type { Client } from '../../client/index.ts';
+import type { Client, Health } from '../../client/index.ts';
 import type { InstanceDeps, NodeClientOptions } from './types.ts';
 
 /** The addresses to query, and the timeouts. */
@@ -64,6 +64,25 @@ export function queryNode<T>(
   const timeouts = { openTimeoutMs: timeoutMs, connectTimeoutMs: timeoutMs, signal };
   const only = { addresses: [address], onlyThese: true, sessionLengthMs: null };
   return queryCluster(deps, self, { ...only, ...timeouts }, query);
+}
+
+/** Returns the health of the node at `address`, or `null` unless it responds as the leader. */
+export async function queryLeaderHealth(
+  deps: QueryDeps,
+  self: NodeId,
+  address: string,
+  signal: AbortSignal,
+): Promise<Health | null> {
+  const timeoutMs = leaderProbeTimeoutMs;
+  try {
+    const health = await queryNode(deps, self, address, timeoutMs, signal, (client) =>
+      client.health({ timeoutMs }),
+    );
+    return health.role === 'leader' ? health : null;
+  } catch (error) {
+    if (error instanceof ClusterError) return null;
+    throw error;
+  }
 }
 
 /**

@@ -1,4 +1,5 @@
-// A removed node rejoins under a new id.
+// A removed node rejoins under a new id, unless it was removed through the etcd API.
+
 import {
   ClusterError,
   encodeBase32,
@@ -7,6 +8,8 @@ import {
   nodeId,
   sameLineage,
 } from '../../base/index.ts';
+import { rosterFile } from '../../core/paths/index.ts';
+import { parseRoster } from '../../core/roster/index.ts';
 import type { Random } from '../../io/interfaces/index.ts';
 import type { RejoinNote } from '../wal/index.ts';
 import { queryWithLeader } from './query.ts';
@@ -14,6 +17,15 @@ import type { InstanceDeps } from './types.ts';
 
 const idBytes = 10;
 const queryTimeoutMs = 3000;
+
+export class PermanentRemovalError extends ClusterError {
+  constructor(address: string) {
+    super(
+      'ERR_MEMBERSHIP_REFUSED',
+      `The member at ${address} has been permanently removed from the cluster; to bring it back, run "etcdctl member add" and start it with an empty data directory`,
+    );
+  }
+}
 
 export const generateNodeId = (random: Random): NodeId =>
   nodeId(encodeBase32(random.bytes(idBytes)));
@@ -23,7 +35,8 @@ export const generateNodeId = (random: Random): NodeId =>
  * `null` if it is still a member. A notice from a single peer is not enough to set data aside.
  *
  * @param known the lineage recorded in the data directory, or `null` if there is none.
- * @throws ERR_WRONG_CLUSTER if a different cluster responds, for example at a reused address.
+ * @throws ERR_WRONG_CLUSTER if a different cluster responds, for example at a reused address;
+ * `PermanentRemovalError` if the node must not rejoin.
  */
 export const confirmRemoved = (
   deps: InstanceDeps,
@@ -44,7 +57,10 @@ export const confirmRemoved = (
       );
     }
     const isRemoved = membership.voters.length > 0 && !membership.addresses.has(self);
-    return isRemoved ? lineage : null;
+    if (!isRemoved) return null;
+    const roster = parseRoster((await client.get(rosterFile, { timeoutMs }))?.body);
+    if (roster.removedNodeIds.includes(self)) throw new PermanentRemovalError(deps.address);
+    return lineage;
   });
 
 /** Creates the record that a removed node needs to rejoin its cluster under a new id. */

@@ -1,5 +1,5 @@
 import { ClusterError, formatMembershipRefusal, limits } from '../../base/index.ts';
-import { isSlot } from '../../core/paths/index.ts';
+import { isSlot, rosterFile } from '../../core/paths/index.ts';
 import type { RaftView, RefusalReason } from '../../core/raft/index.ts';
 import {
   type Command,
@@ -87,12 +87,12 @@ export const proposalTimeoutError = (sent: boolean, timeoutMs: number): ClusterE
 
 /**
  * Returns true if the command can add data to the tree, not just to the log. The voter slots in
- * /ctl/cal are exempt, so that operators can always change them.
+ * /ctl/cal and the roster are exempt, so that operators can always change the members.
  */
 export function canGrowTree(command: Command): boolean {
   switch (command.kind) {
     case 'set':
-      return !isSlot(command.path);
+      return !isSlot(command.path) && command.path !== rosterFile;
     case 'create':
     case 'enqueue':
     case 'count':

@@ -19,6 +19,7 @@ const descriptorTypes = {
   message: 11,
   bytes: 12,
   key: 12,
+  uint32: 13,
   enum: 14,
 };
 
@@ -78,6 +79,7 @@ const scalars = {
   key: bytes.map((value) => Buffer.from(value).toString('latin1')),
   string: fc.string({ unit: 'grapheme' }),
   int64: signed(53).map(Number),
+  uint32: integer(32).map(Number),
   uint64: integer(53).map(Number),
   id: signed(63),
   unsignedId: integer(64),

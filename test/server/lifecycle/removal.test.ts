@@ -13,6 +13,7 @@ const self = nodeId('N'.repeat(16));
 function ask(known) {
   const client = {
     status: async () => ({ leader: 'L' }),
+    get: async () => null,
     rev: async () => 1,
     members: async () => ({
       membership: { voters: ['L'], addresses: new Map([['L', 'b:1']]) },

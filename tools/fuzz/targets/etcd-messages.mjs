@@ -12,6 +12,7 @@ const scalars = {
   key: '/key\xff',
   string: 'té<xt',
   int64: -300,
+  uint32: 2 ** 31,
   uint64: 2 ** 40,
   id: -(2n ** 62n),
   unsignedId: 2n ** 63n,

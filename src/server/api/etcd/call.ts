@@ -290,6 +290,14 @@ export class EtcdCall<Response> implements CallInput {
     else this.runGuarded(() => this.fail(error));
   }
 
+  /** Records a write that bypasses `propose`. Call the result if the write has had no effect. */
+  markPossiblyApplied(): () => void {
+    this.#possiblyAppliedWriteCount += 1;
+    return () => {
+      this.#possiblyAppliedWriteCount -= 1;
+    };
+  }
+
   /** Calls `ready` once this node has every write that was acknowledged before now. */
   afterReadBarrier(ready: () => void): void {
     if (this.#isEnded) return;

@@ -1,5 +1,6 @@
-import { type Lineage, limits, must } from '../../../base/index.ts';
+import { type Lineage, limits, must, type NodeId } from '../../../base/index.ts';
 import type { Obstacle } from '../../../core/health/index.ts';
+import { getMemberId, readRoster, toEtcdId } from '../../../core/roster/index.ts';
 import {
   createEtcdRequestLimits,
   type EtcdRequestLimits,
@@ -10,8 +11,8 @@ import type { Clock } from '../../../io/interfaces/index.ts';
 import type { EtcdError, ResponseHeader } from '../../../protocol/etcd/index.ts';
 import type { NodeHandle } from '../../node/index.ts';
 import type { Server } from '../rpc/index.ts';
+import { OwnMember } from './cluster/own-member.ts';
 import { divergedError, importingError, notEnabledError, startingError } from './errors.ts';
-import { toEtcdId } from './ids.ts';
 import { LimitLog } from './rejections.ts';
 import { StartupGate } from './startup-gate.ts';
 import { EtcdStats } from './stats.ts';
@@ -29,7 +30,7 @@ export class ServiceContext {
   readonly startupGate: StartupGate;
   /** The largest request message in each encoding. */
   readonly messageBytesMax: { readonly grpc: number; readonly json: number };
-  readonly #memberId: bigint;
+  readonly ownMember: OwnMember;
   #lineage: Lineage | null = null;
   #clusterId = 0n;
 
@@ -46,7 +47,7 @@ export class ServiceContext {
       grpc: limits.grpcMessageBytesMax + extraBytes,
       json: limits.etcdJsonBytesMax + Math.ceil((extraBytes * 4) / 3),
     };
-    this.#memberId = toEtcdId(this.node.id);
+    this.ownMember = new OwnMember(this.node);
   }
 
   /** Returns this node's latest etcd state. */
@@ -64,6 +65,10 @@ export class ServiceContext {
     );
   }
 
+  getMemberId(id: NodeId): bigint {
+    return getMemberId(readRoster(this.node.view()), id);
+  }
+
   header(revision: number = this.etcdState().revision): ResponseHeader {
     const { lineage } = this.node.view();
     if (lineage !== this.#lineage) {
@@ -71,7 +76,7 @@ export class ServiceContext {
       this.#clusterId = toEtcdId(lineage?.clusterId ?? '');
     }
     const raftTerm = this.node.feed.committed.term;
-    return { clusterId: this.#clusterId, memberId: this.#memberId, revision, raftTerm };
+    return { clusterId: this.#clusterId, memberId: this.ownMember.id, revision, raftTerm };
   }
 
   /** Returns the reasons why this node cannot serve, including those of the etcd port. */

@@ -23,7 +23,6 @@
 // fails one call, never the node.
 export { type CallDispatcher, ignoredInput } from './dispatcher.ts';
 export { etcdEstimates } from './flow/estimates.ts';
-export { toEtcdId } from './ids.ts';
 export type { CallInput, EtcdPeer, MessageStream } from './message-stream.ts';
 export { EtcdServer } from './server.ts';
 export { type EtcdStats, MethodStats } from './stats.ts';

@@ -4,7 +4,9 @@ import type { Cancel } from '../../node/index.ts';
 import type { ClientMemory, Server } from '../rpc/index.ts';
 import { authService } from './auth.ts';
 import type { MethodHandler } from './call.ts';
-import { clusterService } from './cluster.ts';
+import { hashService } from './cluster/hash.ts';
+import { memberService } from './cluster/members.ts';
+import { statusService } from './cluster/status.ts';
 import { electionService, lockService } from './concurrency/services.ts';
 import { ServiceContext } from './context.ts';
 import { CallDispatcher, type CallDispatcherDeps } from './dispatcher.ts';
@@ -26,7 +28,9 @@ const services: readonly ServiceFactory[] = [
   leaseService,
   lockService,
   electionService,
-  clusterService,
+  memberService,
+  statusService,
+  hashService,
   authService,
   snapshotService,
   healthService,

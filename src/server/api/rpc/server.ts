@@ -152,6 +152,14 @@ export class Server {
     return getNodeHealth(this.#deps.node, this.host, this.#replicas);
   }
 
+  /** Returns the leader's `health`, which alone shows how each member keeps up, or `null`. */
+  async queryLeaderHealth(): Promise<NodeHealth | null> {
+    const { node, nodeInfo } = this.#deps;
+    if (node.isLeader()) return this.health();
+    const address = getLeaderAddress(node.status());
+    return address === null ? null : (nodeInfo.queryLeaderHealth?.(address) ?? null);
+  }
+
   /** Evaluates the cluster's health. Returns `null` unless this node is the leader. */
   clusterHealth(): ClusterEvaluation | null {
     return evaluateClusterHealth(this.#deps.node, this.host);

@@ -4,8 +4,9 @@ import {
   type Init,
   methods,
   type PutResponse,
+  type RangeRequest,
 } from '../../../../protocol/etcd/index.ts';
-import type { EtcdCall } from '../call.ts';
+import type { EtcdCall, MethodHandler } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { type ServiceFactory, unary } from '../handler.ts';
 import { findLease } from '../lease/lookup.ts';
@@ -15,7 +16,25 @@ import { toDeleteRangeResponse, toPutResponse, toTxnResponse } from './responses
 import { proposeTxn, TxnExecution } from './txn.ts';
 
 /** The KV service. */
-export const kvService: ServiceFactory = (context) => [
+export const kvService: ServiceFactory = (context) =>
+  createHandlers(context).map((handler) => restrictOnLearner(context, handler));
+
+/** As in etcd, a learner serves only serializable ranges, and clients then try another endpoint. */
+function restrictOnLearner({ ownMember }: ServiceContext, handler: MethodHandler): MethodHandler {
+  if (handler.kind !== 'unary') return handler;
+  const isLocalRead = (request: unknown): boolean =>
+    handler.method === methods.range && (request as RangeRequest).serializable;
+  return {
+    ...handler,
+    handle: (call, request) => {
+      if (ownMember.isAddedLearner && !isLocalRead(request))
+        call.fail(etcdErrors.notSupportedForLearner);
+      else handler.handle(call, request);
+    },
+  };
+}
+
+const createHandlers: ServiceFactory = (context) => [
   unary(methods.range, (call, request) =>
     executeRange(context, call, toRange(request), request.serializable),
   ),

@@ -1,5 +1,8 @@
 // The metrics that have an equivalent in etcd, under etcd's names, for its alerts and dashboards.
+
+import type { NodeId } from '../../../../base/index.ts';
 import { type HistogramView, isVoter } from '../../../../base/index.ts';
+import { getMemberId, readRoster } from '../../../../core/roster/index.ts';
 import { etcdApiVersion, type Method, methods } from '../../../../protocol/etcd/index.ts';
 import type { NodeCounts, NodeHandle, NodeStatus } from '../../../node/index.ts';
 import {
@@ -11,7 +14,7 @@ import {
   valueOrNone,
 } from '../../listeners/index.ts';
 import { getClusterMemory } from '../../rpc/index.ts';
-import { type EtcdStats, MethodStats, toEtcdId } from '../index.ts';
+import { type EtcdStats, MethodStats } from '../index.ts';
 import type { Probes } from './probes.ts';
 
 type Scrape = {
@@ -44,7 +47,7 @@ const gauges: readonly MetricDefinition<Scrape>[] = [
   { name: 'etcd_cluster_version', help: 'Always 1; the label is the level of the API',
     read: () => [[{ cluster_version: etcdApiVersion.replace(/\.\d+$/, '') }, 1]] },
   { name: 'etcd_server_id', help: 'Always 1; the label is the member id',
-    read: ({ status }) => [[{ server_id: formatId(status.id) }, 1]] },
+    read: ({ node }) => [[{ server_id: formatId(node, node.id) }, 1]] },
   { name: 'etcd_server_has_leader', help: '1 if the node knows the current leader',
     read: ({ status }) => Number(status.raft.leader !== null) },
   { name: 'etcd_server_is_leader', help: '1 on the leader',
@@ -100,7 +103,7 @@ const counters: readonly MetricDefinition<Scrape>[] = [
   { name: 'etcd_network_peer_sent_bytes_total', help: 'Bytes sent to all peers together',
     read: ({ sources }) => valueOrNone(sources.getPeerLinkStats()?.bytesSent) },
   { name: 'etcd_network_peer_sent_failures_total', help: 'Frames that could not be sent to the member in the label `To`',
-    read: ({ sources }) => [...(sources.getPeerLinkStats()?.framesDroppedByPeer ?? [])].map(([id, count]) => [{ To: formatId(id) }, count]) },
+    read: ({ node, sources }) => [...(sources.getPeerLinkStats()?.framesDroppedByPeer ?? [])].map(([id, count]) => [{ To: formatId(node, id as NodeId) }, count]) },
   { name: 'grpc_server_started_total', help: 'Calls started, over gRPC or as JSON',
     read: (scrape) => listMethodStats(scrape).map(([labels, { startedCount }]) => [labels, startedCount]) },
   { name: 'grpc_server_handled_total', help: 'Calls ended. A code other than `OK` appears once it has occurred',
@@ -115,7 +118,8 @@ const histograms: readonly MetricDefinition<Scrape, HistogramView>[] = [
     read: ({ stats }) => [...stats.byMethod].map(([method, { durationSeconds: seconds }]) => [toLabels(method), seconds]) },
 ];
 
-const formatId = (id: string): string => toEtcdId(id).toString(16);
+const formatId = (node: NodeHandle, id: NodeId): string =>
+  getMemberId(readRoster(node.view()), id).toString(16);
 
 /** Alerts divide the size by the quota, and must fire before either quota rejects writes. */
 function findFullestQuota({ status }: Scrape): NodeStatus['memory'] {

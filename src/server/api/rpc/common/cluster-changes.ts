@@ -1,14 +1,18 @@
 // Handles the requests that change the membership or the leader, including a new node's `join`.
+
 import {
   ClusterError,
   formatEpoch,
+  formatMembershipRefusal,
+  isMember,
   type Lineage,
   limits,
   type NodeId,
   sameLineage,
   truncateForMessage,
 } from '../../../../base/index.ts';
-import { newestVersion } from '../../../../core/tree/index.ts';
+import { readRoster } from '../../../../core/roster/index.ts';
+import { newestVersion, type TreeState } from '../../../../core/tree/index.ts';
 import type { NativeRequest } from '../../../../protocol/native/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
 import { supportsBehaviourVersion } from './releases.ts';
@@ -73,6 +77,7 @@ async function join(node: NodeHandle, request: Join, version: number): Promise<v
   checkCluster(status, request);
   checkAddress(request.address);
   checkIsLeader(status, 'add a node');
+  checkNotRemoved(node.view(), request);
   const { membershipAt } = status.raft;
   const seen = request.membershipIndexSeen;
   if (seen !== null && seen !== membershipAt.index) {
@@ -158,6 +163,16 @@ function checkCluster(status: NodeStatus, request: Join): void {
       `Cannot join: this is cluster ${formatLineage(lineage)}, not ${formatLineage(request.lineage)}`,
     );
   }
+}
+
+/** Checks the address too, because a removed node that has lost its data returns with a new id. */
+function checkNotRemoved(state: TreeState, { address, nodeId }: Join): void {
+  const { removedAddresses, removedNodeIds } = readRoster(state);
+  const isAtRemovedAddress =
+    removedAddresses.includes(address.toLowerCase()) && !isMember(state.membership, nodeId);
+  if (!isAtRemovedAddress && !removedNodeIds.includes(nodeId)) return;
+  const detail = `the member at ${address} was removed through the etcd API`;
+  throw new ClusterError('ERR_MEMBERSHIP_REFUSED', formatMembershipRefusal('removed', detail));
 }
 
 function checkRelease(node: NodeHandle, version: number): void {

@@ -13,6 +13,7 @@ import type {
   NativeReply,
   NativeRequest,
   NativeResult,
+  NodeHealth,
   NodeReport,
   WrittenBy,
 } from '../../../../protocol/native/index.ts';
@@ -25,6 +26,8 @@ export type NodeInfo = {
   readonly version: string;
   /** The process that hosts the node, if there is one. */
   readonly host?: Host;
+  /** Requests the health of another node. Resolves to `null` unless it responds as the leader. */
+  readonly queryLeaderHealth?: (address: string) => Promise<NodeHealth | null>;
   /** Returns the connected peers that have only the old secret. */
   readonly oldSecretPeers?: () => readonly { readonly id: string; readonly address: string }[];
   /**

@@ -61,9 +61,9 @@ describe('a node without TLS', () => {
     };
     expect(await fail(Uint8Array.of(0x0a, 0x7f))).toMatchObject({ code: 3 });
     expect(await fail(new Uint8Array(limits.grpcMessageBytesMax + 1))).toMatchObject({ code: 8 });
-    const moveLeader = { ':path': '/etcdserverpb.Maintenance/MoveLeader' };
-    const unsupported = { code: 12, message: expect.stringContaining('doozer transfer') };
-    expect(await fail(new Uint8Array(0), moveLeader)).toMatchObject(unsupported);
+    const downgrade = { ':path': '/etcdserverpb.Maintenance/Downgrade' };
+    const unsupported = { code: 12, message: expect.stringContaining('finish-upgrade') };
+    expect(await fail(new Uint8Array(0), downgrade)).toMatchObject(unsupported);
 
     // The preface may arrive in pieces. DATA on stream 0 is a connection error.
     const socket = connect({ port: portOf(node), host: '127.0.0.1', noDelay: true });

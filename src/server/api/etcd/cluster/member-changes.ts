@@ -1,0 +1,206 @@
+// Each change of a member is one transaction on the roster and the slots. The autopilot does the
+// rest, so a change that has been committed completes even if this node or the leader fails.
+import {
+  ClusterError,
+  encodeBase32,
+  isVoter,
+  limits,
+  majority,
+  type NodeId,
+} from '../../../../base/index.ts';
+import {
+  assignSlot,
+  createRosterWrite,
+  deleteSlot,
+  describeUnstarted,
+  getAddress,
+  type ListedMember,
+  listEtcdMembers,
+  listPeerAddresses,
+  normalisePeerUrls,
+  type Roster,
+  type RosterContents,
+  type RosterEntry,
+  readRoster,
+  toEtcdId,
+} from '../../../../core/roster/index.ts';
+import { type Command, rosterVersion, type TreeState } from '../../../../core/tree/index.ts';
+import {
+  type EtcdError,
+  etcdErrors,
+  grpcCodes,
+  type RequestOf,
+} from '../../../../protocol/etcd/index.ts';
+import type { MemberHealth } from '../../../../protocol/native/index.ts';
+import { CallError, type OperatorCall } from './operator-call.ts';
+
+const idBytes = 10;
+
+function fail(error: EtcdError): never {
+  throw new CallError(error);
+}
+
+function failPrecondition(reason: string): never {
+  fail({ code: grpcCodes.failedPrecondition, message: `etcdserver: ${reason}` });
+}
+
+export async function addMember(
+  call: OperatorCall,
+  request: RequestOf<'memberAdd'>,
+): Promise<ListedMember> {
+  const entry: RosterEntry = {
+    memberId: toEtcdId(encodeBase32(call.context.server.environment.random.bytes(idBytes))),
+    peerUrls: normalisePeerUrls(request.peerUrls) ?? fail(etcdErrors.memberBadUrls),
+    addedAs: request.isLearner ? 'learner' : 'voter',
+    nodeId: null,
+    addressWhenListed: '',
+  };
+  await changeRoster(call, (state, roster) => {
+    const reservations = roster.entries.filter(({ nodeId }) => nodeId === null);
+    if (state.membership.addresses.size + reservations.length >= limits.membersMax)
+      failPrecondition(
+        `a cluster can have at most ${limits.membersMax} members, including unstarted ones; remove one first`,
+      );
+    return createRosterWrite(state, withEntry(state, roster, entry));
+  });
+  return describeUnstarted(entry);
+}
+
+export async function updateMember(
+  call: OperatorCall,
+  request: RequestOf<'memberUpdate'>,
+): Promise<void> {
+  const peerUrls = normalisePeerUrls(request.peerUrls) ?? fail(etcdErrors.memberBadUrls);
+  await changeRoster(call, (state, roster) => {
+    const { id: memberId, nodeId } =
+      findMember(state, request.id) ?? fail(etcdErrors.memberNotFound);
+    const addedAs = roster.entries.find((entry) => entry.memberId === memberId)?.addedAs ?? null;
+    const addressWhenListed = nodeId === null ? '' : getAddress(state, nodeId);
+    const entry = { memberId, peerUrls, addedAs, nodeId, addressWhenListed };
+    return createRosterWrite(state, withEntry(state, roster, entry));
+  });
+}
+
+/** Resolves once the member votes. */
+export async function promoteMember(call: OperatorCall, id: bigint): Promise<void> {
+  await changeRoster(call, async (state, roster) => {
+    const { isLearner, nodeId } = findMember(state, id) ?? fail(etcdErrors.memberNotFound);
+    if (!isLearner) fail(etcdErrors.memberNotLearner);
+    if (nodeId === null || !isInSync((await queryLeader(call)).get(nodeId)))
+      fail(etcdErrors.learnerNotReady);
+    const slots =
+      assignSlot(state, nodeId) ??
+      failPrecondition(
+        `a cluster can have at most ${limits.votersMax} voters and ${limits.slotsMax} slots; remove one first`,
+      );
+    return createRosterWrite(state, roster, slots);
+  });
+  await call.waitUntil(() => findMember(call.context.node.view(), id)?.isLearner === false);
+}
+
+/** Resolves once the member no longer votes, so that the operator can switch it off. */
+export async function removeMember(call: OperatorCall, id: bigint): Promise<void> {
+  await changeRoster(call, async (state, roster) => {
+    const member = findMember(state, id) ?? fail(etcdErrors.memberNotFound);
+    const { nodeId } = member;
+    const next = withRemoval(state, roster, member);
+    if (nodeId === null) return createRosterWrite(state, next);
+    const slots = deleteSlot(state, nodeId) ?? fail(etcdErrors.notEnoughStarted);
+    if (isVoter(state.membershipInForce, nodeId)) {
+      const remaining = state.membershipInForce.voters.filter(
+        (voter) => !next.removedNodeIds.includes(voter),
+      );
+      const healthById = await queryLeader(call);
+      const available = remaining.filter((voter) => isAvailable(healthById.get(voter)));
+      if (available.length < majority(remaining.length)) fail(etcdErrors.unhealthy);
+    }
+    return createRosterWrite(state, next, slots);
+  });
+  await call.waitUntil(() => findMember(call.context.node.view(), id) === undefined);
+}
+
+/** Resolves once this node knows that the member leads. As in etcd, only the leader accepts the call. */
+export async function moveLeader(call: OperatorCall, id: bigint): Promise<void> {
+  const { node } = call.context;
+  if (!node.isLeader()) fail(etcdErrors.notLeader);
+  const member = findMember(node.view(), id);
+  if (!member?.nodeId || member.isLearner) fail(etcdErrors.badTransferee);
+  if (member.nodeId === node.id) return;
+  await node.transferLeadership(member.nodeId).catch((error: unknown) => {
+    if (error instanceof ClusterError && error.code === 'ERR_MEMBERSHIP_REFUSED')
+      fail(etcdErrors.unhealthy);
+    throw error;
+  });
+  await call.waitUntil(() => node.status().raft.leader === member.nodeId);
+}
+
+/** Commits the write that `plan` returns, and plans again if another change came first. */
+async function changeRoster(
+  call: OperatorCall,
+  plan: (state: TreeState, roster: Roster) => Command | Promise<Command>,
+): Promise<void> {
+  for (;;) {
+    const state = await call.readState();
+    if (state.behaviourVersion < rosterVersion)
+      failPrecondition(
+        'this cluster cannot change members through the etcd API until "doozer finish-upgrade" is run',
+      );
+    if (await call.tryCommit(await plan(state, readRoster(state)))) return;
+  }
+}
+
+const findMember = (state: TreeState, id: bigint): ListedMember | undefined =>
+  listEtcdMembers(state).find((member) => member.id === id);
+
+function withEntry(state: TreeState, roster: Roster, entry: RosterEntry): RosterContents {
+  const addresses = listPeerAddresses(entry.peerUrls);
+  const used = listOtherAddresses(state, roster, describeUnstarted(entry));
+  if (addresses.some((address) => used.includes(address))) fail(etcdErrors.peerUrlExists);
+  return {
+    entries: [...roster.entries.filter(({ memberId }) => memberId !== entry.memberId), entry],
+    removedNodeIds: roster.removedNodeIds,
+    removedAddresses: roster.removedAddresses.filter((address) => !addresses.includes(address)),
+  };
+}
+
+function withRemoval(state: TreeState, roster: Roster, member: ListedMember): RosterContents {
+  const nodeIds = member.nodeId === null ? [] : [member.nodeId];
+  const used = listOtherAddresses(state, roster, member);
+  const freed = [
+    ...listPeerAddresses(member.peerUrls),
+    ...nodeIds.map((id) => getAddress(state, id)),
+  ].filter((address) => !used.includes(address));
+  return {
+    // A node keeps its member id until it has left.
+    entries: roster.entries.filter(
+      ({ memberId, nodeId }) => memberId !== member.id || nodeId !== null,
+    ),
+    removedNodeIds: [...new Set([...roster.removedNodeIds, ...nodeIds])],
+    removedAddresses: [...new Set([...roster.removedAddresses, ...freed])],
+  };
+}
+
+/** Includes the addresses of members that do not serve the etcd API. */
+function listOtherAddresses(state: TreeState, roster: Roster, member: ListedMember): string[] {
+  const listed = listEtcdMembers(state, roster).filter(({ id }) => id !== member.id);
+  const nodeIds = [...state.membership.addresses.keys()].filter(
+    (id) => id !== member.nodeId && !roster.removedNodeIds.includes(id),
+  );
+  return [
+    ...listed.flatMap(({ peerUrls }) => listPeerAddresses(peerUrls)),
+    ...nodeIds.map((id) => getAddress(state, id)),
+  ];
+}
+
+async function queryLeader({ context }: OperatorCall): Promise<Map<NodeId, MemberHealth>> {
+  const { members } = (await context.server.queryLeaderHealth()) ?? fail(etcdErrors.noLeader);
+  return new Map(members.map((member) => [member.id, member]));
+}
+
+const isRecent = (ms: number | null): boolean => ms !== null && ms < limits.memberAvailableMs;
+
+const isAvailable = (member: MemberHealth | undefined): boolean =>
+  member !== undefined && member.matchedIndex !== null && isRecent(member.silentMs);
+
+const isInSync = (member: MemberHealth | undefined): boolean =>
+  isAvailable(member) && member?.flow === 'replicate' && isRecent(member.behindMs);

@@ -1,0 +1,76 @@
+import { isVoter } from '../../../../base/index.ts';
+import { firstObstacle, formatObstacle } from '../../../../core/health/index.ts';
+import { treeUsage } from '../../../../core/tree/index.ts';
+import {
+  type AlarmMember,
+  type EtcdError,
+  etcdApiVersion,
+  grpcCodes,
+  methods,
+  type StatusResponse,
+} from '../../../../protocol/etcd/index.ts';
+import { getClusterMemory } from '../../rpc/index.ts';
+import type { ServiceContext } from '../context.ts';
+import { type ServiceFactory, unary } from '../handler.ts';
+
+const alarmActivationError: EtcdError = {
+  code: grpcCodes.unimplemented,
+  message: 'doozer raises and clears alarms itself: use "doozer status"',
+};
+
+/** Maintenance.Status, Alarm and Defragment. */
+export const statusService: ServiceFactory = (context) => [
+  unary(methods.status, (call) => call.respond(getStatus(context)), { isPublic: true }),
+  unary(methods.alarm, (call, { action, alarm }) => {
+    if (action === 'ACTIVATE') return call.fail(alarmActivationError);
+    // An alarm lasts as long as its cause, so DEACTIVATE reports that it cleared none.
+    const alarms = action === 'GET' && alarm !== 'CORRUPT' ? listAlarms(context) : [];
+    call.respond({ header: context.header(), alarms });
+  }),
+  unary(methods.defragment, (call) => call.respond({ header: context.header() })),
+];
+
+function listAlarms(context: ServiceContext): AlarmMember[] {
+  const status = context.node.status();
+  const quotaByObstacle = new Map([
+    ['memory-full', getClusterMemory(status)],
+    ['disk-quota-full', status.disk],
+  ]);
+  const full = context
+    .obstacles()
+    .filter(({ blocks }) => blocks === 'new-data')
+    .map(({ name }) => quotaByObstacle.get(name)?.limitedBy ?? status.id);
+  return [...new Set(full)].map((member) => ({
+    memberId: context.getMemberId(member),
+    alarm: 'NOSPACE',
+  }));
+}
+
+function listErrors(context: ServiceContext): string[] {
+  const obstacle = firstObstacle(context.obstacles(), 'etcdReady');
+  const alarms = listAlarms(context).map(
+    ({ memberId, alarm }) => `memberID:${memberId} alarm:${alarm} `,
+  );
+  // For `no-leader`, this is etcd's own text.
+  return obstacle === null ? alarms : [`etcdserver: ${formatObstacle(obstacle)}`, ...alarms];
+}
+
+function getStatus(context: ServiceContext): StatusResponse {
+  const status = context.node.status();
+  const { leader, term } = status.raft;
+  const usedBytes = treeUsage(context.node.view());
+  return {
+    header: context.header(),
+    version: etcdApiVersion,
+    storageVersion: etcdApiVersion,
+    dbSize: usedBytes,
+    dbSizeInUse: usedBytes,
+    dbSizeQuota: (status.disk ?? status.memory)?.quotaBytes ?? 0,
+    leader: leader === null ? 0n : context.getMemberId(leader),
+    raftIndex: status.highestKnownCommit,
+    raftTerm: term,
+    raftAppliedIndex: status.appliedIndex,
+    errors: listErrors(context),
+    isLearner: !isVoter(status.membership, status.id),
+  };
+}
