@@ -78,6 +78,7 @@ const createTable = ({ lease }: DataIds, tag: number, revision: number): Table =
   deleteTree: [{ path: '/many', from: null, upTo: null, limit: 1000, isCheck: true, ...write }, { allowedErrors: /^ERR_OVERLOADED/ }],
   enqueue: [{ prefix: '/queue/', body: smallValue, lengthMs: 1000, ...write }],
   leaseList: [{ after: null }],
+  history: [{ glob: '/**', unit: 'oldest', after: 0, includesBodies: true }],
   usage: [{ path: '/many', depth: 1, after: null }],
 });
 

@@ -1,6 +1,8 @@
 import { type LeaseId, type LogLevel, limits, type NodeId } from '../base/index.ts';
 import type {
   ConnectionReport,
+  HistoryPage,
+  HistoryQuery,
   LeaseEntry,
   LogPosition,
   MemberChange,
@@ -131,6 +133,23 @@ export class Admin {
       after = page.next;
     } while (after !== null);
     return totals.entries;
+  }
+
+  /**
+   * Returns one page of the changes that the connected node retains, with the files that they replaced. The next page
+   * starts after the revision `through`. A page may be empty although more changes follow. Used by `doozer undo`.
+   *
+   * @throws ERR_COMPACTED if the history starts later; ERR_BAD_ARGUMENT for a future revision; ERR_BAD_GLOB;
+   * ERR_ACCESS_DENIED; ERR_UNKNOWN_VERB if the node is too old.
+   */
+  async history(query: HistoryQuery, options: CallOptions = {}): Promise<HistoryPage> {
+    const request = { ...query, kind: 'history' } as const;
+    const { after, changes, through } = await this.#send(
+      'Cannot read the history',
+      request,
+      options,
+    );
+    return { after, through, changes };
   }
 
   /**

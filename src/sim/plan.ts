@@ -172,7 +172,7 @@ function drawShape(prng: Prng, seed: number): RunShape {
     smallLogs: oneIn(2),
     values: drawValueOptions(seed),
     historyRevisions: pick(20, 100, 2000),
-    eventSeconds: [0, 2, 15][seed % 3] ?? 0,
+    eventSeconds: [0, 2, 20][seed % 3] ?? 0,
     net: drawNet(prng),
     disks: Array.from({ length: machinesMax }, () => drawDisk(prng)),
     paces: Array.from({ length: machinesMax }, () => drawPace(prng)),

@@ -16,6 +16,7 @@ export const targetNames = [
   'xml',
   'log',
   'snapshot',
+  'saved-history',
   'backup',
   'options',
   'files',

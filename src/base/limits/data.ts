@@ -108,6 +108,12 @@ export const dataLimits = {
   historyEventSeconds: 15,
   historyEventSecondsDefault: 86_400,
   historyEventBytesMax: 64 * mib,
+  /** The average rate at which a node saves its events. A save that would exceed it is postponed. */
+  historySaveBytesPerSecond: mib,
+  /** The scan steps for one page of the history. The page then ends early, and may be empty. */
+  historyPageSteps: 32_768,
+  /** A search of the history by time allows for this difference between the nodes' clocks. */
+  historyClockSkewSeconds: 60,
   /**
    * The total size of the bodies in the history. At the limit, the oldest revisions are evicted.
    */

@@ -34,6 +34,10 @@ export const processLimits = {
   logLinesWaitingMax: 10_000,
   /** Files in one `doozer rm -r`, `cp` or `mv`. With more, the command fails and changes nothing. */
   recursiveDeleteFilesMax: 2_000_000,
+  /** Changed files in one `doozer undo`. With more, the command fails and changes nothing. */
+  undoFilesMax: 2_000_000,
+  /** The bodies that `doozer undo` keeps in memory. With more, they move to a temporary file. */
+  undoMemoryBytes: 16 * mib,
   /**
    * The input of `doozer import`, which is parsed in memory, and the keys in it. The YAML parser
    * needs the most memory per byte. A larger input is rejected before anything is written.

@@ -34,6 +34,7 @@ const requests = {
   lease: { retryRule: 'read', replyKind: 'leaseFiles' },
   leaseList: { retryRule: 'read', replyKind: 'leaseList' },
   usage: { retryRule: 'read', replyKind: 'usage', needsValidation: true },
+  history: { retryRule: 'read', replyKind: 'history', needsValidation: true },
   self: { retryRule: 'read', replyKind: 'self' },
   status: { retryRule: 'read', replyKind: 'status' },
   health: { retryRule: 'read', replyKind: 'health' },

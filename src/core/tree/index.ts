@@ -9,7 +9,7 @@
 // They are part of the state digest, so rewording them would make nodes of different releases
 // diverge.
 export { type ApplyResult, apply, beginApply } from './apply.ts';
-export { internAuthor, noAuthorship, operatorName } from './authors.ts';
+export { AuthorReader, AuthorWriter, internAuthor, noAuthorship, operatorName } from './authors.ts';
 export { checkKeysRequest } from './commands/take-keys.ts';
 export { CursorCache } from './cursors.ts';
 export { describeEvent, describeReply } from './describe.ts';
@@ -81,6 +81,7 @@ export {
   scanStat,
 } from './scans.ts';
 export { listSlots } from './slots.ts';
+export { ByteReader, ByteWriter } from './snapshot/bytes.ts';
 export type { SnapshotDecoder } from './snapshot/decoder.ts';
 export { createSnapshotDecoder } from './snapshot/decoder.ts';
 export { encodeSnapshot, formatStateDigest } from './snapshot/encoder.ts';
@@ -112,6 +113,7 @@ export {
   eventFiles,
   expandEvent,
   isLoaded,
+  StoredEvent,
   StoredFile,
   wasLeased,
 } from './storage/stored.ts';

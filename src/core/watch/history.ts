@@ -1,6 +1,7 @@
 import { assert, must, type Revision, Ring } from '../../base/index.ts';
 import type { Path } from '../paths/index.ts';
-import type { Event, File, TreeState, View } from '../tree/index.ts';
+import { type Event, eventBodyBytes, type File, type TreeState, type View } from '../tree/index.ts';
+import { EtcdTimeline, type SavedEtcdTimeline } from './etcd-timeline.ts';
 import { PastEvents } from './past-events.ts';
 import { PastViews } from './past-views.ts';
 import { type PinStep, Pins } from './pins.ts';
@@ -24,14 +25,25 @@ export type HistoryOptions = {
   readonly eventBytesMax: number;
 };
 
+/** The history that leads up to a snapshot. */
+export type SavedHistory = {
+  /** Latest first. */
+  readonly events: readonly Event[];
+  readonly startSeconds: number;
+  readonly etcdTimeline: SavedEtcdTimeline;
+};
+
 /** Estimated memory per revision besides the path and bodies: its view and the replaced file. */
 const viewBytes = 512;
 /** The same estimate for an event whose view has been evicted. */
 const eventBytes = 256;
 
+export const estimateRetainedEvent = (event: Event): number =>
+  eventBytes + event.path.length + eventBodyBytes(event);
+
 /**
  * A node's recent history: a view of the tree for each recent revision, and events for a longer
- * period. It starts at the snapshot that the node loaded.
+ * period. Its views start at the snapshot that the node loaded.
  *
  * Views can cost more than events, and the operator configures how many are kept. Events are also
  * retained by time, because a client that watches a busy cluster and loses its node needs every
@@ -39,6 +51,9 @@ const eventBytes = 256;
  */
 export class History {
   readonly #options: HistoryOptions;
+  readonly etcdTimeline: EtcdTimeline;
+  #startRevision = 0;
+  #startSeconds = 0;
   #events = new PastEvents(0);
   #views: PastViews | null = null;
   #pins = new Pins(0);
@@ -56,17 +71,34 @@ export class History {
   constructor(options: HistoryOptions) {
     assert(options.revisionsMax > 0, 'revisionsMax must be positive');
     this.#options = options;
+    this.etcdTimeline = new EtcdTimeline(options.revisionsMax + options.eventBytesMax / eventBytes);
     this.#resetRetentionDelays();
   }
 
   /**
-   * Resets the history to the revision and last event of `state`. Everything older is discarded,
-   * because there may be a gap.
+   * Resets the history to the revision of `state`, with the events of `saved` or else only the last
+   * one. Everything else is discarded, because there may be a gap.
    */
-  resetTo(state: TreeState): void {
-    const { lastEvent, revision } = state;
-    this.#events = new PastEvents(revision);
-    this.#events.push(lastEvent);
+  resetTo(state: TreeState, saved?: SavedHistory): void {
+    this.etcdTimeline.resetTo(state, saved?.etcdTimeline);
+    this.#restartAt(state, saved);
+  }
+
+  /** Replaces `push` for a change with too many events to add at once. Discards all earlier events. */
+  skip(state: TreeState, events: readonly Event[]): void {
+    this.etcdTimeline.record(state, events);
+    this.#restartAt(state);
+  }
+
+  #restartAt(state: TreeState, saved?: SavedHistory): void {
+    const { revision } = state;
+    const { events = [], startSeconds = 0 } = saved ?? {};
+    const earlier = events.slice(1).reverse();
+    this.#startRevision = revision - events.length;
+    this.#startSeconds = startSeconds;
+    this.#events = new PastEvents(revision - earlier.length);
+    for (const event of earlier) this.#events.push(event);
+    this.#events.push(events[0] ?? state.lastEvent);
     this.#views = new PastViews(state, {
       get: (key) => this.current.leases.get(key),
       scan: (from, isAfter) => this.current.leases.scan(from, isAfter),
@@ -74,7 +106,10 @@ export class History {
     this.#pins = new Pins(this.#options.bytesMax / 2);
     this.#oldestRevision = revision;
     this.#readableRevisionsBytes = viewBytes + this.#events.sizeAt(revision);
-    this.#viewlessEventBytes = 0;
+    this.#viewlessEventBytes = earlier.reduce(
+      (sum, event) => sum + estimateRetainedEvent(event),
+      0,
+    );
     this.#resetRetentionDelays();
     this.#current = state;
     this.#currentStateFirstRevision = revision;
@@ -88,6 +123,7 @@ export class History {
     const before = this.current;
     const bytesBefore = this.#readableRevisionsBytes;
     let newest = before.revision;
+    this.etcdTimeline.record(state, events);
     this.#events.recordIfBulkDelete(events);
     for (const event of events) {
       newest++;
@@ -129,6 +165,16 @@ export class History {
   /** The oldest revision whose event is retained. All later events are retained too. */
   get oldestEventRevision(): Revision {
     return this.#events.oldestRevision as Revision;
+  }
+
+  /** Every event after this revision is retained, with the whole file that it replaced. */
+  get startRevision(): number {
+    return this.#startRevision;
+  }
+
+  /** No client wrote `startRevision` or an earlier one after this Unix time. 0 if unknown. */
+  get startSeconds(): number {
+    return this.#startSeconds;
   }
 
   /** Returns the view at a revision. A revision below 1 is treated as 1. */
@@ -215,8 +261,12 @@ export class History {
    * Evicts views beyond `revisionsMax` or `viewRetentionSweeps`, and events whose views were
    * evicted `eventRetentionSweeps` sweeps ago. The owner calls this once a second, like the
    * original doozerd. Between sweeps, only the byte limits apply.
+   *
+   * @param wallSeconds  the current Unix time, if it is known.
    */
-  sweep(): void {
+  sweep(wallSeconds = 0): void {
+    this.#startSeconds ||= wallSeconds;
+    this.etcdTimeline.startSeconds ||= wallSeconds;
     this.#trimViewsTo(this.#options.revisionsMax);
     const expiredBefore =
       this.#viewExpiryDelayLine?.recordAndGetDelayed(this.current.revision) ?? 0;
@@ -269,7 +319,8 @@ export class History {
       'the event of a readable revision must be retained',
     );
     this.#viewlessEventBytes -= eventBytes + this.#events.sizeAt(this.#events.oldestRevision);
-    this.#events.shift();
+    this.#startRevision = this.#events.oldestRevision;
+    this.#startSeconds = this.#events.shift() || this.#startSeconds;
   }
 }
 

@@ -88,8 +88,8 @@ export class PastEvents {
     return must(this.#sizes.at(revision), 'the event must still be retained');
   }
 
-  /** Evicts the oldest event. */
-  shift(): void {
+  /** Evicts the oldest event, and returns its `wallSeconds`. */
+  shift(): number {
     const { oldestRevision } = this;
     const compact = this.#compactEvents.at(oldestRevision);
     // Most events are stored as written files, so they are not deletes and need no lookup.
@@ -101,6 +101,7 @@ export class PastEvents {
     this.#compactEvents.shift();
     this.#previousFiles.shift();
     this.#sizes.shift();
+    return compact?.wallSeconds ?? 0;
   }
 }
 

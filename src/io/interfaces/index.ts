@@ -6,6 +6,7 @@ export type { Clock, Timer } from './clock.ts';
 export type { Dial, Socket } from './connection.ts';
 export type { Disk, DiskFile, DiskLock, FileRange, ReadableFile } from './disk.ts';
 export type { DiskMaintenance, DiskSpace } from './disk-maintenance.ts';
+export type { HistoryStore } from './history-store.ts';
 export type { Host } from './host.ts';
 export type {
   LogReadResult,

@@ -33,7 +33,7 @@ import { memberAddress } from './values.ts';
  * - 10: `health` reports users of old secrets; listing client connections.
  * - 11: `after` in `list` and `walk`, whose pages may be empty although more items follow; `barrier`;
  *   `enqueue`, and the behaviour version in the welcome.
- * - 12: `leaseList` and `usage`; implies support for behaviour version 5.
+ * - 12: `leaseList`, `usage` and `history`; implies support for behaviour version 5.
  */
 export const nativeProtocol = { newest: 12, oldest: 4 } as const;
 

@@ -30,6 +30,7 @@ import {
   level,
   lineage,
   membership,
+  pastChange,
   position,
   report,
   result,
@@ -243,6 +244,8 @@ const kinds = {
    * `next` is `null` on the last page.
    */
   usage: kind(30, { tag, entries: list(usageEntry), next: orNull(text) }),
+  /** Reply to `history`. See `HistoryPage`. */
+  history: kind(31, { tag, after: whole, through: whole, changes: list(pastChange) }),
 };
 
 export type NativeReply = OneOf<typeof kinds>;

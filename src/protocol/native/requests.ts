@@ -237,6 +237,14 @@ const requests = {
    * `next` of the previous page.
    */
   usage: kind(41, { tag, path: text, depth: whole, after: orNull(text) }),
+  /** Returns a page of the changes after a point in the past. See `HistoryQuery`. */
+  history: kind(42, {
+    tag,
+    glob: text,
+    unit: enumOf(['revision', 'etcdRevision', 'time', 'oldest']),
+    after: whole,
+    includesBodies: flag,
+  }),
 };
 
 /**

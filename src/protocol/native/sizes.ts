@@ -28,6 +28,12 @@ export function sizeHint(reply: NativeReply): number {
         (sum, { path }) => sum + overheadBytes + path.length,
         overheadBytes,
       );
+    case 'history':
+      return reply.changes.reduce(
+        (sum, { path, previous }) =>
+          sum + 3 * overheadBytes + path.length + (previous?.body?.length ?? 0),
+        overheadBytes,
+      );
     case 'leases':
       return overheadBytes + reply.leftMs.length * 5;
     case 'decided':

@@ -207,6 +207,42 @@ export type UsageEntry = {
   readonly bytes: number;
 };
 
+/** Selects the changes to the files that match `glob`, after a point in the past. */
+export type HistoryQuery = {
+  readonly glob: string;
+  /**
+   * The meaning of `after`. A `time` is in Unix milliseconds, and stands for the start of its second.
+   * `oldest` ignores `after`, and starts where the history does.
+   */
+  readonly unit: 'revision' | 'etcdRevision' | 'time' | 'oldest';
+  readonly after: number;
+  /** If true, each change includes the body that it replaced. */
+  readonly includesBodies: boolean;
+};
+
+/** All selected changes with a revision above `after` and up to `through`, in order. */
+export type HistoryPage = {
+  readonly after: number;
+  readonly through: number;
+  readonly changes: readonly PastChange[];
+};
+
+/** A write or deletion in the history. */
+export type PastChange = {
+  readonly kind: 'set' | 'delete';
+  readonly path: string;
+  readonly revision: number;
+  /** The lease of the written file, or 0. */
+  readonly lease: number;
+  readonly by: WrittenBy | null;
+  /** The replaced or deleted file, if there was one. `body` is `null` unless it was requested. */
+  readonly previous: {
+    readonly created: number;
+    readonly lease: number;
+    readonly body: Uint8Array | null;
+  } | null;
+};
+
 /** A client connection, as reported by its node. */
 export type ConnectionReport = {
   /** The client's numeric address, without the port. */

@@ -52,6 +52,7 @@ import type {
   NodeHealth,
   NodeReport,
   OldSecret,
+  PastChange,
   UsageEntry,
   WrittenBy,
 } from './types.ts';
@@ -279,6 +280,15 @@ export const usageEntry: MsgpackCodec<UsageEntry> = record({
   files: whole,
   valueBytes: whole,
   bytes: whole,
+});
+
+export const pastChange: MsgpackCodec<PastChange> = record({
+  kind: enumOf(['set', 'delete']),
+  path: text,
+  revision: whole,
+  lease: whole,
+  by: orNull(writtenBy),
+  previous: orNull(record({ created: whole, lease: whole, body: orNull(bytes) })),
 });
 
 const memberHealth: MsgpackCodec<MemberHealth> = record({

@@ -1,5 +1,4 @@
 import { type Lineage, limits, type Membership, type NodeId } from '../../base/index.ts';
-import type { TreeState } from '../../core/tree/index.ts';
 import { forwardAbort, pause } from '../../io/async/index.ts';
 import type { LogStore, PeerLinks, RecoveredState } from '../../io/interfaces/index.ts';
 import { AlarmMonitor, type Server } from '../api/rpc/index.ts';
@@ -20,6 +19,7 @@ import { handOver } from './hand-over.ts';
 import { Joiner } from './joiner.ts';
 import type { NodeStore } from './node-store.ts';
 import { resolveOlderCopy } from './older-copy.ts';
+import type { LoadedState } from './recovery.ts';
 import { confirmRemoved, createRejoinNote, PermanentRemovalError } from './removal.ts';
 import type { JoinPlan } from './start-plan.ts';
 import {
@@ -73,7 +73,7 @@ export class NodeInstance {
   constructor(
     deps: InstanceDeps,
     store: NodeStore,
-    state: TreeState,
+    loaded: LoadedState,
     permission: BootstrapPermission | null,
   ) {
     // Tag log lines with the node id, because the logs of several nodes are often read together.
@@ -82,7 +82,7 @@ export class NodeInstance {
     // Only the node retains the recovered entries, so that they can be garbage-collected.
     this.#store = { ...store, recovered: { ...store.recovered, entries: [] } };
     this.#bootstrapPermission = permission;
-    this.#lineage = state.lineage ?? store.lineage;
+    this.#lineage = loaded.recoveredState.lineage ?? store.lineage;
     this.ended = new Promise((resolve, reject) => {
       this.#resolveEnded = resolve;
       this.#rejectEnded = reject;
@@ -96,7 +96,7 @@ export class NodeInstance {
     const identity = this.#createLinkIdentity();
     this.#links = env.createLinks(identity);
     const log = env.observeLog?.(store.log, identity) ?? store.log;
-    const node = this.#createNode(state, log, store.recovered);
+    const node = this.#createNode(loaded, log, store.recovered);
     this.#node = node;
     this.#joiner = this.#createJoiner();
     this.server = createServer(this.#deps, node, () => this.#describeForDiscovery(), this.#links);
@@ -218,7 +218,7 @@ export class NodeInstance {
     };
   }
 
-  #createNode(recoveredState: TreeState, log: LogStore, recovered: RecoveredState): Node {
+  #createNode(loaded: LoadedState, log: LogStore, recovered: RecoveredState): Node {
     const { env, options, logger } = this.#deps;
     const { nodeId, snapshots: snapshotStore, bootHistoryStore } = this.#store;
     const hasHints = configuredAddresses(options).some((other) => other !== this.#deps.address);
@@ -246,7 +246,8 @@ export class NodeInstance {
         ...(env.host && { wallMs: env.host.wallClockMs }),
         ...(env.backup && { backupCopier: env.backup.copier }),
         recovered,
-        recoveredState,
+        ...loaded,
+        historyStore: this.#store.historyStore,
         events: {
           onFatalError: (error) => this.#halt(error),
           onRemovalNotice: () => void this.#rejoinIfRemoved(),

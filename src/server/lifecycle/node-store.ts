@@ -14,6 +14,7 @@ import {
 } from '../../base/index.ts';
 import type {
   BootHistoryStore,
+  HistoryStore,
   LogStore,
   Random,
   RecoveredState,
@@ -24,6 +25,7 @@ import { createMemoryStartsStore } from '../node/index.ts';
 import { Values } from '../values/index.ts';
 import {
   createMemoryLog,
+  HistoryFile,
   isUnrecoverableError,
   openWal,
   type RejoinNote,
@@ -42,6 +44,8 @@ export type NodeStore = {
   readonly log: LogStore;
   readonly snapshots: SnapshotStore;
   readonly values: Values;
+  /** Absent without a data directory. */
+  readonly historyStore?: HistoryStore;
   readonly bootHistoryStore: BootHistoryStore;
   /**
    * The note that a removed node writes before it rejoins. While it exists, the node may attach
@@ -110,7 +114,7 @@ async function openDirectoryStore(directory: string, deps: InstanceDeps): Promis
       options: { valueCacheBytes, ...options.wal },
     });
     await checkRole(wal, options.isReplica === true);
-    return await recoverOrReset(wal, deps);
+    return { ...(await recoverOrReset(wal, deps)), historyStore: new HistoryFile(disk) };
   } catch (error) {
     await wal?.stop();
     throw error instanceof ClusterError ? withDirectoryName(directory, disk.name, error) : error;

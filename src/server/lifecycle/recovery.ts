@@ -1,7 +1,8 @@
 import { emptyTree, type TreeState } from '../../core/tree/index.ts';
+import { loadHistory, type NodeDeps } from '../node/index.ts';
 import { loadSnapshot } from '../values/index.ts';
 import type { NodeStore } from './node-store.ts';
-import type { Environment } from './types.ts';
+import type { InstanceDeps } from './types.ts';
 
 /** Loads the snapshot state from which the log continues. */
 export async function loadState(
@@ -18,13 +19,25 @@ export async function loadState(
   }
 }
 
-/** Like `loadState`, and reports the progress of a starting node. */
-export function loadStateAtStart(
-  { onLoadProgress }: Environment,
+export type LoadedState = Pick<NodeDeps, 'recoveredState' | 'savedHistory'>;
+
+/** Like `loadState`, but also loads the history, and reports the progress of a starting node. */
+export async function loadStateAtStart(
+  { env: { host, onLoadProgress }, logger, options }: InstanceDeps,
   store: NodeStore,
-): Promise<TreeState> {
-  return loadState(store, (loadedBytes, totalBytes) => {
-    const step = `reading the snapshot: ${Math.floor((100 * loadedBytes) / totalBytes)} %`;
-    onLoadProgress?.({ nodeId: store.nodeId, step });
-  }).finally(() => onLoadProgress?.(null));
+): Promise<LoadedState> {
+  const { historyStore, nodeId } = store;
+  try {
+    const recoveredState = await loadState(store, (loadedBytes, totalBytes) => {
+      const step = `reading the snapshot: ${Math.floor((100 * loadedBytes) / totalBytes)} %`;
+      onLoadProgress?.({ nodeId, step });
+    });
+    const wallMs = host?.wallClockMs() ?? 0;
+    const savedHistory =
+      historyStore &&
+      (await loadHistory(historyStore, recoveredState, options, { logger, wallMs }));
+    return { recoveredState, savedHistory };
+  } finally {
+    onLoadProgress?.(null);
+  }
 }

@@ -1,6 +1,5 @@
 import { createPrng, type Lineage, previousIndex } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import type { TreeState } from '../../core/tree/index.ts';
 import { forwardAbort, offAbort, onAbort } from '../../io/async/index.ts';
 import { AlarmMonitor, type Server } from '../api/rpc/index.ts';
 import { EtcdEnabler } from '../autopilot/index.ts';
@@ -8,7 +7,7 @@ import { defaultNodeOptions, Replica } from '../node/index.ts';
 import { createServer } from './create-server.ts';
 import { type NodeStore, openStore } from './node-store.ts';
 import { connectAs, type QueryTarget } from './query.ts';
-import { loadStateAtStart } from './recovery.ts';
+import { type LoadedState, loadStateAtStart } from './recovery.ts';
 import { createRejoinNote } from './removal.ts';
 import { ReplicaFeed } from './replica-feed.ts';
 import { ReplicaUpstream } from './replica-upstream.ts';
@@ -43,10 +42,11 @@ export class ReplicaInstance {
   /** See `NodeInstance.ended`. */
   readonly ended: Promise<InstanceEnd>;
 
-  private constructor(deps: InstanceDeps, store: NodeStore, recoveredState: TreeState) {
+  private constructor(deps: InstanceDeps, store: NodeStore, loaded: LoadedState) {
     this.#deps = deps;
     this.#store = store;
-    this.#lineage = recoveredState.lineage ?? store.lineage ?? store.rejoinNote?.lineage ?? null;
+    this.#lineage =
+      loaded.recoveredState.lineage ?? store.lineage ?? store.rejoinNote?.lineage ?? null;
     this.ended = new Promise((resolve, reject) => {
       this.#resolveEnded = resolve;
       this.#rejectEnded = reject;
@@ -97,7 +97,8 @@ export class ReplicaInstance {
         links: this.#feed,
         ...(env.host && { wallMs: env.host.wallClockMs }),
         recovered,
-        recoveredState,
+        ...loaded,
+        historyStore: store.historyStore,
         events: {
           onFatalError: (error) => this.#halt(error),
           onRemovalNotice: () => {},
@@ -128,7 +129,7 @@ export class ReplicaInstance {
     const store = await openStore(deps);
     let instance: ReplicaInstance | null = null;
     try {
-      const state = await loadStateAtStart(deps.env, store);
+      const state = await loadStateAtStart(deps, store);
       const logger = deps.logger.child({ replica: store.nodeId });
       instance = new ReplicaInstance({ ...deps, logger }, store, state);
       await instance.#start();

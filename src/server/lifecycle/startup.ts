@@ -44,12 +44,7 @@ async function startFromLog(
   store: NodeStore,
   permission: BootstrapPermission | null = null,
 ): Promise<NodeInstance> {
-  const instance = new NodeInstance(
-    deps,
-    store,
-    await loadStateAtStart(deps.env, store),
-    permission,
-  );
+  const instance = new NodeInstance(deps, store, await loadStateAtStart(deps, store), permission);
   await instance.startFromLog();
   return instance;
 }
@@ -67,7 +62,12 @@ async function startEmpty(
   plan: JoinPlan,
 ): Promise<NodeInstance> {
   for (;;) {
-    const instance = new NodeInstance(deps, store, await loadState(store), null);
+    const instance = new NodeInstance(
+      deps,
+      store,
+      { recoveredState: await loadState(store) },
+      null,
+    );
     const permission = await instance.startEmpty(plan);
     if (permission === null) return instance;
     await instance.closeAllButStore();

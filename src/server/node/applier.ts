@@ -10,7 +10,7 @@ import {
 } from '../../base/index.ts';
 import type { Entry, Position, SnapshotMeta } from '../../core/raft/index.ts';
 import type { Change, EtcdState, Reply, TreeState, View } from '../../core/tree/index.ts';
-import { History, type PinStep, WatchHub } from '../../core/watch/index.ts';
+import { History, type PinStep, type SavedHistory, WatchHub } from '../../core/watch/index.ts';
 import { toChange } from '../../protocol/index.ts';
 import type { Values } from '../values/index.ts';
 import type { CommonDeps } from './common.ts';
@@ -27,6 +27,7 @@ export type ApplierDeps = CommonDeps & {
   readonly leases: LeaderLeases;
   readonly digestExchange: DigestExchange;
   readonly keyGuard: KeyGuard;
+  readonly wallMs: (() => number) | null;
   readonly values: Values;
   readonly entryValues: EntryValues;
 };
@@ -56,7 +57,12 @@ export class Applier {
   /** The etcd index as of the last call of those listeners. */
   #notifiedEtcd: EtcdState | null;
 
-  constructor(deps: ApplierDeps, state: TreeState, meta: SnapshotMeta) {
+  constructor(
+    deps: ApplierDeps,
+    state: TreeState,
+    meta: SnapshotMeta,
+    savedHistory?: SavedHistory,
+  ) {
     this.#deps = deps;
     this.#runner = new EntryRunner(deps);
     this.#state = state;
@@ -69,7 +75,7 @@ export class Applier {
       eventRetentionSweeps: deps.options.eventSeconds,
       eventBytesMax: deps.memory.historyEventBytes,
     });
-    this.history.resetTo(state);
+    this.history.resetTo(state, savedHistory);
     this.watchHub = new WatchHub(this.history, (task) => deps.clock.soon(task));
     this.#membership = meta.membership;
     this.#membershipAt = meta.membershipAt;
@@ -243,7 +249,7 @@ export class Applier {
 
   /** Evicts history that is past its retention. Call once a second. */
   evictExpiredHistory(): void {
-    this.history.sweep();
+    this.history.sweep(Math.floor((this.#deps.wallMs?.() ?? 0) / 1000));
   }
 
   #evictViewsIfBacklogged(): void {
@@ -274,7 +280,7 @@ export class Applier {
       this.history.push(state, events);
       if (events.length > 0) this.watchHub.publish(events);
     } else {
-      this.history.resetTo(state);
+      this.history.skip(state, events);
       this.watchHub.onEventsSkipped(skippedEventsPrefix);
     }
     if (entry.index % digestEveryEntries === 0) this.#deps.digestExchange.recordCheckpoint(state);

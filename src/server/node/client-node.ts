@@ -18,6 +18,7 @@ export type ClientNode = Pick<
   | 'oldestRevision'
   | 'waitForRevision'
   | 'findPastEvent'
+  | 'scanPastChanges'
   | 'watch'
   | 'isServing'
   | 'onDiverged'

@@ -14,6 +14,7 @@ import type { RaftOptions } from '../../core/raft/index.ts';
 import { Raft } from '../../core/raft/index.ts';
 import type {
   Clock,
+  HistoryStore,
   Logger,
   LogStore,
   PeerLinks,
@@ -45,6 +46,7 @@ import { Feed } from './reads/feed.ts';
 import { Reads } from './reads/reads.ts';
 import { RevisionWaiters } from './reads/revision-waiters.ts';
 import { StateAge } from './reads/state-age.ts';
+import { HistorySaver } from './snapshots/history-saver.ts';
 import { LogSender } from './snapshots/log-sender.ts';
 import { SnapshotReaders } from './snapshots/readers.ts';
 import { SnapshotReceiver } from './snapshots/receiver.ts';
@@ -101,6 +103,8 @@ export class Components implements CommonDeps {
   readonly logSender: LogSender = new LogSender(this);
   readonly snapshotReceiver: SnapshotReceiver = new SnapshotReceiver(this);
   readonly snapshotWriter: SnapshotWriter = new SnapshotWriter(this);
+  readonly historyStore: HistoryStore | null;
+  readonly historySaver: HistorySaver = new HistorySaver(this);
   readonly digestExchange: DigestExchange = new DigestExchange(this);
   readonly quarantine: Quarantine = new Quarantine(this);
   readonly entryValues: EntryValues = new EntryValues(this);
@@ -137,6 +141,7 @@ export class Components implements CommonDeps {
     this.links = links;
     this.log = deps.log;
     this.snapshotStore = deps.snapshotStore;
+    this.historyStore = deps.historyStore ?? null;
     this.values = deps.values ?? new Values();
     this.timing = options.timing ?? defaultTiming;
     this.prng = createPrng(random.seed());
@@ -153,7 +158,7 @@ export class Components implements CommonDeps {
       deps.bootHistoryStore !== undefined && hardState.term > 0,
     );
     this.writes = new Writes(this, hardState.term);
-    this.applier = new Applier(this, deps.recoveredState, snapshot);
+    this.applier = new Applier(this, deps.recoveredState, snapshot, deps.savedHistory);
     this.revisionWaiters = new RevisionWaiters((revision) => this.applier.viewAt(revision));
     this.diskSpace = new DiskSpaceMonitor(this);
     this.quota = new Quota(this);

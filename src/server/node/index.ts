@@ -6,7 +6,12 @@
 // the entry is applied or has failed (N2); every queue is bounded (N3); a node on an outdated copy
 // of its data directory stays out of Raft (N5, N6); a diverged state is frozen until it is replaced
 // (C1, C2); a lease never expires early (L1, L2, L5); a restore never reissues a unique key (K2).
-export type { EventWatcher, PastEventSearch, PinStep } from '../../core/watch/index.ts';
+export type {
+  EventWatcher,
+  PastChangesQuery,
+  PastEventSearch,
+  PinStep,
+} from '../../core/watch/index.ts';
 export type { ClientNode } from './client-node.ts';
 export type { NodeCounts } from './counters.ts';
 export type { OlderCopyPlan } from './integrity/older-copy-plan.ts';
@@ -17,6 +22,7 @@ export { defaultNodeOptions, defaultTiming } from './options.ts';
 export type { FeedChunk, FeedPosition, LogFeed } from './reads/feed.ts';
 export { type Lane, runScan, Scheduler, Slice, type Task } from './reads/scheduler.ts';
 export { Replica, type SourceStatus, type Upstream } from './replica.ts';
+export { loadHistory } from './snapshots/history-saver.ts';
 export type {
   Cancel,
   LeaseWaiter,

@@ -13,10 +13,18 @@ import {
   type Command,
   type InSession,
   newestVersion,
+  type Scan,
   type TreeState,
   type View,
 } from '../../core/tree/index.ts';
-import type { EventWatcher, PastEventSearch, PinStep } from '../../core/watch/index.ts';
+import {
+  type EventWatcher,
+  type PastChangesPage,
+  type PastChangesQuery,
+  type PastEventSearch,
+  type PinStep,
+  scanPastChanges,
+} from '../../core/watch/index.ts';
 import { type BackupProgress, peerVersionFor } from '../../protocol/index.ts';
 import type { Values } from '../values/index.ts';
 import { Components } from './components.ts';
@@ -303,6 +311,11 @@ export class Node {
     return this.#components.applier.watchHub.findPastEvent(glob, from, revisionsMax);
   }
 
+  /** Reads one page of the changes after a revision, an etcd revision or a time. */
+  scanPastChanges(query: PastChangesQuery): Scan<PastChangesPage | 'compacted' | 'future'> {
+    return scanPastChanges(this.#components.applier.history, query);
+  }
+
   /**
    * Delivers every matching event at or after `from`, once and in order, until the watch is
    * cancelled or compacted.
@@ -571,6 +584,7 @@ export class Node {
     this.#components.logSender.stop();
     await Promise.all([snapshotSender.stop(), snapshotWriter.stop(), snapshotReceiver.stop()]);
     await this.#components.valueWork.stop();
+    await this.#components.historySaver.stop();
     await rollbackDetector.stop();
     this.#components.proposalGate.failAll();
     writes.failAll();

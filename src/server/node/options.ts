@@ -1,9 +1,11 @@
 import { type Lineage, limits, type MemoryBudget, type NodeId } from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
+import type { SavedHistory } from '../../core/watch/index.ts';
 import type {
   BootHistoryStore,
   Clock,
+  HistoryStore,
   Logger,
   LogStore,
   PeerLinks,
@@ -105,6 +107,10 @@ export type NodeDeps = {
   readonly recovered: RecoveredState;
   /** The state in `recovered.snapshot`, or the empty tree at index 0. */
   readonly recoveredState: TreeState;
+  /** The history before `recoveredState`. */
+  readonly savedHistory?: SavedHistory | undefined;
+  /** If omitted, the history is not saved. */
+  readonly historyStore?: HistoryStore | undefined;
   readonly events: NodeEvents;
 };
 

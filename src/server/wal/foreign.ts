@@ -29,6 +29,7 @@ export async function rejectForeignFiles(disk: Disk): Promise<void> {
   for (const name of [
     dataDirNames.hardState,
     dataDirNames.starts,
+    dataDirNames.history,
     dataDirNames.replica,
     dataDirNames.reserve,
   ]) {

@@ -6,6 +6,7 @@
 // durable data is lost, recovery repairs it, refuses to start, or marks the node as suspect,
 // meaning that it may have lost entries that it acknowledged (D4).
 
+export { HistoryFile } from './history-file.ts';
 export type { Identity } from './identity.ts';
 export { readIdentity } from './identity.ts';
 export type { MemoryLog } from './memory-log.ts';

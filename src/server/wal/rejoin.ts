@@ -75,6 +75,7 @@ const movedNames = [
   dataDirNames.log,
   dataDirNames.snapshots,
   dataDirNames.values,
+  dataDirNames.history,
   dataDirNames.damaged,
   dataDirNames.starts,
   dataDirNames.hardState,

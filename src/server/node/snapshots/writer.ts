@@ -22,6 +22,7 @@ export type SnapshotWriterDeps = CommonDeps & {
   readonly snapshotStore: SnapshotStore;
   readonly snapshotSender: SnapshotSender;
   readonly snapshotReceiver: SnapshotReceiver;
+  readonly historySaver: { readonly request: (state: TreeState) => void };
   readonly values: Values;
   readonly valueMaintenance: {
     readonly onSnapshotWritten: (state: TreeState, census: ValueCensus) => void;
@@ -239,6 +240,7 @@ export class SnapshotWriter {
     this.#startedAtMs = this.#deps.clock.now();
     this.#startedAfterShrinking = this.#hasTreeShrunkByHalf;
     this.#peakTreeBytes = stateUsage(applier.state);
+    this.#deps.historySaver.request(applier.state);
     this.#runningWrite = this.#writeAndCompactLog(applier.state, meta, this.#repairSnapshotIndexMin)
       .catch(owner.onFatalError)
       .finally(() => {

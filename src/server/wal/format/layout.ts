@@ -14,6 +14,8 @@ export const dataDirNames = {
   log: 'log',
   snapshots: 'snapshots',
   values: valuesDirectory,
+  /** The recent events before the snapshot. */
+  history: 'history',
   /** Copies of corrupt files, retained for diagnosis. */
   damaged: 'damaged',
   rejoin: 'rejoin',

@@ -24,6 +24,7 @@ import type {
   EventWatcher,
   LeaseWaiter,
   NodeHandle,
+  PastChangesQuery,
   PastEventSearch,
   PinStep,
   ProposalWaiter,
@@ -100,6 +101,11 @@ export class AuthorizedNode implements ClientNode {
       if (nextRevision >= end || matchCost >= limits.watchSearchWork)
         return { kind: 'none', nextRevision };
     }
+  }
+
+  scanPastChanges(query: PastChangesQuery): ReturnType<ClientNode['scanPastChanges']> {
+    const mayRead = (path: Path): boolean => this.#permissions.scope().mayRead(path);
+    return this.#node.scanPastChanges({ ...query, mayRead });
   }
 
   watch(glob: Glob, from: Revision, watcher: EventWatcher & ErrorBoundary): Cancel {

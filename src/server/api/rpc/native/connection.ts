@@ -234,7 +234,7 @@ export class NativeConnection implements Connection {
 /** The reply kinds that never belong to a write. */
 const readOnlyReplyKinds: ReadonlySet<NativeReply['kind']> = new Set([
   ...(['value', 'stat', 'names', 'files', 'leaseFiles', 'event', 'events'] as const),
-  ...(['status', 'health', 'entries', 'piece', 'leaseList', 'usage'] as const),
+  ...(['status', 'health', 'entries', 'piece', 'leaseList', 'usage', 'history'] as const),
 ]);
 
 /**

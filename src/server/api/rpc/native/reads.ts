@@ -36,12 +36,14 @@ import {
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import type { NativeFile, NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
 import { resumablePagesVersion } from '../../../../protocol/native/index.ts';
+import type { ClientNode } from '../../../node/index.ts';
 import type { Scope } from '../auth/scope.ts';
 import type { Responder, ServerLimits } from '../common/client-connection.ts';
 import { readsLatestState } from '../common/pending-requests.ts';
 import type { ListingPage, ReadContext, ReadScan } from '../common/read-queue.ts';
 import { ReadQueue, UnloadedOutcome } from '../common/read-queue.ts';
 import { divergedError, writtenBy } from './answers.ts';
+import { scanHistoryPage } from './history.ts';
 import { scanLeasePage, scanUsagePage } from './inventory.ts';
 import { estimateNativeScan, estimateReply } from './sizes.ts';
 
@@ -53,6 +55,7 @@ export type NativeReadContext = ReadContext & {
   readonly getViewAgeMs: () => number | null;
   /** Returns the latest state, which may be newer than `view`. */
   readonly getLatestView: () => View;
+  readonly scanPastChanges: ClientNode['scanPastChanges'];
   readonly serverLimits: ServerLimits;
   readonly entriesMax: number;
   /** Older clients treat an empty page as the end of the listing. */
@@ -76,6 +79,7 @@ export function checkReadable(scope: Scope | null, request: NativeRequest): Clus
     case 'usage':
       return scope?.checkVisible('path', request.path) ?? null;
     case 'walk':
+    case 'history':
     case 'wait':
     case 'watch':
       return scope?.checkVisible('glob', request.glob) ?? null;
@@ -104,6 +108,8 @@ export function* scanNativeRead(
       return yield* scanLeasePage(request, read);
     case 'usage':
       return yield* scanUsagePage(request, read);
+    case 'history':
+      return yield* scanHistoryPage(request, read.scanPastChanges);
     default:
       throw new AssertionError(`only reads are served from a view, not ${request.kind}`);
   }
@@ -355,6 +361,7 @@ export class NativeReadQueue {
           scanNativeRead(request, {
             getViewAgeMs: this.#createViewAgeGetter(request),
             getLatestView: this.#getLatestView,
+            scanPastChanges: (query) => client.node.scanPastChanges(query),
             acceptsEmptyPages,
             serverLimits: client.limits,
             entriesMax: client.limits.pageEntriesMax,

@@ -175,8 +175,9 @@ export class NativeSession implements Responder<NativeRequest> {
       case 'list':
         if (this.#authorize(request, 'read')) this.#read(request);
         return;
+      case 'history':
       case 'walk':
-        return this.#walk(request);
+        return this.#readByGlob(request);
       case 'lease':
       case 'leaseList':
       case 'usage':
@@ -309,11 +310,12 @@ export class NativeSession implements Responder<NativeRequest> {
     this.onError(request, new ClusterError('ERR_BAD_ARGUMENT', message));
   }
 
-  #walk(request: OfKind<'walk'>): void {
+  #readByGlob(request: OfKind<'walk' | 'history'>): void {
     if (!this.#authorize(request, 'read')) return;
     const glob = checkGlob(request.glob, this.client.limits);
     if (glob instanceof ClusterError) return this.onError(request, glob);
-    this.#read(request);
+    if (request.kind === 'walk') this.#read(request);
+    else readAt(this, request, null);
   }
 
   #write(request: WriteRequest): void {

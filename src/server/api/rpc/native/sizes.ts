@@ -35,6 +35,7 @@ function estimatePayload(request: NativeRequest, node: ClientNode): number {
       return request.path.length + (request.after?.length ?? 0);
     case 'walk':
       return request.glob.length + (request.after?.length ?? 0);
+    case 'history':
     case 'wait':
     case 'watch':
       return request.glob.length;
@@ -75,6 +76,7 @@ export function estimateReply(reply: NativeReply): number {
   let itemCount = 1;
   if (reply.kind === 'events') itemCount += reply.events.length;
   else if (reply.kind === 'files') itemCount += reply.files.length;
+  else if (reply.kind === 'history') itemCount += reply.changes.length;
   else if (reply.kind === 'decided') itemCount += reply.results.length;
   else if (reply.kind === 'connections') itemCount += reply.connections.length;
   return itemCount * estimates.responseItem + sizeHint(reply);

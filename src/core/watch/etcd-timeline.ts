@@ -1,0 +1,101 @@
+import { must, Ring } from '../../base/index.ts';
+import {
+  type Author,
+  type Authorship,
+  type Event,
+  noAuthorship,
+  type TreeState,
+} from '../tree/index.ts';
+
+/** The author and time of an etcd revision, and the tree's revision after it. */
+export type EtcdCommit = Authorship & { readonly treeRevision: number };
+
+export type SavedEtcdTimeline = {
+  /** Latest first. */
+  readonly commits: readonly EtcdCommit[];
+  readonly lastMixedRevision: number;
+};
+
+/**
+ * Relates recent etcd revisions to the tree's revisions and to the time. The etcd history records
+ * neither for a deletion.
+ */
+export class EtcdTimeline {
+  readonly #lengthMax: number;
+  // Indexed by etcd revision. One ring of objects would cost an allocation per write.
+  #treeRevisions = new Ring<number>(0);
+  #authors = new Ring<Author>(0);
+  #wallSeconds = new Ring<number>(0);
+  /** No client wrote `oldestRevision` or an earlier one after this Unix time. 0 if unknown. */
+  startSeconds = 0;
+  /** The last etcd revision whose entry had other events too, so that its changes cannot be numbered. */
+  lastMixedRevision = 0;
+
+  constructor(lengthMax: number) {
+    this.#lengthMax = lengthMax;
+  }
+
+  get oldestRevision(): number {
+    return this.#treeRevisions.firstIndex;
+  }
+
+  at(etcdRevision: number): EtcdCommit | null {
+    const treeRevision = this.#treeRevisions.at(etcdRevision);
+    if (treeRevision === null) return null;
+    const wallSeconds = this.#wallSeconds.at(etcdRevision) ?? 0;
+    return { treeRevision, by: this.#authors.at(etcdRevision), wallSeconds };
+  }
+
+  /** Returns the first etcd revision that ends after `treeRevision`. It may be the next future one. */
+  findFirstAfter(treeRevision: number): number {
+    let { firstIndex: low, endIndex: high } = this.#treeRevisions;
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2);
+      if (must(this.#treeRevisions.at(middle), 'the timeline must have no gaps') > treeRevision)
+        high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+
+  /** `saved` must end at the etcd revision of `state`. */
+  resetTo({ etcd, revision }: TreeState, saved?: SavedEtcdTimeline): void {
+    const commits = saved?.commits.length
+      ? saved.commits
+      : [{ ...noAuthorship, treeRevision: revision }];
+    const oldest = (etcd?.revision ?? 0) - commits.length + 1;
+    this.#treeRevisions = new Ring(oldest);
+    this.#authors = new Ring(oldest);
+    this.#wallSeconds = new Ring(oldest);
+    this.startSeconds = 0;
+    this.lastMixedRevision = saved?.lastMixedRevision ?? 0;
+    if (etcd === null) return;
+    for (const commit of commits.toReversed()) this.#append(commit.treeRevision, commit);
+  }
+
+  /** Call with the result of every entry. */
+  record(state: TreeState, events: readonly Event[]): void {
+    const { etcd } = state;
+    if (etcd === null) return;
+    const step = etcd.revision - (this.#treeRevisions.endIndex - 1);
+    if (step === 0 && etcd.importId === 0) return;
+    const first = events[0];
+    // The API was enabled, or an import is replacing the keys.
+    if (step !== 1 || first === undefined) return this.resetTo(state);
+    const { history, revision } = etcd;
+    if (events.length > 1 && events.length !== history.endPosition - history.findPosition(revision))
+      this.lastMixedRevision = revision;
+    this.#append(state.revision, first);
+  }
+
+  #append(treeRevision: number, { by, wallSeconds }: Authorship): void {
+    this.#treeRevisions.push(treeRevision);
+    this.#authors.push(by);
+    this.#wallSeconds.push(wallSeconds);
+    if (this.#treeRevisions.endIndex - this.oldestRevision <= this.#lengthMax) return;
+    this.#treeRevisions.shift();
+    this.#authors.shift();
+    this.#wallSeconds.shift();
+    this.startSeconds = this.#wallSeconds.at(this.oldestRevision) || this.startSeconds;
+  }
+}

@@ -1,0 +1,156 @@
+// Pages through the changes after a point in the past. Those of etcd keys come from the etcd history
+// where that reaches further back than the node's events, as it does after a very large deletion.
+import { limits, must, type Revision } from '../../base/index.ts';
+import { etcdDirectory, etcdKeyToPath, type Glob, type Path } from '../paths/index.ts';
+import { type Authorship, bodyLength, type Scan, StoredEvent } from '../tree/index.ts';
+import type { History } from './history.ts';
+
+export type PastChangesQuery = {
+  readonly glob: Glob;
+  /** The meaning of `after`, which `oldest` ignores. A time is in Unix milliseconds. */
+  readonly unit: 'revision' | 'etcdRevision' | 'time' | 'oldest';
+  readonly after: number;
+  readonly mayRead?: (path: Path) => boolean;
+};
+
+/** All matching changes with a revision in (`after`, `through`]. */
+export type PastChangesPage = {
+  readonly after: number;
+  readonly through: number;
+  readonly events: readonly StoredEvent[];
+};
+
+/** The scan steps per unit of `Glob.matchCost`. */
+const stepsPerMatchCost = 1 / 64;
+/** How many changes are taken from the etcd history at a time. */
+const etcdSliceLength = 128;
+
+export function* scanPastChanges(
+  history: History,
+  query: PastChangesQuery,
+): Scan<PastChangesPage | 'compacted' | 'future'> {
+  const { glob, mayRead } = query;
+  const isEtcdOnly = glob.literalPrefix.startsWith(`${etcdDirectory}/`);
+  const after = yield* scanStart(history, query, isEtcdOnly);
+  if (typeof after === 'string') return after;
+  if (after > history.current.revision) return 'future';
+  if (after < findOldestStart(history, isEtcdOnly)) return 'compacted';
+  const source = after >= history.startRevision ? readEvents : readEtcdChanges;
+  const changes = source(history, after);
+  const events: StoredEvent[] = [];
+  let [steps, bytes] = [0, 0];
+  for (;;) {
+    const { done, value: event } = changes.next();
+    if (done === true) return { after, through: event, events };
+    const { file, path, previousFile, revision } = event;
+    if ((file ?? previousFile) !== null && glob.matches(path) && mayRead?.(path) !== false) {
+      events.push(event);
+      bytes += path.length + bodyLength(previousFile);
+    }
+    const cost = 1 + glob.matchCost(path) * stepsPerMatchCost;
+    steps += cost;
+    const isFull = events.length >= limits.pageEntriesMax || bytes >= limits.batchBytesMax;
+    if (isFull || steps >= limits.historyPageSteps) return { after, through: revision, events };
+    yield cost;
+  }
+}
+
+/** Converts the query's starting point to a revision of the tree. */
+function* scanStart(
+  history: History,
+  { after, unit }: PastChangesQuery,
+  isEtcdOnly: boolean,
+): Scan<number | 'compacted' | 'future'> {
+  const { current, etcdTimeline } = history;
+  const etcdRevision = current.etcd?.revision ?? 0;
+  if (unit === 'revision') return after;
+  if (unit === 'oldest') return findOldestStart(history, isEtcdOnly);
+  if (unit === 'etcdRevision')
+    return after > etcdRevision ? 'future' : (etcdTimeline.at(after)?.treeRevision ?? 'compacted');
+
+  const seconds = Math.floor(after / 1000);
+  const isEarlier = (startSeconds: number): boolean => startSeconds > 0 && startSeconds < seconds;
+  const events = yield* scanBackTo(seconds, current.revision, (revision) => {
+    const event = history.eventAt(revision);
+    return revision < 1 || typeof event === 'string' ? null : event;
+  });
+  if (events.isFound || history.startRevision === 0 || isEarlier(history.startSeconds))
+    return events.revision;
+  if (!isEtcdOnly) return 'compacted';
+  const commits = yield* scanBackTo(seconds, etcdRevision, (revision) => etcdTimeline.at(revision));
+  if (!commits.isFound && !isEarlier(etcdTimeline.startSeconds)) return 'compacted';
+  return etcdTimeline.at(commits.revision)?.treeRevision ?? 'compacted';
+}
+
+/**
+ * Returns the revision that precedes the writes at or after `seconds`. `isFound` is false if the
+ * records ended before an earlier write. The cluster's own changes have no time.
+ */
+function* scanBackTo(
+  seconds: number,
+  latest: number,
+  recordAt: (revision: number) => Authorship | null,
+): Scan<{ readonly revision: number; readonly isFound: boolean }> {
+  let revision = latest;
+  let isFound = false;
+  for (let at = latest; ; at--) {
+    const record = recordAt(at);
+    if (record === null) return { revision, isFound };
+    if (at % 64 === 0) yield 16;
+    if (record.by === null) continue;
+    isFound = record.wallSeconds < seconds;
+    if (!isFound) revision = at - 1;
+    // Each node stamps the writes that it receives, so the times are only roughly in order.
+    if (record.wallSeconds < seconds - limits.historyClockSkewSeconds) return { revision, isFound };
+  }
+}
+
+/** Returns the oldest revision after which all changes are known. */
+function findOldestStart(
+  { current, etcdTimeline, startRevision }: History,
+  isEtcdOnly: boolean,
+): number {
+  if (!isEtcdOnly || current.etcd === null) return startRevision;
+  const { lastMixedRevision, oldestRevision } = etcdTimeline;
+  const oldest = Math.max(oldestRevision, lastMixedRevision, current.etcd.compactRevision - 1);
+  return Math.min(startRevision, etcdTimeline.at(oldest)?.treeRevision ?? startRevision);
+}
+
+/** Yields consecutive changes, and returns the revision through which they are complete. */
+type ChangeReader = Generator<StoredEvent, number>;
+
+function* readEvents(history: History, after: number): ChangeReader {
+  for (let through = after; ; through++) {
+    const event = history.eventAt(through + 1);
+    if (through < history.startRevision || !(event instanceof StoredEvent)) return through;
+    yield event;
+  }
+}
+
+function* readEtcdChanges({ current, etcdTimeline }: History, after: number): ChangeReader {
+  const { history, revision: latest } = must(current.etcd, 'the etcd API must be enabled');
+  let through = after;
+  for (let revision = etcdTimeline.findFirstAfter(after); revision <= latest; revision++) {
+    const commit = etcdTimeline.at(revision);
+    // The timeline has moved on since the scan started.
+    if (commit === null || revision === etcdTimeline.oldestRevision) return through;
+    const end = history.findPosition(revision + 1);
+    const count = Math.min(end - history.findPosition(revision), commit.treeRevision - through);
+    through = commit.treeRevision - count;
+    for (let at = end - count; at < end; at += etcdSliceLength) {
+      for (const { kv, previous } of history.slice(at, Math.min(end, at + etcdSliceLength))) {
+        const kind = kv.file === null ? 'delete' : 'set';
+        const path = etcdKeyToPath(kv.key);
+        yield new StoredEvent(
+          kind,
+          path,
+          ++through as Revision,
+          kv.file,
+          previous?.file ?? null,
+          commit,
+        );
+      }
+    }
+  }
+  return current.revision;
+}

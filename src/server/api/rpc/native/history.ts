@@ -1,0 +1,59 @@
+import { ClusterError, must, noLease } from '../../../../base/index.ts';
+import { compileGlob } from '../../../../core/paths/index.ts';
+import type { StoredEvent } from '../../../../core/tree/index.ts';
+import type { NativeReply, NativeRequest, PastChange } from '../../../../protocol/native/index.ts';
+import type { ClientNode } from '../../../node/index.ts';
+import { type ReadScan, UnloadedOutcome } from '../common/read-queue.ts';
+import { writtenBy } from './answers.ts';
+
+type HistoryRequest = Extract<NativeRequest, { readonly kind: 'history' }>;
+
+export function* scanHistoryPage(
+  request: HistoryRequest,
+  scanPastChanges: ClientNode['scanPastChanges'],
+): ReadScan<NativeReply | ClusterError> {
+  const { tag, unit, includesBodies } = request;
+  const glob = must(compileGlob(request.glob), 'the glob must have been validated');
+  const page = yield* scanPastChanges({ glob, unit, after: request.after });
+  if (page === 'compacted')
+    return new ClusterError(
+      'ERR_COMPACTED',
+      `The history does not reach back to ${describeStart(request)}`,
+    );
+  if (page === 'future')
+    return new ClusterError(
+      'ERR_BAD_ARGUMENT',
+      `The cluster has not reached ${describeStart(request)}`,
+    );
+  const { after, events, through } = page;
+  const build = (): NativeReply => {
+    const changes = events.map((event) => toPastChange(event, includesBodies));
+    return { kind: 'history', tag, after, through, changes };
+  };
+  const files = includesBodies ? events.flatMap(({ previousFile }) => previousFile ?? []) : [];
+  if (files.length === 0) return build();
+  return new UnloadedOutcome(
+    files,
+    build,
+    events.reduce((sum, { path }) => sum + path.length, 0),
+  );
+}
+
+const describeStart = ({ after, unit }: HistoryRequest): string =>
+  unit === 'time' ? 'that time' : `${unit === 'etcdRevision' ? 'etcd ' : ''}revision ${after}`;
+
+function toPastChange(event: StoredEvent, includesBody: boolean): PastChange {
+  const { file, path, previousFile: old, revision } = event;
+  return {
+    kind: file === null ? 'delete' : 'set',
+    path,
+    revision,
+    lease: file?.lease ?? noLease,
+    by: writtenBy(event),
+    previous: old && {
+      created: old.created,
+      lease: old.lease,
+      body: includesBody ? old.body : null,
+    },
+  };
+}
