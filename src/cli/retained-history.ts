@@ -1,6 +1,40 @@
 // Queries the change history that the connected node retains.
 import { ClusterError } from '../base/index.ts';
 import { type Client, oldestRevision } from '../client/index.ts';
+import type { HistoryQuery, PastChange } from '../protocol/native/index.ts';
+import type { PastPoint } from './backup/restore-point.ts';
+
+/**
+ * Reads the changes from `start` up to the present. `after` is the revision that they follow. If `start` is `null`,
+ * begins with the oldest change, and skips those that a busy node drops meanwhile.
+ *
+ * @throws the errors of `Admin.history`.
+ */
+export async function readHistory(
+  client: Client,
+  glob: string,
+  start: PastPoint | null,
+  includesBodies: boolean,
+): Promise<{ readonly after: number; readonly changes: AsyncIterable<PastChange> }> {
+  const read = (unit: HistoryQuery['unit'], after = 0) =>
+    client.admin.history({ glob, unit, after, includesBodies });
+  const latest = await client.revision();
+  const first = await (start === null
+    ? read('oldest')
+    : read(start.kind, start.kind === 'time' ? start.wallMs : start.revision));
+  async function* readAll(): AsyncGenerator<PastChange> {
+    for (let page = first; ; ) {
+      yield* page.changes;
+      if (page.through >= latest) return;
+      page = await read('revision', page.through).catch((error: unknown) => {
+        if (start === null && error instanceof ClusterError && error.code === 'ERR_COMPACTED')
+          return read('oldest');
+        throw error;
+      });
+    }
+  }
+  return { after: first.after, changes: readAll() };
+}
 
 /** Returns the oldest revision whose change is retained. */
 export async function findOldestRevision(client: Client): Promise<number> {

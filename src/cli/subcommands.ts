@@ -34,6 +34,7 @@ import { route } from './commands/route.ts';
 import { run } from './commands/run.ts';
 import { services } from './commands/services.ts';
 import { txn } from './commands/txn.ts';
+import { undo } from './commands/undo.ts';
 import { wait } from './commands/wait.ts';
 import { watch } from './commands/watch.ts';
 import { add, del, nop, set, touch } from './commands/write.ts';
@@ -53,7 +54,7 @@ export const commandGroups: readonly CommandGroup[] = [
     title: 'Change the cluster',
     commands: [access, promote, demote, kick, transfer, finishUpgrade],
   },
-  { title: 'Move and recover data', commands: [exportTree, importTree, backup, etcd] },
+  { title: 'Move and recover data', commands: [undo, exportTree, importTree, backup, etcd] },
   { title: 'Write with a revision as an argument', commands: [add, set, del, nop] },
   { title: 'Get help', commands: [help, completion] },
 ];

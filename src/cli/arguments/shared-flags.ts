@@ -77,7 +77,8 @@ export const leaseFlag: Flag = {
 export const atFlag: Flag = {
   name: 'at',
   valuePlaceholder: 'when',
-  description: 'a time, such as "2026-12-01 10:00", or a revision (default the latest state)',
+  description:
+    'a time, such as "2026-12-01 10:00", a revision, or etcd:REVISION (default the latest state)',
 };
 
 export const backupKeyFlag: Flag = {

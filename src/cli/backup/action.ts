@@ -1,6 +1,7 @@
-import type { BackupStore } from '../../server/backup/index.ts';
+import type { BackupStore, RestoredState, RestoreTarget } from '../../server/backup/index.ts';
 import { lastGiven } from '../arguments/flags.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { throttleProgress } from './restore-point.ts';
 
 /** A subcommand of `doozer backup`. */
 export type BackupAction = {
@@ -19,4 +20,23 @@ export async function openBackupStoreAt(
 ): Promise<BackupStore> {
   const { openBackupStore } = await import('./stored-state.ts');
   return openBackupStore(url, lastGiven(flags, 'backup-key'), terminal.env);
+}
+
+/** Reads a state from the backup, and prints its progress and warnings. The caller must close the values. */
+export async function readBackup(
+  { flags, printNotice, terminal }: CommandContext,
+  url: string,
+  cluster: string | null,
+  restoreTarget: RestoreTarget,
+): Promise<RestoredState> {
+  const { readBackupState } = await import('./stored-state.ts');
+  const keyFile = lastGiven(flags, 'backup-key');
+  const onProgress = throttleProgress(printNotice);
+  const { restored } = await readBackupState(
+    { url, keyFile, cluster, restoreTarget, onProgress },
+    terminal.env,
+  );
+  for (const what of restored.damageWarnings) printNotice(`${what}; restored without it`);
+  if (restored.clockWarning !== null) printNotice(`warning: ${restored.clockWarning}`);
+  return restored;
 }

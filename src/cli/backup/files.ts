@@ -10,15 +10,14 @@ import {
   isBelow,
   parsePath,
 } from '../../core/paths/index.ts';
-import type { RestoredState, StoredFile } from '../../server/backup/index.ts';
+import type { StoredFile } from '../../server/backup/index.ts';
 import { lastGiven } from '../arguments/flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { withErrorPath } from '../output/errors.ts';
 import { bytesField, type Json, jsonLine } from '../output/output.ts';
-import type { CommandContext } from '../subcommand.ts';
-import type { BackupAction } from './action.ts';
+import { type BackupAction, readBackup } from './action.ts';
 import type { ExportedFile } from './exported-files.ts';
-import { parseRestorePoint, throttleProgress } from './restore-point.ts';
+import { parseRestorePoint, warnIfAmbiguousRevision } from './restore-point.ts';
 
 export const get: BackupAction = {
   argumentNames: ['store', 'glob'],
@@ -26,11 +25,14 @@ export const get: BackupAction = {
     const glob = compileGlob(text);
     if (glob === null)
       throw invalidInput(`invalid path or glob "${text}": expected one such as /config/**`);
-    const restored = await readBackupState(context, url);
+    const { flags, isJson, printNotice, terminal } = context;
+    const at = lastGiven(flags, 'at');
+    const target = parseRestorePoint(at, printNotice, invalidInput);
+    warnIfAmbiguousRevision(text, at, printNotice);
+    const restored = await readBackup(context, url, lastGiven(flags, 'c'), target);
     const { state, values, wallMs } = restored;
     const { walkRestoredFiles, formatWallTime } = await import('../../server/backup/index.ts');
     const moment = `${formatWallTime(wallMs)}, revision ${state.revision}`;
-    const { isJson, printNotice, terminal } = context;
     const format = (file: StoredFile) => (isJson ? jsonLine(fileToJson(file)) : `${file.path}\n`);
     let count = 0;
     try {
@@ -48,25 +50,6 @@ export const get: BackupAction = {
     return count > 0 ? status.done : status.not;
   },
 };
-
-async function readBackupState(context: CommandContext, url: string): Promise<RestoredState> {
-  const { flags, printNotice, terminal } = context;
-  const restoreTarget = parseRestorePoint(lastGiven(flags, 'at'), printNotice, invalidInput);
-  const keyFile = lastGiven(flags, 'backup-key');
-  const cluster = lastGiven(flags, 'c');
-  const { readBackupState: readState } = await import('./stored-state.ts');
-  const request = {
-    url,
-    keyFile,
-    cluster,
-    restoreTarget,
-    onProgress: throttleProgress(printNotice),
-  };
-  const { restored: found } = await readState(request, terminal.env);
-  for (const what of found.damageWarnings) printNotice(`${what}; restored without it`);
-  if (found.clockWarning !== null) printNotice(`warning: ${found.clockWarning}`);
-  return found;
-}
 
 const hint = ({ exactPath }: Glob): string =>
   exactPath === null ? '' : `; to list a directory, use ${exactPath === '/' ? '' : exactPath}/**`;

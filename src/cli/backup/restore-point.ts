@@ -1,31 +1,63 @@
-// The `--at` parser and the progress reporter that `doozerd restore` and `doozer backup get` share.
+// Parses the times and revisions of `--at` and `--to`, and reports the progress of reading a backup.
+import { isInEtcd } from '../../core/paths/index.ts';
 import type { RestoreTarget } from '../../server/backup/index.ts';
+import { parsePastTime } from '../arguments/durations.ts';
 import type { CliError } from '../output/cli-error.ts';
 import { parseTimestamp } from './timestamp.ts';
 
-/**
- * Parses `--at` as a revision if it has only digits, and otherwise as a time. If the time has no
- * zone, reports the zone that was assumed.
- */
-export function parseRestorePoint(
-  at: string | null,
-  report: (line: string) => void,
-  createError: (reason: string) => CliError,
-): RestoreTarget {
-  if (at === null) return { kind: 'newest' };
-  if (/^[0-9]+$/.test(at.trim())) return { kind: 'revision', revision: Number(at) };
-  const moment = parseTimestamp(at);
-  if (moment === null) {
+export type PastPoint = Exclude<RestoreTarget, { readonly kind: 'newest' }>;
+
+type Reporter = (line: string) => void;
+type ErrorFactory = (reason: string) => CliError;
+
+/** Parses `41`, `doozer:41` or `etcd:41`. Returns `null` for anything else. */
+export function parseRevisionPoint(
+  text: string,
+): Exclude<PastPoint, { readonly kind: 'time' }> | null {
+  const [, counter, digits] = /^(?:(doozer|etcd):)?([0-9]+)$/.exec(text.trim().toLowerCase()) ?? [];
+  if (digits === undefined) return null;
+  const revision = Math.min(Number(digits), Number.MAX_SAFE_INTEGER);
+  return { kind: counter === 'etcd' ? 'etcdRevision' : 'revision', revision };
+}
+
+export const isBareRevision = (text: string): boolean => /^[0-9]+$/.test(text.trim());
+
+/** A user of etcd keys probably has the number from etcdctl or kubectl. */
+export function warnIfAmbiguousRevision(path: string, at: string | null, report: Reporter): void {
+  if (at === null || !isBareRevision(at) || !isInEtcd(path.replace(/[*?].*/s, ''))) return;
+  const number = at.trim();
+  report(
+    `doozer: warning: reading ${number} as a revision of doozer, not of etcd; write --at etcd:${number} or --at doozer:${number}`,
+  );
+}
+
+/** Parses the value of `flag`. If a time has no zone, reports the zone that was assumed. */
+export function parsePastPoint(
+  flag: string,
+  text: string,
+  report: Reporter,
+  createError: ErrorFactory,
+): PastPoint {
+  const revision = parseRevisionPoint(text);
+  if (revision !== null) return revision;
+  const wallMs = parsePastTime(text);
+  if (wallMs === null) {
     throw createError(
-      `invalid --at "${at}": expected a revision or a valid time, such as "2026-12-01 10:00"`,
+      `invalid ${flag} "${text}": expected a revision or a valid time, such as "2026-12-01 10:00" or "10 minutes ago"`,
     );
   }
-  const { unixMs, assumedZone } = moment;
-  if (assumedZone !== null)
-    report(`interpreting ${at} as ${at}${assumedZone}, in this machine's time zone`);
-  if (unixMs > Date.now()) throw createError(`--at "${at}" is in the future`);
-  return { kind: 'time', wallMs: unixMs };
+  const zone = parseTimestamp(text)?.assumedZone;
+  if (zone) report(`interpreting ${text} as ${text}${zone}, in this machine's time zone`);
+  if (wallMs > Date.now()) throw createError(`${flag} "${text}" is in the future`);
+  return { kind: 'time', wallMs: Math.max(0, Math.floor(wallMs)) };
 }
+
+export const parseRestorePoint = (
+  at: string | null,
+  report: Reporter,
+  createError: ErrorFactory,
+): RestoreTarget =>
+  at === null ? { kind: 'newest' } : parsePastPoint('--at', at, report, createError);
 
 const progressIntervalMs = 2000;
 

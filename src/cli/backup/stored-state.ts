@@ -1,2 +1,6 @@
 // A dynamic import of the whole daemon would put the server into the bundle of `doozer`.
-export { openBackupStore, readBackupState } from '../../server/daemon/index.ts';
+export {
+  createTemporaryDisk,
+  openBackupStore,
+  readBackupState,
+} from '../../server/daemon/index.ts';

@@ -52,6 +52,8 @@ export const backup: Subcommand = {
 
   doozer backup get --json --at '2026-12-01 10:00' /mnt/nas/doozer '/config/**' | doozer backup put
 
+To return files of the same cluster to an earlier state, use "doozer undo".
+
 With --json:
   status   {"cluster", "verdict", "store", "newest", "ageMs", "behindMs", "copiedBy", "proved", "restoreMs",
            "keyFingerprint", "problems"}, each problem with "at" and "what"

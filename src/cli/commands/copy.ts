@@ -16,7 +16,7 @@ import {
   walkPrefixResuming,
 } from '../files/listing.ts';
 import { applySteps, type FileChangeStep } from '../files/steps.ts';
-import { type BulkChange, withUndo } from '../files/undo.ts';
+import { type IntendedChange, withUndo } from '../files/undo-advice.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../output/errors.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
@@ -132,7 +132,7 @@ async function transfer(
     `Move ${formatFileCount(targetPaths.length)} from ${source} to ${target}`,
     false,
   );
-  const change: BulkChange =
+  const change: IntendedChange =
     isMove && existingRevisionByPath.size === 0
       ? { moved: { source, target } }
       : {

@@ -7,6 +7,7 @@ import {
   parsePrefixArgument,
 } from '../arguments/path-argument.ts';
 import { atFlag, prefixFlag } from '../arguments/shared-flags.ts';
+import { warnIfAmbiguousRevision } from '../backup/restore-point.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { directoryPrefix, formatFileCount, isClusterPath, walkPrefix } from '../files/listing.ts';
 import { parseFormatName, printers } from '../formats/document.ts';
@@ -51,6 +52,7 @@ Files with a lease, such as locks, are omitted, because importing them would mak
       throw new CliError('doozer: --prefix needs --format consul', status.usage);
     const path = isPrefix ? parsePrefixArgument(given) : parsePathArgument(given);
     const at = lastGiven(flags, 'at');
+    warnIfAmbiguousRevision(path, at, printNotice);
     const client = await connect();
     const files = await (at === null
       ? selectCurrentFiles(client, path, isPrefix)

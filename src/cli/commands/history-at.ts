@@ -3,9 +3,10 @@
 import { ClusterError } from '../../base/index.ts';
 import { type Client, type Event, oldestRevision, type WalkedFile } from '../../client/index.ts';
 import { expectedTimeFormats, parsePastTime } from '../arguments/durations.ts';
+import { parseRevisionPoint, warnIfAmbiguousRevision } from '../backup/restore-point.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
-import { findOldestRevision, findRevisionAtTime } from '../retained-history.ts';
+import { findOldestRevision, findRevisionAtTime, readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 /** A past version of a file. `lease` is 0 if the file had none or the lease is unknown. */
@@ -23,6 +24,7 @@ export async function printPastFiles(
   when: string,
 ): Promise<number> {
   const { isJson, printNotice, terminal } = context;
+  warnIfAmbiguousRevision(path, when, printNotice);
   const { files, revision } = await readPastFiles(await context.connect(), path, when);
   const isGlob = /[*?]/.test(path);
   for (const [at, { body, lease }] of files) {
@@ -46,9 +48,7 @@ export async function readPastFiles(client: Client, glob: string, when: string) 
     yield* listing;
   }
   const known = { from: to === 0 ? 1 : await findOldestRevision(client), to };
-  const revision = /^[0-9]+$/.test(when)
-    ? Math.min(Number(when), to)
-    : await findRevisionAtTime(client, parseAtTime(when), known);
+  const revision = Math.min(await resolveRevision(client, glob, when, known), to);
   if (revision < known.from - 1) {
     throw new ClusterError(
       'ERR_COMPACTED',
@@ -56,6 +56,21 @@ export async function readPastFiles(client: Client, glob: string, when: string) 
     );
   }
   return { revision, files: await reconstructFiles(client, glob, revision, known, current()) };
+}
+
+async function resolveRevision(
+  client: Client,
+  glob: string,
+  when: string,
+  known: RevisionRange,
+): Promise<number> {
+  const point = parseRevisionPoint(when);
+  if (point === null) return findRevisionAtTime(client, parseAtTime(when), known);
+  if (point.kind === 'revision') return point.revision;
+  // The files stay the same until their next change, whose revision is more likely to be retained.
+  for await (const { revision } of (await readHistory(client, glob, point, false)).changes)
+    return revision - 1;
+  return known.to;
 }
 
 function parseAtTime(text: string): number {

@@ -4,9 +4,11 @@ import { expectedTimeFormats, parsePastTime } from '../arguments/durations.ts';
 import { allGiven, lastGiven } from '../arguments/flags.ts';
 import { checkPathArgument } from '../arguments/path-argument.ts';
 import { atFlag } from '../arguments/shared-flags.ts';
+import { isClusterPath } from '../files/listing.ts';
+import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import { byHelp, recordJson } from '../output/records.ts';
+import { byHelp, formatAuthor, recordJson } from '../output/records.ts';
 import { findOldestRevision, findTimeOfRevision } from '../retained-history.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 import { printPastFiles } from './history-at.ts';
@@ -35,10 +37,10 @@ also be a glob, as in "doozer history '/config/*'".
 such as "2026-12-01 10:00".
 
 With --at, prints the file as it was at a revision, a timestamp, or a time ago such as 1h. For a glob, prints the paths
-that existed then. To recover a deleted or overwritten file, use the revision before the change:
+that existed then. Write an etcd revision as etcd:REVISION. To return files to an earlier state, use "doozer undo".
 
-  doozer history --at 41 /config/db | doozer add /config/db
-  doozer history --json --at 41 '/config/**' | doozer backup put
+  doozer history --at 41 /config/db
+  doozer history --json --at 1h '/config/**'
 
 The nodes' --history sets how much history is retained, by default a day. Standard error shows the oldest revision and its time.
 
@@ -59,19 +61,22 @@ ${byHelp}`,
       event.kind !== 'nop' && (isGlob || event.path === root || event.path.startsWith(`${root}/`));
     const rows: string[][] = [];
     let count = 0;
-    const deleted: Event[] = [];
+    const deletedPaths = new Set<string>();
     for await (const event of client.watch(isGlob ? path : `${root || '/'}**`, { from, to })) {
       if (!matchesPath(event) || !matchesFilter(event)) continue;
       count++;
-      if (event.kind === 'delete') deleted.push(event);
-      else deleted.length = 0;
+      // The cluster itself deletes only files with a lease, which must not be restored.
+      if (event.kind === 'delete' && event.by) deletedPaths.add(event.path);
+      else deletedPaths.delete(event.path);
       if (isJson) await print('', recordJson(event));
       else rows.push(toRow(event));
     }
     if (!isJson) await print(formatTable(rows), null);
     if (count === 0) printNotice(`doozer: no matching changes to ${path} in the retained history`);
-    const command = restoreCommand(isGlob ? path : root, deleted);
-    if (command !== null) printNotice(`doozer: to restore it, run: ${command}`);
+    if (deletedPaths.size > 0 && !isClusterPath(path))
+      printNotice(
+        `doozer: to restore deleted files, run: ${formatDoozerCommand(context, 'undo', path)}`,
+      );
     if (from > 1) {
       const sinceMs = await findTimeOfRevision(client, from, to);
       const when =
@@ -83,23 +88,6 @@ ${byHelp}`,
     return status.done;
   },
 };
-
-/**
- * Returns the command that restores the most recently deleted files, given their delete events, or
- * `null`.
- */
-function restoreCommand(path: string, deleted: readonly Event[]): string | null {
-  const [first] = deleted;
-  // The cluster itself deletes only leased files, such as locks and service instances, which should
-  // not be restored.
-  if (first === undefined || !deleted.some(({ by }) => by)) return null;
-  const revision = first.revision - 1;
-  if (deleted.every((event) => event.path === first.path)) {
-    return `doozer history --at ${revision} ${first.path} | doozer add ${first.path}`;
-  }
-  const glob = /[*?]/.test(path) ? path : `${path}/**`;
-  return `doozer history --json --at ${revision} '${glob}' | doozer backup put`;
-}
 
 /** Creates the filter for --by and --since. */
 function createEventFilter({ flags }: CommandContext): (event: Event) => boolean {
@@ -130,5 +118,5 @@ const toRow = ({ body, by, kind, path, revision }: Event): string[] => [
   String(revision),
   kind === 'set' ? `written, ${body.length} bytes` : 'deleted',
   path,
-  by ? [by.name, by.address].filter((part) => part !== '').join(' at ') : 'the cluster itself',
+  formatAuthor(by),
 ];

@@ -7,7 +7,7 @@ import { describeChange, type ImportChange, planImport } from '../files/import-p
 import { readLocalFile } from '../files/input.ts';
 import { directoryPrefix, formatFileCount, rejectClusterPath } from '../files/listing.ts';
 import { applySteps, type FileChangeStep, isAtomic, notAtomicReason } from '../files/steps.ts';
-import { withUndo } from '../files/undo.ts';
+import { withUndo } from '../files/undo-advice.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import {
   type Document,
@@ -17,7 +17,7 @@ import {
   readDocument,
 } from '../formats/document.ts';
 import { isErrorResponse } from '../formats/error-response.ts';
-import { quoteText, toText } from '../formats/format.ts';
+import { formatBody } from '../formats/format.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
@@ -231,9 +231,4 @@ function* formatDiff(changes: readonly ImportChange[], isJson: boolean): Generat
     if (previousBody !== null) yield `- ${path} ${formatBody(previousBody)}\n`;
     if (body !== null) yield `+ ${path} ${formatBody(body)}\n`;
   }
-}
-
-function formatBody(body: Uint8Array): string {
-  const text = toText(body);
-  return text === null ? `(${body.length} bytes of binary data)` : quoteText(text);
 }

@@ -17,7 +17,7 @@ import {
   walkPrefix,
   walkPrefixResuming,
 } from './listing.ts';
-import { withUndo } from './undo.ts';
+import { withUndo } from './undo-advice.ts';
 
 /** The maximum number of concurrently changed files that the error message lists. */
 const reportedPathsMax = 10;

@@ -50,14 +50,17 @@ export async function* walkPrefix(
  * Like `walkPrefix`, but resumes at a later revision if the listing's own is compacted. That is
  * safe for a caller that checks the revision of each file when it changes it.
  */
-export async function* walkPrefixResuming(
-  client: Client,
-  prefix: string,
+export const walkPrefixResuming = (client: Client, prefix: string): AsyncGenerator<WalkedFile> =>
+  walkResuming((after) => walkPrefix(client, prefix, { after }));
+
+/** Like `walkPrefixResuming`, for any listing that can start after a path. */
+export async function* walkResuming(
+  walk: (after: string | undefined) => AsyncIterable<WalkedFile>,
 ): AsyncGenerator<WalkedFile> {
   let after: string | undefined;
   for (let attempts = 1; ; attempts++) {
     try {
-      for await (const file of walkPrefix(client, prefix, { after })) {
+      for await (const file of walk(after)) {
         after = file.path;
         attempts = 0;
         yield file;

@@ -1,26 +1,32 @@
 // Applies guarded changes to many files, in as few transactions as possible.
-import { ClusterError, limits } from '../../base/index.ts';
+import { ClusterError, type ErrorCode, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../output/errors.ts';
-import { withProgress } from '../output/progress.ts';
+import { formatBar, withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { formatFileCount, type ListedFile } from './listing.ts';
 
 /** The change to one file: a write, a deletion, or both for a move. */
 export type FileChangeStep = {
   /** `revision` is that of the file to replace, or 0 if there must be none. */
-  readonly write?: ListedFile & { readonly body: Uint8Array; readonly lease?: number };
+  readonly write?: ListedFile & {
+    readonly body: Uint8Array;
+    readonly lease?: number;
+    /** If true, it is also a conflict if the file has been deleted. */
+    readonly mustExist?: boolean;
+  };
   readonly remove?: ListedFile;
 };
 
 type Steps = AsyncIterable<FileChangeStep> | Iterable<FileChangeStep>;
 
 /** A move also compares its source, so that only one of two concurrent moves succeeds. */
-const countOperations = ({ remove, write }: FileChangeStep): number => (remove && write ? 3 : 1);
+const countOperations = ({ remove, write }: FileChangeStep): number =>
+  remove && write ? 3 : 1 + Number(write?.mustExist === true);
 
 const countBytes = ({ remove, write }: FileChangeStep): number =>
-  (write ? write.path.length + write.body.length : 0) +
+  (write ? write.path.length * (write.mustExist ? 2 : 1) + write.body.length : 0) +
   (remove?.path.length ?? 0) * (write ? 2 : 1);
 
 type Batch = { readonly steps: readonly FileChangeStep[]; readonly isLast: boolean };
@@ -63,17 +69,22 @@ export type BulkOperation = {
   readonly name: string;
   /** Completes "if it fails, ...". */
   readonly resumeAdvice: string;
+  /** The total for the progress line, if it is known. */
+  readonly stepCount?: number;
+  /** If given, a step that conflicts with another client's write is skipped and reported here. */
+  readonly onConflict?: (path: string) => Promise<void>;
 };
 
 /**
  * Applies the steps in order, and warns first if they need several transactions.
  *
- * @throws CliError with status 1 if another client has changed one of the files.
+ * @throws CliError with status 1 if another client has changed one of the files, unless there is an
+ * `onConflict`.
  */
 export async function applySteps(
   { connect, printNotice, terminal }: CommandContext,
   steps: Steps,
-  { name, resumeAdvice }: BulkOperation,
+  { name, onConflict, resumeAdvice, stepCount }: BulkOperation,
 ): Promise<{ readonly count: number; readonly isAtomic: boolean }> {
   const client = await connect();
   let count = 0;
@@ -85,9 +96,14 @@ export async function applySteps(
           isAtomic = false;
           printNotice(`doozer: warning: ${name} ${notAtomicReason}; if it fails, ${resumeAdvice}`);
         }
-        await applyBatch(client, batch.steps);
+        await (onConflict
+          ? applySkippingConflicts(client, batch.steps, onConflict)
+          : applyBatch(client, batch.steps));
         count += batch.steps.length;
-        show(() => `${formatFileCount(count)} done`);
+        show(
+          () =>
+            `${stepCount ? `${formatBar(count, stepCount)} ` : ''}${formatFileCount(count)} done`,
+        );
       }
     });
   } catch (error) {
@@ -103,6 +119,29 @@ export async function applySteps(
   return { count, isAtomic };
 }
 
+const conflictCodes: readonly ErrorCode[] = [
+  'ERR_REV_MISMATCH',
+  'ERR_IS_DIRECTORY',
+  'ERR_NOT_DIRECTORY',
+];
+
+/** Finds the conflicting steps by halving a rejected batch. */
+async function applySkippingConflicts(
+  client: Client,
+  steps: readonly FileChangeStep[],
+  onConflict: (path: string) => Promise<void>,
+): Promise<void> {
+  try {
+    return await applyBatch(client, steps);
+  } catch (error) {
+    if (!(error instanceof ClusterError) || !conflictCodes.includes(error.code)) throw error;
+  }
+  if (steps.length === 1) return onConflict((steps[0]?.write ?? steps[0]?.remove)?.path ?? '');
+  const middle = steps.length >>> 1;
+  for (const half of [steps.slice(0, middle), steps.slice(middle)])
+    await applySkippingConflicts(client, half, onConflict).catch(rethrowWithUnknownEffect);
+}
+
 async function applyBatch(client: Client, steps: readonly FileChangeStep[]): Promise<void> {
   const terms = ({ lease, revision }: NonNullable<FileChangeStep['write']>) => ({
     guard: revision,
@@ -111,15 +150,19 @@ async function applyBatch(client: Client, steps: readonly FileChangeStep[]): Pro
   const [first] = steps;
   if (first?.write !== undefined && isOversized(first)) {
     const { remove, write } = first;
+    // The guard of a plain write also accepts a missing file.
+    if (write.mustExist && (await client.stat(write.path)) === null)
+      throw new ClusterError('ERR_REV_MISMATCH', `${write.path} was deleted`);
     await client.set(write.path, write.body, terms(write));
     if (remove) await client.delete(remove.path, { ifRevision: remove.revision });
     return;
   }
   const { del, put, when } = await import('../../client/connect/index.ts');
   const { succeeded } = await client.transact({
-    compares: steps.flatMap(({ remove, write }) =>
-      remove && write ? [when.changed(remove.path, '=', remove.revision)] : [],
-    ),
+    compares: steps.flatMap(({ remove, write }) => {
+      const compared = write?.mustExist ? write : write && remove;
+      return compared ? [when.changed(compared.path, '=', compared.revision)] : [];
+    }),
     ifTrue: steps.flatMap(({ remove, write }) => [
       ...(write ? [put(write.path, write.body, terms(write))] : []),
       ...(remove ? [del(remove.path, { guard: remove.revision })] : []),

@@ -104,3 +104,9 @@ export function withDepthCheck<T>(parse: () => T): T {
       : error;
   }
 }
+
+/** Formats a body on one line, for a diff. */
+export function formatBody(body: Uint8Array): string {
+  const text = toText(body);
+  return text === null ? `(${body.length} bytes of binary data)` : quoteText(text);
+}

@@ -24,6 +24,9 @@ export function recordJson({ body, by, kind, path, revision }: Event): Json {
   return { ...what, ...(kind === 'set' && bytesField('body', body)), ...writtenByField(by) };
 }
 
+export const formatAuthor = (by: Event['by']): string =>
+  by ? [by.name, by.address].filter((part) => part !== '').join(' at ') : 'the cluster itself';
+
 /** Help text for the commands that print a file's writer. */
 export const byHelp = `"by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the writer is known.`;
 

@@ -24,11 +24,11 @@ import { type ProgressListener, readFullCopy, readFullState } from './full-copy.
 import { ScratchValues } from './scratch/values.ts';
 import { corruptObjectError, isCorrupt } from './seal.ts';
 
-/** The state to restore: the latest, the one at a time, or the one at a revision. */
+/** The state to restore: the latest, the one at a time, or the one at a revision of the tree or of etcd. */
 export type RestoreTarget =
   | { readonly kind: 'newest' }
   | { readonly kind: 'time'; readonly wallMs: number }
-  | { readonly kind: 'revision'; readonly revision: number };
+  | { readonly kind: 'revision' | 'etcdRevision'; readonly revision: number };
 
 export type RestoredState = {
   readonly state: TreeState;
@@ -37,6 +37,8 @@ export type RestoredState = {
   /** When the state's last entry was committed. */
   readonly wallMs: number;
   readonly lastEntry: EntryIdentity;
+  /** True if the backup has no later entry of this epoch. */
+  readonly isEndOfEpoch: boolean;
   /** The state is verified against the digests of a majority of voters up to this index. */
   readonly verifiedIndex: number;
   /** Damage that the restore worked around. */
@@ -174,6 +176,7 @@ async function loadStart(
     const copy = await readFullCopy(deps, prefix);
     if (target.kind === 'revision' && copy.revision > target.revision) return null;
     const state = await readFullState(deps, prefix, copy, deps.values);
+    if (target.kind === 'etcdRevision' && getRevision(state, target) > target.revision) return null;
     return { state, lastEntry: { ...copy.meta, hash: copy.entryHash }, wallMs };
   } catch (error) {
     if (!isCorrupt(error)) throw error;
@@ -196,7 +199,9 @@ function tooEarlyError(
 }
 
 const formatTarget = (target: RestoreTarget): string =>
-  target.kind === 'revision' ? `revision ${target.revision}` : 'that time';
+  'revision' in target
+    ? `${target.kind === 'etcdRevision' ? 'etcd ' : ''}revision ${target.revision}`
+    : 'that time';
 
 /** The latest time that a `Date` can hold. */
 const wallMsMax = 8.64e15;
@@ -265,9 +270,7 @@ class LogReplay {
   async run(target: RestoreTarget): Promise<RestoredState> {
     // The starting state may already be the target. For older days only a full copy is retained,
     // without the log after it.
-    let result = hasReachedRevision(this.#state.revision, target)
-      ? this.#captureCurrentState()
-      : null;
+    let result = hasReachedRevision(this.#state, target) ? this.#captureCurrentState() : null;
     const { index } = this.#lastAppliedEntry;
     if (target.kind === 'time') {
       const offsetMs = index === 0 ? null : this.#lastAppliedWallMs - this.#state.clusterTime;
@@ -295,6 +298,10 @@ class LogReplay {
       const message = `Cannot restore revision ${target.revision}: the store has epoch ${this.#lineage.epoch} up to revision ${revision}`;
       throw new ClusterError('ERR_BAD_ARGUMENT', message);
     }
+    if (target.kind === 'etcdRevision' && getRevision(result.state, target) !== target.revision) {
+      const message = `Cannot restore ${formatTarget(target)}: the closest one in the backup is ${getRevision(result.state, target)}`;
+      throw new ClusterError('ERR_BAD_ARGUMENT', message);
+    }
     return { ...result, verifiedIndex: Math.min(this.#verifiedIndex, result.lastEntry.index) };
   }
 
@@ -319,7 +326,17 @@ class LogReplay {
     const [verifiedIndex, damageWarnings] = [this.#verifiedIndex, this.#damageWarnings];
     const { values } = this.#deps;
     this.#mustRetainOldValues = true;
-    return { state, values, lastEntry, wallMs, verifiedIndex, damageWarnings, clockWarning: null };
+    const isEndOfEpoch = lastEntry.index >= this.#lastStoredIndex;
+    return {
+      state,
+      values,
+      lastEntry,
+      isEndOfEpoch,
+      wallMs,
+      verifiedIndex,
+      damageWarnings,
+      clockWarning: null,
+    };
   }
 
   /**
@@ -472,7 +489,7 @@ class LogReplay {
         this.#candidateAtTargetTime = null;
         this.#lastAppliedWallMs = wallMs;
       }
-      if (hasReachedRevision(this.#state.revision, target)) return this.#captureCurrentState();
+      if (hasReachedRevision(this.#state, target)) return this.#captureCurrentState();
       this.#state = await this.#deps.values.apply(this.#state, entry);
       this.#lastAppliedEntry = { index: entry.index, term: entry.term, hash: noHash };
       this.#checkDigest(entry.index);
@@ -481,7 +498,7 @@ class LogReplay {
     const last = entries.at(-1);
     if (last !== undefined)
       this.#lastAppliedEntry = { ...this.#lastAppliedEntry, hash: hashEntry(last) };
-    return hasReachedRevision(this.#state.revision, target) ? this.#captureCurrentState() : null;
+    return hasReachedRevision(this.#state, target) ? this.#captureCurrentState() : null;
   }
 
   #checkDigest(index: number): void {
@@ -515,5 +532,9 @@ const isAfter = (
 ) => lastEntry.index === 0 || fromMs + time - state.clusterTime > wallMs;
 
 /** A revision inside a transaction selects the end of that transaction. */
-const hasReachedRevision = (revision: Revision, target: RestoreTarget): boolean =>
-  target.kind === 'revision' && revision >= target.revision;
+const hasReachedRevision = (state: TreeState, target: RestoreTarget): boolean =>
+  'revision' in target && getRevision(state, target) >= target.revision;
+
+/** Returns the state's revision in the target's numbering. */
+const getRevision = ({ etcd, revision }: TreeState, { kind }: RestoreTarget): number =>
+  kind === 'etcdRevision' ? (etcd?.revision ?? 0) : revision;

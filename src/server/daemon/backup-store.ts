@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { ClusterError, memoryBudget } from '../../base/index.ts';
+import type { Disk } from '../../io/interfaces/index.ts';
 import { openStore } from '../../io/object-store/index.ts';
 import {
   createScratchDisk,
@@ -69,10 +70,7 @@ export async function openBackupStore(
   if (dataDirectory === null) return { store, key };
   const disk =
     dataDirectory === undefined
-      ? createScratchDisk(
-          findTemporaryDirectory(env),
-          'set TMPDIR to a directory with room for the data',
-        )
+      ? createTemporaryDisk(env)
       : createScratchDisk(dataDirectory, 'this disk needs room for another copy of the data');
   return {
     store,
@@ -82,8 +80,11 @@ export async function openBackupStore(
 }
 
 /** Prefers /var/tmp, because /tmp is often in memory. */
-const findTemporaryDirectory = ({ TMPDIR }: Env): string =>
-  TMPDIR || (existsSync('/var/tmp') ? '/var/tmp' : tmpdir());
+export const createTemporaryDisk = ({ TMPDIR }: Env): Disk =>
+  createScratchDisk(
+    TMPDIR || (existsSync('/var/tmp') ? '/var/tmp' : tmpdir()),
+    'set TMPDIR to a directory with room for the data',
+  );
 
 function readKey(file: string): BackupKey {
   let bytes: Uint8Array;

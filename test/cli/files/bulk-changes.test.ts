@@ -25,10 +25,10 @@ async function hasChangedSince(revision: number): Promise<boolean> {
 
 /** Runs the undo command among the messages in a real shell. */
 async function undo(errors: string): Promise<void> {
-  const command = /^doozer: to (?:undo|restore) .*, run: (.*)$/m.exec(errors)?.[1];
+  const command = /^doozer: to undo this, run: (.*)$/m.exec(errors)?.[1];
   expect(command, errors).toBeDefined();
   const env = { ...process.env, DOOZER_URI: address() };
-  await promisify(execFile)('sh', ['-c', `${defineDoozer}; ${command}`], { env });
+  await promisify(execFile)('sh', ['-c', `${defineDoozer}; ${command} --yes`], { env });
 }
 
 describe('an empty variable in a path', () => {
@@ -269,7 +269,7 @@ describe('the undo command', () => {
   it('names the cluster that was given', async () => {
     await fill('/named', { a: '1' });
     const { errors } = await run(`rm -r /named -a ${address()}`);
-    expect(errors).toContain(`| doozer -a ${address()} backup put`);
+    expect(errors).toContain(`doozer -a ${address()} undo /named --to doozer:`);
   });
 
   it('masks the secret in the address, because the command ends up in logs', async () => {

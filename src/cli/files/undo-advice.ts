@@ -1,13 +1,12 @@
-// Prints the command that undoes a change to many files. It reads the old values from the history.
+// Prints the command that undoes a change to many files.
 import { ClusterError, formatShellCommand } from '../../base/index.ts';
 import { lastGiven } from '../arguments/flags.ts';
 import { maskSecrets } from '../process/process-name.ts';
 import { findOldestRevision } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { directoryPrefix } from './listing.ts';
 
 /** What a command is about to do. */
-export type BulkChange = {
+export type IntendedChange = {
   /** A path or glob whose files are all deleted. */
   readonly deletedGlob?: string;
   readonly deletedPaths?: readonly string[];
@@ -26,7 +25,7 @@ const separateDirectoriesMax = 16;
  */
 export async function withUndo<T>(
   context: CommandContext,
-  change: BulkChange,
+  change: IntendedChange,
   work: (repeatUndo: () => void) => Promise<T>,
 ): Promise<T> {
   const { deletedPaths = [], deletedGlob, moved, overwrittenPaths = [] } = change;
@@ -34,8 +33,8 @@ export async function withUndo<T>(
     return work(() => undefined);
   const client = await context.connect();
   const revision = await client.revision();
-  const advice = formatUndo(context, change, revision);
-  const printUndo = (): void => context.printNotice(`doozer: ${advice}`);
+  const command = formatDoozerCommand(context, ...listUndoWords(change, revision));
+  const printUndo = (): void => context.printNotice(`doozer: to undo this, run: ${command}`);
   printUndo();
   const result = await work(printUndo);
   if (moved) return result;
@@ -46,49 +45,31 @@ export async function withUndo<T>(
   });
   if (oldest > revision + 1) {
     context.printNotice(
-      `doozer: warning: the history no longer reaches back to revision ${revision}, so only a backup can undo this; see "doozer backup --help"`,
+      `doozer: warning: the history no longer reaches back to revision ${revision}, so the undo may need a backup`,
     );
   }
   return result;
 }
 
-function formatUndo(
-  { flags }: CommandContext,
-  { addedPaths = [], deletedPaths = [], deletedGlob, moved, overwrittenPaths = [] }: BulkChange,
-  revision: number,
-): string {
+/** Formats a `doozer` command for the cluster that this one uses. */
+export function formatDoozerCommand({ flags }: CommandContext, ...words: string[]): string {
   const cluster = ['a', 'b'].flatMap((name) => {
     const value = lastGiven(flags, name);
     return value === null ? [] : [`-${name}`, maskSecrets(value)];
   });
-  const doozer = (...words: string[]): string =>
-    formatShellCommand(['doozer', ...cluster, ...words]);
-  if (moved) return `to undo this, run: ${doozer('mv', '-T', moved.target, moved.source)}`;
-  const at = ['--at', String(revision)];
+  return formatShellCommand(['doozer', ...cluster, ...words]);
+}
+
+function listUndoWords(
+  { addedPaths = [], deletedPaths = [], deletedGlob, moved, overwrittenPaths = [] }: IntendedChange,
+  revision: number,
+): string[] {
+  if (moved) return ['mv', '-T', moved.target, moved.source];
+  const scopes = findScopes([...deletedPaths, ...overwrittenPaths, ...addedPaths]);
+  if (deletedGlob) scopes.push(deletedGlob.replace(/\/\*\*$/, '') || '/');
   // Restoring only the missing files leaves the later changes of other clients alone.
-  const restoreMissing = (glob: string): string =>
-    `${doozer('history', '--json', ...at, glob)} | ${doozer('backup', 'put')}`;
-  const commands = deletedGlob ? [restoreMissing(deletedGlob)] : [];
-  const changed = [...deletedPaths, ...overwrittenPaths, ...addedPaths];
-  let keepsAdded = false;
-  for (const scope of findScopes(changed)) {
-    const has = (paths: readonly string[]): boolean =>
-      paths.some((path) => isAtOrBelow(path, scope));
-    const isFile = changed.includes(scope);
-    const hasLost = has(deletedPaths) || has(overwrittenPaths);
-    const prunes = has(addedPaths) && hasLost && scope !== '/';
-    keepsAdded ||= has(addedPaths) && !prunes;
-    if (!hasLost) continue;
-    if (!has(overwrittenPaths) && !prunes) {
-      commands.push(restoreMissing(isFile ? scope : `${directoryPrefix(scope)}**`));
-      continue;
-    }
-    const format = isFile ? ['--format', 'consul'] : [];
-    const target = isFile ? ['/'] : [scope, ...(prunes ? ['--prune'] : [])];
-    commands.push(`${doozer('export', scope, ...format, ...at)} | ${doozer('import', ...target)}`);
-  }
-  const effect = keepsAdded ? 'restore the previous files and keep the new ones' : 'undo this';
-  return `to ${effect}, run: ${commands.join(' && ')}`;
+  const isDeletion = addedPaths.length + overwrittenPaths.length === 0;
+  return ['undo', ...scopes, '--to', `doozer:${revision}`, ...(isDeletion ? ['--deleted'] : [])];
 }
 
 const isAtOrBelow = (path: string, directory: string): boolean =>
@@ -106,11 +87,5 @@ function findScopes(paths: readonly string[]): string[] {
     scopes.set(top, scope);
     if (scopes.size > separateDirectoriesMax) return ['/'];
   }
-  // A path with others below it changes between file and directory, so it needs its parent.
-  const widened = [...scopes.values()].map((scope) =>
-    paths.includes(scope) && paths.some((path) => path.startsWith(`${scope}/`))
-      ? parentOf(scope)
-      : scope,
-  );
-  return widened.includes('/') ? ['/'] : widened;
+  return [...scopes.values()];
 }

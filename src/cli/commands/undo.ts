@@ -1,0 +1,70 @@
+import { backupKeyFlag } from '../arguments/shared-flags.ts';
+import type { Subcommand } from '../subcommand.ts';
+
+export const undo: Subcommand = {
+  name: 'undo',
+  argumentNames: ['[path...]'],
+  flags: [
+    {
+      name: 'to',
+      valuePlaceholder: 'when',
+      description:
+        'the state to return to: "10 minutes ago", "2026-12-01 10:00", a revision, or etcd:REVISION',
+    },
+    {
+      name: 'change',
+      valuePlaceholder: 'revisions',
+      description: 'undo only this change from the list, such as 42-57',
+    },
+    {
+      name: 'deleted',
+      valuePlaceholder: null,
+      description: 'only restore deleted files, and leave all existing ones alone',
+    },
+    {
+      name: 'etcd-prefix',
+      valuePlaceholder: 'prefix',
+      description: 'select the etcd keys that start with this text; may be repeated',
+    },
+    {
+      name: 'kubernetes-namespace',
+      valuePlaceholder: 'name',
+      description: 'select a Kubernetes namespace and all objects in it; may be repeated',
+    },
+    {
+      name: 'dry-run',
+      valuePlaceholder: null,
+      description: 'print the whole plan, and write nothing',
+    },
+    { name: 'yes', valuePlaceholder: null, description: 'do not ask for confirmation' },
+    {
+      name: 'backup',
+      valuePlaceholder: 'store',
+      description: "the backup to read if the history is too short (default the node's own)",
+    },
+    { ...backupKeyFlag, description: 'the key that encrypts the backup' },
+  ],
+  summary: 'return files or etcd keys to an earlier state',
+  help: `Undoes changes to the files at and below each <path>, which may also be a glob. The rest of the cluster is not affected.
+
+With --to, restores the files that were deleted since then, reverts those that were overwritten, and deletes those that
+were created. The old state comes from the history, or else from the backup. For etcd keys, write a revision as
+etcd:REVISION or doozer:REVISION, because the two are counted separately.
+
+Without --to, lists the recent changes. --change undoes one of them, and skips the files that were changed again later.
+
+The command prints its plan and asks before it writes, so a script needs --yes. It never changes /ctl, or a file that has
+or had a lease, such as a lock. It prints the commands that finish an interrupted undo and that reverse it. Exit status 1:
+some files were skipped because another client wrote them meanwhile.
+
+With --json, each line of the plan is {"path", "action"}, where the action is restore, revert, delete, or skip with a
+"reason". --dry-run adds "previous" and "body", or "previousBase64" and "bodyBase64". Each line of the list is {"change",
+"event", "files", "path", "by"}.`,
+  examples: [
+    'doozer undo /config',
+    'doozer undo /config --change 42-57',
+    "doozer undo /config --to '10 minutes ago'",
+    'doozer undo --etcd-prefix /app/ --to etcd:1200 --dry-run',
+  ],
+  run: async (context, paths) => (await import('../undo/run.ts')).runUndo(context, paths),
+};

@@ -1,0 +1,98 @@
+// Plans an undo by comparing a state from the backup with the cluster.
+import { ClusterError, type Lineage, sameLineage } from '../../base/index.ts';
+import type { WalkedFile } from '../../client/index.ts';
+import { comparePaths, type Path } from '../../core/paths/index.ts';
+import type { RestoredState, StoredFile } from '../../server/backup/index.ts';
+import { readBackup } from '../backup/action.ts';
+import type { PastPoint } from '../backup/restore-point.ts';
+import { walkResuming } from '../files/listing.ts';
+import { withProgress } from '../output/progress.ts';
+import type { CommandContext } from '../subcommand.ts';
+import type { UndoPlan } from './plan.ts';
+import type { Selection } from './selection.ts';
+
+/** Returns the state of the cluster `lineage` at `target`. The caller must close its values. */
+export async function readTargetState(
+  context: CommandContext,
+  url: string,
+  lineage: Lineage,
+  target: PastPoint,
+): Promise<RestoredState> {
+  const restored = await readBackup(context, url, lineage.clusterId, target);
+  const { isEndOfEpoch, state, values, wallMs } = restored;
+  if (target.kind !== 'time' || !isEndOfEpoch || !sameLineage(state.lineage ?? lineage, lineage))
+    return restored;
+  // The backup may have stopped, and an undo to its end would also discard the writes before the target.
+  await values.close();
+  throw new ClusterError(
+    'ERR_COMPACTED',
+    `it ends before that time, at ${new Date(wallMs).toISOString()}; to use that state, give --to doozer:${state.revision}`,
+  );
+}
+
+export async function planFromBackup(
+  context: CommandContext,
+  restored: RestoredState,
+  { selectors }: Selection,
+  plan: UndoPlan,
+): Promise<void> {
+  const { walkRestoredFiles } = await import('../../server/backup/index.ts');
+  const client = await context.connect();
+  let count = 0;
+  await withProgress(context.terminal, async (show) => {
+    for (const selector of selectors) {
+      const { glob } = selector;
+      const currentFiles = walkResuming((after) => client.walk(glob.text, { after }));
+      for await (const { current, path, stored } of pairByPath(
+        walkRestoredFiles(restored, glob),
+        currentFiles,
+      )) {
+        count++;
+        show(() => `${count} files compared`);
+        if (
+          stored?.revision === current?.revision ||
+          selectors.find(({ matches }) => matches(path)) !== selector
+        )
+          continue;
+        const past = stored && {
+          created: stored.created,
+          lease: stored.lease,
+          body: await plan.bodies.add(stored.body),
+        };
+        await plan.add(path, past, current);
+      }
+    }
+  });
+}
+
+type FilePair = {
+  readonly path: string;
+  readonly stored: StoredFile | null;
+  readonly current: WalkedFile | null;
+};
+
+/** Merges two listings that are in walk order. */
+async function* pairByPath(
+  storedBatches: AsyncIterable<readonly StoredFile[]>,
+  currentFiles: AsyncIterator<WalkedFile>,
+): AsyncGenerator<FilePair> {
+  const readNext = async (): Promise<WalkedFile | null> =>
+    (await currentFiles.next()).value ?? null;
+  let current = await readNext();
+  for await (const batch of storedBatches) {
+    for (const stored of batch) {
+      const { path } = stored;
+      for (
+        ;
+        current !== null && comparePaths(current.path as Path, path) < 0;
+        current = await readNext()
+      )
+        yield { path: current.path, stored: null, current };
+      const exists = current?.path === path;
+      yield { path, stored, current: exists ? current : null };
+      if (exists) current = await readNext();
+    }
+  }
+  for (; current !== null; current = await readNext())
+    yield { path: current.path, stored: null, current };
+}

@@ -1,0 +1,119 @@
+import { writeBuffered } from '../files/buffered-output.ts';
+import { formatBody, toText } from '../formats/format.ts';
+import { bytesField, jsonLine } from '../output/output.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { isNamespacePath, isTerminating } from './kubernetes.ts';
+import { describeAction, type PlannedChange, type UndoPlan } from './plan.ts';
+
+/** Except in a dry run, the plan shows this many files for each action, and this much of each diff. */
+const preview = { fileCount: 10, lineCount: 12, lineLength: 160 };
+/** The time of a diff grows with the square of the changed lines. With more, both bodies are shown whole. */
+const changedLinesMax = 1000;
+
+const actions = ['restore', 'revert', 'delete'] as const;
+
+const skipReasons = {
+  leased: 'has or had a lease',
+  changedLater: 'was changed again later',
+  conflict: 'was changed during the undo, or another file is in its way',
+} as const;
+
+export const formatSkipped = (
+  path: string,
+  reason: keyof typeof skipReasons,
+  isJson: boolean,
+): string =>
+  isJson ? jsonLine({ path, action: 'skip', reason }) : `skip ${path}: it ${skipReasons[reason]}\n`;
+
+export function summarisePlan({ changes, skippedPaths }: UndoPlan): string {
+  const counts = actions.map(
+    (action) =>
+      `${changes.filter((change) => describeAction(change) === action).length} to ${action}`,
+  );
+  return `${counts.join(', ')}, ${skippedPaths.leased.length + skippedPaths.changedLater.length} skipped`;
+}
+
+export async function printPlan(
+  { isJson, printNotice, terminal }: CommandContext,
+  plan: UndoPlan,
+  isDryRun: boolean,
+): Promise<void> {
+  const shownMax = isDryRun || isJson ? Number.POSITIVE_INFINITY : preview.fileCount;
+  const formatRest = (count: number, what: string): string =>
+    count > shownMax ? `... and ${count - shownMax} more ${what}; --dry-run shows all\n` : '';
+  async function* formatAll(): AsyncGenerator<string> {
+    for (const action of actions) {
+      const changes = plan.changes.filter((change) => describeAction(change) === action);
+      for (const change of changes.slice(0, shownMax))
+        yield await formatChange(plan, change, { isDryRun, isJson });
+      yield formatRest(changes.length, `to ${action}`);
+    }
+    const { changedLater, leased } = plan.skippedPaths;
+    for (const path of leased.slice(0, shownMax)) yield formatSkipped(path, 'leased', isJson);
+    yield formatRest(leased.length, 'with a lease');
+    for (const path of changedLater) yield formatSkipped(path, 'changedLater', isJson);
+  }
+  await writeBuffered(terminal, formatAll());
+  for (const { past, path } of plan.changes) {
+    if (
+      past === null ||
+      !isNamespacePath(path) ||
+      !isTerminating(await plan.bodies.read(past.body))
+    )
+      continue;
+    printNotice(
+      `doozer: warning: ${path} was already terminating, so Kubernetes will delete it again; choose an earlier state with --to`,
+    );
+  }
+}
+
+async function formatChange(
+  { bodies }: UndoPlan,
+  change: PlannedChange,
+  { isDryRun, isJson }: { readonly isDryRun: boolean; readonly isJson: boolean },
+): Promise<string> {
+  const { current, past, path } = change;
+  const action = describeAction(change);
+  if (isJson && !isDryRun) return jsonLine({ path, action });
+  const before = current && (await bodies.read(current.body));
+  const after = past && (await bodies.read(past.body));
+  if (isJson)
+    return jsonLine({
+      path,
+      action,
+      ...(before && bytesField('previous', before)),
+      ...(after && bytesField('body', after)),
+    });
+  const lines = await diffBodies(before, after);
+  return `${[`${action} ${path}`, ...(isDryRun ? lines : shorten(lines))].join('\n  ')}\n`;
+}
+
+async function diffBodies(before: Uint8Array | null, after: Uint8Array | null): Promise<string[]> {
+  const [oldText, newText] = [before && toText(before), after && toText(after)];
+  if (oldText?.trimEnd().includes('\n') && newText !== null) {
+    const { structuredPatch } = await import('diff');
+    const patch = structuredPatch('', '', oldText, newText, '', '', {
+      context: 1,
+      maxEditLength: changedLinesMax,
+    });
+    if (patch !== undefined)
+      return patch.hunks.flatMap(({ lines, oldStart }) => [
+        `@ line ${oldStart}`,
+        ...lines.map((line) => `${line[0]} ${line.slice(1)}`),
+      ]);
+  }
+  return [
+    ...(before ? [`- ${formatBody(before)}`] : []),
+    ...(after ? [`+ ${formatBody(after)}`] : []),
+  ];
+}
+
+function shorten(lines: readonly string[]): string[] {
+  const { lineCount, lineLength } = preview;
+  const shown = lines
+    .slice(0, lineCount)
+    .map((line) => (line.length > lineLength ? `${line.slice(0, lineLength)}...` : line));
+  return lines.length > lineCount
+    ? [...shown, `... and ${lines.length - lineCount} more lines`]
+    : shown;
+}

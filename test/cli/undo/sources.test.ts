@@ -1,0 +1,213 @@
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { doozer } from '../../../src/cli/doozer.ts';
+import { GrpcClient } from '../../server/api/etcd/support.ts';
+import {
+  blockingReads,
+  readMetric,
+  sampleValue,
+  tinyValueCache,
+} from '../../server/daemon/support/disk-values.ts';
+import { read, TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { until } from '../../support/until.ts';
+import { FakeTerminal } from '../fake-terminal.ts';
+
+const nodes = new TestNodes();
+afterEach(async () => {
+  vi.restoreAllMocks();
+  await nodes.end();
+});
+
+async function run(uri: string, line: string) {
+  const terminal = new FakeTerminal('', { DOOZER_URI: uri });
+  const status = await doozer(line.split(' '), terminal);
+  return { status, output: terminal.output, errors: terminal.errors };
+}
+
+async function start(options = {}) {
+  const daemon = await nodes.start('a', {
+    etcd: '127.0.0.1:0',
+    minVoters: 1,
+    eventSeconds: 3600,
+    snapshotEveryBytes: 20_000,
+    logKeptBytes: 0,
+    ...tinyValueCache,
+    ...options,
+  });
+  const etcd = new GrpcClient(daemon.etcdAddress);
+  onTestFinished(() => etcd.close());
+  await until(
+    () =>
+      etcd.get('/').then(
+        () => true,
+        () => false,
+      ),
+    'the node serves etcd calls',
+  );
+  const client = await nodes.client(daemon);
+  const countSnapshots = () => readMetric(daemon, 'doozer_snapshots_written_total');
+  /** Writes elsewhere until a snapshot covers all earlier writes. One may already be in progress. */
+  async function forceSnapshot() {
+    const goal = (await countSnapshots()) + 2;
+    while ((await countSnapshots()) < goal) await client.set('/filler', sampleValue(0, 10_000));
+  }
+  async function stop() {
+    etcd.close();
+    await client.close();
+    await daemon.stop();
+  }
+  return {
+    client,
+    daemon,
+    etcd,
+    forceSnapshot,
+    stop,
+    run: (line: string) => run(daemon.address, line),
+  };
+}
+
+it('keeps the history across a snapshot and a restart, and starts without a damaged one', async () => {
+  let node = await start();
+  for (let n = 0; n < 10; n++) await node.client.set(`/config/${n}`, sampleValue(n));
+  const undo = `undo /config --to ${await node.client.revision()} --yes`;
+  await node.client.deleteTree('/config');
+  await node.forceSnapshot();
+  const { output } = await node.run('history --json /config');
+  expect(await blockingReads(node.daemon)).toBe(0);
+  await node.stop();
+
+  node = await start();
+  expect((await node.run('history --json /config')).output).toBe(output);
+  expect((await node.run(undo)).errors).toContain('from the history: 10 to restore');
+  expect((await node.client.get('/config/3')).body).toEqual(sampleValue(3));
+  await node.stop();
+
+  const file = join(nodes.data('a'), 'history');
+  writeFileSync(file, readFileSync(file).fill(7, 200, 210));
+  node = await start();
+  expect(await node.run(undo)).toMatchObject({
+    status: 2,
+    errors: expect.stringMatching(
+      /history: it starts later.*\n {2}backup: the node runs without one/,
+    ),
+  });
+});
+
+it("uses another member's history if the connected node has just joined", async () => {
+  const node = await start();
+  const revision = await node.client.set('/a', 'old');
+  await node.client.set('/a', 'new');
+  await node.forceSnapshot();
+  const joined = await nodes.start('b', { attach: [node.daemon.address] });
+  const query = { glob: '/a', unit: 'revision', after: revision, includesBodies: false };
+  await expect((await nodes.client(joined)).admin.history(query)).rejects.toThrow(
+    'does not reach back',
+  );
+  await run(joined.address, `undo /a --to ${revision} --yes`);
+  expect(await read(node.client, '/a')).toBe('old');
+});
+
+/** Deletes more keys at once than the node keeps events for. Returns the etcd revision before that. */
+async function deleteManyKeys({ etcd }) {
+  vi.spyOn(limits, 'entryEventsMax', 'get').mockReturnValue(limits.applySteps);
+  const values = Array.from({ length: 2 * limits.applySteps }, (_, n) => `${n}`.padEnd(300));
+  await Promise.all(values.map((value, n) => etcd.put(`/my app/${n}`, value)));
+  const { header } = await etcd.call('deleteRange', { key: '/my', rangeEnd: '/mz' });
+  await etcd.put('/other', 'kept');
+  return header.revision - 1;
+}
+
+it('undoes a huge etcd deletion from the etcd history, also after a restart', async () => {
+  let node = await start();
+  const revision = await deleteManyKeys(node);
+  await node.forceSnapshot();
+  await node.stop();
+  node = await start();
+  expect((await node.run(`history --at etcd:${revision} /etcd/**`)).errors).toContain('compacted');
+  const count = 2 * limits.applySteps;
+  const { output } = await node.run('undo --etcd-prefix /my');
+  const change = new RegExp(`^(\\S+) .* deleted ${count} files`, 'm').exec(output)?.[1];
+  for (const target of [`--to etcd:${revision} --dry-run`, `--change ${change} --yes`])
+    expect((await node.run(`undo --etcd-prefix /my ${target}`)).errors).toContain(
+      `from the history: ${count} to restore`,
+    );
+  expect([await node.etcd.get('/my app/7'), await node.etcd.get('/other')]).toEqual([
+    '7'.padEnd(300),
+    'kept',
+  ]);
+  expect(await blockingReads(node.daemon)).toBe(0);
+});
+
+it('tells etcd revisions from those of the tree in history and export', async () => {
+  const node = await start();
+  for (const value of ['old', 'new']) await node.etcd.put('/a', value);
+  expect(await node.run('history --at etcd:2 /etcd/a=')).toEqual({
+    status: 0,
+    output: 'old',
+    errors: '',
+  });
+  for (const line of ['history --at 2 /etcd/a=', 'export --at 2 /etcd'])
+    expect((await node.run(line)).errors).toContain('not of etcd; write --at etcd:2');
+});
+
+it('falls back to the backup', async () => {
+  const url = nodes.data('store');
+  mkdirSync(url);
+  await run('', `backup init ${url}`);
+  const program = join(import.meta.dirname, '../../../bin/doozerd.js');
+  const keep = { everyMs: 1e9, dailyMs: 1e9 };
+  const node = await start({
+    backup: { url, keyFile: null, everyMs: 100, keep, program },
+    snapshotEveryBytes: 1e9,
+  });
+  const { client, etcd } = node;
+  for (const name of ['b', 'c/d', 'c-d', 'same']) await client.set(`/config/${name}`, 'old');
+  const lock = await client.lock('/config/lock');
+  const revision = await client.revision();
+  await lock.release();
+  await client.delete('/config/c/d');
+  for (const name of ['a', 'b', 'c', 'z']) await client.set(`/config/${name}`, 'new');
+  const etcdRevision = await deleteManyKeys(node);
+  await etcd.call('compact', { revision: etcdRevision + 2 });
+  await until(
+    async () => (await node.run(`backup get ${url} /etcd/other=`)).status === 0,
+    'the backup is current',
+  );
+
+  expect((await node.run(`undo /config /config/* --to ${revision} --yes`)).errors).toContain(
+    'from the backup: 1 to restore, 1 to revert, 3 to delete, 1 skipped',
+  );
+  expect(JSON.parse((await node.run('export /config')).output)).toEqual({
+    b: 'old',
+    c: { d: 'old' },
+    'c-d': 'old',
+    same: 'old',
+  });
+  expect(
+    (await node.run(`undo --etcd-prefix /my --to etcd:${etcdRevision} --yes`)).errors,
+  ).toContain(`from the backup: ${2 * limits.applySteps} to restore`);
+  expect(await etcd.get('/my app/7')).toBe('7'.padEnd(300));
+  expect((await node.run('undo /config --to 2d')).errors).toContain(
+    'the backup starts later; the earliest state is --to 2',
+  );
+});
+
+it('shows a restricted client only the changes that it may read', async () => {
+  const { address } = await nodes.start('a', {
+    dataDirectory: null,
+    secrets: { rw: 'hush', ro: '' },
+  });
+  const operator = `doozer:?ca=${address}&sk=hush`;
+  const { secret } = JSON.parse(
+    (await run(operator, 'access add web --write /app/web/** --json')).output,
+  );
+  for (const name of ['web', 'db']) await run(operator, `put /app/${name}/a 1`);
+  const { errors } = await run(operator, 'rm -r /app');
+  const { output } = await run(
+    `doozer:?ca=${address}&sk=${secret}`,
+    `${/run: doozer (.*)/.exec(errors)?.[1]} --yes`,
+  );
+  expect(output).toBe('restore /app/web/a\n  + "1"\n');
+});

@@ -1,0 +1,195 @@
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { parsePastTime } from '../../../src/cli/arguments/durations.ts';
+import { numbered, useRealNode } from '../real-node.ts';
+
+const { client, fill, read, run, terminal } = useRealNode();
+
+let directoryCount = 0;
+let dir = '';
+beforeEach(() => {
+  dir = `/d${++directoryCount}`;
+});
+
+/** Writes the files, and returns the command that returns to this state. */
+async function start(files: Record<string, string | Uint8Array>): Promise<string> {
+  await fill(dir, files);
+  return `undo ${dir} --to ${await client().revision()}`;
+}
+const withPrompt = (prompt: () => Promise<string>) => Object.assign(terminal(), { prompt });
+
+describe('doozer undo --to', () => {
+  it('shows a plan, restores, reverts and deletes, and can itself be undone', async () => {
+    const before = { gone: '', same: '1', text: 'a\nb\nc\nd\n' };
+    const undo = await start(before);
+    await client().delete(`${dir}/gone`);
+    const after = { new: 'x', same: '1', text: 'a\nb\nc\nD\n' };
+    await fill(dir, after);
+    await fill(`${dir}-sibling`, { a: 'kept' });
+
+    expect((await run(`${undo} --dry-run`)).output).toBe(
+      `restore ${dir}/gone\n  + ""\nrevert ${dir}/text\n  @ line 3\n    c\n  - D\n  + d\ndelete ${dir}/new\n  - "x"\n`,
+    );
+    expect(await run(undo)).toMatchObject({
+      status: 2,
+      errors: expect.stringContaining('add --yes'),
+    });
+    expect(
+      await run(
+        undo,
+        withPrompt(async () => ''),
+      ),
+    ).toMatchObject({ status: 2 });
+    expect(await read(dir)).toEqual(after);
+
+    const { errors, status } = await run(
+      undo,
+      withPrompt(async () => 'y'),
+    );
+    expect([status, await read(dir), await read(`${dir}-sibling`)]).toEqual([
+      0,
+      before,
+      { a: 'kept' },
+    ]);
+    expect((await client().get(`${dir}/gone`))?.by).toMatchObject({ address: '127.0.0.1' });
+    expect((await run(undo)).errors).toContain('nothing to undo');
+    await run(`${/to undo this, run: doozer (.*)/.exec(errors)?.[1]} --yes`);
+    expect(await read(dir)).toEqual(after);
+  });
+
+  it('restores files in the order of their creation, also from a temporary file', async () => {
+    const spy = vi.spyOn(limits, 'undoMemoryBytes', 'get').mockReturnValue(1000);
+    onTestFinished(() => spy.mockRestore());
+    const files = {
+      c: 'c'.repeat(limits.valueBytesMax),
+      a: 'a',
+      b: 'b'.repeat(limits.valueBytesMax),
+    };
+    for (const [name, body] of Object.entries(files)) await client().set(`${dir}/${name}`, body);
+    const undo = await start({});
+    await client().deleteTree(dir);
+    await run(`${undo} --yes`);
+    const found = (await client().walk(`${dir}/*`).toArray()).sort((a, b) => a.created - b.created);
+    expect(found.map((file) => file.text())).toEqual(Object.values(files));
+  });
+
+  it('neither revives nor removes a lock', async () => {
+    const released = await client().lock(`${dir}/a`);
+    const undo = await start({});
+    await released.release();
+    const held = await client().lock(`${dir}/b`);
+    const { output } = await run(`${undo} --yes`);
+    expect(output).toBe(
+      [released, held].map(({ path }) => `skip ${path}: it has or had a lease\n`).join(''),
+    );
+    expect(Object.keys(await read(dir))).toEqual([held.path.slice(dir.length + 1)]);
+    await held.release();
+  });
+
+  it('skips the files that another client changes while it asks', async () => {
+    const undo = await start({ a: '1', b: '1', c: '1', d: '1', e: '1' });
+    await fill(dir, { a: '2', b: '2', c: '2', f: '2' });
+    await run(`rm ${dir}/d ${dir}/e`);
+    const interfere = async () => {
+      await fill(dir, { a: '3', d: '3', 'e/x': '3', f: '3' });
+      await client().delete(`${dir}/b`);
+      return 'y';
+    };
+    const { output, status } = await run(undo, withPrompt(interfere));
+    expect([status, output.match(/^skip/gm)?.length]).toEqual([1, 5]);
+    expect(await read(dir)).toEqual({ a: '3', c: '1', d: '3', 'e/x': '3', f: '3' });
+  });
+
+  it('finishes with the printed command after it stopped halfway', async () => {
+    const files = numbered(limits.transactionOperationsMax + 5);
+    const undo = await start(files);
+    await client().deleteTree(dir);
+    // The conflict is reported before the second transaction, to an output that is closed by then.
+    const stopping = withPrompt(async () => {
+      await fill(dir, { '1/100': '100' });
+      stopping.closed = true;
+      return 'y';
+    });
+    const { errors } = await run(undo, stopping);
+    expect(Object.keys(await read(dir))).toHaveLength(101);
+    await run(`${/if it fails, run: doozer (.*)/.exec(errors)?.[1]} --yes`);
+    expect(await read(dir)).toEqual(files);
+  });
+
+  it('leaves existing files alone with --deleted', async () => {
+    const undo = await start({ a: '1', b: '1', c: '1' });
+    await run(`rm ${dir}/a ${dir}/b`);
+    await fill(dir, { b: '2', c: '2', d: '2' });
+    expect((await run(`${undo} --deleted --yes --json`)).output).toBe(
+      `{"path":"${dir}/a","action":"restore"}\n{"path":"${dir}/b","action":"skip","reason":"changedLater"}\n`,
+    );
+    expect(await read(dir)).toEqual({ a: '1', b: '2', c: '2', d: '2' });
+  });
+
+  it('never plans a change in /ctl', async () => {
+    await start({ a: '1' });
+    const { output } = await run(['undo', '/', '--to', '1 hour ago', '--dry-run']);
+    expect([output.includes(`delete ${dir}/a`), output.includes('/ctl')]).toEqual([true, false]);
+  });
+});
+
+it('lists bulk changes, and undoes one without the later changes', async () => {
+  await start({ a: '1', b: '1', c: '1' });
+  await client().deleteTree(dir);
+  await fill(dir, { a: '2', b: '2', d: '2' });
+  await client().delete(`${dir}/b`);
+  expect((await run(`history ${dir}`)).errors).toContain(`run: doozer undo ${dir}`);
+  const { output } = await run(`undo ${dir}`);
+  const change = /^(\S+) .* deleted 3 files +\/d\d+\/ +127\.0\.0\.1$/m.exec(output)?.[1];
+  const result = await run(`undo ${dir} --change ${change} --yes`);
+  expect(result.output.match(/\w(?=: it was changed again later)/g)).toEqual(['a', 'b']);
+  expect(await read(dir)).toEqual({ a: '2', c: '1', d: '2' });
+});
+
+it('finds the state before Kubernetes began to delete a namespace', async () => {
+  const root = '/etcd/registry';
+  const own = { 'namespaces/shop=': '\n\x06Active', 'pods/shop/a=': '', 'a.io/things/shop/b=': '' };
+  await fill(root, { ...own, 'pods/shop2/a=': '', 'a.io/shop/b=': '' });
+  const terminating = await client().set(`${root}/namespaces/shop=`, '\n\x0bTerminating');
+  await client().deleteTree(root);
+  const undo = 'undo --kubernetes-namespace shop';
+  expect((await run(`${undo} --to doozer:${terminating}`)).errors).toContain('already terminating');
+  await run(`${/deleted, run: doozer (.*)/.exec((await run(undo)).errors)?.[1]} --yes`);
+  expect(await read(root)).toEqual(own);
+});
+
+it.each([
+  ['undo', 'needs a path'],
+  ['undo config', 'did you mean "/config"'],
+  ['undo /a// --to 1', 'invalid path or glob'],
+  ['undo /ctl/access --to 1', 'managed by the cluster'],
+  ['undo /a --yes', 'needs --to or --change'],
+  ['undo /a --to 1 --change 2', 'either --to or --change'],
+  ['undo /a --to soon', 'expected a revision or a valid time'],
+  ['undo /a --to 2999-01-01', 'in the future'],
+  ['undo /a --to 99999999', 'has not reached revision 99999999'],
+  ['undo /a --to etcd:1', 'only to etcd keys'],
+  ['undo /a --change 5-4', 'invalid --change'],
+  ['undo /a --change 1', 'no change to these files'],
+  ['undo --etcd-prefix /a --to 5', 'ambiguous'],
+  ['undo --etcd-prefix= --to 1h', 'is empty'],
+  ['undo --kubernetes-namespace * --to 1h', 'invalid --kubernetes-namespace'],
+])('rejects "%s"', async (line, message) => {
+  const { errors, status } = await run(line);
+  expect(errors).toContain(message);
+  expect(status).toBeGreaterThan(1);
+});
+
+it.each([
+  ['10 minutes ago', 600],
+  ['An hour ago\r', 3600],
+  ['1 day 2 mins', 86_520],
+  ['90s ago', 90],
+  ['2 months ago', null],
+  ['10 ago', null],
+])('parses the time %j', (text, seconds) => {
+  const spy = vi.spyOn(Date, 'now').mockReturnValue(0);
+  const ms = parsePastTime(text);
+  spy.mockRestore();
+  expect(ms).toBe(seconds && -1000 * seconds);
+});
