@@ -59,6 +59,7 @@ const excludedFromAll: ReadonlySet<string> = new Set([
   'sizes',
   'stand-in',
   'systemd',
+  'undo',
 ]);
 /** Drills mostly wait, so `all` runs this many concurrently. */
 const concurrency = 2;

@@ -39,7 +39,7 @@ export class ControlPlane {
     writeFileSync(this.#file('accounts.pem'), privateKey.export({ type: 'sec1', format: 'pem' }));
   }
 
-  /** True if neither server has exited. The drill never restarts them. */
+  /** True if neither server has exited. */
   get isRunning(): boolean {
     return this.#servers.every(isRunning);
   }
@@ -64,13 +64,22 @@ export class ControlPlane {
       ...drillArgs,
     ]);
     await this.waitUntilReady();
+    this.startControllers();
+  }
+
+  startControllers(): void {
     this.#startServer('kube-controller-manager', [
       `--kubeconfig=${this.#file('kubeconfig')}`,
-      `--service-account-private-key-file=${accountKey}`,
+      `--service-account-private-key-file=${this.#file('accounts.pem')}`,
       '--secure-port=0',
       // With leader election, it exits by design when the store is down for 10 s.
       '--leader-elect=false',
     ]);
+  }
+
+  async stopControllers(): Promise<void> {
+    const controllers = this.#servers.pop();
+    if (controllers?.kill('SIGKILL')) await once(controllers, 'exit');
   }
 
   async waitUntilReady(): Promise<void> {

@@ -1,11 +1,5 @@
-import { Authority, requireOpenssl } from '../support/authority.ts';
-import { Network } from '../support/network.ts';
-import { UsageError } from '../support/options.ts';
-import type { Scratch } from '../support/processes.ts';
-import type { Reporter } from '../support/reporter.ts';
-import { exitWithParent, runInside } from '../support/run-inside.ts';
-import { expect, nowMs, until } from '../support/wait.ts';
-import { ControlPlane } from './control-plane.ts';
+import { nowMs, until } from '../support/wait.ts';
+import { createKubernetesDrill } from './deploy.ts';
 import {
   applyDeployment,
   checkCompaction,
@@ -22,48 +16,12 @@ import {
   type ObjectList,
   resourcePath,
 } from './features.ts';
-import { findOrInstallKubernetes } from './programs.ts';
-import { Store } from './store.ts';
 import { WatchedLoad } from './watched-load.ts';
 
-/** The environment variable that names the network namespace in which this process was started. */
-const insideVariable = 'DOOZER_DRILL_NETWORK';
-const nodeCount = 3;
-
-/**
- * Runs in two processes. The outer one installs Kubernetes and creates the namespaces. The inner
- * one runs the drill in the namespace of Kubernetes, which refuses to advertise a loopback address.
- */
-export async function drill(
-  scratch: Scratch,
-  reporter: Reporter,
-  argv: readonly string[],
-): Promise<void> {
-  if (argv.length > 0) throw new UsageError('this drill has no options');
-  const inside = process.env[insideVariable];
-  if (inside !== undefined) {
-    exitWithParent();
-    return await runInner(scratch, reporter, new Network(inside, nodeCount));
-  }
-  requireOpenssl();
-  const network = Network.make(nodeCount);
-  scratch.atEnd(async () => network.remove());
-  await runInside(scratch, reporter, ['ip', 'netns', 'exec', network.hub], ['kubernetes'], {
-    [insideVariable]: network.name,
-    PATH: findOrInstallKubernetes(reporter),
-  });
-}
-
-async function runInner(scratch: Scratch, reporter: Reporter, network: Network): Promise<void> {
-  const store = new Store(scratch, network, new Authority(scratch.folder, 'doozer-ca'));
-  await store.bootstrap();
-  reporter.log('three voters serve the etcd API, with mutual TLS, a secret and a backup');
-  const kubernetes = new ControlPlane(scratch, new Authority(scratch.folder, 'kubernetes-ca'));
-  await kubernetes.start(store);
-  reporter.log('kube-apiserver is ready');
+export const drill = createKubernetesDrill('kubernetes', async (deployed) => {
+  const { kubernetes, store } = deployed;
   const { header } = await store.range({ key: btoa('/') });
 
-  const deployed = { kubernetes, store, reporter };
   for (const name of ['shop', 'paged']) await createNamespace(kubernetes, name);
   const secret = await createLargeSecret(deployed);
   await applyDeployment(deployed, 3);
@@ -80,10 +38,7 @@ async function runInner(scratch: Scratch, reporter: Reporter, network: Network):
   await expectCustomResource(kubernetes);
   await applyDeployment(deployed, 5);
   await deleteNamespace(deployed, 'watched');
-  expect(kubernetes.isRunning, 'Kubernetes is still running');
-  const exited = scratch.nodes.filter((node) => node.exitedUnexpectedly);
-  expect(exited.length === 0, `no node exits unexpectedly (${exited[0]?.tail(5)})`);
-}
+});
 
 async function killNodes({ kubernetes, store, reporter }: Deployed): Promise<void> {
   const load = await WatchedLoad.start(kubernetes);

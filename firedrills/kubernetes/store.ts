@@ -3,7 +3,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Authority, type Credentials, readCredentials } from '../support/authority.ts';
 import type { Network } from '../support/network.ts';
-import type { Doozerd, Scratch } from '../support/processes.ts';
+import type { CommandResult, Doozerd, Scratch } from '../support/processes.ts';
 import { expect, until } from '../support/wait.ts';
 import { HttpsClient } from './https-client.ts';
 
@@ -46,10 +46,10 @@ export class Store {
 
   async bootstrap(): Promise<void> {
     mkdirSync(this.#backupDirectory);
-    await this.#doozer('backup', 'init', this.#backupDirectory);
+    await this.doozer('backup', 'init', this.#backupDirectory);
     for (const nodeIndex of this.nodeIndexes) this.start(nodeIndex);
     await this.waitForVoters();
-    await this.#doozer('access', 'add', accessName, '-write', '/etcd/**');
+    await this.doozer('access', 'add', accessName, '-write', '/etcd/**');
     await this.waitUntilServing();
   }
 
@@ -79,7 +79,7 @@ export class Store {
 
   async waitForVoters(): Promise<void> {
     const hasVoters = async () => {
-      const voters = (await this.#doozer('members')).match(/\s(leader|voter)\s/g) ?? [];
+      const voters = (await this.doozer('members')).stdout.match(/\s(leader|voter)\s/g) ?? [];
       return voters.length === this.nodeIndexes.length ? true : null;
     };
     await until('three voters', 30_000, hasVoters, 500);
@@ -111,10 +111,15 @@ export class Store {
     return join(this.#scratch.folder, 'backup');
   }
 
-  async #doozer(...args: string[]): Promise<string> {
-    const { status, stdout, stderr } = await this.#scratch.doozer(this.#uri, args);
-    expect(status === 0, `doozer ${args.join(' ')} succeeds (${stderr.trim()})`);
-    return stdout;
+  tryDoozer(...args: string[]): Promise<CommandResult> {
+    return this.#scratch.doozer(this.#uri, args);
+  }
+
+  /** Like `tryDoozer`. @throws if the command fails. */
+  async doozer(...args: string[]): Promise<CommandResult> {
+    const result = await this.tryDoozer(...args);
+    expect(result.status === 0, `doozer ${args.join(' ')} succeeds (${result.stderr.trim()})`);
+    return result;
   }
 }
 

@@ -1,0 +1,58 @@
+import { Authority, requireOpenssl } from '../support/authority.ts';
+import { Network } from '../support/network.ts';
+import { UsageError } from '../support/options.ts';
+import type { Scratch } from '../support/processes.ts';
+import type { Reporter } from '../support/reporter.ts';
+import { exitWithParent, runInside } from '../support/run-inside.ts';
+import { expect } from '../support/wait.ts';
+import { ControlPlane } from './control-plane.ts';
+import type { Deployed } from './features.ts';
+import { findOrInstallKubernetes } from './programs.ts';
+import { Store } from './store.ts';
+
+/** The environment variable that names the network namespace in which this process was started. */
+const insideVariable = 'DOOZER_DRILL_NETWORK';
+const nodeCount = 3;
+
+type Steps = (deployed: Deployed) => Promise<void>;
+
+/**
+ * Returns a drill that runs in two processes. The outer one installs Kubernetes and creates the
+ * namespaces. The inner one runs the steps in the namespace of Kubernetes, which refuses to advertise
+ * a loopback address.
+ */
+export const createKubernetesDrill =
+  (name: string, steps: Steps) =>
+  async (scratch: Scratch, reporter: Reporter, argv: readonly string[]): Promise<void> => {
+    if (argv.length > 0) throw new UsageError('this drill has no options');
+    const inside = process.env[insideVariable];
+    if (inside !== undefined) {
+      exitWithParent();
+      return await runInner(scratch, reporter, new Network(inside, nodeCount), steps);
+    }
+    requireOpenssl();
+    const network = Network.make(nodeCount);
+    scratch.atEnd(async () => network.remove());
+    await runInside(scratch, reporter, ['ip', 'netns', 'exec', network.hub], [name], {
+      [insideVariable]: network.name,
+      PATH: findOrInstallKubernetes(reporter),
+    });
+  };
+
+async function runInner(
+  scratch: Scratch,
+  reporter: Reporter,
+  network: Network,
+  steps: Steps,
+): Promise<void> {
+  const store = new Store(scratch, network, new Authority(scratch.folder, 'doozer-ca'));
+  await store.bootstrap();
+  reporter.log('three voters serve the etcd API, with mutual TLS, a secret and a backup');
+  const kubernetes = new ControlPlane(scratch, new Authority(scratch.folder, 'kubernetes-ca'));
+  await kubernetes.start(store);
+  reporter.log('kube-apiserver is ready');
+  await steps({ kubernetes, store, reporter });
+  expect(kubernetes.isRunning, 'Kubernetes is still running');
+  const exited = scratch.nodes.filter((node) => node.exitedUnexpectedly);
+  expect(exited.length === 0, `no node exits unexpectedly (${exited[0]?.tail(5)})`);
+}
