@@ -129,6 +129,7 @@ export async function acquireReadWriteLock(
 // the entries before it, and counts their deletions. Every other waiter watches its predecessor, which
 // rewrites its own file once it holds a permit, so the cost of a release does not grow with the queue.
 // That chain breaks if the predecessor uses another number of permits, so those waiters also poll.
+// The rewrite also shows the web view that an entry other than the first holds a permit.
 
 /** The number of waiters that can count deletions. Each of them receives every release. */
 const countingWaitersMax = 32;
@@ -151,7 +152,7 @@ export async function acquirePermit(
   const entry = await QueueEntry.join(client, directory, options, options.signal);
   const glob = childPath(directory, '*');
   const headLength = permits + countingWaitersMax;
-  let hasSuccessor = false;
+  let hasOtherEntries = false;
   let recheckMs = recheckMsMin / 2;
 
   async function findBlocker(bounds: CallOptions): Promise<QueueBlocker | null | 'missing'> {
@@ -165,7 +166,7 @@ export async function acquirePermit(
         return { glob, afterRevision, isRelevant };
       }
       if (position >= 0) {
-        hasSuccessor = position < files.length - 1;
+        hasOtherEntries = files.length > 1;
         return files[position]?.created === entry.token ? null : 'missing';
       }
       const lastOfHead = files[headLength - 1];
@@ -179,7 +180,7 @@ export async function acquirePermit(
   }
 
   await releaseOnError(entry, entry.waitWhileBlocked(findBlocker, options.signal));
-  if (hasSuccessor) {
+  if (hasOtherEntries) {
     const { guard, lease, path } = entry;
     const notify = async () =>
       client.transact({ compares: [guard], ifTrue: [put(path, options.body ?? '', { lease })] });
