@@ -10,7 +10,7 @@ import { isGlobalInstall, rejectLinkToTemporaryClone } from './global-install.mj
 const compiled = ['src', 'firedrills'];
 const outputs = ['.js', '.js.map', '.d.ts'];
 const web = 'src/server/api/web/ui';
-const webEndings = ['.html', '.css', '.js', '.svg', '.ico', '.png'];
+const webEndings = ['.html', '.css', '.js', '.json', '.svg', '.ico', '.png'];
 
 const expectedFiles = new Set();
 for (const folder of compiled) {

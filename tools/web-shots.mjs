@@ -5,6 +5,7 @@ import { mkdirSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { chromium } from 'playwright-core';
+import objects from '../test/browser/support/kubernetes-objects.json' with { type: 'json' };
 import { connectTo, freePort, pause, startNode, waitUntilServing } from './bench/nodes.mjs';
 import { cleanUp, cleanUpOnSignals, createScratchDirectory } from './bench/processes.mjs';
 import { codeCacheEnv, top } from './files.mjs';
@@ -41,6 +42,7 @@ try {
   await captureServices(client);
   await captureLocks(client);
   await captureEditing(client);
+  await captureKubernetes(client);
   await captureCluster();
   await captureDrill();
   await load.stop();
@@ -55,8 +57,9 @@ try {
 async function start(listen, web) {
   const address = `127.0.0.1:${await preferPort(listen)}`;
   const webAddress = `127.0.0.1:${await preferPort(web)}`;
-  const attach = nodes.length === 0 ? [] : ['-a', nodes[0].address];
-  const args = ['-w', webAddress, '--web-edit', '-timeout', '5', ...attach];
+  const extra =
+    nodes.length === 0 ? ['--etcd', `127.0.0.1:${await freePort()}`] : ['-a', nodes[0].address];
+  const args = ['-w', webAddress, '--web-edit', '-timeout', '5', ...extra];
   const data = join(scratch, String(nodes.length));
   const node = { address, web: webAddress, ...startNode({ folder: scratch, address, data, args }) };
   nodes.push(node);
@@ -189,6 +192,8 @@ async function captureLocks(client) {
   await hold('/election/scheduler', '10.0.0.4:7000');
   await hold('/lock/migrate', 'build-2 4711');
   await hold('/run/cron/lock', 'app-1 2210');
+  for (const body of ['worker-1', 'worker-2'])
+    await client.semaphore('/lock/uploads', 2, { body, lengthMs: 60_000 });
   // These wait until the client closes.
   hold('/lock/migrate', 'build-3 988').catch(() => {});
   hold('/run/cron/lock', 'app-2 1873').catch(() => {});
@@ -220,6 +225,18 @@ async function captureEditing(client) {
   await page.click('.history summary');
   await pause(settledMs);
   await screenshot(page, 'history');
+  await page.context().close();
+}
+
+async function captureKubernetes(client) {
+  for (const [key, versions] of Object.entries(objects))
+    for (const value of versions)
+      await client.set(`/etcd${key}=`, Buffer.from(value, 'base64'), -1);
+  const url = '/etcd/registry/secrets/shop/db=/?filter=/shop/';
+  const page = await open(nodes[0], url, { viewport: { width: 1400, height: 700 } });
+  await page.waitForSelector('.body.object');
+  await pause(settledMs);
+  await screenshot(page, 'kubernetes');
   await page.context().close();
 }
 

@@ -61,12 +61,17 @@ const webRoutes: readonly Route[] = [
   ['GET /$file?path=/large/{n}'],
   ['GET /$file?path=/many'],
   ['GET /$history?path=/'],
+  ['GET /$previews?path=/large/{n}&path=/hot/file'],
+  ['GET /$search?text=x&filter=/large/*'],
+  ['GET /$search?text=x&filter=/many/*'],
+  ['GET /$directory?path=/large'],
+  ['GET /$directory?path=/many'],
   ['PUT /$api/v1/tree/written', { body: largeValue }],
 ];
 
 const pageRequests: Record<Exclude<WebRequest['kind'], 'report'>, readonly object[]> = {
   hello: [{}],
-  open: times(10, (i) => ({ list: i < 4 ? `g/**/*${i}*` : 'd/many', pages: i + 1 })),
+  open: times(10, (i) => ({ list: i < 4 ? `f/**/*${i}*` : 'd/many', pages: i + 1 })),
   close: [{ list: 'd/many' }],
   look: [{ path: '/large/0' }, { path: '/hot/file' }],
   cluster: times(20, () => ({ on: true })),
@@ -76,8 +81,10 @@ const pageCall = (label: string, requests: readonly object[]): Call =>
   webSocketCall('/$live', label, [{ kind: 'hello' }, ...requests]);
 
 export const listHttpCalls = ({ largeRevision, catalogIndex }: DataIds): Call[] => [
-  // This one comes first, while the history still has the revision.
+  // These come first, while the history still has the revision.
   httpCall('web', `GET /$change?revision=${largeRevision}`),
+  httpCall('web', `GET /$deletion?path=/&revision=${largeRevision}`),
+  httpCall('web', `GET /$deleted?path=/&revision=${largeRevision}&after=${largeRevision - 1}`),
   ...webRoutes.map((route) => httpCall('web', ...route)),
   ...mainRoutes.map((route) => httpCall('main', ...route)),
   httpCall('main', `GET /v1/health/service/web?index=${catalogIndex}`, {

@@ -4,7 +4,7 @@ import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
 import { accessFile } from '../server/api/rpc/support/accounts.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
-import { expectAccessible, secrets, TestConsole } from './support/console.ts';
+import { expectAccessible, navigate, secrets, TestConsole } from './support/console.ts';
 
 const chromium = new Chromium();
 const site = new TestConsole(chromium);
@@ -25,21 +25,10 @@ const diffLines = (page: Page, within: string, kind: string) =>
   page.locator(`${within} .diff .${kind} .text`).allTextContents();
 const actions = (page: Page) => page.locator('.actions button').allTextContents();
 
-/** Opens the shared page as a signed-in user. A new browser context for each test would be much slower. */
-async function open(urlPath: string, secret = secrets.rw): Promise<Page> {
-  const page = await chromium.page();
-  await page.goto(`${site.at}/livez`);
-  await page.evaluate((text) => sessionStorage.setItem('doozer-secret', text), secret);
-  await page.goto(site.at + urlPath);
-  return page;
-}
+const open = (urlPath: string, secret?: string) => site.openShared(urlPath, secret);
 
-/** Navigates within the page, which is much faster than loading it. */
 async function visit(page: Page, path: string): Promise<void> {
-  await page.evaluate((url) => {
-    history.pushState(null, '', url);
-    dispatchEvent(new PopStateEvent('popstate'));
-  }, `${path}/`);
+  await navigate(page, `${path}/`);
   await page.waitForSelector(
     `#selected:has(h2:text-is("${path}"), h2 a[href="${path}/"]:last-child) :is(.history .end, .history li, #editor)`,
   );
@@ -167,7 +156,7 @@ describe.runIf(hasBrowser)('the console', () => {
     await set('/bytes/binary', Uint8Array.of(0x61, 0xff, 0));
     const page = await open('/bytes/binary/');
     await page.waitForSelector('.actions');
-    expect(await actions(page)).toEqual(['Upload', 'Download', 'Delete']);
+    expect(await actions(page)).toEqual(['Upload', 'Download', 'Rename', 'Delete']);
     const buffer = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
     const [chooser] = await Promise.all([page.waitForEvent('filechooser'), press(page, 'Upload')]);
     await chooser.setFiles({ name: 'all.bin', mimeType: 'application/octet-stream', buffer });
@@ -323,12 +312,12 @@ describe.runIf(hasBrowser)('the console', () => {
     await waitForNotice(page, 'Deleted 3 files');
     await page.mouse.move(0, 0);
     await page.waitForSelector('text=No file at this path');
-    await page.waitForSelector('.history button:text-is("Restore 3 files")');
+    await page.waitForSelector('.history button:text-is("Undo deletion")');
     await page.click('.history li:has-text("sub/b") > button:text-is("Restore")');
     await waitForNotice(page, 'Restored /gone/sub/b');
     expect(await readText('/gone/sub/b')).toBe('b');
     await page.waitForSelector('.actions :text-is("Delete directory")');
-    await press(page, 'Restore 2 files');
+    await press(page, 'Undo deletion');
     await page.uncheck('dialog [name="/gone/late"]');
     await expectAccessible(page);
     await confirm(page, 'Restore');
@@ -344,7 +333,7 @@ describe.runIf(hasBrowser)('the console', () => {
     expect(await actions(reader)).toEqual(['Download']);
     expect(await reader.locator('.history li > button').count()).toBe(0);
     await visit(reader, '/readable');
-    expect(await actions(reader)).toEqual([]);
+    expect(await actions(reader)).toEqual(['Export', 'Usage']);
   });
 
   test("follows a client secret's permissions, and records its name", async () => {
@@ -360,8 +349,8 @@ describe.runIf(hasBrowser)('the console', () => {
     for (const [path, expected] of [
       ['/team/theirs', ['Download']],
       ['/team/own/leased', ['Download', 'Delete']],
-      ['/team', ['New file']],
-      ['/team/own', ['New file', 'Delete directory']],
+      ['/team', ['New file', 'Export', 'Usage']],
+      ['/team/own', ['New file', 'Export', 'Usage', 'Rename', 'Delete directory']],
     ] as const) {
       await visit(page, path);
       expect(await actions(page), path).toEqual(expected);

@@ -43,6 +43,6 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await seriousFindings(page)).toEqual([]);
 
     await page.fill('#filter', 'lait');
-    await page.waitForSelector('.item .name:text-is("/café au lait")');
+    await page.waitForSelector('.item .name :text-is("/café au lait")');
   });
 });

@@ -161,7 +161,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await pathsShown(page)).toEqual(['/svc/web/1']);
     expect(page.url()).toBe(`${at}/?filter=%2Fsvc%2F*%2F1`);
     await page.fill('#filter', 'a b');
-    await page.waitForSelector('text=invalid glob');
+    await page.waitForSelector('text=0 found');
     await page.fill('#filter', '');
     await page.waitForSelector(item('/config'));
   });
@@ -395,7 +395,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
       );
     await page.waitForSelector('text=10.0.0.1:80');
     expect(await overflow()).toBe(0);
-    for (const each of [item('/svc/web/1'), `${item('/svc/web/1')} .rev`, '.body']) {
+    for (const each of [item('/svc/web/1'), `${item('/svc/web/1')} .value`, '.body']) {
       const box = await page.locator(each).boundingBox();
       expect((box?.x ?? 0) + (box?.width ?? 999)).toBeLessThanOrEqual(400);
     }

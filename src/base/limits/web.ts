@@ -31,6 +31,13 @@ export const webLimits = {
   webTickShare: 5,
   /** Files that a filter examines before yielding. */
   webScanFiles: 4000,
+  /** The characters of a value that a listing shows, and that a search may have. A longer search gets 400. */
+  webExcerptLength: 160,
+  webSearchLengthMax: 200,
+  /** A request for previews, a search, an export or an undo ends after this many bytes of values. The page sends another. */
+  webPageValueBytes: 512 * kib,
+  /** A longer pause between a client's deletions separates two bulk deletions. */
+  webDeletionPauseSeconds: 5,
   /**
    * The Services, Locks and Cluster pages: rows per page of a table, and the characters of one
    * text, the tags and the attached files that a row shows.

@@ -62,3 +62,4 @@ export {
   slotsDirectory,
 } from './reserved.ts';
 export { anySequencePath, sequencePath } from './sequence.ts';
+export { WildcardPattern } from './wildcards.ts';

@@ -23,7 +23,7 @@ export class Chromium {
    * Runs the browser for the tests of the current `describe`. A test fails if one of its pages had
    * an error.
    */
-  runForTests(): void {
+  runForTests({ keepsSharedPage = false } = {}): void {
     beforeAll(async () => {
       this.#browser = await chromium.launch({
         executablePath,
@@ -32,7 +32,7 @@ export class Chromium {
     });
     afterAll(() => this.#browser?.close());
     afterEach(async () => {
-      await this.#closePages();
+      if (!keepsSharedPage) await this.#closePages();
       expect(this.#errors.splice(0)).toEqual([]);
     });
   }

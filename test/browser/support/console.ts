@@ -28,9 +28,21 @@ export class TestConsole {
       const web = { web: '127.0.0.1:0', isWebAddressExplicit: true, webEdit: true };
       this.node = await this.nodes.start('0', { ...web, secrets, ...options });
       const addresses = [this.node.address];
-      this.client = await this.nodes.clientWith({ addresses, secret: secrets.rw });
+      this.client = await this.nodes.clientWith({
+        addresses,
+        secret: (options.secrets ?? secrets).rw,
+      });
     });
     afterAll(() => this.nodes.end());
+  }
+
+  /** Opens the shared page as a signed-in user, which is much faster than `open`. */
+  async openShared(urlPath: string, secret = secrets.rw): Promise<Page> {
+    const page = await this.#chromium.page();
+    await page.goto(`${this.at}/livez`);
+    await page.evaluate((text) => sessionStorage.setItem('doozer-secret', text), secret);
+    await page.goto(this.at + urlPath);
+    return page;
   }
 
   /** Opens `urlPath` in a new browser context, and signs in. */
@@ -43,6 +55,13 @@ export class TestConsole {
     return page;
   }
 }
+
+/** Navigates within the page, which is much faster than loading it. */
+export const navigate = (page: Page, urlPath: string): Promise<void> =>
+  page.evaluate((url) => {
+    history.pushState(null, '', url);
+    dispatchEvent(new PopStateEvent('popstate'));
+  }, urlPath);
 
 /** Runs axe in light mode, and its contrast rule again in dark mode. */
 export async function expectAccessible(page: Page): Promise<void> {

@@ -23,7 +23,7 @@ import {
   type Lane,
   runScan,
 } from '../../node/index.ts';
-import type { FileCard } from './messages.ts';
+import type { EtcdFacts, FileCard } from './messages.ts';
 import { type ListTotals, type LiveList, OpenLists } from './open-lists.ts';
 import type { OpenReports } from './reports/open-reports.ts';
 import type { ValueLoader } from './value-loader.ts';
@@ -45,6 +45,7 @@ export class ViewerGroup {
   readonly #onTreeChanged: () => void;
   readonly #changedSelectedPaths = new Set<Path>();
   readonly #loadValues: ValueLoader;
+  readonly #findEtcdFacts: (path: Path) => EtcdFacts | null;
   readonly #viewersAwaitingValue = new Set<Viewer>();
   readonly #lane: Lane;
   #cancelWatch: Cancel | null = null;
@@ -58,6 +59,7 @@ export class ViewerGroup {
     node: ClientNode,
     listTotals: ListTotals,
     loadValues: ValueLoader,
+    findEtcdFacts: (path: Path) => EtcdFacts | null,
     reports: OpenReports,
     errors: InternalErrors,
     lane: Lane,
@@ -67,6 +69,7 @@ export class ViewerGroup {
     this.node = node;
     this.lists = new OpenLists(listTotals);
     this.#loadValues = loadValues;
+    this.#findEtcdFacts = findEtcdFacts;
     this.reports = reports;
     this.#errors = errors;
     this.#onTreeChanged = onTreeChanged;
@@ -98,7 +101,7 @@ export class ViewerGroup {
     this.#ensureTreeWatch();
     this.reports.refreshMostOverdue();
     const lists = new Set(this.lists.all);
-    yield* this.lists.forwardChangesToGlobLists();
+    yield* this.lists.forwardChangesToFilterLists();
     yield* this.#sendLists(lists);
     yield* this.#sendSelectedFileCards();
   }
@@ -163,7 +166,7 @@ export class ViewerGroup {
     if (!viewer.canSend(Math.min(bodyLength(file), limits.webBodyBytesMax))) return;
     if (file === null || isLoaded(file)) {
       viewer.needsSelectedFileSent = false;
-      return viewer.queueMessage(createFileCard(view, path));
+      return viewer.queueMessage(createFileCard(view, path, file && this.#findEtcdFacts(path)));
     }
     this.#viewersAwaitingValue.add(viewer);
     this.#loadValues([file], (error) => {
@@ -234,7 +237,7 @@ function toBinaryString(bytes: Uint8Array): string {
 }
 
 /** Builds the details that a page shows for one file. */
-function createFileCard(view: View, path: Path): FileCard {
+function createFileCard(view: View, path: Path, etcd: EtcdFacts | null): FileCard {
   const { revision } = view;
   const file = fileAt(view, path);
   if (file === null) return { kind: 'file', path, revision, file: null };
@@ -250,6 +253,7 @@ function createFileCard(view: View, path: Path): FileCard {
       created,
       changed,
       by: by && formatWrittenBy({ ...by, time: wallSeconds * 1000 }),
+      etcd,
       hasForeignLease: file.lease !== noLease && lease === undefined,
       lease:
         lease === undefined

@@ -32,6 +32,7 @@ export function toLiveStatus(
   const serves = node.isServing();
   return {
     kind: 'now',
+    hasEtcd: node.view().etcd !== null,
     revision: status.revision,
     files: serves ? node.view().files.size : 0,
     term: raft.term,

@@ -1,17 +1,18 @@
 import { limits } from '../../../base/index.ts';
-import { comparePaths, type Glob, type Path } from '../../../core/paths/index.ts';
-import { bodyLength, listMatches, type Scan, type View } from '../../../core/tree/index.ts';
+import { comparePaths, type Path } from '../../../core/paths/index.ts';
+import { bodyLength, type Scan, type View } from '../../../core/tree/index.ts';
 import type { ListChanges, Listing, RemainingRows } from './messages.ts';
+import type { PathFilter } from './path-filter.ts';
 import { RowWindow } from './row-window.ts';
 
 /**
- * The first files that match a glob, kept up to date. Finding them may require scanning every file,
+ * The first files that match a filter, kept up to date. Finding them may require scanning every file,
  * so the scan runs in slices, each on the latest view. Changes during the scan are recorded and
  * applied when it finishes.
  */
-export class GlobList {
+export class FilterList {
   readonly id: string;
-  readonly #glob: Glob;
+  readonly #filter: PathFilter;
   readonly #firstMatchRows: RowWindow;
   readonly #changedPaths = new Set<Path>();
   /** The position from which the scan resumes, or `null` if it has finished. */
@@ -23,9 +24,9 @@ export class GlobList {
   /** The scan has finished, but the pages have not been notified yet. */
   #isScanEndUnreported = false;
 
-  constructor(id: string, glob: Glob, pages: number) {
+  constructor(id: string, filter: PathFilter, pages: number) {
     this.id = id;
-    this.#glob = glob;
+    this.#filter = filter;
     this.#firstMatchRows = new RowWindow(pages * limits.webRows, (a, b) =>
       comparePaths(a as Path, b as Path),
     );
@@ -41,7 +42,7 @@ export class GlobList {
   }
 
   recordChange(path: Path): void {
-    if (this.#needsReload || !this.#glob.matches(path)) return;
+    if (this.#needsReload || !this.#filter.matches(path)) return;
     if (this.#changedPaths.size < limits.webChangedMax) this.#changedPaths.add(path);
     else this.invalidate();
   }
@@ -87,17 +88,14 @@ export class GlobList {
   *#scanSlice(view: View): Scan<void> {
     if (this.#scanPosition === null) return;
     let left: number = limits.webScanFiles;
-    for (const step of listMatches(view, this.#glob).stepsAfter(this.#scanPosition.after)) {
-      if (
-        step !== null &&
-        step.item !== null &&
-        this.#firstMatchRows.get(step.lastExaminedPath) === undefined
-      ) {
+    for (const path of this.#filter.scanCandidates(view, this.#scanPosition.after)) {
+      const isMatch = path !== null && this.#filter.matches(path) && view.files.has(path);
+      if (isMatch && this.#firstMatchRows.get(path) === undefined) {
         if (this.#firstMatchRows.isFull) return this.#finishScan(true);
-        this.#putRow(view, step.lastExaminedPath);
+        this.#putRow(view, path);
       }
-      if (step !== null && --left === 0) {
-        this.#scanPosition = { after: step.lastExaminedPath };
+      if (path !== null && --left === 0) {
+        this.#scanPosition = { after: path };
         return;
       }
       yield 1;

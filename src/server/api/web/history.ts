@@ -21,9 +21,13 @@ const hasPrevious = (event: Event): boolean =>
 
 /** Returns the event at `revision`, or `null` if it was compacted or the client may not read it. */
 export function findEvent(node: ClientNode, revision: number): Event | null {
+  if (revision > node.view().revision) return null;
   const past = node.findPastEvent(everything, revision as Revision, 1);
   return past.kind === 'found' && past.event.revision === revision ? past.event : null;
 }
+
+export const isCompacted = (node: ClientNode, revision: number): boolean =>
+  node.findPastEvent(everything, revision as Revision, 1).kind === 'compacted';
 
 /**
  * Finds the latest changes at or below `path` within a range of revisions. History can only be read

@@ -15,6 +15,7 @@ import type { NodeHealth } from '../../../protocol/native/index.ts';
 import type { ClientNode, NodeHandle, NodeStatus, Scheduler } from '../../node/index.ts';
 import type { MemoryAccount } from '../rpc/index.ts';
 import { ViewerGroup } from './audience.ts';
+import { findEtcdFacts } from './etcd-facts.ts';
 import { isUrgentChange, toClusterFacts, toClusterObservation, toLiveStatus } from './facts.ts';
 import {
   type ClusterFacts,
@@ -111,6 +112,7 @@ export class LiveView {
         node,
         this.#listTotals,
         this.loadValues,
+        (path) => findEtcdFacts(this.#deps.node.view(), path),
         reports,
         errors,
         scheduler.createLane(),

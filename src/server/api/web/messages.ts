@@ -1,8 +1,9 @@
 // The JSON messages between a page and its node.
 import { isRecord, limits } from '../../../base/index.ts';
 import type { Obstacle } from '../../../core/health/index.ts';
-import { compileGlob, type Glob, type Path, parsePath } from '../../../core/paths/index.ts';
+import { type Path, parsePath } from '../../../core/paths/index.ts';
 import type { BackupFacts } from './backup-facts.ts';
+import { PathFilter } from './path-filter.ts';
 import {
   type LeaseTimesMessage,
   type ReportMessage,
@@ -27,14 +28,14 @@ export type WebRequest =
   | { readonly kind: 'cluster'; readonly on: boolean };
 
 /**
- * Identifies a list: the names in a directory, or the files that match a glob. `id` is `d` or `g`
- * followed by the path or glob.
+ * Identifies a list: the names in a directory, or the files that match a filter. `id` is `d` or `f`
+ * followed by the path or the filter's text.
  */
 export type ListName =
   | { readonly kind: 'directory'; readonly id: string; readonly path: Path }
-  | { readonly kind: 'glob'; readonly id: string; readonly glob: Glob };
+  | { readonly kind: 'filter'; readonly id: string; readonly filter: PathFilter };
 
-/** One row of a list. In a glob list, `name` is a full path. */
+/** One row of a list. In a filter's list, `name` is a full path. */
 export type ListRow =
   | {
       readonly name: string;
@@ -89,6 +90,7 @@ export type LiveStatus = {
   readonly kind: 'now';
   readonly revision: number;
   readonly files: number;
+  readonly hasEtcd: boolean;
   readonly term: number;
   readonly role: string;
   readonly life: string;
@@ -135,6 +137,14 @@ export type ListChanges = {
 /** The number of rows that were not sent: `many` if it is unknown, or `looking` during a scan. */
 export type RemainingRows = number | 'many' | 'looking';
 
+/** A key's metadata as etcd clients see it. */
+export type EtcdFacts = {
+  readonly createRevision: number;
+  readonly modRevision: number;
+  readonly version: number;
+  readonly leaseHex: string | null;
+};
+
 /** The details of a file. `file` is `null` if it does not exist. */
 export type FileCard = {
   readonly kind: 'file';
@@ -151,6 +161,7 @@ export type FileCard = {
      * cluster itself.
      */
     readonly by: string | null;
+    readonly etcd: EtcdFacts | null;
     /** True if the file has a lease that this client may not see or use. */
     readonly hasForeignLease: boolean;
     readonly lease: null | {
@@ -252,16 +263,13 @@ export type SamplesMessage = {
   readonly samples: readonly Sample[];
 };
 
-const listPattern = /^[dg]\//;
+const listPattern = /^[df]/;
 
-/** Parses a list id. Returns `null` if it is too long or has an invalid path or glob. */
+/** Parses a list id. Returns `null` if it is too long or has an invalid path. */
 export function parseListName(id: string): ListName | null {
   if (!listPattern.test(id) || id.length > limits.pathBytesMax) return null;
   const text = id.slice(1);
-  if (id.startsWith('g')) {
-    const glob = compileGlob(text);
-    return glob === null ? null : { kind: 'glob', id, glob };
-  }
+  if (id.startsWith('f')) return { kind: 'filter', id, filter: new PathFilter(text) };
   const path = parsePath(text);
   return path && { kind: 'directory', id, path };
 }

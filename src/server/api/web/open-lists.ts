@@ -3,10 +3,10 @@ import { isBelow, type Path, rootPath } from '../../../core/paths/index.ts';
 import type { Scan } from '../../../core/tree/index.ts';
 import { estimates, type MemoryShare } from '../rpc/index.ts';
 import { DirectoryList } from './directory-list.ts';
-import { GlobList } from './glob-list.ts';
+import { FilterList } from './filter-list.ts';
 import type { ListName } from './messages.ts';
 
-export type LiveList = DirectoryList | GlobList;
+export type LiveList = DirectoryList | FilterList;
 
 type SharedList = { readonly list: LiveList; subscriberCount: number };
 
@@ -23,9 +23,9 @@ export class OpenLists {
   /** Keyed by page count and list id. */
   readonly #sharedListByKey = new Map<string, SharedList>();
   readonly #listsByDirectory = new Map<Path, Set<DirectoryList>>();
-  readonly #globLists = new Set<GlobList>();
-  /** Changed files that have not been matched against the globs yet. */
-  #pathsAwaitingGlobMatch = new Set<Path>();
+  readonly #filterLists = new Set<FilterList>();
+  /** Changed files that have not been matched against the filters yet. */
+  #pathsAwaitingMatch = new Set<Path>();
   readonly #nodeWideTotals: ListTotals;
 
   constructor(totals: ListTotals) {
@@ -63,7 +63,7 @@ export class OpenLists {
     this.#sharedListByKey.delete(key);
     this.#nodeWideTotals.count -= 1;
     this.#nodeWideTotals.memory.release(estimateList(pages));
-    if (shared.list instanceof GlobList) this.#globLists.delete(shared.list);
+    if (shared.list instanceof FilterList) this.#filterLists.delete(shared.list);
     else this.#removeDirectoryList(shared.list);
   }
 
@@ -77,23 +77,23 @@ export class OpenLists {
       const name = path.slice(from, end === -1 ? path.length : end);
       for (const list of lists) list.recordChange(name, revision);
     }
-    if (this.#globLists.size === 0) return;
-    this.#pathsAwaitingGlobMatch.add(path);
-    if (this.#pathsAwaitingGlobMatch.size > limits.webChangedMax) {
-      this.#pathsAwaitingGlobMatch.clear();
-      for (const list of this.#globLists) list.invalidate();
+    if (this.#filterLists.size === 0) return;
+    this.#pathsAwaitingMatch.add(path);
+    if (this.#pathsAwaitingMatch.size > limits.webChangedMax) {
+      this.#pathsAwaitingMatch.clear();
+      for (const list of this.#filterLists) list.invalidate();
     }
   }
 
   /**
-   * Passes the recorded changes to the glob lists. This is expensive, so it runs before
+   * Passes the recorded changes to the filter lists. This is expensive, so it runs before
    * an update rather than on every change.
    */
-  *forwardChangesToGlobLists(): Scan<void> {
-    const changed = this.#pathsAwaitingGlobMatch;
-    this.#pathsAwaitingGlobMatch = new Set();
+  *forwardChangesToFilterLists(): Scan<void> {
+    const changed = this.#pathsAwaitingMatch;
+    this.#pathsAwaitingMatch = new Set();
     for (const path of changed) {
-      for (const list of this.#globLists) {
+      for (const list of this.#filterLists) {
         list.recordChange(path);
         yield 1;
       }
@@ -106,9 +106,9 @@ export class OpenLists {
   }
 
   #createList(name: ListName, pages: number): LiveList {
-    if (name.kind === 'glob') {
-      const list = new GlobList(name.id, name.glob, pages);
-      this.#globLists.add(list);
+    if (name.kind === 'filter') {
+      const list = new FilterList(name.id, name.filter, pages);
+      this.#filterLists.add(list);
       return list;
     }
     const list = new DirectoryList(name.id, name.path, pages);

@@ -118,11 +118,11 @@ export class Viewer {
     const before = this.#subscriptionByListId.get(name.id);
     if (before === undefined) {
       const others = [...this.#subscriptionByListId.values()];
-      const filters = others.filter((each) => each.name.kind === 'glob').length;
+      const filters = others.filter((each) => each.name.kind === 'filter').length;
       if (others.length >= limits.webListsMax) {
         return `No more than ${limits.webListsMax} directories can be open at once`;
       }
-      if (name.kind === 'glob' && filters >= limits.webFiltersMax) {
+      if (name.kind === 'filter' && filters >= limits.webFiltersMax) {
         return `No more than ${limits.webFiltersMax} filters can be open at once`;
       }
     }

@@ -97,17 +97,17 @@ test('a filter lists the matching files in all directories and tracks their chan
   for (let i = 0; i < 3 * limits.webScanFiles; i++) served.node.set(`/many/${i}`, '');
   served.node.set('/z/found/1', 'x');
   const page = served.page();
-  page.ask({ kind: 'open', list: 'g/**found**', pages: 1 });
+  page.ask({ kind: 'open', list: 'f/**found**', pages: 1 });
   await served.pass();
   // The files are scanned in slices.
   expect(page.last('listing')).toMatchObject({ rows: [], more: 'looking' });
   served.node.set('/a/found', 'y');
   await served.pass(300);
   const model = await newModel();
-  model.openList('g/**found**');
+  model.openList('f/**found**');
   read(page, model);
-  expect(namesShown(model, 'g/**found**')).toEqual(['/a/found', '/z/found/1']);
-  expect(model.open.get('g/**found**')?.more).toBe(0);
+  expect(namesShown(model, 'f/**found**')).toEqual(['/a/found', '/z/found/1']);
+  expect(model.open.get('f/**found**')?.more).toBe(0);
   served.node.apply({ kind: 'delete', path: path('/z/found/1'), guard: -1 });
   served.node.set('/a/found', 'again');
   await served.pass();
@@ -120,7 +120,7 @@ test('a page converges to the tree after random changes and read stalls', async 
     const served = new LiveViewFixture();
     const page = served.page();
     const model = await newModel();
-    const lists = ['d/', 'd/m', 'g/m/**', 'g/**1**'];
+    const lists = ['d/', 'd/m', 'f/m/**', 'f/**1**'];
     for (const list of lists) {
       model.openList(list);
       page.ask({ kind: 'open', list, pages: 1 });
@@ -153,7 +153,7 @@ test('a page converges to the tree after random changes and read stalls', async 
     for (const glob of ['/m/**', '/**1**']) {
       const compiled = compileGlob(glob);
       const found = compiled === null ? [] : [...walk(view, compiled)].slice(0, rows);
-      expect(namesShown(model, `g${glob}`)).toEqual(
+      expect(namesShown(model, `f${glob}`)).toEqual(
         found.map((each) => each.path as string).sort(),
       );
     }

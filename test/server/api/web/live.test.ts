@@ -187,7 +187,7 @@ test('rejects invalid and excessive requests with a reason', async () => {
   expect(page.last('refused').why).toBe('No more than 64 directories can be open at once');
   const other = served.page();
   for (let i = 0; i <= limits.webFiltersMax; i++) {
-    other.ask({ kind: 'open', list: `g/${i}/*`, pages: 1 });
+    other.ask({ kind: 'open', list: `f/${i}/*`, pages: 1 });
   }
   expect(other.last('refused').why).toBe('No more than 4 filters can be open at once');
   expect(page.closedFor).toBeNull();

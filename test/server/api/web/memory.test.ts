@@ -56,6 +56,15 @@ test('the routes load evicted values, and a damaged one fails only its request',
     { kind: 'changed' },
     { kind: 'created' },
   ]);
+  expect((await get('/$previews?path=/lock/a&path=/lock/b')).json.previews).toMatchObject([
+    { excerpt: { text: 'second' } },
+    { excerpt: { description: 'unreadable' } },
+  ]);
+  expect((await get('/$search?text=second')).json).toMatchObject({
+    matches: [{ path: '/lock/a' }],
+    unreadableCount: 1,
+  });
+  expect((await get('/$directory?path=/lock')).status).toBe(503);
   expect((await get('/lock/?plain')).text).toContain('7 bytes');
 });
 
@@ -68,7 +77,7 @@ test('a page shows evicted values in lists, files and locks', async () => {
     return page.got((frame) => frame['kind'] === kind);
   };
   await ask({ kind: 'hello' }, 'welcome');
-  for (const list of ['d/lock', 'g/lock/*'])
+  for (const list of ['d/lock', 'f/lock/*'])
     expect(await ask({ kind: 'open', list }, 'listing')).toMatchObject({
       rows: [{ bytes: 6 }, { bytes: 7 }],
     });

@@ -20,6 +20,7 @@ export type Asset = {
 const types: Readonly<Record<string, string>> = {
   '.js': 'text/javascript; charset=utf-8',
   '.css': 'text/css; charset=utf-8',
+  '.json': 'application/json',
   '.svg': 'image/svg+xml',
 };
 
@@ -43,18 +44,37 @@ const packages: Readonly<Record<string, () => string>> = {
   'vendor/util/yield.js': () => resolveDiffModule('util/yield.js'),
 };
 
-/**
- * The static files of the web view. Each is read, compressed and cached on first use; the total is
- * tens of kilobytes.
- */
+/** The page loads the files in this directory only for YAML and Kubernetes objects. */
+const onDemand = 'on-demand/';
+
+const listFiles = (root: string): string[] =>
+  readdirSync(root, { recursive: true, encoding: 'utf8' })
+    .filter((name) => extname(name) in types)
+    .map((name) => name.replaceAll(sep, '/'));
+
+/** Returns the path of each such file, including those of the packages that they import, by name. */
+function locateOnDemandFiles(): Map<string, string> {
+  const roots = {
+    '': join(directory, onDemand),
+    'vendor/yaml/': join(dirname(require.resolve('yaml')), '..', 'browser'),
+    'vendor/protobuf/': join(dirname(require.resolve('@bufbuild/protobuf')), '..', 'esm'),
+  };
+  return new Map(
+    Object.entries(roots).flatMap(([prefix, root]) =>
+      listFiles(root).map((name) => [onDemand + prefix + name, join(root, name)] as const),
+    ),
+  );
+}
+
+/** The static files of the web view. Each is read, compressed and cached on first use. */
 export class Assets {
   readonly #cache = new Map<string, Asset>();
+  #onDemandPathByName: Map<string, string> | null = null;
+  /** The files that every page loads. */
   readonly names: readonly string[];
 
   constructor() {
-    const own = readdirSync(directory, { recursive: true, encoding: 'utf8' })
-      .filter((name) => extname(name) in types)
-      .map((name) => name.replaceAll(sep, '/'));
+    const own = listFiles(directory).filter((name) => !name.startsWith(onDemand));
     this.names = [...own, ...Object.keys(packages)].sort();
   }
 
@@ -70,10 +90,11 @@ export class Assets {
   }
 
   get(name: string): Asset | null {
-    if (!this.names.includes(name)) return null;
     const cached = this.#cache.get(name);
     if (cached !== undefined) return cached;
-    const body = readFileSync(packages[name]?.() ?? join(directory, name));
+    const path = this.#locate(name);
+    if (path === null) return null;
+    const body = readFileSync(path);
     const asset = {
       contentType: types[extname(name)] ?? 'application/octet-stream',
       body,
@@ -82,6 +103,12 @@ export class Assets {
     };
     this.#cache.set(name, asset);
     return asset;
+  }
+
+  #locate(name: string): string | null {
+    if (this.names.includes(name)) return packages[name]?.() ?? join(directory, name);
+    this.#onDemandPathByName ??= locateOnDemandFiles();
+    return this.#onDemandPathByName.get(name) ?? null;
   }
 
   /** Serves an asset, or responds with 404 if the name is unknown. */

@@ -5,12 +5,12 @@ import { runScan } from '../../../node/index.ts';
 import { getRequestMemory, Problem, reserve, runInTurn } from '../../http/index.ts';
 import type { Server } from '../../rpc/index.ts';
 
-/** A response that has been found, but not encoded. */
-export type ScanResult = {
-  /** `render` receives the bodies of these files. */
-  readonly files?: readonly File[];
-  readonly render: (bodies: readonly Uint8Array[]) => string;
-};
+/** A response that has been found, but not encoded. Its function receives the bodies of `files`. */
+export type ScanResult = { readonly files?: readonly File[] } & (
+  | { readonly render: (bodies: readonly Uint8Array[]) => string }
+  /** Receives `null` for a damaged value, which would otherwise fail the request. */
+  | { readonly renderReadable: (bodies: readonly (Uint8Array | null)[]) => string }
+);
 
 export type ScanRoute = {
   readonly headers: OutgoingHttpHeaders;
@@ -21,6 +21,23 @@ export type ScanRoute = {
 
 /** A value is in memory both as it is and in base64. */
 const bytesPerValueByte = 1 + 4 / 3;
+
+/** Loads values past the cache. After an error, it halves the list until it has found the damaged ones. */
+function loadReadable(
+  values: Server['node']['values'],
+  files: readonly File[],
+  done: (bodies: (Uint8Array | null)[]) => void,
+): void {
+  const onLoaded = (error: Error | null): void => {
+    if (error === null) return done(files.map(({ body }) => body));
+    if (files.length <= 1) return done(files.map(() => null));
+    const middle = files.length >>> 1;
+    loadReadable(values, files.slice(0, middle), (first) =>
+      loadReadable(values, files.slice(middle), (second) => done([...first, ...second])),
+    );
+  };
+  values.load(files, onLoaded, false);
+}
 
 /** Scans in time slices, loads the values and responds. Each step first waits for its memory. */
 export function respondWithScan(server: Server, response: ServerResponse, route: ScanRoute): void {
@@ -45,19 +62,27 @@ export function respondWithScan(server: Server, response: ServerResponse, route:
     response.writeHead(200, { ...route.headers, 'content-length': Buffer.byteLength(text) });
     response.end(text);
   };
-  const respond = ({ files = [], render }: ScanResult): void => {
+  const respond = (result: ScanResult): void => {
+    const { files = [] } = result;
     const valueBytes = files.reduce((sum, file) => sum + bodyLength(file), 0);
     const bytes = route.workingBytes + Math.ceil(valueBytes * bytesPerValueByte);
-    const load = (): void =>
+    const sendInTurn = (render: () => string): void =>
+      runInTurn(
+        scheduler,
+        bytes,
+        guarded(() => send(render())),
+      );
+    const load = (): void => {
+      if ('renderReadable' in result)
+        return loadReadable(node.values, files, (bodies) =>
+          sendInTurn(() => result.renderReadable(bodies)),
+        );
       node.values.load(files, (error) => {
         if (error !== null) return sendText(response, 503, `${error.message}\n`);
         const bodies = files.map(({ body }) => body);
-        runInTurn(
-          scheduler,
-          bytes,
-          guarded(() => send(render(bodies))),
-        );
+        sendInTurn(() => result.render(bodies));
       });
+    };
     reserve(memory.unwrittenOutput, bytes, guarded(load));
   };
   const start = (): void => {

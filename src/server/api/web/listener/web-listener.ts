@@ -33,8 +33,10 @@ import {
 import { type ClientPermissions, estimates, type Server } from '../../rpc/index.ts';
 import { LiveView, toSessionFacts } from '../index.ts';
 import { Assets, assetsPath } from './assets.ts';
+import { bulkRoutes } from './bulk-routes.ts';
 import { ConsoleApi, consoleApiPath } from './console-api.ts';
-import { fileRoutes, serveFileRoute } from './file-routes.ts';
+import { fileRoutes } from './file-routes.ts';
+import { serveJsonRoute } from './json-route.ts';
 import { type PageEntry, type PageMember, pageHeaders, renderPlainPage } from './plain-page.ts';
 import { respondWithScan, type ScanResult } from './scan-response.ts';
 import { renderShell, shellHeaders } from './shell.ts';
@@ -66,7 +68,7 @@ export type WebListenerDeps = {
 const namesMax = 1000;
 
 /** The pages other than the tree. They cannot collide with a tree path, which never contains `$`. */
-const viewPattern = /^\/\$(?:cluster$|routes$|locks$|leases$|services(?=\/|$))/;
+const viewPattern = /^\/\$(?:cluster$|usage$|routes$|locks$|leases$|services(?=\/|$))/;
 /** Issues the ticket for a page's stream. */
 const ticketPath = '/$ticket';
 
@@ -223,10 +225,10 @@ export class WebListener {
       return this.#withAuthentication((_, response, permissions) =>
         this.#sendTicket(response, permissions),
       );
-    const route = fileRoutes.get(path);
+    const route = fileRoutes.get(path) ?? bulkRoutes.get(path);
     if (route !== undefined) {
       return this.#withAuthentication((request, response, { node }) =>
-        serveFileRoute(this.#deps.server, node, route, request, response),
+        serveJsonRoute(this.#deps.server, node, route, request, response),
       );
     }
     const isView = viewPattern.test(path);

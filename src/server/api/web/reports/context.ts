@@ -22,7 +22,7 @@ export type ReportContext = {
   /** The files that the viewer may read. */
   readonly view: View;
   /** Unfiltered: check each lease against `scope`, and read its files from `view`. */
-  readonly state: Pick<TreeState, 'leases' | 'etcd'>;
+  readonly state: Pick<TreeState, 'leases' | 'leaseBytes' | 'etcd'>;
   /** `null` for an operator. */
   readonly scope: ViewerScope | null;
   readonly connections: () => Iterable<ConnectionReport>;

@@ -22,6 +22,10 @@ export type QueueEntry = Placement & {
   readonly lease: Lease;
 };
 
+/** A client rewrites its entry when it acquires a permit of a semaphore. Waiters never do. */
+const hasPermit = ({ kind, file }: QueueEntry): boolean =>
+  kind === 'lock' && file.changed > file.created;
+
 /** The entries of one lock, in no particular order. */
 export class LockQueue {
   readonly entries: QueueEntry[] = [];
@@ -39,9 +43,11 @@ export class LockQueue {
       this.#firstWriterToken = Math.min(this.#firstWriterToken, entry.token);
   }
 
-  /** The first entry holds the lock, and so does every reader ahead of all writers. */
+  /** The first entry holds the lock, and so do permits and every reader ahead of all writers. */
   getStatus(entry: QueueEntry): LockEntry['status'] {
-    return entry === this.lowestTokenEntry || entry.token < this.#firstWriterToken
+    return entry === this.lowestTokenEntry ||
+      entry.token < this.#firstWriterToken ||
+      hasPermit(entry)
       ? 'holding'
       : 'waiting';
   }
@@ -149,5 +155,6 @@ export function* toLockRow(context: ReportContext, queue: LockQueue): Scan<LockR
   }
   const holder = toLockEntry(context, queue, first);
   const waiters = entries.length - holders;
-  return { id: toLockId(first), path: first.lock, kind: first.kind, holder, holders, waiters };
+  const kind = first.kind === 'lock' && holders > 1 ? 'semaphore' : first.kind;
+  return { id: toLockId(first), path: first.lock, kind, holder, holders, waiters };
 }

@@ -34,7 +34,8 @@ export function* reportLocks(context: ReportContext, query: ReportQuery): Scan<R
   const pager = new Pager<LockRow>(query);
   for (const [id, queue] of yield* scanLocks(context)) {
     if (!(yield* hasMatch(context, pager, queue))) continue;
-    pager.add(id, yield* toLockRow(context, queue), queue.lowestTokenEntry.kind);
+    const row = yield* toLockRow(context, queue);
+    pager.add(id, row, row.kind);
   }
   return { name: 'locks', page: pager.toPage((row) => row) };
 }

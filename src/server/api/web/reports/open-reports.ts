@@ -23,6 +23,7 @@ import { reportRoutes } from './routes.ts';
 import { ServiceCache } from './service-cache.ts';
 import { reportService, reportServices } from './services.ts';
 import type { LeaseTimesMessage, Report, ReportQuery } from './types.ts';
+import { reportUsage } from './usage.ts';
 import { ValuePreviews } from './value-previews.ts';
 
 export type OpenReportsDeps = {
@@ -53,6 +54,7 @@ const otherReports = {
   leases: reportLeases,
   lease: reportLease,
   cluster: reportCluster,
+  usage: reportUsage,
 };
 const usesServices = (name: string): name is keyof typeof serviceReports => name in serviceReports;
 

@@ -10,12 +10,13 @@ export const reportNames = [
   'leases',
   'lease',
   'cluster',
+  'usage',
 ] as const;
 export type ReportName = (typeof reportNames)[number];
 
 export type ReportQuery = {
   readonly name: ReportName;
-  /** The service, lock or lease that a detail page shows. */
+  /** The service, lock, lease or directory that a detail page shows. */
   readonly subject: string;
   /** Words that a row must all contain, in any letter case. */
   readonly search: string;
@@ -95,7 +96,14 @@ export type LockEntry = {
   readonly lease: number | null;
 };
 
-export type LockKind = 'lock' | 'election' | 'program' | 'read-write' | 'http' | 'etcd';
+export type LockKind =
+  | 'lock'
+  | 'semaphore'
+  | 'election'
+  | 'program'
+  | 'read-write'
+  | 'http'
+  | 'etcd';
 
 export type LockRow = {
   /** The `subject` of the lock's own page. */
@@ -140,7 +148,23 @@ export type ClientRow = {
   readonly unsentBytes: number;
 };
 
+export type UsageRow = {
+  readonly path: string;
+  readonly isDirectory: boolean;
+  readonly files: number;
+  readonly valueBytes: number;
+  /** Includes the paths and the overhead of each file. */
+  readonly bytes: number;
+};
+
 export type Report =
+  | {
+      readonly name: 'usage';
+      readonly total: UsageRow;
+      /** `null` unless an operator views the root. */
+      readonly leaseBytes: number | null;
+      readonly page: RowPage<UsageRow>;
+    }
   | { readonly name: 'services'; readonly page: RowPage<ServiceRow> }
   | {
       readonly name: 'service';

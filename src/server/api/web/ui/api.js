@@ -5,12 +5,13 @@ const timeoutMs = 30_000;
 const secretKey = 'doozer-secret';
 
 /**
- * A failed request. `rejected` and `conflict` mean that nothing was changed, and `unknown` that a
- * write may have been applied. `problem` is the API's JSON error, if there was one.
+ * A failed request. `rejected` and `conflict` mean that nothing was changed, `unknown` that a
+ * write may have been applied, and `partial` that earlier writes of the same action were.
+ * `problem` is the API's JSON error, if there was one.
  */
 export class RequestError extends Error {
   /**
-   * @param {'rejected' | 'conflict' | 'unknown'} outcome
+   * @param {'rejected' | 'conflict' | 'unknown' | 'partial'} outcome
    * @param {string} message
    * @param {number} [status]
    * @param {Record<string, unknown>} [problem]
@@ -74,7 +75,8 @@ export function send(url, init = {}, credential = secret) {
   headers.set('doozer-console', '1');
   if (credential !== null)
     headers.set('authorization', `Bearer ${toBinaryString(new TextEncoder().encode(credential))}`);
-  const signal = init.signal ?? AbortSignal.timeout(timeoutMs);
+  const timeout = AbortSignal.timeout(timeoutMs);
+  const signal = init.signal ? AbortSignal.any([init.signal, timeout]) : timeout;
   return fetch(url, { ...init, headers, signal, cache: 'no-store', redirect: 'error' });
 }
 
@@ -125,6 +127,13 @@ export const callApi = (method, route, options = {}) =>
   requestJson(`/$api${route}`, { ...options, method }, method !== 'GET');
 
 /**
+ * @param {{ compares?: object[], ifTrue: object[] }} transaction
+ * @returns {Promise<{ succeeded: boolean, revision: number }>}
+ */
+export const transact = (transaction) =>
+  callApi('POST', '/v1/transaction', { body: JSON.stringify(transaction) });
+
+/**
  * Applies one operation if the file is still at `revision`, and returns the new revision.
  * @param {{ operation: string, path: string } & Record<string, unknown>} operation
  * @param {number} revision 0 if the file must not exist.
@@ -133,8 +142,7 @@ export const callApi = (method, route, options = {}) =>
 async function applyGuarded(operation, revision) {
   const { path } = operation;
   const compares = [{ compare: 'changed', path, revision }];
-  const body = JSON.stringify({ compares, ifTrue: [operation] });
-  const result = await callApi('POST', '/v1/transaction', { body });
+  const result = await transact({ compares, ifTrue: [operation] });
   if (result.succeeded) return result.revision;
   throw new RequestError('conflict', `${path} was changed in the meantime`);
 }
@@ -161,6 +169,8 @@ export const deleteFile = (path, { revision }) =>
  */
 export function describeFailure(error) {
   const reason = (error instanceof Error ? error.message : String(error)).replace(/\.$/, '');
+  if (error instanceof RequestError && error.outcome === 'partial')
+    return `${reason}. Try again to continue.`;
   return error instanceof RequestError && error.outcome !== 'unknown'
     ? `${reason}. Nothing was changed.`
     : `${reason}. The outcome is unknown: the change may or may not have been applied.`;

@@ -1,5 +1,6 @@
 import { formatCount, formatNumber, formatSize } from './format.js';
 import { html } from './html.js';
+import { DecodedValues } from './kubernetes.js';
 import { isSameBody } from './stored.js';
 import { decodeExactly } from './text.js';
 import { diffArrays } from './vendor/diff/array.js';
@@ -134,6 +135,22 @@ const describeBody = (bytes, text) =>
     ? 'no file'
     : `${formatSize(bytes.length)} of ${text === null ? 'binary data' : 'text'}`;
 
+/** @param {Uint8Array | null} before @param {Uint8Array | null} after */
+function renderBodyDiff(before, after) {
+  const [old = null, next = null] = [before, after].map((bytes) =>
+    bytes === null ? '' : decodeExactly(bytes),
+  );
+  if (old === next && old === '') return html`<p class="dim">The file is empty.</p>`;
+  if (old !== null && next !== null) return renderTextDiff(old, next);
+  return html`<p>Before: ${describeBody(before, old)}. After: ${describeBody(after, next)}.</p>`;
+}
+
+/** @param {string[]} yamlTexts */
+const renderObjectDiff = ([before = '', after = '']) =>
+  before === after
+    ? html`<p class="dim">Only the encoding or <code>managedFields</code> differs.</p>`
+    : renderTextDiff(before, after);
+
 /** Shows the difference between the bodies `before` and `after`. `null` means that there is no file. */
 export class Diff extends Component {
   /** @param {{ before: Uint8Array | null, after: Uint8Array | null }} next */
@@ -144,11 +161,8 @@ export class Diff extends Component {
   render() {
     const { before, after } = this.props;
     if (isSameBody(before, after)) return html`<p class="dim">The contents are the same.</p>`;
-    const [old = null, next = null] = [before, after].map((bytes) =>
-      bytes === null ? '' : decodeExactly(bytes),
-    );
-    if (old === next && old === '') return html`<p class="dim">The file is empty.</p>`;
-    if (old !== null && next !== null) return renderTextDiff(old, next);
-    return html`<p>Before: ${describeBody(before, old)}. After: ${describeBody(after, next)}.</p>`;
+    const show = (/** @type {string[] | null} */ texts) =>
+      texts === null ? renderBodyDiff(before, after) : renderObjectDiff(texts);
+    return html`<${DecodedValues} versions=${[before, after]} show=${show} />`;
   }
 }

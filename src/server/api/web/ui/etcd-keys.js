@@ -1,4 +1,5 @@
-// Decodes the paths under /etcd into the etcd keys that they store. See docs/reference/etcd.md.
+// Converts between the paths under /etcd and the etcd keys that they store. See docs/reference/etcd.md.
+import { formatNumber } from './format.js';
 import { baseName } from './paths.js';
 
 const prefix = '/etcd/';
@@ -49,3 +50,28 @@ export function formatEtcdKey(path) {
  */
 export const formatEtcdName = (path) =>
   path.startsWith(prefix) ? decode(baseName(path)) || '""' : null;
+
+/** Returns the etcd key or prefix of a path, or else the path. @param {string} path */
+export const formatPath = (path) => formatEtcdKey(path) ?? path;
+
+/** Names a revision of the tree so that it is not mistaken for one of etcd. @param {string} path @param {number} revision */
+export const formatRevision = (path, revision) =>
+  `${path.startsWith(prefix) ? 'tree ' : ''}revision ${formatNumber(revision)}`;
+
+/** @param {number} byte */
+function encodeByte(byte) {
+  const character = String.fromCharCode(byte);
+  return /[\w.:@+,/-]/.test(character)
+    ? character
+    : `=${byte.toString(16).toUpperCase().padStart(2, '0')}`;
+}
+
+/** The inverse of `formatEtcdKey`. @param {string} key In which `\xNN` stands for a byte. */
+export function etcdKeyToPath(key) {
+  const encoded = key.replace(/\\x([0-9a-fA-F]{2})|./gsu, (text, hex) =>
+    Array.from(hex ? [Number.parseInt(hex, 16)] : new TextEncoder().encode(text), encodeByte).join(
+      '',
+    ),
+  );
+  return `/etcd${encoded.startsWith('/') ? '' : '/~'}${encoded.replace(/\/(?=\/)/g, '/~')}=`;
+}

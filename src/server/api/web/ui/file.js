@@ -1,28 +1,20 @@
-/** @import { FileCard } from '../messages.ts' */
+/** @import { EtcdFacts } from '../messages.ts' */
+/** @import { BodyFormat, File } from './body.js' */
 /** @import { Page } from './editing/file-actions.js' */
 /** @import { Model } from './model.js' */
+import { Body, formatBody } from './body.js';
 import { drafts } from './editing/drafts.js';
 import { Editor } from './editing/editor.js';
 import { DirectoryActions, FileActions, focusDetails } from './editing/file-actions.js';
 import { formatEtcdKey } from './etcd-keys.js';
-import {
-  decodeBody,
-  decodeText,
-  formatCount,
-  formatDuration,
-  formatHex,
-  formatJson,
-  formatNumber,
-  formatSize,
-} from './format.js';
+import { formatCount, formatDuration, formatNumber, formatSize } from './format.js';
 import { History } from './history.js';
 import { html } from './html.js';
 import { isPath } from './paths.js';
+import { renderFacts } from './reports/report-parts.js';
 import { Breadcrumbs } from './tree.js';
 import { explainPath } from './words.js';
 
-/** @typedef {'text' | 'json' | 'hex'} BodyFormat */
-/** @typedef {NonNullable<FileCard['file']>} File */
 /** @typedef {{ model: Model, nowMs: number, form: BodyFormat | null, setForm: (form: BodyFormat) => void, page: Page }} DetailsProps */
 
 /**
@@ -83,9 +75,9 @@ function renderDirectory(model, path, page) {
 /** @param {string} path @param {File} file @param {BodyFormat | null} form @param {(form: BodyFormat) => void} setForm @param {Page} page */
 function renderFile(path, file, form, setForm, page) {
   return html`
-    <${FileActions} path=${path} file=${file} isText=${formatBody(file).forms.text !== null} page=${page} />
-    ${renderMetadata(file)}
-    <${Body} file=${file} form=${form} setForm=${setForm} />
+    <${FileActions} path=${path} file=${file} isText=${formatBody(file).text !== null} page=${page} />
+    ${file.etcd === null ? renderMetadata(file) : renderEtcdMetadata(file, file.etcd)}
+    <${Body} key=${path} path=${path} file=${file} form=${form} setForm=${setForm} />
   `;
 }
 
@@ -102,39 +94,21 @@ function renderMetadata({ by, bytes, created, changed, lease, hasForeignLease })
   `;
 }
 
-/**
- * The page is redrawn several times a second, so each body is formatted only once.
- * @type {WeakMap<File, { forms: Record<BodyFormat, string | null>, shownBytes: number }>}
- */
-const formatted = new WeakMap();
-
-/** @param {File} file */
-function formatBody(file) {
-  const cached = formatted.get(file);
-  if (cached !== undefined) return cached;
-  const bytes = decodeBody(file.body);
-  const isTruncated = bytes.length < file.bytes;
-  const text = decodeText(bytes, isTruncated);
-  const forms = { text, json: isTruncated ? null : formatJson(text), hex: formatHex(bytes) };
-  const result = { forms, shownBytes: bytes.length };
-  formatted.set(file, result);
-  return result;
-}
-
-/** @param {{ file: File, form: BodyFormat | null, setForm: (form: BodyFormat) => void }} props */
-function Body({ file, form, setForm }) {
-  if (file.bytes === 0) return html`<p class="dim">The body is empty.</p>`;
-  const { forms, shownBytes } = formatBody(file);
-  const usual = forms.json?.includes('\n') === true ? 'json' : forms.text !== null ? 'text' : 'hex';
-  const shownAs = form !== null && forms[form] !== null ? form : usual;
-  const button = (/** @type {BodyFormat} */ name, /** @type {string} */ label) => html`
-    <button type="button" aria-pressed=${shownAs === name} disabled=${forms[name] === null}
-      onClick=${() => setForm(name)}>${label}</button>`;
-  return html`
-    <div class="forms" role="group" aria-label="Show the body as">
-      ${button('text', 'Text')}${button('json', 'JSON')}${button('hex', 'Hex')}
-      ${shownBytes < file.bytes && html`<span class="dim">the first ${formatSize(shownBytes)} of ${formatSize(file.bytes)}</span>`}
-    </div>
-    <pre class="body" tabindex="0" aria-label="Body">${forms[shownAs]}</pre>
-  `;
-}
+/** @param {File} file @param {EtcdFacts} etcd */
+const renderEtcdMetadata = (
+  { by, bytes, lease },
+  { modRevision, createRevision, version, leaseHex },
+) =>
+  renderFacts([
+    ['mod revision', formatNumber(modRevision)],
+    ['create revision', formatNumber(createRevision)],
+    ['version', formatNumber(version)],
+    ['size', formatSize(bytes)],
+    [
+      'lease',
+      leaseHex === null
+        ? 'none'
+        : `${leaseHex}${lease === null ? '' : `, TTL ${formatDuration(lease.lengthMs)}`}`,
+    ],
+    by !== null && ['written by', by],
+  ]);

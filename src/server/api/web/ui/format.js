@@ -40,6 +40,14 @@ export function formatTimeAgo(agoMs) {
     .join(':');
 }
 
+/** Formats a time in the browser's time zone, with the date unless it is today. @param {Date} time */
+export function formatTime(time) {
+  const pad = (/** @type {number[]} */ ...parts) => parts.map((n) => String(n).padStart(2, '0'));
+  const clock = pad(time.getHours(), time.getMinutes(), time.getSeconds()).join(':');
+  if (time.toDateString() === new Date().toDateString()) return clock;
+  return `${pad(time.getFullYear(), time.getMonth() + 1, time.getDate()).join('-')} ${clock}`;
+}
+
 /** @param {number | null} ms */
 export const formatMillis = (ms) =>
   ms === null ? '-' : `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`;

@@ -1,9 +1,11 @@
 /** @import { HistoryEntry, HistoryPage } from '../messages.ts' */
 import { getJson } from './api.js';
 import { Diff } from './diff.js';
-import { canEdit } from './editing/file-actions.js';
-import { findRestorable, restoreAll, revert } from './editing/revert.js';
-import { formatNumber } from './format.js';
+import { canEdit, renderButton } from './editing/file-actions.js';
+import { revert } from './editing/revert.js';
+import { findBulkDeletions, undoDeletion } from './editing/undo-deletion.js';
+import { formatEtcdKey } from './etcd-keys.js';
+import { formatNumber, formatTime } from './format.js';
 import { html } from './html.js';
 import { toUrl } from './paths.js';
 import { readChange } from './stored.js';
@@ -14,12 +16,12 @@ const pollMs = 500;
 const retryMs = 3000;
 const entriesMax = 500;
 
-/** Formats a time in the browser's time zone, with the date unless it is today. @param {Date} time */
-function formatTime(time) {
-  const pad = (/** @type {number[]} */ ...parts) => parts.map((n) => String(n).padStart(2, '0'));
-  const clock = pad(time.getHours(), time.getMinutes(), time.getSeconds()).join(':');
-  if (time.toDateString() === new Date().toDateString()) return clock;
-  return `${pad(time.getFullYear(), time.getMonth() + 1, time.getDate()).join('-')} ${clock}`;
+/** @param {string} path @param {string} selected */
+function formatRelativePath(path, selected) {
+  const key = selected === '/' ? null : formatEtcdKey(path);
+  return (
+    key?.slice(formatEtcdKey(selected)?.length) ?? path.slice(selected.length).replace(/^\//, '')
+  );
 }
 
 /** @param {HistoryEntry['by']} by */
@@ -62,7 +64,7 @@ class Change extends Component {
   render() {
     const { kind, path, revision, by } = /** @type {HistoryEntry} */ (this.props.entry);
     const { bodies, error, isBusy } = this.state;
-    const name = path.slice(this.props.path.length).replace(/^\//, '');
+    const name = formatRelativePath(path, this.props.path);
     const action = kind === 'deleted' ? 'Restore' : 'Revert';
     const open = (/** @type {MouseEvent} */ event) => {
       if (event.ctrlKey || event.metaKey || event.shiftKey) return;
@@ -139,10 +141,7 @@ export class History extends Component {
     try {
       const url = `/$history?path=${encodeURIComponent(this.props.path)}${range ?? ''}`;
       /** @type {HistoryPage} */
-      const page = await getJson(
-        url,
-        AbortSignal.any([request.signal, AbortSignal.timeout(30_000)]),
-      );
+      const page = await getJson(url, request.signal);
       if (request.signal.aborted) return;
       this.setState({ page: this.merge(known, page, which === 'older'), error: '' });
       this.notBeforeMs = performance.now() + pollMs;
@@ -189,19 +188,22 @@ export class History extends Component {
     const { path, revision, hasForeignLease, go } = this.props;
     const { page, error } = this.state;
     const isPaused = page !== null && this.isPaused() && (this.isDetached || revision > page.to);
-    const deletions = findRestorable(page?.entries ?? []);
-    const restore = () => restoreAll(deletions).then(this.refresh);
+    const deletions = findBulkDeletions(page?.entries ?? []);
+    const renderUndo = (/** @type {HistoryEntry} */ entry) => html`
+      <li key=${-entry.revision} class="bulk">
+        <span>Several files were deleted together.</span>
+        ${renderButton('Undo deletion', () => undoDeletion(path, entry).then(this.refresh))}
+      </li>`;
     const renderEntry = (/** @type {HistoryEntry} */ entry) => html`
       <${Change} key=${entry.revision} entry=${entry} path=${path} go=${go} onReverted=${this.refresh}
         isRevertible=${canEdit(entry.path) && !hasForeignLease} />`;
     return html`
       <section class="history" aria-labelledby="history-title">
         <div class="title">
-          <h3 id="history-title">History</h3>
+          <h3 id="history-title">History${formatEtcdKey(path) !== null && html` <span class="dim">by tree revision</span>`}</h3>
           ${isPaused && html`<span class="dim">paused <button type="button" class="plain" onClick=${this.refresh}>Refresh</button></span>`}
-          ${deletions.length > 1 && html`<button key="restore" type="button" class="plain" onClick=${restore}>Restore ${formatNumber(deletions.length)} files</button>`}
         </div>
-        ${page !== null && page.entries.length > 0 && html`<ol key="list" ref=${this.list}>${page.entries.map(renderEntry)}</ol>`}
+        ${page !== null && page.entries.length > 0 && html`<ol key="list" ref=${this.list}>${page.entries.flatMap((entry) => (deletions.has(entry) ? [renderUndo(entry), renderEntry(entry)] : renderEntry(entry)))}</ol>`}
         ${error !== '' && html`<p class="message bad">Cannot load the history: ${error}</p>`}
         ${page !== null ? this.renderEnd(page) : error === '' && html`<p class="dim">loading</p>`}
       </section>

@@ -1,6 +1,6 @@
 /** @import { WebMessage } from '../messages.ts' */
-/** @import { BodyFormat } from './file.js' */
-/** @import { TreeProps } from './tree.js' */
+/** @import { BodyFormat } from './body.js' */
+/** @import { Item, TreeProps } from './tree.js' */
 /** @import { Resumed } from './warnings.js' */
 /** @import { ReportQuery } from '../reports/types.ts' */
 /** @import { Section } from './reports/reports.js' */
@@ -10,17 +10,11 @@ import { DetailsPane } from './file.js';
 import { formatDuration, formatNumber } from './format.js';
 import { html } from './html.js';
 import { isDirectory, Model } from './model.js';
-import {
-  ancestorPaths,
-  baseName,
-  filterToGlob,
-  isPath,
-  parentPath,
-  parseLocation,
-  toUrl,
-} from './paths.js';
+import { ancestorPaths, isPath, parentPath, parseLocation, toUrl } from './paths.js';
 import { ReportView } from './reports/report-view.js';
 import { OpenReport, parseReportUrl, reportPages, toReportUrl } from './reports/reports.js';
+import { Previews } from './search/previews.js';
+import { noTerms, TreeSearch } from './search/tree-search.js';
 import { session } from './session.js';
 import { Account, SignIn } from './sign-in.js';
 import { Stream } from './stream.js';
@@ -35,19 +29,16 @@ import { selectBanner } from './warnings.js';
 const drawMs = 50;
 const fadeMs = 120;
 const ageMs = 500;
-/** The debounce delay of the filter field. */
-const typingMs = 250;
 const resumedMs = 6000;
 
 const model = new Model();
 /** Its query is `null` while the page shows the tree. */
 const openReport = new OpenReport();
 const stream = new Stream({ opened: onConnected, message: onMessage, changed: () => draw() });
-/**
- * `filterInput` is the text in the field, which every draw writes back; `filter` follows it after `typingMs`.
- * @type {{ filter: string, filterInput: string, form: BodyFormat | null, resumed: Resumed | null }}
- */
-const page = { filter: '', filterInput: '', form: null, resumed: null };
+const previews = new Previews(draw);
+const search = new TreeSearch({ model, openList, closeList, draw, onTermsChanged });
+/** @type {{ form: BodyFormat | null, resumed: Resumed | null }} */
+const page = { form: null, resumed: null };
 /**
  * The path that a link opened, until the node reports whether it is a file or a directory.
  * @type {string | null}
@@ -58,7 +49,6 @@ let drawnAtMs = 0;
 /** @type {number | null} */
 let frame = null;
 let ticker = 0;
-let typing = 0;
 const app = /** @type {HTMLElement} */ (document.getElementById('app'));
 
 /** @param {string} list @param {number} [pages] */
@@ -88,7 +78,13 @@ function onConnected() {
 function onMessage(received) {
   model.take(received, performance.now());
   openReport.take(received, performance.now());
-  if (received.kind === 'welcome') session.cluster = received.cluster;
+  if (received.kind === 'now') session.hasEtcd = received.hasEtcd;
+  if (received.kind === 'welcome') {
+    session.cluster = received.cluster;
+    // The cluster or the user's permissions may have changed.
+    previews.clear();
+    if (search.valueSearch !== null) search.repeat();
+  }
   if (received.kind === 'welcome' && page.resumed !== null) page.resumed.to = received.revision;
   if (received.kind === 'file' && received.path === linkedPath) {
     // The link points to a file, so there is no directory to open.
@@ -103,7 +99,7 @@ function onMessage(received) {
 function closeDeletedLists() {
   for (const id of [...model.open.keys()]) {
     const path = id.slice(1);
-    if (id.startsWith('g') || path === '/' || path === linkedPath) continue;
+    if (id.startsWith('f') || path === '/' || path === linkedPath) continue;
     const line = model.lineAt(path);
     if (
       !model.open.has(`d${parentPath(path)}`) ||
@@ -124,7 +120,7 @@ function select(path) {
 
 /** @param {string} path @param {boolean} [open] */
 function toggle(path, open = !model.open.has(`d${path}`)) {
-  if (page.filter !== '') return;
+  if (search.isActive) return;
   if (open) openList(`d${path}`);
   else closeBelow(`d${path}`);
   draw();
@@ -147,7 +143,7 @@ function more(list) {
  */
 function go(path) {
   setReport(null);
-  setFilter('');
+  search.set(noTerms);
   revealPath(path);
   setUrl(true);
   draw();
@@ -168,31 +164,9 @@ function revealPath(path) {
   stream.send({ kind: 'look', path });
 }
 
-/** Replaces both the filter and the text in its field. @param {string} text */
-function setFilter(text) {
-  clearTimeout(typing);
-  page.filterInput = text;
-  applyFilter(text);
-}
-
-/** @param {string} text */
-function applyFilter(text) {
-  const [before, after] = [filterToGlob(page.filter), filterToGlob(text)];
-  page.filter = text;
-  if (before === after) return;
-  if (before !== null) closeList(`g${before}`);
-  if (after !== null && text !== '') openList(`g${after}`);
-}
-
-/** @param {Event} event */
-function onFilterInput({ target }) {
-  page.filterInput = /** @type {HTMLInputElement} */ (target).value;
-  clearTimeout(typing);
-  typing = setTimeout(() => {
-    applyFilter(page.filterInput.trim());
-    setUrl(false);
-    draw();
-  }, typingMs);
+function onTermsChanged() {
+  setUrl(false);
+  draw();
 }
 
 const getSection = () =>
@@ -225,8 +199,8 @@ function navigate(url) {
 }
 
 function formatTreeUrl() {
-  const query = page.filter === '' ? '' : `?filter=${encodeURIComponent(page.filter)}`;
-  return `${toUrl(model.selected)}${query}`;
+  const terms = Object.entries(search.terms).filter(([, text]) => text !== '');
+  return `${toUrl(model.selected)}${terms.length > 0 ? '?' : ''}${new URLSearchParams(terms)}`;
 }
 
 /** @param {boolean} addsHistoryEntry Whether to add a history entry. */
@@ -243,8 +217,8 @@ function setUrl(addsHistoryEntry) {
 function followUrl() {
   setReport(parseReportUrl(location));
   if (openReport.query === null) {
-    const { path, filter } = parseLocation(location);
-    setFilter(filter);
+    const { path, ...terms } = parseLocation(location);
+    search.set(terms);
     revealPath(path);
   }
   draw();
@@ -357,39 +331,32 @@ function SplitView({ nowMs }) {
   return html`
     <main class="split">
       <${TreeView} ...${props} />
-      <${DetailsPane} model=${model} nowMs=${nowMs} form=${page.form} setForm=${setForm} page=${{ go, redraw: drawNow }} />
+      <${DetailsPane} model=${model} nowMs=${nowMs} form=${page.form} setForm=${setForm} page=${{ go, navigate, redraw: drawNow }} />
     </main>
   `;
 }
 
 /** @param {Omit<TreeProps, 'shown' | 'kind' | 'label' | 'cells'>} props */
 function TreeView(props) {
-  const glob = page.filter === '' ? null : filterToGlob(page.filter);
-  const isInvalid = page.filter !== '' && glob === null;
-  const shown = glob === null ? model.shownTree() : model.shownMatches(glob);
+  const { isActive } = search;
   return html`
-      <section class="left" aria-label="Tree">
-        <form class="filter" role="search" onSubmit=${(/** @type {Event} */ event) => event.preventDefault()}>
-          <label for="filter">Filter</label>
-          <input id="filter" type="search" value=${page.filterInput} placeholder="part of a path, or a glob: /svc/**" spellcheck="false"
-            autocomplete="off" autocapitalize="off" aria-invalid=${isInvalid} aria-describedby="filter-note" onInput=${onFilterInput} />
-          <span id="filter-note" class="dim" role="status">${formatFilterNote(isInvalid, glob, shown.length)}</span>
-        </form>
-        <div class="head dim" aria-hidden="true"><span>name</span><span class="size">size</span><span class="rev">revision</span></div>
-        <${Tree} ...${props} shown=${shown} kind=${glob === null ? 'd' : null}
-          label=${glob === null ? 'Files' : `Files that match ${glob}`} cells=${fileCells} />
+      <section class=${`left${isActive ? ' results' : ''}`} aria-label="Tree">
+        ${search.render()}
+        <div class="head dim" aria-hidden="true"><span>name</span><span class="value">value</span><span class="size">size</span><span class="rev">revision</span></div>
+        <${Tree} ...${props} shown=${search.toLines()} kind=${isActive ? null : 'd'}
+          label=${isActive ? 'Search results' : 'Files'} cells=${renderCells} />
       </section>
   `;
 }
 
-/** @param {boolean} isInvalid @param {string | null} glob @param {number} count */
-function formatFilterNote(isInvalid, glob, count) {
-  if (isInvalid)
-    return 'invalid glob: use letters, digits, . - _ : @ + = ~ , and the wildcards * and ?';
-  if (glob === null) return '';
-  const list = model.open.get(`g${glob}`);
-  if (list?.loaded !== true) return 'searching';
-  return list.more === 0 ? `${formatNumber(count)} found` : '';
+/** @param {Item} item */
+function renderCells(item) {
+  const { path, line } = item;
+  if ('entries' in line.row) return fileCells(item);
+  return fileCells(
+    item,
+    search.valueSearch?.matchByPath.get(path) ?? previews.get(path, line.row.revision),
+  );
 }
 
 /** @param {BodyFormat} form */
@@ -411,11 +378,6 @@ addEventListener('keydown', (event) => {
   ) {
     (document.getElementById('filter') ?? document.getElementById('search'))?.focus();
     event.preventDefault();
-  }
-  if (event.key === 'Escape' && isTyping && baseName(event.target.id) === 'filter') {
-    setFilter('');
-    setUrl(false);
-    draw();
   }
 });
 

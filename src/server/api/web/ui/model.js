@@ -197,11 +197,11 @@ export class Model {
 
   /**
    * Returns the lines that match a filter.
-   * @param {string} glob
+   * @param {string} id
    * @returns {VisibleLine[]}
    */
-  shownMatches(glob) {
-    const list = this.open.get(`g${glob}`);
+  shownMatches(id) {
+    const list = this.open.get(id);
     if (list === undefined) return [];
     /** @type {VisibleLine[]} */
     const shown = [];
@@ -219,9 +219,9 @@ export class Model {
         of: names.length,
       });
     });
-    if (!list.loaded) shown.push({ kind: 'waiting', path: glob, level: 1 });
+    if (!list.loaded) shown.push({ kind: 'waiting', path: id, level: 1 });
     else if (list.more !== 0)
-      shown.push({ kind: 'more', path: glob, level: 1, more: list.more, list: list.id });
+      shown.push({ kind: 'more', path: id, level: 1, more: list.more, list: list.id });
     return shown;
   }
 

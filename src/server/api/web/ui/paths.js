@@ -34,18 +34,18 @@ export const toUrl = (path) =>
   path === '/' ? '/' : `${path.split('/').map(encodeURIComponent).join('/')}/`;
 
 /**
- * Parses a URL of the tree into a path and a filter.
+ * Parses a URL of the tree into a path and the terms of a search.
  * @param {Location | URL} at
  */
 export function parseLocation({ pathname, search }) {
-  const filter = new URLSearchParams(search).get('filter') ?? '';
+  const { filter = '', value = '' } = Object.fromEntries(new URLSearchParams(search));
   let path = pathname.replace(/\/$/, '');
   try {
     path = decodeURIComponent(path);
   } catch {
     // Keep the path as it is if the encoding is invalid.
   }
-  return { path: path === '' ? '/' : path, filter };
+  return { path: path === '' ? '/' : path, filter, value };
 }
 
 /**
@@ -53,17 +53,6 @@ export function parseLocation({ pathname, search }) {
  * @param {string} text
  */
 export const isPath = (text) => text === '/' || /^(\/[A-Za-z0-9.\-_:@+=~,]+)+$/.test(text);
-
-const globPattern = /^(\/[A-Za-z0-9.\-_:@+=~,*?]+)+$/;
-
-/**
- * Converts a filter, which is a glob or part of a path, to a glob. Returns `null` if it is invalid.
- * @param {string} text
- */
-export function filterToGlob(text) {
-  const glob = text.startsWith('/') ? text : `/**${text}**`;
-  return globPattern.test(glob) ? glob : null;
-}
 
 /**
  * Returns true for /ctl and the paths below it.

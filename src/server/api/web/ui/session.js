@@ -5,12 +5,13 @@ import { isControlPath, matchesGlob } from './paths.js';
 
 /**
  * `cluster` identifies the cluster and its epoch, and is empty until the node has reported them.
- * @type {{ facts: SessionFacts, needsSecret: boolean, cluster: string }}
+ * @type {{ facts: SessionFacts, needsSecret: boolean, cluster: string, hasEtcd: boolean }}
  */
 export const session = {
   facts: { isEditable: false, name: '', write: [] },
   needsSecret: false,
   cluster: '',
+  hasEtcd: false,
 };
 
 /** Returns true if editing is enabled and the user's access is unrestricted. */

@@ -1,6 +1,7 @@
 // Reads whole files and past versions from the node.
-import { getJson } from './api.js';
-import { decodeBody } from './format.js';
+/** @import { EncodedFile, FilePage } from '../route-types.ts' */
+import { getJson, RequestError } from './api.js';
+import { decodeBody, formatSize } from './format.js';
 
 /**
  * A version of a file. If the file does not exist, `bytes` is `null` and `revision` is 0.
@@ -14,6 +15,8 @@ import { decodeBody } from './format.js';
 
 /** The largest body that a cluster stores. */
 export const valueBytesMax = 1024 * 1024;
+/** The paths and values of a directory that the page holds in memory, for an export or a rename. */
+const directoryBytesMax = 32 * 1024 * 1024;
 
 /** @param {string | null} base64 */
 export const fromBase64 = (base64) => (base64 === null ? null : decodeBody(atob(base64)));
@@ -42,4 +45,25 @@ export async function readPath(path) {
 export async function readChange(revision) {
   const { before, after } = await getJson(`/$change?revision=${revision}`);
   return { before: fromBase64(before), after: fromBase64(after) };
+}
+
+/** Overestimates by up to two bytes. @param {EncodedFile} file */
+export const getBodyBytes = ({ bodyBase64 }) => (bodyBase64.length / 4) * 3;
+
+/** Reads all files below a directory, at one revision. @param {string} path */
+export async function readDirectory(path) {
+  /** @type {EncodedFile[]} */
+  const files = [];
+  const query = new URLSearchParams({ path });
+  for (let bytes = 0; bytes <= directoryBytesMax; ) {
+    /** @type {FilePage} */
+    const page = await getJson(`/$directory?${query}`);
+    files.push(...page.files);
+    if (page.next === null) return { revision: page.revision, files };
+    for (const file of page.files) bytes += file.path.length + getBodyBytes(file);
+    query.set('revision', String(page.revision));
+    query.set('after', page.next);
+  }
+  const reason = `${path} has more than ${formatSize(directoryBytesMax)}; choose a subdirectory, or use "doozer export"`;
+  throw new RequestError('rejected', reason);
 }

@@ -1,3 +1,4 @@
+/** @import { FilePreview } from '../route-types.ts' */
 /** @import { Model, VisibleLine } from './model.js' */
 /** @typedef {Extract<VisibleLine, { kind: 'line' }>} Item */
 import { formatEtcdKey, formatEtcdName, isUnrootedName } from './etcd-keys.js';
@@ -5,6 +6,8 @@ import { formatCount, formatNumber, formatSize } from './format.js';
 import { html } from './html.js';
 import { getRevision, isDirectory } from './model.js';
 import { baseName, joinPath, parentPath, toUrl } from './paths.js';
+import { renderExcerpt } from './search/previews.js';
+import { session } from './session.js';
 import { Component, createRef } from './vendor/preact.js';
 import { explainPath } from './words.js';
 
@@ -175,7 +178,7 @@ export class Tree extends Component {
   /** @param {VisibleLine | undefined} each @param {number} index @param {boolean} isTabStop */
   line(each, index, isTabStop) {
     if (each === undefined) return null;
-    const style = { top: `${index * lineHeight}px`, paddingLeft: `${(each.level - 1) * 16 + 8}px` };
+    const style = { top: `${index * lineHeight}px`, '--indent': `${(each.level - 1) * 14}px` };
     if (each.kind === 'waiting') {
       return html`<div key=${`?${each.path}`} class="line dim" role="presentation" style=${style}>loading</div>`;
     }
@@ -223,7 +226,7 @@ export class Tree extends Component {
         aria-selected=${path === selected} aria-expanded=${folder ? isOpen : undefined}
         tabindex=${isTabStop ? 0 : -1} onClick=${choose}>
         <span class=${`mark${folder ? (isOpen ? ' open' : ' shut') : ''}`} aria-hidden="true"></span>
-        <span class="name">${decoded ?? name}${folder ? '/' : ''}</span>
+        <span class="name" title=${decoded ?? name}><bdi>${decoded ?? name}${folder ? '/' : ''}</bdi></span>
         ${cells(each, nowMs)}
       </div>
     `;
@@ -231,15 +234,21 @@ export class Tree extends Component {
 }
 
 /**
- * Renders the hint, size and revision of a file or directory.
+ * Renders the value, hint, size and revision of a file or directory. An etcd key has etcd's revision.
  * @param {Item} each
+ * @param {FilePreview} [preview]
  */
-export function fileCells({ path, name, line: { row, goneAtMs } }) {
-  const revision = getRevision(row);
+export function fileCells({ path, name, line: { row, goneAtMs } }, preview) {
+  const isInEtcd = session.hasEtcd && formatEtcdKey(path) !== null;
+  const revision = isInEtcd ? (preview?.etcdRevision ?? 0) : getRevision(row);
   const isKey = name === path && formatEtcdKey(path) !== null;
-  const hint = isKey ? 'an etcd key' : isUnrootedName(path) ? 'no leading slash' : '';
+  const hint = explainPath(path)?.brief ?? (isUnrootedName(path) ? 'no leading slash' : '');
   return html`
-    <span class="hint">${explainPath(path)?.brief ?? hint}</span>
+    <span class="value">
+      ${isKey && html`<span class="tag">etcd</span>`}
+      ${preview && html`<bdi class="excerpt">${renderExcerpt(preview.excerpt)}</bdi>`}
+      ${hint !== '' && html`<span class="hint">${hint}</span>`}
+    </span>
     <span class="size">${goneAtMs !== null ? 'deleted' : 'entries' in row ? formatCount(row.entries, 'name') : formatSize(row.bytes)}</span>
     <span class="rev"><span class="sr">revision </span><span>${revision === 0 ? '' : formatNumber(revision)}</span></span>
   `;

@@ -3,6 +3,7 @@ import { request } from 'node:http';
 import { connect } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import { limits } from '../../../../../src/base/index.ts';
+import { del } from '../../../../../src/client/connect/index.ts';
 import { compileGlob } from '../../../../../src/core/paths/index.ts';
 import { TestNodes } from '../../../daemon/support/test-nodes.ts';
 import { basic } from '../../listeners/support/web.ts';
@@ -119,6 +120,53 @@ test('the history is paged, says where it ends, and omits unreadable files', asy
   expect((await get('/$file?path=/d', app)).below.paths).toEqual(['/d/open']);
   for (const bad of ['/$change', '/$change?revision=-1', '/$history?path=/*', '/$file?path=a'])
     expect((await send('GET', bad, app)).status, bad).toBe(400);
+});
+
+test('the routes for many values need a secret, and omit unreadable files', async () => {
+  const { client, send } = await start({ secrets });
+  await client.set('/ctl/access/app', accessFile({ read: ['/d/*n-open'] }, 'app.one'), -1);
+  const expectFiltered = async (url: string) => {
+    expect((await send('GET', url)).status, url).toBe(401);
+    expect((await send('GET', url, bearer(secrets.rw))).text, url).toContain('/d/hidden');
+    const { text } = await send('GET', url, bearer('app.one'));
+    expect(text.match(/\/d\/[\w-]+/g), url).toEqual(['/d/an-open']);
+  };
+  await client.set('/d/hidden', 'needle', -1);
+  const after = await client.set('/d/an-open', 'needle', -1);
+  await expectFiltered('/$previews?path=/d/hidden&path=/d/an-open');
+  await expectFiltered('/$search?text=needle');
+  await expectFiltered('/$directory?path=/');
+  const { revision } = await client.transact({ ifTrue: [del('/d/hidden'), del('/d/an-open')] });
+  await expectFiltered(`/$deletion?path=/d&revision=${revision}`);
+  await expectFiltered(`/$deleted?path=/d&revision=${revision}&after=${after}`);
+  for (const [url, status] of [
+    ['/$previews?path=a', 400],
+    ['/$search', 400],
+    [`/$search?text=${'x'.repeat(201)}`, 400],
+    ['/$search?text=x&after=*', 400],
+    ['/$directory?path=/&revision=999999', 410],
+    ['/$deletion?path=/&revision=9999999999999999', 410],
+    [`/$deletion?path=/&revision=${revision - 1}`, 410],
+  ])
+    expect((await send('GET', url, bearer('app.one'))).status, url).toBe(status);
+});
+
+test('reads values in bounded pages, and a directory at one revision', async () => {
+  const { client, get } = await start();
+  await client.set('/d/a', 'x'.repeat(limits.webPageValueBytes), -1);
+  await client.set('/d/b', 'old', -1);
+  expect((await get('/$previews?path=/d/a&path=/d/b')).answeredCount).toBe(1);
+  expect(await get('/$search?text=old&filter=/d/*')).toMatchObject({ matches: [], next: '/d/a' });
+  expect(await get('/$search?text=old&after=/d/a')).toMatchObject({
+    matches: [{ path: '/d/b' }],
+    next: null,
+  });
+  const { revision, next } = await get('/$directory?path=/d');
+  await client.set('/d/b', 'new', -1);
+  expect(await get(`/$directory?path=/d&revision=${revision}&after=${next}`)).toMatchObject({
+    files: [{ bodyBase64: btoa('old') }],
+    next: null,
+  });
 });
 
 test('serves the longest path, and answers pipelined requests in order', async () => {

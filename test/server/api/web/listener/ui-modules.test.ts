@@ -5,7 +5,6 @@ import {
   bootFile,
   clusterNameFile,
   comparePaths,
-  compileGlob,
   controlDirectory,
   dataHolderFile,
   errorFile,
@@ -66,10 +65,8 @@ test('formats bytes, sizes, durations and numbers for display', async () => {
   ]);
 });
 
-test('every glob that the filter produces is valid on the server', async () => {
-  const { filterToGlob, isPath } = await importUiModule('paths');
-  expect(filterToGlob('web')).toBe('/**web**');
-  expect(filterToGlob('/svc/*')).toBe('/svc/*');
+test('the page accepts the same paths as the node', async () => {
+  const { isPath } = await importUiModule('paths');
   const random = createPrng(7);
   const letters = 'a/*?-_:@+=~,. "<&{\u00e9$';
   for (let i = 0; i < 3000; i++) {
@@ -77,11 +74,7 @@ test('every glob that the filter produces is valid on the server', async () => {
       { length: random.below(8) },
       () => letters[random.below(letters.length)],
     ).join('');
-    const glob = filterToGlob(text);
     expect(isPath(text), text).toBe(parsePath(text) !== null);
-    if (glob !== null) expect(compileGlob(glob), glob).not.toBeNull();
-    else
-      expect(text.startsWith('/') && text !== '/' && compileGlob(text) !== null, text).toBe(false);
   }
 });
 

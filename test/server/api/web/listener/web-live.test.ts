@@ -65,7 +65,7 @@ test('loads all resources from this node, and escapes scripts in the path', asyn
   expect((await fetch(`${at}/$web/none.js`)).status).toBe(404);
 });
 
-test('the whole page is under 130 KB compressed, and its assets are cacheable', async () => {
+test('the page is under 150 KB compressed, and its assets are cacheable', async () => {
   const { at } = await openWeb();
   const assets = new Assets();
   let bytes = (await (await fetch(`${at}/`)).text()).length;
@@ -77,7 +77,7 @@ test('the whole page is under 130 KB compressed, and its assets are cacheable', 
     const again = await fetch(`${at}/$web/${name}`, { headers: { 'if-none-match': asset.etag } });
     expect(again.status).toBe(304);
   }
-  expect(bytes).toBeLessThan(130_000);
+  expect(bytes).toBeLessThan(150_000);
   const packed = await fetch(`${at}/$web/main.js`);
   expect(packed.headers.get('content-encoding')).toBe('gzip');
   expect(await packed.text()).toBe(assets.get('main.js')?.body.toString('utf8'));
@@ -127,7 +127,7 @@ test('shows each page only what its secret may read, and closes it when the perm
     await page.outcome();
     page.ask({ kind: 'hello', from: null, cluster: null });
     page.ask({ kind: 'open', list: 'd/', pages: 1 });
-    page.ask({ kind: 'open', list: 'g/**', pages: 1 });
+    page.ask({ kind: 'open', list: 'f/**', pages: 1 });
     page.ask({ kind: 'look', path: '/private/b' });
     await page.until(() => page.frames.some(({ kind }) => kind === 'file'));
     return page;

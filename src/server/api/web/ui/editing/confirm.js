@@ -13,8 +13,9 @@ const noticeMs = 6000;
  * @property {string} action The label of the confirming button.
  * @property {boolean} [isDestructive] Shows that button in red, and focuses Cancel.
  * @property {boolean} [isWide]
- * @property {(form: FormData) => Promise<string | null>} run Performs the action with the values of
- *   the body's fields, and returns the notice. If it throws, the dialog stays open and shows why.
+ * @property {(form: FormData, showProgress: (text: string) => void) => Promise<string | null>} run
+ *   Performs the action with the values of the body's fields, and returns the notice. If it throws,
+ *   the dialog stays open and shows why.
  */
 
 const notice = document.body.appendChild(document.createElement('div'));
@@ -46,7 +47,7 @@ function ignoreRepeat(event) {
 
 /** Takes a `Confirmation` and `onClose` as its props. */
 class Dialog extends Component {
-  state = { error: '', isBusy: false };
+  state = { error: '', progress: '', isBusy: false };
   /** @type {{ current: HTMLDialogElement | null }} */
   dialog = createRef();
   isRunning = false;
@@ -73,7 +74,9 @@ class Dialog extends Component {
       // Revisions and lease ids mean something else in another cluster, so they cannot guard a write.
       if (this.cluster !== '' && this.cluster !== session.cluster)
         throw new RequestError('conflict', 'The cluster was restored or replaced in the meantime');
-      const text = await this.props.run(form);
+      const text = await this.props.run(form, (/** @type {string} */ progress) =>
+        this.setState({ progress }),
+      );
       if (text !== null) notify(text);
       this.dialog.current?.close('done');
     } catch (error) {
@@ -84,12 +87,12 @@ class Dialog extends Component {
       else notify(describeFailure(error), 'bad');
     }
     this.isRunning = false;
-    this.setState({ isBusy: false });
+    this.setState({ isBusy: false, progress: '' });
   };
 
   render() {
     const { title, body, action, isDestructive, isWide, onClose } = this.props;
-    const { error, isBusy } = this.state;
+    const { error, progress, isBusy } = this.state;
     return html`
       <dialog ref=${this.dialog} class=${isWide ? 'wide' : ''} aria-labelledby="dialog-title"
         onCancel=${(/** @type {Event} */ event) => this.isRunning && event.preventDefault()}
@@ -99,6 +102,7 @@ class Dialog extends Component {
           <div class="dialog-body">${typeof body === 'string' ? html`<p>${body}</p>` : body}</div>
           <p class="message bad" role="alert">${error}</p>
           <div class="buttons">
+            <span class="progress dim" role="status">${progress}</span>
             <button type="button" class="cancel" disabled=${isBusy} onClick=${() => this.dialog.current?.close()}>${error === '' ? 'Cancel' : 'Close'}</button>
             <button class=${`confirm ${isDestructive ? 'danger' : 'primary'}`} aria-disabled=${isBusy} onClick=${ignoreRepeat}>${action}</button>
           </div>

@@ -1,27 +1,21 @@
 /** @import { Draft } from './drafts.js' */
+/** @import { SyntaxCheck } from './syntax.js' */
 /** @import { FileCard } from '../../messages.ts' */
 import { RequestError, writeFile } from '../api.js';
 import { Diff } from '../diff.js';
-import { formatJson, formatNumber, formatSize } from '../format.js';
+import { formatPath, formatRevision } from '../etcd-keys.js';
+import { formatJson, formatSize } from '../format.js';
 import { html } from '../html.js';
 import { isSameBody, readPath, valueBytesMax } from '../stored.js';
-import { describeEncoding, expectsJson, findJsonError, fromEditorText } from '../text.js';
+import { describeEncoding, fromEditorText } from '../text.js';
 import { Component, createRef } from '../vendor/preact.js';
 import { confirmAction, notify } from './confirm.js';
 import { drafts } from './drafts.js';
+import { checkSyntax, renderSyntaxWarning, unchecked } from './syntax.js';
 import { TextField } from './text-field.js';
 
-/** The delay between the last key and the JSON check. */
+/** The delay between the last key and the syntax check. */
 const checkMs = 200;
-
-/**
- * Returns whether a draft is meant to be JSON, and its syntax error.
- * @param {Draft} draft
- */
-function checkJson({ path, original, text }) {
-  const isJson = expectsJson(path, original, text);
-  return { isJson, error: isJson ? findJsonError(text) : null };
-}
 
 /**
  * Edits a draft.
@@ -30,7 +24,7 @@ function checkJson({ path, original, text }) {
 export class Editor extends Component {
   /** @type {{ current: TextField | null }} */
   field = createRef();
-  state = { ...checkJson(this.draft), problem: '' };
+  state = { ...unchecked('Checking…'), problem: '' };
   encoding = describeEncoding(this.draft.original);
   timer = 0;
   isReviewing = false;
@@ -40,13 +34,23 @@ export class Editor extends Component {
     return this.props.draft;
   }
 
+  componentDidMount() {
+    void this.check();
+  }
+
+  async check() {
+    const { text } = this.draft;
+    const result = await checkSyntax(this.draft);
+    if (text === this.draft.text) this.setState(result);
+  }
+
   componentWillUnmount() {
     clearTimeout(this.timer);
   }
 
   onInput = () => {
     clearTimeout(this.timer);
-    this.timer = setTimeout(() => this.setState(checkJson(this.draft)), checkMs);
+    this.timer = setTimeout(() => void this.check(), checkMs);
     if (this.state.problem !== '') this.setState({ problem: '' });
   };
 
@@ -88,6 +92,11 @@ export class Editor extends Component {
   review = async () => {
     if (this.isReviewing) return;
     const { draft } = this;
+    this.isReviewing = true;
+    // The first check may wait for its parser, while the user goes on typing.
+    await this.check();
+    const check = await checkSyntax(draft);
+    this.isReviewing = false;
     const bytes = fromEditorText(draft.text, draft.original);
     if (bytes.length > valueBytesMax) {
       const excess = formatSize(bytes.length - valueBytesMax);
@@ -97,26 +106,26 @@ export class Editor extends Component {
     if (isSameBody(bytes, draft.base.bytes))
       return this.setState({ problem: 'There are no changes to save.' });
     this.isReviewing = true;
-    const isSaved = await this.confirmSave(bytes);
+    const isSaved = await this.confirmSave(bytes, check);
     this.isReviewing = false;
     if (isSaved) return this.close(true);
     this.setState({ problem: '' });
     this.field.current?.focus();
   };
 
-  /** Shows the diff, and resolves with true if the file then has these bytes. @param {Uint8Array} bytes */
-  async confirmSave(bytes) {
+  /** Shows the diff, and resolves with true if the file then has these bytes. @param {Uint8Array} bytes @param {SyntaxCheck} check */
+  async confirmSave(bytes, check) {
     const { path, base, replaced } = this.draft;
-    const { error } = checkJson(this.draft);
+    const { error } = check;
     const overwrites = replaced !== null && base.bytes !== null;
     let isSaved = false;
     await confirmAction({
-      title: `${base.bytes === null ? 'Create' : 'Save'} ${path}`,
+      title: `${base.bytes === null ? 'Create' : 'Save'} ${formatPath(path)}`,
       body: html`
-        ${error !== null && html`<p class="message">This is not valid JSON: ${error}</p>`}
-        ${overwrites && html`<p class="message">Your text replaces revision ${formatNumber(base.revision)}, which was written while you were editing.</p>`}
+        ${renderSyntaxWarning(check)}
+        ${overwrites && html`<p class="message">Your text replaces ${formatRevision(this.draft.path, base.revision)}, which was written while you were editing.</p>`}
         <${Diff} before=${base.bytes} after=${bytes} />
-        ${base.lease !== 0 && html`<p class="dim">The file stays attached to lease ${formatNumber(base.lease)}.</p>`}`,
+        ${base.lease !== 0 && html`<p class="dim">The file stays attached to its lease.</p>`}`,
       action: overwrites ? 'Overwrite' : error === null ? 'Save' : 'Save anyway',
       isDestructive: overwrites || error !== null,
       isWide: true,
@@ -138,7 +147,7 @@ export class Editor extends Component {
     try {
       await this.verifyBase();
       const revision = await writeFile(draft.path, bytes, draft.base);
-      return `Saved ${draft.path} at revision ${formatNumber(revision)}.`;
+      return `Saved ${formatPath(draft.path)} at ${formatRevision(this.draft.path, revision)}.`;
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       if (error.outcome === 'unknown') draft.isInDoubt = true;
@@ -147,7 +156,7 @@ export class Editor extends Component {
     const { version } = await readPath(draft.path);
     // An earlier attempt whose response was lost ends here.
     if (isSameBody(version.bytes, bytes))
-      return `${draft.path} already has your text, at revision ${formatNumber(version.revision)}.`;
+      return `${draft.path} already has your text, at ${formatRevision(this.draft.path, version.revision)}.`;
     draft.replaced ??= draft.base;
     draft.base = version;
     draft.isInDoubt = false;
@@ -183,7 +192,7 @@ export class Editor extends Component {
     const what =
       base.bytes === null
         ? 'The file was deleted while you were editing. Saving creates it again.'
-        : `The file was ${verb} at revision ${formatNumber(base.revision)}${base.by === null ? '' : ` by ${base.by}`}. Copy what you need from that change, and review again.`;
+        : `The file was ${verb} at ${formatRevision(this.draft.path, base.revision)}${base.by === null ? '' : ` by ${base.by}`}. Copy what you need from that change, and review again.`;
     return html`
       <div class="conflict">
         <p class="message" role="alert"><b>Conflict: your text is kept below, and is not saved.</b> ${what}</p>
@@ -195,7 +204,7 @@ export class Editor extends Component {
   render() {
     const { base, isInDoubt, path, replaced } = this.draft;
     const start = replaced ?? base;
-    const { isJson, error, problem } = this.state;
+    const { language, error, summary, problem } = this.state;
     /** @type {FileCard | null} */
     const card = this.props.card;
     const isOutdated =
@@ -206,14 +215,14 @@ export class Editor extends Component {
       <div class="editor" onKeyDown=${this.onKey}>
         ${this.renderConflict()}
         ${isInDoubt && html`<p class="message">The outcome of your last save is unknown. It is safe to save again.</p>`}
-        <label for="editor" class="dim">${start.bytes === null ? 'New file' : `Editing revision ${formatNumber(start.revision)}`}<span class="sr"> of ${path}</span>. ${this.encoding}</label>
-        <${TextField} ref=${this.field} draft=${this.draft} isInvalid=${error !== null} onInput=${this.onInput} />
-        <p id="editor-check" class=${error === null ? 'dim' : 'message'}>${error === null ? (isJson ? 'Valid JSON' : 'Plain text') : `Invalid JSON: ${error}`}</p>
+        <label for="editor" class="dim">${start.bytes === null ? 'New file' : `Editing ${formatRevision(this.draft.path, start.revision)}`}<span class="sr"> of ${path}</span>. ${this.encoding}</label>
+        <${TextField} ref=${this.field} draft=${this.draft} error=${error} onInput=${this.onInput} />
+        <p id="editor-check" class=${error === null ? 'dim' : 'message'}>${summary}</p>
         <p class="message" role="status">${isOutdated && html`The file was ${card.file === null ? 'deleted' : 'changed'} since you opened it. <button type="button" onClick=${this.showOtherChange}>Show the change</button>`}</p>
         <p class="message bad" role="alert">${problem}</p>
         <div class="buttons">
           <button type="button" class="primary" aria-keyshortcuts="Control+Enter" onClick=${this.review}>Review changes</button>
-          ${isJson && html`<button type="button" disabled=${error !== null} onClick=${this.format}>Format</button>`}
+          ${language === 'JSON' && html`<button type="button" disabled=${error !== null} onClick=${this.format}>Format</button>`}
           <button type="button" onClick=${this.discard}>Cancel</button>
         </div>
       </div>

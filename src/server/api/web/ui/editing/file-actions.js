@@ -3,18 +3,24 @@
 /** @import { Version } from '../stored.js' */
 import { callApi, deleteFile, RequestError, writeFile } from '../api.js';
 import { Diff } from '../diff.js';
-import { formatCount, formatNumber, formatSize } from '../format.js';
+import { formatEtcdKey, formatEtcdName, formatPath, formatRevision } from '../etcd-keys.js';
+import { formatCount, formatSize } from '../format.js';
 import { html } from '../html.js';
-import { baseName, isControlPath, isPath } from '../paths.js';
-import { canWrite, canWriteBelow } from '../session.js';
+import { baseName, isControlPath, isPath, joinPath } from '../paths.js';
+import { toReportUrl } from '../reports/reports.js';
+import { canWrite, canWriteBelow, session } from '../session.js';
 import { readPath, valueBytesMax } from '../stored.js';
-import { decodeExactly, expectsJson, findJsonError, toEditorText } from '../text.js';
+import { decodeExactly, toEditorText } from '../text.js';
 import { confirmAction, notify } from './confirm.js';
 import { Draft, drafts } from './drafts.js';
+import { exportDirectory, saveAs } from './export.js';
+import { checkNewPath, parseTypedPath, renderPathField } from './new-paths.js';
+import { renameDirectory, renameFile } from './rename.js';
+import { checkSyntax, renderSyntaxWarning, unchecked } from './syntax.js';
 
 /**
- * How actions affect the page: `go` navigates to a path, and `redraw` shows a new draft at once.
- * @typedef {{ go: (path: string) => void, redraw: () => void }} Page
+ * How actions affect the page: `go` opens a path, `navigate` a URL, and `redraw` shows a new draft at once.
+ * @typedef {{ go: (path: string) => void, navigate: (url: string) => void, redraw: () => void }} Page
  */
 
 /** The cluster maintains /ctl, and commands such as `doozer access` validate changes to it. */
@@ -27,7 +33,7 @@ export const focusDetails = () => document.getElementById('selected')?.focus();
  * Returns a button whose failure before any write becomes a notice.
  * @param {string} label @param {() => Promise<unknown>} action
  */
-function button(label, action) {
+export function renderButton(label, action) {
   const onClick = async (/** @type {MouseEvent} */ event) => {
     // The second click of a double click would open a second dialog.
     if (event.detail > 1) return;
@@ -62,11 +68,7 @@ async function edit(path, { redraw }) {
 /** @param {string} path */
 async function download(path) {
   const { bytes } = await readExisting(path);
-  const link = document.createElement('a');
-  link.href = URL.createObjectURL(new Blob([bytes], { type: 'application/octet-stream' }));
-  link.download = baseName(path);
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
+  saveAs(formatEtcdName(path) ?? baseName(path), bytes);
 }
 
 /** @param {File} file */
@@ -87,20 +89,23 @@ function chooseFile() {
 }
 
 /** @param {string} path @param {Version} base @param {Uint8Array} bytes */
-function confirmUpload(path, base, bytes) {
+async function confirmUpload(path, base, bytes) {
   const [original, text] = [base.bytes && decodeExactly(base.bytes), decodeExactly(bytes)];
-  const isJson = text !== null && expectsJson(path, original ?? '', text);
-  const error = isJson ? findJsonError(toEditorText(text)) : null;
+  const check =
+    text === null
+      ? unchecked('')
+      : await checkSyntax({ path, original: original ?? '', text: toEditorText(text) });
+  const { error } = check;
   return confirmAction({
-    title: `${base.bytes === null ? 'Create' : 'Replace'} ${path}`,
+    title: `${base.bytes === null ? 'Create' : 'Replace'} ${formatPath(path)}`,
     body: html`
-      ${error !== null && html`<p class="message">This is not valid JSON: ${error}</p>`}
+      ${renderSyntaxWarning(check)}
       <${Diff} before=${base.bytes} after=${bytes} />`,
     action: error === null ? 'Save' : 'Save anyway',
     isDestructive: error !== null,
     isWide: text !== null,
     run: async () =>
-      `Saved ${path} at revision ${formatNumber(await writeFile(path, bytes, base))}.`,
+      `Saved ${formatPath(path)} at ${formatRevision(path, await writeFile(path, bytes, base))}.`,
   });
 }
 
@@ -112,34 +117,17 @@ async function upload(path) {
   await confirmUpload(path, (await readPath(path)).version, bytes);
 }
 
-/** Returns the empty version of a new file, or throws the reason why it cannot be created. @param {string} path */
-async function checkNewPath(path) {
-  const reject = (/** @type {string} */ reason) => new RequestError('rejected', reason);
-  if (path.endsWith('/')) throw reject('Add a file name after the last slash');
-  if (!isPath(path))
-    throw reject('A path starts with a slash, and has only letters, digits and . - _ : @ + = ~ ,');
-  if (isControlPath(path)) throw reject('The web view cannot change files under /ctl');
-  if (!canEdit(path)) throw reject(`You have no permission to write ${path}`);
-  const { version, below } = await readPath(path);
-  if (version.bytes !== null) throw reject(`${path} already exists`);
-  if (below.count > 0) throw reject(`${path} is a directory`);
-  return version;
-}
-
-/** @param {string} directory @param {Page} page */
-async function create(directory, { go }) {
+/** @param {string} directory @param {boolean} isEtcdKey @param {Page} page */
+async function create(directory, isEtcdKey, { go }) {
   let proceed = async () => {};
-  const moveCaretToEnd = (/** @type {HTMLInputElement | null} */ input) =>
-    input?.setSelectionRange(input.value.length, input.value.length);
   await confirmAction({
-    title: 'New file',
+    title: isEtcdKey ? 'New etcd key' : 'New file',
     body: html`
-      <label>Path<input name="path" required defaultValue=${directory === '/' ? '/' : `${directory}/`} ref=${moveCaretToEnd}
-        spellcheck=${false} autocomplete="off" autocapitalize="off" /></label>
+      ${isEtcdKey ? renderPathField('Key', formatEtcdKey(directory) ?? '/') : renderPathField('Path', joinPath(directory, ''))}
       <label>Upload the contents <span class="dim">(or type them in the next step)</span><input name="upload" type="file" /></label>`,
     action: 'Continue',
     run: async (form) => {
-      const path = String(form.get('path')).trim();
+      const path = parseTypedPath(String(form.get('path')), isEtcdKey);
       const file = /** @type {File} */ (form.get('upload'));
       const base = await checkNewPath(path);
       const bytes = file.name === '' ? null : await readUpload(file);
@@ -155,8 +143,7 @@ async function create(directory, { go }) {
 
 /** @param {string} path @param {Version & { bytes: Uint8Array }} version */
 function describeDeletion(path, { bytes, lease }) {
-  if (lease !== 0)
-    return `The file is attached to lease ${formatNumber(lease)}, so a running program may depend on it.`;
+  if (lease !== 0) return 'The file is attached to a lease, so a running program may depend on it.';
   // The size of a guarded write includes the path twice.
   return bytes.length + 2 * path.length > valueBytesMax
     ? 'The file is too large to restore from this page. Download it first if you may need it again.'
@@ -167,7 +154,7 @@ function describeDeletion(path, { bytes, lease }) {
 async function remove(path) {
   const version = await readExisting(path);
   const isDone = await confirmAction({
-    title: `Delete ${path}?`,
+    title: `Delete ${formatPath(path)}?`,
     body: html`
       <${Diff} before=${version.bytes} after=${null} />
       <p>${describeDeletion(path, version)}</p>`,
@@ -175,7 +162,7 @@ async function remove(path) {
     isDestructive: true,
     run: async () => {
       await deleteFile(path, version);
-      return `Deleted ${path}.`;
+      return `Deleted ${formatPath(path)}.`;
     },
   });
   if (isDone) focusDetails();
@@ -190,7 +177,7 @@ async function removeDirectory(path) {
   const isDone = await confirmAction({
     title: `Delete ${path} and ${files} below it?`,
     body: html`
-      <ul class="paths mono">${paths.map((each) => html`<li>${each}</li>`)}${count > paths.length && html`<li class="dim">and more</li>`}</ul>
+      <ul class="paths mono">${paths.map((each) => html`<li>${formatPath(each)}</li>`)}${count > paths.length && html`<li class="dim">and more</li>`}</ul>
       <label>To confirm, type <b class="mono">${baseName(path)}</b><input name="name" required spellcheck=${false} autocomplete="off" autocapitalize="off" /></label>`,
     action: 'Delete',
     isDestructive: true,
@@ -210,10 +197,11 @@ export function FileActions({ path, file, isText, page }) {
   const canReplace = canEdit(path) && !file.hasForeignLease;
   return html`
     <div class="buttons actions">
-      ${canReplace && isText && button('Edit', () => edit(path, page))}
-      ${canReplace && button('Upload', () => upload(path))}
-      ${button('Download', () => download(path))}
-      ${canEdit(path) && button('Delete', () => remove(path))}
+      ${canReplace && isText && renderButton('Edit', () => edit(path, page))}
+      ${canReplace && renderButton('Upload', () => upload(path))}
+      ${renderButton('Download', () => download(path))}
+      ${canReplace && file.lease === null && renderButton('Rename', async () => renameFile(path, await readExisting(path), page.go))}
+      ${canEdit(path) && renderButton('Delete', () => remove(path))}
     </div>
   `;
 }
@@ -221,15 +209,35 @@ export function FileActions({ path, file, isText, page }) {
 /** @param {{ path: string, exists: boolean, page: Page }} props */
 export function DirectoryActions({ path, exists, page }) {
   if (isControlPath(path) || !isPath(path)) return null;
-  // Names under /etcd must encode keys, so etcd's own clients create them.
-  const canCreate = !`${path}/`.startsWith('/etcd/');
+  const isInEtcd = session.hasEtcd && `${path}/`.startsWith('/etcd/');
+  const isKey = isInEtcd && path.endsWith('=');
+  const canCreateKey =
+    path === '/'
+      ? session.hasEtcd && canWriteBelow('some', '/etcd')
+      : isInEtcd && !isKey && canWriteBelow('some', path);
+  const newKey = canCreateKey && renderButton('New etcd key', () => create(path, true, page));
   // A browser would resolve these names in the URL, and so delete another directory.
-  const canDelete = exists && !['/', '/.', '/..'].includes(path) && canWriteBelow('all', path);
+  const canDelete = !['/', '/.', '/..'].includes(path) && canWriteBelow('all', path);
   const buttons = exists
     ? [
-        canCreate && canWriteBelow('some', path) && button('New file', () => create(path, page)),
-        canDelete && button('Delete directory', () => removeDirectory(path)),
+        !isInEtcd &&
+          canWriteBelow('some', path) &&
+          renderButton('New file', () => create(path, false, page)),
+        newKey,
+        renderButton('Export', () => exportDirectory(path)),
+        renderButton('Usage', async () =>
+          page.navigate(toReportUrl({ name: 'usage', subject: path })),
+        ),
+        canDelete &&
+          path !== '/etcd' &&
+          renderButton('Rename', () => renameDirectory(path, page.go)),
+        canDelete && renderButton('Delete directory', () => removeDirectory(path)),
       ]
-    : [canCreate && canEdit(path) && button('Create this file', () => edit(path, page))];
+    : [
+        newKey,
+        (isKey || !isInEtcd) &&
+          canEdit(path) &&
+          renderButton('Create this file', () => edit(path, page)),
+      ];
   return buttons.some(Boolean) && html`<div class="buttons actions">${buttons}</div>`;
 }

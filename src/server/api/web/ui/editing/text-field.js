@@ -26,16 +26,33 @@ function splitIntoParts(text) {
   }
 }
 
+/** @param {string} text */
+const countLines = (text) => text.split('\n').length;
+
+/** Renders the line numbers, and marks the one that `error` names. @param {number} first @param {number} count @param {string | null} error */
+function renderLineNumbers(first, count, error) {
+  const numbers = Array.from({ length: count }, (_, i) => `${first + i}\n`);
+  const at = Number(/line (\d+) column \d+/.exec(error ?? '')?.[1]) - first;
+  if (numbers[at] === undefined) return numbers.join('');
+  return [
+    numbers.slice(0, at).join(''),
+    html`<mark>${numbers[at]}</mark>`,
+    numbers.slice(at + 1).join(''),
+  ];
+}
+
 /**
  * The text area of a draft. It is uncontrolled, so that live updates never touch it.
- * Props: `draft`, `isInvalid` and `onInput`.
+ * Props: `draft`, the syntax `error` or `null`, and `onInput`.
  */
 export class TextField extends Component {
   /** @type {{ current: HTMLTextAreaElement | null }} */
   field = createRef();
   /** @type {{ current: HTMLInputElement | null }} */
   search = createRef();
-  state = { index: 0, count: 1, line: 1, isNotFound: false };
+  /** @type {{ current: HTMLElement | null }} */
+  gutter = createRef();
+  state = { index: 0, count: 1, line: 1, lineCount: 1, isNotFound: false };
   /** The range of the draft's text that is in the text area. */
   start = 0;
   end = 0;
@@ -46,6 +63,10 @@ export class TextField extends Component {
     if (draft.wantsFocus) this.focus();
     draft.wantsFocus = false;
   }
+
+  onScroll = () => {
+    this.gutter.current?.style.setProperty('translate', `0 -${this.field.current?.scrollTop}px`);
+  };
 
   focus() {
     this.field.current?.focus();
@@ -62,7 +83,13 @@ export class TextField extends Component {
     field.value = text.slice(part.start, part.end);
     field.setSelectionRange(offset - part.start, offset - part.start + length);
     field.scrollTop = 0;
-    this.setState({ index, count: parts.length, line: part.line, isNotFound: false });
+    this.setState({
+      index,
+      count: parts.length,
+      line: part.line,
+      lineCount: countLines(field.value),
+      isNotFound: false,
+    });
   }
 
   /** @param {number} step */
@@ -78,6 +105,7 @@ export class TextField extends Component {
     const { value = '', selectionEnd = 0 } = this.field.current ?? {};
     draft.text = draft.text.slice(0, this.start) + value + draft.text.slice(this.end);
     this.end = this.start + value.length;
+    this.setState({ lineCount: countLines(value) });
     // After a large paste.
     if (splitIntoParts(value).length > 2) this.show(this.start + selectionEnd);
     onInput();
@@ -106,7 +134,8 @@ export class TextField extends Component {
   };
 
   render() {
-    const { index, count, line, isNotFound } = this.state;
+    const { index, count, line, lineCount, isNotFound } = this.state;
+    const { error } = this.props;
     return html`
       ${
         count > 1 &&
@@ -118,8 +147,11 @@ export class TextField extends Component {
           <input type="search" ref=${this.search} aria-label="Find in all parts" placeholder="Find in all parts" onKeyDown=${this.onFindKey} />
         </div>`
       }
-      <textarea key="text" id="editor" ref=${this.field} spellcheck=${false} autocomplete="off" autocapitalize="off"
-        aria-invalid=${this.props.isInvalid} aria-describedby="editor-check" onInput=${this.onInput} onKeyDown=${this.onTextKey}></textarea>
+      <div key="text" class="numbered">
+        <div class="gutter" aria-hidden="true" style=${{ width: `${String(line + lineCount).length + 3}ch` }}><div ref=${this.gutter}>${renderLineNumbers(line, lineCount, error)}</div></div>
+        <textarea id="editor" ref=${this.field} wrap="off" spellcheck=${false} autocomplete="off" autocapitalize="off" aria-invalid=${error !== null}
+          aria-describedby="editor-check" onInput=${this.onInput} onKeyDown=${this.onTextKey} onScroll=${this.onScroll}></textarea>
+      </div>
     `;
   }
 }

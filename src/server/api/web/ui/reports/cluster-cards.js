@@ -70,20 +70,24 @@ export function renderBackup({ backup }) {
     </section>`;
 }
 
+/** @param {number} share */
+export const renderMeter = (share) =>
+  html`<div class="meter" aria-hidden="true"><div style=${{ width: `${Math.min(1, share) * 100}%` }}></div></div>`;
+
 /** @param {string} resource @param {NonNullable<ClusterFacts['memory']>} quota */
-function renderQuota(resource, { usedBytes, quotaBytes }) {
+export function renderQuota(resource, { usedBytes, quotaBytes }) {
   const share = usedBytes / quotaBytes;
   return html`
     <p>The data uses <b>${formatSize(usedBytes)}</b> of the ${resource} quota of ${formatSize(quotaBytes)} (${Math.floor(share * 100)}%).
       ${' '}${share >= 0.8 && renderStatus(share >= 1 ? 'full' : 'nearly full', share >= 1 ? 'bad' : 'warn')}</p>
-    <div class="meter" aria-hidden="true"><div style=${{ width: `${Math.min(1, share) * 100}%` }}></div></div>`;
+    ${renderMeter(share)}`;
 }
 
 /** @param {ClusterFacts} cluster @param {number} files */
 export function renderMemory({ memory, disk, dataBytes, diskFreeBytes }, files) {
   return html`
     <section class="memory" aria-label="Memory and disk">
-      <h2>Memory and disk</h2>
+      <h2>Memory and disk <a class="aside" href=${toReportUrl({ name: 'usage' })}>What uses the quota?</a></h2>
       ${memory === null ? html`<p>No memory quota is in effect.</p>` : renderQuota('memory', memory)}
       ${disk && renderQuota('disk', disk)}
       ${renderFacts([

@@ -3,7 +3,7 @@
 /** @import { PageContext, ReportOf } from './report-parts.js' */
 import { callApi } from '../api.js';
 import { confirmAction } from '../editing/confirm.js';
-import { formatEtcdKey } from '../etcd-keys.js';
+import { formatPath } from '../etcd-keys.js';
 import { formatCount, formatDuration, formatNumber } from '../format.js';
 import { html } from '../html.js';
 import { toUrl } from '../paths.js';
@@ -32,7 +32,7 @@ export function renderTimeLeft({ open, nowMs }, lease) {
 }
 
 /** @param {string} path */
-const renderPath = (path) => html`<a href=${toUrl(path)}>${formatEtcdKey(path) ?? path}</a>`;
+const renderPath = (path) => html`<a href=${toUrl(path)}>${formatPath(path)}</a>`;
 
 /** @param {LeaseRow} lease @param {(path: string) => unknown} render */
 const renderFiles = ({ files, paths }, render) => html`
@@ -43,26 +43,27 @@ const renderFiles = ({ files, paths }, render) => html`
 
 /** @param {LeaseRow} lease */
 function revoke(lease) {
-  const { id, files, kind, owner } = lease;
+  const { id, etcdId, files, kind, owner } = lease;
   return confirmAction({
-    title: `Revoke lease ${id}?`,
+    title: `Revoke lease ${etcdId ?? id}?`,
     body: html`
       <p>${owner ? `Its owner, ${owner},` : 'Its owner'} loses every lock and registration on it.
         ${' '}${files === 0 ? 'No file is attached at the moment.' : `This deletes ${formatCount(files, 'file')}:`}</p>
-      ${files > 0 && renderFiles(lease, (path) => path)}
+      ${files > 0 && renderFiles(lease, formatPath)}
       ${kind === 'session' && html`<p class="message">This is a client's session. Its writes in progress may fail with an unknown outcome.</p>`}`,
     action: 'Revoke',
     isDestructive: true,
     run: async () => {
       await callApi('DELETE', `/v1/leases/${id}`);
-      return `Revoked lease ${id}.`;
+      return `Revoked lease ${etcdId ?? id}.`;
     },
   });
 }
 
 /** @param {LeaseRow} lease */
 const renderRevoke = (lease) =>
-  canWriteAnything() && renderAction('Revoke', `Revoke lease ${lease.id}`, () => revoke(lease));
+  canWriteAnything() &&
+  renderAction('Revoke', `Revoke lease ${lease.etcdId ?? lease.id}`, () => revoke(lease));
 
 /** @param {PageContext} context @param {ReportOf<'leases'> | null} report */
 export const renderLeases = (context, report) => [
@@ -78,8 +79,8 @@ export const renderLeases = (context, report) => [
     columns: [
       {
         title: 'lease',
-        cell: ({ id }) =>
-          html`<a href=${toReportUrl({ name: 'lease', subject: String(id) })}>${id}</a>`,
+        cell: ({ id, etcdId }) =>
+          html`<a href=${toReportUrl({ name: 'lease', subject: String(id) })}>${etcdId ?? id}</a>`,
       },
       { title: 'kind', cell: ({ kind }) => kind },
       { title: 'owner', cell: ({ owner }) => owner },
@@ -100,7 +101,7 @@ export function renderLease(context, report) {
   const lease = report?.lease;
   const title = renderItemTitle(
     ['leases', 'Leases'],
-    context.query.subject,
+    lease?.etcdId ?? context.query.subject,
     lease && renderRevoke(lease),
   );
   if (lease === null)
@@ -113,7 +114,7 @@ export function renderLease(context, report) {
         ['length', formatDuration(lease.lengthMs)],
         ['kind', lease.kind],
         lease.owner !== '' && ['owner', lease.owner],
-        lease.etcdId !== null && ['etcd id', lease.etcdId],
+        lease.etcdId !== null && ['id in the tree', lease.id],
         ['files', formatNumber(lease.files)],
       ]),
     renderSearch(context, report?.page, { hint: 'Search the attached files' }),

@@ -1,7 +1,7 @@
 // The pages for all locks and elections, and for the queue of one.
 /** @import { LockEntry, LockKind, LockRow } from '../../reports/types.ts' */
 /** @import { Column, PageContext, ReportOf } from './report-parts.js' */
-import { callApi, RequestError } from '../api.js';
+import { RequestError, transact } from '../api.js';
 import { confirmAction } from '../editing/confirm.js';
 import { formatEtcdKey } from '../etcd-keys.js';
 import { formatNumber } from '../format.js';
@@ -23,7 +23,8 @@ import { toReportUrl } from './reports.js';
 
 /** @type {Record<LockKind, string>} */
 const explanations = {
-  lock: 'The first entry holds the lock. If clients use it as a semaphore, the next entries may hold permits too.',
+  lock: 'The first entry holds the lock, and the others acquire it in this order.',
+  semaphore: 'Several entries hold a permit, and the others acquire one in this order.',
   election: 'The first entry is the leader, and the others take over in this order.',
   program: 'The first entry runs the program, and the others take over in this order.',
   'read-write': 'Readers share the lock, and a writer holds it alone.',
@@ -62,8 +63,7 @@ function release(lock, entry) {
     isDestructive: true,
     run: async () => {
       const transaction = { compares: [{ ...guard, path }], ifTrue: [{ operation: 'del', path }] };
-      const body = JSON.stringify(transaction);
-      if (!(await callApi('POST', '/v1/transaction', { body })).succeeded) {
+      if (!(await transact(transaction)).succeeded) {
         const message = `The entry with token ${token} has left ${name} in the meantime`;
         throw new RequestError('conflict', message);
       }

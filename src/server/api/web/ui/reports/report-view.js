@@ -6,6 +6,7 @@ import { renderLease, renderLeases } from './leases.js';
 import { renderLock, renderLocks } from './locks.js';
 import { reportPages } from './reports.js';
 import { renderRoutes, renderService, renderServices } from './services.js';
+import { renderUsage } from './usage.js';
 
 /** @type {Record<PageContext['query']['name'], (context: PageContext, report: any) => unknown>} */
 const renderers = {
@@ -17,6 +18,7 @@ const renderers = {
   leases: renderLeases,
   lease: renderLease,
   cluster: renderCluster,
+  usage: renderUsage,
 };
 
 /**

@@ -18,6 +18,7 @@ export const reportPages = {
   leases: { section: 'locks', url: '/$leases' },
   lease: { section: 'locks', url: '/$leases' },
   cluster: { section: 'cluster', url: '/$cluster' },
+  usage: { section: 'cluster', url: '/$usage' },
 };
 
 /** @param {Partial<ReportQuery> & { name: ReportName }} query */
@@ -45,6 +46,7 @@ export function parseReportUrl({ pathname, search }) {
     ['$locks', 'locks', 'lock'],
     ['$leases', 'leases', 'lease'],
     ['$cluster', 'cluster', 'cluster'],
+    ['$usage', 'usage', 'usage'],
   ];
   const [, list, detail] = names.find(([segment]) => segment === first) ?? [];
   if (list === undefined || detail === undefined) return null;

@@ -1,0 +1,215 @@
+// The routes from which the web view reads many values: previews, searches, whole directories and
+// deleted files. Each request reads one bounded batch, and the page asks for the next.
+import { limits, must, noLease, type Revision } from '../../../../base/index.ts';
+import {
+  compileGlob,
+  controlDirectory,
+  isBelow,
+  type Path,
+  rootPath,
+} from '../../../../core/paths/index.ts';
+import {
+  bodyLength,
+  type File,
+  listMatches,
+  type Scan,
+  scanBuildIndexes,
+  scanEach,
+} from '../../../../core/tree/index.ts';
+import { Problem } from '../../http/index.ts';
+import { estimates } from '../../rpc/index.ts';
+import {
+  type DeletionQuery,
+  type Excerpt,
+  type FilePage,
+  type FilePreview,
+  findEvent,
+  findRestorable,
+  isCompacted,
+  PathFilter,
+  type PreviewPage,
+  previewBody,
+  type SearchPage,
+  scanBulkDeletion,
+  searchBody,
+} from '../index.ts';
+import {
+  type JsonRoute,
+  notInHistory,
+  type RouteRequest,
+  readEvent,
+  readPath,
+  readRevision,
+  toJson,
+  toPath,
+} from './json-route.ts';
+import type { ScanResult } from './scan-response.ts';
+
+type BatchEntry = { readonly path: Path; readonly file: File };
+
+class FileBatch {
+  readonly entries: BatchEntry[] = [];
+  valueBytes = 0;
+  #overheadBytes = 0;
+
+  get files(): File[] {
+    return this.entries.map(({ file }) => file);
+  }
+
+  get isFull(): boolean {
+    return (
+      this.valueBytes >= limits.webPageValueBytes || this.#overheadBytes >= limits.batchBytesMax
+    );
+  }
+
+  add(path: Path, file: File): void {
+    this.entries.push({ path, file });
+    this.valueBytes += bodyLength(file);
+    this.#overheadBytes += path.length + estimates.webRow;
+  }
+}
+
+function readAfter(query: URLSearchParams): Path | null {
+  const text = query.get('after');
+  return text === null ? null : toPath(text);
+}
+
+const toPreview = (
+  request: RouteRequest,
+  { path, file }: BatchEntry,
+  excerpt: Excerpt,
+): FilePreview => ({
+  path,
+  revision: file.changed,
+  etcdRevision: request.findEtcdRevision(path),
+  bytes: bodyLength(file),
+  excerpt,
+});
+
+function* readPreviews(request: RouteRequest): Scan<ScanResult> {
+  const { files } = request.node.view();
+  const batch = new FileBatch();
+  let answeredCount = 0;
+  for (const path of request.query.getAll('path').map(toPath)) {
+    const file = files.get(path);
+    if (file !== undefined) batch.add(path, file);
+    answeredCount += 1;
+    if (batch.isFull) break;
+    yield 1;
+  }
+  const renderReadable = (bodies: readonly (Uint8Array | null)[]): string => {
+    const previews = batch.entries.map((entry, i) => {
+      const body = bodies[i];
+      return toPreview(request, entry, body ? previewBody(body) : { description: 'unreadable' });
+    });
+    return JSON.stringify({ previews, answeredCount } satisfies PreviewPage);
+  };
+  return { files: batch.files, renderReadable };
+}
+
+/** Searches the values of the next files that match `filter`. */
+function* searchValues(request: RouteRequest): Scan<ScanResult> {
+  const { node, query } = request;
+  const text = query.get('text') ?? '';
+  if (text === '' || text.length > limits.webSearchLengthMax)
+    throw new Problem(
+      'ERR_BAD_ARGUMENT',
+      `A search must have 1 to ${limits.webSearchLengthMax} characters, not ${text.length}`,
+    );
+  const filter = new PathFilter(query.get('filter') ?? '');
+  const view = node.view();
+  const batch = new FileBatch();
+  let examinedCount = 0;
+  let next: Path | null = null;
+  for (const path of filter.scanCandidates(view, readAfter(query))) {
+    yield 2;
+    const file = path && view.files.get(path);
+    if (path === null || !file) continue;
+    if (filter.matches(path)) batch.add(path, file);
+    if (!batch.isFull && ++examinedCount < limits.webScanFiles) continue;
+    // A page ends only at a readable file, so that `next` reveals no other path.
+    next = path;
+    break;
+  }
+  const renderReadable = (bodies: readonly (Uint8Array | null)[]): string =>
+    JSON.stringify({
+      matches: batch.entries.flatMap((entry, i) => {
+        const excerpt = bodies[i] && searchBody(bodies[i], text);
+        return excerpt ? [toPreview(request, entry, excerpt)] : [];
+      }),
+      searchedCount: bodies.length,
+      searchedBytes: batch.valueBytes,
+      unreadableCount: bodies.filter((body) => body === null).length,
+      next,
+    } satisfies SearchPage);
+  return { files: batch.files, renderReadable };
+}
+
+const toFilePage = (batch: FileBatch, revision: number, next: string | null): ScanResult =>
+  toJson((bodies): FilePage => {
+    const files = batch.entries.map(({ path, file }, i) => ({
+      path,
+      bodyBase64: must(bodies[i], 'each file has a body'),
+      revision: file.changed,
+      isLeased: file.lease !== noLease,
+    }));
+    return { revision, files, next };
+  }, batch.files);
+
+/** Reads the files below `path`, for the root without /ctl. Later pages pass the first one's `revision`. */
+function* readDirectory({ node, query }: RouteRequest): Scan<ScanResult> {
+  const [directory, after] = [readPath(query), readAfter(query)];
+  const revision = readRevision(query, 'revision', node.view().revision) as Revision;
+  const view = node.viewAt(revision);
+  if (typeof view === 'string') throw notInHistory(revision);
+  node.pin(revision, after === null ? 'begin' : 'continue');
+  yield* scanBuildIndexes(view);
+  const isRoot = directory === rootPath;
+  const glob = must(compileGlob(`${isRoot ? '' : directory}/**`), 'the glob is valid');
+  const batch = new FileBatch();
+  yield* scanEach(listMatches(view, glob), after, ({ path, file }) => {
+    if (!isRoot || !isBelow(path, controlDirectory)) batch.add(path, file);
+    return !batch.isFull;
+  });
+  const next = batch.isFull ? (batch.entries.at(-1)?.path ?? null) : null;
+  if (next === null) node.pin(revision, 'end');
+  return toFilePage(batch, revision, next);
+}
+
+const readDeletionQuery = (request: RouteRequest): DeletionQuery => ({
+  directory: readPath(request.query),
+  sample: readEvent(request),
+});
+
+/** Describes the bulk deletion below `path` that includes `revision`. */
+function* readDeletion(request: RouteRequest): Scan<ScanResult> {
+  const deletion = yield* scanBulkDeletion(request.node, readDeletionQuery(request));
+  return toJson(() => deletion);
+}
+
+/** Reads the restorable files of the bulk deletion that ends at `revision`, from the one after `after`. */
+function* readDeletedFiles(request: RouteRequest): Scan<ScanResult> {
+  const { node } = request;
+  const deletion = readDeletionQuery(request);
+  const { revision: last } = deletion.sample;
+  const batch = new FileBatch();
+  let revision = readRevision(request.query, 'after');
+  while (revision < last && !batch.isFull) {
+    const event = findEvent(node, ++revision);
+    if (event === null && isCompacted(node, revision)) throw notInHistory(revision);
+    const file = event && findRestorable(node, event, deletion);
+    if (event !== null && file !== null) batch.add(event.path, file);
+    yield 2;
+  }
+  return toFilePage(batch, last, revision < last ? String(revision) : null);
+}
+
+const workingBytes = limits.batchBytesMax;
+
+export const bulkRoutes: ReadonlyMap<string, JsonRoute> = new Map([
+  ['/$previews', { scan: readPreviews, workingBytes }],
+  ['/$search', { scan: searchValues, workingBytes }],
+  ['/$directory', { scan: readDirectory, workingBytes }],
+  ['/$deletion', { scan: readDeletion, workingBytes }],
+  ['/$deleted', { scan: readDeletedFiles, workingBytes }],
+]);

@@ -1,0 +1,134 @@
+// Turns the objects that a Kubernetes API server stores into YAML like that of `kubectl get`.
+// tools/kubernetes-schemas.mjs generates the schemas from Kubernetes' API definitions (Apache 2.0).
+/** @import { Field, Message, Schemas } from './protobuf.js' */
+import { getJson } from '../api.js';
+import { decodeMessage, readFields } from './protobuf.js';
+import { stringify } from './vendor/yaml/index.js';
+
+/** @type {Map<string, Record<number, Field>>} */
+const fieldsByType = new Map(
+  Object.entries(await getJson('/$web/on-demand/kubernetes-schemas.json')),
+);
+
+/** The messages whose fields Kubernetes shows as those of their parent. */
+const inlineFields = [
+  'ephemeralContainerCommon',
+  'handler',
+  'localObjectReference',
+  'persistentVolumeSource',
+  'rule',
+  'ruleWithOperations',
+  'volumeSource',
+];
+
+/** Parses JSON without rounding large integers. @param {string} text */
+const parseJson = (text) =>
+  JSON.parse(text, (_, value, { source = '' } = {}) =>
+    /^-?\d{16,}$/.test(source) ? BigInt(source) : value,
+  );
+
+/** @param {Message} time */
+function formatTime({ seconds, nanos }) {
+  if (seconds === undefined) return null;
+  const fraction = nanos ? `.${String(nanos).padStart(9, '0').slice(0, 6)}` : '';
+  return new Date(Number(seconds) * 1000).toISOString().replace('.000', fraction);
+}
+
+/** @param {Message} extension */
+function parseExtension({ raw = null }) {
+  try {
+    return parseJson(raw);
+  } catch {
+    return raw;
+  }
+}
+
+/** @param {Message} message */
+const inline = (message) =>
+  Object.fromEntries(
+    Object.entries(message).flatMap(([name, value]) =>
+      inlineFields.includes(name) && typeof value === 'object'
+        ? Object.entries(value)
+        : [[name, value]],
+    ),
+  );
+
+/** @type {Record<string, (message: Message) => unknown>} */
+const simplifiers = {
+  'api.resource.Quantity': ({ string }) => string,
+  'certificates.v1.ExtraValue': ({ items = [] }) => items,
+  'meta.v1.MicroTime': formatTime,
+  'meta.v1.Time': formatTime,
+  'pkg.runtime.RawExtension': parseExtension,
+  'util.intstr.IntOrString': ({ type, intVal = 0n, strVal = '' }) => (type ? strVal : intVal),
+};
+
+/** @type {Schemas} */
+const schemas = {
+  getFields: (type) => fieldsByType.get(type),
+  simplify: (type, message) => (simplifiers[type] ?? inline)(message),
+};
+
+/** Decodes a `runtime.Unknown`, which follows a prefix of four bytes. @param {Uint8Array} bytes */
+function decodeEnvelope(bytes) {
+  const { 1: typeMeta, 2: raw } = Object.fromEntries(readFields(bytes.subarray(4)));
+  if (!(typeMeta instanceof Uint8Array && raw instanceof Uint8Array))
+    throw new Error('the envelope is incomplete');
+  const { apiVersion = '', kind } = decodeMessage(
+    schemas,
+    { 1: ['apiVersion', 'string'], 2: ['kind', 'string'] },
+    typeMeta,
+  );
+  const [version, group = 'core'] = apiVersion.split('/').reverse();
+  const fields = fieldsByType.get(`${group.split('.')[0]}.${version}.${kind}`);
+  const message = decodeMessage(schemas, fields ?? { 1: ['metadata', 'meta.v1.ObjectMeta'] }, raw);
+  return { apiVersion, kind, ...message };
+}
+
+/**
+ * Decodes protobuf or JSON, and like kubectl omits `managedFields`. Throws if the object is malformed.
+ * @param {Uint8Array} bytes @param {'protobuf' | 'json'} encoding
+ * @returns {Message}
+ */
+export function decodeObject(bytes, encoding) {
+  const object =
+    encoding === 'json' ? parseJson(new TextDecoder().decode(bytes)) : decodeEnvelope(bytes);
+  delete object.metadata?.managedFields;
+  const { apiVersion, kind, metadata } = object;
+  return { apiVersion, kind, metadata, ...object };
+}
+
+/** Returns one mask for each key. @param {any} values @param {any} earlier */
+function maskValues(values, earlier) {
+  if (typeof values !== 'object' || values === null) return values && '(hidden)';
+  const isChanged = (/** @type {string} */ key) =>
+    earlier?.[key] !== undefined && formatObject(earlier[key]) !== formatObject(values[key]);
+  return Object.fromEntries(
+    Object.keys(values).map((key) => [key, isChanged(key) ? '(hidden, changed)' : '(hidden)']),
+  );
+}
+
+/**
+ * Masks the data of a Secret, and its annotations, into which `kubectl apply` copies the data.
+ * @param {Message} secret
+ * @param {Message | null} earlier Values that differ from this version are marked.
+ */
+export function maskSecret({ apiVersion, kind, metadata, type, immutable, ...rest }, earlier) {
+  const annotations = maskValues(metadata?.annotations, earlier?.['metadata']?.annotations);
+  const masked = Object.entries(rest).map(([name, values]) => [
+    name,
+    maskValues(values, earlier?.[name]),
+  ]);
+  return {
+    apiVersion,
+    kind,
+    metadata: { ...metadata, annotations },
+    type,
+    immutable,
+    ...Object.fromEntries(masked),
+  };
+}
+
+/** @param {unknown} object */
+export const formatObject = (object) =>
+  stringify(object, { customTags: ['binary'], indentSeq: false, lineWidth: 0 });

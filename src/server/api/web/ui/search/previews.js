@@ -1,0 +1,78 @@
+/** @import { Excerpt, FilePreview, PreviewPage } from '../../route-types.ts' */
+import { getJson } from '../api.js';
+import { html } from '../html.js';
+
+/** The pause after the visible rows have loaded, and after a failure. */
+const pauseMs = 200;
+const retryMs = 3000;
+/** Proxies often reject a request line of more than 8 KiB. */
+const queryLengthMax = 3000;
+const cachedMax = 5000;
+
+/** The starts of values. Only those of rendered rows are requested, because values may be on disk. */
+export class Previews {
+  /** @type {Map<string, { revision: number, preview: FilePreview | undefined }>} */
+  #cacheByPath = new Map();
+  /** @type {Map<string, number>} */
+  #wantedRevisionByPath = new Map();
+  #isLoading = false;
+  #onLoaded;
+
+  /** @param {() => void} onLoaded Must render the rows again. */
+  constructor(onLoaded) {
+    this.#onLoaded = onLoaded;
+  }
+
+  clear() {
+    this.#cacheByPath = new Map();
+  }
+
+  /** Returns the latest known preview, and requests another if it is outdated. @param {string} path @param {number} revision */
+  get(path, revision) {
+    const cached = this.#cacheByPath.get(path);
+    if (!this.#isLoading && (cached?.revision ?? -1) < revision) {
+      if (this.#wantedRevisionByPath.size === 0) queueMicrotask(() => void this.#loadWanted());
+      this.#wantedRevisionByPath.set(path, revision);
+    }
+    return cached?.preview;
+  }
+
+  async #loadWanted() {
+    const wanted = [...this.#wantedRevisionByPath];
+    this.#wantedRevisionByPath.clear();
+    this.#isLoading = true;
+    if (this.#cacheByPath.size > cachedMax) this.clear();
+    try {
+      while (wanted.length > 0) wanted.splice(0, await this.#loadFirst(wanted));
+    } catch {
+      // The banner reports a lost connection, and the rows are requested again.
+    }
+    await new Promise((resolve) => setTimeout(resolve, wanted.length > 0 ? retryMs : pauseMs));
+    this.#isLoading = false;
+    this.#onLoaded();
+  }
+
+  /** Returns the number of files that one request has covered. @param {[string, number][]} wanted */
+  async #loadFirst(wanted) {
+    const cache = this.#cacheByPath;
+    let query = '';
+    for (const [path] of wanted)
+      if (query.length < queryLengthMax) query += `&path=${path.replaceAll('+', '%2B')}`;
+    /** @type {PreviewPage} */
+    const { previews, answeredCount } = await getJson(`/$previews?${query.slice(1)}`);
+    for (const [path, revision] of wanted.slice(0, answeredCount)) {
+      const preview = previews.find((each) => each.path === path);
+      cache.set(path, { revision: preview?.revision ?? revision, preview });
+    }
+    this.#onLoaded();
+    return answeredCount;
+  }
+}
+
+/** @param {Excerpt} excerpt */
+export function renderExcerpt(excerpt) {
+  if ('description' in excerpt) return html`<i>${excerpt.description}</i>`;
+  return 'text' in excerpt
+    ? excerpt.text
+    : html`${excerpt.before}<mark>${excerpt.match}</mark>${excerpt.after}`;
+}

@@ -1,0 +1,63 @@
+import { expect, test } from 'vitest';
+import { createPrng, utf8 } from '../../../../src/base/index.ts';
+import { etcdKeyToPath } from '../../../../src/core/paths/index.ts';
+import { PathFilter, previewBody, searchBody } from '../../../../src/server/api/web/index.ts';
+import { LiveViewFixture } from './support/page.ts';
+
+const cafe = '/etcd/Caf=C3=A9/a=20b=';
+
+test.each([
+  ['/config/*/log*', ['/Config/web/LOG']],
+  ['/c*/', ['/Config/web/LOG', cafe]],
+  ['/CAFÉ/a?b', [cafe]],
+  ['/etcd/caf?/*', [cafe]],
+  ['/cafè/*', []],
+  ['w*b', ['/Config/web/LOG', '/etcd/~web=']],
+  ['/web', ['/Config/web/LOG', '/etcd/~web=']],
+  ['/web/*', []],
+  ['([\\', []],
+])('the filter %s finds %j', (text, expected) => {
+  const { node } = new LiveViewFixture();
+  for (const path of ['/A/x', '/Config/web/LOG', cafe, '/etcd/~web=']) node.set(path, '');
+  const filter = new PathFilter(text);
+  const candidates = [...filter.scanCandidates(node.view(), null)];
+  expect(candidates.filter((path) => path !== null && filter.matches(path))).toEqual(expected);
+});
+
+test('an absolute glob skips the other directories', () => {
+  const { node } = new LiveViewFixture();
+  for (let i = 0; i < 50; i++) node.set(`/many/${i}`, '');
+  expect([...new PathFilter('/z/*').scanCandidates(node.view(), null)].length).toBeLessThan(5);
+});
+
+test('any etcd key can be found and created as the page displays it', async () => {
+  const page = await import(
+    new URL('../../../../src/server/api/web/ui/etcd-keys.js', import.meta.url).href
+  );
+  const random = createPrng(5);
+  const parts = [...'//aX~=\\ %\0\xff', 'x41', '\xc3\x89', '\xe2\x80\xae'];
+  for (let i = 0; i < 1000; i++) {
+    const key = Array.from(
+      { length: 1 + random.below(6) },
+      () => parts[random.below(parts.length)],
+    );
+    const path = etcdKeyToPath(key.join(''));
+    const shown = page.formatEtcdKey(path);
+    expect([page.etcdKeyToPath(shown), new PathFilter(shown).matches(path)]).toEqual([path, true]);
+  }
+});
+
+test('an excerpt is one short line, and a reference to a Secret is not masked', () => {
+  expect(previewBody(utf8('\ufeffkind: Secret\r\nname: \u202ea\r\n'))).toEqual({
+    text: 'kind: Secret name: a',
+  });
+  expect(previewBody(utf8('é'.repeat(5000)))).toEqual({ text: `${'é'.repeat(160)}…` });
+  expect(previewBody(utf8('k8s:enc:aescbc:v1:key:'))).toEqual({
+    description: 'encrypted by Kubernetes',
+  });
+  expect(searchBody(utf8('İİ\0\x01É.*x'), 'é.*')).toEqual({
+    before: 'İİ·',
+    match: 'É.*',
+    after: 'x',
+  });
+});
