@@ -76,6 +76,8 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   disconnect: (client, bounds) => client.admin.disconnect('10.0.0.7', bounds),
   leases: (client, bounds) => client.admin.leases(bounds),
   usage: (client, bounds) => client.admin.usage('/a', 1, bounds),
+  history: (client, bounds) =>
+    client.admin.history({ glob: '/a', unit: 'oldest', after: 0, includesBodies: false }, bounds),
   finishUpgrade: (client, bounds) => client.admin.finishUpgrade(bounds),
   transferLeadership: (client, bounds) => client.transferLeadership(null, bounds),
   changeMembership: (client, bounds) =>

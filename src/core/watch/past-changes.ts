@@ -69,13 +69,14 @@ function* scanStart(
     return after > etcdRevision ? 'future' : (etcdTimeline.at(after)?.treeRevision ?? 'compacted');
 
   const seconds = Math.floor(after / 1000);
-  const isEarlier = (startSeconds: number): boolean => startSeconds > 0 && startSeconds < seconds;
+  const isEarlier = (time: number): boolean => time > 0 && time < seconds;
   const events = yield* scanBackTo(seconds, current.revision, (revision) => {
     const event = history.eventAt(revision);
     return revision < 1 || typeof event === 'string' ? null : event;
   });
-  if (events.isFound || history.startRevision === 0 || isEarlier(history.startSeconds))
-    return events.revision;
+  const { startRevision, startSeconds } = history;
+  const isCovered = events.isFound || startRevision === 0 || isEarlier(startSeconds);
+  if (isCovered && events.revision >= startRevision) return events.revision;
   if (!isEtcdOnly) return 'compacted';
   const commits = yield* scanBackTo(seconds, etcdRevision, (revision) => etcdTimeline.at(revision));
   if (!commits.isFound && !isEarlier(etcdTimeline.startSeconds)) return 'compacted';

@@ -160,7 +160,11 @@ export class SavedHistoryDecoder implements SavedHistory {
     for (let revision = latest; this.#reader.remainingBytes > 0; revision--) {
       const treeRevision = this.#reader.varint();
       const { by, wallSeconds } = this.#readAuthorship();
-      if (revision === etcdRevision - commits.length && treeRevision <= this.#end.revision)
+      if (
+        revision > 0 &&
+        revision === etcdRevision - commits.length &&
+        treeRevision <= this.#end.revision
+      )
         commits.push({ treeRevision, by, wallSeconds });
     }
   }
@@ -174,7 +178,7 @@ export class SavedHistoryDecoder implements SavedHistory {
       const expected = this.#end.revision - this.events.length;
       // A crash may have prevented the snapshot for which these events were saved.
       if (revision > expected) continue;
-      if (revision < expected) return false;
+      if (revision < Math.max(1, expected)) return false;
       const event = new StoredEvent(kind, path, revision as Revision, file, previous, authorship);
       this.#bytesLeft -= estimateRetainedEvent(event);
       if (this.#bytesLeft < 0 || (event.by !== null && event.wallSeconds < this.#expiredSeconds)) {

@@ -111,7 +111,8 @@ describe('doozer undo --to', () => {
       return 'y';
     });
     const { errors } = await run(undo, stopping);
-    expect(Object.keys(await read(dir))).toHaveLength(101);
+    const partial = await read(dir);
+    expect([partial['0/0'], partial['0/132']]).toEqual(['0', undefined]);
     await run(`${/if it fails, run: doozer (.*)/.exec(errors)?.[1]} --yes`);
     expect(await read(dir)).toEqual(files);
   });

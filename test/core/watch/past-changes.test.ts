@@ -90,6 +90,15 @@ describe('past changes', () => {
     expect(read(history, 'etcdRevision', 3)).toBe('compacted');
   });
 
+  test('include all of a skipped entry although the local clock is behind', () => {
+    const { driver, history } = setUp();
+    driver.authorship = { ...driver.authorship, wallSeconds: 400 };
+    const { events, state } = driver.command({ kind: 'etcd', action: txn(put('/a'), put('/b')) });
+    history.skip(state, events);
+    history.sweep(390);
+    expect(read(history, 'time', 395_000)).toHaveLength(2);
+  });
+
   test('reach back to any time after the last evicted write', () => {
     const { act, history } = setUp();
     act(900, txn(put('/a', '3')));
@@ -119,6 +128,13 @@ describe('a saved history', () => {
     act(400, txn(put('/a', '3')));
     expect(read(load(save(history), state), 'etcdRevision', 1, '/**')).toEqual(changes);
     expect(read(load(blocks, driver.state), 'oldest')).toEqual([]);
+  });
+
+  test('ignores records before the first revision', () => {
+    const { driver, history } = setUp();
+    const [commits, events] = save(history);
+    const repeated = Buffer.concat([events, events.subarray(2)]);
+    expect(load([commits, repeated], driver.state).startRevision).toBe(0);
   });
 
   test('omits the events beyond the size or the age, and remembers their time', () => {
