@@ -5,6 +5,7 @@ import { textGenerator } from '../mutate.mjs';
 
 const { limits } = await load('base/index');
 const { compileGlob, parsePath } = await load('core/paths/index');
+const { PathFilter } = await load('server/api/web/path-filter');
 
 const isPath = (text) => text === '/' || /^(\/[\w.:@+=~,-]+)+$/.test(text);
 
@@ -89,6 +90,18 @@ export const parsers = [
           return matches;
         }).length > 0
       );
+    },
+  },
+  {
+    name: 'web filter',
+    weight: 200,
+    generate: textGenerator(['/config/*/LOG', '/etcd/~caf=C3=A9/a='], [...'*?/~= é', '=FF']),
+    run(text) {
+      const matches = new PathFilter(text).matches(
+        isPath(text) ? text : '/etcd/config/=C3=A9/log=',
+      );
+      if (isPath(text)) ensure(matches, 'a path must find itself');
+      return matches;
     },
   },
   {

@@ -97,7 +97,7 @@ test('the estimate covers the lists of the web view', async () => {
   const create = async (count: number) => {
     for (let i = 0; i < count; i++) {
       const page = served.page();
-      page.ask({ kind: 'open', list: `g/directory/*${'*'.repeat(listCount++)}` });
+      page.ask({ kind: 'open', list: `f/directory/*${'*'.repeat(listCount++)}` });
       while (page.all('listing').length === 0) await served.pass();
       expect(page.last('listing').rows).toHaveLength(200);
       page.forget();

@@ -3,7 +3,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { Histogram, secondsBounds } from '../../../../src/base/index.ts';
 import { authorsVersion } from '../../../../src/core/tree/index.ts';
 import { Preconditions } from '../../../../src/server/api/http/preconditions.ts';
-import { GlobList } from '../../../../src/server/api/web/glob-list.ts';
+import { FilterList } from '../../../../src/server/api/web/filter-list.ts';
 import { ServiceCache } from '../../../../src/server/api/web/reports/service-cache.ts';
 import { sendRequest } from '../http/support/request.ts';
 import { ServedNode } from './support/served.ts';
@@ -63,7 +63,7 @@ test('a page responds with 500 after an exception', async () => {
 });
 
 test.each([
-  ['list', GlobList, { kind: 'open', list: 'g/**' }],
+  ['list', FilterList, { kind: 'open', list: 'f/**' }],
   ['report', ServiceCache, { kind: 'report', query: { name: 'services' } }],
 ])(
   'an exception in one %s of the web view does not affect the other lists',

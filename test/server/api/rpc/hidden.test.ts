@@ -170,7 +170,7 @@ class Fixture {
     live.start();
     this.page = live.open(web, { node, scope, connections: () => [] });
     this.#observe({ kind: 'hello', from: null, cluster: null });
-    for (const list of ['d/', 'd/a', 'g/**']) this.#observe({ kind: 'open', list, pages: 1 });
+    for (const list of ['d/', 'd/a', 'f/**']) this.#observe({ kind: 'open', list, pages: 1 });
     new LegacyEventStream({
       node,
       errors: strictErrors,
