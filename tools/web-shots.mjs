@@ -133,6 +133,8 @@ async function captureTree(client) {
     ['narrow', { viewport: narrow }],
   ]) {
     await client.set('/svc/web/4', '10.0.0.4:80', -1);
+    // The page is frozen before it has fetched a new preview.
+    await client.set('/svc/web/2', '10.0.0.12:80', -1);
     const page = await open(nodes[0], '/config/web/limits/', options);
     await page.click('[data-path="/svc"]');
     await page.click('[data-path="/svc/web"]');

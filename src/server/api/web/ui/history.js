@@ -18,7 +18,8 @@ const entriesMax = 500;
 
 /** @param {string} path @param {string} selected */
 function formatRelativePath(path, selected) {
-  const key = selected === '/' ? null : formatEtcdKey(path);
+  const key = formatEtcdKey(path);
+  if (key !== null && selected === '/') return `etcd key ${key}`;
   return (
     key?.slice(formatEtcdKey(selected)?.length) ?? path.slice(selected.length).replace(/^\//, '')
   );

@@ -45,7 +45,8 @@ export class Previews {
     try {
       while (wanted.length > 0) wanted.splice(0, await this.#loadFirst(wanted));
     } catch {
-      // The banner reports a lost connection, and the rows are requested again.
+      // Until a retry succeeds, an old value must not appear next to a new revision.
+      for (const [path] of wanted) this.#cacheByPath.delete(path);
     }
     await new Promise((resolve) => setTimeout(resolve, wanted.length > 0 ? retryMs : pauseMs));
     this.#isLoading = false;

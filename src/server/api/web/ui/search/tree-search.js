@@ -72,8 +72,8 @@ export class TreeSearch {
   render() {
     return html`
       <div class="filter" role="search">
-        ${this.#renderField('filter', 'Path', 'text, or a glob: /svc/*/addr')}
-        ${this.#renderField('value', 'Value', 'text in the value')}
+        ${this.#renderField('filter', 'Path', 'text or glob')}
+        ${this.#renderField('value', 'Value', 'any text')}
         <span id="filter-note" class="dim" role="status">${this.#renderNote()}</span>
       </div>`;
   }
