@@ -1,0 +1,275 @@
+// Finding, reading and changing data in the web view. The tests share one page, because loading it
+// costs more than most of them.
+import { readFileSync } from 'node:fs';
+import { Etcd3 } from 'etcd3';
+import type { Page } from 'playwright-core';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { etcdKeyToPath } from '../../src/core/paths/index.ts';
+import { Chromium, hasBrowser } from './support/browser.ts';
+import { navigate, TestConsole } from './support/console.ts';
+// kube-apiserver 1.34 wrote these values. Each key has its versions, oldest first.
+import objects from './support/kubernetes-objects.json' with { type: 'json' };
+import { row, waitForRows } from './support/reports.ts';
+
+const chromium = new Chromium();
+const site = new TestConsole(chromium);
+const cafe = etcdKeyToPath(Buffer.from('/my app/Café').toString('latin1'));
+const secretData = /hunter2|aHVudGVyM|68 75 6e/;
+let page: Page;
+
+const set = (path: string, body: string | Uint8Array) => site.client.set(path, body, -1);
+const waitFor = (selector: string) => page.locator(selector).first().waitFor();
+const excerpt = (path: string) => `.item[data-path="${path}"] .excerpt`;
+
+async function search(field: string, text: string, paths: string[]): Promise<void> {
+  await page.fill(field, text);
+  await page.keyboard.press('Enter');
+  await page.waitForFunction((expected) => {
+    const shown = [...document.querySelectorAll('.item')].map((each) =>
+      each.getAttribute('data-path'),
+    );
+    return (
+      /found/.test(document.querySelector('#filter-note').textContent) && shown.join() === expected
+    );
+  }, paths.join());
+}
+
+async function readObject(key: string, kind: string): Promise<string | null> {
+  await navigate(page, `${etcdKeyToPath(key)}/`);
+  return page.textContent(`.body.object:has-text("kind: ${kind}")`);
+}
+
+async function readLatestAdditions(): Promise<string> {
+  await page.click('.history summary');
+  await waitFor('.diff');
+  return (await page.locator('.diff .added .text').allTextContents()).join('\n');
+}
+
+const fill = (directory: string, count: number) =>
+  Promise.all(Array.from({ length: count }, (_, i) => set(`${directory}/${i}`, `value ${i}`)));
+const waitForNotice = (text: string) => waitFor(`.notice:has-text("${text}")`);
+
+async function readAll(directory: string): Promise<Record<string, string>> {
+  const files = await site.client.walk(`${directory}/**`).toArray();
+  return Object.fromEntries(
+    files.map(({ path, body }) => [path.slice(directory.length + 1), `${Buffer.from(body)}`]),
+  );
+}
+
+async function pressAt(path: string, label: string): Promise<void> {
+  await navigate(page, `${path}/`);
+  await page.click(`#selected:has(h2 a[href="${path}/"]:last-child) button:text-is("${label}")`);
+}
+
+async function submitPath(text: string, error?: string): Promise<void> {
+  await page.fill('dialog [name=path]', text);
+  await page.keyboard.press('Enter');
+  if (error === undefined) await page.locator('dialog').waitFor({ state: 'detached' });
+  else await waitFor(`dialog [role=alert]:has-text("${error}")`);
+}
+
+describe.runIf(hasBrowser)('in a browser', () => {
+  chromium.runForTests({ keepsSharedPage: true });
+  site.runForTests({ etcd: '127.0.0.1:0', secrets: { rw: '', ro: '' } });
+  beforeAll(async () => {
+    page = await chromium.page();
+    await page.emulateMedia({ reducedMotion: 'reduce' });
+    await page.goto(site.at);
+    // The button appears once the cluster has enabled the etcd API.
+    await waitFor('text=New etcd key');
+    await set('/config/web/LOG_LEVEL', 'Verbose\n<img src=x>');
+    await set('/config/web/logo', new Uint8Array(5000));
+    await set('/config/db', `${'x'.repeat(100_000)} verbose`);
+    await set(cafe, 'au lait');
+    for (const [key, versions] of Object.entries(objects))
+      for (const value of versions) await set(etcdKeyToPath(key), Buffer.from(value, 'base64'));
+  });
+
+  test('lists the start of each value as text, and keeps it up to date', async () => {
+    await navigate(page, '/config/web/');
+    expect(await page.textContent(excerpt('/config/web/LOG_LEVEL'))).toBe('Verbose <img src=x>');
+    expect(await page.textContent(excerpt('/config/web/logo'))).toBe('binary');
+    await set('/config/web/logo', 'none');
+    await waitFor(`${excerpt('/config/web/logo')}:text-is("none")`);
+  });
+
+  test('finds directories, names in any letter case, and etcd keys as they are displayed', async () => {
+    const web = ['/config/web/LOG_LEVEL', '/config/web/logo'];
+    await search('#filter', '/config/web', web);
+    await search('#filter', 'log_level', ['/config/web/LOG_LEVEL']);
+    await search('#filter', '/config/web/', web);
+    await search('#filter', '/my app/café', [cafe]);
+  });
+
+  test('searches whole values, within the filter', async () => {
+    await navigate(page, '/');
+    await search('#value', 'VERBOSE', ['/config/db', '/config/web/LOG_LEVEL']);
+    expect(await page.locator('.excerpt mark').allTextContents()).toEqual(['verbose', 'Verbose']);
+    await search('#filter', 'web', ['/config/web/LOG_LEVEL']);
+    expect(page.url()).toBe(`${site.at}/?filter=web&value=VERBOSE`);
+  });
+
+  test('shows Kubernetes objects and their changes as YAML', async () => {
+    const key = '/registry/deployments/shop/web';
+    const deployment = await readObject(key, 'Deployment');
+    expect(deployment).toMatch(
+      /^apiVersion: apps\/v1\nkind: Deployment\nmetadata:\n {2}name: web\n/,
+    );
+    expect(deployment).toMatch(/creationTimestamp: 20\S+Z\n.*memory: 128Mi/s);
+    expect(deployment).toMatch(/readinessProbe:\s+httpGet:\s+path: \/\s+port: 80\n/);
+    expect(await page.textContent(excerpt(etcdKeyToPath(key)))).toBe('Deployment (apps/v1)');
+    expect(await readLatestAdditions()).toBe('  generation: 2\n  replicas: 0');
+    expect(await readObject('/registry/shop.example/carts/shop/c1', 'Cart')).toContain(
+      'id: 9007199254740993',
+    );
+    expect(await readObject('/registry/leasecandidates/shop/one', 'LeaseCandidate')).toMatch(
+      /name: one.*field 2:\s+field 1: scheduler/s,
+    );
+  });
+
+  test('masks a Secret everywhere until the user reveals it', async () => {
+    const key = '/registry/secrets/shop/db';
+    expect(await readObject(key, 'Secret')).toContain('password: (hidden)');
+    expect(await readLatestAdditions()).toMatch(/password: \(hidden, changed\)$/);
+    expect(await page.textContent(excerpt(etcdKeyToPath(key)))).toBe('Secret, data hidden');
+    expect(await page.isDisabled('.forms :text-is("Hex")')).toBe(true);
+    expect(await page.content()).not.toMatch(secretData);
+    await page.click('#selected > .secret button');
+    await waitFor('.body:has-text("password: hunter2-new")');
+
+    const others = {
+      damaged: Buffer.from(objects[key][0], 'base64').subarray(0, -30),
+      manifest: `apiVersion: v1\nstringData:\n  a: hunter2\n#${'x'.repeat(70_000)}\nkind: Secret\n`,
+      json: '{"kind":"Secret","apiVersion":"v1","data":{"a":"aHVudGVyMg=="}}',
+    };
+    for (const [name, body] of Object.entries(others)) {
+      await set(`/${name}`, body);
+      await navigate(page, `/${name}/`);
+      await page.click(`#selected:has(h2 :text-is("${name}")):has(> .secret) summary`);
+      await waitFor('#selected:has(.change .secret):not(:has-text("loading"))');
+      await waitFor(excerpt(`/${name}`));
+      expect(await page.content(), name).not.toMatch(secretData);
+    }
+    await search('#value', 'hunter2', []);
+  });
+
+  test('shows what uses the quota, largest first', async () => {
+    await navigate(page, '/$cluster');
+    await page.click('text=What uses the quota?');
+    await page.click(`${row('/config')}:first-child a`);
+    await waitForRows(page, ['/config/db', '/config/web']);
+    expect(await page.textContent(`${row('/config/db')} [data-label=values]`)).toBe('98 KiB');
+    expect(await page.textContent(`${row('/config/web')} [data-label=files]`)).toBe('2');
+    await navigate(page, '/$usage?id=no path');
+    await waitFor('text=is not a valid path');
+  });
+
+  test('shows every holder of a semaphore', async () => {
+    const acquire = () => site.client.semaphore('/pool', 2, { lengthMs: 600_000 });
+    const [first, second] = [await acquire(), await acquire()];
+    const third = acquire();
+    await navigate(page, '/$locks?id=/pool');
+    await waitFor(`${row(second.path)}:has-text("holding") + tr:has-text("waiting")`);
+    await first.release();
+    await waitFor(`${row((await third).path)}:has-text("holding")`);
+    await navigate(page, '/$locks?status=semaphore');
+    await waitFor(`${row('/pool')}:has-text("and 1 more")`);
+  });
+
+  test("creates an etcd key, and shows etcd's revisions and lease id", async () => {
+    const etcd = new Etcd3({ hosts: `http://${site.node.etcdAddress}` });
+    onTestFinished(() => etcd.close());
+    await pressAt('/etcd', 'New etcd key');
+    await submitPath(' ', 'Enter a name');
+    await submitPath('my app//é\\x00');
+    await page.fill('#editor', 'typed');
+    await page.keyboard.press('Control+Enter');
+    await page.click('dialog .confirm');
+    await waitForNotice('Saved my app//é');
+    const key = 'my app//é\0';
+    expect(await etcd.get(key).string()).toBe('typed');
+
+    await etcd.leaseClient.leaseGrant({ ID: 0xabc123, TTL: 600 });
+    await etcd.put(key).value('leased').lease(0xabc123);
+    const [kv] = (await etcd.get(key).exec()).kvs;
+    await waitFor('.facts :text("abc123, TTL 10 min")');
+    const facts = await page.locator('.facts dd').allTextContents();
+    expect(facts.slice(0, 3)).toEqual([kv.mod_revision, kv.create_revision, kv.version]);
+    await waitFor(`.item[aria-selected=true] .rev :text-is("${kv.mod_revision}")`);
+  });
+
+  test('numbers the lines in the editor, and checks YAML', async () => {
+    await set('/settings', 'a: 1\n---\nb: [2]');
+    await pressAt('/settings', 'Edit');
+    await waitFor('#editor-check:text-is("Valid YAML")');
+    expect(await page.textContent('.gutter')).toBe('1\n2\n3\n');
+    await page.fill('#editor', 'a: 1\nb: *missing');
+    await waitFor('.gutter mark:text-is("2")');
+    await page.fill('#editor', 'a: 1\nb: 2\nc: 3\na: 4');
+    await waitFor('.gutter mark:text-is("4")');
+    await page.keyboard.press('Control+Enter');
+    await page.click('dialog:has-text("not valid YAML") :text-is("Save anyway")');
+    await waitForNotice('Saved /settings');
+  });
+
+  test('renames a file, unless it has changed or the name is taken', async () => {
+    await fill('/one', 2);
+    await pressAt('/one/0', 'Rename');
+    await submitPath('/one/1', 'already exists');
+    await submitPath('/one/a b', 'A path starts with a slash');
+    await submitPath('/one/new');
+    await pressAt('/one/1', 'Rename');
+    await waitFor('dialog');
+    await set('/one/1', 'concurrent');
+    await submitPath('/one/other', 'was changed in the meantime');
+    await page.keyboard.press('Escape');
+    expect(await readAll('/one')).toEqual({ new: 'value 0', 1: 'concurrent' });
+  });
+
+  test('renames a directory in steps, overwrites nothing, and continues after a failure', async () => {
+    await fill('/old', 50);
+    await set('/new/9', 'in the way');
+    const before = await readAll('/old');
+    await pressAt('/old', 'Rename');
+    await submitPath('/old/inner', 'Choose a name outside');
+    await submitPath('/new/', 'already exists');
+    await page.check('[name=merge]');
+    await submitPath('/new/', 'Moved 42 of 50 files, and then stopped');
+    await site.client.delete('/new/9', -1);
+    await submitPath('/new/');
+    expect([await readAll('/old'), await readAll('/new')]).toEqual([{}, before]);
+  });
+
+  test('exports a directory without its leased files', async () => {
+    await set('/out/__proto__/text', '\ufeffa\r\n');
+    await set('/out/binary', new Uint8Array([0, 255]));
+    await site.client.lock('/out/lock', { lengthMs: 600_000 });
+    await pressAt('/out', 'Export');
+    const [download] = await Promise.all([
+      page.waitForEvent('download'),
+      page.click('dialog:has-text("omits 1 file with a lease") .confirm'),
+    ]);
+    expect(Object.entries(JSON.parse(readFileSync(await download.path(), 'utf8')))).toEqual([
+      ['__proto__', { text: '\ufeffa\r\n' }],
+      ['binary', { $base64: 'AP8=' }],
+    ]);
+  });
+
+  test('undoes a whole deletion, except for locks, huge files and paths that are in use again', async () => {
+    await fill('/gone', 60);
+    await set('/gone/30', 'x'.repeat(1024 * 1024));
+    const { 7: _, 30: _tooLarge, ...before } = await readAll('/gone');
+    await site.client.lock('/gone/lock', { lengthMs: 600_000 });
+    await site.client.deleteTree('/gone');
+    await pressAt('/gone', 'Undo deletion');
+    await waitFor('dialog:has-text("Restore 60 files"):has-text("1 file that had a lease")');
+    await set('/gone/5', 'newer');
+    await set('/gone/7/below', 'newer');
+    await page.click('dialog .confirm');
+    await waitForNotice('Restored 57 of 60 files');
+    expect(await page.textContent('.notice')).toMatch(
+      /Skipped 2 .* Skipped 1 .*doozer undo \/gone/,
+    );
+    expect(await readAll('/gone')).toEqual({ ...before, 5: 'newer', '7/below': 'newer' });
+  });
+});
