@@ -52,7 +52,10 @@ async function createFiles(files, onCreated) {
   } catch (error) {
     const isOccupied = error instanceof RequestError && [409, 412].includes(error.status);
     if (!isOccupied) throw error;
-    if (files.length > 1) for (const file of files) await createFiles([file], onCreated);
+    if (files.length === 1) return;
+    const middle = files.length >>> 1;
+    await createFiles(files.slice(0, middle), onCreated);
+    await createFiles(files.slice(middle), onCreated);
   }
 }
 
