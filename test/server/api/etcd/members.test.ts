@@ -126,6 +126,17 @@ test('a learner keeps its reserved id, and takes no empty slot until it is promo
   await client.put('a', 'b');
 });
 
+test.each(['the leader', 'itself'])(
+  'a learner has left when %s confirms its removal',
+  async (via) => {
+    const first = await start();
+    const native = await first.native();
+    const { client, id } = await addNode(first, true);
+    await (via === 'itself' ? client : first.grpc()).call('memberRemove', { id });
+    expect((await native.members()).membership.learners).toEqual([]);
+  },
+);
+
 test('a removed leader exits, and its address stays out until it is added again', async () => {
   const first = await start();
   const firstId = await ownId(first.grpc());

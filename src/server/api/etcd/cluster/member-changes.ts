@@ -3,6 +3,7 @@
 import {
   ClusterError,
   encodeBase32,
+  isMember,
   isVoter,
   limits,
   majority,
@@ -98,9 +99,9 @@ export async function promoteMember(call: OperatorCall, id: bigint): Promise<voi
   await call.waitUntil(() => findMember(call.context.node.view(), id)?.isLearner === false);
 }
 
-/** Resolves once the member no longer votes, so that the operator can switch it off. */
+/** Resolves once the member has left, so that the operator can switch it off. */
 export async function removeMember(call: OperatorCall, id: bigint): Promise<void> {
-  await changeRoster(call, async (state, roster) => {
+  const before = await changeRoster(call, async (state, roster) => {
     const member = findMember(state, id) ?? fail(etcdErrors.memberNotFound);
     const { nodeId } = member;
     const next = withRemoval(state, roster, member);
@@ -116,7 +117,18 @@ export async function removeMember(call: OperatorCall, id: bigint): Promise<void
     }
     return createRosterWrite(state, next, slots);
   });
-  await call.waitUntil(() => findMember(call.context.node.view(), id) === undefined);
+  // Having no vote is not enough, because the leader may just have decided to promote the node.
+  const nodeId = findMember(before, id)?.nodeId;
+  if (nodeId) await call.waitUntil(() => hasLeft(call, nodeId));
+}
+
+async function hasLeft({ context: { node, server } }: OperatorCall, id: NodeId): Promise<boolean> {
+  const { membership } = node.view();
+  if (!isMember(membership, id)) return true;
+  if (id !== node.id || isVoter(membership, id)) return false;
+  // A node may never receive the entry that removes it.
+  const leader = await server.queryLeaderHealth();
+  return leader?.changePending === false && leader.members.every((member) => member.id !== id);
 }
 
 /** Resolves once this node knows that the member leads. As in etcd, only the leader accepts the call. */
@@ -134,18 +146,21 @@ export async function moveLeader(call: OperatorCall, id: bigint): Promise<void> 
   await call.waitUntil(() => node.status().raft.leader === member.nodeId);
 }
 
-/** Commits the write that `plan` returns, and plans again if another change came first. */
+/**
+ * Commits the write that `plan` returns, and plans again if another change came first. Returns the
+ * state on which the committed write was based.
+ */
 async function changeRoster(
   call: OperatorCall,
   plan: (state: TreeState, roster: Roster) => Command | Promise<Command>,
-): Promise<void> {
+): Promise<TreeState> {
   for (;;) {
     const state = await call.readState();
     if (state.behaviourVersion < rosterVersion)
       failPrecondition(
         'this cluster cannot change members through the etcd API until "doozer finish-upgrade" is run',
       );
-    if (await call.tryCommit(await plan(state, readRoster(state)))) return;
+    if (await call.tryCommit(await plan(state, readRoster(state)))) return state;
   }
 }
 

@@ -61,8 +61,8 @@ export class OperatorCall {
     throw new ClusterError(reply.code, reply.detail);
   }
 
-  async waitUntil(condition: () => boolean): Promise<void> {
-    while (!condition()) {
+  async waitUntil(condition: () => boolean | Promise<boolean>): Promise<void> {
+    while (!(await condition())) {
       this.#throwIfOver();
       await new Promise<void>((resolve) => this.context.clock.after(pollMs, resolve));
     }
