@@ -20,6 +20,7 @@ const usage = `usage: npm run sim -- [options]
   --replicas     add replicas to every run (default: every fourth run)
   --backup       take a backup, lose all machines, and restore each cluster from it
   --etcd         replace most clients with etcd clients, which use gRPC
+  --members      like --etcd, with etcd's member calls in every run (default: about every third)
   --resume       continue the last --resume batch and add to its counts
   --workers N    number of processes (default: one per core)
   --no-floors    do not require minimum counts of rare events, for small batches
@@ -41,6 +42,7 @@ const { values: options } = parseArgs({
     backup: { type: 'boolean', default: false },
     replicas: { type: 'boolean', default: false },
     etcd: { type: 'boolean', default: false },
+    members: { type: 'boolean', default: false },
     resume: { type: 'boolean', default: false },
     workers: { type: 'string' },
     'no-floors': { type: 'boolean', default: false },
@@ -60,7 +62,8 @@ const wanted = {
   oldCopies: options['old-copies'],
   backup: options.backup,
   replicas: options.replicas,
-  etcd: options.etcd,
+  etcd: options.etcd || options.members,
+  members: options.members,
 };
 process.exitCode =
   options.seed === undefined ? await runMany() : await runOne(parseInteger('seed'));
@@ -195,7 +198,7 @@ function report(sim, state) {
   }
   for (const spot of blind) console.error(`coverage too low: ${spot}`);
   for (const { seed, message } of state.failures.slice(0, 20)) {
-    const also = `${wanted.oldCopies ? ' --old-copies' : ''}${wanted.backup ? ' --backup' : ''}${wanted.replicas ? ' --replicas' : ''}${wanted.etcd ? ' --etcd' : ''}`;
+    const also = `${wanted.oldCopies ? ' --old-copies' : ''}${wanted.backup ? ' --backup' : ''}${wanted.replicas ? ' --replicas' : ''}${wanted.etcd ? ' --etcd' : ''}${wanted.members ? ' --members' : ''}`;
     console.error(`npm run sim -- --seed ${seed}${also}   # ${message.split('\n')[0]}`);
   }
   return state.failures.length > 0 || blind.length > 0 ? 1 : 0;

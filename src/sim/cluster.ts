@@ -127,6 +127,8 @@ export class SimCluster {
   readonly #nodesThatLostData = new Set<NodeId>();
   /** Machines that lost durable data and have not yet been seen to recover. */
   readonly unrecoveredLossByMachine = new Map<Machine, DataLoss>();
+  /** Machines that the cluster turned away after healing, because of a `MemberRemove`. */
+  readonly removedMachines = new Set<Machine>();
   readonly clientProcesses = new Set<SimProcess>();
   /** The number of short-lived clients. */
   shortLivedClientCount = 0;
@@ -470,6 +472,10 @@ export class SimCluster {
     if (code === 'ERR_STORE_REFUSED' || code === 'ERR_STORE_UNREACHABLE') {
       const message = `${machine.name} exited instead of waiting for the backup: ${error}`;
       return this.onViolation(new Violation('return', message));
+    }
+    if (code === 'ERR_MEMBERSHIP_REFUSED' && this.haveFaultsStopped) {
+      this.removedMachines.add(machine);
+      return machine.preventRestart();
     }
     if (code === 'ERR_DISK_CORRUPT') {
       coverageCounts.refusedToStart++;

@@ -1,5 +1,5 @@
 // Coverage thresholds. A random generator cannot find bugs in states that it never reaches.
-import { etcdCoverageMinimums } from './etcd/counts.ts';
+import { etcdCoverageMinimums, memberCoverageMinimums } from './etcd/counts.ts';
 import type { PlanFeatures } from './plan.ts';
 
 /**
@@ -96,6 +96,12 @@ const countersUnusedWithOldCopies: readonly string[] = [
   'disk.valueFilesDamaged',
 ];
 
+/** Runs that restore old copies or a backup have neither replicas nor etcd's member calls. */
+const countersUnusedWithRestores = [
+  'replicaConnections',
+  ...Object.keys(memberCoverageMinimums),
+].map((name) => `etcd.${name}`);
+
 /** Runs with etcd clients have few native clients, so only the floors of these faults apply. */
 const faultsWithEtcd = ['elections', 'installs', 'crashes', 'powerCuts', 'pauses', 'partitions'];
 
@@ -112,7 +118,8 @@ export function findCoverageGaps(
 ): string[] {
   const missed: string[] = [];
   for (const [name, floor] of Object.entries(etcd === true ? floorsWithEtcd : coverageMinimums)) {
-    if (name === 'etcd.replicaConnections' && (oldCopies === true || backup === true)) continue;
+    if (countersUnusedWithRestores.includes(name) && (oldCopies === true || backup === true))
+      continue;
     if (oldCopies === true && countersUnusedWithOldCopies.includes(name)) continue;
     // A small batch may miss rare events by chance, so require only a third of the share.
     const required = Math.floor((floor * runs) / 3000);

@@ -98,6 +98,8 @@ export type Plan = {
   readonly replicas?: ReplicaPlan;
   /** If present, all nodes serve the etcd API. */
   readonly etcd?: EtcdPlan;
+  /** If true, operators change the members through the etcd API. */
+  readonly hasMemberCalls?: boolean;
 };
 
 /** Optional features of a run. */
@@ -113,6 +115,8 @@ export type PlanFeatures = {
   readonly replicas?: boolean;
   /** Replaces most clients with etcd clients. */
   readonly etcd?: boolean;
+  /** With `etcd`, always adds member calls. Otherwise only some runs have them. */
+  readonly members?: boolean;
 };
 
 /**
@@ -132,7 +136,13 @@ const dayMs = 86_400_000;
 
 export function drawPlan(
   seed: number,
-  { oldCopies = false, backup = false, replicas = false, etcd = false }: PlanFeatures = {},
+  {
+    oldCopies = false,
+    backup = false,
+    replicas = false,
+    etcd = false,
+    members = false,
+  }: PlanFeatures = {},
 ): Plan {
   const prng = createPrng(seed);
   const shape = drawShape(prng, seed);
@@ -154,7 +164,11 @@ export function drawPlan(
   if (backup) return withLoss(plan);
   if (oldCopies) return withOldCopies(plan);
   const hasReplicas = replicas || seed % 4 === 0;
-  return hasReplicas ? { ...plan, replicas: drawReplicaPlan(seed, shape.lengthMs) } : plan;
+  return {
+    ...plan,
+    ...(hasReplicas && { replicas: drawReplicaPlan(seed, shape.lengthMs) }),
+    ...(etcd && (members || seed % 11 < 4) && { hasMemberCalls: true }),
+  };
 }
 
 function drawShape(prng: Prng, seed: number): RunShape {

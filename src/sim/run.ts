@@ -4,6 +4,7 @@ import { bootstrap } from './bootstrap.ts';
 import { haveSameState } from './checkers/states.ts';
 import { SimCluster } from './cluster.ts';
 import { addCounts, type CoverageCounts } from './coverage.ts';
+import { runMemberOperators, settleMembers } from './etcd/member-operator.ts';
 import { drainEtcdWatches, prepareEtcd } from './etcd/phases.ts';
 import { partitionPartly } from './faults/partial-partition.ts';
 import { checkSlowLink } from './faults/slow-links.ts';
@@ -162,6 +163,7 @@ export class Run {
     this.#cluster.net.settings = shape.net;
     this.#replicas?.start();
     this.#startWorkloads();
+    if (this.#plan.hasMemberCalls) this.#startMemberOperators();
     this.#sampleStaleness();
     this.#plan.steps.forEach((step, i) => {
       if (this.#planSubset !== null && !this.#planSubset.steps.has(i)) return;
@@ -182,7 +184,10 @@ export class Run {
     this.#runFinalChecks(isDrained);
     const checksSlowLink = this.#plan.seed % slowLinkEveryRuns === 3;
     if (checksSlowLink && isDrained && this.#hasNoPermanentDataLoss)
-      await checkSlowLink(this.#cluster, core);
+      await checkSlowLink(
+        this.#cluster,
+        core.filter((one) => !this.#cluster.removedMachines.has(one)),
+      );
     this.#isOver = true;
   }
 
@@ -222,6 +227,14 @@ export class Run {
         left();
       });
     }
+  }
+
+  #startMemberOperators(): void {
+    this.#unfinishedClientCount++;
+    runMemberOperators(this.#cluster).then(
+      () => this.#unfinishedClientCount--,
+      (error: unknown) => this.fail(error),
+    );
   }
 
   /** Samples the nodes' staleness periodically until the run ends. */
@@ -427,12 +440,13 @@ export class Run {
   async #awaitConvergence(all: readonly Machine[]): Promise<void> {
     const cluster = this.#cluster;
     const hasClones = cluster.coverageCounts.clones > 0;
-    const core = hasClones ? all.filter((one) => !isOutOfReach(one, all)) : all;
+    let core = hasClones ? all.filter((one) => !isOutOfReach(one, all)) : all;
     await this.#until(
       () => this.#unfinishedClientCount === 0,
       'all clients have their responses',
       drainWithinMs,
     );
+    if (this.#plan.hasMemberCalls) core = await settleMembers(cluster, core);
     const haveSameIndex = (): boolean => {
       let applied = -1;
       for (const { node, isUp } of core) {

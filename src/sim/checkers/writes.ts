@@ -1,5 +1,5 @@
 import { decodeUtf8, type ErrorCode, fileLeaseWindow, noSession } from '../../base/index.ts';
-import { errorFile, type Path } from '../../core/paths/index.ts';
+import { errorFile, type Path, rosterFile } from '../../core/paths/index.ts';
 import { type Author, type Command, describeReply, type Reply } from '../../core/tree/index.ts';
 import type { ClientHistory, ClientRequest, HistoryOperation } from '../history.ts';
 import { Violation } from '../witness.ts';
@@ -94,6 +94,7 @@ export class WriteChecker {
       }
       // A client revokes its leases automatically when it closes.
       if (command.kind === 'revoke' || isLockCommand(command)) return;
+      if (command.kind === 'transaction' && command.compares[0]?.path === rosterFile) return;
       // The library prefetches keys, and the node draws the random bits.
       if (command.kind === 'takeKeys') return;
       if (command.kind === 'set' && isWrittenExternally(command.path)) return;

@@ -2,6 +2,7 @@ import type { TreeState } from '../../core/tree/index.ts';
 import type { ReplayedEntry } from '../checkers/commands.ts';
 import { Violation } from '../witness.ts';
 import { type ClockBounds, checkLeases } from './check-leases.ts';
+import { MemberCheck } from './check-members.ts';
 import { checkRequests } from './check-requests.ts';
 import { WatchCheck } from './check-watches.ts';
 import { createEtcdCounts } from './counts.ts';
@@ -13,6 +14,7 @@ import { EtcdTimeline } from './timeline.ts';
 export class EtcdChecker {
   readonly counts = createEtcdCounts();
   readonly records = new EtcdRecords();
+  readonly members = new MemberCheck(this.counts);
   readonly #timeline = new EtcdTimeline();
   /** When any node first applied each entry, by log index. */
   readonly #appliedAtMsByIndex: number[] = [];
@@ -27,8 +29,10 @@ export class EtcdChecker {
   }
 
   /** Takes the next entry of the replayed log, and the state after it. */
-  onReplayed(entry: ReplayedEntry, { etcd }: TreeState): void {
+  onReplayed(entry: ReplayedEntry, state: TreeState): void {
+    const { etcd } = state;
     if (etcd === null) return;
+    this.members.onReplayed(state);
     const { compactRevision } = this.#timeline.latest;
     this.#timeline.add(entry, this.#appliedAtMsByIndex[entry.index] ?? 0, etcd.compactRevision);
     if (entry.events.length > 0 && etcd.compactRevision > compactRevision) {
@@ -48,6 +52,7 @@ export class EtcdChecker {
   /** Runs the checks that need the whole log. */
   finish(clocks: ClockBounds): void {
     const { counts, records } = this;
+    this.members.finish();
     checkRequests(this.#timeline, records.requests, counts);
     checkLeases(this.#timeline, records.leases, clocks, counts);
     for (const watch of records.watches) new WatchCheck(this.#timeline, watch, counts).run();

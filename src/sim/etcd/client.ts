@@ -115,6 +115,7 @@ export class EtcdClient {
     connection: GrpcClientConnection,
     name: Name,
     request: Init<RequestOf<Name>>,
+    expectedErrorCode?: number,
   ): Promise<ResponseOf<Name> | EtcdError | null> {
     const timeoutMs = this.cluster.haveFaultsStopped ? patientMs : this.#timeoutMs;
     return new Promise((resolve) => {
@@ -127,7 +128,8 @@ export class EtcdClient {
         timer.cancel();
         const isFailure = status !== null && status.code !== 0;
         resolve(isFailure ? status : response);
-        if (isFailure && classifyError(status) !== 'answered') this.disconnect();
+        if (isFailure && status.code !== expectedErrorCode && classifyError(status) !== 'answered')
+          this.disconnect();
       };
       connection
         .openCall(name, this.prng.below(4) === 0, { onMessage, onEnded })

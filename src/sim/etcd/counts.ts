@@ -1,5 +1,13 @@
 import { createTally } from '../tally.ts';
 
+/** These occur only in the runs that change members through the etcd API. */
+export const memberCoverageMinimums = {
+  reservations: 500,
+  reservationsTaken: 200,
+  learnersPromoted: 50,
+  membersRemoved: 100,
+} as const;
+
 /**
  * The minimum number of each situation per thousand runs with etcd clients. The coverage report
  * prints these names with the prefix `etcd.`.
@@ -27,6 +35,7 @@ export const etcdCoverageMinimums = {
   leasesExpired: 1000,
   leasesReportedGone: 400,
   replicaConnections: 1000,
+  ...memberCoverageMinimums,
 } as const;
 
 export type EtcdCounts = Record<keyof typeof etcdCoverageMinimums, number>;

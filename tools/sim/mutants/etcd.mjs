@@ -66,4 +66,28 @@ const bugs = [
   },
 ];
 
-export const etcd = bugs.map((bug) => ({ ...bug, wanted: { etcd: true } }));
+const memberBugs = [
+  {
+    id: 'etcd-roster-is-overwritten',
+    bug: 'a member call overwrites a concurrent change of the roster',
+    file: 'src/core/roster/roster.js',
+    edits: [["kind: 'transaction', compares,", "kind: 'transaction', compares: [],"]],
+  },
+  {
+    id: 'etcd-learner-is-promoted',
+    bug: 'a node that was added as a learner votes once it has caught up',
+    file: 'src/server/autopilot/roster-policy.js',
+    edits: [["if (addedAs === 'learner')", 'if (false)']],
+  },
+  {
+    id: 'etcd-removed-member-rejoins',
+    bug: 'a node that was removed through the etcd API sets its data aside to rejoin',
+    file: 'src/server/lifecycle/removal.js',
+    edits: [['if (roster.removedNodeIds.includes(self))', 'if (false)']],
+  },
+];
+
+export const etcd = [
+  ...bugs.map((bug) => ({ ...bug, wanted: { etcd: true } })),
+  ...memberBugs.map((bug) => ({ ...bug, wanted: { etcd: true, members: true } })),
+];
