@@ -71,7 +71,7 @@ const memberBugs = [
     id: 'etcd-roster-is-overwritten',
     bug: 'a member call overwrites a concurrent change of the roster',
     file: 'src/core/roster/roster.js',
-    edits: [["kind: 'transaction', compares,", "kind: 'transaction', compares: [],"]],
+    edits: [["relation: 'equal', revision", "relation: 'less', revision: 2 ** 30"]],
   },
   {
     id: 'etcd-learner-is-promoted',
