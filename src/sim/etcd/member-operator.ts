@@ -113,7 +113,7 @@ class MemberOperator {
       () =>
         `-- ${name} ${id.toString(16)} ${peerUrls}: ${isFailure ? JSON.stringify(result) : 'ok'}`,
     );
-    return isFailure ? null : (result as ResponseOf<Name>);
+    return isFailure ? null : result;
   }
 }
 
