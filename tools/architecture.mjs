@@ -28,7 +28,7 @@ export const modules = {
   'io/interfaces':          { kind: 'types',  may: ['base', 'core/health', 'core/raft', 'protocol'], npm: [] },
   'io/async':               { kind: 'ported', may: ['io/interfaces'], npm: [] },
   'io/directories':         { kind: 'system', may: [], npm: [] },
-  'io/system':              { kind: 'system', may: ['base', 'core/health', 'io/interfaces', 'io/directories'], npm: ['pino'] },
+  'io/system':              { kind: 'system', may: ['base', 'core/health', 'io/interfaces', 'io/directories'], npm: ['pino', 'bcryptjs'] },
   'io/tls':                 { kind: 'system', may: ['base', 'core/health', 'io/interfaces'], npm: [] },
   'io/x509':                { kind: 'system', may: [], npm: ['@peculiar/asn1-schema', '@peculiar/asn1-x509'] },
   'io/catalog':             { kind: 'system', may: ['base', 'core/catalog', 'io/interfaces'], npm: [] },

@@ -21,10 +21,11 @@ const many = { key: 'many/', rangeEnd: 'many0' };
 const large = { key: 'large/', rangeEnd: 'large0' };
 const formerLeader = { name: 'held', key: 'held/9', rev: 1, lease: 9n };
 const unknownMember = { allowedErrors: /member not found|too many requests/ };
+const unknownName = { allowedErrors: /name not found/ };
 const waits = { isStream: true, mayHaveNoResult: true };
 
 // biome-ignore format: one request per line is easier to read.
-const requests: { readonly [Name in MethodName]: Variants<Init<RequestOf<Name>>> } = {
+export const etcdRequests: { readonly [Name in MethodName]: Variants<Init<RequestOf<Name>>> } = {
   range: [
     [{ key: 'large/0' }],
     [{ ...many, keysOnly: true }, { label: 'keys' }],
@@ -64,6 +65,21 @@ const requests: { readonly [Name in MethodName]: Variants<Init<RequestOf<Name>>>
   snapshot: [[{}, { isStream: true, allowedErrors: /too many requests/ }]],
   authenticate: [[{ name: 'root', password: 'none' }, { allowedErrors: /not enabled/ }]],
   authStatus: [[{}]],
+  authEnable: [[{}, { allowedErrors: /root user does not exist/ }]],
+  authDisable: [[{}]],
+  userAdd: [[{ name: 'user', password: 'password' }, { allowedErrors: /already exists|too many requests/, mayHaveNoResult: true }]],
+  userGet: [[{ name: 'user' }, unknownName]],
+  userList: [[{}]],
+  userChangePassword: [[{ name: 'user', password: 'password' }, { allowedErrors: /not found|too many requests/, mayHaveNoResult: true }]],
+  userGrantRole: [[{ user: 'user', role: 'root' }, unknownName]],
+  userRevokeRole: [[{ name: 'missing', role: 'root' }, unknownName]],
+  userDelete: [[{ name: 'missing' }, unknownName]],
+  roleAdd: [[{ name: 'role' }, { allowedErrors: /already exists/ }]],
+  roleGet: [[{ role: 'role' }, unknownName]],
+  roleList: [[{}]],
+  roleGrantPermission: [[{ name: 'role', perm: many }, unknownName]],
+  roleRevokePermission: [[{ role: 'missing', ...many }, unknownName]],
+  roleDelete: [[{ role: 'missing' }, unknownName]],
   lock: [[{ name: 'held', lease: etcdLeases.waiter }, waits]],
   unlock: [[{ key: formerLeader.key }]],
   campaign: [[{ name: 'held', lease: etcdLeases.waiter, value: smallValue }, waits]],
@@ -78,7 +94,7 @@ const requests: { readonly [Name in MethodName]: Variants<Init<RequestOf<Name>>>
 /** Returns every method over gRPC, and through the JSON gateway over both versions of HTTP. */
 export const listEtcdCalls = (): Call[] =>
   Object.values(methods).flatMap((method: Method) =>
-    requests[method.name].flatMap(([request, traits]): Call[] => {
+    etcdRequests[method.name].flatMap(([request, traits]): Call[] => {
       const name = `${method.name} ${traits?.label ?? ''}`.trim();
       const message = encodeGrpcMessage(method, request);
       const connect: Call['connect'] = (ports) => connectHttp2(ports.etcd, method, message);

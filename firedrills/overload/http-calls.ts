@@ -9,7 +9,7 @@ type Route = readonly [line: string, traits?: HttpTraits];
 const toTransaction = (operation: object): string => JSON.stringify({ ifTrue: [operation] });
 
 // biome-ignore format: one route per line is easier to read.
-const mainRoutes: readonly Route[] = [
+export const mainRoutes: readonly Route[] = [
   ['GET /livez'],
   ['GET /readyz'],
   ['GET /metrics'],
@@ -53,7 +53,7 @@ const etcdPaths = [
   '/readyz/non_learner',
 ];
 
-const webRoutes: readonly Route[] = [
+export const webRoutes: readonly Route[] = [
   ['GET /$cluster'],
   ['GET /many/?plain'],
   ['GET /$web/main.js'],

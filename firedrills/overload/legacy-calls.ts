@@ -17,7 +17,10 @@ import {
 } from './connection.ts';
 import { largeCount, largeValue } from './data.ts';
 
-const requests: Record<DoozerVerb, (tag: number, revision: number) => Partial<DoozerRequest>> = {
+export const legacyRequests: Record<
+  DoozerVerb,
+  (tag: number, revision: number) => Partial<DoozerRequest>
+> = {
   GET: (tag) => ({ path: `/large/${tag % largeCount}` }),
   SET: () => ({ path: '/written', value: largeValue, rev: -1 }),
   DEL: () => ({ path: '/missing', rev: -1 }),
@@ -32,7 +35,7 @@ const requests: Record<DoozerVerb, (tag: number, revision: number) => Partial<Do
 };
 
 export const listLegacyCalls = (): Call[] =>
-  Object.entries(requests).map(([name, getFields]) => {
+  Object.entries(legacyRequests).map(([name, getFields]) => {
     const verb = doozerVerbs[name as DoozerVerb];
     const encode = shareEncodings((tag, revision) =>
       encodeDoozerRequest({ ...emptyDoozerRequest, tag, verb, ...getFields(tag, revision) }),

@@ -37,7 +37,7 @@ const relayed = encodeEnvelope({
 });
 
 // biome-ignore format: one request per line is easier to read.
-const createTable = ({ lease }: DataIds, tag: number, revision: number): Table => ({
+export const createNativeRequests = ({ lease }: DataIds, tag: number, revision: number): Table => ({
   get: [{ path: `/large/${tag % largeCount}`, ...latest }],
   set: [{ ...set, ...write }],
   delete: [{ path: '/missing', rev: -1, ...write }],
@@ -83,9 +83,9 @@ const createTable = ({ lease }: DataIds, tag: number, revision: number): Table =
 });
 
 export const listNativeCalls = (ids: DataIds): Call[] =>
-  Object.entries(createTable(ids, 0, 0)).map(([kind, [, traits]]) => {
+  Object.entries(createNativeRequests(ids, 0, 0)).map(([kind, [, traits]]) => {
     const encode = shareEncodings((tag, revision) => {
-      const [fields] = createTable(ids, tag, revision)[kind as Kind];
+      const [fields] = createNativeRequests(ids, tag, revision)[kind as Kind];
       return encodeRequests([{ kind, tag, ...fields } as NativeRequest]);
     });
     return {

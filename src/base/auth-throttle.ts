@@ -71,7 +71,7 @@ export const unmapIpv4Address = (address: string): string =>
   address.replace(/^::ffff:(?=[0-9.]+$)/i, '');
 
 /** Groups IPv6 addresses by /64 prefix, because one machine can use a whole /64. */
-function toThrottleKey(given: string): string {
+export function toThrottleKey(given: string): string {
   const address = unmapIpv4Address(given);
   if (!address.includes(':')) return address;
   const [head = '', tail = ''] = address.split('::');

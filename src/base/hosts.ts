@@ -15,3 +15,6 @@ export function isLocalHostName(host: string): boolean {
     /\.(?:local|internal|svc|localhost)$/.test(name)
   );
 }
+
+export const isLoopback = (host: string): boolean =>
+  /^(127[.][0-9.]+|\[(::1|::ffff:127[.][0-9.]+)\]|(.+[.])?localhost)$/i.test(host);

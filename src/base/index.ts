@@ -4,7 +4,7 @@
 // The texts in `refusal-details.ts` must never change.
 export { isAbortSignal } from './abort-signal.ts';
 export { AssertionError, assert, must, unreachable } from './assert.ts';
-export { AuthThrottle, unmapIpv4Address } from './auth-throttle.ts';
+export { AuthThrottle, toThrottleKey, unmapIpv4Address } from './auth-throttle.ts';
 export { backoffMs } from './backoff.ts';
 export { ByteCollector } from './byte-collector.ts';
 export {
@@ -34,7 +34,7 @@ export {
 } from './errors.ts';
 export type { HistogramView } from './histogram.ts';
 export { Histogram, secondsBounds } from './histogram.ts';
-export { isLocalHostName } from './hosts.ts';
+export { isLocalHostName, isLoopback } from './hosts.ts';
 export type {
   BootNumber,
   Brand,

@@ -117,3 +117,12 @@ function isSecretHash(item: unknown): item is SecretHash {
   const { salt, sha256 } = item as Partial<Record<keyof SecretHash, unknown>>;
   return typeof salt === 'string' && typeof sha256 === 'string' && /^[0-9a-f]{64}$/.test(sha256);
 }
+
+/** Returns the cost of a bcrypt hash, or `null` if it is malformed. */
+export function parseBcryptCost(hash: string): number | null {
+  const cost = Number(/^\$2[aby]\$(\d\d)\$[./A-Za-z0-9]{53}$/.exec(hash)?.[1]);
+  return cost >= 4 ? cost : null;
+}
+
+export const isUsablePasswordHash = (hash: string): boolean =>
+  (parseBcryptCost(hash) ?? Number.POSITIVE_INFINITY) <= limits.bcryptCostMax;

@@ -1,12 +1,25 @@
 import { limits } from '../base/index.ts';
-import type {
-  EtcdAction,
-  EtcdCompare,
-  EtcdOperation,
-  EtcdPut,
-  EtcdTxn,
+import {
+  type AuthChange,
+  type EtcdAction,
+  type EtcdCompare,
+  type EtcdOperation,
+  type EtcdPut,
+  type EtcdTxn,
+  permissionTypes,
 } from '../core/tree/index.ts';
-import { type BinaryCodec, enumOf, flag, kind, list, oneOf, record, whole } from './binary.ts';
+import {
+  type BinaryCodec,
+  enumOf,
+  flag,
+  kind,
+  list,
+  oneOf,
+  orNull,
+  record,
+  text,
+  whole,
+} from './binary.ts';
 import type { Reader } from './reader.ts';
 import { retainValue } from './slab.ts';
 import type { Writer } from './writer.ts';
@@ -139,6 +152,29 @@ const importedKey = record({
   lease,
 });
 
+const permission = { permType: enumOf(permissionTypes), key, rangeEnd: key };
+
+const authChange: BinaryCodec<AuthChange> = oneOf({
+  enable: kind(1, { tokenKey: text }),
+  disable: kind(2, {}),
+  addUser: kind(3, { user: text, passwordHash: orNull(key) }),
+  setPassword: kind(4, { user: text, passwordHash: key }),
+  deleteUser: kind(5, { user: text }),
+  grantRole: kind(6, { user: text, role: text }),
+  revokeRole: kind(7, { user: text, role: text }),
+  addRole: kind(8, { role: text }),
+  deleteRole: kind(9, { role: text }),
+  grantPermission: kind(10, { role: text, ...permission }),
+  revokePermission: kind(11, { role: text, key, rangeEnd: key }),
+});
+
+const importedAuth = record({
+  revision: whole,
+  tokenKey: orNull(text),
+  users: list(record({ name: text, passwordHash: orNull(key), roles: list(text) })),
+  roles: list(record({ name: text, permissions: list(record(permission)) })),
+});
+
 export const etcdAction: BinaryCodec<EtcdAction> = oneOf({
   txn,
   enable: kind(2, { historyBytesMax: whole }),
@@ -151,4 +187,6 @@ export const etcdAction: BinaryCodec<EtcdAction> = oneOf({
   importLease: kind(8, { importId: whole, id: lease, ttlSeconds: integer }),
   importKeys: kind(9, { importId: whole, keys: list(importedKey) }),
   importFinish: kind(10, { importId: whole, revision: integer }),
+  auth: kind(20, { change: authChange }),
+  importFinishWithAuth: kind(21, { importId: whole, revision: integer, auth: importedAuth }),
 });

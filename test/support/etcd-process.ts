@@ -25,6 +25,7 @@ export async function startEtcd(
   // The gateway dials the configured address, so port 0 does not work.
   const [address = '', peer] = (await allocateInitialMembers(2)).values();
   const flags = {
+    'bcrypt-cost': 4,
     'data-dir': join(directory, 'data'),
     'listen-client-urls': `http://${address}`,
     'advertise-client-urls': `http://${address}`,
@@ -53,7 +54,8 @@ export async function startEtcd(
     if (child.exitCode !== null) throw new Error(`etcd exited: ${log}`);
     const request = { method: 'POST', body: '{"key":"YQ=="}' };
     return fetch(`http://${address}/v3/kv/range`, request).then(
-      ({ ok }) => ok,
+      // With authentication, the request lacks a user name.
+      ({ ok, status }) => ok || status === 400,
       () => false,
     );
   };

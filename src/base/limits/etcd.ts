@@ -100,6 +100,20 @@ export const etcdLimits = {
   etcdWatchMatchesMax: 1_000_000,
   /** The minimum interval between two log lines about the same exceeded limit of the etcd API. */
   etcdLimitLogMs: 10_000,
+  /** The default and the highest cost of a password's bcrypt hash. Each step doubles the time of a login. */
+  bcryptCost: 10,
+  bcryptCostMax: 16,
+  /** A new password. A longer one is rejected, because bcrypt would ignore the rest. */
+  passwordBytesMax: 72,
+  /** The different passwords that wait to be hashed, and those of one address. Further ones are rejected. */
+  passwordQueueMax: 20_000,
+  passwordQueuePerAddressMax: 1000,
+  /** The results of password checks that a node caches. At the limit, the oldest is evicted. */
+  passwordCacheMax: 10_000,
+  /** The tokens whose last use a node tracks for `--etcd-token-ttl`. At the limit, the idlest expires early. */
+  etcdTrackedTokensMax: 50_000,
+  /** The users and roles of an etcd snapshot, which one entry imports. With more, the import is rejected. */
+  etcdImportAuthBytesMax: 8 * mib,
   // `apply` enforces the etcd limits from here to `etcdRevisionJump`, so changing one needs a new
   // behaviour version.
   /**
@@ -134,6 +148,12 @@ export const etcdLimits = {
   etcdDeleteKeyBytesMax: 8 * mib,
   /** The keys that one entry of an etcd import writes or removes. With more, it is rejected. */
   etcdImportKeysMax: 2000,
+  /** The users of the etcd API, and separately its roles. Further ones are rejected. */
+  etcdUsersOrRolesMax: 10_000,
+  /** The name of a user or role, in which a byte that a path cannot contain counts three times. A longer one is rejected. */
+  etcdAuthNameLengthMax: 250,
+  /** The file of one user or role, which holds about 3,000 permissions. A change beyond it is rejected. */
+  etcdAuthFileBytesMax: 256 * kib,
   /** The TTL of an etcd lease. A shorter one is raised, and a longer one is rejected. */
   etcdLeaseSecondsMin: 2,
   etcdLeaseSecondsMax: 9_000_000_000,

@@ -64,6 +64,7 @@ export const access: Subcommand = {
   summary: 'manage client secrets and permissions',
   help: `Without an action, lists the clients that have their own secret, their permissions, and when and from where each was
 last seen (to within ten minutes). Write permission implies read permission. All actions need the read-write secret.
+The list also has etcd's users and roles, which etcdctl manages.
 
   add NAME       creates a secret for a client and prints it, only this once. --read and --write may be repeated.
                  A path covers the file or the whole directory at that path. Write permission in /ctl cannot be
@@ -79,7 +80,8 @@ last seen (to within ten minutes). Write permission implies read permission. All
 
   SECRET=$(doozer access add deploy --read '/**' --write '/config/**')
 
-With --json, the list has {"name", "read", "write", "lastSeen", "address", "oldSecrets", "oldLastSeen"} for each client;
+With --json, the list has {"name", "read", "write", "lastSeen", "address", "oldSecrets", "oldLastSeen"} for each client,
+{"user", "roles", "hasPassword"} for each etcd user, and {"role", "permissions"} for each role;
 add prints {"name", "read", "write", "secret"}; change {"name", "read", "write"}; remove {"removed": NAME};
 renew {"name", "secret"}; and drop-old {"name", "dropped"}.`,
   run: async (context, [name, ...words]) => {
@@ -111,9 +113,21 @@ renew {"name", "secret"}; and drop-old {"name", "dropped"}.`,
 };
 
 async function print({ connect, isJson, printNotice, terminal }: CommandContext): Promise<number> {
-  const clients = await listNamedClients(await connect());
-  if (isJson) await terminal.write(clients.map((one) => jsonLine(clientJson(one))).join(''));
-  else if (clients.length > 0) await terminal.write(formatClientTable(clients, Date.now()));
+  const { formatEtcdAuthTables, readEtcdAuth, toEtcdAuthJson } = await import(
+    '../access/etcd-users.ts'
+  );
+  const client = await connect();
+  const clients = await listNamedClients(client);
+  const auth = await readEtcdAuth(client);
+  const tables = formatEtcdAuthTables(auth);
+  if (tables.length > 0 && auth.tokenKey === null)
+    printNotice('etcd users cannot log in until "etcdctl auth enable" is run');
+  if (clients.length > 0) tables.unshift(formatClientTable(clients, Date.now()));
+  if (isJson)
+    await terminal.write(
+      [...clients.map(clientJson), ...toEtcdAuthJson(auth)].map((one) => jsonLine(one)).join(''),
+    );
+  else if (tables.length > 0) await terminal.write(tables.join('\n'));
   else printNotice(`no clients have been added; see "doozer help access"`);
   for (const { name, permissions, secretCount, invalidReason } of clients) {
     if (permissions?.commonNames)

@@ -13,11 +13,16 @@ export const etcd: Subcommand = {
       valuePlaceholder: null,
       description: 'accept a database without a checksum',
     },
+    {
+      name: 'skip-users',
+      valuePlaceholder: null,
+      description: 'import no users or roles, and do not enable authentication',
+    },
   ],
   summary: 'import a snapshot of etcd, or limit the etcd history',
   help: `"import" loads the output of "etcdctl snapshot save" into a cluster that serves the etcd API and has no etcd keys yet. Keys keep
-their revisions, versions and leases. History is not imported, and the revision jumps by 1,000,000,000. Users and roles
-are listed but not imported; create clients with "doozer access".
+their revisions, versions and leases. History is not imported, and the revision jumps by 1,000,000,000. Users keep their
+passwords and roles, and authentication is enabled if it was in etcd.
 
 The command needs the read-write secret and a member of the cluster, not a replica. It checks the file and all limits
 before it writes anything. The etcd API is unavailable until the import is complete, so if the command is interrupted,
@@ -27,7 +32,7 @@ run it again. It then starts from the beginning.
   doozer etcd import etcd.db
 
 The file member/snap/db of a stopped etcd has no checksum, and needs --skip-hash-check.
-With --json: {"keys", "leases", "expiredKeys", "sourceRevision", "revision", "users", "roles"}.
+With --json: {"keys", "leases", "expiredKeys", "sourceRevision", "revision", "users", "roles", "usersImported"}.
 
 "history-limit" prints the size of the etcd history, and the limit beyond which its oldest revisions are compacted. With
 a SIZE such as 512M, from 1M to half the quota, it first changes the limit; a lower one compacts at once.

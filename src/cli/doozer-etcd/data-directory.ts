@@ -11,6 +11,7 @@ import {
 import type { InitialEtcdData } from '../../server/daemon/index.ts';
 import { unusableOptionError } from '../doozerd/setting.ts';
 import { checkLimits, toChunks } from '../etcd/import.ts';
+import { toImportedAuth } from '../etcd/import-auth.ts';
 import { SnapshotFile } from '../etcd/snapshot-file.ts';
 
 const firstLogName = '0000000000000000-0000000000000000.wal';
@@ -44,15 +45,15 @@ export class EtcdDataDirectory {
   }
 
   /** Reads and checks the restored database. @throws CliError */
-  readRestoredData(requiresCredentials: boolean): InitialEtcdData {
+  readRestoredData(canIdentifyPeers: boolean): InitialEtcdData {
     const path = join(this.#memberDirectory, 'snap', 'db');
     return explainFailure(path, () => {
       const file = new SnapshotFile(path);
       this.#database = file;
       const snapshot = new EtcdSnapshotReader(file).readSummary();
-      if (snapshot.isAuthEnabled && !requiresCredentials)
+      if (snapshot.auth.isEnabled && !canIdentifyPeers)
         throw new SnapshotFileError(
-          'it has authentication enabled, but users are not imported; set DOOZERD_SECRET and DOOZERD_READ_ONLY_SECRET, and add the users with "doozer access"',
+          'it has authentication enabled, but any client could pose as a member; start all members with the same DOOZERD_PEER_SECRET, or with --peer-trusted-ca-file',
         );
       checkLimits(snapshot, () => {});
       const { keyCount, leases, revision } = snapshot;
@@ -62,7 +63,14 @@ export class EtcdDataDirectory {
         for (const kv of snapshot.keys()) yield leaseIds.has(kv.lease) ? kv : { ...kv, lease: 0n };
       }
       const description = `revision ${revision}, ${keyCount} keys`;
-      return { path, description, revision, leases, readChunks: () => toChunks(readKeys()) };
+      return {
+        path,
+        description,
+        revision,
+        leases,
+        auth: toImportedAuth(snapshot.auth),
+        readChunks: () => toChunks(readKeys()),
+      };
     });
   }
 

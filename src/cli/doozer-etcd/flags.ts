@@ -35,6 +35,7 @@ export const etcdFlags: readonly EtcdFlag[] = [
   translated('auto-compaction-mode auto-compaction-retention watch-progress-notify-interval'),
   translated('log-level debug? log-outputs log-output log-format cors host-whitelist'),
   translated('client-cert-auth? auto-tls? peer-client-cert-auth? peer-auto-tls?'),
+  translated('auth-token auth-token-ttl bcrypt-cost'),
   translated('tls-min-version tls-max-version'),
   same('cert-file', 'etcd-tls-cert'),
   same('key-file', 'etcd-tls-key'),
@@ -83,7 +84,6 @@ export const etcdFlags: readonly EtcdFlag[] = [
     'doozer has its own settings for connections',
   ),
   ignored('client-cert-file client-key-file', 'the JSON gateway makes no connections'),
-  ignored('auth-token auth-token-ttl bcrypt-cost', "doozer does not have etcd's users"),
   ignored(
     `logger log-package-levels warning-apply-duration warning-unary-request-duration metrics
      enable-pprof? enable-distributed-tracing? distributed-tracing-address

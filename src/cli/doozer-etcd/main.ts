@@ -58,8 +58,10 @@ export async function doozerEtcd(
   if (isFlagOn(flags, 'print-config')) return terminal.write(formatSettings(t.settings, options));
 
   const { rejectMistakenDirectory } = await import('../../server/daemon/index.ts');
+  const canIdentifyPeers =
+    peer.isSoleMember || options.secrets.rw !== '' || t.settings.has('tls-ca');
   const initialEtcdData =
-    directory.restoredPeerUrls && directory.readRestoredData(options.secrets.ro !== '');
+    directory.restoredPeerUrls && directory.readRestoredData(canIdentifyPeers);
   if (!initialEtcdData && !directory.hasDoozerData) await rejectMistakenDirectory(path);
   const outputs = [...t.flagList('log-outputs'), ...t.flagList('log-output')];
   const extended: DaemonOptions = {

@@ -25,6 +25,7 @@ export function translate(t: Translation, name: string, directory: EtcdDataDirec
   translateTimes(t);
   translateStorage(t);
   translateRequestLimits(t);
+  translateAuth(t);
 
   const level = t.validatedFlagValue(
     'log-level',
@@ -37,10 +38,6 @@ export function translate(t: Translation, name: string, directory: EtcdDataDirec
   const gate = t.flagList('feature-gates').find((item) => !knownGate.test(item));
   if (gate !== undefined)
     throw t.unsupportedFlagError('feature-gates', `doozer does not have ${gate}`);
-  for (const flag of ['auth-token', 'auth-token-ttl']) {
-    if (t.settings.has('secret') && (t.flagValue(flag) ?? 'simple') !== 'simple')
-      throw t.unsupportedFlagError(flag, 'the secret signs the tokens, and they do not expire');
-  }
   return peer;
 }
 
@@ -130,4 +127,18 @@ function translateRequestLimits(t: Translation): void {
       t.warn(`lowering ${t.flagLabel(flag)} to ${max}, the most that doozer allows`);
     t.setOption(setting, String(Math.min(Number(text), max)), flag);
   }
+}
+
+function translateAuth(t: Translation): void {
+  t.setOption('etcd-bcrypt-cost', t.flagValue('bcrypt-cost'), 'bcrypt-cost');
+  const token = t.validatedFlagValue('auth-token', /^(simple|jwt)(,|$)/, 'simple or jwt,OPTIONS');
+  if (token?.startsWith('jwt')) {
+    t.warn(
+      `ignoring the keys in ${t.flagLabel('auth-token')}: the cluster signs its own tokens, and accepts no others`,
+    );
+    t.setOption('etcd-token-ttl', /,ttl=([^,]+)/.exec(token)?.[1] ?? '5m', 'auth-token');
+    return;
+  }
+  const seconds = Number(t.validatedFlagValue('auth-token-ttl', /^\d+$/, 'a number of seconds'));
+  if (seconds > 0) t.setOption('etcd-token-ttl', `${seconds}s`, 'auth-token-ttl');
 }

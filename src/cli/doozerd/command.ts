@@ -40,7 +40,15 @@ export const commandFlags: readonly Flag[] = [
 ];
 
 /** What a command needs to read the backup, and to ask other members whether they are running. */
-export const recoverySettings = ['backup', 'backup-key', 'secret', 'tls-ca', 'tls-cert', 'tls-key'];
+export const recoverySettings = [
+  'backup',
+  'backup-key',
+  'secret',
+  'peer-secret',
+  'tls-ca',
+  'tls-cert',
+  'tls-key',
+];
 
 export const recoveryFlags: readonly Flag[] = [
   { name: 'backup-key', valuePlaceholder: 'file', description: 'the key that encrypts the backup' },
@@ -79,7 +87,7 @@ export function probeCredentials(
   settings: Settings,
   { env }: Terminal,
 ): { secret: string; tls: TlsFiles | null } {
-  const secret = settingValue(settings, 'secret') ?? '';
+  const secret = settingValue(settings, 'secret') ?? settingValue(settings, 'peer-secret') ?? '';
   const tls = tlsVariables(env);
   if (tls.caFile !== undefined) return { secret, tls };
   const [caFile, certFile, keyFile] = ['tls-ca', 'tls-cert', 'tls-key'].map((name) =>

@@ -7,6 +7,7 @@ import {
   type EtcdImportedKey,
   type EtcdOutcome,
   type EtcdReason,
+  type ImportedAuth,
 } from '../../core/tree/index.ts';
 import type { SnapshotLease } from '../../protocol/etcd/index.ts';
 import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
@@ -50,6 +51,27 @@ export class ImportCommands {
     this.#client = client;
   }
 
+  /**
+   * Returns false if the cluster's release or behaviour version has no users. The trial belongs to no
+   * import, so it changes nothing.
+   *
+   * @throws ClusterError if the settings of the nodes do not allow authentication.
+   */
+  async acceptsUsers({ tokenKey }: ImportedAuth): Promise<boolean> {
+    const auth = { revision: 0, tokenKey: tokenKey && '', users: [], roles: [] };
+    try {
+      await this.#propose({ kind: 'importFinishWithAuth', importId: 0, revision: 0, auth });
+      return true;
+    } catch (error) {
+      if (
+        error instanceof ClusterError &&
+        ['ERR_UNKNOWN_VERB', 'ERR_BAD_ARGUMENT'].includes(error.code)
+      )
+        return false;
+      throw error;
+    }
+  }
+
   /** Removes what an unfinished import left, and makes the etcd API unavailable. */
   async begin(): Promise<void> {
     for (;;) {
@@ -76,8 +98,13 @@ export class ImportCommands {
   }
 
   /** Returns the cluster's new etcd revision. */
-  async finish(revision: number): Promise<number> {
-    const reply = await this.#propose({ kind: 'importFinish', importId: this.#importId, revision });
+  async finish(revision: number, auth: ImportedAuth | null): Promise<number> {
+    const fields = { importId: this.#importId, revision };
+    const reply = await this.#propose(
+      auth === null
+        ? { kind: 'importFinish', ...fields }
+        : { kind: 'importFinishWithAuth', ...fields, auth },
+    );
     if (reply.outcome.kind !== 'done') throw toRejection(reply.outcome);
     return reply.etcdRevision;
   }
@@ -101,7 +128,8 @@ export class ImportCommands {
       } catch (error) {
         if (!(error instanceof ClusterError)) throw error;
         if (error.effect !== 'none') {
-          this.state = action.kind === 'importFinish' ? 'finishing' : 'begun';
+          this.state =
+            action.kind.startsWith('importFinish') && this.#importId !== 0 ? 'finishing' : 'begun';
         }
         const canRetry = transientCodes.has(error.code) && this.state !== 'finishing';
         if (!canRetry || performance.now() > deadline) throw error;

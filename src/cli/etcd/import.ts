@@ -14,6 +14,7 @@ import { quote } from '../arguments/quoted.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { formatBar, withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { toImportedAuth } from './import-auth.ts';
 import { ImportCommands, ImportRejected } from './import-commands.ts';
 import { SnapshotFile } from './snapshot-file.ts';
 
@@ -54,21 +55,28 @@ export async function importSnapshot(context: CommandContext, path: string): Pro
         opened.verifyHash(progress('verifying', opened.size));
       const snapshot = reader.readSummary((count) => show(() => `${count} changes read`));
       const size = checkLimits(snapshot, progress('checking', snapshot.keyCount));
+      const users = isFlagOn(context.flags, 'skip-users') ? null : toImportedAuth(snapshot.auth);
 
       const client = await context.connect();
       // The keys of an unfinished import count as used memory until `begin` has removed them.
       const hasKeys = (await client.stat(etcdDirectory)) !== null;
       await checkCluster(client, size, hasKeys);
       commands = new ImportCommands(client);
+      const auth = users !== null && (await commands.acceptsUsers(users)) ? users : null;
       await commands.begin();
       if (hasKeys) await checkCluster(client, size, false);
 
       const expiredKeys = await write(commands, snapshot, progress);
       opened.verifyUnchanged();
-      return { snapshot, expiredKeys, revision: await commands.finish(snapshot.revision) };
+      return {
+        snapshot,
+        expiredKeys,
+        hasUsers: auth !== null,
+        revision: await commands.finish(snapshot.revision, auth),
+      };
     });
     commands = undefined;
-    await report(context, result.snapshot, result.expiredKeys, result.revision);
+    await report(context, result.snapshot, result);
   } catch (error) {
     const state = commands?.state ?? 'none';
     const isOwn = error instanceof SnapshotFileError || error instanceof ImportRejected;
@@ -174,9 +182,8 @@ async function forEachConcurrently<T>(
 
 async function report(
   { print }: CommandContext,
-  { keyCount, leases, revision: sourceRevision, users, roles }: SnapshotSummary,
-  expiredKeys: number,
-  revision: number,
+  { keyCount, leases, revision: sourceRevision, auth }: SnapshotSummary,
+  { expiredKeys, revision, hasUsers }: { expiredKeys: number; revision: number; hasUsers: boolean },
 ): Promise<void> {
   const keys = keyCount - expiredKeys;
   const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? '' : 's'}`;
@@ -187,10 +194,29 @@ async function report(
     lines.push(`skipped ${count(expiredKeys, 'key')} whose lease expired during the import`);
   const list = (names: readonly string[]): string =>
     names.map((name) => JSON.stringify(name)).join(', ');
-  if (users.length > 0) lines.push(`users not imported: ${list(users)}`);
-  if (roles.length > 0) lines.push(`roles not imported: ${list(roles)}`);
-  if (users.length + roles.length > 0) lines.push('create their replacements with "doozer access"');
-  const json = { keys, leases: leases.length, expiredKeys, sourceRevision, revision, users, roles };
+  const [users = [], roles = []] = [auth.users, auth.roles].map((all) =>
+    all.map(({ name }) => name),
+  );
+  if (hasUsers) {
+    lines.push(
+      `imported ${count(users.length, 'user')} and ${count(roles.length, 'role')}${auth.isEnabled ? '; authentication is enabled' : ''}`,
+    );
+  } else {
+    if (users.length > 0) lines.push(`users not imported: ${list(users)}`);
+    if (roles.length > 0) lines.push(`roles not imported: ${list(roles)}`);
+    if (users.length + roles.length > 0)
+      lines.push('create their replacements with "doozer access"');
+  }
+  const json = {
+    keys,
+    leases: leases.length,
+    expiredKeys,
+    sourceRevision,
+    revision,
+    users,
+    roles,
+    usersImported: hasUsers,
+  };
   await print(`${lines.join('\n')}\n`, json);
 }
 

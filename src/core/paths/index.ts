@@ -40,6 +40,7 @@ export {
   dataHoldersDirectory,
   epochFile,
   errorFile,
+  etcdAuthDirectory,
   etcdSourceFile,
   heldKeysFile,
   isInKeys,

@@ -11,6 +11,7 @@ import {
   utf8,
 } from '../../base/index.ts';
 import { errorFile, nodeDirectoryPath, parsePath } from '../paths/index.ts';
+import { authorize, changesEtcdAuth, userDenied } from './auth/authorize.ts';
 import { noAuthorship } from './authors.ts';
 import { deleteTreeStep } from './commands/delete-tree.ts';
 import { createQueueEntry } from './commands/enqueue.ts';
@@ -46,6 +47,7 @@ import {
   diskValuesVersion,
   type Event,
   enqueueVersion,
+  etcdUsersVersion,
   etcdVersion,
   leaseReserveVersion,
   newestVersion,
@@ -107,6 +109,7 @@ function applyEnvelope(
     (given.command.kind !== 'checkpoint' || behaviourVersion >= deadlinesVersion) &&
     (given.command.kind !== 'deleteTree' || behaviourVersion >= deleteTreeVersion) &&
     (given.command.kind !== 'enqueue' || behaviourVersion >= enqueueVersion) &&
+    (behaviourVersion >= etcdUsersVersion || !changesEtcdAuth(given.command)) &&
     (given.command.kind !== 'etcd' || behaviourVersion >= getFirstVersion(given.command.action));
   const envelope = isReadable ? given : toUnreadable(given);
   const { command } = envelope;
@@ -118,6 +121,10 @@ function applyEnvelope(
   const draft = new Draft(state, envelope);
   const cachedReply = replyWithoutRunning(draft, state, envelope);
   if (cachedReply !== null) return finish(draft, state, change, state, cachedReply);
+  const authorization = authorize(state, envelope);
+  if (authorization === 'denied')
+    return finishCommand(draft, state, change, envelope, toDenial(state, command));
+  draft.mayUseAnyLease = authorization === 'allowedWithAnyLease';
   if (isStepped(command)) return applyInSteps(draft, state, change, envelope, command);
   const outcome = applyCommand(draft, state, change, envelope, command);
   return finishCommand(draft, state, change, envelope, outcome);
@@ -357,6 +364,9 @@ const etcdReply = ({ revision, etcd }: Draft | TreeState, outcome: EtcdOutcome):
   etcdRevision: etcd?.revision ?? 0,
   outcome,
 });
+
+const toDenial = (state: TreeState, { kind }: Command): Reply | Refusal =>
+  kind === 'etcd' ? etcdReply(state, { kind: 'rejected', reason: 'permissionDenied' }) : userDenied;
 
 const applied = ({ revision }: Draft): Reply => ({ kind: 'applied', revision });
 

@@ -42,6 +42,7 @@ export class Draft {
   leaseBytes: number;
   leaseCounts: LeaseCounts;
   etcd: EtcdState | null;
+  mayUseAnyLease = false;
   readonly #etcdBefore: EtcdState | null;
   #retainedEtcdRevision: number | undefined;
   #events: Event[] | null = null;
@@ -116,6 +117,7 @@ export class Draft {
   /** Returns the lease if it exists and the command's author may use it. */
   usableLease(id: LeaseId): Lease | undefined {
     const lease = this.lease(id);
+    if (this.mayUseAnyLease) return lease;
     return lease !== undefined && mayUseLease(lease, this.#authorship.by) ? lease : undefined;
   }
 

@@ -9,6 +9,31 @@
 // They are part of the state digest, so rewording them would make nodes of different releases
 // diverge.
 export { type ApplyResult, apply, beginApply } from './apply.ts';
+export {
+  changesEtcdAuth,
+  enablesEtcdAuth,
+  getEtcdAuth,
+  isEtcdAuthEnabled,
+  userDenied,
+} from './auth/authorize.ts';
+export { formatAuthChange, formatEtcdPermission } from './auth/describe.ts';
+export { encodeEtcdRole, encodeEtcdUser, parseEtcdAuth } from './auth/files.ts';
+export {
+  isStorableAuthName,
+  isUserAuthorName,
+  parseUserAuthorName,
+  toUserAuthorName,
+} from './auth/names.ts';
+export type {
+  AuthChange,
+  EtcdAuth,
+  EtcdPermission,
+  EtcdRole,
+  EtcdUser,
+  ImportedAuth,
+} from './auth/types.ts';
+export { addsAuthData, permissionTypes, rootName } from './auth/types.ts';
+export { findUserAccess, type UserAccess } from './auth/user-access.ts';
 export { AuthorReader, AuthorWriter, internAuthor, noAuthorship, operatorName } from './authors.ts';
 export { checkKeysRequest } from './commands/take-keys.ts';
 export { CursorCache } from './cursors.ts';
@@ -143,6 +168,7 @@ export {
   deleteTreeVersion,
   diskValuesVersion,
   enqueueVersion,
+  etcdUsersVersion,
   etcdVersion,
   largeEtcdRequestsVersion,
   laterLimits,

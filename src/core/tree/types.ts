@@ -216,6 +216,8 @@ export const diskValuesVersion = 5;
 export const largeEtcdRequestsVersion = 5;
 /** The behaviour version from which every possible leader acts on /ctl/roster. */
 export const rosterVersion = 5;
+/** The behaviour version that added etcd's users and roles. */
+export const etcdUsersVersion = 5;
 /** The highest behaviour version that this release supports. */
 export const newestVersion = 5;
 
@@ -254,8 +256,8 @@ export const laterLimits = [
 /** The client that sent a command. */
 export type Author = {
   /**
-   * The name under which the client authenticated: `operator`, or a name in /ctl/access. Empty if
-   * it presented no secret.
+   * The name under which the client authenticated: `operator`, a name in /ctl/access, or `user:NAME`
+   * for an etcd user. Empty if it presented no credentials.
    */
   readonly name: string;
   /** The client's address without the port, or empty if unknown. */

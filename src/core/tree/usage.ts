@@ -9,6 +9,7 @@ import {
   rootPath,
   slotsDirectory,
 } from '../paths/index.ts';
+import { addsAuthData } from './auth/types.ts';
 import type { EtcdState } from './etcd/state.ts';
 import type { EtcdAction, EtcdImportedKey, EtcdOperation, EtcdPut } from './etcd/types.ts';
 import type { Lease } from './lease.ts';
@@ -119,6 +120,9 @@ function etcdGrowth(etcd: EtcdState, action: EtcdAction | EtcdOperation): number
         etcdBranchGrowth(etcd, action.success),
         etcdBranchGrowth(etcd, action.failure),
       );
+    case 'auth':
+      // Operators must be able to withdraw access at the quota.
+      return addsAuthData(action.change) ? overheadBytes.file + 2 * smallValueBytes : 0;
     case 'importKeys':
       return action.keys.reduce((bytes, key) => bytes + keyGrowth(etcd, key), 0);
     case 'grant':

@@ -19,6 +19,7 @@ export type {
 } from './log-store.ts';
 export type { LogFields, Logger } from './logger.ts';
 export type { ObjectStore, StoredObject } from './object-store.ts';
+export type { PasswordHasher } from './password-hasher.ts';
 export type { PeerEvents, PeerLinks } from './peer-links.ts';
 export type { Random } from './random.ts';
 export type { BootHistoryStore } from './starts.ts';

@@ -10,8 +10,7 @@ export const getAddressPort = (address: string): number =>
 /** Strips the brackets from an IPv6 host. */
 export const stripHostBrackets = (host: string): string => host.replace(/^\[(.*)\]$/, '$1');
 
-export const isLoopback = (host: string): boolean =>
-  /^(127[.][0-9.]+|\[(::1|::ffff:127[.][0-9.]+)\]|(.+[.])?localhost)$/i.test(host);
+export { isLoopback } from '../../base/index.ts';
 
 /** Returns true for the wildcard addresses, which can be listened on but not connected to. */
 export const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '[::]';

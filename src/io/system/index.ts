@@ -6,6 +6,7 @@
 // descriptors only delays an operation.
 export type { HostPort } from './address.ts';
 export { getBoundAddress, listenOn, parseHostPort } from './address.ts';
+export { BcryptThread } from './bcrypt-thread.ts';
 export { systemClock } from './clock.ts';
 export { openDisk } from './disk.ts';
 export { systemErrorCode } from './failure.ts';

@@ -13,6 +13,7 @@ export { connectionOptions, type TlsProtocol } from './options.ts';
 export {
   checkPeerCertificate,
   checkPeerName,
+  describeNodeCertificate,
   getVerifiedCommonName,
 } from './peers.ts';
 export { describeHandshakeError, describeSystemError, networkReasons } from './reasons.ts';

@@ -2,6 +2,7 @@
 // JSON codecs, and etcd's snapshot files. Start at `methods`. The message decoders throw only
 // `MessageError`, do bounded work, and return nothing that shares memory with their input.
 // `protocol` does not re-export this directory, so that a node without `--etcd` never loads it.
+export { decodeBase64 } from './base64.ts';
 export type { EtcdError } from './errors.ts';
 export { etcdErrors, grpcCodes, MessageError, toHttpStatus } from './errors.ts';
 export { encodeWatchParts } from './hot-responses.ts';
@@ -16,6 +17,7 @@ export { decodeProtobuf } from './protobuf-decoder.ts';
 export { encodeProtobuf } from './protobuf-encoder.ts';
 export { eventBytes, ResponseContents } from './response-size.ts';
 export type { MessageType } from './schema.ts';
+export type { SnapshotAuth } from './snapshot/auth-buckets.ts';
 export type { RandomAccessFile } from './snapshot/bolt-reader.ts';
 export { SnapshotFileError } from './snapshot/bolt-reader.ts';
 export type { BoltFile } from './snapshot/bolt-writer.ts';

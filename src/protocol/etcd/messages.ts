@@ -13,7 +13,7 @@ const responseHeader = message<etcd.ResponseHeader>('ResponseHeader', {
   raftTerm: [4, 'uint64'],
 });
 
-const header = [1, responseHeader] as const;
+export const header = [1, responseHeader] as const;
 
 export const empty = message<etcd.Empty>('Empty', {});
 

@@ -1,4 +1,5 @@
 import { truncateForMessage } from '../../base/index.ts';
+import * as auth from './auth-messages.ts';
 import { type EtcdError, grpcCodes } from './errors.ts';
 import * as m from './messages.ts';
 import type { MessageType } from './schema.ts';
@@ -59,6 +60,21 @@ export const methods = {
   snapshot: define('snapshot', 'etcdserverpb.Maintenance/Snapshot', ['maintenance/snapshot'], m.empty, m.snapshotResponse, 'responses'),
   authenticate: define('authenticate', 'etcdserverpb.Auth/Authenticate', ['auth/authenticate'], m.authenticateRequest, m.authenticateResponse),
   authStatus: define('authStatus', 'etcdserverpb.Auth/AuthStatus', ['auth/status'], m.empty, m.authStatusResponse),
+  authEnable: define('authEnable', 'etcdserverpb.Auth/AuthEnable', ['auth/enable'], m.empty, m.headerResponse),
+  authDisable: define('authDisable', 'etcdserverpb.Auth/AuthDisable', ['auth/disable'], m.empty, m.headerResponse),
+  userAdd: define('userAdd', 'etcdserverpb.Auth/UserAdd', ['auth/user/add'], auth.userAddRequest, m.headerResponse),
+  userGet: define('userGet', 'etcdserverpb.Auth/UserGet', ['auth/user/get'], auth.nameRequest, auth.rolesResponse),
+  userList: define('userList', 'etcdserverpb.Auth/UserList', ['auth/user/list'], m.empty, auth.usersResponse),
+  userDelete: define('userDelete', 'etcdserverpb.Auth/UserDelete', ['auth/user/delete'], auth.nameRequest, m.headerResponse),
+  userChangePassword: define('userChangePassword', 'etcdserverpb.Auth/UserChangePassword', ['auth/user/changepw'], auth.changePasswordRequest, m.headerResponse),
+  userGrantRole: define('userGrantRole', 'etcdserverpb.Auth/UserGrantRole', ['auth/user/grant'], auth.grantRoleRequest, m.headerResponse),
+  userRevokeRole: define('userRevokeRole', 'etcdserverpb.Auth/UserRevokeRole', ['auth/user/revoke'], auth.revokeRoleRequest, m.headerResponse),
+  roleAdd: define('roleAdd', 'etcdserverpb.Auth/RoleAdd', ['auth/role/add'], auth.nameRequest, m.headerResponse),
+  roleGet: define('roleGet', 'etcdserverpb.Auth/RoleGet', ['auth/role/get'], auth.roleRequest, auth.roleGetResponse),
+  roleList: define('roleList', 'etcdserverpb.Auth/RoleList', ['auth/role/list'], m.empty, auth.rolesResponse),
+  roleDelete: define('roleDelete', 'etcdserverpb.Auth/RoleDelete', ['auth/role/delete'], auth.roleRequest, m.headerResponse),
+  roleGrantPermission: define('roleGrantPermission', 'etcdserverpb.Auth/RoleGrantPermission', ['auth/role/grant'], auth.grantPermissionRequest, m.headerResponse),
+  roleRevokePermission: define('roleRevokePermission', 'etcdserverpb.Auth/RoleRevokePermission', ['auth/role/revoke'], auth.revokePermissionRequest, m.headerResponse),
   lock: define('lock', 'v3lockpb.Lock/Lock', ['lock/lock'], m.lockRequest, m.lockResponse),
   unlock: define('unlock', 'v3lockpb.Lock/Unlock', ['lock/unlock'], m.unlockRequest, m.headerResponse),
   campaign: define('campaign', 'v3electionpb.Election/Campaign', ['election/campaign'], m.campaignRequest, m.campaignResponse),
@@ -74,28 +90,10 @@ export type MethodName = keyof typeof methods;
 export type RequestOf<Name extends MethodName> = (typeof methods)[Name]['request']['empty'];
 export type ResponseOf<Name extends MethodName> = (typeof methods)[Name]['response']['empty'];
 
-const useAccess = 'use "doozer access"';
-const useSecrets = 'authentication is on if the nodes have secrets; see "doozer help access"';
-
 /** The gRPC method, its JSON path, and what to do instead. */
 const unsupported = [
   ['KV/RangeStream', 'kv/rangestream', 'use Range with a limit'],
   ['Maintenance/Downgrade', 'maintenance/downgrade', 'see "doozer help finish-upgrade"'],
-  ['Auth/AuthEnable', 'auth/enable', useSecrets],
-  ['Auth/AuthDisable', 'auth/disable', useSecrets],
-  ['Auth/UserAdd', 'auth/user/add', useAccess],
-  ['Auth/UserGet', 'auth/user/get', useAccess],
-  ['Auth/UserList', 'auth/user/list', useAccess],
-  ['Auth/UserDelete', 'auth/user/delete', useAccess],
-  ['Auth/UserChangePassword', 'auth/user/changepw', useAccess],
-  ['Auth/UserGrantRole', 'auth/user/grant', useAccess],
-  ['Auth/UserRevokeRole', 'auth/user/revoke', useAccess],
-  ['Auth/RoleAdd', 'auth/role/add', useAccess],
-  ['Auth/RoleGet', 'auth/role/get', useAccess],
-  ['Auth/RoleList', 'auth/role/list', useAccess],
-  ['Auth/RoleDelete', 'auth/role/delete', useAccess],
-  ['Auth/RoleGrantPermission', 'auth/role/grant', useAccess],
-  ['Auth/RoleRevokePermission', 'auth/role/revoke', useAccess],
 ] as const;
 
 const byPath = new Map<string, Method | EtcdError>();

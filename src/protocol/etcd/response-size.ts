@@ -1,5 +1,5 @@
 // Measures responses without reading their values, which may be on disk.
-import type { File } from '../../core/tree/index.ts';
+import type { EtcdPermission, File } from '../../core/tree/index.ts';
 import type { Init, KeyValue, ResponseOp } from './types.ts';
 
 /** A key of a response. One from the tree also has the length and the file of its value. */
@@ -18,6 +18,9 @@ type LargeFields = {
   readonly responses?: readonly Init<ResponseOp>[];
   readonly keys?: readonly string[];
   readonly leases?: readonly unknown[];
+  readonly users?: readonly string[];
+  readonly roles?: readonly string[];
+  readonly perm?: readonly EtcdPermission[];
 };
 
 /** Bounds the encoding of a key-value pair or a response, apart from its keys, values, text and lists. */
@@ -85,7 +88,9 @@ export class ResponseContents {
     if (list) for (let i = 0; i < list.length && !this.exceedsMax; i++) this.#addKeyValue(list[i]);
     if (events) this.#addEvents(events);
     if (responses) this.#addOperations(responses);
-    if (keys) for (const key of keys) this.bytes += overheadBytesMax + key.length;
+    const { users, roles, perm } = message as LargeFields;
+    const names = keys ?? users ?? roles ?? perm?.map(({ key, rangeEnd }) => key + rangeEnd);
+    if (names) for (const name of names) this.bytes += overheadBytesMax + name.length;
     return this;
   }
 

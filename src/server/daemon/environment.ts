@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import { createPrng, type HistogramView, limits } from '../../base/index.ts';
 
 import { type ConnectOptions, connect } from '../../client/connect/index.ts';
-import { openDisk, systemClock, systemRandom } from '../../io/system/index.ts';
+import { BcryptThread, openDisk, systemClock, systemRandom } from '../../io/system/index.ts';
 import type { EtcdListener } from '../api/etcd/listener/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
 import {
@@ -37,7 +37,7 @@ export function createSystemEnvironment(
   limiter: ConnectionLimiter,
   tls: ListenerTls | null,
   browserRules: BrowserRules,
-  { etcdHosts = [], timing }: DaemonOptions,
+  { etcdBcryptCost = limits.bcryptCost, etcdHosts = [], timing }: DaemonOptions,
 ): SystemEnvironment {
   const clock = systemClock();
   const random = systemRandom();
@@ -53,6 +53,8 @@ export function createSystemEnvironment(
     random,
     hostname: readHostname(),
     sha256: (text) => createHash('sha256').update(text).digest('hex'),
+    passwordHasher: new BcryptThread(etcdBcryptCost),
+    hasPeerCa: tls?.certificates.isMutual === true,
     openDisk: (directory) => openDisk(resolve(directory)),
     createLinks: (identity) => {
       transport = new PeerTransport({

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { ClusterError, diagnoseSecret, must } from '../../base/index.ts';
 import {
   getAddressHost,
@@ -57,7 +58,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   const output = new LogOutput(options.writeLog);
   const logger = pinoLogger(options.logLevel, {}, options.logFormat ?? 'json', output);
   for (const [name, secret] of Object.entries(options.secrets)) {
-    const oddity = diagnoseSecret(secret);
+    const oddity = typeof secret === 'string' ? diagnoseSecret(secret) : null;
     if (oddity !== null)
       logger.info(
         { secret: name, oddity },
@@ -118,8 +119,9 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     : options.clusterName;
   const etcdEndpoints = boundPorts.map((port) => toEtcdEndpoint(port, tls, logger));
   const resources = { logger, host, limiter, tls, etcdEndpoints };
+  const secrets = { ...options.secrets, ...(options.backup && { copier: randomUUID() }) };
   const daemon = new RunningDaemon(
-    { ...budgeted, clusterName, etcdAdvertisedUrls },
+    { ...budgeted, clusterName, etcdAdvertisedUrls, secrets },
     resources,
     listen,
     address,
@@ -280,7 +282,7 @@ class RunningDaemon implements Daemon {
         address,
         clusterName,
         dataDirectory: getRealDirectory(this.#options),
-        secret: secrets.rw,
+        secret: secrets.rw || (secrets.copier ?? ''),
         logLevel: this.#logger.level,
         tls: certificates?.getDialCertificates() ?? null,
       }),

@@ -80,7 +80,8 @@ export async function buildStateFromEtcd(
       );
     await values.waitIfBacklogged();
   }
-  const { path, revision } = data;
+  const { auth, path, revision } = data;
+  if (auth) act({ kind: 'importFinishWithAuth', importId, revision, auth });
   logger.info({ path, revision }, 'imported the restored etcd snapshot');
   const etcd = must(state.etcd, 'the etcd API was enabled');
   return { ...state, etcd: { ...etcd, importId: 0, revision, compactRevision: revision } };

@@ -1,12 +1,13 @@
 import type { BootNumber, Lineage, NodeId } from '../../base/index.ts';
 import type { Client, ClientOptions, Lease } from '../../client/index.ts';
-import type { EtcdImportedKey } from '../../core/tree/index.ts';
+import type { EtcdImportedKey, ImportedAuth } from '../../core/tree/index.ts';
 import type {
   Clock,
   Disk,
   Host,
   Logger,
   LogStore,
+  PasswordHasher,
   PeerLinks,
   Random,
   TlsFiles,
@@ -82,6 +83,8 @@ export type InstanceOptions = ComponentOptions &
     readonly audit?: readonly string[];
     readonly etcdRetention?: EtcdRetention;
     readonly etcdProgressMs?: number | undefined;
+    readonly etcdTokenTtlMs?: number | undefined;
+    readonly etcdBcryptCost?: number | undefined;
     /** The data with which the cluster starts if this node bootstraps it. */
     readonly initialEtcdData?: InitialEtcdData;
     /** Overrides for the log's segment sizes. */
@@ -95,6 +98,7 @@ export type InitialEtcdData = {
   readonly description: string;
   readonly revision: number;
   readonly leases: readonly { readonly id: bigint; readonly ttl: number }[];
+  readonly auth?: ImportedAuth | null;
   /** Each chunk must fit into one `importKeys` action. */
   readonly readChunks: () => Iterable<readonly EtcdImportedKey[]>;
 };
@@ -154,6 +158,8 @@ export type Environment = {
    * supported.
    */
   readonly sha256?: (text: string) => string;
+  readonly passwordHasher?: PasswordHasher;
+  readonly hasPeerCa?: boolean;
   /**
    * If true, an exception thrown while serving a request is rethrown, so that it fails the
    * simulator run.

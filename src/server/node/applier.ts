@@ -9,7 +9,15 @@ import {
   Ring,
 } from '../../base/index.ts';
 import type { Entry, Position, SnapshotMeta } from '../../core/raft/index.ts';
-import type { Change, EtcdState, Reply, TreeState, View } from '../../core/tree/index.ts';
+import {
+  type Change,
+  type EtcdState,
+  getEtcdAuth,
+  isEtcdAuthEnabled,
+  type Reply,
+  type TreeState,
+  type View,
+} from '../../core/tree/index.ts';
 import { History, type PinStep, type SavedHistory, WatchHub } from '../../core/watch/index.ts';
 import { toChange } from '../../protocol/index.ts';
 import type { Values } from '../values/index.ts';
@@ -28,6 +36,7 @@ export type ApplierDeps = CommonDeps & {
   readonly digestExchange: DigestExchange;
   readonly keyGuard: KeyGuard;
   readonly wallMs: (() => number) | null;
+  readonly snapshotWriter: { readonly rewrite: () => void };
   readonly values: Values;
   readonly entryValues: EntryValues;
 };
@@ -54,6 +63,8 @@ export class Applier {
   #lastNonHeartbeatRevision: Revision;
   /** See `Node.onEtcdChange`. */
   readonly etcdListeners = new Set<() => void>();
+  /** See `Node.onAuthChange`. */
+  readonly authListeners = new Set<() => void>();
   /** The etcd index as of the last call of those listeners. */
   #notifiedEtcd: EtcdState | null;
 
@@ -223,7 +234,7 @@ export class Applier {
     this.#isFrozenByDivergence = false;
     this.#runner.discardPaused();
     this.#deps.entryValues.reset();
-    this.#state = state;
+    this.#setState(state);
     this.#lastNonHeartbeatRevision = state.revision;
     this.#applied = { index: meta.index, term: meta.term };
     this.history.resetTo(state);
@@ -231,6 +242,12 @@ export class Applier {
     this.#deps.keyGuard.load(state, meta.index);
     this.watchHub.onHistoryReset();
     this.#notifyEtcd();
+  }
+
+  #setState(state: TreeState): void {
+    const hasAuthChanged = getEtcdAuth(state) !== getEtcdAuth(this.#state);
+    this.#state = state;
+    if (hasAuthChanged) for (const listener of this.authListeners) listener();
   }
 
   #notifyEtcd(): void {
@@ -273,7 +290,10 @@ export class Applier {
     if (state.revision > this.#state.revision && !isAppliedReport(change)) {
       this.#lastNonHeartbeatRevision = state.revision;
     }
-    this.#state = state;
+    // After a restart from an older snapshot, the node would admit anyone until it has a leader.
+    if (isEtcdAuthEnabled(state) && !isEtcdAuthEnabled(this.#state))
+      this.#deps.clock.soon(() => this.#deps.snapshotWriter.rewrite());
+    this.#setState(state);
     const newTerm = entry.term > this.#applied.term;
     this.#applied = { index: entry.index, term: entry.term };
     if (skippedEventsPrefix === undefined) {

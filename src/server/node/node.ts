@@ -442,6 +442,14 @@ export class Node {
     return addListener(this.#components.applier.etcdListeners, listener);
   }
 
+  /**
+   * Calls `listener` when etcd's users or roles have changed, before any watch or reader of the log sees
+   * the change. It runs in the apply loop and must not throw.
+   */
+  onAuthChange(listener: () => void): Cancel {
+    return addListener(this.#components.applier.authListeners, listener);
+  }
+
   /** Returns the counters and queue lengths, for metrics. */
   counts(): NodeCounts {
     const { counters, writes, reads, snapshotWriter } = this.#components;

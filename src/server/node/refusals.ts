@@ -2,11 +2,14 @@ import { ClusterError, formatMembershipRefusal, limits } from '../../base/index.
 import { isSlot, rosterFile } from '../../core/paths/index.ts';
 import type { RaftView, RefusalReason } from '../../core/raft/index.ts';
 import {
+  addsAuthData,
   type Command,
+  changesEtcdAuth,
   deleteTreeVersion,
   type EtcdAction,
   type EtcdOperation,
   enqueueVersion,
+  etcdUsersVersion,
   largeEtcdRequestsVersion,
 } from '../../core/tree/index.ts';
 
@@ -49,7 +52,13 @@ export const nodeDivergedError = (): ClusterError =>
  * Rejects a command that the cluster's behaviour version lacks. The tree would reject it too, but
  * only as an unreadable command, which consumes a revision.
  */
-export function checkVersion({ kind }: Command, behaviourVersion: number): ClusterError | null {
+export function checkVersion(command: Command, behaviourVersion: number): ClusterError | null {
+  const { kind } = command;
+  if (behaviourVersion < etcdUsersVersion && changesEtcdAuth(command))
+    return new ClusterError(
+      'ERR_UNKNOWN_VERB',
+      'This cluster cannot have users and roles until `doozer finish-upgrade` is run',
+    );
   if (kind === 'deleteTree' && behaviourVersion < deleteTreeVersion)
     return upgradeNotFinished('delete a subtree');
   if (kind === 'enqueue' && behaviourVersion < enqueueVersion)
@@ -120,6 +129,8 @@ function etcdGrows(action: EtcdAction | EtcdOperation): boolean {
     case 'importLease':
     case 'importKeys':
       return true;
+    case 'auth':
+      return addsAuthData(action.change);
     case 'txn':
       return action.success.some(etcdGrows) || action.failure.some(etcdGrows);
     default:

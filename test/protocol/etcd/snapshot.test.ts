@@ -17,7 +17,7 @@ test.each([
     { id: -1n, ttl: 9_000_000_000 },
   ];
   const found = readDatabase(writeDatabase({ revision: 2 ** 40, keys, leases }));
-  expect(found).toMatchObject({ revision: 2 ** 40, keyCount: count, leases, users: [] });
+  expect(found).toMatchObject({ revision: 2 ** 40, keyCount: count, leases, auth: { users: [] } });
   expect(comparable(found.keys)).toEqual(comparable(keys));
 });
 
@@ -26,7 +26,8 @@ const findPage = (type: number) => {
   for (let at = 0; ; at += pageBytes)
     if (intact.readUInt16LE(at + 8) === type && intact.readUInt16LE(at + 10) > 0) return at;
 };
-const [branch, leaf] = [findPage(1), findPage(2)];
+const branch = findPage(1);
+const leaf = intact.readUInt32LE(branch + 24) * pageBytes;
 
 test.each([
   ['wrong checksum', 40, 1],

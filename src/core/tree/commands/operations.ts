@@ -9,6 +9,7 @@ import {
   utf8,
 } from '../../../base/index.ts';
 import { isInEtcd, isInSlots, type Path, parsePath, sequencePath } from '../../paths/index.ts';
+import { checkNotAuthFile } from '../auth/authorize.ts';
 import type { Draft } from '../draft.ts';
 import { checkEtcdFile, checkNotImporting, etcdFileLimits } from '../etcd/native-writes.ts';
 import { checkNotKeySpace } from '../keys.ts';
@@ -63,6 +64,7 @@ function put(
     checkWrite(draft, path, old, guard) ??
     checkSlot(draft, state, path, body) ??
     checkNotKeySpace(state, path) ??
+    checkNotAuthFile(state, path, 'set') ??
     (lease === 'kept' ? null : checkLease(draft, limits, path, old, lease)) ??
     (etcd === null ? null : checkEtcdFile(etcd, path, lease === 'kept' ? noLease : lease));
   if (refusal === null) draft.set(path, body, lease === 'kept' ? old?.lease : lease, old);
@@ -76,6 +78,7 @@ function remove(draft: Draft, state: TreeState, path: Path, guard: GuardRevision
     checkWrite(draft, path, old, guard) ??
     checkSlot(draft, state, path, null) ??
     checkNotKeySpace(state, path, old) ??
+    checkNotAuthFile(state, path, 'delete') ??
     (state.etcd !== null && isInEtcd(path) ? checkNotImporting(state.etcd) : null);
   if (refusal === null) draft.delete(path);
   return refusal;

@@ -1,6 +1,7 @@
 // Applies the commands of the etcd API.
 import { type LogIndex, unreachable } from '../../../base/index.ts';
 import { etcdDirectory } from '../../paths/index.ts';
+import { applyAuthChange, importAuth } from '../auth/changes.ts';
 import type { Draft } from '../draft.ts';
 import type { LeaseHolder } from '../lease-counts.ts';
 import type { TreeState } from '../state.ts';
@@ -61,12 +62,28 @@ export function* applyEtcdAction(
     case 'importKeys':
       return importKeys(draft, state, etcd, action.keys);
     case 'importFinish':
-      if (action.revision > importedRevisionMax) return 'invalidImport';
-      draft.etcd = { ...jumpEtcdRevision(etcd, action.revision), importId: 0 };
+      return finishImport(draft, etcd, action.revision);
+    case 'importFinishWithAuth': {
+      const auth = yield* importAuth(draft, etcd.auth, action.auth);
+      return typeof auth === 'string'
+        ? auth
+        : finishImport(draft, { ...etcd, auth }, action.revision);
+    }
+    case 'auth': {
+      const auth = yield* applyAuthChange(draft, etcd.auth, action.change);
+      if (typeof auth === 'string') return auth;
+      draft.etcd = { ...etcd, auth };
       return done;
+    }
     default:
       return unreachable(action);
   }
+}
+
+function finishImport(draft: Draft, etcd: EtcdState, revision: number): EtcdOutcome | EtcdReason {
+  if (revision > importedRevisionMax) return 'invalidImport';
+  draft.etcd = { ...jumpEtcdRevision(etcd, revision), importId: 0 };
+  return done;
 }
 
 function checkImportState({ importId }: EtcdState, action: EtcdAction): EtcdReason | null {

@@ -2,6 +2,7 @@
 
 import { decodeAsciiRange, leaseId, limits, noLease, noRevision } from '../../../base/index.ts';
 import { comparePaths, etcdKeyToPath } from '../../paths/index.ts';
+import { loadEtcdAuth } from '../auth/files.ts';
 import { leaseKey } from '../lease.ts';
 import type { ByteReader, ByteWriter } from '../snapshot/bytes.ts';
 import { crc32 } from '../snapshot/crc32.ts';
@@ -222,7 +223,13 @@ export class EtcdIndexReader {
     if (size !== this.#liveKeyCount || size !== this.#tree.etcdFiles.length) {
       return 'the etcd keys do not match the files under /etcd';
     }
-    return { ...this.partialState, revision, compactRevision, importId };
+    return {
+      ...this.partialState,
+      revision,
+      compactRevision,
+      importId,
+      auth: loadEtcdAuth(this.#tree.files),
+    };
   }
 
   #readLease(reader: ByteReader): void {

@@ -1,5 +1,6 @@
 // The etcd index and the functions that derive one version of it from another.
 import { type LeaseId, limits, noLease } from '../../../base/index.ts';
+import { type EtcdAuth, emptyEtcdAuth } from '../auth/types.ts';
 import { ByteWriter } from '../snapshot/bytes.ts';
 import { DigestSum, mixBytes, zeroDigest } from '../snapshot/digest.ts';
 import type { Digest, File } from '../types.ts';
@@ -25,6 +26,7 @@ export type EtcdState = {
   readonly leasesByTreeId: KeyTree<EtcdLease>;
   /** The index of the entry that began the unfinished import, or 0 if there is none. */
   readonly importId: number;
+  readonly auth: EtcdAuth;
   /** The sum of the digests of all live keys, without their values, and of all lease ids. */
   readonly digest: Digest;
   /** The total length of the live keys. */
@@ -40,6 +42,7 @@ export const createEtcdState = (historyBytesMax: number): EtcdState => ({
   leases: new KeyTree(),
   leasesByTreeId: new KeyTree(),
   importId: 0,
+  auth: emptyEtcdAuth,
   digest: zeroDigest,
   keyBytes: 0,
 });
@@ -85,6 +88,7 @@ function update(
     leases: etcd.leases,
     leasesByTreeId: etcd.leasesByTreeId,
     importId: etcd.importId,
+    auth: etcd.auth,
     digest,
     keyBytes: etcd.keyBytes + kv.key.length * (Number(isLive) - Number(previous !== null)),
   };

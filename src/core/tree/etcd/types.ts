@@ -1,6 +1,7 @@
 // The commands and outcomes of the etcd API. Keys are latin1 strings with one character per byte,
 // and lease ids are signed 64-bit integers, where 0n means no lease.
 import type { LeaseId } from '../../../base/index.ts';
+import { type AuthChange, authReasons, type ImportedAuth } from '../auth/types.ts';
 
 /** Selects `key` alone if `rangeEnd` is empty, all keys from `key` on if it is `\0`, and otherwise [key, rangeEnd). */
 export type EtcdKeyRange = { readonly key: string; readonly rangeEnd: string };
@@ -96,6 +97,14 @@ export type EtcdAction =
       readonly importId: number;
       readonly keys: readonly EtcdImportedKey[];
     }
+  | { readonly kind: 'auth'; readonly change: AuthChange }
+  /** Like `importFinish`, but also adds users and roles, so that the keys are never served unprotected. */
+  | {
+      readonly kind: 'importFinishWithAuth';
+      readonly importId: number;
+      readonly revision: number;
+      readonly auth: ImportedAuth;
+    }
   /** `revision` is the latest revision of the source. */
   | { readonly kind: 'importFinish'; readonly importId: number; readonly revision: number };
 
@@ -134,6 +143,7 @@ export const etcdReasons = [
   'importNotFound',
   'invalidImport',
   ...etcdLimitReasons,
+  ...authReasons,
 ] as const;
 
 export type EtcdReason = (typeof etcdReasons)[number];

@@ -3,7 +3,7 @@
 import { decodeText, parseRecord } from '../../../base/index.ts';
 import { message } from '../schema.ts';
 import { toDataView } from './bolt-format.ts';
-import { decodeRecord } from './snapshot-reader.ts';
+import { decodeRecord } from './snapshot-format.ts';
 
 const recordTypes = { entry: 2, snapshot: 5 } as const;
 const membershipEntryType = 1;

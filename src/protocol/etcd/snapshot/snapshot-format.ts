@@ -7,13 +7,18 @@
  * | `lease` | id | `storedLease` |
  * | `meta` | a compaction marker's name | a revision, in the form of the first row |
  * | `auth` | `authEnabled` | one byte, 0 or 1 |
- * | `authUsers`, `authRoles` | name | not read |
+ * | `auth` | `authRevision` | big-endian u64 |
+ * | `authUsers`, `authRoles` | name | see auth-buckets.ts |
  *
  * Numbers in keys are big-endian u64.
  */
-import { message } from '../schema.ts';
+
+import { MessageError } from '../errors.ts';
+import { decodeProtobuf } from '../protobuf-decoder.ts';
+import { type MessageType, message } from '../schema.ts';
 import type { LeaseGrantRequest } from '../types.ts';
 import { toDataView } from './bolt-format.ts';
+import { damagedFileError } from './bolt-reader.ts';
 
 export type SnapshotLease = LeaseGrantRequest;
 
@@ -40,4 +45,12 @@ export function encodeLeaseKey(id: bigint): Uint8Array {
   const key = new Uint8Array(8);
   toDataView(key).setBigInt64(0, id);
   return key;
+}
+
+export function decodeRecord<T>(type: MessageType<T>, bytes: Uint8Array): T {
+  try {
+    return decodeProtobuf(type, bytes);
+  } catch (error) {
+    throw error instanceof MessageError ? damagedFileError(error.message) : error;
+  }
 }

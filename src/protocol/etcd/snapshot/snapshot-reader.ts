@@ -1,9 +1,7 @@
 import { decodeUtf8 } from '../../../base/index.ts';
-import { MessageError } from '../errors.ts';
 import { keyValue } from '../messages.ts';
-import { decodeProtobuf } from '../protobuf-decoder.ts';
-import type { MessageType } from '../schema.ts';
 import type { KeyValue } from '../types.ts';
+import { readAuthBuckets, type SnapshotAuth } from './auth-buckets.ts';
 import { toDataView } from './bolt-format.ts';
 import {
   BoltReader,
@@ -13,6 +11,7 @@ import {
 } from './bolt-reader.ts';
 import {
   compactionMarkers,
+  decodeRecord,
   revisionKeyBytes,
   revisionSeparator,
   type SnapshotLease,
@@ -25,9 +24,7 @@ export interface SnapshotSummary {
   readonly revision: number;
   readonly keyCount: number;
   readonly leases: readonly SnapshotLease[];
-  readonly isAuthEnabled: boolean;
-  readonly users: readonly string[];
-  readonly roles: readonly string[];
+  readonly auth: SnapshotAuth;
   /** Reads the live keys from the file, in ascending order of `modRevision`. */
   keys(): Iterable<KeyValue>;
 }
@@ -67,11 +64,7 @@ export class EtcdSnapshotReader {
       revision,
       keyCount: lastChanges.size,
       leases: Array.from(leases, ({ value }) => decodeRecord(storedLease, value)),
-      isAuthEnabled: [...(this.#bolt.bucket('auth') ?? [])].some(
-        ({ key, value }) => decodeUtf8(key) === 'authEnabled' && value[0] === 1,
-      ),
-      users: this.#listBucketKeys('authUsers'),
-      roles: this.#listBucketKeys('authRoles'),
+      auth: readAuthBuckets(this.#bolt),
       keys: () => this.#liveKeys(isLive),
     };
   }
@@ -105,10 +98,6 @@ export class EtcdSnapshotReader {
       yield { revision, isDeletion: key[revisionKeyBytes] === tombstoneMark, value };
     }
   }
-
-  #listBucketKeys(bucket: string): string[] {
-    return Array.from(this.#bolt.bucket(bucket) ?? [], ({ key }) => decodeUtf8(key));
-  }
 }
 
 function decodeRevision(key: Uint8Array): number {
@@ -118,12 +107,4 @@ function decodeRevision(key: Uint8Array): number {
   if (revision > Number.MAX_SAFE_INTEGER)
     throw new SnapshotFileError(`its revision ${revision} exceeds 2^53 - 1`);
   return Number(revision);
-}
-
-export function decodeRecord<T>(type: MessageType<T>, bytes: Uint8Array): T {
-  try {
-    return decodeProtobuf(type, bytes);
-  } catch (error) {
-    throw error instanceof MessageError ? damagedFileError(error.message) : error;
-  }
 }

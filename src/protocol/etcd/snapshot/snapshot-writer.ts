@@ -2,6 +2,7 @@ import { must, noBytes, utf8 } from '../../../base/index.ts';
 import { keyValue } from '../messages.ts';
 import { encodeProtobuf } from '../protobuf-encoder.ts';
 import type { KeyValue } from '../types.ts';
+import { noSnapshotAuth, type SnapshotAuth, toAuthBuckets } from './auth-buckets.ts';
 import type { BoltEntry } from './bolt-format.ts';
 import { type BoltBucket, type BoltFile, planBoltFile } from './bolt-writer.ts';
 import {
@@ -27,6 +28,7 @@ export interface SnapshotContents {
   readonly values?: SnapshotValues;
   /** In the order of `compareSnapshotLeases`. */
   readonly leases: readonly SnapshotLease[];
+  readonly auth?: SnapshotAuth | undefined;
 }
 
 /** Orders leases by the bytes of their ids, so negative ids come last. */
@@ -34,15 +36,7 @@ export const compareSnapshotLeases = (a: SnapshotLease, b: SnapshotLease): numbe
   Number(BigInt.asUintN(64, a.id) - BigInt.asUintN(64, b.id));
 
 /** etcd's restore expects these buckets to exist. */
-const emptyBuckets = [
-  'alarm',
-  'auth',
-  'authRoles',
-  'authUsers',
-  'cluster',
-  'members',
-  'members_removed',
-];
+const emptyBuckets = ['alarm', 'cluster', 'members', 'members_removed'];
 
 const toBucket = <T>(
   name: string,
@@ -108,6 +102,7 @@ export function planSnapshot(contents: SnapshotContents): Generator<void, BoltFi
       key: utf8(name),
       value: encodeRevisionKey(revision, 0),
     })),
+    ...toAuthBuckets(contents.auth ?? noSnapshotAuth),
     ...emptyBuckets.map((name) => toBucket<BoltEntry>(name, [], (entry) => entry)),
   ]);
 }

@@ -1,4 +1,5 @@
 import { limits } from '../../../base/index.ts';
+import { isUserAuthorName } from '../../../core/tree/index.ts';
 import { type EtcdError, etcdErrors } from '../../../protocol/etcd/index.ts';
 import type { AuthResult, ClientPermissions, Server } from '../rpc/index.ts';
 import { toEtcdError } from './errors.ts';
@@ -33,8 +34,11 @@ export class CallAuthenticator {
   readonly #server: Server;
   readonly #peer: EtcdPeer;
   /** The latest valid token, or an empty string for the certificate, and its permissions. */
-  #lastVerifiedToken: { readonly token: string; readonly permissions: ClientPermissions } | null =
-    null;
+  #lastVerifiedToken: {
+    readonly token: string;
+    readonly permissions: ClientPermissions;
+    readonly atMs: number;
+  } | null = null;
   /**
    * The latest wrong token. Repeating it is not another guess, so the concurrent calls of a client
    * with an outdated token do not lock out its address. It is verified again after the longest
@@ -52,7 +56,11 @@ export class CallAuthenticator {
     const server = this.#server;
     if (!server.requiresSecret) return server.anonymousPermissions;
     const verified = this.#lastVerifiedToken;
-    if (verified?.token === token && verified.permissions.getAccessError() === null) {
+    const nowMs = server.environment.clock.now();
+    // The token of a user can expire.
+    const isDue =
+      verified !== null && isUserAuthorName(token) && nowMs - verified.atMs > limits.accessCheckMs;
+    if (!isDue && verified?.token === token && verified.permissions.getAccessError() === null) {
       return verified.permissions;
     }
     const permissions = token === '' ? this.#checkCertificate() : this.#checkToken(token);
@@ -62,11 +70,11 @@ export class CallAuthenticator {
       return refusal === null ? permissions : new CallRejection(etcdErrors.userNameEmpty);
     }
     if (refusal !== null) return new CallRejection(toEtcdError(refusal));
-    this.#lastVerifiedToken = { token, permissions };
+    this.#lastVerifiedToken = { token, permissions, atMs: nowMs };
     return permissions;
   }
 
-  #checkCertificate(): ClientPermissions {
+  #checkCertificate(): ClientPermissions | CallRejection {
     const { credentialVerifier, anonymousPermissions, environment } = this.#server;
     const { address, commonName } = this.#peer;
     if (commonName === null) return anonymousPermissions;
@@ -78,7 +86,10 @@ export class CallAuthenticator {
         'no client has the common name of this certificate; see --common-name in "doozer help access"',
       );
     }
-    return permissions ?? anonymousPermissions;
+    if (permissions !== null) return permissions;
+    return credentialVerifier.users.isEnabled
+      ? new CallRejection(etcdErrors.permissionDenied)
+      : anonymousPermissions;
   }
 
   #checkToken(token: string): ClientPermissions | CallRejection {
@@ -93,7 +104,7 @@ export class CallAuthenticator {
       etcdClientProgram,
     );
     if (result.kind === 'accepted') return result.permissions;
-    if (result.kind === 'rejected')
+    if (result.kind === 'rejected' && result.delayMs > 0)
       this.#lastRejectedToken = { token, untilMs: nowMs + limits.wrongSecretMsMax };
     return toCallRejection(result, etcdErrors.invalidToken);
   }

@@ -391,7 +391,7 @@ export class EtcdCall<Response> implements CallInput {
 
   /** Fails a call whose request the state machine has rejected or would reject. */
   reject(reason: EtcdReason): void {
-    const error = errorsByReason[reason];
+    const error = reason === 'permissionDenied' ? this.permissionError : errorsByReason[reason];
     if (error === undefined) this.logExceededLimit(describeLimit(reason, this.requestLimits));
     this.fail(error ?? etcdErrors.requestTooLarge);
   }

@@ -1,4 +1,5 @@
 import { type ClusterError, internalError, ShortLivedSet } from '../../../base/index.ts';
+import { isUserAuthorName } from '../../../core/tree/index.ts';
 import {
   type EtcdError,
   etcdErrors,
@@ -163,7 +164,9 @@ export class CallDispatcher implements CallOwner {
       this.#memory,
     );
     const longLivedCalls = () =>
-      [...this.#calls].filter((call) => call.client === client && call.handler.isLongLived);
+      [...this.#calls].filter(
+        (call) => call.client === client && call.handler.isLongLived && !call.handler.isPublic,
+      );
     client.onRevoked = (reason) => {
       for (const call of longLivedCalls()) call.fail(toRevocationError(permissions, reason));
     };
@@ -185,7 +188,10 @@ export class CallDispatcher implements CallOwner {
 }
 
 const toRevocationError = (
-  { secretHash }: ClientPermissions,
+  { secretHash, name, getAccessError }: ClientPermissions,
   reason: ClusterError,
 ): EtcdError | ClusterError =>
-  secretHash && reason.code === 'ERR_ACCESS_DENIED' ? etcdErrors.invalidToken : reason;
+  (secretHash || (isUserAuthorName(name) && getAccessError() !== null)) &&
+  reason.code === 'ERR_ACCESS_DENIED'
+    ? etcdErrors.invalidToken
+    : reason;

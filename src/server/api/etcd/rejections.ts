@@ -6,7 +6,12 @@ import {
   etcdLimitReasons,
 } from '../../../core/tree/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
-import { type EtcdError, etcdErrors, type Method } from '../../../protocol/etcd/index.ts';
+import {
+  type EtcdError,
+  etcdErrors,
+  grpcCodes,
+  type Method,
+} from '../../../protocol/etcd/index.ts';
 import type { ClientConnection } from '../rpc/index.ts';
 import { importingError, notEnabledError } from './errors.ts';
 
@@ -25,6 +30,29 @@ export const errorsByReason: { readonly [Reason in EtcdReason]?: EtcdError } = {
   tooManyLeases: etcdErrors.tooManyRequests,
   notEnabled: notEnabledError,
   importing: importingError,
+  userNameEmpty: etcdErrors.userNameEmpty,
+  userExists: etcdErrors.userExists,
+  userNotFound: etcdErrors.userNotFound,
+  roleNameEmpty: etcdErrors.roleNameEmpty,
+  roleExists: etcdErrors.roleExists,
+  roleNotFound: etcdErrors.roleNotFound,
+  roleNotGranted: etcdErrors.roleNotGranted,
+  permissionNotGranted: etcdErrors.permissionNotGranted,
+  rootUserMissing: etcdErrors.rootUserMissing,
+  rootRoleMissing: etcdErrors.rootRoleMissing,
+  invalidAuthChange: etcdErrors.invalidAuthChange,
+  invalidAuthName: {
+    code: grpcCodes.invalidArgument,
+    message: `etcdserver: a user or role name may have ${limits.etcdAuthNameLengthMax} letters and digits, or fewer other characters, and no byte order mark`,
+  },
+  authLimitReached: {
+    code: grpcCodes.resourceExhausted,
+    message: `etcdserver: a cluster may have ${limits.etcdUsersOrRolesMax} users and as many roles, each of at most ${limits.etcdAuthFileBytesMax} bytes`,
+  },
+  authPathBlocked: {
+    code: grpcCodes.failedPrecondition,
+    message: 'etcdserver: other files are in the way of users and roles; delete /ctl/etcd-auth',
+  },
 };
 
 const describeLimits = ({

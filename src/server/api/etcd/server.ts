@@ -2,7 +2,8 @@ import type { Obstacle } from '../../../core/health/index.ts';
 import type { Method } from '../../../protocol/etcd/index.ts';
 import type { Cancel } from '../../node/index.ts';
 import type { ClientMemory, Server } from '../rpc/index.ts';
-import { authService } from './auth.ts';
+import { authChangeService } from './auth/changes.ts';
+import { authQueryService } from './auth/queries.ts';
 import type { MethodHandler } from './call.ts';
 import { hashService } from './cluster/hash.ts';
 import { memberService } from './cluster/members.ts';
@@ -31,7 +32,8 @@ const services: readonly ServiceFactory[] = [
   memberService,
   statusService,
   hashService,
-  authService,
+  authQueryService,
+  authChangeService,
   snapshotService,
   healthService,
 ];

@@ -37,10 +37,10 @@ const stalledError = {
   message: `the client read nothing of the snapshot for ${limits.etcdSnapshotStallMs / 1000} s`,
 };
 
-/** A snapshot contains only keys and leases, so a named client that may read all keys may save one. */
+/** A named client that may read all keys gets a snapshot without the users and their password hashes. */
 const maySave = (call: EtcdCall<Init<SnapshotResponse>>): boolean =>
   call.client.getRefusal('operate') === null ||
-  (call.client.author.name !== '' && call.mayRead('\0', '\0'));
+  (call.client.author.name !== '' && !call.client.scope?.userAccess && call.mayRead('\0', '\0'));
 
 /** Maintenance.Snapshot: streams the live keys and leases as a database that etcd can restore. */
 export const snapshotService: ServiceFactory = (context) => {
@@ -58,8 +58,9 @@ export const snapshotService: ServiceFactory = (context) => {
       if (unavailable !== null) return call.fail(unavailable);
       const { revision } = context.etcdState();
       call.onEnd(context.node.values.hold());
-      call.runScanInSlices(scanLayout(context.node.view(), context.etcdState()), (layout) =>
-        stream(context, call, layout, revision),
+      call.runScanInSlices(
+        scanLayout(context.node.view(), context.etcdState(), call.client.operatorNode !== null),
+        (layout) => stream(context, call, layout, revision),
       );
     });
   };
@@ -114,7 +115,11 @@ class ValueWindow implements SnapshotValues {
 type Layout = { readonly file: BoltFile; readonly values: ValueWindow };
 
 /** Reads no values. */
-function* scanLayout(state: TreeState, etcd: NonNullable<TreeState['etcd']>): Scan<Layout> {
+function* scanLayout(
+  state: TreeState,
+  etcd: NonNullable<TreeState['etcd']>,
+  includesUsers: boolean,
+): Scan<Layout> {
   const leases: SnapshotLease[] = [];
   for (const { id, lease } of etcd.leases) {
     const lengthMs = state.leases.get(leaseKey(lease))?.lengthMs ?? 0;
@@ -124,7 +129,11 @@ function* scanLayout(state: TreeState, etcd: NonNullable<TreeState['etcd']>): Sc
   for (const kv of etcd.keys) if (keys.push(kv) % keysPerStep === 0) yield pageCost;
   const sorted = yield* scanSort(keys, (a, b) => a.modRevision - b.modRevision);
   const values = new ValueWindow(sorted);
+  const { revision, tokenKey, users, roles } = etcd.auth;
   const plan = planSnapshot({
+    auth: includesUsers
+      ? { isEnabled: tokenKey !== null, revision, users: [...users], roles: [...roles] }
+      : undefined,
     revision: etcd.revision,
     keys: sorted,
     values,

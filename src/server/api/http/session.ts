@@ -66,7 +66,12 @@ export async function openSession(
   const { newest: version } = nativeProtocol;
   const hello = { version, clusterName: null, secret, client: program || 'http' };
   const { shares, unwrittenOutput } = connection.memory;
-  const opened = server.openNativeSession(hello, sink, () => {}, address, shares);
+  const open = () => server.openNativeSession(hello, sink, () => {}, address, shares);
+  let opened = open();
+  while (opened.session === null && opened.wait) {
+    await new Promise<void>(opened.wait);
+    opened = open();
+  }
   const session =
     opened.session === null
       ? null

@@ -7,7 +7,7 @@ export type AuthenticationDeps = { readonly server: Server; readonly clock: Cloc
 /**
  * Authenticates a request and calls `onAuthenticated` on success, or immediately if the cluster has
  * no secret. The response to a wrong secret is delayed. The secret is the Basic password (RFC 7617,
- * any user name) or a Bearer token (RFC 6750). With the scheme `Bearer`, the browser does not prompt,
+ * see `extractSecret`) or a Bearer token (RFC 6750). With the scheme `Bearer`, the browser does not prompt,
  * and its cached password is ignored, so that signing out of the console is effective.
  */
 export function authenticateRequest(
@@ -20,12 +20,16 @@ export function authenticateRequest(
   if (!server.requiresSecret) return onAuthenticated(server.anonymousPermissions);
   const { headers, socket } = request;
   const isIgnored = scheme === 'Bearer' && /^Basic /i.test(headers.authorization ?? '');
-  const secret = isIgnored ? '' : extractSecret(request);
+  const secret = isIgnored ? '' : extractSecret(server, request);
   const sendChallenge = scheme === 'Bearer' ? sendBearerChallenge : sendBasicChallenge;
   if (secret === '') return sendChallenge(response);
   const result = server.authenticate(secret, socket.remoteAddress ?? '', headers['user-agent']);
   if (result.kind === 'accepted') {
     onAuthenticated(result.permissions);
+  } else if (result.kind === 'pending') {
+    const retry = () =>
+      authenticateRequest({ server, clock }, request, response, onAuthenticated, scheme);
+    response.once('close', result.wait(retry));
   } else if (result.kind === 'throttled') {
     sendText(
       response,
@@ -40,15 +44,32 @@ export function authenticateRequest(
   }
 }
 
-/** Returns the secret from the `Authorization` header, or an empty string. */
-export function extractSecret({ headers }: HttpRequestHead): string {
+/** As in etcd, enabling its authentication does not close the metrics. Secrets do. */
+export function authenticateMetricsRequest(
+  deps: AuthenticationDeps,
+  request: HttpRequestHead,
+  response: TextResponse,
+  onAuthenticated: () => void,
+): void {
+  if (deps.server.credentialVerifier.hasClientSecrets)
+    authenticateRequest(deps, request, response, onAuthenticated);
+  else onAuthenticated();
+}
+
+/**
+ * Returns the secret from the `Authorization` header, or an empty string. The user name is ignored,
+ * unless it is that of an etcd user.
+ */
+export function extractSecret(server: Server, { headers }: HttpRequestHead): string {
   const { authorization = '' } = headers;
   const bearer = /^Bearer +(.+)$/i.exec(authorization)?.[1];
   // Node decodes headers as Latin-1, but a secret may contain any character, including spaces.
   if (bearer !== undefined) return Buffer.from(bearer, 'latin1').toString('utf8');
   const basic = /^Basic +([A-Za-z0-9+/=]+) *$/i.exec(authorization);
   const pair = Buffer.from(basic?.[1] ?? '', 'base64').toString('utf8');
-  return pair.includes(':') ? pair.slice(pair.indexOf(':') + 1) : '';
+  const at = pair.indexOf(':');
+  if (at === -1) return '';
+  return server.credentialVerifier.users.has(pair.slice(0, at)) ? pair : pair.slice(at + 1);
 }
 
 function sendBearerChallenge(response: TextResponse): void {

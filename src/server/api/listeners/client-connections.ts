@@ -17,6 +17,7 @@ import {
   closeCodes,
   LegacyConnection,
   NativeConnection,
+  type NodeCertificate,
   type Server,
   type Wire,
 } from '../rpc/index.ts';
@@ -49,9 +50,17 @@ export class ClientConnections {
   }
 
   /** Handles an upgrade request for the native protocol. */
-  readonly handleUpgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
+  readonly handleUpgrade = (
+    request: IncomingMessage,
+    socket: Duplex,
+    head: Buffer,
+    nodeCertificate: NodeCertificate | null,
+  ): void => {
     this.#webSocketServer.handleUpgrade(request, socket, head, (webSocket) => {
-      const connection = new NativeConnection(this.#deps, overWebSocket(webSocket, request.socket));
+      const connection = new NativeConnection(
+        this.#deps,
+        overWebSocket(webSocket, request.socket, nodeCertificate),
+      );
       this.#track(connection, socket, webSocket);
       answerPings(webSocket, socket);
       observeProgress(webSocket, socket, {
@@ -109,8 +118,13 @@ function answerPings(webSocket: WebSocket, socket: Duplex): void {
   socket.on('drain', answer);
 }
 
-const overWebSocket = (webSocket: WebSocket, socket: Socket): Wire =>
+const overWebSocket = (
+  webSocket: WebSocket,
+  socket: Socket,
+  nodeCertificate: NodeCertificate | null,
+): Wire =>
   Object.assign(new SocketState(socket), {
+    nodeCertificate,
     address: socket.remoteAddress,
     isPaused: () => webSocket.isPaused,
     send: (bytes: Uint8Array) => webSocket.send(bytes),

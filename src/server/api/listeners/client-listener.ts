@@ -1,9 +1,10 @@
 import type { Server as HttpServer } from 'node:http';
 import { Socket } from 'node:net';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
+import { describeNodeCertificate } from '../../../io/tls/index.ts';
 import { type BrowserRules, HttpApi } from '../http/index.ts';
-import { drainAndClose, type Server } from '../rpc/index.ts';
-import { authenticateRequest, extractSecret } from './authentication.ts';
+import { drainAndClose, type NodeCertificate, type Server } from '../rpc/index.ts';
+import { authenticateMetricsRequest, extractSecret } from './authentication.ts';
 import { ClientConnections, rejectLegacyClient } from './client-connections.ts';
 import { ConnectionLimiter } from './connection-limiter.ts';
 import { createHttpServer, rejectSocket, type UpgradeHandler } from './http-server.ts';
@@ -52,7 +53,9 @@ export class ClientListener {
     const { server, clock, logger } = deps;
     this.#clients = new ClientConnections(deps);
     this.#httpApi = new HttpApi({
-      ...{ server, clock, extractSecret },
+      server,
+      clock,
+      extractSecret: (request) => extractSecret(server, request),
       browserRules: deps.browserRules ?? { origins: [], hosts: [], webPort: () => null },
       admitClient: (socket) => this.#port.admitClient(socket),
     });
@@ -72,7 +75,7 @@ export class ClientListener {
       getNotReadyReason: () => server.notReadyReason(),
       metrics: this.metrics,
       authenticateMetricsRequest: (request, response, then) =>
-        authenticateRequest({ server, clock }, request, response, then),
+        authenticateMetricsRequest({ server, clock }, request, response, then),
       findApiHandler: (path) => (path.startsWith('/v1/') ? this.#httpApi.onRequest : undefined),
       pageHandler: null,
     });
@@ -136,13 +139,27 @@ export class ClientListener {
 
   readonly #upgradePeer: UpgradeHandler = (request, socket, head) => {
     if (socket instanceof Socket) this.#port.handOverPeerSocket(socket);
-    const refusal = this.#deps.handlePeerUpgrade(request, socket, head);
+    const { remoteAddress = '' } = request.socket;
+    const denial = this.#deps.server.nodeAdmission.checkPeer(
+      remoteAddress,
+      this.#getNodeCertificate(request.socket),
+    );
+    const refusal =
+      denial === null ? this.#deps.handlePeerUpgrade(request, socket, head) : `403 ${denial}`;
     if (refusal !== null) rejectSocket(socket, refusal);
   };
 
   readonly #upgradeClient: UpgradeHandler = (request, socket, head) => {
     const refusal = this.#port.admitClient(request.socket);
     if (refusal !== null) rejectSocket(socket, `${refusal.status} ${refusal.reason}`);
-    else this.#clients.handleUpgrade(request, socket, head);
+    else
+      this.#clients.handleUpgrade(request, socket, head, this.#getNodeCertificate(request.socket));
   };
+
+  #getNodeCertificate(socket: Socket): NodeCertificate | null {
+    const certificates = this.#deps.tls?.certificates;
+    return certificates?.isMutual
+      ? describeNodeCertificate(socket, certificates.checkAdmission)
+      : null;
+  }
 }

@@ -3,7 +3,11 @@
 // are built from the same parts. A shared `ConnectionLimiter` bounds the connections of all three.
 // Unsent output and incomplete input are bounded too, and an exception fails only the request or
 // connection that caused it.
-export { authenticateRequest, extractSecret } from './authentication.ts';
+export {
+  authenticateMetricsRequest,
+  authenticateRequest,
+  extractSecret,
+} from './authentication.ts';
 export type { ClientListenerDeps } from './client-listener.ts';
 export { ClientListener } from './client-listener.ts';
 export { ConnectionLimiter } from './connection-limiter.ts';

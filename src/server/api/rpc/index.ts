@@ -6,8 +6,10 @@
 // account that bounds what the clients of all protocols hold (invariant N3), and `flow` connects
 // native and legacy connections to it. An unexpected exception fails one request or connection,
 // never the node.
-export type { AuthResult, Secrets } from './auth/authenticator.ts';
+export type { AuthResult } from './auth/authenticator.ts';
+export type { NodeCertificate } from './auth/node-admission.ts';
 export type { ClientPermissions } from './auth/permissions.ts';
+export type { Secrets } from './auth/secrets.ts';
 export { AlarmMonitor } from './common/alarm-monitor.ts';
 export type {
   AbandonableWait,

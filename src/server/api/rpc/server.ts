@@ -15,8 +15,8 @@ import {
   type Obstacle,
 } from '../../../core/health/index.ts';
 import { compileGlob, type Glob } from '../../../core/paths/index.ts';
-import { CursorCache } from '../../../core/tree/index.ts';
-import type { Clock, Host, Logger, Random } from '../../../io/interfaces/index.ts';
+import { type Command, CursorCache, enablesEtcdAuth } from '../../../core/tree/index.ts';
+import type { Clock, Host, Logger, PasswordHasher, Random } from '../../../io/interfaces/index.ts';
 import {
   type ClientHello,
   type NodeHealth,
@@ -25,8 +25,11 @@ import {
   type ServerHello,
 } from '../../../protocol/native/index.ts';
 import { type Cancel, type NodeHandle, Scheduler } from '../../node/index.ts';
-import { Authenticator, type AuthResult, type Secrets } from './auth/authenticator.ts';
+import { Authenticator, type AuthResult, type PendingAuth } from './auth/authenticator.ts';
+import { NodeAdmission, type NodeCertificate } from './auth/node-admission.ts';
+import { PermissionWatcher } from './auth/permission-watcher.ts';
 import type { ClientPermissions } from './auth/permissions.ts';
+import type { Secrets } from './auth/secrets.ts';
 import {
   ClientConnection,
   type ClientConnectionDeps,
@@ -55,6 +58,10 @@ export type ServerDeps = {
    * Returns the SHA-256 hash of a string in hexadecimal. If absent, client accounts are disabled.
    */
   readonly sha256?: (text: string) => string;
+  readonly passwordHasher?: PasswordHasher | undefined;
+  readonly etcdTokenTtlMs?: number | undefined;
+  readonly hasPeerCa?: boolean | undefined;
+  readonly seeds?: readonly string[] | undefined;
   /** The information that `status` reports in addition to the node's own state. */
   readonly nodeInfo: NodeInfo;
   /** Changes to files that match these globs are audited, in addition to those below `/ctl`. */
@@ -77,6 +84,8 @@ export type HandshakeResult =
       readonly session: null;
       /** How long to delay the rejection. */
       readonly delayMs: number;
+      /** If present, a password is being verified: instead of rejecting, repeat the handshake when this calls back. */
+      readonly wait?: PendingAuth['wait'];
     };
 
 /** Creates a session for each connection and holds the state that sessions share. */
@@ -84,6 +93,8 @@ export class Server {
   readonly #deps: ServerDeps;
   readonly limits: ServerLimits;
   readonly #authenticator: Authenticator;
+  readonly #permissionWatcher: PermissionWatcher;
+  readonly nodeAdmission: NodeAdmission;
   /**
    * The scheduler for long reads. It is shared with the web view, so that all reads have one time
    * budget.
@@ -117,6 +128,8 @@ export class Server {
       errors: this.errors,
       wallMs: deps.nodeInfo.host?.wallClockMs,
     });
+    this.#permissionWatcher = new PermissionWatcher({ ...deps, errors: this.errors });
+    this.nodeAdmission = new NodeAdmission(deps, this.anonymousPermissions);
     this.scheduler = new Scheduler(deps.clock, this.limits.scanSliceSteps);
   }
 
@@ -166,29 +179,40 @@ export class Server {
   }
 
   /**
-   * True if any secret is configured. Front ends that expose the tree must then authenticate their
-   * clients.
+   * True if a secret is configured or etcd's authentication is enabled. Front ends that expose the tree
+   * must then authenticate their clients.
    */
   get requiresSecret(): boolean {
     return this.#authenticator.requiresSecret;
   }
 
   /** Authenticates a secret from `address`, for listeners that obtain it themselves. */
-  authenticate(secret: string, address: string, program = ''): AuthResult {
+  authenticate(secret: string, address: string, program = ''): AuthResult | PendingAuth {
     return this.#authenticator.authenticate(utf8(secret), address, program);
   }
 
   /** Verifies the credentials of protocols that send a token or a certificate with each call. */
   get credentialVerifier(): Pick<
     Authenticator,
-    'login' | 'authenticateToken' | 'authenticateCertificate'
+    'login' | 'authenticateToken' | 'authenticateCertificate' | 'users' | 'hasClientSecrets'
   > {
     return this.#authenticator;
   }
 
-  /** Subscribes to permission changes. See `Authenticator.watchPermissions`. */
-  watchPermissions(...args: Parameters<Authenticator['watchPermissions']>): Cancel {
-    return this.#authenticator.watchPermissions(...args);
+  /** Subscribes to permission changes. See `PermissionWatcher`. */
+  watchPermissions(...args: Parameters<PermissionWatcher['watch']>): Cancel {
+    return this.#permissionWatcher.watch(...args);
+  }
+
+  /** Rejects a command that would enable etcd's authentication although the nodes cannot identify each other. */
+  checkAuthCanBeEnabled(command: Command): ClusterError | null {
+    if (!enablesEtcdAuth(command) || this.#authenticator.users.isEnabled) return null;
+    const obstacle = this.nodeAdmission.findObstacle(
+      this.#replicas.size > 0 || this.node.status().replica !== null,
+    );
+    return obstacle === null
+      ? null
+      : new ClusterError('ERR_ACCESS_DENIED', `Cannot enable authentication: ${obstacle}`);
   }
 
   /** The permissions of a client that presents no secret. */
@@ -253,6 +277,7 @@ export class Server {
     onCapacity: () => void,
     address = '',
     memory?: ClientMemory,
+    certificate: NodeCertificate | null = null,
   ): HandshakeResult {
     const status = this.#deps.node.status();
     if (hello.version < nativeProtocol.oldest) {
@@ -268,6 +293,11 @@ export class Server {
       );
     }
     const result = this.authenticate(hello.secret, address, hello.client);
+    if (result.kind === 'pending')
+      return {
+        ...rejectHandshake('ERR_OVERLOADED', 'The password is not verified yet'),
+        wait: result.wait,
+      };
     if (result.kind === 'throttled') {
       return rejectHandshake(
         'ERR_OVERLOADED',
@@ -283,7 +313,9 @@ export class Server {
     if (result.kind === 'unverifiable')
       return rejectHandshake(result.error.code, result.error.message);
     const permissions =
-      result.kind === 'accepted' ? result.permissions : this.#authenticator.anonymousPermissions;
+      result.kind === 'accepted' && hello.secret !== ''
+        ? result.permissions
+        : this.nodeAdmission.getPermissions(address, hello.client, certificate);
     const client = this.createClient(permissions, onCapacity, address, hello.client, memory);
     const { clock, nodeInfo, random } = this.#deps;
     const maySeeMembers = client.getRefusal('inspect') === null;
@@ -314,7 +346,9 @@ export class Server {
         clientPorts: this.clientPorts,
         replicas: this.#replicas,
         checkRelayedCommand: (author, command) =>
-          this.#authenticator.checkRelayedCommand(author, command),
+          this.#authenticator.checkRelayedCommand(author, command) ??
+          this.checkAuthCanBeEnabled(command),
+        nodeAdmission: this.nodeAdmission,
         clock,
         random,
         nodeInfo,
@@ -369,7 +403,11 @@ export class Server {
   }
 }
 
-function rejectHandshake(code: ErrorCode, detail: string, delayMs = 0): HandshakeResult {
+function rejectHandshake(
+  code: ErrorCode,
+  detail: string,
+  delayMs = 0,
+): Extract<HandshakeResult, { session: null }> {
   const { code: checked, message } = new ClusterError(code, detail);
   return {
     hello: { kind: 'refused', version: nativeProtocol.newest, code: checked, detail: message },

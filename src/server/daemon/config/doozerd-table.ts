@@ -121,6 +121,13 @@ export const doozerdOnlyOptions = {
     flag: 'etcd-metrics',
     help: 'serve only metrics and health checks at these URLs, without a secret',
   },
+  peerSecret: {
+    type: 'string',
+    flag: 'peer-secret',
+    help: "a secret for nodes, which does not restrict clients until etcd's authentication is enabled",
+    secret: 'whole',
+    conflicts: { secret: 'the read-write secret already identifies the nodes' },
+  },
   etcdName: {
     type: 'string',
     flag: 'etcd-name',
@@ -190,6 +197,23 @@ export const doozerdOnlyOptions = {
     min: 100,
     max: 7 * dayMs,
     default: limits.etcdWatchProgressMs,
+  },
+  etcdTokenTtlMs: {
+    type: 'duration',
+    flag: 'etcd-token-ttl',
+    placeholder: 'time',
+    help: 'the time after which the unused token of an etcd user expires (default: never)',
+    min: 1000,
+    max: 3650 * dayMs,
+  },
+  etcdBcryptCost: {
+    type: 'count',
+    flag: 'etcd-bcrypt-cost',
+    placeholder: 'cost',
+    help: "the cost of the hashes of etcd users' new passwords",
+    min: 4,
+    max: limits.bcryptCostMax,
+    default: limits.bcryptCost,
   },
   etcdRequestBytesMax: {
     type: 'bytes',

@@ -7,7 +7,13 @@ import { createRequirementError, isSet, type OptionFrontEnd } from './validate.t
 type EtcdConfig = EtcdPortOptions &
   Pick<
     DaemonOptions,
-    'etcdName' | 'etcdAdvertisedUrls' | 'etcdRetention' | 'etcdProgressMs' | 'serverLimits'
+    | 'etcdName'
+    | 'etcdAdvertisedUrls'
+    | 'etcdRetention'
+    | 'etcdProgressMs'
+    | 'etcdTokenTtlMs'
+    | 'etcdBcryptCost'
+    | 'serverLimits'
   >;
 
 export function resolveEtcd(
@@ -35,6 +41,8 @@ export function resolveEtcd(
     etcdHosts: values.etcdHosts?.map((host) => host.toLowerCase()),
     etcdName: values.etcdName,
     etcdProgressMs: values.etcdProgressMs,
+    etcdTokenTtlMs: values.etcdTokenTtlMs,
+    etcdBcryptCost: values.etcdBcryptCost,
     serverLimits: {
       etcdRequestBytesMax: values.etcdRequestBytesMax ?? limits.etcdRequestBytesMax,
       etcdTxnOperationsMax: values.etcdTxnOperationsMax ?? limits.etcdTxnOperationsMax,

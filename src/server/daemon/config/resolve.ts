@@ -75,6 +75,7 @@ function resolveHistory({
 
 function resolveSecrets(values: OptionValues): NodeConfig['secrets'] {
   const { oldReadOnlySecret: oldRo, oldSecret: oldRw, readOnlySecret = '', secret = '' } = values;
+  if (values.peerSecret) return { rw: values.peerSecret, ro: '', isPeerOnly: true };
   return { rw: secret, ro: readOnlySecret, ...(oldRw && { oldRw }), ...(oldRo && { oldRo }) };
 }
 

@@ -310,7 +310,7 @@ export class SnapshotWriter {
     this.writeIfRequested();
   }
 
-  /** Requests a snapshot that starts after this call, because values have moved or died. */
+  /** Requests a snapshot that starts after this call, for example because values have moved. */
   rewrite(): void {
     this.#isRewriteDue = this.#deps.applier.applied.index > noIndex;
     this.writeIfRequested();

@@ -18,6 +18,7 @@ import {
   tinyValueCache,
 } from '../../daemon/support/disk-values.ts';
 import { bytes, EtcdNode, GrpcClient } from './support.ts';
+import { enableAuth } from './users/support.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'doozer-migration-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -84,43 +85,54 @@ async function connectToEtcd(snapshot?: string) {
 
 const needsEtcd = test.runIf(etcdVersion !== null || process.env['CI'] !== undefined);
 
-needsEtcd('imports a snapshot of etcd, and writes one that etcd restores', async () => {
-  const { client: source, post } = await connectToEtcd();
-  const leases = [0n, 2n ** 63n - 1n, -5n];
-  for (const id of leases.slice(1)) await source.call('leaseGrant', { id, ttl: 3600 });
-  const keys = createKeys(600, 300).map((kv, i) => ({ ...kv, lease: leases[i % 3] }));
-  for (let at = 0; at < keys.length; at += 100) {
-    const success = keys.slice(at, at + 100).map((requestPut) => ({ requestPut }));
-    await source.call('txn', { success });
-  }
-  await source.call('put', { key: 'large', value: new Uint8Array(1_500_000).fill(1) });
-  await source.call('deleteRange', { key: '/key\xff/1', rangeEnd: '/key\xff/2' });
-  await source.put('/key\xff/1', 'created again');
-  await source.put('/key\xff/2', 'overwritten');
-  const { header } = await source.call('deleteRange', { key: '/key\xff/3' });
-  await post('auth/user/add', '{"name":"alice","password":"secret"}');
-  await post('auth/role/add', '{"name":"reader"}');
-  const expected = await dump(source);
+needsEtcd(
+  'imports a snapshot of etcd with its users, and writes one that etcd restores',
+  async () => {
+    const { client: source } = await connectToEtcd();
+    const leases = [0n, 2n ** 63n - 1n, -5n];
+    for (const id of leases.slice(1)) await source.call('leaseGrant', { id, ttl: 3600 });
+    const keys = createKeys(600, 300).map((kv, i) => ({ ...kv, lease: leases[i % 3] }));
+    for (let at = 0; at < keys.length; at += 100) {
+      const success = keys.slice(at, at + 100).map((requestPut) => ({ requestPut }));
+      await source.call('txn', { success });
+    }
+    await source.call('put', { key: 'large', value: new Uint8Array(1_500_000).fill(1) });
+    await source.call('deleteRange', { key: '/key\xff/1', rangeEnd: '/key\xff/2' });
+    await source.put('/key\xff/1', 'created again');
+    await source.put('/key\xff/2', 'overwritten');
+    const { header } = await source.call('deleteRange', { key: '/key\xff/3' });
+    await enableAuth(source);
+    const expected = await dump(source);
 
-  const node = await startNode();
-  const { output, errors } = await runImport(node, await download(source), '-json');
-  expect(errors).toBe('');
-  const revision = header.revision + limits.etcdRevisionJump;
-  expect(JSON.parse(output)).toEqual({
-    keys: 490,
-    leases: 2,
-    expiredKeys: 0,
-    sourceRevision: header.revision,
-    revision,
-    users: ['alice'],
-    roles: ['reader'],
-  });
-  expect(await dump(node.grpc())).toEqual(expected);
+    const node = await startNode();
+    const { output, errors } = await runImport(node, await download(source), '-json');
+    expect(errors).toBe('');
+    const revision = header.revision + limits.etcdRevisionJump;
+    expect(JSON.parse(output)).toEqual({
+      keys: 490,
+      leases: 2,
+      expiredKeys: 0,
+      sourceRevision: header.revision,
+      revision,
+      users: ['alice', 'root'],
+      roles: ['app'],
+      usersImported: true,
+    });
+    const expectSameData = async (client: GrpcClient, password: string) => {
+      await expect(client.get('/app/a')).rejects.toThrow('user name is empty');
+      expect(await (await client.logIn('alice', password)).get('/app/a')).toBeNull();
+      await expect(client.get('large')).rejects.toThrow('permission denied');
+      expect(await dump(await client.logIn('root', 'root-pw'))).toEqual(expected);
+    };
+    const imported = node.grpc();
+    await expectSameData(imported, 'alice-pw');
+    await imported.call('userChangePassword', { name: 'alice', password: 'geändert' });
 
-  const { client: restored } = await connectToEtcd(save(await download(node.grpc())));
-  expect(await dump(restored)).toEqual(expected);
-  expect((await restored.put('next', '')).header.revision).toBe(revision + 1);
-});
+    const { client: restored } = await connectToEtcd(save(await download(imported)));
+    await expectSameData(restored, 'geändert');
+    expect((await restored.put('next', '')).header.revision).toBe(revision + 1);
+  },
+);
 
 needsEtcd("encodes responses exactly as etcd's JSON gateway does", async () => {
   const { client, post } = await connectToEtcd();

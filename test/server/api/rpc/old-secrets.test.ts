@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import { limits, utf8 } from '../../../../src/base/index.ts';
-import { Authenticator, type Secrets } from '../../../../src/server/api/rpc/auth/authenticator.ts';
+import { Authenticator } from '../../../../src/server/api/rpc/auth/authenticator.ts';
+import { PermissionWatcher } from '../../../../src/server/api/rpc/auth/permission-watcher.ts';
+import type { Secrets } from '../../../../src/server/api/rpc/auth/secrets.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { FakeNode } from './support/fake-node.ts';
 import { NativeConversation } from './support/native.ts';
@@ -20,6 +22,7 @@ function createAuthenticator(secrets: Secrets) {
   return { access, clock, rightsWith: authenticate, rightOf: getAccessLevel };
 }
 
+const watcher = new PermissionWatcher({ node: new FakeNode(), clock: new FakeClock() });
 const both = { rw: 'w', ro: 'r', oldRw: 'old-w', oldRo: 'old-r' };
 
 test('grants an old secret the same permissions as its replacement', () => {
@@ -44,9 +47,7 @@ test('tracks the users of an old secret with their connections and last use', ()
   authenticate('w', 'new one');
   const rights = authenticate('old-w', 'deploy 1.2');
   if (rights === null) throw new Error('refused');
-  const ends = [1, 2].map(() =>
-    access.watchPermissions(rights, '10.0.0.7', () => {}, 'deploy 1.2'),
-  );
+  const ends = [1, 2].map(() => watcher.watch(rights, '10.0.0.7', () => {}, 'deploy 1.2'));
   clock.pass(60_000);
   const [writes, reads] = access.oldSecrets;
   const deploy = { program: 'deploy 1.2', address: '10.0.0.7' };
@@ -61,7 +62,7 @@ test('evicts disconnected users before connected ones at the limit', () => {
   const { access, rightsWith: authenticate } = createAuthenticator(both);
   const rights = authenticate('old-r', 'stays');
   if (rights === null) throw new Error('refused');
-  access.watchPermissions(rights, '10.0.0.7', () => {}, 'stays');
+  watcher.watch(rights, '10.0.0.7', () => {}, 'stays');
   for (let i = 0; i < 2 * limits.oldSecretUsersMax; i++) authenticate('old-r', `job ${i}`);
   const users = access.oldSecrets[1]?.users ?? [];
   expect(users).toHaveLength(limits.oldSecretUsersMax);

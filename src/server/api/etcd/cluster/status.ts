@@ -22,12 +22,17 @@ const alarmActivationError: EtcdError = {
 export const statusService: ServiceFactory = (context) => [
   unary(methods.status, (call) => call.respond(getStatus(context)), { isPublic: true }),
   unary(methods.alarm, (call, { action, alarm }) => {
+    if (action !== 'GET' && call.client.scope?.userAccess) return call.fail(call.permissionError);
     if (action === 'ACTIVATE') return call.fail(alarmActivationError);
     // An alarm lasts as long as its cause, so DEACTIVATE reports that it cleared none.
     const alarms = action === 'GET' && alarm !== 'CORRUPT' ? listAlarms(context) : [];
     call.respond({ header: context.header(), alarms });
   }),
-  unary(methods.defragment, (call) => call.respond({ header: context.header() })),
+  unary(methods.defragment, (call) =>
+    call.client.scope?.userAccess
+      ? call.fail(call.permissionError)
+      : call.respond({ header: context.header() }),
+  ),
 ];
 
 function listAlarms(context: ServiceContext): AlarmMember[] {

@@ -99,11 +99,12 @@ export const electionService: ServiceFactory = (context) => [
   ),
 ];
 
-/** Calls `ready` after the permission check and a read barrier. */
+/** Calls `ready` after a read barrier and the permission check. */
 function readQueue(call: EtcdCall<never>, name: string, ready: () => void): void {
   const { key, rangeEnd } = toQueueRange(name);
-  if (call.mayRead(key, rangeEnd)) call.afterReadBarrier(ready);
-  else call.fail(call.permissionError);
+  call.afterReadBarrier(() =>
+    call.mayRead(key, rangeEnd) ? ready() : call.fail(call.permissionError),
+  );
 }
 
 /** Streams the leader of an election, and each value that it proclaims. */

@@ -12,13 +12,17 @@ import type { KeepAliveBatcher } from './batcher.ts';
 export type ConfirmedLease = { readonly lease: Lease; readonly leftMs: number };
 
 export const maySeeLease = ({ client }: EtcdCall<never>, lease: Lease): boolean =>
-  lease.owner === importedLeaseOwner || client.scope?.maySeeLease(lease) !== false;
+  lease.owner === importedLeaseOwner ||
+  (client.scope?.userAccess ?? client.scope)?.maySeeLease(lease) !== false;
 
-/** A client that may only read can renew and revoke only the leases that it created. */
-export const mayChangeLease = (call: EtcdCall<never>, lease: Lease): boolean =>
-  lease.owner === importedLeaseOwner
-    ? call.client.scope?.canWriteAny !== false
+/** A named client that may only read can renew and revoke only the leases that it created. */
+export function mayChangeLease(call: EtcdCall<never>, lease: Lease): boolean {
+  const { scope } = call.client;
+  if (scope?.userAccess) return scope.userAccess.mayAccessLease('write', lease);
+  return lease.owner === importedLeaseOwner
+    ? scope?.canWriteAny !== false
     : maySeeLease(call, lease);
+}
 
 /** Returns the lease in this node's state, regardless of its owner. */
 export function findAnyLease(context: ServiceContext, id: bigint): Lease | null {

@@ -46,7 +46,8 @@ export const leaseService: ServiceFactory = (context) => {
         call.propose({ kind: 'revoke', id }, (_, revision) =>
           call.respond({ header: context.header(revision) }),
         );
-      if (call.client.scope === null) return revoke();
+      // An etcd user is checked when the command is applied.
+      if (call.client.scope === null || call.client.scope.userAccess) return revoke();
       const refusal = getOwnerRefusal(call);
       if (refusal !== null) return call.fail(refusal);
       call.afterReadBarrier(() => {
@@ -85,7 +86,7 @@ export const leaseService: ServiceFactory = (context) => {
       const list = (): void => {
         const header = context.header();
         call.runScanInSlices(scanLeases(call, context.node.view()), (leases) =>
-          call.respond({ header, leases }),
+          leases === null ? call.fail(call.permissionError) : call.respond({ header, leases }),
         );
       };
       call.afterReadBarrier(() =>
@@ -139,11 +140,18 @@ function* scanMayDelete({ client }: EtcdCall<never>, { files }: Lease): Scan<boo
   return true;
 }
 
-function* scanLeases(call: EtcdCall<never>, { etcd, leases }: TreeState): Scan<LeaseReference[]> {
+/** Returns `null` for an etcd user that may not read the keys of all leases. */
+function* scanLeases(
+  call: EtcdCall<never>,
+  { etcd, leases }: TreeState,
+): Scan<LeaseReference[] | null> {
   const visible: LeaseReference[] = [];
   for (const link of etcd?.leases ?? []) {
     const lease = leases.get(leaseKey(link.lease));
-    if (lease !== undefined && maySeeLease(call, lease)) visible.push(link);
+    if (lease !== undefined && maySeeLease(call, lease)) {
+      if (call.client.scope?.userAccess?.mayAccessLease('read', lease) === false) return null;
+      visible.push(link);
+    }
     yield 1;
   }
   return visible;

@@ -11,7 +11,7 @@ import {
   SocketState,
 } from '../../http/index.ts';
 import {
-  authenticateRequest,
+  authenticateMetricsRequest,
   type ConnectionLimiter,
   closeGracefully,
   createHttpServer,
@@ -183,7 +183,7 @@ export class EtcdPort {
     const { metricsNeedCertificate, servesApi, tls } = this.#deps;
     if (tls?.clientsCertified === true && tls.certificates.admitsClient(request.socket)) then();
     else if (metricsNeedCertificate) sendText(response, 403, `${certificateRequired}\n`);
-    else if (servesApi) authenticateRequest(this.#deps, request, response, then);
+    else if (servesApi) authenticateMetricsRequest(this.#deps, request, response, then);
     else then();
   };
 

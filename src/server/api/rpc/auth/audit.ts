@@ -7,7 +7,14 @@ import {
   type Path,
   seenDirectory,
 } from '../../../../core/paths/index.ts';
-import type { Author, Command, EtcdTxn, Operation, Reply } from '../../../../core/tree/index.ts';
+import {
+  type Author,
+  type Command,
+  type EtcdTxn,
+  formatAuthChange,
+  type Operation,
+  type Reply,
+} from '../../../../core/tree/index.ts';
 import type { Logger } from '../../../../io/interfaces/index.ts';
 import type { ProposalWaiter } from '../../../node/index.ts';
 import { type RangePaths, toRangePaths } from './etcd-ranges.ts';
@@ -33,9 +40,10 @@ export const mayChangeControlFiles = (command: Command): boolean =>
 export const mayChangeAccounts = (command: Command): boolean =>
   writes(command, (path) => accountPrefixes.some((directory) => path.startsWith(directory)));
 
-/** Returns true if `command` may change a file that matches one of `globs`. */
-export const mayChangeMatchingFiles = (command: Command, globs: readonly Glob[]): boolean =>
-  globs.length > 0 && writes(command, matchesAnyGlob(globs));
+/** Returns true if `command` changes users or roles, or may change a file that matches one of `globs`. */
+export const isAuditedForAllClients = (command: Command, globs: readonly Glob[]): boolean =>
+  (command.kind === 'etcd' && command.action.kind === 'auth') ||
+  (globs.length > 0 && writes(command, matchesAnyGlob(globs)));
 
 /** If `isPrefix` is true, `path` is only the start of the file's path. */
 type PathPredicate = (path: string, isPrefix: boolean) => boolean;
@@ -98,7 +106,7 @@ export const withAudit = (
 ): ProposalWaiter & ErrorBoundary => ({
   onApplied: (reply) => {
     try {
-      const what = formatChanges(getExecutedChanges(command, reply), globs);
+      const what = formatCommand(command, reply, globs);
       // The branch that the transaction took may not touch any audited path.
       if (what !== '') audit(logger, author, what, formatOutcome(reply));
     } catch (error) {
@@ -108,7 +116,7 @@ export const withAudit = (
   },
   onFailed: (error) => {
     try {
-      audit(logger, author, formatChanges(getExecutedChanges(command, null), globs), error.code);
+      audit(logger, author, formatCommand(command, null, globs), error.code);
     } catch (thrown) {
       return waiter.onException(thrown);
     }
@@ -148,9 +156,11 @@ function getExecutedChanges(command: Command, reply: Reply | null): readonly Cha
   return reply.succeeded ? command.ifTrue : command.ifFalse;
 }
 
-function formatChanges(changes: readonly Change[], globs: readonly Glob[]): string {
+function formatCommand(command: Command, reply: Reply | null, globs: readonly Glob[]): string {
+  if (command.kind === 'etcd' && command.action.kind === 'auth')
+    return formatAuthChange(command.action.change);
   const isAudited = matchesAnyGlob(globs);
-  const texts = changes
+  const texts = getExecutedChanges(command, reply)
     .filter((change) => writes(change, isInControl) || writes(change, isAudited))
     .map((change) => `${change.kind} ${getWrittenPath(change)}${isRange(change) ? '**' : ''}`);
   const more = texts.length > changesMax ? [`${texts.length - changesMax} more`] : [];

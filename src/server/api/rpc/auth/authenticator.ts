@@ -1,38 +1,34 @@
 import {
   AuthThrottle,
   ClusterError,
-  type InternalErrors,
+  decodeUtf8,
   limits,
   must,
   noBytes,
   utf8,
 } from '../../../../base/index.ts';
 import { compileGlob } from '../../../../core/paths/index.ts';
-import type { Author, Command } from '../../../../core/tree/index.ts';
-import type { Clock, Logger, Timer } from '../../../../io/interfaces/index.ts';
-import { isAccessName, operatorName } from '../../../../protocol/index.ts';
+import {
+  type Author,
+  type Command,
+  isUserAuthorName,
+  rootName,
+} from '../../../../core/tree/index.ts';
+import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
+import { operatorName } from '../../../../protocol/index.ts';
 import type { OldSecret } from '../../../../protocol/native/index.ts';
-import type { Cancel, NodeHandle } from '../../../node/index.ts';
-import { AuthorizedNode } from './authorized-node.ts';
 import { ClientAccounts, type ClientAccountsDeps } from './client-accounts.ts';
+import { EtcdUsers, type EtcdUsersDeps } from './etcd-users.ts';
 import { OldSecretUsers } from './old-secret-users.ts';
-import type { ClientPermissions } from './permissions.ts';
-import { emptyScope, permissionDenied, Scope } from './scope.ts';
-
-/**
- * The secrets that a node is configured with. An empty secret counts as unset. The daemon refuses
- * to start with only a read-only secret.
- */
-export type Secrets = {
-  readonly rw: string;
-  readonly ro: string;
-  /**
-   * The previous secrets during a rotation. They stay valid until the nodes are restarted without
-   * them.
-   */
-  readonly oldRw?: string;
-  readonly oldRo?: string;
-};
+import type { PendingCheck } from './passwords.ts';
+import {
+  AuthDependentPermissions,
+  type ClientPermissions,
+  createDeniedPermissions,
+  createPermissions,
+} from './permissions.ts';
+import { emptyScope, Scope } from './scope.ts';
+import { constantTimeEqual, parseTokenUser, type Secrets, signToken } from './secrets.ts';
 
 /** The result of authenticating a secret. */
 export type AuthResult =
@@ -49,16 +45,21 @@ export type AuthResult =
   /** This node cannot verify the secret, but another node may be able to. */
   | { readonly kind: 'unverifiable'; readonly error: ClusterError };
 
+/** A password is being verified. The caller repeats its request when `wait` calls back. */
+export type PendingAuth = { readonly kind: 'pending'; readonly wait: PendingCheck };
+
+type Lookup = ClientPermissions | ClusterError | null;
+
 /** The result of logging in with a user name and a secret. */
 type LoginResult =
   | { readonly kind: 'accepted'; readonly token: string }
   | Exclude<AuthResult, { kind: 'accepted' }>;
 
-export type AuthenticatorDeps = ClientAccountsDeps & {
-  readonly secrets: Secrets;
-  readonly clock: Clock;
-  readonly logger: Logger;
-};
+export type AuthenticatorDeps = ClientAccountsDeps &
+  EtcdUsersDeps & {
+    readonly clock: Clock;
+    readonly logger: Logger;
+  };
 
 /** A previous secret that is still accepted during a rotation. */
 type PreviousSecret = {
@@ -66,22 +67,6 @@ type PreviousSecret = {
   readonly bytes: Uint8Array;
   readonly permissions: ClientPermissions;
   readonly users: OldSecretUsers;
-};
-
-/**
- * Called when permissions change, with the reason if they were revoked entirely and otherwise with
- * `null`.
- */
-type PermissionsListener = (error: ClusterError | null) => void;
-
-/**
- * The listeners that share one set of permissions, and the state of those permissions at the last
- * poll.
- */
-type ListenerGroup = {
-  scopeAtLastPoll: Scope | null;
-  wasRefusedAtLastPoll: boolean;
-  readonly listeners: Set<PermissionsListener>;
 };
 
 /**
@@ -94,7 +79,6 @@ export class Authenticator {
   readonly #secrets: Secrets;
   readonly #sha256: AuthenticatorDeps['sha256'];
   readonly #clock: Clock;
-  readonly #errors: InternalErrors;
   readonly #throttle = new AuthThrottle();
   readonly #accounts: ClientAccounts;
   readonly #operatorPermissions: ClientPermissions;
@@ -102,8 +86,7 @@ export class Authenticator {
   readonly #previousSecrets: readonly PreviousSecret[];
   /** The permissions of a client that presents no secret. */
   readonly anonymousPermissions: ClientPermissions;
-  readonly #listenerGroups = new Map<ClientPermissions, ListenerGroup>();
-  #pollTimer: Timer | null = null;
+  readonly users: EtcdUsers;
 
   constructor(deps: AuthenticatorDeps) {
     const { secrets, node, clock } = deps;
@@ -112,11 +95,13 @@ export class Authenticator {
     this.#secrets = secrets;
     this.#sha256 = deps.sha256;
     this.#clock = clock;
-    this.#errors = deps.errors;
     this.#accounts = new ClientAccounts(deps);
     const all = new Scope([must(compileGlob('/**'), '/** is a valid glob')], [], null);
-    this.#operatorPermissions = createPermissions(node, operatorName, null, never);
-    this.#readOnlyPermissions = createPermissions(node, '', all, never);
+    this.#operatorPermissions = {
+      ...createPermissions(node, operatorName, null),
+      mayManageAccounts: !secrets.isPeerOnly,
+    };
+    this.#readOnlyPermissions = createPermissions(node, '', all);
     const { rw, ro, oldRw = '', oldRo = '' } = secrets;
     const old = (
       secretKind: OldSecret['secret'],
@@ -138,9 +123,9 @@ export class Authenticator {
     // Anonymous permissions depend on which secrets are set, and are revoked once the first client
     // account exists.
     const reads = constantTimeEqual(this.#readOnlySecret, noBytes) ? all : emptyScope;
-    const scope = constantTimeEqual(this.#readWriteSecret, noBytes) ? null : reads;
+    const scope = rw === '' || secrets.isPeerOnly ? null : reads;
     let isLogged = this.#readWriteSecret.length > 0;
-    this.anonymousPermissions = createPermissions(node, '', scope, () => {
+    const anonymous = createPermissions(node, '', scope, () => {
       const isRevoked = this.#accounts.hasAccounts;
       if (isRevoked && !isLogged) {
         isLogged = true;
@@ -148,41 +133,82 @@ export class Authenticator {
       }
       return isRevoked;
     });
+    const denied = createDeniedPermissions(node, '', 'a secret, or USER:PASSWORD of an etcd user');
+    this.anonymousPermissions = new AuthDependentPermissions(
+      node,
+      ({ tokenKey }) => (tokenKey === null ? anonymous : denied),
+      scope === all,
+    );
+    this.users = new EtcdUsers(deps, this.anonymousPermissions);
   }
 
   /**
-   * Authenticates a secret presented by a client at `address`. An empty secret does not count as a
+   * Authenticates a secret or `USER:PASSWORD` from `address`. An empty secret does not count as a
    * guess and is never throttled. Nothing is throttled if no secret is configured.
    *
    * @param program The name that the client reports for itself.
    */
-  authenticate(given: Uint8Array, address: string, program = ''): AuthResult {
+  authenticate(given: Uint8Array, address: string, program = ''): AuthResult | PendingAuth {
     if (given.length === 0) {
       const { anonymousPermissions: permissions } = this;
       const reads =
         permissions.getAccessError() === null && permissions.scope()?.canReadAny !== false;
       return reads ? { kind: 'accepted', permissions } : { kind: 'rejected', delayMs: 0 };
     }
-    return this.#authenticateWithThrottle(address, program, () => this.#findPermissions(given));
+    if (this.#isThrottled(address)) return { kind: 'throttled' };
+    const found =
+      this.#findPermissions(given) ?? this.#findByUserAndPassword(decodeUtf8(given), address);
+    return typeof found === 'function'
+      ? { kind: 'pending', wait: found }
+      : this.#toResult(found, address, program);
   }
 
-  /** Returns a token for an account and its secret, or for `root` and the read-write secret. */
-  login(user: string, secret: string, address: string, program: string): LoginResult {
-    let token = '';
-    const result = this.#authenticateWithThrottle(address, program, () => {
-      const sha256 = this.#sha256;
-      if (secret === '' || sha256 === undefined) return null;
-      const found = this.#findPermissions(utf8(secret));
-      if (found === null || found instanceof ClusterError) return found;
-      const hash = found.secretHash?.sha256;
-      if (hash !== undefined && user === found.name) {
-        token = signToken(sha256, this.#secrets.rw, user, hash);
-      } else if (found.operatorNode !== null && user === rootUser) {
-        token = signToken(sha256, secret, user, '');
-      } else return null;
-      return found;
-    });
-    return result.kind === 'accepted' ? { kind: 'accepted', token } : result;
+  #findByUserAndPassword(pair: string, address: string): Lookup | PendingCheck {
+    const at = pair.indexOf(':');
+    const [user, password] = [pair.slice(0, Math.max(at, 0)), pair.slice(at + 1)];
+    // The connection retains the text while it waits.
+    if (!this.users.has(user) || pair.length > limits.smallMessageBytes) return null;
+    // Browsers send a secret with any user name.
+    const bySecret = this.#findPermissions(utf8(password));
+    if (bySecret !== null && !(bySecret instanceof ClusterError)) return bySecret;
+    return this.users.findByPassword(user, password, address);
+  }
+
+  /** Returns a token for an account and its secret, `root` and the read-write secret, or an etcd user. */
+  login(
+    user: string,
+    password: string,
+    address: string,
+    program: string,
+  ): LoginResult | PendingAuth {
+    if (this.#isThrottled(address)) return { kind: 'throttled' };
+    const bySecret = this.#findPermissions(utf8(password));
+    const token =
+      bySecret instanceof ClusterError
+        ? null
+        : bySecret && this.#signSecretToken(user, password, bySecret);
+    const found =
+      token !== null || bySecret instanceof ClusterError
+        ? bySecret
+        : this.users.findByPassword(user, password, address);
+    if (typeof found === 'function') return { kind: 'pending', wait: found };
+    const result = this.#toResult(found, address, program);
+    return result.kind === 'accepted'
+      ? { kind: 'accepted', token: token ?? this.users.issueToken(user) }
+      : result;
+  }
+
+  /** Returns `null` if the secret does not belong to `user`. */
+  #signSecretToken(
+    user: string,
+    secret: string,
+    { name, operatorNode, secretHash }: ClientPermissions,
+  ): string | null {
+    const sha256 = this.#sha256;
+    if (sha256 === undefined) return null;
+    if (secretHash && user === name)
+      return signToken(sha256, this.#secrets.rw, user, secretHash.sha256);
+    return operatorNode !== null && user === rootName ? signToken(sha256, secret, user, '') : null;
   }
 
   /**
@@ -190,40 +216,46 @@ export class Authenticator {
    * token can be computed from a guessed secret.
    */
   authenticateToken(token: string, address: string, program: string): AuthResult {
-    return this.#authenticateWithThrottle(address, program, () => {
-      const sha256 = this.#sha256;
-      const user = parseTokenUser(token);
-      if (user === null || sha256 === undefined) return null;
-      const { rw, oldRw = '' } = this.#secrets;
-      const isSigned = (secret: string, hash: string): boolean =>
-        constantTimeEqual(utf8(signToken(sha256, secret, user, hash)), utf8(token));
-      if (user === rootUser) {
-        if (rw !== '' && isSigned(rw, '')) return this.#operatorPermissions;
-        const old = this.#previousSecrets.find(({ secretKind }) => secretKind === 'rw');
-        if (old !== undefined && isSigned(oldRw, '')) return old.permissions;
-      }
-      return this.#accounts.findByHash(
-        user,
-        ({ sha256: hash }) => isSigned(rw, hash) || (oldRw !== '' && isSigned(oldRw, hash)),
-      );
-    });
+    // A user's token depends on a random key, so a wrong one is outdated, and not a guess.
+    if (isUserAuthorName(token)) {
+      const permissions = this.users.findByToken(token);
+      return permissions === null
+        ? { kind: 'rejected', delayMs: 0 }
+        : { kind: 'accepted', permissions };
+    }
+    if (this.#isThrottled(address)) return { kind: 'throttled' };
+    return this.#toResult(this.#findBySecretToken(token), address, program);
   }
 
-  /** Returns the permissions of the account that a verified client certificate names, if any. */
+  #findBySecretToken(token: string): Lookup {
+    const sha256 = this.#sha256;
+    const user = parseTokenUser(token);
+    if (user === null || sha256 === undefined) return null;
+    const { rw, oldRw = '' } = this.#secrets;
+    const isSigned = (secret: string, hash: string): boolean =>
+      constantTimeEqual(utf8(signToken(sha256, secret, user, hash)), utf8(token));
+    if (user === rootName) {
+      if (rw !== '' && isSigned(rw, '')) return this.#operatorPermissions;
+      const old = this.#previousSecrets.find(({ secretKind }) => secretKind === 'rw');
+      if (old !== undefined && isSigned(oldRw, '')) return old.permissions;
+    }
+    return this.#accounts.findByHash(
+      user,
+      ({ sha256: hash }) => isSigned(rw, hash) || (oldRw !== '' && isSigned(oldRw, hash)),
+    );
+  }
+
+  /** Returns the permissions of the account or user that a verified client certificate names, if any. */
   authenticateCertificate(commonName: string): ClientPermissions | null {
-    return this.#accounts.findByCommonName(commonName);
+    return this.#accounts.findByCommonName(commonName) ?? this.users.findByCommonName(commonName);
   }
 
-  /** Looks up a credential, subject to the throttle on wrong ones. */
-  #authenticateWithThrottle(
-    address: string,
-    program: string,
-    find: () => ClientPermissions | ClusterError | null,
-  ): AuthResult {
-    const now = this.#clock.now();
-    const { requiresSecret } = this;
-    if (requiresSecret && !this.#throttle.mayTry(address, now)) return { kind: 'throttled' };
-    const permissions = find();
+  #isThrottled(address: string): boolean {
+    return !this.#throttle.mayTry(address, this.#clock.now());
+  }
+
+  /** Also records a wrong credential in the throttle. */
+  #toResult(permissions: Lookup, address: string, program: string): AuthResult {
     if (permissions instanceof ClusterError) return { kind: 'unverifiable', error: permissions };
     if (permissions !== null) {
       permissions.oldSecretUsers?.recordUse(address, program);
@@ -231,7 +263,10 @@ export class Authenticator {
     }
     return {
       kind: 'rejected',
-      delayMs: requiresSecret ? this.#throttle.recordFailure(address, now) : 0,
+      delayMs:
+        this.requiresSecret || this.#secrets.isPeerOnly
+          ? this.#throttle.recordFailure(address, this.#clock.now())
+          : 0,
     };
   }
 
@@ -246,7 +281,9 @@ export class Authenticator {
         `A replica cannot relay a ${command.kind} command`,
       );
     }
-    if (author === null || author.name === operatorName) return null;
+    // An etcd user is checked when the command is applied.
+    if (author === null || author.name === operatorName || isUserAuthorName(author.name))
+      return null;
     const { anonymousPermissions } = this;
     if (author.name !== '') return this.#accounts.getScope(author.name).checkCommand(command);
     return (
@@ -256,49 +293,17 @@ export class Authenticator {
     );
   }
 
-  /** True if any secret is configured, so that anonymous clients have restricted access. */
+  /** True if anonymous clients have restricted access. */
   get requiresSecret(): boolean {
+    return this.hasClientSecrets || this.users.isEnabled;
+  }
+
+  get hasClientSecrets(): boolean {
     return (
-      this.#readWriteSecret.length > 0 ||
+      (this.#readWriteSecret.length > 0 && !this.#secrets.isPeerOnly) ||
       this.#readOnlySecret.length > 0 ||
       this.#accounts.hasAccounts
     );
-  }
-
-  /**
-   * Calls the listener when these permissions change, passing the reason if they were revoked.
-   * Changes are detected by polling. Until the next poll, open requests continue, but are already
-   * restricted to the new permissions.
-   */
-  watchPermissions(
-    permissions: ClientPermissions,
-    address: string,
-    listener: PermissionsListener,
-    program = '',
-  ): Cancel {
-    if (permissions.oldSecretUsers)
-      return permissions.oldSecretUsers.trackConnection(address, program);
-    if (permissions.isImmutable) return () => {};
-    permissions.recordSeen?.(address);
-    let group = this.#listenerGroups.get(permissions);
-    if (group === undefined) {
-      group = {
-        scopeAtLastPoll: permissions.scope(),
-        wasRefusedAtLastPoll: permissions.getAccessError() !== null,
-        listeners: new Set(),
-      };
-      this.#listenerGroups.set(permissions, group);
-    }
-    const { listeners } = group;
-    listeners.add(listener);
-    this.#pollTimer ??= this.#clock.after(limits.accessCheckMs, this.#pollPermissions);
-    return () => {
-      listeners.delete(listener);
-      if (listeners.size === 0) this.#listenerGroups.delete(permissions);
-      if (this.#listenerGroups.size > 0) return;
-      this.#pollTimer?.cancel();
-      this.#pollTimer = null;
-    };
   }
 
   /** The previous secrets that are still accepted, and the clients that use them. */
@@ -309,38 +314,18 @@ export class Authenticator {
     }));
   }
 
-  readonly #pollPermissions = (): void => {
-    this.#pollTimer = this.#clock.after(limits.accessCheckMs, this.#pollPermissions);
-    for (const [rights, group] of [...this.#listenerGroups]) {
-      const [error, scope] = [rights.getAccessError(), rights.scope()];
-      const isRefused = error !== null;
-      if (isRefused === group.wasRefusedAtLastPoll && scope === group.scopeAtLastPoll) {
-        if (!isRefused) rights.recordSeen?.();
-        continue;
-      }
-      group.wasRefusedAtLastPoll = isRefused;
-      group.scopeAtLastPoll = scope;
-      for (const listener of [...group.listeners]) {
-        this.#errors.runCatching(
-          'connection',
-          'permissions changed',
-          () => listener(error),
-          () => {},
-        );
-      }
-    }
-  };
-
   /**
    * Returns the permissions for a secret. The read-write secret takes precedence over the read-only
    * secret, as in the original doozerd.
    */
-  #findPermissions(given: Uint8Array): ClientPermissions | ClusterError | null {
+  #findPermissions(given: Uint8Array): Lookup {
+    if (given.length === 0) return null;
     // Always run every comparison, so that timing does not reveal which secret matched.
     const writes = constantTimeEqual(this.#readWriteSecret, given);
     const reads = constantTimeEqual(this.#readOnlySecret, given);
     const [old] = this.#previousSecrets.filter(({ bytes }) => constantTimeEqual(bytes, given));
-    if (writes) return this.#operatorPermissions;
+    const isCopier = constantTimeEqual(utf8(this.#secrets.copier ?? ''), given);
+    if (writes || isCopier) return this.#operatorPermissions;
     if (reads) return this.#readOnlyPermissions;
     return old?.permissions ?? this.#accounts.findPermissions(given);
   }
@@ -359,62 +344,3 @@ const isClientCommand = ({ kind }: Command): boolean => clientCommandKinds.has(k
 
 const noOperatorMessage =
   'client accounts exist, but this node was started without DOOZERD_SECRET, so no operator can administer it';
-
-const never = (): boolean => false;
-
-/** @param scope Pass `null` for unrestricted access. */
-function createPermissions(
-  node: NodeHandle,
-  name: string,
-  scope: Scope | null,
-  isRevoked: () => boolean,
-): ClientPermissions {
-  const getAccessError = () => (isRevoked() ? permissionDenied('a secret') : null);
-  if (scope === null) {
-    return { name, operatorNode: node, node, scope: () => null, getAccessError, isImmutable: true };
-  }
-  const now = () => (isRevoked() ? emptyScope : scope);
-  const seen = new AuthorizedNode(node, { scope: now, getAccessError });
-  const isImmutable = isRevoked === never || scope === emptyScope;
-  return { name, operatorNode: null, node: seen, scope: now, getAccessError, isImmutable };
-}
-
-/**
- * Compares `given` with `secret` in a time that depends only on the length of `given`; an early
- * exit would reveal how many bytes matched. This module cannot import Node's `timingSafeEqual`.
- */
-function constantTimeEqual(secret: Uint8Array, given: Uint8Array): boolean {
-  let differs = secret.length ^ given.length;
-  for (let i = 0; i < given.length; i++) {
-    differs |= (secret[i % Math.max(secret.length, 1)] ?? 0) ^ (given[i] ?? 0);
-  }
-  return differs === 0;
-}
-
-/** The user name that goes with the read-write secret in protocols that log in by name. */
-const rootUser = 'root';
-
-/**
- * Returns the token `USER.SIGNATURE`. It needs no stored state, so it is valid on every node, for
- * as long as the secrets that it is derived from.
- *
- * @param nodeSecret The read-write secret. Without it, anyone who can read a backup could derive
- * tokens from the stored hashes.
- * @param accountHash The stored hash of the account's secret, or an empty string for the operator.
- */
-function signToken(
-  sha256: (text: string) => string,
-  nodeSecret: string,
-  user: string,
-  accountHash: string,
-): string {
-  const key = sha256(`doozer token ${nodeSecret}`);
-  // The outer hash prevents length extension, as in HMAC.
-  return `${user}.${sha256(`${key}${sha256(`${key} ${user} ${accountHash}`)}`)}`;
-}
-
-/** Returns the user that a token claims, without verifying it, or `null` if it is malformed. */
-function parseTokenUser(token: string): string | null {
-  const user = token.slice(0, Math.max(token.lastIndexOf('.'), 0));
-  return isAccessName(user) ? user : null;
-}

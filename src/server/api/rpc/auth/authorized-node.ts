@@ -128,8 +128,11 @@ export class AuthorizedNode implements ClientNode {
     inSession?: InSession,
     author?: Author,
   ): void {
+    const scope = this.#permissions.scope();
+    // This node may not have applied a grant yet that the user already relies on.
+    const isLeftToApply = scope.userAccess !== undefined && command.kind === 'etcd';
     const reason =
-      this.#permissions.getAccessError() ?? this.#permissions.scope().checkCommand(command);
+      this.#permissions.getAccessError() ?? (isLeftToApply ? null : scope.checkCommand(command));
     if (reason !== null) return waiter.onFailed(reason);
     const redactingWaiter: ProposalWaiter = {
       onApplied: (reply) => {
@@ -170,7 +173,11 @@ export class AuthorizedNode implements ClientNode {
     const scope = this.#permissions.scope();
     const isOwn = leases.map((id) => {
       const lease = known.get(leaseKey(id));
-      return lease !== undefined && scope.maySeeLease(lease);
+      return (
+        lease !== undefined &&
+        scope.maySeeLease(lease) &&
+        scope.userAccess?.mayAccessLease('write', lease) !== false
+      );
     });
     const own = leases.filter((_, i) => isOwn[i]);
     if (own.length === 0) return waiter.onRemainingMs(leases.map(() => 0));

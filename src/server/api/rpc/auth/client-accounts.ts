@@ -12,13 +12,7 @@ import {
   type Path,
   seenDirectory,
 } from '../../../../core/paths/index.ts';
-import {
-  type Author,
-  authorsVersion,
-  children,
-  type File,
-  type View,
-} from '../../../../core/tree/index.ts';
+import { authorsVersion, children, type File, type View } from '../../../../core/tree/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import {
   type AccessEntry,
@@ -160,10 +154,13 @@ export class ClientAccounts {
 }
 
 /** Returns the unmet prerequisite for managing client accounts, or `null` if there is none. */
-export function getMissingAccountPrerequisite(node: NodeHandle, { name }: Author): string | null {
+export function getMissingAccountPrerequisite(
+  node: NodeHandle,
+  mayManageAccounts: boolean,
+): string | null {
   // Creating the first account revokes anonymous access, after which only an operator with the
   // read-write secret could remove the account again.
-  if (name === '') return 'DOOZERD_SECRET, set on all nodes';
+  if (!mayManageAccounts) return 'DOOZERD_SECRET, set on all nodes';
   return node.view().behaviourVersion < authorsVersion ? '`doozer finish-upgrade` first' : null;
 }
 
@@ -175,7 +172,7 @@ class AccountPermissions implements ClientPermissions {
   readonly name: string;
   readonly operatorNode = null;
   readonly node: ClientNode;
-  readonly isImmutable = false;
+  readonly needsPolling = true;
   readonly #deps: ClientAccountsDeps;
   /** `null` for a client that was identified by its certificate. */
   readonly secretHash: SecretHash | null;

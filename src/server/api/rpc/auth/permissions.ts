@@ -1,8 +1,10 @@
 import type { ClusterError } from '../../../../base/index.ts';
+import { type EtcdAuth, getEtcdAuth } from '../../../../core/tree/index.ts';
 import type { SecretHash } from '../../../../protocol/index.ts';
 import type { ClientNode, NodeHandle } from '../../../node/index.ts';
+import { AuthorizedNode, type CurrentPermissions } from './authorized-node.ts';
 import type { OldSecretUsers } from './old-secret-users.ts';
-import type { Scope } from './scope.ts';
+import { emptyScope, permissionDenied, type Scope } from './scope.ts';
 
 /**
  * The permissions granted by one secret, or to anonymous clients. All connections with that secret
@@ -31,6 +33,93 @@ export type ClientPermissions = {
   readonly oldSecretUsers?: OldSecretUsers;
   /** The stored hash of the secret, if it belongs to an account. */
   readonly secretHash?: SecretHash | null;
-  /** True if the permissions cannot change while this node runs. */
-  readonly isImmutable: boolean;
+  /** True if the permissions depend on a named client, whose changes the node does not report. */
+  readonly needsPolling?: boolean;
+  /** True for an operator of nodes with a read-write secret, without which nobody could remove an account again. */
+  readonly mayManageAccounts?: boolean | undefined;
 };
+
+/** @param scope Pass `null` for unrestricted access. */
+export function createPermissions(
+  node: NodeHandle,
+  name: string,
+  scope: Scope | null,
+  isRevoked: () => boolean = () => false,
+): ClientPermissions {
+  const getAccessError = () => (isRevoked() ? permissionDenied('a secret') : null);
+  if (scope === null) return { name, operatorNode: node, node, scope: () => null, getAccessError };
+  return createScopedPermissions(node, name, {
+    scope: () => (isRevoked() ? emptyScope : scope),
+    getAccessError,
+  });
+}
+
+const createScopedPermissions = (
+  node: NodeHandle,
+  name: string,
+  current: CurrentPermissions,
+): ClientPermissions => ({
+  name,
+  operatorNode: null,
+  node: new AuthorizedNode(node, current),
+  ...current,
+});
+
+export const createDeniedPermissions = (
+  node: NodeHandle,
+  name: string,
+  needed: string,
+): ClientPermissions =>
+  createScopedPermissions(node, name, {
+    scope: () => emptyScope,
+    getAccessError: () => permissionDenied(needed),
+  });
+
+/** Permissions that depend on etcd's users and roles. `select` runs again after each change of those. */
+export class AuthDependentPermissions implements ClientPermissions {
+  readonly needsPolling: boolean;
+  readonly #node: NodeHandle;
+  readonly #select: (auth: EtcdAuth) => ClientPermissions;
+  #auth: EtcdAuth;
+  #selected: ClientPermissions;
+
+  constructor(
+    node: NodeHandle,
+    select: (auth: EtcdAuth) => ClientPermissions,
+    needsPolling = false,
+  ) {
+    this.needsPolling = needsPolling;
+    this.#node = node;
+    this.#select = select;
+    this.#auth = getEtcdAuth(node.view());
+    this.#selected = select(this.#auth);
+  }
+
+  get #current(): ClientPermissions {
+    const auth = getEtcdAuth(this.#node.view());
+    if (auth !== this.#auth) {
+      this.#selected = this.#select(auth);
+      this.#auth = auth;
+    }
+    return this.#selected;
+  }
+
+  get name(): string {
+    return this.#current.name;
+  }
+
+  get operatorNode(): NodeHandle | null {
+    return this.#current.operatorNode;
+  }
+
+  get node(): ClientNode {
+    return this.#current.node;
+  }
+
+  get mayManageAccounts(): boolean | undefined {
+    return this.#current.mayManageAccounts;
+  }
+
+  readonly scope = (): Scope | null => this.#current.scope();
+  readonly getAccessError = (): ClusterError | null => this.#current.getAccessError();
+}

@@ -5,6 +5,7 @@ import {
   comparePaths,
   compileGlob,
   controlDirectory,
+  etcdAuthDirectory,
   type Glob,
   isBelow,
   keySpaceFile,
@@ -21,6 +22,7 @@ import type {
   EtcdKeyRange,
   EtcdOperation,
   Operation,
+  UserAccess,
   VisibleLease,
 } from '../../../../core/tree/index.ts';
 import { toRangePaths } from './etcd-ranges.ts';
@@ -44,7 +46,11 @@ const isAtOrBelow = (path: Path, directory: Path): boolean =>
   path === directory || isBelow(path, directory);
 
 /** Only operators can see these directories, regardless of an account's globs. */
-export const hiddenDirectories: readonly Path[] = [accessDirectory, seenDirectory];
+export const hiddenDirectories: readonly Path[] = [
+  accessDirectory,
+  seenDirectory,
+  etcdAuthDirectory,
+];
 const isHidden = (path: Path): boolean =>
   hiddenDirectories.some((directory) => isAtOrBelow(path, directory));
 
@@ -63,6 +69,8 @@ export class Scope {
   readonly #writableGlobs: readonly Glob[];
   /** The account whose leases are visible, or `null` if all leases are. */
   readonly leaseOwner: string | null;
+  /** Present if the client is an etcd user. */
+  readonly userAccess?: UserAccess;
   /** The readable ranges in walk order. No range contains another. */
   readonly readableRanges: readonly ReadableRange[];
 
@@ -328,11 +336,10 @@ function toReadableRanges(globs: readonly Glob[]): readonly ReadableRange[] {
     );
   const readableRanges: ReadableRange[] = [];
   for (const range of all) {
-    const isCovered = readableRanges.some(({ pathOrPrefix, isExact }) =>
-      isExact
-        ? range.isExact && range.pathOrPrefix === pathOrPrefix
-        : range.pathOrPrefix.startsWith(pathOrPrefix),
-    );
+    const last = readableRanges.at(-1);
+    const isCovered = last?.isExact
+      ? range.isExact && range.pathOrPrefix === last.pathOrPrefix
+      : last !== undefined && range.pathOrPrefix.startsWith(last.pathOrPrefix);
     if (!isCovered) readableRanges.push(range);
   }
   return readableRanges;

@@ -97,7 +97,7 @@ export type ClientConnectionDeps = {
   readonly errors: InternalErrors;
   /** Changes to files that match these globs are audited, in addition to those below `/ctl`. */
   readonly auditedGlobs: readonly Glob[];
-  /** Subscribes to permission changes. See `Authenticator.watchPermissions`. */
+  /** Subscribes to permission changes. See `PermissionWatcher`. */
   readonly watchPermissions: (
     permissions: ClientPermissions,
     address: string,
@@ -149,7 +149,13 @@ export class ClientConnection {
 
   /** The client's identity, as recorded in commands and leases. */
   get author(): Author {
+    const { name } = this.#permissions;
+    if (name !== this.#author.name) this.#author = { name, address: this.#author.address };
     return this.#author;
+  }
+
+  get mayManageAccounts(): boolean {
+    return this.#permissions.mayManageAccounts === true;
   }
 
   /** The scheduler's task queue for this connection, in which its reads run. */
@@ -171,7 +177,7 @@ export class ClientConnection {
 
   /** Writes an action of this client to the audit log. */
   audit(what: string, outcome = 'done'): void {
-    audit(this.logger, this.#author, what, outcome);
+    audit(this.logger, this.author, what, outcome);
   }
 
   /** The paths that the client may access, or `null` if it is unrestricted. */
@@ -211,7 +217,10 @@ export class ClientConnection {
     const error = getAccessError();
     const { scope } = this;
     if (error !== null || scope === null || what === 'inspect') return error;
-    if (what === 'operate') return permissionDenied(name && operatorRequirementText);
+    if (what === 'operate')
+      return permissionDenied(
+        name && (scope.userAccess ? 'the root role' : operatorRequirementText),
+      );
     if (what === 'read' ? scope.canReadAny : scope.canWriteAny) return null;
     return permissionDenied(name && `permission to ${what} at least one path`);
   }
@@ -245,7 +254,6 @@ export class ClientConnection {
   setPermissionsUnlessOperator(permissions: ClientPermissions): void {
     if (this.operatorNode !== null) return;
     this.#permissions = permissions;
-    this.#author = { name: permissions.name, address: this.#author.address };
     this.#watchPermissions();
   }
 

@@ -10,9 +10,9 @@ import type { Command, Event, InSession, Reply, View } from '../../../../core/tr
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import type { Cancel, ClientNode, ProposalWaiter, ViewWaiter } from '../../../node/index.ts';
 import {
+  isAuditedForAllClients,
   mayChangeAccounts,
   mayChangeControlFiles,
-  mayChangeMatchingFiles,
   withAudit,
 } from '../auth/audit.ts';
 import { getMissingAccountPrerequisite } from '../auth/client-accounts.ts';
@@ -85,13 +85,13 @@ export function submit(
   const malformed = command.kind === 'takeKeys' ? checkKeySpace(command, client.node.view()) : null;
   if (malformed !== null) return pending.onFailed(malformed);
   if (operatorNode === null || !mayChangeControlFiles(command)) {
-    const waiter = mayChangeMatchingFiles(command, client.auditedGlobs)
+    const waiter = isAuditedForAllClients(command, client.auditedGlobs)
       ? withAudit(client.logger, author, command, pending, client.auditedGlobs)
       : pending;
     return client.node.propose(command, waiter, inSession, author);
   }
   const missing = mayChangeAccounts(command)
-    ? getMissingAccountPrerequisite(operatorNode, author)
+    ? getMissingAccountPrerequisite(operatorNode, client.mayManageAccounts)
     : null;
   if (missing !== null) return pending.onFailed(permissionDenied(missing));
   const waiter = withAudit(client.logger, author, command, pending, client.auditedGlobs);
@@ -187,6 +187,7 @@ export class PendingRequest<R> implements ProposalWaiter, ViewWaiter, ErrorBound
   /** The effect to report after an exception. A proposal may already be in the log by then. */
   readonly #effectOnException: Effect;
   readonly #chargedMemoryBytes: number;
+  readonly #nodeAtStart: ClientNode;
   #isDone = false;
 
   constructor(
@@ -199,6 +200,7 @@ export class PendingRequest<R> implements ProposalWaiter, ViewWaiter, ErrorBound
     this.#request = request;
     this.#effectOnException = effect;
     this.#chargedMemoryBytes = bytes;
+    this.#nodeAtStart = responder.client.node;
     responder.client.beginRequest(bytes);
   }
 
@@ -212,7 +214,10 @@ export class PendingRequest<R> implements ProposalWaiter, ViewWaiter, ErrorBound
 
   onReady(view: View): void {
     try {
-      if (this.#tryEnd()) this.#responder.onRead(this.#request, view);
+      // The view of a client that has stopped being an operator in the meantime is not filtered.
+      const { node } = this.#responder.client;
+      if (this.#tryEnd())
+        this.#responder.onRead(this.#request, node === this.#nodeAtStart ? view : node.view());
     } catch (error) {
       this.onException(error);
     }

@@ -40,6 +40,8 @@ export function proposeRelayedWrite(
   const reason =
     validateRelayedCommand(command, request.command.length) ?? checkRelayedCommand(by, command);
   if (reason !== null) return responder.onError(request, reason);
+  // This node may lag behind `auth enable`, so `apply` must see that the sender is anonymous.
+  const author = client.author.name === '' ? { ...(by ?? client.author), name: '' } : by;
   const bytes =
     responder.estimateRequest(request) + estimateValuesRead(listOperations(command), node);
   const pending = new PendingRequest<NativeRequest>(responder, request, 'unknown', bytes);
@@ -58,7 +60,7 @@ export function proposeRelayedWrite(
       command,
       waiter,
       { session, seq, ackedBelow },
-      by === null ? undefined : shareAuthor(client, by),
+      author === null ? undefined : shareAuthor(client, author),
     );
   } catch (error) {
     pending.onException(error);

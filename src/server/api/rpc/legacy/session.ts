@@ -18,6 +18,7 @@ import {
 } from '../../../../protocol/legacy/index.ts';
 import type { Cancel, ViewWaiter } from '../../../node/index.ts';
 import type { Authenticator } from '../auth/authenticator.ts';
+import type { PendingCheck } from '../auth/passwords.ts';
 import { permissionDenied } from '../auth/scope.ts';
 import type { ClientConnection, Responder } from '../common/client-connection.ts';
 import { awaitEvent } from '../common/event-wait.ts';
@@ -86,7 +87,7 @@ export class LegacySession implements Responder<DoozerRequest> {
   readonly #sequencer: ReplySequencer<DoozerResponse>;
   readonly #unsubscribeDiverged: Cancel;
   /** The timer that delays the response to a wrong secret. */
-  #wrongSecretDelayTimer: Timer | null = null;
+  #accessDelay: Timer | null = null;
 
   constructor(deps: LegacySessionDeps) {
     this.client = deps.client;
@@ -169,7 +170,7 @@ export class LegacySession implements Responder<DoozerRequest> {
   /** Releases the session and its waits after the connection has closed. */
   close(): void {
     this.#unsubscribeDiverged();
-    this.#wrongSecretDelayTimer?.cancel();
+    this.#accessDelay?.cancel();
     this.client.close();
     this.#readQueue.cancel();
   }
@@ -270,6 +271,8 @@ export class LegacySession implements Responder<DoozerRequest> {
     const given = request.value ?? noBytes;
     const result = this.#authenticator.authenticate(given, this.#clientAddress);
     switch (result.kind) {
+      case 'pending':
+        return this.#repeatAccessAfter(request, result.wait);
       case 'throttled':
         return this.#sink.dropConnection('too many wrong secrets');
       case 'unverifiable':
@@ -283,6 +286,19 @@ export class LegacySession implements Responder<DoozerRequest> {
     }
   }
 
+  /** Stalls the connection while a password is verified, because later requests depend on the result. */
+  #repeatAccessAfter(request: DoozerRequest, wait: PendingCheck): void {
+    this.client.beginRequest();
+    this.client.startThrottling();
+    const cancel = wait(() => {
+      this.#accessDelay = null;
+      this.client.endRequest();
+      this.client.stopThrottling();
+      if (!this.client.isClosed) this.#handleAccess(request);
+    });
+    this.#accessDelay = { cancel };
+  }
+
   /**
    * Unlike the original doozerd, this delays the response to a wrong secret and stalls the
    * connection meanwhile.
@@ -291,8 +307,8 @@ export class LegacySession implements Responder<DoozerRequest> {
     if (afterMs === 0) return this.#respondInOrder(errorResponse(request.tag, permissionDenied()));
     this.client.beginRequest();
     this.client.startThrottling();
-    this.#wrongSecretDelayTimer = this.#clock.after(afterMs, () => {
-      this.#wrongSecretDelayTimer = null;
+    this.#accessDelay = this.#clock.after(afterMs, () => {
+      this.#accessDelay = null;
       this.client.endRequest();
       if (!this.client.isClosed)
         this.#respondInOrder(errorResponse(request.tag, permissionDenied()));

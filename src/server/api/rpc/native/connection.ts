@@ -6,6 +6,7 @@ import {
 } from '../../../../base/index.ts';
 import type { Clock, Logger, Timer } from '../../../../io/interfaces/index.ts';
 import {
+  type ClientHello,
   decodeClientHello,
   decodeRequestsLazily,
   encodeReplies,
@@ -46,7 +47,7 @@ export const closeCodes = {
 export class NativeConnection implements Connection {
   readonly #deps: NativeConnectionDeps;
   readonly #wire: Wire;
-  /** First the timeout for the client's hello, then the timer that delays a rejection. */
+  /** First the timeout for the client's hello, then the wait for a password check or a delayed rejection. */
   #handshakeTimer: Timer;
   readonly #flow: FlowControl<NativeRequest, NativeReply>;
   /** `null` until the handshake has succeeded. */
@@ -54,6 +55,7 @@ export class NativeConnection implements Connection {
   /** The protocol version negotiated in the handshake. */
   #protocolVersion: number = nativeProtocol.oldest;
   #programName = '';
+  #isVerifyingPassword = false;
 
   constructor(deps: NativeConnectionDeps, wire: Wire) {
     this.#deps = deps;
@@ -137,7 +139,9 @@ export class NativeConnection implements Connection {
   onData(bytes: Uint8Array): void {
     try {
       if (this.#flow.requests.isClosed) return;
-      if (this.#session === null) this.#handleHello(bytes);
+      if (this.#isVerifyingPassword)
+        this.drop(closeCodes.protocolError, 'a request preceded the handshake');
+      else if (this.#session === null) this.#handleHello(decodeClientHello(bytes));
       else this.#flow.requests.push(bytes);
     } catch (error) {
       this.#onError(error);
@@ -188,8 +192,7 @@ export class NativeConnection implements Connection {
     }
   };
 
-  #handleHello(bytes: Uint8Array): void {
-    const hello = decodeClientHello(bytes);
+  #handleHello(hello: ClientHello): void {
     this.#programName = sanitiseProgramName(hello.client);
     const opened = this.#deps.server.openNativeSession(
       hello,
@@ -200,10 +203,14 @@ export class NativeConnection implements Connection {
       () => this.#flow.requests.wake(),
       this.#wire.address,
       this.#flow.memory,
+      this.#wire.nodeCertificate,
     );
     this.#handshakeTimer.cancel();
+    this.#isVerifyingPassword = opened.session === null && opened.wait !== undefined;
     if (opened.session === null) {
-      this.#rejectHello(opened.hello, opened.delayMs);
+      if (opened.wait)
+        this.#handshakeTimer = { cancel: opened.wait(() => this.#handleHello(hello)) };
+      else this.#rejectHello(opened.hello, opened.delayMs);
       return;
     }
     this.#wire.send(encodeServerHello(opened.hello));

@@ -1,5 +1,6 @@
 import { truncateForMessage } from '../../../../base/index.ts';
 import type { NativeReply, NativeRequest, NodeHealth } from '../../../../protocol/native/index.ts';
+import { candidateName } from '../auth/node-admission.ts';
 import type { ClientConnection } from '../common/client-connection.ts';
 import { type ClientPort, disconnect, listConnectionReports } from '../common/open-connections.ts';
 import { createNodeReport, homeReply, type NodeInfo } from './answers.ts';
@@ -18,8 +19,15 @@ export type LocalRequestDeps = {
 };
 
 /** Returns the permission that the request needs. */
-export function getRequiredPermission(request: LocalRequest): 'inspect' | 'read' | 'operate' {
-  if (request.kind === 'status') return 'inspect';
+export function getRequiredPermission(
+  request: LocalRequest,
+  client: ClientConnection,
+): 'inspect' | 'read' | 'operate' {
+  if (
+    request.kind === 'status' ||
+    (request.kind === 'home' && client.author.name === candidateName)
+  )
+    return 'inspect';
   const onlyReads =
     request.kind === 'health' || (request.kind === 'logLevel' && request.level === null);
   return onlyReads ? 'read' : 'operate';

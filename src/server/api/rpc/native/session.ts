@@ -10,6 +10,8 @@ import type { CursorCache, Event, Reply, View } from '../../../../core/tree/inde
 import type { Clock, Random } from '../../../../io/interfaces/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
 import type { Cancel, NodeHandle } from '../../../node/index.ts';
+import { candidateName, joinRequirementText, type NodeAdmission } from '../auth/node-admission.ts';
+import { permissionDenied } from '../auth/scope.ts';
 import type { AbandonableWait, ClientConnection, Responder } from '../common/client-connection.ts';
 import {
   type ChangeRequest,
@@ -67,6 +69,7 @@ export type NativeSessionDeps = RelayDeps &
     /** The latest protocol version that the client supports. */
     readonly protocolVersion: number;
     readonly cursors: CursorCache;
+    readonly nodeAdmission: NodeAdmission;
     readonly requestCounts: RequestCounts;
     readonly replicas: ReplicaByConnection;
     readonly clock: Clock;
@@ -252,7 +255,7 @@ export class NativeSession implements Responder<NativeRequest> {
       case 'home':
       case 'connections':
       case 'disconnect':
-        if (this.#authorize(request, getRequiredPermission(request))) {
+        if (this.#authorize(request, getRequiredPermission(request, this.client))) {
           const reply = handleLocalRequest(request, this.client, this.#deps);
           if (reply.kind === 'connections') this.#respondWhenMemoryAllows(reply);
           else this.#respond(reply);
@@ -443,6 +446,11 @@ export class NativeSession implements Responder<NativeRequest> {
    * returns `null`.
    */
   #requireOperator(request: NativeRequest): NodeHandle | null {
+    if (request.kind === 'join' && this.client.author.name === candidateName) {
+      const node = this.#deps.nodeAdmission.admitJoin(request);
+      if (node === null) this.onError(request, permissionDenied(joinRequirementText));
+      return node;
+    }
     return this.#authorize(request, 'operate') ? this.client.operatorNode : null;
   }
 

@@ -38,7 +38,7 @@ export class ConsoleApi {
     this.#api = new HttpApi({
       server,
       clock,
-      extractSecret,
+      extractSecret: (request) => extractSecret(server, request),
       browserRules: { origins: [], hosts: allowedHosts, webPort: () => null },
       admitClient,
     });

@@ -21,6 +21,7 @@ import type { NodeStatus } from '../../../node/index.ts';
 import { getHostRefusal, parseTarget } from '../../http/index.ts';
 import type { Metrics } from '../../listeners/index.ts';
 import {
+  authenticateMetricsRequest,
   authenticateRequest,
   ConnectionLimiter,
   certificateRequiredMessage,
@@ -132,7 +133,7 @@ export class WebListener {
       getNotReadyReason: () => deps.server.notReadyReason(),
       metrics: deps.metrics,
       authenticateMetricsRequest: (request, response, then) =>
-        authenticateRequest(deps, request, response, then),
+        authenticateMetricsRequest(deps, request, response, then),
       pageHandler: (request, response) => this.#handlePage(request, response),
     });
     this.#port = new ListenerPort({

@@ -132,11 +132,16 @@ export class WebViewSockets {
     const holder = ticket === null ? null : tickets.redeem(ticket);
     if (holder !== null && holder.getAccessError() === null) return onAuthenticated(holder);
     if (!server.requiresSecret) return onAuthenticated(server.anonymousPermissions);
-    const secret = extractSecret(request);
+    const secret = extractSecret(server, request);
     if (secret === '') return rejectSocket(socket, '401 Unauthorized');
     const { remoteAddress = '' } = request.socket;
     const result = server.authenticate(secret, remoteAddress, request.headers['user-agent']);
     if (result.kind === 'accepted') return onAuthenticated(result.permissions);
+    if (result.kind === 'pending')
+      return void socket.once(
+        'close',
+        result.wait(() => this.#authenticate(request, socket, onAuthenticated)),
+      );
     if (result.kind === 'throttled') return rejectSocket(socket, '429 Too Many Requests');
     if (result.kind === 'unverifiable') return rejectSocket(socket, '503 Service Unavailable');
     const timer = clock.after(result.delayMs, () => rejectSocket(socket, '401 Unauthorized'));

@@ -6,6 +6,7 @@ import {
   weightFile,
 } from '../../../../core/services/index.ts';
 import type { Scan } from '../../../../core/tree/index.ts';
+import { listAccess } from './access.ts';
 import { type ReportContext, truncateText } from './context.ts';
 import { type LockQueue, scanLocksBelow, toLockRow } from './lock-queues.ts';
 import { Pager, toSortKey } from './pager.ts';
@@ -18,7 +19,8 @@ export function* reportCluster(context: ReportContext, query: ReportQuery): Scan
   const programs = yield* listPrograms(context);
   // Like `doozer clients`, the list needs the operator's secret.
   const page = context.scope === null ? yield* listClients(context, query) : null;
-  return { name: 'cluster', programs, page };
+  const access = context.scope === null ? yield* listAccess(context, query) : null;
+  return { name: 'cluster', programs, page, access };
 }
 
 function* listPrograms(context: ReportContext): Scan<RowPage<ProgramRow>> {

@@ -179,9 +179,16 @@ export type Report =
   | {
       readonly name: 'cluster';
       readonly programs: RowPage<ProgramRow>;
-      /** `null` unless the viewer is an operator. */
+      /** Both are `null` unless the viewer is an operator. */
       readonly page: RowPage<ClientRow> | null;
+      readonly access: RowPage<AccessRow> | null;
     };
+
+export type AccessRow = {
+  readonly kind: 'client' | 'etcd user' | 'etcd role';
+  readonly name: string;
+  readonly permissions: string;
+};
 
 export type ReportMessage = {
   readonly kind: 'report';

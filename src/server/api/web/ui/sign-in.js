@@ -33,7 +33,7 @@ export class SignIn extends Component {
           <label for="secret">Secret</label>
           <input id="secret" type="password" required autocomplete="current-password" ref=${this.field}
             aria-invalid=${error !== ''} aria-describedby="secret-help" />
-          <p id="secret-help" class="dim">Use your own client secret, or a secret of the nodes. This tab remembers it until you sign out or close the tab.</p>
+          <p id="secret-help" class="dim">Use your own client secret, a secret of the nodes, or NAME:PASSWORD of an etcd user. This tab remembers it until you sign out or close the tab.</p>
           <p class="message bad" role="alert">${error}</p>
           <button class="primary" aria-disabled=${isBusy}>${isBusy ? 'Signing in' : 'Sign in'}</button>
         </form>

@@ -28,7 +28,7 @@ export type Watch = {
 };
 
 export type Driver = {
-  readonly call: (name: MethodName, request: object) => Promise<Outcome>;
+  readonly call: (name: MethodName, request: object, token?: string) => Promise<Outcome>;
   /** Resolves once the server has responded. */
   readonly watch: (request: Init<WatchCreateRequest>) => Promise<Watch>;
   readonly close: () => void;
@@ -61,8 +61,8 @@ export function createGrpcDriver(address: string): Driver {
     return { responses, cancel };
   };
   return {
-    call: (name, request) =>
-      client.call(name, request as never).then(
+    call: (name, request, token) =>
+      client.call(name, request as never, token ? { token } : {}).then(
         (response) => ({ response }),
         (error) => {
           if (!(error instanceof GrpcError)) throw error;
@@ -80,9 +80,13 @@ export function createGrpcDriver(address: string): Driver {
 
 export function createJsonDriver(address: string): Driver {
   const agent = new Agent({ keepAlive: true });
-  const post = ({ jsonPaths, request: type }: Method, message: object) =>
+  const post = ({ jsonPaths, request: type }: Method, message: object, token?: string) =>
     new Promise<IncomingMessage>((resolve, reject) => {
-      httpRequest(`http://${address}/v3/${jsonPaths[0]}`, { method: 'POST', agent }, resolve)
+      httpRequest(
+        `http://${address}/v3/${jsonPaths[0]}`,
+        { method: 'POST', agent, headers: token ? { authorization: token } : {} },
+        resolve,
+      )
         .on('error', reject)
         .end(encodeJson(type, message));
     });
@@ -93,9 +97,9 @@ export function createJsonDriver(address: string): Driver {
     return message;
   };
   return {
-    call: async (name, request) => {
+    call: async (name, request, token) => {
       const method: Method = methods[name];
-      const response = await post(method, request);
+      const response = await post(method, request, token);
       const json = JSON.parse(await readText(response));
       if (response.statusCode !== 200) return { error: { ...json, status: response.statusCode } };
       return { response: decode(method, method.streamsResponses ? json.result : json) };

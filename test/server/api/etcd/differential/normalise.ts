@@ -73,7 +73,7 @@ export function normaliseHeader<T extends object>(response: T): T {
 export const normalise = (name: MethodName, request: object, response: object): object =>
   normaliseHeader(normalisers[name]?.(request as never, response as never) ?? response);
 
-const isEtcdBefore = (version: string): boolean =>
+export const isEtcdBefore = (version: string): boolean =>
   (etcdVersion ?? '').localeCompare(version, 'en', { numeric: true }) < 0;
 
 /**

@@ -242,6 +242,10 @@ export class FakeNode implements NodeHandle {
     return () => this.etcdListeners.delete(listener);
   }
 
+  onAuthChange(): Cancel {
+    return () => {};
+  }
+
   onMembershipChange(listener: () => void): Cancel {
     this.membersListeners.add(listener);
     return () => this.membersListeners.delete(listener);

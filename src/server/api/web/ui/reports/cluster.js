@@ -10,6 +10,7 @@ import {
   formatTimeAgo,
 } from '../format.js';
 import { html } from '../html.js';
+import { renderAccess } from './access-card.js';
 import { Chart } from './chart.js';
 import {
   renderBackup,
@@ -60,6 +61,7 @@ export function renderCluster(context, report) {
     ${renderPrograms(context, report)}
     <${Events} model=${model} nowMs=${nowMs} />
     ${renderClients(context, report)}
+    ${renderAccess(report)}
     <p class="dim foot">This node: ${welcome?.node} at ${welcome?.address}, doozerd ${welcome?.version}, up ${formatDuration(cluster.uptimeMs)}.</p>
   `;
 }

@@ -1,0 +1,150 @@
+// Nodes without a secret reach each other as anonymous clients. This file tells them from other
+// clients once etcd's authentication is enabled (docs/reference/etcd-users.md).
+import { isLoopback, type NodeId, unmapIpv4Address } from '../../../../base/index.ts';
+import {
+  clusterNameFile,
+  compileGlob,
+  nodesDirectory,
+  rosterFile,
+} from '../../../../core/paths/index.ts';
+import { listPeerAddresses, readRoster } from '../../../../core/roster/index.ts';
+import {
+  findUserAccess,
+  getEtcdAuth,
+  isEtcdAuthEnabled,
+  operatorName,
+} from '../../../../core/tree/index.ts';
+import type { NodeHandle } from '../../../node/index.ts';
+import {
+  AuthDependentPermissions,
+  type ClientPermissions,
+  createPermissions,
+} from './permissions.ts';
+import { Scope } from './scope.ts';
+import type { Secrets } from './secrets.ts';
+
+/** A certificate from the peers' CA that allows server authentication. */
+export type NodeCertificate = {
+  /** `null` if it has none, or the same subject as this node's certificate. */
+  readonly foreignCommonName: string | null;
+  readonly isValidFor: (address: string) => boolean;
+};
+
+export type NodeAdmissionDeps = {
+  readonly node: NodeHandle;
+  readonly secrets: Secrets;
+  readonly hasPeerCa?: boolean | undefined;
+  /** The initial members, which join again after a restore. */
+  readonly seeds?: readonly string[] | undefined;
+};
+
+const remedy = 'start all nodes with the same DOOZERD_PEER_SECRET';
+
+const openPeerPortText = `any client could pose as a node; ${remedy}, or with a CA for peers (--tls-ca, --peer-trusted-ca-file)`;
+
+export const joinRequirementText =
+  'a place from "etcdctl member add", or the same DOOZERD_PEER_SECRET on all nodes';
+
+/** The name of a client that may be a node. It can read what it needs to join, or to confirm its removal. */
+export const candidateName = 'node:candidate';
+const candidateScope = new Scope(
+  [clusterNameFile, rosterFile, `${nodesDirectory}/**`].flatMap((text) => compileGlob(text) ?? []),
+  [],
+  candidateName,
+);
+
+export class NodeAdmission {
+  readonly #deps: NodeAdmissionDeps;
+  readonly #anonymous: ClientPermissions;
+
+  constructor(deps: NodeAdmissionDeps, anonymous: ClientPermissions) {
+    this.#deps = deps;
+    this.#anonymous = anonymous;
+  }
+
+  /** Returns why authentication would cut off some of the nodes, or `null`. */
+  findObstacle(hasReplicas: boolean): string | null {
+    const { hasPeerCa, secrets } = this.#deps;
+    if (secrets.rw !== '') return null;
+    if (hasReplicas) return `replicas would lose their access; ${remedy}`;
+    const isAlone = this.#memberAddresses.length === 1 && this.#awaitedSeeds.length === 0;
+    return hasPeerCa || isAlone || this.#isOnOneMachine ? null : openPeerPortText;
+  }
+
+  /** Returns the permissions of a native client without a secret. */
+  getPermissions(
+    address: string,
+    program: string,
+    certificate: NodeCertificate | null,
+  ): ClientPermissions {
+    const { node, secrets } = this.#deps;
+    // The name proves nothing. It only gives other programs the usual denial.
+    const claimsToBeNode = program.startsWith('doozerd');
+    if (secrets.rw !== '' || (certificate === null && !claimsToBeNode)) return this.#anonymous;
+    return new AuthDependentPermissions(node, ({ tokenKey }) => {
+      if (tokenKey === null || !this.#mayBeNode(address, certificate)) return this.#anonymous;
+      if (
+        certificate !== null &&
+        [...this.#memberAddresses, ...this.#awaitedSeeds].some(certificate.isValidFor)
+      )
+        return createPermissions(node, operatorName, null);
+      return claimsToBeNode
+        ? createPermissions(node, candidateName, candidateScope)
+        : this.#anonymous;
+    });
+  }
+
+  /** Returns the reason to reject a peer link before its own handshake, or `null`. */
+  checkPeer(address: string, certificate: NodeCertificate | null): string | null {
+    const { node, secrets } = this.#deps;
+    if (secrets.rw !== '' || !isEtcdAuthEnabled(node.view())) return null;
+    const hasPeers = [...node.status().raft.membership.addresses.keys()].some(
+      (id) => id !== node.id,
+    );
+    if (!this.#mayBeNode(address, certificate))
+      return `authentication is enabled, and this peer is not verified; ${remedy}`;
+    // A node that was removed needs a link to find that out.
+    return hasPeers || readRoster(node.view()).removedNodeIds.length > 0
+      ? null
+      : 'authentication is enabled, and this node has no peers';
+  }
+
+  /** Returns the node if a candidate may join it, because an operator has reserved its address. */
+  admitJoin({
+    nodeId,
+    address,
+  }: {
+    readonly nodeId: NodeId;
+    readonly address: string;
+  }): NodeHandle | null {
+    const { node } = this.#deps;
+    const isReserved = readRoster(node.view()).entries.some(
+      (entry) =>
+        (entry.nodeId ?? nodeId) === nodeId &&
+        listPeerAddresses(entry.peerUrls).includes(address.toLowerCase()),
+    );
+    return isReserved || this.#awaitedSeeds.includes(address) ? node : null;
+  }
+
+  #mayBeNode(address: string, certificate: NodeCertificate | null): boolean {
+    const { hasPeerCa, node } = this.#deps;
+    if (!hasPeerCa)
+      return this.#isOnOneMachine && (address === '::1' || isLoopback(unmapIpv4Address(address)));
+    // Many clusters have one CA for nodes and users.
+    const user = findUserAccess(getEtcdAuth(node.view()), certificate?.foreignCommonName ?? '');
+    return certificate !== null && user?.isRoot !== false;
+  }
+
+  get #memberAddresses(): string[] {
+    return [...this.#deps.node.status().raft.membership.addresses.values()];
+  }
+
+  get #awaitedSeeds(): readonly string[] {
+    const { node, seeds = [] } = this.#deps;
+    return node.status().missingVoterCount > 0 ? seeds : [];
+  }
+
+  get #isOnOneMachine(): boolean {
+    return this.#memberAddresses.every((address) => isLoopback(address.replace(/:\d+$/, '')));
+  }
+}

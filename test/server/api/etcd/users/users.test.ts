@@ -1,0 +1,158 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { connect } from '../../../../../src/client/connect/index.ts';
+import { allocateInitialMembers } from '../../../../../src/server/daemon/index.ts';
+import { startProgram } from '../../../../cli/program.ts';
+import { nodeTls, pemFiles } from '../../../../support/certificates.ts';
+import { until } from '../../../../support/until.ts';
+import { addUsers, appKeys, enableAuth, startNode } from './support.ts';
+
+const denied = { code: 'ERR_ACCESS_DENIED' };
+
+it('ends the streams of a client that stops being an operator, before they see the change', async () => {
+  const node = await startNode();
+  const root = node.grpc();
+  await addUsers(root);
+  const expectCutOff = async (secret: string, change: () => Promise<unknown>) => {
+    const client = await node.native(secret);
+    const outcome = client
+      .wait('/ctl/etcd-auth/**', (await client.rev()) + 1)
+      .catch((error) => error);
+    await client.get('/ctl/etcd-auth/status');
+    await change();
+    expect(await outcome).toMatchObject(denied);
+    await expect(client.get('/ctl/etcd-auth/status')).rejects.toMatchObject(denied);
+  };
+  await expectCutOff('', () => root.call('authEnable'));
+  await root.logIn('root', 'root-pw');
+  await root.call('userGrantRole', { user: 'alice', role: 'root' });
+  await expectCutOff('alice:alice-pw', () =>
+    root.call('userRevokeRole', { name: 'alice', role: 'root' }),
+  );
+});
+
+it('cancels a watch that loses its permission, and invalidates tokens with the password', async () => {
+  const node = await startNode({}, { logLevel: 'info' });
+  const root = await enableAuth(node.grpc());
+  const alice = await node.grpc().logIn('alice', 'alice-pw');
+  const watch = alice.stream('watch').send({ createRequest: appKeys });
+  expect(await watch.next()).toMatchObject({ canceled: false });
+  await root.call('roleRevokePermission', { role: 'app', ...appKeys });
+  expect((await watch.next()).cancelReason).toContain('permission denied');
+  await root.call('userChangePassword', { name: 'alice', password: 'new-pw' });
+  expect(await watch.ended).toMatchObject({ code: 16 });
+  await expect(alice.get('/app/a')).rejects.toThrow('invalid auth token');
+  await expect(alice.logIn('alice', 'alice-pw')).rejects.toThrow('authentication failed');
+  const { token } = (await alice.logIn('alice', 'new-pw')).headers;
+  await expect(
+    alice.call('userList', {}, { token: token.replace('alice', 'root') }),
+  ).rejects.toThrow('invalid auth token');
+  await until(() => /user:root.*auth setPassword/.test(node.log.join('')));
+  expect(node.log.join('')).not.toMatch(/-pw|\$2b\$/);
+});
+
+it('expires a token that is not used', async () => {
+  vi.useFakeTimers({ toFake: ['Date'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const node = await startNode({}, { etcdTokenTtlMs: 60_000 });
+  const { headers } = await enableAuth(node.grpc());
+  const useAfter = (ms: number) => {
+    vi.setSystemTime(Date.now() + ms);
+    return node.grpc().call('userList', {}, headers);
+  };
+  await useAfter(50_000);
+  await useAfter(50_000);
+  await expect(useAfter(61_000)).rejects.toThrow('invalid auth token');
+});
+
+it('keeps secrets working, hides users from readers, and stays closed after auth disable', async () => {
+  const node = await startNode({ secret: 'the-secret', readOnlySecret: 'the-reader' });
+  const operator = await node.grpc().logIn('root', 'the-secret');
+  await addUsers(operator);
+  await operator.call('authEnable');
+  const alice = await node.grpc().logIn('alice', 'alice-pw');
+  await (await node.native('alice:alice-pw')).set('/etcd/app/a=', 'native', -1);
+  expect(await alice.get('/app/a')).toBe('native');
+  const reader = await node.native('the-reader');
+  expect(await reader.get('/etcd/app/a=')).not.toBeNull();
+  await expect(reader.get('/ctl/etcd-auth/users/root')).rejects.toMatchObject(denied);
+  const { said, exit } = startProgram([
+    'doozer',
+    '-a',
+    `doozer:?ca=${node.daemon.address}&sk=root:root-pw`,
+    'access',
+  ]);
+  await exit;
+  expect(said.output).toMatch(/alice +yes +app\n.*app +read and write prefix "\/app\/"/s);
+  await operator.call('authDisable');
+  await expect(alice.get('/app/a')).rejects.toThrow('invalid auth token');
+  await expect(node.grpc().get('/app/a')).rejects.toThrow('user name is empty');
+});
+
+it('identifies users by certificate, and tells them from nodes with the same CA', async () => {
+  const node = await startNode({ tls: nodeTls('node', 'ca', true) });
+  const root = await enableAuth(node.grpc());
+  const user = 'doozer test node-b';
+  await root.call('userAdd', { name: user, options: { noPassword: true } });
+  await root.call('userGrantRole', { user, role: 'app' });
+  const tenant = node.grpc(pemFiles('node-b', 'ca'));
+  await tenant.put('/app/a', '1');
+  await expect(tenant.put('/other', '1')).rejects.toThrow('permission denied');
+  await expect(node.grpc(pemFiles('client', 'ca')).get('/app/a')).rejects.toThrow(
+    'permission denied',
+  );
+  expect(await (await node.native()).get('/etcd/app/a=')).not.toBeNull();
+  for (const name of ['node-b', 'elsewhere', 'client']) {
+    const client = await connect({
+      addresses: [node.daemon.address],
+      tls: pemFiles(name, 'ca'),
+      client: 'doozerd',
+    });
+    await expect(client.get('/etcd/app/a='), name).rejects.toMatchObject(denied);
+    await client.close();
+  }
+});
+
+it('admits a node without a secret only at an address that root has added', async () => {
+  const node = await startNode();
+  const root = await enableAuth(node.grpc());
+  const attach = [node.daemon.address];
+  await expect(startNode({}, { attach })).rejects.toThrow('etcdctl member add');
+  await expect(startNode({}, { attach, isReplica: true })).rejects.toMatchObject(denied);
+  const [listen] = (await allocateInitialMembers(1)).values();
+  await root.call('memberAdd', { peerUrls: [`http://${listen}`], isLearner: true });
+  const learner = await startNode({ listen }, { attach });
+  expect((await learner.grpc().call('userList', {}, root.headers)).users).toEqual([
+    'alice',
+    'root',
+  ]);
+});
+
+it('enables authentication with a replica only if the nodes have a peer secret', async () => {
+  const startReplica = async (overrides: object) => {
+    const { daemon } = await startNode({}, overrides);
+    return startNode({}, { ...overrides, attach: [daemon.address], isReplica: true });
+  };
+  await expect((await startReplica({})).grpc().call('authEnable')).rejects.toThrow(
+    'DOOZERD_PEER_SECRET',
+  );
+  const replica = await startReplica({ secrets: { rw: 'for-peers', ro: '', isPeerOnly: true } });
+  await enableAuth(replica.grpc());
+  const alice = await replica.grpc().logIn('alice', 'alice-pw');
+  await alice.put('/app/a', '1');
+  await expect(alice.put('/other', '1')).rejects.toThrow('permission denied');
+  await expect(replica.grpc().get('/app/a')).rejects.toThrow('user name is empty');
+});
+
+it('rejects names, passwords and hashes that it cannot store', async () => {
+  const client = (await startNode()).grpc();
+  await expect(client.call('roleAdd', { name: 'x'.repeat(70_000) })).rejects.toThrow(
+    'may have 250',
+  );
+  await expect(client.call('userAdd', { name: 'a', password: 'é'.repeat(37) })).rejects.toThrow(
+    '72 bytes',
+  );
+  const hashedPassword = btoa(`$2a$31$${'a'.repeat(53)}`);
+  await expect(client.call('userAdd', { name: 'a', hashedPassword })).rejects.toThrow(
+    'cost of at most',
+  );
+});
