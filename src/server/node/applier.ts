@@ -290,8 +290,8 @@ export class Applier {
     if (state.revision > this.#state.revision && !isAppliedReport(change)) {
       this.#lastNonHeartbeatRevision = state.revision;
     }
-    // After a restart from an older snapshot, the node would admit anyone until it has a leader.
-    if (isEtcdAuthEnabled(state) && !isEtcdAuthEnabled(this.#state))
+    // Until it has a leader, a restarted node admits clients and peers as its snapshot says.
+    if (isEtcdAuthEnabled(state) !== isEtcdAuthEnabled(this.#state))
       this.#deps.clock.soon(() => this.#deps.snapshotWriter.rewrite());
     this.#setState(state);
     const newTerm = entry.term > this.#applied.term;

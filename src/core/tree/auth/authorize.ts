@@ -1,13 +1,12 @@
 // Checks a command against the users and roles that exist when it is applied. The refusal texts are
 // frozen (see `Refusal`).
 import type { LeaseId } from '../../../base/index.ts';
-import { etcdAuthDirectory, isBelow, type Path } from '../../paths/index.ts';
-import { badMutation, type Refusal } from '../commands/guards.ts';
+import type { Refusal } from '../commands/guards.ts';
 import { type EtcdState, findEtcdLease } from '../etcd/state.ts';
 import type { EtcdAction, EtcdOperation } from '../etcd/types.ts';
 import { leaseKey } from '../lease.ts';
 import type { TreeState } from '../state.ts';
-import { type Command, type CommandEnvelope, etcdUsersVersion, type Operation } from '../types.ts';
+import { type Command, type CommandEnvelope, type Operation } from '../types.ts';
 import { isUserAuthorName, parseUserAuthorName } from './names.ts';
 import { type EtcdAuth, emptyEtcdAuth } from './types.ts';
 import { findUserAccess } from './user-access.ts';
@@ -68,14 +67,3 @@ function listEtcdLeases(action: EtcdAction | EtcdOperation): bigint[] {
   return action.kind === 'put' && action.lease !== 0n ? [action.lease] : [];
 }
 
-/** Until the first user or role exists, files that earlier releases allowed there can be deleted. */
-export function checkNotAuthFile(
-  state: TreeState,
-  path: Path,
-  write: 'set' | 'delete',
-): Refusal | null {
-  if (path !== etcdAuthDirectory && !isBelow(path, etcdAuthDirectory)) return null;
-  if (state.behaviourVersion < etcdUsersVersion) return null;
-  if (write === 'delete' && getEtcdAuth(state) === emptyEtcdAuth) return null;
-  return badMutation(`"${path}" is managed by the cluster; use "etcdctl user", "role" or "auth"`);
-}

@@ -9,7 +9,7 @@ import {
   utf8,
 } from '../../../base/index.ts';
 import { isInEtcd, isInSlots, type Path, parsePath, sequencePath } from '../../paths/index.ts';
-import { checkNotAuthFile } from '../auth/authorize.ts';
+import { checkNotAuthFile } from '../auth/write-guard.ts';
 import type { Draft } from '../draft.ts';
 import { checkEtcdFile, checkNotImporting, etcdFileLimits } from '../etcd/native-writes.ts';
 import { checkNotKeySpace } from '../keys.ts';
