@@ -6,7 +6,7 @@ import { type EtcdState, findEtcdLease } from '../etcd/state.ts';
 import type { EtcdAction, EtcdOperation } from '../etcd/types.ts';
 import { leaseKey } from '../lease.ts';
 import type { TreeState } from '../state.ts';
-import { type Command, type CommandEnvelope, type Operation } from '../types.ts';
+import type { Command, CommandEnvelope, Operation } from '../types.ts';
 import { isUserAuthorName, parseUserAuthorName } from './names.ts';
 import { type EtcdAuth, emptyEtcdAuth } from './types.ts';
 import { findUserAccess } from './user-access.ts';
@@ -66,4 +66,3 @@ function listEtcdLeases(action: EtcdAction | EtcdOperation): bigint[] {
   if (action.kind === 'revoke') return [action.id];
   return action.kind === 'put' && action.lease !== 0n ? [action.lease] : [];
 }
-

@@ -123,7 +123,7 @@ describe.for([
     }
     expect(allowed.sort()).toEqual(
       words(
-        `rev self ping${ifUser('nop status members health logLevel grant revoke keepAlive lease leaseList')}`,
+        `rev self ping${ifUser('nop status members health history logLevel grant revoke keepAlive lease leaseList')}`,
       ),
     );
   });
@@ -176,7 +176,9 @@ describe.for([
     expect(
       await listAllowedRoutes(node.daemon.webAddress, [...webRoutes, ...changes], headers),
     ).toEqual(
-      words(`/$cluster /$web/main.js${ifUser('/many/ /$ticket /$file /$history /$change')}`),
+      words(
+        `/$cluster /$web/main.js${ifUser('/many/ /$ticket /$file /$history /$change /$directory /$previews /$search')}`,
+      ),
     );
   });
 
@@ -192,7 +194,7 @@ describe.for([
     await once(socket, 'open');
     if (path !== '/$live') return readUntil('/etcd/app/a=');
     socket.send('{"kind":"hello"}');
-    socket.send('{"kind":"open","list":"g/**","pages":1}');
+    socket.send('{"kind":"open","list":"d/etcd/app","pages":1}');
     await readUntil('a=');
     for (const name of reportNames) {
       socket.send(JSON.stringify({ kind: 'report', query: { name } }));
