@@ -21,6 +21,7 @@ export const targetNames = [
   'options',
   'files',
   'glob',
+  'roster',
 ];
 
 export const targetUrl = (name) => new URL(`./targets/${name}.mjs`, import.meta.url).href;
