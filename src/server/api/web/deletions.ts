@@ -1,6 +1,6 @@
 // Finds all files of a bulk deletion in the history. Events do not record their command, and a script
 // or a controller sends many, so a bulk deletion is defined by its author and time.
-import { limits, must } from '../../../base/index.ts';
+import { limits, must, noRevision } from '../../../base/index.ts';
 import { controlDirectory, isBelow, type Path } from '../../../core/paths/index.ts';
 import {
   type Event,
@@ -22,7 +22,8 @@ const isSelected = (event: Event, { directory, sample: { by } }: DeletionQuery):
   event.by?.address === by?.address &&
   isBelow(event.path, directory) &&
   !isBelow(event.path, controlDirectory) &&
-  eventFiles(event, true).length > 0;
+  // The last event of a snapshot has only the old body, which may be that of a lock.
+  eventFiles(event, true).some(({ created }) => created !== noRevision);
 
 function classify(node: ClientNode, event: Event): 'leased' | 'recreated' | 'restorable' {
   if (wasLeased(event)) return 'leased';

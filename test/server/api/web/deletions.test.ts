@@ -1,5 +1,10 @@
 import { expect, test } from 'vitest';
-import { findEvent, scanBulkDeletion } from '../../../../src/server/api/web/index.ts';
+import { noAuthorship, StoredEvent, StoredFile } from '../../../../src/core/tree/index.ts';
+import {
+  findEvent,
+  findRestorable,
+  scanBulkDeletion,
+} from '../../../../src/server/api/web/index.ts';
 import { LiveViewFixture } from './support/page.ts';
 
 test('a bulk deletion has one author and directory, and ends at a pause', () => {
@@ -31,4 +36,14 @@ test('a bulk deletion has one author and directory, and ends at a pause', () => 
     recreatedCount: 1,
     mayPredateHistory: false,
   });
+});
+
+test('a file is not restorable if a snapshot has omitted its revisions and lease', () => {
+  const { node } = new LiveViewFixture();
+  const isRestorable = (created: number): boolean => {
+    const file = new StoredFile(Uint8Array.of(1), created, created, 0, null, 0);
+    const sample = new StoredEvent('delete', '/a/b', 9, null, file, noAuthorship);
+    return findRestorable(node, sample, { directory: '/a', sample }) !== null;
+  };
+  expect([isRestorable(5), isRestorable(0)]).toEqual([true, false]);
 });
