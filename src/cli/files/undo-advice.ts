@@ -78,7 +78,7 @@ const isAtOrBelow = (path: string, directory: string): boolean =>
 const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/')) || '/';
 
 /** Returns the smallest directory, or the only path, for each top-level name among the paths. */
-function findScopes(paths: readonly string[]): string[] {
+export function findScopes(paths: readonly string[]): string[] {
   const scopes = new Map<string, string>();
   for (const path of paths) {
     const top = path.split('/', 2)[1] ?? '';

@@ -2,7 +2,7 @@
 import { isFlagOn } from '../arguments/flags.ts';
 import { formatFileCount } from '../files/listing.ts';
 import { applySteps } from '../files/steps.ts';
-import { formatDoozerCommand } from '../files/undo-advice.ts';
+import { findScopes, formatDoozerCommand } from '../files/undo-advice.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from './body-store.ts';
@@ -10,7 +10,7 @@ import { listBulkChanges } from './list.ts';
 import { UndoPlan } from './plan.ts';
 import { formatSkipped, printPlan, summarisePlan } from './print-plan.ts';
 import { parseUndoRequest, type UndoRequest } from './request.ts';
-import { parseSelection } from './selection.ts';
+import { parseSelection, type Selection } from './selection.ts';
 import { fillPlan, withLongestHistory } from './sources.ts';
 
 export async function runUndo(context: CommandContext, paths: readonly string[]): Promise<number> {
@@ -50,6 +50,13 @@ async function confirm({ flags, terminal }: CommandContext, { changes }: UndoPla
   if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('doozer: nothing was changed');
 }
 
+/** Reversing `undo / --change 42` for all of `/` would also discard every later write in the cluster. */
+function narrowSelection({ matches, words }: Selection, { changes }: UndoPlan): readonly string[] {
+  const scopes = findScopes(changes.map(({ path }) => path));
+  const selectsSubtrees = !words.some((word) => /[*?]|^--kubernetes-namespace$/.test(word));
+  return selectsSubtrees && scopes.every(matches) ? scopes : words;
+}
+
 async function applyPlan(
   context: CommandContext,
   { changeEnd, selection }: UndoRequest,
@@ -61,10 +68,10 @@ async function applyPlan(
     name.startsWith('backup') ? [`--${name}`, value] : [],
   );
   const formatUndo = (...words: string[]): string =>
-    formatDoozerCommand(context, 'undo', ...selection.words, ...words, ...backupWords);
+    formatDoozerCommand(context, 'undo', ...words, ...backupWords);
   const client = await context.connect();
   printNotice(
-    `doozer: to undo this, run: ${formatUndo('--to', `doozer:${await client.revision()}`)}`,
+    `doozer: to undo this, run: ${formatUndo(...narrowSelection(selection, plan), '--to', `doozer:${await client.revision()}`)}`,
   );
   // "10 minutes ago" would mean another state in a second run.
   const target =
@@ -74,7 +81,7 @@ async function applyPlan(
   let conflictCount = 0;
   const { count } = await applySteps(context, plan.listSteps(), {
     name: 'the undo',
-    resumeAdvice: `run: ${formatUndo(...target, ...(isFlagOn(flags, 'deleted') ? ['--deleted'] : []))}`,
+    resumeAdvice: `run: ${formatUndo(...selection.words, ...target, ...(isFlagOn(flags, 'deleted') ? ['--deleted'] : []))}`,
     stepCount: plan.changes.length,
     onConflict: (path) => {
       conflictCount++;

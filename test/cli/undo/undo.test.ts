@@ -147,6 +147,15 @@ it('lists bulk changes, and undoes one without the later changes', async () => {
   expect(await read(dir)).toEqual({ a: '2', c: '1', d: '2' });
 });
 
+it('prints a reversal that leaves the rest of a wide selection alone', async () => {
+  await start({ a: '1' });
+  const change = await client().set(`${dir}/a`, '2');
+  const { errors } = await run(`undo / --change ${change} --yes`);
+  await fill(dir, { later: 'kept' });
+  await run(`${/to undo this, run: doozer (.*)/.exec(errors)?.[1]} --yes`);
+  expect(await read(dir)).toEqual({ a: '2', later: 'kept' });
+});
+
 it('finds the state before Kubernetes began to delete a namespace', async () => {
   const root = '/etcd/registry';
   const own = { 'namespaces/shop=': '\n\x06Active', 'pods/shop/a=': '', 'a.io/things/shop/b=': '' };
