@@ -25,8 +25,8 @@ export async function groupBulkChanges(
   const all: BulkChange[] = [];
   const openRuns = new Map<string, { readonly bulk: BulkChange; readonly paths: Set<string> }>();
   for await (const change of changes) {
-    const { by, lease, path, previous } = change;
-    if (lease !== 0 || previous?.lease || !matches(path)) continue;
+    const { by, isLeased, path, previous } = change;
+    if (isLeased || previous?.isLeased || !matches(path)) continue;
     const key = toBulkChangeKey(change);
     let run = openRuns.get(key);
     if (

@@ -56,7 +56,7 @@ export async function planFromBackup(
           continue;
         const past = stored && {
           created: stored.created,
-          lease: stored.lease,
+          isLeased: stored.lease !== 0,
           body: await plan.bodies.add(stored.body),
         };
         await plan.add(path, past, current);

@@ -8,7 +8,7 @@ import type { BodyStore, StoredBody } from './body-store.ts';
 
 export type PastFile = {
   readonly created: number;
-  readonly lease: number;
+  readonly isLeased: boolean;
   readonly body: StoredBody;
 };
 
@@ -55,7 +55,7 @@ export class UndoPlan {
     if (await this.#isSame(past, current)) return;
     const { changedLater, leased } = this.skippedPaths;
     // Any file with a lease may be a lock, and a released lock's lease may still be alive.
-    if (past?.lease || current?.lease) leased.push(path);
+    if (past?.isLeased || current?.lease) leased.push(path);
     else if (isChangedLater || (this.#isOnlyDeleted && current !== null)) changedLater.push(path);
     else {
       const stored = current && {
@@ -101,7 +101,8 @@ export class UndoPlan {
 
   async #isSame(past: PastFile | null, current: FileContent | null): Promise<boolean> {
     if (past === null || current === null) return past === current;
-    if (past.body.length !== current.body.length || past.lease !== current.lease) return false;
+    if (past.body.length !== current.body.length || past.isLeased !== Boolean(current.lease))
+      return false;
     return Buffer.compare(await this.bodies.read(past.body), current.body) === 0;
   }
 }

@@ -46,6 +46,12 @@ export class EtcdTimeline {
     return { treeRevision, by: this.#authors.at(etcdRevision), wallSeconds };
   }
 
+  /** Returns the tree's revision after `etcdRevision`. Before the timeline, it only preserves their order. */
+  estimateTreeRevision(etcdRevision: number): number {
+    const known = Math.max(etcdRevision, this.oldestRevision);
+    return Math.max(0, (this.#treeRevisions.at(known) ?? 0) - (known - etcdRevision));
+  }
+
   /** Returns the first etcd revision that ends after `treeRevision`. It may be the next future one. */
   findFirstAfter(treeRevision: number): number {
     let { firstIndex: low, endIndex: high } = this.#treeRevisions;

@@ -5,7 +5,12 @@
 // undo, and `listHistoryBlocks` encodes it for the next start.
 export type { HistoryOptions, SavedHistory } from './history.ts';
 export { History } from './history.ts';
-export { type PastChangesPage, type PastChangesQuery, scanPastChanges } from './past-changes.ts';
+export {
+  type PastChangesPage,
+  type PastChangesQuery,
+  type PastEvent,
+  scanPastChanges,
+} from './past-changes.ts';
 export type { PinStep } from './pins.ts';
 export {
   type HistoryBlock,

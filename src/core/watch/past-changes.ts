@@ -1,8 +1,15 @@
 // Pages through the changes after a point in the past. Those of etcd keys come from the etcd history
 // where that reaches further back than the node's events, as it does after a very large deletion.
-import { limits, must, type Revision } from '../../base/index.ts';
+import { limits, must, noLease } from '../../base/index.ts';
 import { etcdDirectory, etcdKeyToPath, type Glob, type Path } from '../paths/index.ts';
-import { type Authorship, bodyLength, type Scan, StoredEvent } from '../tree/index.ts';
+import {
+  type Authorship,
+  bodyLength,
+  type File,
+  type Scan,
+  StoredEvent,
+  wasLeased,
+} from '../tree/index.ts';
 import type { History } from './history.ts';
 
 export type PastChangesQuery = {
@@ -13,11 +20,24 @@ export type PastChangesQuery = {
   readonly mayRead?: (path: Path) => boolean;
 };
 
+export type PastEvent = Authorship & {
+  readonly kind: 'set' | 'delete';
+  readonly path: Path;
+  readonly revision: number;
+  readonly isLeased: boolean;
+  /** Use only the body of `file`. A snapshot of the etcd history omits its other fields. */
+  readonly previous: {
+    readonly file: File;
+    readonly created: number;
+    readonly isLeased: boolean;
+  } | null;
+};
+
 /** All matching changes with a revision in (`after`, `through`]. */
 export type PastChangesPage = {
   readonly after: number;
   readonly through: number;
-  readonly events: readonly StoredEvent[];
+  readonly events: readonly PastEvent[];
 };
 
 /** The scan steps per unit of `Glob.matchCost`. */
@@ -37,15 +57,15 @@ export function* scanPastChanges(
   if (after < findOldestStart(history, isEtcdOnly)) return 'compacted';
   const source = after >= history.startRevision ? readEvents : readEtcdChanges;
   const changes = source(history, after);
-  const events: StoredEvent[] = [];
+  const events: PastEvent[] = [];
   let [steps, bytes] = [0, 0];
   for (;;) {
     const { done, value: event } = changes.next();
     if (done === true) return { after, through: event, events };
-    const { file, path, previousFile, revision } = event;
-    if ((file ?? previousFile) !== null && glob.matches(path) && mayRead?.(path) !== false) {
+    const { kind, path, previous, revision } = event;
+    if ((kind === 'set' || previous !== null) && glob.matches(path) && mayRead?.(path) !== false) {
       events.push(event);
-      bytes += path.length + bodyLength(previousFile);
+      bytes += path.length + bodyLength(previous?.file);
     }
     const cost = 1 + glob.matchCost(path) * stepsPerMatchCost;
     steps += cost;
@@ -118,13 +138,22 @@ function findOldestStart(
 }
 
 /** Yields consecutive changes, and returns the revision through which they are complete. */
-type ChangeReader = Generator<StoredEvent, number>;
+type ChangeReader = Generator<PastEvent, number>;
 
 function* readEvents(history: History, after: number): ChangeReader {
   for (let through = after; ; through++) {
     const event = history.eventAt(through + 1);
     if (through < history.startRevision || !(event instanceof StoredEvent)) return through;
-    yield event;
+    const { by, file, lease, path, previousFile: old, revision, wallSeconds } = event;
+    yield {
+      kind: file === null ? 'delete' : 'set',
+      path,
+      revision,
+      by,
+      wallSeconds,
+      isLeased: lease !== noLease,
+      previous: old && { file: old, created: old.created, isLeased: wasLeased(event) },
+    };
   }
 }
 
@@ -140,16 +169,20 @@ function* readEtcdChanges({ current, etcdTimeline }: History, after: number): Ch
     through = commit.treeRevision - count;
     for (let at = end - count; at < end; at += etcdSliceLength) {
       for (const { kv, previous } of history.slice(at, Math.min(end, at + etcdSliceLength))) {
-        const kind = kv.file === null ? 'delete' : 'set';
-        const path = etcdKeyToPath(kv.key);
-        yield new StoredEvent(
-          kind,
-          path,
-          ++through as Revision,
-          kv.file,
-          previous?.file ?? null,
-          commit,
-        );
+        yield {
+          kind: kv.file === null ? 'delete' : 'set',
+          path: etcdKeyToPath(kv.key),
+          revision: ++through,
+          by: commit.by,
+          wallSeconds: commit.wallSeconds,
+          isLeased: kv.lease !== 0n,
+          previous: previous && {
+            file: must(previous.file, 'a replaced version must have a value'),
+            created:
+              previous.file?.created || etcdTimeline.estimateTreeRevision(previous.createRevision),
+            isLeased: previous.lease !== 0n,
+          },
+        };
       }
     }
   }

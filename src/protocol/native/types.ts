@@ -232,13 +232,14 @@ export type PastChange = {
   readonly kind: 'set' | 'delete';
   readonly path: string;
   readonly revision: number;
-  /** The lease of the written file, or 0. */
-  readonly lease: number;
+  /** True if the written file has a lease. */
+  readonly isLeased: boolean;
   readonly by: WrittenBy | null;
   /** The replaced or deleted file, if there was one. `body` is `null` unless it was requested. */
   readonly previous: {
+    /** May be an estimate for an etcd key that was replaced before the node restarted. */
     readonly created: number;
-    readonly lease: number;
+    readonly isLeased: boolean;
     readonly body: Uint8Array | null;
   } | null;
 };

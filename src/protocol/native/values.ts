@@ -286,9 +286,9 @@ export const pastChange: MsgpackCodec<PastChange> = record({
   kind: enumOf(['set', 'delete']),
   path: text,
   revision: whole,
-  lease: whole,
+  isLeased: flag,
   by: orNull(writtenBy),
-  previous: orNull(record({ created: whole, lease: whole, body: orNull(bytes) })),
+  previous: orNull(record({ created: whole, isLeased: flag, body: orNull(bytes) })),
 });
 
 const memberHealth: MsgpackCodec<MemberHealth> = record({

@@ -9,6 +9,7 @@
 export type {
   EventWatcher,
   PastChangesQuery,
+  PastEvent,
   PastEventSearch,
   PinStep,
 } from '../../core/watch/index.ts';

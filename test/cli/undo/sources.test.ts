@@ -140,6 +140,25 @@ it('undoes a huge etcd deletion from the etcd history, also after a restart', as
   expect(await blockingReads(node.daemon)).toBe(0);
 });
 
+it('knows the leases and the order of keys in the etcd history after a restart', async () => {
+  let node = await start();
+  for (const key of ['/my/z', '/my/a']) await node.etcd.put(key, '');
+  await node.etcd.call('leaseGrant', { id: 7n, ttl: 600 });
+  await node.etcd.call('put', { key: '/my/lock', lease: 7n });
+  const revision = await deleteManyKeys(node);
+  await node.forceSnapshot();
+  await node.stop();
+  node = await start();
+  expect((await node.run(`undo --etcd-prefix /my/ --to etcd:${revision} --yes`)).output).toContain(
+    'skip /etcd/my/lock=',
+  );
+  const files = await node.client.walk('/etcd/my/*').toArray();
+  expect(files.sort((a, b) => a.created - b.created).map(({ path }) => path)).toEqual([
+    '/etcd/my/z=',
+    '/etcd/my/a=',
+  ]);
+});
+
 it('tells etcd revisions from those of the tree in history and export', async () => {
   const node = await start();
   for (const value of ['old', 'new']) await node.etcd.put('/a', value);

@@ -44,8 +44,10 @@ function read(history, unit, after = 0, glob = '/etcd/**') {
   while (!step.done) step = scan.next();
   if (typeof step.value === 'string') return step.value;
   const { events, through } = step.value;
-  const lines = events.map(({ by, kind, path, previousFile: old, revision, wallSeconds }) =>
-    [revision, kind, path, by?.name, wallSeconds, old?.body, old?.lease, old?.created].join(' '),
+  const lines = events.map(({ by, kind, path, previous: old, revision, wallSeconds }) =>
+    [revision, kind, path, by?.name, wallSeconds, old?.file.body, old?.isLeased, old?.created].join(
+      ' ',
+    ),
   );
   return through < history.current.revision
     ? [...lines, ...read(history, 'revision', through, glob)]
@@ -71,6 +73,17 @@ describe('past changes', () => {
     expect(read(history, 'etcdRevision', 2, '/**')).toBe('compacted');
     expect(readAll()).toEqual(fromEvents);
     expect(read(history, 'etcdRevision', 5)).toBe('future');
+  });
+
+  test('keep the order of etcd revisions that precede the timeline', () => {
+    const { driver, history } = setUp();
+    history.resetTo(driver.state);
+    const { revision } = driver.state;
+    expect([2, 3, 4].map((n) => history.etcdTimeline.estimateTreeRevision(n))).toEqual([
+      revision - 2,
+      revision - 1,
+      revision,
+    ]);
   });
 
   test('end at an etcd compaction, and at an entry that also changed other files', () => {

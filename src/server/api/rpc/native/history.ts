@@ -1,8 +1,7 @@
-import { ClusterError, must, noLease } from '../../../../base/index.ts';
+import { ClusterError, must } from '../../../../base/index.ts';
 import { compileGlob } from '../../../../core/paths/index.ts';
-import type { StoredEvent } from '../../../../core/tree/index.ts';
 import type { NativeReply, NativeRequest, PastChange } from '../../../../protocol/native/index.ts';
-import type { ClientNode } from '../../../node/index.ts';
+import type { ClientNode, PastEvent } from '../../../node/index.ts';
 import { type ReadScan, UnloadedOutcome } from '../common/read-queue.ts';
 import { writtenBy } from './answers.ts';
 
@@ -30,7 +29,7 @@ export function* scanHistoryPage(
     const changes = events.map((event) => toPastChange(event, includesBodies));
     return { kind: 'history', tag, after, through, changes };
   };
-  const files = includesBodies ? events.flatMap(({ previousFile }) => previousFile ?? []) : [];
+  const files = includesBodies ? events.flatMap(({ previous }) => previous?.file ?? []) : [];
   if (files.length === 0) return build();
   return new UnloadedOutcome(
     files,
@@ -42,18 +41,18 @@ export function* scanHistoryPage(
 const describeStart = ({ after, unit }: HistoryRequest): string =>
   unit === 'time' ? 'that time' : `${unit === 'etcdRevision' ? 'etcd ' : ''}revision ${after}`;
 
-function toPastChange(event: StoredEvent, includesBody: boolean): PastChange {
-  const { file, path, previousFile: old, revision } = event;
+function toPastChange(event: PastEvent, includesBody: boolean): PastChange {
+  const { isLeased, kind, path, previous: old, revision } = event;
   return {
-    kind: file === null ? 'delete' : 'set',
+    kind,
     path,
     revision,
-    lease: file?.lease ?? noLease,
+    isLeased,
     by: writtenBy(event),
     previous: old && {
       created: old.created,
-      lease: old.lease,
-      body: includesBody ? old.body : null,
+      isLeased: old.isLeased,
+      body: includesBody ? old.file.body : null,
     },
   };
 }
