@@ -15,6 +15,7 @@ import {
   operatorName,
 } from '../../../../core/tree/index.ts';
 import type { NodeHandle } from '../../../node/index.ts';
+import { readSlots } from '../common/health.ts';
 import {
   AuthDependentPermissions,
   type ClientPermissions,
@@ -123,7 +124,8 @@ export class NodeAdmission {
         (entry.nodeId ?? nodeId) === nodeId &&
         listPeerAddresses(entry.peerUrls).includes(address.toLowerCase()),
     );
-    return isReserved || this.#awaitedSeeds.includes(address) ? node : null;
+    const isRepeated = node.status().raft.membership.addresses.get(nodeId) === address;
+    return isReserved || isRepeated || this.#awaitedSeeds.includes(address) ? node : null;
   }
 
   #mayBeNode(address: string, certificate: NodeCertificate | null): boolean {
@@ -139,9 +141,15 @@ export class NodeAdmission {
     return [...this.#deps.node.status().raft.membership.addresses.values()];
   }
 
+  /** The cluster serves once a majority of its seeds has joined, and keeps empty slots for the others. */
   get #awaitedSeeds(): readonly string[] {
     const { node, seeds = [] } = this.#deps;
-    return node.status().missingVoterCount > 0 ? seeds : [];
+    if (readSlots(node.view()).emptySlots.length === 0) return [];
+    const members = this.#memberAddresses;
+    const { removedAddresses } = readRoster(node.view());
+    return seeds.filter(
+      (seed) => !members.includes(seed) && !removedAddresses.includes(seed.toLowerCase()),
+    );
   }
 
   get #isOnOneMachine(): boolean {
