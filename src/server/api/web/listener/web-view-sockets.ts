@@ -188,7 +188,9 @@ export class WebViewSockets {
       for (const port of server.clientPorts)
         for (const { report } of port.listOpenConnections()) yield report;
     };
-    const stream = liveView.open(sink, { node, scope, connections });
+    // All operators share their reports, which must not depend on the first one keeping its role.
+    const sharedScope = scope() === null ? () => null : scope;
+    const stream = liveView.open(sink, { node, scope: sharedScope, connections });
     webSocket.once('close', () => stream.onClosed());
     webSocket.on('message', (data: RawData, isBinary) => {
       if (isBinary || !(data instanceof Buffer))

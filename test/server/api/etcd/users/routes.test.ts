@@ -41,6 +41,10 @@ beforeAll(async () => {
     await root.put(`/classified/${id}`, 'classified', id);
   }
   await root.put('/app/a', 'visible');
+  for (const key of ['/classified/gone', '/app/gone']) {
+    await root.put(key, 'gone');
+    await root.call('deleteRange', { key });
+  }
   const operator = await node.native('root:root-pw');
   for (const path of ['/many/classified', '/service/web/classified', '/large/0'])
     await operator.set(path, 'classified', -1);
@@ -48,11 +52,20 @@ beforeAll(async () => {
 });
 afterAll(() => node.stop());
 
-it('lists users and roles in the web view of root', async () => {
-  const socket = new WebSocket(`ws://root:root-pw@${node.daemon.webAddress}/$live`);
-  onTestFinished(() => socket.terminate());
-  await once(socket, 'open');
-  socket.send('{"kind":"hello"}');
+it('lists users and roles in the web view of root, also after another operator has left', async () => {
+  const openPage = async (secret: string) => {
+    const socket = new WebSocket(`ws://${secret}@${node.daemon.webAddress}/$live`);
+    onTestFinished(() => socket.terminate());
+    await once(socket, 'open');
+    socket.send('{"kind":"hello"}');
+    return socket;
+  };
+  const root = await node.grpc().logIn('root', 'root-pw');
+  await root.call('userAdd', { name: 'bob', password: 'bob-pw' });
+  await root.call('userGrantRole', { user: 'bob', role: 'root' });
+  await openPage('bob:bob-pw');
+  const socket = await openPage('root:root-pw');
+  await root.call('userDelete', { name: 'bob' });
   socket.send('{"kind":"report","query":{"name":"cluster"}}');
   for await (const [message] of on(socket, 'message')) {
     if (!`${message}`.includes('"access"')) continue;
@@ -171,13 +184,17 @@ describe.for([
   });
 
   it('sees no other data in the pages of the web view', async () => {
-    const changes = Array.from({ length: revision }, (_, i) => [`GET /$change?revision=${i + 1}`]);
+    const changes = ['change', 'deletion', 'deleted'].flatMap((route) =>
+      Array.from({ length: revision }, (_, i) => [
+        `GET /$${route}?path=/&after=1&revision=${i + 1}`,
+      ]),
+    );
     const headers = { 'doozer-console': '1', authorization: `Bearer ${secret}` };
     expect(
       await listAllowedRoutes(node.daemon.webAddress, [...webRoutes, ...changes], headers),
     ).toEqual(
       words(
-        `/$cluster /$web/main.js${ifUser('/many/ /$ticket /$file /$history /$change /$directory /$previews /$search')}`,
+        `/$cluster /$web/main.js${ifUser('/many/ /$ticket /$file /$history /$change /$deletion /$deleted /$directory /$previews /$search')}`,
       ),
     );
   });
