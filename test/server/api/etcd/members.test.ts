@@ -10,12 +10,12 @@ const list = async (client: GrpcClient) =>
   (await client.call('memberList', { linearizable: true })).members;
 const ownId = async (client: GrpcClient) => (await client.call('status')).header.memberId;
 
-/** Repeats a call that the cluster refuses while a member is slow. */
-const retry = (call: () => Promise<unknown>) =>
+/** Repeats a call that the cluster refuses while a member is slow. One that timed out may still complete. */
+const retry = (call: () => Promise<unknown>, errorOnceDone = etcdErrors.memberNotFound) =>
   until(() =>
     call().then(
       () => true,
-      () => false,
+      ({ message }) => message === errorOnceDone.message,
     ),
   );
 
@@ -121,7 +121,7 @@ test('a learner keeps its reserved id, and takes no empty slot until it is promo
   expect(await ownId(client)).toBe(id);
   await fails(client.put('a', 'b'), etcdErrors.notSupportedForLearner);
   expect((await client.call('range', { key: 'a', serializable: true })).count).toBe(0);
-  await retry(() => client.call('memberPromote', { id }));
+  await retry(() => client.call('memberPromote', { id }), etcdErrors.memberNotLearner);
   expect((await native.members()).membership.voters).toHaveLength(2);
   await client.put('a', 'b');
 });
