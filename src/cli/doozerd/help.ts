@@ -13,7 +13,7 @@ const secretVariables = settingSpecs
   .filter(({ secret }) => secret === 'whole')
   .map(
     ({ name, description, variable }) =>
-      `  ${variableName(name).padEnd(30)}${description}; also ${variable}`,
+      `  ${variableName(name).padEnd(30)}${description}${variable ? `; also ${variable}` : ''}`,
   );
 
 const oldNames = settingSpecs.flatMap(({ aliases: [old = ''] = [], name }) =>
