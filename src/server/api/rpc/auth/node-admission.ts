@@ -119,13 +119,16 @@ export class NodeAdmission {
     readonly address: string;
   }): NodeHandle | null {
     const { node } = this.#deps;
+    // The join of a member changes its address, so it may not take a place that is meant for a new node.
+    const currentAddress = node.status().raft.membership.addresses.get(nodeId);
+    const isNew = currentAddress === undefined;
     const isReserved = readRoster(node.view()).entries.some(
       (entry) =>
-        (entry.nodeId ?? nodeId) === nodeId &&
+        entry.nodeId === (isNew ? null : nodeId) &&
         listPeerAddresses(entry.peerUrls).includes(address.toLowerCase()),
     );
-    const isRepeated = node.status().raft.membership.addresses.get(nodeId) === address;
-    return isReserved || isRepeated || this.#awaitedSeeds.includes(address) ? node : null;
+    const isExpected = isNew ? this.#awaitedSeeds.includes(address) : address === currentAddress;
+    return isReserved || isExpected ? node : null;
   }
 
   #mayBeNode(address: string, certificate: NodeCertificate | null): boolean {

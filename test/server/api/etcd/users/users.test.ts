@@ -120,6 +120,17 @@ it('admits a node without a secret only at an address that root has added', asyn
   await expect(startNode({}, { attach, isReplica: true })).rejects.toMatchObject(denied);
   const [listen] = (await allocateInitialMembers(1)).values();
   await root.call('memberAdd', { peerUrls: [`http://${listen}`], isLearner: true });
+  const candidate = await connect({ addresses: attach, client: 'doozerd', sessionLengthMs: null });
+  onTestFinished(() => candidate.close());
+  const [nodeId] = (await candidate.members()).membership.voters;
+  const move = {
+    nodeId,
+    address: listen,
+    clusterName: 'local',
+    lineage: null,
+    seenAt: null,
+  };
+  await expect(candidate.join(move)).rejects.toMatchObject(denied);
   const learner = await startNode({ listen }, { attach });
   expect((await learner.grpc().call('userList', {}, root.headers)).users).toEqual([
     'alice',
