@@ -131,14 +131,14 @@ test('a member rejects a snapshot that does not fit, and catches up once the dat
   Object.assign(options.node, { snapshotEveryBytes: 2 * mib, logKeptBytes: 0 });
   const cluster = await Cluster.of('A', options);
   await outcomeOf(cluster, 'A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
-  for (let i = 0; i < 5; i++) await outcomeOf(cluster, 'A', set(`/f/${i}`, mib));
+  for (let i = 0; i < 7; i++) await outcomeOf(cluster, 'A', set(`/f/${i}`, mib));
   options.node.memory = budget({ treeAndSnapshotBytes: 3 * mib });
   cluster.start('B');
   await cluster.change({ kind: 'add', id: idOf('B'), address: 'B:8046' });
   await cluster.until(() => cluster.status('B').isSnapshotTooLarge, 'B rejects the snapshot');
   expect(used(cluster, 'B')).toBeLessThan(mib);
   // Deletes add almost nothing to the log: only the shrinking causes a new snapshot.
-  for (let i = 0; i < 4; i++) await cluster.remove('A', `/f/${i}`);
+  for (let i = 0; i < 6; i++) await cluster.remove('A', `/f/${i}`);
   await cluster.until(() => used(cluster, 'B') === used(cluster, 'A'), 'B catches up', 60_000);
   expect(cluster.status('B').isSnapshotTooLarge).toBe(false);
 });

@@ -40,7 +40,7 @@ test.each([
   ['POST', '/v3/watch', '{"create_request":', 400, 3, 'ends inside a JSON object'],
   ['POST', '/v3/kv/lease/revoke', '{"ID":7}', 404, 5, 'requested lease not found'],
   ['POST', '/v3/nothing', '', 404, 5, 'unknown path /v3/nothing'],
-  ['POST', '/v3/cluster/member/remove', '', 501, 12, 'doozer kick'],
+  ['POST', '/v3/maintenance/downgrade', '', 501, 12, 'finish-upgrade'],
   ['GET', '/v3/kv/range', '', 405, 12, 'use POST'],
 ])('rejects %s %s %s with status %i', async (method, path, body, status, code, reason) => {
   const response = await send(path, body, {}, method);
