@@ -45,7 +45,7 @@ const bugs = [
     id: 'etcd-snapshot-forgets-compaction',
     bug: 'a node that loads a snapshot forgets the compacted revision',
     file: 'src/core/tree/etcd/snapshot.js',
-    edits: [['revision, compactRevision, importId };', 'revision, importId };']],
+    edits: [['auth: loadEtcdAuth(', 'compactRevision: 0, auth: loadEtcdAuth(']],
     also: [
       {
         file: 'src/core/tree/etcd/snapshot.js',
