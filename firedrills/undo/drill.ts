@@ -18,8 +18,8 @@ import { expect, pause, until } from '../support/wait.ts';
 
 const configMapCount = 1000;
 const concurrentCreates = 20;
-/** This many writes of 1 MiB cause a snapshot, and exceed the size of the history before it. */
-const displacingWrites = 70;
+/** This many writes of 1 MiB exceed the saved history plus the log that a restart replays. */
+const displacingWrites = 200;
 const serviceIp = '10.96.0.77';
 const selection = ['undo', '--kubernetes-namespace', 'shop'];
 
