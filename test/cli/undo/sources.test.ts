@@ -113,7 +113,7 @@ it("uses another member's history if the connected node has just joined", async 
 async function deleteManyKeys({ etcd }) {
   vi.spyOn(limits, 'entryEventsMax', 'get').mockReturnValue(limits.applySteps);
   const values = Array.from({ length: 2 * limits.applySteps }, (_, n) => `${n}`.padEnd(300));
-  await Promise.all(values.map((value, n) => etcd.put(`/my app/${n}`, value)));
+  for (const [n, value] of values.entries()) await etcd.put(`/my app/${n}`, value);
   const { header } = await etcd.call('deleteRange', { key: '/my', rangeEnd: '/mz' });
   await etcd.put('/other', 'kept');
   return header.revision - 1;
