@@ -17,7 +17,7 @@ it('verifies each password once, lets addresses take turns, and bounds the queue
     check(`${i}`, 'a'),
   );
   expect(check('more', 'a')).toMatchObject({ code: 'ERR_OVERLOADED' });
-  // Checks that nobody waits for are skipped.
+  // A queued check is skipped if it has no waiting request.
   const awaited = [flood[0], flood.at(-1), check('right', 'b'), check('right', 'c')];
   await Promise.all(awaited.map((wait) => new Promise(wait)));
   expect(verified).toEqual(['0', 'right', `${flood.length - 1}`]);

@@ -35,7 +35,7 @@ export type ClientPermissions = {
   readonly secretHash?: SecretHash | null;
   /** True if the permissions depend on a named client, whose changes the node does not report. */
   readonly needsPolling?: boolean;
-  /** True for an operator of nodes with a read-write secret, without which nobody could remove an account again. */
+  /** True for operators if the node has a read-write secret, which is needed to remove accounts later. */
   readonly mayManageAccounts?: boolean | undefined;
 };
 
