@@ -94,16 +94,16 @@ export class RaftLog {
     if (index <= this.#base.index) return null;
     if (index >= this.#firstUnpackedIndex)
       return this.#unpackedEntries[this.#unpackedSlot(index)] ?? null;
-    return must(this.#packedChunks[this.#packedChunkIndex(index)], 'the log must have no gaps').at(
-      index,
-    );
+    return this.#packedChunk(index).at(index);
   }
 
   /**
    * Returns the term at `index`, which may be the base, or `null` if the index is outside the log.
    */
   termAt(index: LogIndex): Term | null {
-    return index === this.#base.index ? this.#base.term : (this.at(index)?.term ?? null);
+    if (index === this.#base.index) return this.#base.term;
+    const isPacked = index > this.#base.index && index < this.#firstUnpackedIndex;
+    return isPacked ? this.#packedChunk(index).termAt(index) : (this.at(index)?.term ?? null);
   }
 
   contains(position: Position): boolean {
@@ -129,14 +129,14 @@ export class RaftLog {
    */
   sliceLimited(from: LogIndex, through: LogIndex, countMax: number, bytesMax: number): Entry[] {
     const lastAllowed = Math.min(through, from + countMax - 1);
-    let upto = from;
-    let bytes = 0;
-    while (upto <= lastAllowed) {
-      bytes += entryBytes(must(this.at(upto), 'window must be within the log'));
-      if (bytes > bytesMax && upto > from) break;
-      upto = nextIndex(upto);
+    const entries: Entry[] = [];
+    for (let index = from, bytes = 0; index <= lastAllowed; index = nextIndex(index)) {
+      const entry = must(this.at(index), 'window must be within the log');
+      bytes += entryBytes(entry);
+      if (bytes > bytesMax && index > from) break;
+      entries.push(entry);
     }
-    return this.slice(from, upto);
+    return entries;
   }
 
   append(entry: Entry): void {
@@ -225,6 +225,10 @@ export class RaftLog {
 
   #packedChunkIndex(index: LogIndex): number {
     return Math.floor((index - (this.#packedChunks[0]?.firstIndex ?? 0)) / this.#entriesPerChunk);
+  }
+
+  #packedChunk(index: LogIndex): PackedEntries {
+    return must(this.#packedChunks[this.#packedChunkIndex(index)], 'the log must have no gaps');
   }
 
   #dropPacked(count: number): void {

@@ -3,7 +3,7 @@ import { type ClusterTime, type LogIndex, must, type Term } from '../../base/ind
 import type { Entry } from './types.ts';
 
 /** Copying a larger command costs more than keeping its entry object. */
-const commandBytesMax = 4096;
+const commandBytesMax = 16 * 1024;
 
 /**
  * A buffer of at least this size is resizable. V8 maps such a buffer directly, so shrinking it returns
@@ -11,6 +11,14 @@ const commandBytesMax = 4096;
  * then leave a hole between the tree's values, which `malloc` cannot return.
  */
 const resizableBytesMin = 256 * 1024;
+
+function allocate(length: number): ArrayBuffer {
+  if (length < resizableBytesMin) return new ArrayBuffer(length);
+  // V8 counts the initial length towards its next full collection, even after the buffer has shrunk.
+  const buffer = new ArrayBuffer(0, { maxByteLength: length });
+  buffer.resize(length);
+  return buffer;
+}
 
 type CommandEntry = Extract<Entry, { kind: 'command' }>;
 
@@ -50,8 +58,7 @@ export class PackedEntries {
     this.#times = entries.map(({ time }) => time);
     let end = 0;
     this.#endOffsets = entries.map((entry) => (end += isSmall(entry) ? entry.bytes.length : 0));
-    const options = end >= resizableBytesMin ? { maxByteLength: end } : undefined;
-    this.#bytes = new Uint8Array(new ArrayBuffer(end, options));
+    this.#bytes = new Uint8Array(allocate(end));
     let at = 0;
     for (const entry of entries) {
       if (isSmall(entry)) {
@@ -68,11 +75,18 @@ export class PackedEntries {
     const unpacked = this.#unpackableEntriesByIndex.get(index);
     if (unpacked !== undefined) return unpacked;
     const nth = index - this.firstIndex;
-    const term = must(this.#terms[nth], 'the index must be within the packed entries');
+    const term = this.termAt(index);
     const view = this.#bytes.subarray(this.#endOffsets[nth - 1] ?? 0, this.#endOffsets[nth]);
     // The entry may outlive `release`.
     const bytes = view.buffer.resizable ? view.slice() : view;
     return { index, term, time: this.#times[nth] as ClusterTime, kind: 'command', bytes };
+  }
+
+  termAt(index: LogIndex): Term {
+    return must(
+      this.#terms[index - this.firstIndex],
+      'the index must be within the packed entries',
+    );
   }
 
   /** Frees the commands, which will not be read again. */
