@@ -3,10 +3,10 @@ import type { StoredFile } from '../../core/tree/index.ts';
 import { computeChecksum, type ValueFile, type ValueFiles, valuesDirectory } from './files.ts';
 
 /** Values are written once this many bytes, or a quarter of the cache, have collected. */
-const batchBytesMax = 1024 * 1024;
+const batchBytesMax = 256 * 1024;
 /** Syncing in steps keeps the last sync before a snapshot from delaying the log. */
 const syncEveryBytes = 8 * 1024 * 1024;
-const queuedBatchesMax = 4;
+const queuedBatchesMax = 16;
 
 /** Consecutive values for one file. */
 type Batch = {
@@ -67,7 +67,8 @@ export class ValueAppender {
     const batch = this.#openBatch;
     if (owner.source === null) {
       owner.source = file;
-      owner.offset = file.bytes;
+      // A file size is a double, which would make V8 box this field in every file.
+      owner.offset = file.bytes | 0;
       owner.checksum = computeChecksum(body);
     }
     batch.owners.push(owner);
@@ -167,7 +168,7 @@ export class ValueAppender {
     let at = offset;
     for (const owner of owners) {
       owner.source = file;
-      owner.offset = at;
+      owner.offset = at | 0;
       at += owner.length;
       this.#events.onWritten(owner);
     }

@@ -1,4 +1,4 @@
-import { assert, ClusterError, must, Ring } from '../../base/index.ts';
+import { ClusterError, must } from '../../base/index.ts';
 import {
   diskValuesVersion,
   type Event,
@@ -9,11 +9,9 @@ import {
   type TreeState,
 } from '../../core/tree/index.ts';
 import { ValueAppender } from './appender.ts';
+import { ValueCache } from './cache.ts';
 import type { ValueFile, ValueFiles, ValueRead } from './files.ts';
 import { SharedReads } from './shared-reads.ts';
-
-/** The memory of a cached value besides its bytes: a buffer, or a share of one. */
-const cachedValueOverheadBytes = 160;
 
 export type ValueCounts = {
   readonly fileBytes: number;
@@ -35,11 +33,7 @@ export class Values {
   /** `null` without a data directory. All values then stay in memory. */
   readonly files: ValueFiles | null;
   events: ValueEvents | null = null;
-  /** The files that are both loaded and on disk, oldest first. */
-  readonly #cache = new Ring<StoredFile>(0);
-  #cachedBytes = 0;
-  /** The calls of `withBodies` in progress, during which nothing is evicted. */
-  #evictionBlockerCount = 0;
+  readonly #cache: ValueCache;
   readonly #appenders = new Set<ValueAppender>();
   /** New values and moved ones go to separate files, because the latter tend to live longer. */
   #newValues: ValueAppender | null = null;
@@ -53,6 +47,7 @@ export class Values {
 
   constructor(files: ValueFiles | null = null) {
     this.files = files;
+    this.#cache = new ValueCache(files?.options.valueCacheBytes ?? 0);
   }
 
   /** True if some value may be evicted. */
@@ -70,7 +65,7 @@ export class Values {
     const { bytes = 0, readCount = 0, blockingReadCount = 0 } = this.files ?? {};
     return {
       fileBytes: bytes,
-      cachedBytes: this.#cachedBytes,
+      cachedBytes: this.#cache.bytes,
       reads: readCount,
       blockingReads: blockingReadCount,
     };
@@ -121,9 +116,7 @@ export class Values {
       must(this.files, 'values need a data directory'),
       {
         onWritten: (file) => {
-          if (!caches) return;
-          this.#addToCache(file);
-          this.#evict();
+          if (caches) this.#cache.add(file);
         },
         onDiskFull: (error) => {
           this.#lastDiskFullError = error;
@@ -215,16 +208,13 @@ export class Values {
       file.restoreBody(must(bodies[i], 'every file must have a body'));
       restored.push(file);
     }
-    this.#evictionBlockerCount++;
     try {
-      use();
+      this.#cache.withoutEviction(use);
     } finally {
-      this.#evictionBlockerCount--;
       for (const file of restored) {
-        if (caches) this.#addToCache(file);
+        if (caches) this.#cache.add(file);
         else file.evictBody();
       }
-      this.#evict();
     }
   }
 
@@ -259,22 +249,6 @@ export class Values {
       const { events } = this;
       if (attempt > 1 || events === null) throw first.file.createError(first);
       await Promise.all([...damaged].map(events.onDamage));
-    }
-  }
-
-  #addToCache(file: StoredFile): void {
-    this.#cache.push(file);
-    this.#cachedBytes += file.length + cachedValueOverheadBytes;
-  }
-
-  #evict(): void {
-    const bytesMax = this.files?.options.valueCacheBytes ?? 0;
-    while (this.#cachedBytes > bytesMax && this.#evictionBlockerCount === 0) {
-      const file = must(this.#cache.shift(), 'the cache must hold the bytes that it counts');
-      this.#cachedBytes -= file.length + cachedValueOverheadBytes;
-      const source = file.source as ValueFile | null;
-      assert(source?.hasWritten(file.offset) === true, 'V1: an evicted value must be on disk');
-      file.evictBody();
     }
   }
 }

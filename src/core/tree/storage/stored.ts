@@ -31,6 +31,7 @@ export class StoredFile implements File {
   readonly by: Author | null;
   readonly wallSeconds: number;
   #buffer: ArrayBufferLike | null;
+  /** Inverted, and so negative, if the buffer is reused after the eviction of this body. */
   #bodyOffset: number;
   readonly length: number;
   /** The copy on disk, if there is one. See `ValueLocation`. */
@@ -58,10 +59,12 @@ export class StoredFile implements File {
     this.length = isOnDisk ? body : body.length;
   }
 
-  /** Creates a new view on each access. Blocks on the disk unless the file `isLoaded`. */
+  /** Creates a new view or copy on each access. Blocks on the disk unless the file `isLoaded`. */
   get body(): Uint8Array {
-    if (this.#buffer !== null) return new Uint8Array(this.#buffer, this.#bodyOffset, this.length);
-    return must(this.source, 'V1: an evicted value must be on disk').readBlocking(this);
+    if (this.#buffer === null)
+      return must(this.source, 'V1: an evicted value must be on disk').readBlocking(this);
+    if (this.#bodyOffset >= 0) return new Uint8Array(this.#buffer, this.#bodyOffset, this.length);
+    return new Uint8Array(new Uint8Array(this.#buffer, ~this.#bodyOffset, this.length));
   }
 
   get isLoaded(): boolean {
@@ -72,6 +75,13 @@ export class StoredFile implements File {
   restoreBody(body: Uint8Array): void {
     this.#buffer = body.buffer;
     this.#bodyOffset = body.byteOffset;
+  }
+
+  /** Copies the loaded body into `block`, where the caller may overwrite it after `evictBody`. */
+  moveBodyTo(block: Uint8Array, offset: number): void {
+    block.set(this.body, offset);
+    this.#buffer = block.buffer;
+    this.#bodyOffset = ~(block.byteOffset + offset);
   }
 
   evictBody(): void {
