@@ -12,8 +12,19 @@ const mib = 1024 * 1024;
 const allowanceBytes = 96 * mib;
 /** If the heap grows more than this between two full collections, V8's own allowance applies. */
 const heapGrowthBytesMax = 32 * mib;
+/** V8 would let a large heap grow to four times its live size. */
+const largeHeapGrowthPercent = 50;
 /** A smaller process has no memory to spare for more garbage. */
 const processBytesMin = 1024 * mib;
+
+const flagsBeforeNode24 = [
+  // Otherwise V8 allocates log entries in the old generation, where dead ones retain their buffers.
+  '--no-allocation-site-pretenuring',
+  // The task tries to mark any heap within half a second, and requests wait until it has.
+  '--no-incremental-marking-task',
+  // Otherwise dead young buffers count towards a full collection until the next minor one.
+  '--no-concurrent-array-buffer-sweeping',
+];
 
 /**
  * Selects the tuning for a version of Node. V8 prints an error for a flag that it does not know, so
@@ -30,11 +41,14 @@ export function selectTuning(
 
 /** Changes V8's flags for the whole process, so a program that embeds a node must not call it. */
 export function tuneGarbageCollection(): void {
-  const tuning = selectTuning(Number.parseInt(process.versions.node, 10), memoryLimits());
+  const nodeMajor = Number.parseInt(process.versions.node, 10);
+  const tuning = selectTuning(nodeMajor, memoryLimits());
   // An operator's own choice takes precedence.
   if (process.execArgv.some((flag) => /heap.growing.percent|external.memory/.test(flag))) return;
   if (tuning === 'global-limit') setFlagsFromString('--external-memory-accounted-in-global-limit');
   else if (tuning === 'allowance') observeCollections();
+  if (tuning !== null && nodeMajor < 24)
+    for (const flag of flagsBeforeNode24) setFlagsFromString(flag);
 }
 
 function observeCollections(): void {
@@ -70,9 +84,9 @@ export class HeapAllowance {
   /** Call after each collection, with the size of the heap. */
   onGarbageCollected(isFull: boolean, heapBytes: number): void {
     this.#hasExceededGrowthLimit ||= heapBytes - this.#heapBytesAfterFullGc > heapGrowthBytesMax;
-    // V8 itself never allows less than 10 %.
-    const percent = Math.max(10, Math.round((100 * allowanceBytes) / heapBytes));
-    if (this.#hasExceededGrowthLimit) this.#updateGrowthPercent(0);
+    const percent = Math.round((100 * allowanceBytes) / heapBytes);
+    if (percent <= largeHeapGrowthPercent) this.#updateGrowthPercent(largeHeapGrowthPercent);
+    else if (this.#hasExceededGrowthLimit) this.#updateGrowthPercent(0);
     else if (isFull) this.#updateGrowthPercent(percent);
     if (!isFull) return;
     this.#heapBytesAfterFullGc = heapBytes;

@@ -33,7 +33,16 @@ test('raises the allowance only while the heap hardly grows between full collect
   allowance.onGarbageCollected(true, 16 * mib);
   allowance.onGarbageCollected(true, 2 * gib);
   allowance.onGarbageCollected(true, 2 * gib);
-  expect(percents).toEqual([600, 0, 10]);
+  expect(percents).toEqual([600, 0, 50]);
+});
+
+test('limits the growth of a large heap, however fast it grows', () => {
+  const percents = [];
+  const allowance = new HeapAllowance(16 * mib, (percent) => percents.push(percent));
+  allowance.onGarbageCollected(false, 400 * mib);
+  allowance.onGarbageCollected(true, 300 * mib);
+  allowance.onGarbageCollected(false, 440 * mib);
+  expect(percents).toEqual([50]);
 });
 
 test('this version of Node accepts the flags, and the process still exits', () => {
