@@ -363,8 +363,8 @@ export const raft = [
     file: 'src/core/raft/log.js',
     edits: [
       [
-        'return this.slice(from, upto);',
-        'return this.slice(from, upto).filter((_, i, all) => all.length < 3 || i !== 1);',
+        'entries.push(entry);',
+        'if (index !== from + 1 || index === lastAllowed) entries.push(entry);',
       ],
     ],
   },
