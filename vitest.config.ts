@@ -29,6 +29,8 @@ export default defineConfig({
     // The timeouts only catch hangs. They are generous because a busy machine can be slow.
     testTimeout: 60_000,
     hookTimeout: 60_000,
+    // V8 may free the remains of earlier tests while `expectEstimate` measures the heap.
+    retry: { count: 2, condition: /^less memory than expected/ },
     allowOnly: false,
   },
 });

@@ -28,7 +28,7 @@ test.each([1, 2, 3, 4])(
       term += random.below(100) === 0 ? 1 : 0;
       time += random.below(3);
       const head = { index: all.length + 1, term, time };
-      const length = [0, 1, 40, 300, 4096, 4097][random.below(random.below(20) === 0 ? 6 : 4)];
+      const length = [0, 1, 40, 300, 16384, 16385][random.below(random.below(20) === 0 ? 6 : 4)];
       const payload = [{ kind: 'noop' }, { kind: 'membership', membership: createMembership([1]) }][
         random.below(60)
       ] ?? { kind: 'command', bytes: new Uint8Array(length).fill(random.below(256)) };
