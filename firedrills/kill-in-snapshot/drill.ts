@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { must } from '../../src/base/index.ts';
@@ -12,13 +12,17 @@ import { expect, pause, until } from '../support/wait.ts';
 
 const writerCount = 32;
 const valueBytes = 100;
+/** Large values make snapshots frequent, because the size of the log triggers them. */
+const largeValueBytes = 32 * 1024;
 /** The layout of the files that make-folder.mjs writes. */
 const filesPerDirectory = 1000;
 const killDelayMsMax = 1500;
 const makeDirectory = join(top, 'tools', 'bench', 'programs', 'make-folder.mjs');
 
 /** Each writer sets one file to increasing numbers. */
-type Writer = { readonly path: string; sent: number; acknowledged: number };
+type Writer = { readonly path: string; readonly bytes: number; sent: number; acknowledged: number };
+
+const createValue = (n: number, bytes: number): string => ''.padEnd(bytes, `${n}:`);
 
 const connectTo = (address: string) => connect({ addresses: [address], openTimeoutMs: 120_000 });
 
@@ -27,8 +31,8 @@ export async function drill(
   reporter: Reporter,
   argv: readonly string[],
 ): Promise<void> {
-  const defaults = { kills: 10, files: 300_000, every: 4_000_000 };
-  const { kills, files, every } = parseIntegerOptions(argv, defaults);
+  const defaults = { kills: 10, files: 300_000 };
+  const { kills, files } = parseIntegerOptions(argv, defaults);
   const [port] = await freePorts(1);
   const address = `127.0.0.1:${port}`;
   const data = join(scratch.folder, 'data');
@@ -37,13 +41,13 @@ export async function drill(
   await promisify(execFile)(process.execPath, [makeDirectory, JSON.stringify(plan)]);
   const writers = Array.from({ length: writerCount }, (_, n) => ({
     path: `/written/by-${n}`,
+    bytes: n % 2 === 0 ? valueBytes : largeValueBytes,
     sent: 0,
     acknowledged: 0,
   }));
-  const release = writeLauncher(scratch.folder, every);
   const restart = async (): Promise<Doozerd> => {
     const args = ['-l', address, '-w', 'false', '-data', data];
-    const node = scratch.doozerd(address, args, [], release);
+    const node = scratch.doozerd(address, args);
     await verify(address, writers, files);
     return node;
   };
@@ -74,28 +78,11 @@ export async function drill(
   );
 }
 
-/** Writes a doozerd that takes frequent snapshots. It loads dist/src, because the bundle does not export the limits. */
-function writeLauncher(directoryPath: string, everyBytes: number): string {
-  const release = join(directoryPath, 'release');
-  const urlOf = (name: string) =>
-    JSON.stringify(new URL(`../../src/${name}/index.js`, import.meta.url));
-  const lines = [
-    `const { limits } = await import(${urlOf('base')});`,
-    `Object.assign(limits, { snapshotEveryBytes: ${everyBytes}, logKeptBytes: ${everyBytes / 8} });`,
-    `const { runDoozerd } = await import(${urlOf('cli')});`,
-    'await runDoozerd(process.argv.slice(2));',
-  ];
-  mkdirSync(join(release, 'bin'), { recursive: true });
-  writeFileSync(join(release, 'package.json'), '{ "type": "module" }');
-  writeFileSync(join(release, 'bin', 'doozerd.js'), lines.join('\n'));
-  return release;
-}
-
 async function write(client: Client, writer: Writer, stop: AbortSignal): Promise<void> {
   try {
     while (!stop.aborted) {
       const n = ++writer.sent;
-      await client.set(writer.path, `${n}:`.padEnd(valueBytes, 'x'), -1, { signal: stop });
+      await client.set(writer.path, createValue(n, writer.bytes), -1, { signal: stop });
       writer.acknowledged = n;
     }
   } catch (error) {
@@ -108,9 +95,11 @@ async function write(client: Client, writer: Writer, stop: AbortSignal): Promise
 async function verify(address: string, writers: readonly Writer[], files: number): Promise<void> {
   const client = await connectTo(address);
   try {
-    for (const { path, sent, acknowledged } of writers) {
+    for (const { path, bytes, sent, acknowledged } of writers) {
       const file = await client.get(path);
-      const n = file === null ? 0 : Number.parseInt(Buffer.from(file.body).toString(), 10);
+      const value = file === null ? createValue(0, bytes) : Buffer.from(file.body).toString();
+      const n = Number.parseInt(value, 10);
+      expect(value === createValue(n, bytes), `${path} has the complete value of write ${n}`);
       expect(
         n >= acknowledged && n <= sent,
         `${path} is from ${acknowledged} to ${sent}, not ${n}`,
