@@ -140,7 +140,8 @@ export class Applier {
   /** Returns the metadata for a snapshot of the current state. */
   snapshotMeta(): SnapshotMeta {
     return {
-      ...this.#applied,
+      index: this.#applied.index,
+      term: this.#applied.term,
       time: this.#state.clusterTime,
       membership: this.#membership,
       membershipAt: this.#membershipAt,

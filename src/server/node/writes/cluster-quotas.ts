@@ -26,20 +26,21 @@ export function findClusterQuotas(
   id: NodeId,
   own: NodeQuotas | undefined,
 ): ClusterQuota[] {
-  const all = [id, ...listMembers(state.membership)]
-    .flatMap((member) =>
-      listQuotas(
-        state,
-        member,
-        (member === id ? own : undefined) ?? readPublishedQuotas(state, member),
-      ),
-    )
-    .filter(({ quotaBytes }) => Number.isFinite(quotaBytes))
-    // Break ties by id, so that all nodes name the same member.
-    .sort((a, b) => a.quotaBytes - b.quotaBytes || (a.limitedBy < b.limitedBy ? -1 : 1));
-  return [true, false].flatMap(
-    (counts) => all.find((quota) => quota.countsLargeValues === counts) ?? [],
-  );
+  const smallest: (ClusterQuota | null)[] = [null, null];
+  for (const member of [id, ...listMembers(state.membership)]) {
+    const quotas = (member === id ? own : undefined) ?? readPublishedQuotas(state, member);
+    for (const quota of listQuotas(state, member, quotas)) {
+      const slot = quota.countsLargeValues ? 0 : 1;
+      if (isSmaller(quota, smallest[slot] ?? null)) smallest[slot] = quota;
+    }
+  }
+  return smallest.filter((quota) => quota !== null);
+}
+
+function isSmaller(a: ClusterQuota, b: ClusterQuota | null): boolean {
+  if (b === null) return Number.isFinite(a.quotaBytes);
+  // Break ties by id, so that all nodes name the same member.
+  return a.quotaBytes === b.quotaBytes ? a.limitedBy < b.limitedBy : a.quotaBytes < b.quotaBytes;
 }
 
 /** Returns the bytes of `state` that count towards `quota`. */
