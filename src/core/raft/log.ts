@@ -8,6 +8,7 @@ import {
   nextIndex,
   type Term,
 } from '../../base/index.ts';
+import { ChunkBuffers } from './chunk-buffers.ts';
 import { detachCommand, PackedEntries } from './packed-entries.ts';
 import type { Entry, EntryPayload, Position } from './types.ts';
 
@@ -46,6 +47,7 @@ export class RaftLog {
   #base: LogBase;
   /** The first chunk may start at or before the base. */
   readonly #packedChunks: PackedEntries[] = [];
+  readonly #chunkBuffers = new ChunkBuffers();
   #unpackedEntries: Entry[] = [];
   /** Slot and index of the first unpacked entry. Earlier slots are unused. */
   #firstUnpackedSlot = 0;
@@ -166,7 +168,7 @@ export class RaftLog {
         this.#firstUnpackedSlot,
         this.#firstUnpackedSlot + this.#entriesPerChunk,
       );
-      this.#packedChunks.push(new PackedEntries(entries));
+      this.#packedChunks.push(new PackedEntries(entries, this.#chunkBuffers));
       this.#dropUnpackedBefore(logIndex(this.#firstUnpackedIndex + this.#entriesPerChunk));
     }
   }
@@ -232,7 +234,7 @@ export class RaftLog {
   }
 
   #dropPacked(count: number): void {
-    for (const packed of this.#packedChunks.splice(0, count)) packed.release();
+    for (const packed of this.#packedChunks.splice(0, count)) packed.release(this.#chunkBuffers);
   }
 
   #dropUnpackedBefore(index: LogIndex): void {

@@ -1,24 +1,10 @@
 /// <reference lib="es2024.arraybuffer" />
 import { type ClusterTime, type LogIndex, must, type Term } from '../../base/index.ts';
+import type { ChunkBuffers } from './chunk-buffers.ts';
 import type { Entry } from './types.ts';
 
 /** Copying a larger command costs more than keeping its entry object. */
 const commandBytesMax = 16 * 1024;
-
-/**
- * A buffer of at least this size is resizable. V8 maps such a buffer directly, so shrinking it returns
- * the memory to the operating system at once. An ordinary one would wait for a full collection, and
- * then leave a hole between the tree's values, which `malloc` cannot return.
- */
-const resizableBytesMin = 256 * 1024;
-
-function allocate(length: number): ArrayBuffer {
-  if (length < resizableBytesMin) return new ArrayBuffer(length);
-  // V8 counts the initial length towards its next full collection, even after the buffer has shrunk.
-  const buffer = new ArrayBuffer(0, { maxByteLength: length });
-  buffer.resize(length);
-  return buffer;
-}
 
 type CommandEntry = Extract<Entry, { kind: 'command' }>;
 
@@ -52,13 +38,13 @@ export class PackedEntries {
   /** Entries other than small commands, by index. */
   readonly #unpackableEntriesByIndex = new Map<LogIndex, Entry>();
 
-  constructor(entries: readonly Entry[]) {
+  constructor(entries: readonly Entry[], buffers: ChunkBuffers) {
     this.firstIndex = must(entries[0], 'cannot pack an empty list of entries').index;
     this.#terms = entries.map(({ term }) => term);
     this.#times = entries.map(({ time }) => time);
     let end = 0;
     this.#endOffsets = entries.map((entry) => (end += isSmall(entry) ? entry.bytes.length : 0));
-    this.#bytes = new Uint8Array(allocate(end));
+    this.#bytes = new Uint8Array(buffers.take(end));
     let at = 0;
     for (const entry of entries) {
       if (isSmall(entry)) {
@@ -90,8 +76,8 @@ export class PackedEntries {
   }
 
   /** Frees the commands, which will not be read again. */
-  release(): void {
-    if (this.#bytes.buffer.resizable) this.#bytes.buffer.resize(0);
+  release(buffers: ChunkBuffers): void {
+    buffers.release(this.#bytes.buffer);
   }
 
   /** Releases the unpacked entries up to and including `through`, which will not be read again. */

@@ -75,17 +75,19 @@ test('a packed command does not retain the frame that it arrived in', () => {
   expect(() => log.truncateFrom(logIndex(packedCount))).toThrow('packed entries are committed');
 });
 
-test('an entry that was read from a large chunk stays intact after the chunk is compacted', () => {
+test('an entry that was read from a large chunk stays intact when its buffer is reused', () => {
   const count = 128;
-  const entries = Array.from({ length: 2 * count + 1 }, (_, i) => ({
+  const entries = Array.from({ length: 3 * count + 1 }, (_, i) => ({
     ...command(i + 1, 1),
-    bytes: new Uint8Array(4096).fill(i + 1),
+    bytes: new Uint8Array(4096).fill(i % 251),
   }));
   const log = new RaftLog(emptyBase, entries, count);
   log.packBefore(logIndex(2 * count + 1));
   const first = log.at(logIndex(1));
   log.compact(logIndex(count + 1));
+  log.packBefore(logIndex(3 * count + 1));
   expect(first).toEqual(entries[0]);
+  expect(log.at(logIndex(3 * count))).toEqual(entries[3 * count - 1]);
   expect(log.at(logIndex(count + 2))).toEqual(entries[count + 1]);
 });
 
