@@ -385,8 +385,8 @@ export class Run {
       (error: unknown) => this.fail(error),
     );
     const coreNames = core.map(({ name }) => name).join('');
-    const { nowMs } = this.#world;
-    while (!alive && this.#world.nowMs < nowMs + withinMs) {
+    const startMs = Math.max(this.#world.nowMs, this.#cluster.net.stalledUntilMs);
+    while (!alive && this.#world.nowMs < startMs + withinMs) {
       await this.#sleep(25);
     }
     if (!alive && this.#isProgressImpossible(core)) return false;

@@ -50,6 +50,10 @@ describe('a run', () => {
     },
   );
 
+  test('expects no progress during a network stall that outlasts the other faults', async () => {
+    expect((await runSeed(910417)).violation).toBe(null);
+  });
+
   test('with etcd clients passes all checks and is reproducible', { timeout: 60_000 }, async () => {
     const [first, again] = [await runSeed(4, { etcd: true }), await runSeed(4, { etcd: true })];
     expect(first.violation).toBe(null);

@@ -232,4 +232,9 @@ export class Network {
     const route = this.getRoute(from, to);
     route.stalledUntilMs = Math.max(route.stalledUntilMs, this.world.nowMs + forMs);
   }
+
+  /** The time at which the last stall ends. */
+  get stalledUntilMs(): number {
+    return Math.max(0, ...[...this.#routes.values()].map((route) => route.stalledUntilMs));
+  }
 }
