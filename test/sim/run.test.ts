@@ -50,7 +50,7 @@ describe('a run', () => {
     },
   );
 
-  test('expects no progress during a network stall that outlasts the other faults', async () => {
+  test('does not require progress during a network stall that outlasts healing', async () => {
     expect((await runSeed(910417)).violation).toBe(null);
   });
 
