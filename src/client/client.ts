@@ -248,14 +248,16 @@ export class Client extends Namespace {
 
   /**
    * Prepares the client for `close`. Stops every `lead` for good, and waits until no request,
-   * `update`, `deleteTree`, function under `withLock` or task of `lead` is in progress. Watches and
-   * waits for locks are not awaited. Returns `false` if the timeout passed first.
+   * `update`, `deleteTree`, function under `withLock` or task of `lead` is in progress. Watches, waits
+   * for locks, and a function or task that awaits this call are not awaited. Returns `false` if the
+   * timeout passed first.
    */
   async drain(options: DrainOptions = {}): Promise<boolean> {
     const { timeoutMs = this.#requests.defaultTimeoutMs } = captureOptions(options, drainRules);
     checkDuration(timeoutMs, 'timeoutMs');
     this.#components.drainController.abort();
-    return this.#requests.pendingWork.drain(timeoutMs);
+    const { pendingWork } = this.#requests;
+    return pendingWork.excludeCaller(pendingWork.drain(timeoutMs));
   }
 
   /**
@@ -270,7 +272,8 @@ export class Client extends Namespace {
     const { drain, timeoutMs = this.#requests.defaultTimeoutMs } = captureCloseOptions(options);
     if (drain === true && this.#closePromise === null) {
       this.#drainPromise ??= this.#drainAndClose(checkDuration(timeoutMs, 'timeoutMs'));
-      return this.#drainPromise;
+      // Each caller needs a promise of its own, because a stack trace ends at a shared one.
+      return this.#requests.pendingWork.excludeCaller(this.#drainPromise);
     }
     this.#closePromise ??= this.#close();
     return this.#closePromise;

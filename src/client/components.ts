@@ -76,7 +76,7 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
     cleanups,
     drainController: new AbortController(),
     enqueuer,
-    heldLocks: new HeldLocks(deps.lockContext),
+    heldLocks: new HeldLocks(clock, deps.lockContext),
     keepAlives,
     leases,
     connectionEvents,

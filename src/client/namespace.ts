@@ -455,13 +455,15 @@ export class Namespace {
    * that it has lost the lock; see `Lock`.
    *
    * @throws ERR_CANCELLED if the signal is aborted; ERR_LOCK_LOST if the cluster was unreachable
-   * for the length of the lease, or the waiter's file was deleted; ERR_BAD_ARGUMENT inside
-   * `withLock` on the same path, because locks are not reentrant; the errors of `grant` and `create`.
+   * for the length of the lease, or the waiter's file was deleted; ERR_BAD_ARGUMENT if the function of
+   * `withLock` on the same path awaits this call, because locks are not reentrant; the errors of `grant`
+   * and `create`.
    */
   async lock(path: string, options: LockOptions = {}): Promise<Lock> {
-    this.#checkNotHeld(path);
-    return this.#acquireLock('the lock', path, options, (given) =>
-      acquireLock(this.#lockQueueClient, path, given),
+    const captured = captureLockOptions(options, lockRules);
+    const action = `Cannot get the lock ${checkString(path, 'path')}`;
+    return this.#waitExclusively(action, path, captured, (bounds) =>
+      acquireLock(this.#lockQueueClient, path, { ...captured, ...bounds }),
     );
   }
 
@@ -479,14 +481,22 @@ export class Namespace {
     checkFunction(work, 'work');
     const lock = await this.lock(path, options);
     const held = { path: this.#prefix.prependToDirectory(path || '/'), lock };
-    return this.#requests.pendingWork.track(() =>
-      this.#components.heldLocks.runMarkedAsHeld(held, () => runWithLock(lock, work)),
+    const { heldLocks } = this.#components;
+    return this.#requests.pendingWork.trackCallback('a function under withLock()', (frame) =>
+      heldLocks.runMarkedAsHeld({ ...held, frame }, () => runWithLock(lock, work)),
     );
   }
 
-  #checkNotHeld(path: string): void {
-    checkString(path, 'path');
-    this.#components.heldLocks.checkNotHeld(this.#prefix.prependToDirectory(path || '/'));
+  #waitExclusively<T>(
+    action: string,
+    path: string,
+    options: WaitOptions,
+    acquire: (bounds: EventOptions) => Promise<T>,
+  ): Promise<T> {
+    const absolute = this.#prefix.prependToDirectory(path || '/');
+    return this.#components.heldLocks.detectDeadlock(absolute, options, (bounds) =>
+      this.#withTimeout(action, { ...options, ...bounds }, acquire),
+    );
   }
 
   /**
@@ -591,8 +601,7 @@ export class Namespace {
     const captured = captureOptions(options, campaignRules);
     const action = `Cannot campaign at ${checkString(path, 'path')}`;
     const bytes = copyBody(value);
-    this.#checkNotHeld(path);
-    return this.#withTimeout(action, captured, (bounds) =>
+    return this.#waitExclusively(action, path, captured, (bounds) =>
       campaign(this.#lockQueueClient, path, bytes, { ...captured, ...bounds }),
     );
   }
@@ -602,8 +611,8 @@ export class Namespace {
    * lost, it aborts the task's signal, waits for the task, and campaigns again, however long an
    * outage lasts. Resigns and resolves when the signal is aborted, or the client is drained or closed.
    *
-   * @throws The errors of `campaign` and `task`, except those that an outage or the abort causes.
-   * An error of a task that has lost the leadership goes to `onRetry` instead.
+   * @throws The errors of `campaign` and `task`, except those that an outage causes. An error of a task
+   * that has lost the leadership goes to `onRetry`, and one of a task that was stopped becomes a warning.
    */
   async lead(
     path: string,

@@ -148,6 +148,47 @@ describe('close with drain', () => {
     expect(world.cluster.textAt('/saved')).toBe('x');
   });
 
+  describe.each([
+    ['lead', (client, work) => client.lead('/e', 'me', work)],
+    ['withLock', (client, work) => client.withLock('/l', work).catch(() => {})],
+  ])('that is awaited under %s', (name, run) => {
+    it.each([
+      (client) => client.close({ drain: true }),
+      async (client) => (await client.drain()) && client.close(),
+      // As when a signal handler has already begun to close the client.
+      (client) => {
+        void client.close({ drain: true });
+        return client.close({ drain: true });
+      },
+    ])('waits for other work, but not for its caller: %#', async (close) => {
+      const { client, world } = begin();
+      const warnings = collectWarnings();
+      const gate = new AbortController();
+      void client.withLock('/other', () => once(gate.signal, 'abort'));
+      const running = outcomeOf(run(client, () => close(client)));
+      await world.settle();
+      expect(running.of()).toBe('pending');
+      gate.abort();
+      await world.settle();
+      expect([running.of(), world.cluster.paths('/')]).toEqual([undefined, []]);
+      expect(warnings).toEqual([expect.stringContaining(`${name}(), so the drain does not wait`)]);
+    });
+  });
+
+  it('waits for a task of lead that starts the drain without awaiting it', async () => {
+    const { client, world } = begin();
+    const gate = new AbortController();
+    void client.lead('/e', 'me', async () => {
+      void client.close({ drain: true });
+      await once(gate.signal, 'abort');
+      await client.set('/saved', 'x');
+    });
+    await world.settle();
+    gate.abort();
+    await world.settle();
+    expect(world.cluster.paths('/')).toEqual(['/saved']);
+  });
+
   it('closes after its timeout, with a warning', async () => {
     const { client, world } = begin();
     const warnings = collectWarnings();

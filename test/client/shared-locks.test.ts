@@ -3,7 +3,8 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { ClusterError, createPrng } from '../../src/base/index.ts';
-import { begin, outcomeOf, World } from './world.ts';
+import { collectWarnings } from './warnings.ts';
+import { begin, codeOf, outcomeOf, World } from './world.ts';
 
 /**
  * Joins, releases and cancels at random, several at a time. After each step, exactly the entries
@@ -115,20 +116,95 @@ describe('withLock', () => {
     expect(world.cluster.paths('/l')).toEqual([]);
   });
 
-  it('fails at once if it is nested on the same path', async () => {
-    const { client, world } = begin(1, {}, 1, { lockContext: new AsyncLocalStorage() });
-    for (const inner of [
-      () => client.withLock('/app/l', () => {}),
-      () => client.withLock('/other', () => client.namespace('/app').lock('/l')),
-      () => client.campaign('/app/l', ''),
-    ]) {
-      await expect(client.withLock('/app/l', inner)).rejects.toThrow('locks are not reentrant');
-    }
+  const beginWithContext = () => begin(1, {}, 1, { lockContext: new AsyncLocalStorage() });
+  const innerCalls = [
+    (client) => client.withLock('/app/l', () => {}),
+    (client) => client.lock('/app/l', { timeoutMs: 60_000 }).then(({ release }) => release()),
+    (client) =>
+      client.withLock('/other', async () => (await client.namespace('/app').lock('/l')).release()),
+    (client) => client.campaign('/app/l', '').then(({ resign }) => resign()),
+    (client) => {
+      const stop = new AbortController();
+      return client.lead('/app/l', '', () => stop.abort(), { signal: stop.signal });
+    },
+  ];
+
+  it.each([
+    ...innerCalls,
+    (client) => Promise.all([client.get('/a'), client.lock('/app/l')]),
+    async function recurse(client, depth = 50) {
+      await (depth === 0 ? client.lock('/app/l') : recurse(client, depth - 1));
+    },
+  ])('fails if its function awaits the same lock: %#', async (inner) => {
+    const { client, world } = beginWithContext();
+    const outer = outcomeOf(client.withLock('/app/l', () => inner(client)));
+    await world.clock.runUntil(() => outer.of() !== 'pending', 5000);
+    expect(outer.of()).toMatchObject({
+      code: 'ERR_BAD_ARGUMENT',
+      message: expect.stringContaining('not reentrant'),
+    });
     expect(world.cluster.paths('/')).toEqual([]);
   });
 
+  describe.each([
+    { heldMs: 500, warnings: [] },
+    { heldMs: 7000, warnings: [expect.stringContaining('this is a deadlock if')] },
+  ])('held for $heldMs ms', ({ heldMs, warnings }) => {
+    it.each(innerCalls)('queues a call that its function does not await: %#', async (inner) => {
+      const { client, world } = beginWithContext();
+      const reported = collectWarnings();
+      const gate = new AbortController();
+      let started;
+      const outer = client.withLock('/app/l', () => {
+        started = outcomeOf(inner(client));
+        return once(gate.signal, 'abort');
+      });
+      await world.settle();
+      await world.clock.advance(heldMs);
+      expect(started.of()).toBe('pending');
+      gate.abort();
+      await outer;
+      await world.settle();
+      expect([started.of(), reported]).toEqual([undefined, warnings]);
+    });
+  });
+
+  it('fails when its function begins to await a call that it started earlier', async () => {
+    const { client, world } = beginWithContext();
+    collectWarnings();
+    const gate = new AbortController();
+    const outer = outcomeOf(
+      client.withLock('/l', async () => {
+        const inner = client.lock('/l');
+        await once(gate.signal, 'abort');
+        await inner;
+      }),
+    );
+    await world.settle();
+    await world.clock.advance(4000);
+    gate.abort();
+    await world.clock.runUntil(() => outer.of() !== 'pending', 5000);
+    expect(outer.of()).toMatchObject({ code: 'ERR_BAD_ARGUMENT' });
+  });
+
+  it('lets the signal and the timeout of a nested call end its wait', async () => {
+    const { client, world } = beginWithContext();
+    const stop = new AbortController();
+    const outer = outcomeOf(
+      client.withLock('/l', () =>
+        Promise.all(
+          [{ signal: stop.signal }, { timeoutMs: 500 }].map((o) => codeOf(client.lock('/l', o))),
+        ),
+      ),
+    );
+    await world.settle();
+    stop.abort();
+    await world.clock.runUntil(() => outer.of() !== 'pending', 2000);
+    expect(outer.of()).toEqual(['ERR_CANCELLED', 'ERR_TIMEOUT']);
+  });
+
   it('queues concurrent callers, and a caller whose outer lock has been released', async () => {
-    const { client } = begin(1, {}, 1, { lockContext: new AsyncLocalStorage() });
+    const { client } = beginWithContext();
     const count = () => client.withLock('/l', () => client.count('/n', 1));
     await Promise.all([count(), count()]);
     const last = await client.withLock('/l', (lock) => lock.release().then(count));
@@ -204,12 +280,14 @@ describe('lead', () => {
   }
 
   it.each([new Error('disk full'), new ClusterError('ERR_OUTCOME_UNKNOWN', 'last write')])(
-    'rejects with the error of a task that is stopping: %s',
+    'resolves, and warns about the error of a task that is stopping: %s',
     async (error) => {
+      const warnings = collectWarnings();
       const { leading, stop, world } = await leadThenFail(() => error);
       stop.abort();
       await world.settle();
-      expect([leading.of(), world.cluster.paths('/e')]).toEqual([error, []]);
+      expect([leading.of(), world.cluster.paths('/e')]).toEqual([undefined, []]);
+      expect(warnings).toEqual([expect.stringContaining(error.message)]);
     },
   );
 
@@ -218,14 +296,16 @@ describe('lead', () => {
     (signal) => new Error('wrapped', { cause: signal.reason }),
     () => new DOMException('aborted', 'AbortError'),
     () => new ClusterError('ERR_CANCELLED', 'cancelled'),
-  ])('resolves if the task only reports the abort: %s', async (fail) => {
+  ])('does not warn if the task only reports the abort: %s', async (fail) => {
+    const warnings = collectWarnings();
     const { leading, stop, world } = await leadThenFail(fail);
     stop.abort('enough');
     await world.settle();
-    expect(leading.of()).toBeUndefined();
+    expect([leading.of(), warnings]).toEqual([undefined, []]);
   });
 
   it('passes the error of a task that lost the leadership to onRetry', async () => {
+    const warnings = collectWarnings();
     const cause = new Error('disk full');
     const { client, leading, retries, world } = await leadThenFail(() => cause);
     world.cluster.delete(world.cluster.paths('/e')[0]);
@@ -234,7 +314,7 @@ describe('lead', () => {
     await world.settle();
     await client.close();
     await world.clock.runUntil(() => leading.of() !== 'pending', 5000);
-    expect(leading.of()).toBe(cause);
+    expect([leading.of(), warnings]).toEqual([undefined, [expect.stringContaining('disk full')]]);
   });
 
   it('rejects if the task uses another client that is closed', async () => {

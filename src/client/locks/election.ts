@@ -172,17 +172,18 @@ export async function lead(
         const leadership = await campaign(signal);
         const electedAtMs = clock.now();
         failure = await pendingWork
-          .track(() => runTask(leadership, task, signal))
+          .trackCallback('a task of lead()', () => runTask(leadership, task, signal))
           .finally(() => {
             if (clock.now() - electedAtMs > leadership.lease.lengthMs) failures = 0;
           });
-        if (failure !== null) throw failedAfterLoss(leadership, failure);
+        if (failure !== null) throw failedWhileStopping(leadership, failure);
         leadership.lost.throwIfAborted();
       } catch (error) {
         if (!(error instanceof ClusterError)) throw error;
         if (signal.aborted || connections.isClosed) {
-          if (failure === null || (connections.isClosed && isCausedByClose(failure.error))) return;
-          throw failure.error;
+          if (failure !== null && !(connections.isClosed && isCausedByClose(failure.error)))
+            warn(error.message);
+          return;
         }
         if (!isCausedByOutage(error)) throw error;
         if (options.onRetry !== undefined) options.onRetry(error);
@@ -224,9 +225,9 @@ async function runTask(
   }
 }
 
-function failedAfterLoss({ path }: Leadership, { error }: StopFailure): ClusterError {
+function failedWhileStopping({ path }: Leadership, { error }: StopFailure): ClusterError {
   const reason = isRecord(error) && 'message' in error ? error['message'] : error;
-  const message = `The task of "${path}" failed after its leadership ended: ${String(reason)}`;
+  const message = `The task of "${path}" failed after it was told to stop: ${String(reason)}`;
   return new ClusterError('ERR_LOCK_LOST', message, { cause: error });
 }
 
