@@ -2,9 +2,7 @@ import { ClusterError, truncateForMessage } from '../../base/index.ts';
 import { forwardAbort } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import { type AwaitingFrame, checkWhileWaiting } from '../transport/awaiting-frame.ts';
-import type { EventOptions } from '../types.ts';
 import { warn } from '../warnings.ts';
-import type { Lock } from './queue.ts';
 
 /** How long a call under `withLock` waits for the same lock before it is checked for a deadlock. */
 const deadlockCheckMs = 3000;
@@ -12,9 +10,11 @@ const deadlockCheckMs = 3000;
 /** A lock that `withLock` holds. `path` is its absolute directory, and `frame` awaits its function. */
 export type HeldLock = {
   readonly path: string;
-  readonly lock: Pick<Lock, 'isLost'>;
+  readonly lock: { readonly isLost: boolean };
   readonly frame: AwaitingFrame;
 };
+
+type Bounds = { readonly signal?: AbortSignal };
 
 /** Carries the held locks through asynchronous calls, as Node's `AsyncLocalStorage` does. */
 export type LockContext = {
@@ -55,8 +55,8 @@ export class HeldLocks {
    */
   async detectDeadlock<T>(
     path: string,
-    { signal }: EventOptions,
-    acquire: (bounds: EventOptions) => Promise<T>,
+    { signal }: Bounds,
+    acquire: (bounds: Bounds) => Promise<T>,
   ): Promise<T> {
     const outer = this.#context
       ?.getStore()
