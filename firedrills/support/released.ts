@@ -17,6 +17,7 @@ export const releases: readonly Release[] = [
   { version: '0.1.0', commit: 'f57724b', behaviourVersion: 2 },
   { version: '0.2.0', commit: 'aa046db', behaviourVersion: 3 },
   { version: '0.3.0', commit: '3ff663f', behaviourVersion: 4 },
+  { version: '0.4.0', commit: 'b92d714', behaviourVersion: 5 },
 ];
 
 /**

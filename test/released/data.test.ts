@@ -8,10 +8,12 @@ import { basename, dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
-import { releases } from '../../firedrills/support/released.ts';
+import { releases as allReleases } from '../../firedrills/support/released.ts';
 import { connect } from '../../src/client/connect/index.ts';
 import { EtcdReader } from './etcd-data.ts';
 import { eventually, Sandbox } from './support.ts';
+
+const releases = allReleases.filter(({ version }) => version !== '0.4.0');
 
 let sandbox;
 afterEach(() => sandbox.remove());

@@ -98,6 +98,7 @@ const commands = {
   '0.1.0': [...commonCommands, ...commandsOf010],
   '0.2.0': [...commonCommands, ...commandsOf020],
   '0.3.0': commandsOf030,
+  '0.4.0': commandsOf030,
 };
 
 /** Fields of `doozer -json status` that scripts may read. */

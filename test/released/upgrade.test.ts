@@ -74,11 +74,12 @@ describe.concurrent.each(releases)('a cluster of $version', ({ version, behaviou
       await eventually(() => expect(program.written.length).toBeGreaterThan(count));
     };
 
+    const hasNewRules = behaviourVersion < newestVersion;
     // The leader is upgraded last, and one node is rolled back in between.
     const current = (await sandbox.run('current', 'doozer -v')).out.match(/\d\S+/)[0];
     for (const step of ['1 current', '2 current', `1 ${version}`, '1 current', '0 current']) {
       const [i, to] = step.split(' ');
-      if (i === '0') {
+      if (i === '0' && hasNewRules) {
         const early = await sandbox.run('current', `doozer -a ${addresses[0]} finish-upgrade`);
         expect(early.code).toBe(2);
       }
@@ -90,7 +91,6 @@ describe.concurrent.each(releases)('a cluster of $version', ({ version, behaviou
       await healthy(running);
     }
 
-    const hasNewRules = behaviourVersion < newestVersion;
     await eventually(async () => expect(await healthy(running)).toBe(hasNewRules));
     expect(await doozer('finish-upgrade')).toMatchObject({ code: 0 });
     await progress();
