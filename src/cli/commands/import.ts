@@ -19,6 +19,7 @@ import {
 import { isErrorResponse } from '../formats/error-response.ts';
 import { formatBody } from '../formats/format.ts';
 import { CliError, status } from '../output/cli-error.ts';
+import { formatNames } from '../output/name-list.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 import type { Terminal } from '../terminal.ts';
@@ -67,8 +68,9 @@ export const importTree: Subcommand = {
   ],
   summary: 'write the keys of a JSON, YAML, .env or properties file to a directory',
   help: `Reads the local <file>, or standard input, and writes each of its values to a file below the directory <path>. Objects
-become directories, and so do lists, with the names 0, 1 and so on. A list replaces the previous list. In a .env file,
-DB__HOST stands for DB/HOST. The output of "consul kv export" and "etcdctl get -w json" is recognised.
+become directories, and so do lists, with the names 0, 1 and so on. A list replaces a directory that has only such
+names, without a gap. In a .env file, DB__HOST stands for DB/HOST.
+The output of "consul kv export" and "etcdctl get -w json" is recognised.
 Values stay text as they are written: 007, 1e3, no and null are not reinterpreted. See "doozer help export" for binary values.
 
 The whole input is checked first, and an error names the line. Only files that differ are written. Up to ${limits.transactionOperationsMax} changes with
@@ -101,7 +103,13 @@ another client writes an affected file meanwhile.`,
     const prompt = file === '-' ? terminal.findTtyPrompt?.() : undefined;
     const guard = prunes && !isDryRun ? new DeletionGuard(context, given, { prompt }) : null;
     const contents = await readInput(context, file, path);
-    const changes = await planImport(await context.connect(), path, contents, { isDryRun, prunes });
+    const client = await context.connect();
+    const { changes, mergedLists } = await planImport(client, path, contents, { isDryRun, prunes });
+    if (mergedLists.length > 0) {
+      printNotice(
+        `doozer: warning: the input has a list for ${formatNames(mergedLists)}, where the existing names are not 0, 1, 2 and so on; only --prune deletes the other files there`,
+      );
+    }
     const steps = changes.map(toStep);
     const pathsOf = (word: string): string[] =>
       changes.filter((change) => describeChange(change) === word).map((change) => change.path);

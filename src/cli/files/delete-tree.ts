@@ -4,6 +4,7 @@ import type { Client } from '../../client/index.ts';
 import { parsePathArgument, parsePrefixArgument } from '../arguments/path-argument.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../output/errors.ts';
+import { formatNames } from '../output/name-list.ts';
 import { withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { DeletionGuard } from './deletion-guard.ts';
@@ -18,9 +19,6 @@ import {
   walkPrefixResuming,
 } from './listing.ts';
 import { withUndo } from './undo-advice.ts';
-
-/** The maximum number of concurrently changed files that the error message lists. */
-const reportedPathsMax = 10;
 
 /** Runs `del --recursive`, which deletes nothing if a file is newer than the revision `guard`. */
 export async function deleteTree(
@@ -174,14 +172,8 @@ async function report(
 ): Promise<number> {
   await print('', { path, deleted: deletedCount, changed: changedPaths });
   printNotice(`doozer: ${formatFileCount(deletedCount)} deleted`);
-  const more =
-    changedPaths.length > reportedPathsMax
-      ? ` and ${changedPaths.length - reportedPathsMax} more`
-      : '';
   if (changedPaths.length > 0) {
-    printNotice(
-      `doozer: not deleted because of a concurrent write: ${changedPaths.slice(0, reportedPathsMax).join(', ')}${more}`,
-    );
+    printNotice(`doozer: not deleted because of a concurrent write: ${formatNames(changedPaths)}`);
     return status.mismatch;
   }
   if (await isEmpty().catch(rethrowWithUnknownEffect)) return status.done;

@@ -2,6 +2,7 @@
 import type { Client } from '../../client/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import { directoryPrefix, findObstacles, obstacleError, walkPrefixResuming } from './listing.ts';
+import { StoredLists } from './stored-lists.ts';
 
 export type ImportChange = {
   readonly path: string;
@@ -19,21 +20,20 @@ export const describeChange = ({
 }: ImportChange): 'added' | 'changed' | 'deleted' =>
   body === null ? 'deleted' : existingRevision === 0 ? 'added' : 'changed';
 
-/** Returns true if `path` is in a numbered item of one of the lists. */
-function isInList(path: string, lists: ReadonlySet<string>): boolean {
-  if (lists.size === 0) return false;
-  for (const { index } of path.matchAll(/\/(?:0|[1-9][0-9]*)(?=\/|$)/g))
-    if (lists.has(path.slice(0, index))) return true;
-  return false;
-}
+type ImportPlan = {
+  /** In the order in which to apply them. */
+  readonly changes: readonly ImportChange[];
+  /** The directories that keep numbered files which the input's list does not have. */
+  readonly mergedLists: readonly string[];
+};
 
-/** Returns the changes in the order in which to apply them. A list replaces the previous list. */
+/** A list replaces the previous list, and is merged into any other directory. */
 export async function planImport(
   client: Client,
   directory: string,
   { files, listPaths }: DocumentContents,
   { isDryRun, prunes }: { readonly isDryRun: boolean; readonly prunes: boolean },
-): Promise<ImportChange[]> {
+): Promise<ImportPlan> {
   if ((await client.stat(directory))?.kind === 'file')
     throw obstacleError(directory, 'delete it or import elsewhere');
   const writes = new Map<string, ImportChange>();
@@ -41,17 +41,29 @@ export async function planImport(
     writes.set(path, { path, body, existingRevision: 0, previousBody: null });
   const others = new Set<string>();
   const deletions = new Map<string, ImportChange>();
+  const lists = new StoredLists(listPaths);
+  const surplusByList = new Map<string, ImportChange[]>();
   for await (const { body: stored, lease, path, revision: existingRevision } of walkPrefixResuming(
     client,
     directoryPrefix(directory),
   )) {
     const body = files.get(path) ?? null;
     const change = { path, body, existingRevision, previousBody: isDryRun ? stored : null };
+    const list = lease === 0 && !prunes ? lists.add(path) : null;
     if (body === null) {
       others.add(path);
-      if (lease === 0 && (prunes || isInList(path, listPaths))) deletions.set(path, change);
+      if (lease === 0 && prunes) deletions.set(path, change);
+      if (list === null) continue;
+      const surplus = surplusByList.get(list) ?? [];
+      surplus.push(change);
+      surplusByList.set(list, surplus);
     } else if (lease === 0 && Buffer.compare(body, stored) === 0) writes.delete(path);
     else writes.set(path, change);
+  }
+  const mergedLists: string[] = [];
+  for (const [list, surplus] of surplusByList) {
+    if (!lists.isUnbrokenRun(list)) mergedLists.push(list);
+    else for (const change of surplus) deletions.set(change.path, change);
   }
   const obstacles = findObstacles(others, new Set(writes.keys()));
   for (const path of obstacles) {
@@ -64,5 +76,5 @@ export async function planImport(
   // Other deletions come last, so that an import that stops halfway has removed as little as possible.
   const deleted = (isFirst: boolean) =>
     [...deletions.values()].filter(({ path }) => obstacles.has(path) === isFirst);
-  return [...deleted(true), ...writes.values(), ...deleted(false)];
+  return { changes: [...deleted(true), ...writes.values(), ...deleted(false)], mergedLists };
 }

@@ -215,6 +215,30 @@ describe('doozer export and import', () => {
     });
   });
 
+  it.each([
+    ['customers: []', ['customers/1001/name'], [], 'customers'],
+    ['{"a": ["x"]}', ['a/0', 'a/2'], [], 'a'],
+    ['a: []', ['a/1', 'a/2'], [], 'a'],
+    ['a: []', ['a/0', 'a/01'], [], 'a'],
+    ['a: []', ['a/0', 'a/1', 'a/default'], [], 'a'],
+    ['a: [{ids: []}]', ['a/0/ids/7', 'a/1/ids/8'], ['a/1/ids/8'], 'a/0/ids'],
+    ['a: [[x]]', ['a/0/0', 'a/0/1', 'a/5/0'], ['a/0/1'], 'a'],
+  ])('for %s, deletes only an unbroken run of %j', async (input, names, deleted, merged) => {
+    await client().deleteTree('/ids');
+    await fill('/ids', Object.fromEntries(names.map((name) => [name, 'x'])));
+    for (const [line, output] of [
+      ['import /ids --dry-run', deleted.map((name) => `- /ids/${name} "x"\n`)],
+      ['import /ids', deleted.map((name) => `deleted /ids/${name}\n`)],
+    ] as const) {
+      expect(await run(line, input)).toEqual({
+        status: 0,
+        output: output.join(''),
+        errors: expect.stringContaining(`warning: the input has a list for /ids/${merged},`),
+      });
+    }
+    expect(Object.keys(await read('/ids'))).toEqual(names.filter((one) => !deleted.includes(one)));
+  });
+
   it('warns if standard input may be a properties file', async () => {
     expect((await run('import /guess', 'a.b=See issue #5')).errors).toContain(
       '--format properties',
