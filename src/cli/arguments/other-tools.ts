@@ -11,7 +11,7 @@ const equivalents: Readonly<Record<string, string>> = {
   'kv delete': 'rm --force',
   'kv export': 'export --format consul --prefix',
   'kv get': 'cat',
-  'kv import': 'import',
+  'kv import': 'import --nest',
   'kv put': 'put',
   'member list': 'members',
   'member promote': 'promote',

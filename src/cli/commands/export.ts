@@ -35,8 +35,8 @@ export const exportTree: Subcommand = {
   summary: 'print a directory as JSON, YAML or .env',
   help: `Prints the files below the directory <path>, as of one revision, in a form that "doozer import" reads back byte for byte.
 Directories become nested objects or, in a .env file, name parts that are joined with "__". Every value is a string.
-The consul format is that of "consul kv export". It has whole paths, so import it into "/". --at reads the files from
-the history, as "doozer history --at" does.
+The consul format is that of "consul kv export". It has whole paths, so import it into "/" or <path>. --at reads the files
+from the history, as "doozer history --at" does.
 
 A binary value is written as {"$base64": TEXT} in JSON, with the tag !!binary in YAML, and as base64 followed by
 "# doozer:base64" in a .env file. A warning names the values in a .env file that a shell or dotenv would misread.

@@ -50,6 +50,11 @@ export const importTree: Subcommand = {
         'store each key as one name, with =XX for "/", "=" and the bytes that a name cannot contain',
     },
     {
+      name: 'nest',
+      valuePlaceholder: null,
+      description: 'append the keys of a Consul export to <path> even if they all start with it',
+    },
+    {
       name: 'dry-run',
       valuePlaceholder: null,
       description: 'print the changes as a diff, and write nothing',
@@ -70,7 +75,8 @@ export const importTree: Subcommand = {
   help: `Reads the local <file>, or standard input, and writes each of its values to a file below the directory <path>. Objects
 become directories, and so do lists, with the names 0, 1 and so on. A list replaces a directory that has only such
 names, without a gap. In a .env file, DB__HOST stands for DB/HOST.
-The output of "consul kv export" and "etcdctl get -w json" is recognised.
+The output of "consul kv export" and "etcdctl get -w json" is recognised. A Consul export of <path> itself returns to
+its own paths.
 Values stay text as they are written: 007, 1e3, no and null are not reinterpreted. See "doozer help export" for binary values.
 
 The whole input is checked first, and an error names the line. Only files that differ are written. Up to ${limits.transactionOperationsMax} changes with
@@ -161,6 +167,7 @@ async function readInput(
     pathPrefix: directoryPrefix(path),
     documentNumber: parseDocumentNumber(lastGiven(flags, 'document')),
     escapesKeys: isFlagOn(flags, 'escape-keys'),
+    nestsKeys: isFlagOn(flags, 'nest'),
   };
   const { bytes, format, sourceName: source } = await readSource(terminal, file);
   const contents = await readDocument(

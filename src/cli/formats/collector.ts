@@ -10,6 +10,8 @@ export type DocumentReadOptions = {
   /** Selects one of several documents, counting from 1. */
   readonly documentNumber?: number | null;
   readonly escapesKeys?: boolean;
+  /** Appends Consul's keys to `pathPrefix` even if they already start with it. */
+  readonly nestsKeys?: boolean;
 };
 
 /** The result of reading a document. */
@@ -48,6 +50,7 @@ export class DocumentCollector implements DocumentContents {
   /** The reason for each key that is not a valid name, by offset, so that all are reported at once. */
   readonly keyErrorsByOffset = new Map<number, string>();
   readonly pathPrefix: string;
+  readonly nestsKeys: boolean;
   readonly #options: DocumentReadOptions;
   readonly #text: string;
   readonly #offsetsByPath = new Map<string, number>();
@@ -59,6 +62,7 @@ export class DocumentCollector implements DocumentContents {
     this.#text = text;
     this.#options = options;
     this.pathPrefix = options.pathPrefix;
+    this.nestsKeys = options.nestsKeys ?? false;
   }
 
   /** Returns the offset at which a line starts. Lines count from 1. */

@@ -1,7 +1,8 @@
 // The format of `consul kv export`: a JSON list of whole keys with base64 values.
 import type { Node } from 'jsonc-parser';
+import { formatNames } from '../output/name-list.ts';
 import type { DocumentCollector } from './collector.ts';
-import { type DocumentEntry, decodeBase64, encodeBase64, InputError } from './format.ts';
+import { type DocumentEntry, decodeBase64, encodeBase64, InputError, quoteKey } from './format.ts';
 import { findProperty } from './json-tree.ts';
 
 export const notAnObject = ({ offset }: Node): InputError =>
@@ -13,18 +14,41 @@ export const notAnObject = ({ offset }: Node): InputError =>
 /** A key that ends with a slash and has no value is a directory. */
 export function readConsulExport({ children = [] }: Node, collector: DocumentCollector): void {
   let hasFlags = false;
-  for (const item of children) {
+  const entries = children.flatMap((item) => {
     const [key, value, flags] = ['key', 'value', 'flags'].map((name) => findProperty(item, name));
     if (key?.type !== 'string' || value?.type !== 'string' || !flags) throw notAnObject(item);
-    if (value.value === '' && key.value.endsWith('/')) continue;
+    if (value.value === '' && key.value.endsWith('/')) return [];
     hasFlags ||= flags.value !== 0;
-    const name = collector.keyToRelativePath(key.value, key.offset);
-    collector.add({ name, body: decodeBase64(value.value, value.offset) }, key.offset);
+    return [{ key: String(key.value), offset: key.offset, value }];
+  });
+  const { nestsKeys, pathPrefix, warnings } = collector;
+  const paths = entries.map(({ key }) => key.replace(/^\/?/, '/'));
+  const isRestore = !nestsKeys && isExportOf(pathPrefix, paths);
+  const outside: string[] = [];
+  for (const [index, { key, offset, value }] of entries.entries()) {
+    const path = paths[index] ?? '';
+    if (isRestore && !path.startsWith(pathPrefix)) {
+      outside.push(quoteKey(key));
+      continue;
+    }
+    const own = isRestore ? path.slice(pathPrefix.length - 1) : key;
+    const name = collector.keyToRelativePath(own, offset);
+    collector.add({ name, body: decodeBase64(value.value, value.offset) }, offset);
   }
-  if (hasFlags) collector.warnings.push("Consul's flags are not imported");
+  if (outside.length > 0) {
+    warnings.push(
+      `omitted the keys that are not below ${pathPrefix}: ${formatNames(outside)}; import into / to restore them too`,
+    );
+  }
+  if (hasFlags) warnings.push("Consul's flags are not imported");
   if (collector.files.size === 0)
     collector.likelyMistake = 'is a list without keys, as Consul prints for a mistyped prefix';
 }
+
+/** Returns true if `paths` can be an export of the directory. The prefix `app` also selects `apple`. */
+const isExportOf = (pathPrefix: string, paths: readonly string[]): boolean =>
+  paths.some((path) => path.startsWith(pathPrefix)) &&
+  paths.every((path) => path.startsWith(pathPrefix.slice(0, -1)));
 
 export async function* printConsulExport(
   entries: AsyncIterable<DocumentEntry>,

@@ -60,6 +60,25 @@ it('restores a Consul export to the same keys, or below -prefix', async () => {
   expect(await run('kv export typo/')).toMatchObject({ status: 1, output: '' });
 });
 
+it('restores a Consul export that is imported into its own directory', async () => {
+  await output('kv put shop/db one');
+  await output('kv put shopping/list two');
+  const exported = await output('kv export shop');
+  await output('rm -r /shop /shopping');
+  expect(await run('import /shop', exported)).toEqual({
+    status: 0,
+    output: 'added /shop/db\n',
+    errors: expect.stringContaining('not below /shop/: "shopping/list"'),
+  });
+  for (const [line, directory] of [
+    ['kv import -prefix shop', '/shop'],
+    ['import /sho', '/sho'],
+  ])
+    expect(await output(line, exported)).toBe(
+      `added ${directory}/shop/db\nadded ${directory}/shopping/list\n`,
+    );
+});
+
 it.each([
   ['put foo bar', '"/foo"'],
   ['del /foo', 'doozer rm'],
