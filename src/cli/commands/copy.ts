@@ -4,7 +4,7 @@ import type { Client, FileContent } from '../../client/index.ts';
 import type { Flag } from '../arguments/flags.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { missingPathLine, parsePathArgument } from '../arguments/path-argument.ts';
-import { DeletionGuard } from '../files/deletion-guard.ts';
+import { isClaim } from '../files/claims.ts';
 import {
   directoryPrefix,
   findObstacles,
@@ -53,8 +53,8 @@ export const cp: Subcommand = {
     ...targetFlags,
   ],
   summary: 'copy a file or directory',
-  help: `Copies <source>, as of one revision, to <target>. The copies have no lease, so --recursive omits the files that have
-one: the copy of a lock would never be released.
+  help: `Copies <source>, as of one revision, to <target>. The copies have no lease, so they do not expire. --recursive
+therefore omits locks and service instances.
 ${targetHelp}
 
 Up to ${limits.transactionOperationsMax} files with 1 MiB in total are copied atomically. More are copied in several steps, after a warning.
@@ -75,12 +75,11 @@ export const mv: Subcommand = {
     {
       name: 'yes',
       valuePlaceholder: null,
-      description: 'accept a source with a trailing slash without asking',
+      description: 'has no effect, because mv never asks',
     },
   ],
   summary: 'move or rename a file or directory',
-  help: `Moves <source> to <target>. A file keeps its lease. In a script, a <source> with a trailing slash needs --yes, because it
-may come from an empty variable.
+  help: `Moves <source> to <target>. A file keeps its lease.
 ${targetHelp}
 
 Up to ${Math.floor(limits.transactionOperationsMax / 3)} files with 1 MiB in total are moved atomically. More are moved in several steps, after a warning. A file is
@@ -102,8 +101,6 @@ async function transfer(
   const source = parsePathArgument(from);
   const given = parsePathArgument(to);
   if (isMove) rejectClusterPath(source);
-  // The root is rejected later, because every target is inside it.
-  const guard = isMove && source !== '/' ? new DeletionGuard(context, from) : null;
   const client = await context.connect();
   const top = await client.stat(source);
   if (top === null) throw new CliError(missingPathLine(source), status.not);
@@ -123,15 +120,11 @@ async function transfer(
     isDirectory
       ? `${directoryPrefix(target)}${path.slice(directoryPrefix(source).length)}`
       : target;
-  const omitsLeased = isDirectory && !isMove;
+  const omitsClaims = isDirectory && !isMove;
   const { existingRevisionByPath, targetPaths } = await checkTarget(context, source, target, {
-    omitsLeased,
+    omitsClaims,
     toTargetPath,
   });
-  await guard?.confirm(
-    `Move ${formatFileCount(targetPaths.length)} from ${source} to ${target}`,
-    false,
-  );
   const change: IntendedChange =
     isMove && existingRevisionByPath.size === 0
       ? { moved: { source, target } }
@@ -140,17 +133,18 @@ async function transfer(
           overwrittenPaths: targetPaths.filter((path) => existingRevisionByPath.has(path)),
           addedPaths: targetPaths.filter((path) => !existingRevisionByPath.has(path)),
         };
-  let leased = 0;
+  let [omitted, leased] = [0, 0];
 
   async function* steps(): AsyncGenerator<FileChangeStep> {
     for await (const [path, { body, lease, revision }] of readSource(client, source, {
       isDirectory,
       isMove,
     })) {
-      if (omitsLeased && lease !== 0) {
-        leased++;
+      if (omitsClaims && isClaim({ path, lease })) {
+        omitted++;
         continue;
       }
+      if (lease !== 0 && !isMove) leased++;
       const write = {
         path: toTargetPath(path),
         body,
@@ -166,12 +160,16 @@ async function transfer(
       resumeAdvice: `run: doozer ${isMove ? 'mv -T' : 'cp -rT'} ${source} ${target}`,
     }),
   );
-  if (count + leased === 0) throw new CliError(missingPathLine(source), status.not);
-  if (leased > 0) printNotice(`doozer: warning: omitted ${formatFileCount(leased)} with a lease`);
-  if (top.kind === 'file' && top.lease !== 0 && !isMove)
+  if (count + omitted === 0) throw new CliError(missingPathLine(source), status.not);
+  if (omitted > 0)
     printNotice(
-      `doozer: warning: ${source} has a lease, but its copy has none and will not expire`,
+      `doozer: warning: omitted ${formatFileCount(omitted)} of locks or service instances`,
     );
+  if (leased > 0) {
+    printNotice(
+      `doozer: warning: copied ${formatFileCount(leased)} with a lease; a copy has none, and will not expire`,
+    );
+  }
   await context.print('', { source, target, files: count, atomic: isAtomic });
   if (!isMove || !isDirectory) return status.done;
   if ((await client.stat(source).catch(rethrowWithUnknownEffect)) === null) return status.done;
@@ -190,9 +188,9 @@ async function checkTarget(
   source: string,
   target: string,
   {
-    omitsLeased,
+    omitsClaims,
     toTargetPath,
-  }: { readonly omitsLeased: boolean; readonly toTargetPath: (path: string) => string },
+  }: { readonly omitsClaims: boolean; readonly toTargetPath: (path: string) => string },
 ): Promise<{
   readonly targetPaths: readonly string[];
   readonly existingRevisionByPath: ReadonlyMap<string, number>;
@@ -205,7 +203,7 @@ async function checkTarget(
   const client = await connect();
   const wanted = new Set(
     (await listFiles(terminal, client, source))
-      .filter(({ lease }) => !(omitsLeased && lease))
+      .filter((file) => !(omitsClaims && isClaim(file)))
       .map(({ path }) => toTargetPath(path)),
   );
   const existingRevisionByPath = new Map(

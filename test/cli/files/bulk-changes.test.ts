@@ -37,7 +37,6 @@ describe('an empty variable in a path', () => {
     'rm -r /empty/a $',
     'del --recursive $',
     'import $ --prune',
-    'mv $ /archive',
     'kv import -prefix $ --prune',
   ])('makes "%s" change nothing', async (line) => {
     await fill('/empty', { 'a/x': '1', 'b/x': '2' });
@@ -170,7 +169,6 @@ describe('on a terminal', () => {
     expect(await answer('import /ask --prune', 'a: 5', 'n')).toEqual([
       'Delete 2 of 3 files at /ask? [y/N] ',
     ]);
-    expect(await answer('mv /ask/ /asked', '', 'n')).toHaveLength(1);
     expect(await read('/ask')).toEqual({ a: '1', b: '2', c: '3' });
     expect(await answer('import /ask --prune', 'a: 1\nb: 2', 'n')).toEqual([]);
     expect(await read('/ask')).toEqual({ a: '1', b: '2' });
@@ -287,14 +285,29 @@ describe('the undo command', () => {
   });
 });
 
-it('does not copy a held lock with its directory', async () => {
-  await fill('/jobs', { script: 'x' });
+it.each(['mv /from/ /to', 'mv --yes /from/ /to'])('moves a directory with "%s"', async (line) => {
+  await run('rm -rf /to');
+  await fill('/from', { a: '1' });
+  expect(await run(line)).toMatchObject({
+    status: 0,
+    errors: 'doozer: to undo this, run: doozer mv -T /to /from\n',
+  });
+  expect([await read('/from'), await read('/to')]).toEqual([{}, { a: '1' }]);
+});
+
+it('copies values with a lease, but no lock or service instance', async () => {
+  await fill('/jobs', { '0000000000000001': 'x' });
+  await run('put /jobs/token t --ttl 1h');
   const lock = await client().lock('/jobs/lock');
   expect(await run('cp -r /jobs /jobs2')).toMatchObject({
     status: 0,
-    errors: 'doozer: warning: omitted 1 file with a lease\n',
+    errors: expect.stringMatching(/omitted 1 file of locks.*\n.*copied 1 file with a lease/),
   });
-  expect(await read('/jobs2')).toEqual({ script: 'x' });
+  expect(await read('/jobs2')).toEqual({ '0000000000000001': 'x', token: 't' });
+  expect((await client().get('/jobs2/token')).lease).toBe(0);
+  for (const name of ['a', 'a.weight']) await run(`put /service/web/${name} 5 --ttl 1h`);
+  await run('cp -r /service/web /service/copy');
+  expect(await read('/service/copy')).toEqual({ 'a.weight': '5' });
   expect((await run(`cp ${lock.path} /jobs2/one`)).errors).toContain('will not expire');
   await lock.release();
 });
