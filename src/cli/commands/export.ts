@@ -43,7 +43,8 @@ A binary value is written as {"$base64": TEXT} in JSON, with the tag !!binary in
 
 Files with a lease, such as locks, are omitted, because importing them would make them permanent. An export of / omits
 /ctl. Exit status 1 if <path> does not exist. After any other failure the output is incomplete, and the status is 2.
-"doozer import" rejects such output, because the first and last lines of YAML and .env are markers.`,
+"doozer import" rejects such output, because the first and last lines of YAML are markers. In a .env file of over 32 KiB,
+the markers are the variables DOOZER_EXPORT_START and DOOZER_EXPORT_END.`,
   examples: ['doozer export /config >config.json', 'doozer export /config/web --format env >.env'],
   run: async ({ connect, flags, printNotice, terminal }, [given = '']) => {
     const name = parseFormatName(lastGiven(flags, 'format') ?? 'json', printers);

@@ -89,7 +89,7 @@ export async function readDocument(
     throw lineError(source, 1, 'the text is in a Markdown code block; remove the lines with ```');
   }
   const format = given ?? detectFormat(firstLine);
-  if (format !== 'json' && isIncompleteExport(text)) {
+  if (format !== 'json' && isIncompleteExport(text, format === 'yaml')) {
     throw new CliError(
       `Error: ${source} is an incomplete export, because its end marker is missing; nothing was written. Export again or, if you shortened it on purpose, remove its first line`,
     );

@@ -4,9 +4,16 @@ import { parse as parseDotenv } from 'dotenv';
 import { quoteForShell } from '../../base/index.ts';
 import { typographicQuotes } from '../arguments/quoted.ts';
 import { CliError } from '../output/cli-error.ts';
+import { formatNames, listedNamesMax } from '../output/name-list.ts';
 import type { DocumentCollector } from './collector.ts';
 import { toRelativePath, toVariableName } from './env-names.ts';
-import { anyMarker, envMarkers } from './export-markers.ts';
+import {
+  anyEnvMarker,
+  anyMarker,
+  envMarkers,
+  isMarker,
+  resemblesMarker,
+} from './export-markers.ts';
 import {
   type DocumentEntry,
   decodeBase64,
@@ -43,6 +50,7 @@ export function parseEnv(text: string, collector: DocumentCollector): void {
         : 'expected NAME=VALUE; put a value of several lines in quotes';
       throw new InputError(start, cause);
     }
+    if (isMarker(variable)) continue;
     const name = collector.keyToRelativePath(toRelativePath(variable), start);
     const valueAt = start + head.length;
     const shell = readShellValue(text, valueAt);
@@ -114,12 +122,10 @@ const caveats = {
   shellOnly:
     'these values are quoted for a shell and "doozer import", and dotenv libraries may misread them',
   name: 'a shell cannot read these names',
+  marker: 'these names are omitted, because they mark the start and end of an export',
 };
 
 type Caveat = keyof typeof caveats;
-
-/** The number of names that a warning lists. */
-const reportedNamesMax = 10;
 
 /**
  * Prefers the quoting that dotenv and a shell read alike. Where there is none, it follows the shell,
@@ -127,7 +133,12 @@ const reportedNamesMax = 10;
  */
 function formatValue(body: Uint8Array): readonly [text: string, caveat: Caveat | null] {
   const text = toText(body);
-  if (text !== null && !fragileCharacter.test(text) && !anyMarker.test(text)) {
+  if (
+    text !== null &&
+    !fragileCharacter.test(text) &&
+    !anyMarker.test(text) &&
+    !anyEnvMarker.test(text)
+  ) {
     // zsh replaces an unquoted "=name" with the path of that program.
     if (/^[\w.,:/@+=-]*$/.test(text) && !/(?:^|:)=/.test(text)) return [text, null];
     if (!/'|\\$/.test(text)) return [`'${text}'`, null];
@@ -143,8 +154,8 @@ function formatValue(body: Uint8Array): readonly [text: string, caveat: Caveat |
 }
 
 /**
- * An export up to this size has no markers, because scripts that read one variable per line would
- * trip over them. It is complete before its first byte is printed, and fits into a pipe in one write.
+ * An export up to this size has no markers, so that its readers see no additional variables.
+ * It is complete before its first byte is printed, and fits into a pipe in one write.
  */
 const unmarkedBytesMax = 32 * 1024;
 
@@ -175,7 +186,7 @@ async function* formatLines(
   const affected = new Map<Caveat, { count: number; readonly names: string[] }>();
   const record = (caveat: Caveat, variable: string): void => {
     const found = affected.get(caveat) ?? { count: 0, names: [] };
-    if (++found.count <= reportedNamesMax) found.names.push(variable);
+    if (++found.count <= listedNamesMax) found.names.push(variable);
     affected.set(caveat, found);
   };
   for await (const { body, name } of entries) {
@@ -185,13 +196,15 @@ async function* formatLines(
         `Error: the name "${name}" cannot be written in a .env file; use --format json or yaml`,
       );
     }
+    if (resemblesMarker(variable)) {
+      record('marker', variable);
+      continue;
+    }
     const [value, caveat] = formatValue(body);
     if (caveat !== null) record(caveat, variable);
     if (!/^[A-Za-z_]\w*$/.test(variable)) record('name', variable);
     yield `${variable}=${value}\n`;
   }
-  for (const [caveat, { count, names }] of affected) {
-    const more = count > names.length ? ` and ${count - names.length} more` : '';
-    warn(`${caveats[caveat]}: ${names.join(', ')}${more}`);
-  }
+  for (const [caveat, { count, names }] of affected)
+    warn(`${caveats[caveat]}: ${formatNames(names, count)}`);
 }

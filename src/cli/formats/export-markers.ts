@@ -11,28 +11,47 @@ export const yamlMarkers: ExportMarkers = {
 };
 
 /**
- * These lines contain only spaces, more than any editor leaves. A comment would break the scripts that
- * split an export into words, as `eval $(doozer export ...)` and `xargs` do, and a tab would break
- * `--env-file` in Node 20.
+ * These are assignments, because a script that reads a variable from each line fails on a comment or a
+ * blank line, and one that splits the export into words fails on a comment.
  */
-export const envMarkers: ExportMarkers = { start: ' '.repeat(131), end: ' '.repeat(139) };
+export const envMarkers: ExportMarkers = {
+  start: 'DOOZER_EXPORT_START=1',
+  end: 'DOOZER_EXPORT_END=1',
+};
 
-const allMarkers = [yamlMarkers, envMarkers];
+/** The `.env` markers of release 0.4.0, whose exports are still read. */
+const blankMarkers: ExportMarkers = { start: ' '.repeat(131), end: ' '.repeat(139) };
+
+/** Returns true for a variable that an import skips. */
+export const isMarker = (name: string): boolean => /^DOOZER_EXPORT_(?:START|END)$/.test(name);
+
+/** Returns true if the assignment of this variable would be taken for a marker. */
+export const resemblesMarker = (name: string): boolean => /DOOZER_EXPORT_(?:START|END)$/.test(name);
+
+const toPatterns = ({ end, start }: ExportMarkers, toPattern: (marker: string) => RegExp) =>
+  [toPattern(start), toPattern(end)] as const;
 
 /** A marker may start in the middle of a line, if another export follows one that was cut off. */
-function countMarkers(text: string, marker: string): number {
-  const pattern = marker.startsWith(' ')
-    ? new RegExp(`(?<! )${marker}$`, 'gm')
-    : new RegExp(marker, 'gi');
-  return text.match(pattern)?.length ?? 0;
-}
+const commonPatterns = [
+  toPatterns(yamlMarkers, (marker) => new RegExp(marker, 'gi')),
+  toPatterns(blankMarkers, (marker) => new RegExp(`(?<! )${marker}$`, 'gm')),
+];
+
+/** The start matches without its value, because a line that is cut after "=" is still valid. */
+const envPatterns = [/DOOZER_EXPORT_START=/g, new RegExp(envMarkers.end, 'g')] as const;
 
 /** Returns true if the text contains the start of an export without its end. */
-export const isIncompleteExport = (text: string): boolean =>
-  allMarkers.some(({ end, start }) => countMarkers(text, start) > countMarkers(text, end));
+export function isIncompleteExport(text: string, isYaml: boolean): boolean {
+  const count = (pattern: RegExp): number => text.match(pattern)?.length ?? 0;
+  const patterns = isYaml ? commonPatterns : [...commonPatterns, envPatterns];
+  return patterns.some(([start, end]) => count(start) > count(end));
+}
 
-/** Matches the markers in a value, which an export must encode. */
+/** Matches the markers in a value, which every export must encode. */
 export const anyMarker = new RegExp(
-  allMarkers.flatMap(({ end, start }) => [start, end]).join('|'),
+  [yamlMarkers, blankMarkers].flatMap(({ end, start }) => [start, end]).join('|'),
   'i',
 );
+
+/** Matches the further markers that a `.env` export must encode. */
+export const anyEnvMarker = /DOOZER_EXPORT_(?:START|END)=/;

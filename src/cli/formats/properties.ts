@@ -1,6 +1,7 @@
 // Java's `.properties` format, with Spring's `#---` between documents. Keys keep their dots.
 import { Properties, type PropertiesNode, type PropertyNode } from 'properties-file/parser';
 import type { DocumentCollector } from './collector.ts';
+import { isMarker } from './export-markers.ts';
 import { encodeText, InputError } from './format.ts';
 
 export function parseProperties(text: string, collector: DocumentCollector): void {
@@ -17,6 +18,7 @@ export function parseProperties(text: string, collector: DocumentCollector): voi
   );
   if (properties === undefined) throw new InputError(0, 'there are only comments');
   for (const node of properties) {
+    if (isMarker(node.key)) continue;
     const offset = offsetOf(node);
     // Java and the library disagree on whether the next line then starts an entry or a comment.
     if (node.rawLines[0]?.trim() === '\\')

@@ -132,6 +132,7 @@ it.each(formats)('reads back any value that it printed as %s', async (format) =>
     '007',
     '# doozer:base64',
     envMarkers.start,
+    ' '.repeat(131),
     yamlMarkers.start,
   );
   const text = fc.oneof(fc.string({ unit: piece }), fc.string({ unit: 'binary' }));
@@ -255,13 +256,39 @@ describe('doozer export and import', () => {
     expect(errors).toMatch(/dotenv.*: A, B, C, D\n.*base64.*: E\n$/);
   });
 
-  it('prints .env markers that other readers ignore, even if they split it into words', async () => {
-    await fill('/words', { A: '1', B: 'two' });
+  it('prints a large .env export that is read by line, by word or as a script', async () => {
+    const values = { A: '1', B: 'x'.repeat(40_000), C: 'two' };
+    await fill('/words', values);
     const { output } = await run('export /words --format env');
     for (const parseOther of [parseDotenv, parseEnv])
-      expect(parseOther(output)).toEqual({ A: '1', B: 'two' });
-    const script = 'eval $1; echo $A $B; printf %s "$1" | xargs';
-    expect(execFileSync('sh', ['-c', script, 'sh', output]).toString()).toBe('1 two\nA=1 B=two\n');
+      expect(parseOther(output)).toMatchObject(values);
+    for (const reader of [
+      'while IFS== read -r k v; do export "$k=$v"; done',
+      'while IFS= read -r line; do export "$line"; done',
+      'export $(xargs)',
+      'eval $(cat)',
+      'eval "$(cat)"',
+    ]) {
+      const printed = execFileSync('sh', ['-ec', `${reader}; echo $A $B $C`], { input: output });
+      expect(printed.toString(), reader).toBe(`${Object.values(values).join(' ')}\n`);
+    }
+    for (const format of ['env', 'properties'] as const)
+      expect(await parse(output, format)).toEqual(values);
+  });
+
+  it('reads a .env export with the blank markers of 0.4.0 only if it is complete', async () => {
+    const cut = `${' '.repeat(131)}\nA=1\n`;
+    expect(await parse(`${cut}${' '.repeat(139)}\n`)).toEqual({ A: '1' });
+    await expect(parse(cut)).rejects.toThrow('incomplete export');
+  });
+
+  it('omits a file that a script copied from a .env marker', async () => {
+    await fill('/marker', { A: '1', DOOZER_EXPORT_START: '1' });
+    expect(await run('export /marker --format env')).toEqual({
+      status: 0,
+      output: 'A=1\n',
+      errors: expect.stringMatching(/omitted.*: DOOZER_EXPORT_START/),
+    });
   });
 
   it('warns only if the import needs several transactions', async () => {
