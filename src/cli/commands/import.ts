@@ -171,7 +171,7 @@ async function readInput(
   };
   const { bytes, format, sourceName: source } = await readSource(terminal, file);
   const contents = await readDocument(
-    { sourceName: source, bytes, format: given ?? format },
+    { sourceName: source, bytes, format: given ?? format, isFormatInferred: given === null },
     options,
   );
   for (const one of contents.files.keys()) rejectClusterPath(one);

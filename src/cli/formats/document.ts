@@ -2,6 +2,7 @@
 import { basename } from 'node:path';
 import { decodeTextFile, limits } from '../../base/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
+import { formatNames } from '../output/name-list.ts';
 import { DocumentCollector, type DocumentContents, type DocumentReadOptions } from './collector.ts';
 import { isIncompleteExport } from './export-markers.ts';
 import { InputError, lineError, type Printer } from './format.ts';
@@ -72,11 +73,13 @@ export type Document = {
   readonly sourceName: string;
   readonly bytes: Uint8Array;
   readonly format: FormatName | null;
+  /** True if only the file's name gave the format. */
+  readonly isFormatInferred?: boolean;
 };
 
 /** @throws CliError with the line and the cause of the first mistake, or with all invalid keys. */
 export async function readDocument(
-  { bytes, format: given, sourceName: source }: Document,
+  { bytes, format: given, isFormatInferred = false, sourceName: source }: Document,
   options: DocumentReadOptions,
 ): Promise<DocumentContents> {
   const decoded = decodeTextFile(bytes);
@@ -94,6 +97,25 @@ export async function readDocument(
       `Error: ${source} is an incomplete export, because its end marker is missing; nothing was written. Export again or, if you shortened it on purpose, remove its first line`,
     );
   }
+  const read = (as: FormatName) => parseText(source, text, as, options);
+  if (format === 'properties' && isFormatInferred && !/^[#!]---\s*$/m.test(text))
+    return readProperties(source, read, detectFormat(firstLine));
+  const collector = await read(format);
+  const ambiguous = given === null && format === 'env' ? text.search(propertiesLine) : -1;
+  if (ambiguous >= 0) {
+    collector.warnings.push(
+      `${source} was read as .env, and line ${collector.lineAt(ambiguous)} has another value in a Java properties file; choose with --format properties or --format env`,
+    );
+  }
+  return collector;
+}
+
+async function parseText(
+  source: string,
+  text: string,
+  format: FormatName,
+  options: DocumentReadOptions,
+): Promise<DocumentCollector> {
   const collector = new DocumentCollector(text, options);
   try {
     (await parsers[format]())(text, collector);
@@ -104,13 +126,38 @@ export async function readDocument(
       ? lineError(source, collector.lineAt(error.offset), error.message)
       : error;
   }
-  const ambiguous = given === null && format === 'env' ? text.search(propertiesLine) : -1;
-  if (ambiguous >= 0) {
-    collector.warnings.push(
-      `${source} was read as .env, and line ${collector.lineAt(ambiguous)} has another value in a Java properties file; choose with --format properties or --format env`,
+  return collector;
+}
+
+/**
+ * Reads a file named `.properties`, which may be in the `other` format, as release 0.3.0 assumed.
+ * Java's reading wins if both are valid.
+ */
+async function readProperties(
+  source: string,
+  read: (format: FormatName) => Promise<DocumentCollector>,
+  other: FormatName,
+): Promise<DocumentContents> {
+  const [java, alternative] = await Promise.allSettled([read('properties'), read(other)]);
+  const advice = `choose with --format properties or --format ${other}`;
+  if (java.status === 'rejected') {
+    if (alternative.status === 'rejected') throw java.reason;
+    alternative.value.warnings.push(
+      `${source} is not a valid Java properties file, so it was read as ${other}; ${advice}`,
+    );
+    return alternative.value;
+  }
+  if (alternative.status === 'rejected') return java.value;
+  const differing = [...alternative.value.files].flatMap(([path, body]) => {
+    const own = java.value.files.get(path);
+    return own !== undefined && Buffer.compare(own, body) === 0 ? [] : [path];
+  });
+  if (differing.length > 0) {
+    java.value.warnings.push(
+      `${source} was read as a Java properties file, and as ${other} it gives another result for ${formatNames(differing)}; ${advice}`,
     );
   }
-  return collector;
+  return java.value;
 }
 
 function invalidKeysError(source: string, collector: DocumentCollector): CliError {
