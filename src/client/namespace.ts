@@ -311,15 +311,17 @@ export class Namespace {
    * deleted in several steps, and files that are written meanwhile are kept. Files below `/ctl` are
    * never deleted. `timeoutMs` applies to each request.
    *
-   * @throws ERR_BAD_PATH for a path that an empty variable may have produced: one that ends in a
-   * slash, `/` in a namespace whose prefix does, and the whole tree without a `guard`. The errors of
-   * `walk` and `transact`, with an unknown effect if some files were deleted.
+   * An empty variable may have produced a path that ends in a slash, `/` in a namespace whose prefix
+   * does, or the whole tree without a `guard`. For those, a warning has the command that undoes the
+   * deletion.
+   *
+   * @throws ERR_BAD_PATH if such a deletion could not be undone. The errors of `walk` and `transact`,
+   * with an unknown effect if some files were deleted.
    */
   async deleteTree(path: string, options: DeleteTreeOptions = {}): Promise<number> {
     const captured = captureOptions(options, deleteTreeRules);
     checkString(path, 'path');
-    if (path === '/') this.#prefix.checkDeletable(captured.guard !== undefined);
-    const absolute = this.#prefix.prependToDirectory(path);
+    const absolute = this.#prefix.prependToDeletion(path);
     return this.#requests.pendingWork.track(() => deleteTree(this.#requests, absolute, captured));
   }
 

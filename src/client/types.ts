@@ -182,8 +182,8 @@ export type DeleteTreeOptions = CallOptions & {
   /**
    * If any file was written after this revision, the call deletes nothing and fails with
    * ERR_REV_MISMATCH. It also fails if it finds such a file while deleting, after it has deleted
-   * the others. Defaults to -1, which is unconditional. Deleting the whole tree needs an explicit
-   * guard.
+   * the others. Defaults to -1, which is unconditional. An explicit guard also confirms that
+   * the whole tree is meant by `/`.
    */
   readonly guard?: number;
   /** Called after each step, with the number of files deleted so far. */

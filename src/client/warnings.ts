@@ -23,3 +23,8 @@ export function warn(text: string): void {
   reported.add(text);
   handler(text);
 }
+
+/** Reports a message that must not be dropped, because the user needs it to recover data. */
+export function warnEachTime(text: string): void {
+  handler?.(text);
+}

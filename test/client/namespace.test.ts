@@ -74,22 +74,3 @@ test('rejects paths that would leave the namespace or replace its directory', as
   for (const prefix of ['', 'app', '/a*', '/a//b'])
     expect(() => client.namespace(prefix)).toThrow('not a valid path');
 });
-
-test('refuses to delete a directory that an empty variable selected', async () => {
-  const { client, world } = begin();
-  world.cluster.set('/tenants/a/x');
-  world.cluster.set('/tenants/b/x');
-  for (const call of [
-    () => client.deleteTree('/'),
-    () => client.deleteTree('/tenants/'),
-    () => client.namespace('/').deleteTree('/'),
-    () => client.namespace('/tenants/').deleteTree('/'),
-    () => client.namespace('/tenants/').deleteTree('/', { guard: 99 }),
-    () => client.namespace('/tenants').namespace('/').deleteTree('/'),
-    () => client.namespace('/tenants').deleteTree('/a/'),
-  ]) {
-    await expect(call(), String(call)).rejects.toMatchObject({ code: 'ERR_BAD_PATH' });
-  }
-  expect(await client.namespace('/tenants/').deleteTree('/a')).toBe(1);
-  expect(await client.namespace('/tenants').deleteTree('/')).toBe(1);
-});

@@ -3,7 +3,12 @@ import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
-import { describeChange, type ImportChange, planImport } from '../files/import-plan.ts';
+import {
+  describeChange,
+  type ImportChange,
+  measureChanges,
+  planImport,
+} from '../files/import-plan.ts';
 import { readLocalFile } from '../files/input.ts';
 import { directoryPrefix, formatFileCount, rejectClusterPath } from '../files/listing.ts';
 import { applySteps, type FileChangeStep, isAtomic, notAtomicReason } from '../files/steps.ts';
@@ -84,8 +89,8 @@ The whole input is checked first, and an error names the line. Only files that d
 files prints the command that undoes it.
 
 An incomplete export is rejected. On a terminal, --prune asks before it deletes most of the directory. In a script, it
-needs --yes for "/" and for a path with a trailing slash. It always needs --yes for an input that looks like a failure,
-such as [] or "404: Not Found". To delete everything, import {}.
+needs --yes for "/", and for a path with a trailing slash if the deletion could not be undone. It always needs --yes for
+an input that looks like a failure, such as [] or "404: Not Found". To delete everything, import {}.
 
 Prints "added", "changed" or "deleted" and the path for each change. With --json, each line is {"path": PATH,
 "change": WORD}, and --dry-run adds "previous" and "body", or "previousBase64" and "bodyBase64". Exit status 1 if
@@ -144,6 +149,7 @@ another client writes an affected file meanwhile.`,
     }
     if (deletedPaths.length > 0) {
       const question = `Delete ${deletedPaths.length} of ${formatFileCount(deletedPaths.length + kept)} at ${path}`;
+      await guard?.requireUndo(async () => measureChanges(changes));
       await guard?.confirm(question, deletedPaths.length > kept);
     }
     await withUndo(context, { addedPaths, deletedPaths, overwrittenPaths }, async (repeatUndo) => {

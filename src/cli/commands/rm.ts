@@ -1,4 +1,5 @@
 import { limits } from '../../base/index.ts';
+import type { ChangeSize } from '../../client/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
 import { missingPathLine, parsePathArgument } from '../arguments/path-argument.ts';
@@ -30,7 +31,7 @@ export const rm: Subcommand = {
     {
       name: 'yes',
       valuePlaceholder: null,
-      description: 'like --force, and also accept a directory with a trailing slash',
+      description: 'like --force, and also confirm a directory with a trailing slash',
     },
     {
       name: 'if-revision',
@@ -43,7 +44,8 @@ export const rm: Subcommand = {
   help: `Deletes each <path> in turn. Exit status 1 if one does not exist, unless --force is given.
 
 A directory needs --recursive, which asks for confirmation on a terminal and prints the command that undoes the deletion.
-In a script, "/" needs --force, and a trailing slash needs --yes, because either may come from an empty variable. Up to
+An empty variable may produce "/" or a trailing slash. In a script, "/" therefore needs --force, and a trailing slash causes
+a warning, or needs --yes if the deletion could not be undone. Up to
 ${limits.transactionOperationsMax} files of a directory are deleted atomically, and more in several steps. Files that are written during the deletion
 are kept and listed on standard error, and the exit status is 1. --recursive never deletes files in /ctl.
 
@@ -58,6 +60,7 @@ With --json, prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]} for e
     }
     if (isRecursive) for (const path of paths) rejectClusterPath(path);
     const guards = isRecursive ? given.map((text) => new DeletionGuard(context, text)) : [];
+    await requireUndo(context, paths, guards);
     const isForced = context.isForced || isFlagOn(context.flags, 'yes');
     let worst: number = status.done;
     let hasDeleted = false;
@@ -76,6 +79,31 @@ With --json, prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]} for e
     return worst;
   },
 };
+
+/** Checks all paths before the first deletion. Their files must fit into the history together. */
+async function requireUndo(
+  { connect }: CommandContext,
+  paths: readonly string[],
+  guards: readonly DeletionGuard[],
+): Promise<void> {
+  const measure = async (): Promise<ChangeSize> => {
+    const size = { files: 0, bytes: 0 };
+    for (const path of paths) {
+      const [total] = await (await connect()).admin.usage(path, 0);
+      size.files += total?.files ?? 0;
+      size.bytes += total?.bytes ?? 0;
+    }
+    return size;
+  };
+  let measured: Promise<ChangeSize> | undefined;
+  for (const [index, guard] of guards.entries()) {
+    if (!guard.needsUndo || (await (await connect()).stat(paths[index] ?? '')) === null) continue;
+    await guard.requireUndo(() => {
+      measured ??= measure();
+      return measured;
+    });
+  }
+}
 
 /** Resolves with the exit status, or `null` if the path does not exist. */
 async function removeFile(

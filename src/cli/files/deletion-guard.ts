@@ -1,6 +1,7 @@
 // The checks that every command makes before it deletes many files. In a script, a path such as
 // "/$APP" or "/tenants/$NAME" selects far too much if the variable is empty.
 import { formatShellCommand } from '../../base/index.ts';
+import { type ChangeSize, findUndoObstacle, leasedFilesCaveat } from '../../client/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -16,7 +17,10 @@ type DeletionGuardOptions = {
 };
 
 export class DeletionGuard {
+  readonly #context: CommandContext;
   readonly #prompt: Terminal['prompt'];
+  /** A path with a trailing slash that the user has not confirmed and cannot be asked about. */
+  readonly #doubtfulPath: string | null;
   /** True if the deletion must not run without confirmation. */
   readonly #isRisky: boolean;
   /** True if --yes or --force has answered all questions. */
@@ -25,26 +29,29 @@ export class DeletionGuard {
   /**
    * `given` is the path as it was typed.
    *
-   * @throws CliError for the root or a path that ends in an empty name, unless the user has
+   * @throws CliError for a path that ends in two slashes, and for the root unless the user has
    * confirmed it or can be asked.
    */
   constructor(
-    { flags, terminal }: CommandContext,
+    context: CommandContext,
     given: string,
     {
-      prompt = terminal.prompt,
+      prompt = context.terminal.prompt,
       isPrefix = false,
       needsConfirmation = false,
     }: DeletionGuardOptions = {},
   ) {
+    const { flags } = context;
     const isRoot = given === '/';
-    const endsInEmptyName = !isRoot && given.endsWith(isPrefix ? '//' : '/');
+    const endsInEmptyName = !isRoot && !isPrefix && given.endsWith('/');
     const isForced = isFlagOn(flags, 'force');
     // Scripts pass -f out of habit, so it does not show that a trailing slash is intended.
     this.isConfirmed = isFlagOn(flags, 'yes') || (isForced && !endsInEmptyName);
     this.#prompt = isForced ? undefined : prompt;
-    this.#isRisky = isRoot || endsInEmptyName || needsConfirmation;
-    if (given.endsWith('//') || (endsInEmptyName && !this.isConfirmed && !this.#prompt)) {
+    this.#context = context;
+    this.#doubtfulPath = endsInEmptyName && !this.isConfirmed && !this.#prompt ? given : null;
+    this.#isRisky = isRoot || (endsInEmptyName && this.#prompt !== undefined) || needsConfirmation;
+    if (given.endsWith('//')) {
       const intended = formatShellCommand([given.replace(/\/+$/, isPrefix ? '/' : '')]);
       throw new CliError(
         `Error: "${given}" ends in an empty name, as when a variable is not set; nothing was changed. If you mean all of it, write ${intended}`,
@@ -55,6 +62,31 @@ export class DeletionGuard {
         'Error: "/" selects every file of the cluster, including the etcd keys, as when a variable is not set; nothing was changed. If you mean that, add --yes',
       );
     }
+  }
+
+  /** True if `requireUndo` has anything to check. */
+  get needsUndo(): boolean {
+    return this.#doubtfulPath !== null;
+  }
+
+  /**
+   * Warns about a path that an empty variable may have produced, unless the user confirms it.
+   *
+   * @throws CliError if the change to such a path could not be undone.
+   */
+  async requireUndo(measure: () => Promise<ChangeSize>): Promise<void> {
+    const given = this.#doubtfulPath;
+    if (given === null) return;
+    const { connect, printNotice } = this.#context;
+    const suspicion = `"${given}" ends in an empty name, as when a variable is not set`;
+    const remedy = `If you mean all of it, write ${formatShellCommand([given.slice(0, -1)])}`;
+    const obstacle = await findUndoObstacle(await (await connect()).admin.health(), measure);
+    if (obstacle !== null) {
+      throw new CliError(
+        `Error: ${suspicion}, and the deletion could not be undone: ${obstacle}; nothing was changed. ${remedy}`,
+      );
+    }
+    printNotice(`doozer: warning: ${suspicion}; ${leasedFilesCaveat}. ${remedy}`);
   }
 
   /** True if `confirm` asks or fails for the deletion of a whole directory. */

@@ -1,5 +1,6 @@
 // Compares the input of `doozer import` with the cluster.
-import type { Client } from '../../client/index.ts';
+import type { ChangeSize, Client } from '../../client/index.ts';
+import { overheadBytes } from '../../core/tree/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import { directoryPrefix, findObstacles, obstacleError, walkPrefixResuming } from './listing.ts';
 import { StoredLists } from './stored-lists.ts';
@@ -12,6 +13,7 @@ export type ImportChange = {
   readonly existingRevision: number;
   /** The existing body, which is retained only for a dry run. */
   readonly previousBody: Uint8Array | null;
+  readonly previousBytes: number;
 };
 
 export const describeChange = ({
@@ -19,6 +21,16 @@ export const describeChange = ({
   existingRevision,
 }: ImportChange): 'added' | 'changed' | 'deleted' =>
   body === null ? 'deleted' : existingRevision === 0 ? 'added' : 'changed';
+
+/** Counts as `admin.usage` does, with both the old and the new value. */
+export const measureChanges = (changes: readonly ImportChange[]): ChangeSize => ({
+  files: changes.length,
+  bytes: changes.reduce(
+    (sum, { body, path, previousBytes }) =>
+      sum + overheadBytes.file + path.length + previousBytes + (body?.length ?? 0),
+    0,
+  ),
+});
 
 type ImportPlan = {
   /** In the order in which to apply them. */
@@ -38,7 +50,7 @@ export async function planImport(
     throw obstacleError(directory, 'delete it or import elsewhere');
   const writes = new Map<string, ImportChange>();
   for (const [path, body] of files)
-    writes.set(path, { path, body, existingRevision: 0, previousBody: null });
+    writes.set(path, { path, body, existingRevision: 0, previousBody: null, previousBytes: 0 });
   const others = new Set<string>();
   const deletions = new Map<string, ImportChange>();
   const lists = new StoredLists(listPaths);
@@ -48,7 +60,13 @@ export async function planImport(
     directoryPrefix(directory),
   )) {
     const body = files.get(path) ?? null;
-    const change = { path, body, existingRevision, previousBody: isDryRun ? stored : null };
+    const change = {
+      path,
+      body,
+      existingRevision,
+      previousBody: isDryRun ? stored : null,
+      previousBytes: stored.length,
+    };
     const list = lease === 0 && !prunes ? lists.add(path) : null;
     if (body === null) {
       others.add(path);

@@ -24,20 +24,6 @@ export class PathPrefix {
     );
   }
 
-  /** @throws ERR_BAD_PATH if an empty variable may have made this the directory to delete. */
-  checkDeletable(hasGuard: boolean): void {
-    const directory = truncateForMessage(this.#directory);
-    if (directory === '' && !hasGuard) {
-      const message =
-        'Cannot delete "/": to delete the whole tree, pass a guard, such as { guard: -1 }';
-      throw new ClusterError('ERR_BAD_PATH', message);
-    }
-    if (directory !== '' && this.#hadTrailingSlash) {
-      const message = `Cannot delete the namespace "${directory}/": it ends in an empty name; to delete all of "${directory}", omit the last slash`;
-      throw new ClusterError('ERR_BAD_PATH', message);
-    }
-  }
-
   /** Prefixes a path or glob. A relative one is rejected, because it would name a sibling of the namespace. */
   prepend(path: string): string {
     if (this.#directory === '') return path;
@@ -48,6 +34,11 @@ export class PathPrefix {
   /** Like `add`, but `/` stands for the namespace's own directory. */
   prependToDirectory(path: string): string {
     return path === '/' && this.#directory !== '' ? this.#directory : this.prepend(path);
+  }
+
+  /** Like `prependToDirectory`, but keeps the trailing slash of the namespace's prefix. */
+  prependToDeletion(path: string): string {
+    return this.#hadTrailingSlash ? this.prepend(path) : this.prependToDirectory(path);
   }
 
   prependToTransaction(branches: Branches): Branches {

@@ -1,11 +1,19 @@
 // Deletes a subtree step by step, for the library and the HTTP API.
 import { ClusterError, type ErrorCode, limits } from '../../base/index.ts';
 import { controlDirectory, parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
+import type { NodeHealth } from '../../protocol/native/index.ts';
 import { checkFunction, checkInteger, checkString } from '../arguments/arguments.ts';
 import { badPathError } from '../arguments/path-prefix.ts';
 import type { Requests } from '../transport/requests.ts';
 import type { ReplyTo, RequestFields } from '../transport/retry.ts';
 import type { DeleteTreeOptions } from '../types.ts';
+import { warnEachTime } from '../warnings.ts';
+import {
+  type ChangeSize,
+  findUndoObstacle,
+  formatUndoCommand,
+  leasedFilesCaveat,
+} from './undoable.ts';
 
 type ListedFile = { readonly path: string; readonly revision: number };
 
@@ -20,6 +28,9 @@ export type TreeDeletionDeps = {
     limit: number,
   ) => Promise<{ readonly at: number; readonly files: readonly ListedFile[] }>;
   readonly transact: (request: RequestFields<'transact'>) => Promise<{ readonly revision: number }>;
+  readonly fetchHealth: () => Promise<NodeHealth>;
+  readonly fetchUsage: (request: RequestFields<'usage'>) => Promise<ReplyTo<'usage'>>;
+  readonly fetchRevision: () => Promise<number>;
   /** Called after each step that deleted files, with the total so far. */
   readonly onProgress?: ((deleted: number) => void) | undefined;
 };
@@ -80,6 +91,51 @@ export class TreeDeletion {
     this.#path = path;
     this.#hasRevisionGuard = guard !== null;
     this.#deletableRevisionMax = guard ?? Number.POSITIVE_INFINITY;
+  }
+
+  /**
+   * Call this before `run` if an empty variable may have produced the path. Returns a warning with
+   * the command that undoes the deletion.
+   *
+   * @throws ERR_BAD_PATH if the deletion could not be undone.
+   */
+  async requireUndo(): Promise<{ readonly warning: string; readonly undo: string }> {
+    const path = this.#path;
+    const [subject, remedy] =
+      path === '/'
+        ? ['"/" is the whole tree', 'pass a guard, such as { guard: -1 }']
+        : [`"${path}/" ends in an empty name`, 'omit the last slash'];
+    const suspicion = `${subject}, as when a variable is not set`;
+    const revision = await this.#deps.fetchRevision();
+    const obstacle = await findUndoObstacle(await this.#deps.fetchHealth(), () => this.#measure());
+    if (obstacle !== null) {
+      const message = `${suspicion}, and its deletion could not be undone: ${obstacle}. If you mean all of it, ${remedy}`;
+      throw new ClusterError('ERR_BAD_PATH', message);
+    }
+    // The undo would not restore a later write, so that is kept.
+    this.#deletableRevisionMax = Math.min(this.#deletableRevisionMax, revision);
+    const undo = formatUndoCommand(path, revision);
+    const warning = `${suspicion}, and all files in it are deleted. If you mean that, ${remedy}. Otherwise run: ${undo} (${leasedFilesCaveat})`;
+    return { warning, undo };
+  }
+
+  async #measure(): Promise<ChangeSize> {
+    const size = { files: 0, bytes: 0 };
+    let after: string | null = null;
+    do {
+      const page = await this.#deps.fetchUsage({
+        kind: 'usage',
+        path: this.#path,
+        depth: 0,
+        after,
+      });
+      for (const { bytes, files } of page.entries) {
+        size.files += files;
+        size.bytes += bytes;
+      }
+      after = page.next;
+    } while (after !== null);
+    return size;
   }
 
   /** @throws ClusterError, whose effect is unknown if any file was deleted. */
@@ -169,14 +225,15 @@ export class TreeDeletion {
   }
 }
 
-/** Implements `Namespace.deleteTree`. `path` is absolute. */
+/** Implements `Namespace.deleteTree`. `given` is absolute, and may end in a slash. */
 export async function deleteTree(
   requests: Requests,
-  path: string,
-  { guard = -1, onProgress, ...options }: DeleteTreeOptions,
+  given: string,
+  { guard, onProgress, ...options }: DeleteTreeOptions,
 ): Promise<number> {
   if (onProgress !== undefined) checkFunction(onProgress, 'onProgress option');
-  const action = `Cannot delete ${checkString(path, 'path')}`;
+  const action = `Cannot delete ${checkString(given, 'path')}`;
+  const path = given.replace(/(?<=[^/])\/$/, '');
   const deps: TreeDeletionDeps = {
     isFile: async (at) =>
       (await requests.read(action, { kind: 'stat', path: at }, options)).what === 'file',
@@ -195,10 +252,16 @@ export async function deleteTree(
       const files = await listing.toArray();
       return { at: listing.at ?? 0, files };
     },
+    fetchHealth: async () => (await requests.send(action, { kind: 'health' }, options)).health,
+    fetchUsage: (request) => requests.send(action, request, options),
+    fetchRevision: () => requests.fetchRevision(options),
     onProgress,
   };
-  const upTo = checkInteger(guard, 'guard') === -1 ? null : Math.max(0, guard);
+  const upTo =
+    guard === undefined || checkInteger(guard, 'guard') === -1 ? null : Math.max(0, guard);
   const deletion = new TreeDeletion(deps, path, upTo);
+  if (path !== given || (path === '/' && guard === undefined))
+    warnEachTime((await deletion.requireUndo()).warning);
   await deletion.run();
   return deletion.deletedCount;
 }

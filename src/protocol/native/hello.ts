@@ -34,8 +34,9 @@ import { memberAddress } from './values.ts';
  * - 11: `after` in `list` and `walk`, whose pages may be empty although more items follow; `barrier`;
  *   `enqueue`, and the behaviour version in the welcome.
  * - 12: `leaseList`, `usage` and `history`; implies support for behaviour version 5.
+ * - 13: `health` reports the capacity of the history.
  */
-export const nativeProtocol = { newest: 12, oldest: 4 } as const;
+export const nativeProtocol = { newest: 13, oldest: 4 } as const;
 
 /** The first version with `after` and empty pages. */
 export const resumablePagesVersion = 11;

@@ -405,6 +405,11 @@ export type NodeHealth = {
   readonly disk?: MemoryHealth | null;
   /** When the oldest etcd revision was written, in Unix milliseconds. `null` unless the history is at a limit. */
   readonly etcdHistoryCutoffMs?: number | null;
+  /**
+   * How much the node's history retains for an undo. `changes` is `null` unless `--history` is a
+   * number of revisions.
+   */
+  readonly historyCapacity?: { readonly bytes: number; readonly changes: number | null } | null;
 };
 
 /** The data's estimated usage of memory or disk space, and its quota. */

@@ -358,6 +358,7 @@ const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
   ),
   disk: sinceVersion(12, quota),
   etcdHistoryCutoffMs: sinceVersion(12, whole),
+  historyCapacity: sinceVersion(13, record({ bytes: whole, changes: orNull(whole) })),
 });
 
 /** The latest fields are optional in the public type, so that programs that build a `NodeHealth` still compile. */
@@ -369,6 +370,7 @@ export const health: MsgpackCodec<NodeHealth> = {
       etcd: null,
       disk: null,
       etcdHistoryCutoffMs: null,
+      historyCapacity: null,
       ...value,
     }),
 };

@@ -1,4 +1,4 @@
-import { logIndex } from '../../base/index.ts';
+import { limits, logIndex } from '../../base/index.ts';
 import type { Components } from './components.ts';
 import type { NodeStatus } from './types.ts';
 
@@ -57,6 +57,11 @@ export function createNodeStatus(
     memory: components.quota.status('memory'),
     disk: components.quota.status('disk'),
     etcdHistoryCutoffMs: components.historyCompactor.findCutoffMs(),
+    historyCapacity: {
+      bytes: Math.min(components.memory.historyEventBytes, limits.historyEventBytesMax),
+      // Events that outlive their revision by only seconds serve watches, but not an operator.
+      changes: options.eventSeconds > limits.historyEventSeconds ? null : options.historyRevisions,
+    },
     hasBackup: components.backupRelay.hasBackup,
     keysAtRisk: components.backupRelay.hasBackup ? components.keyGuard.keysAtRisk : null,
     isSnapshotTooLarge: components.snapshotReceiver.isNeededSnapshotTooLarge,

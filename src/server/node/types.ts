@@ -112,6 +112,8 @@ export type NodeStatus = {
   readonly disk: QuotaStatus | null;
   /** When the oldest etcd revision was written. `null` unless the history is at a limit. */
   readonly etcdHistoryCutoffMs: number | null;
+  /** The size and, if it is limited, the number of the changes that the history retains for an undo. */
+  readonly historyCapacity: { readonly bytes: number; readonly changes: number | null };
   /**
    * The key space that is running out of unique keys of the `short` form because the backup has
    * stalled, or `null` if there is none.

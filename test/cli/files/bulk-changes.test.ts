@@ -41,13 +41,14 @@ describe('an empty variable in a path', () => {
   ])('makes "%s" change nothing', async (line) => {
     await fill('/empty', { 'a/x': '1', 'b/x': '2' });
     const revision = await client().revision();
-    for (const path of ['', '/', '//', '/empty/', '/empty//', '/empty//x'])
+    for (const path of ['', '/', '//', '/empty//', '/empty//x'])
       expect(await run(line.replace('$', path), '{}'), path).toMatchObject({ status: 2 });
     expect(await hasChangedSince(revision)).toBe(false);
   });
 
   it.each([
-    'rm -rf /empty/',
+    'rm -rf /empty//',
+    'del --recursive /empty/',
     'del --prefix ',
     'del --prefix /',
     'del --prefix --yes /empty//',

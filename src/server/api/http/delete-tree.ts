@@ -19,7 +19,8 @@ export async function removeFileOrTree(exchange: Exchange, path: string): Promis
   throw new Problem('ERR_BAD_ARGUMENT', detail);
 }
 
-async function removeTree(exchange: Exchange, path: string): Promise<void> {
+async function removeTree(exchange: Exchange, given: string): Promise<void> {
+  const path = given.replace(/(?<=[^/])\/$/, '');
   const { parameters, request, response, session } = exchange;
   const guard = parameters.revision('guard');
   if (!new Preconditions(request.headers).isEmpty) {
@@ -31,14 +32,11 @@ async function removeTree(exchange: Exchange, path: string): Promise<void> {
     const detail = 'Deleting the whole tree needs "guard"; pass the current revision';
     throw new Problem('ERR_BAD_ARGUMENT', detail);
   }
-  if (/[^/]\/$/.test(path)) {
-    const detail =
-      'The path ends in an empty name; to delete the whole directory, omit the last slash';
-    throw new Problem('ERR_BAD_PATH', detail);
-  }
   let deletion: TreeDeletion | undefined;
+  let undoAdvice = {};
   try {
     deletion = new TreeDeletion(createDeps(session), path, guard);
+    if (path !== given) undoAdvice = await deletion.requireUndo();
     await deletion.run();
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
@@ -55,7 +53,7 @@ async function removeTree(exchange: Exchange, path: string): Promise<void> {
     response,
     200,
     mediaTypes.json,
-    `${JSON.stringify({ path, revision, deleted: deletedCount, kept: keptCount })}\n`,
+    `${JSON.stringify({ path, revision, deleted: deletedCount, kept: keptCount, ...undoAdvice })}\n`,
   );
 }
 
@@ -78,6 +76,9 @@ function createDeps(session: HttpSession): TreeDeletionDeps {
     },
     sendDeleteStep: (request) => ask({ ...request, tag: session.nextTag(), ...withoutSession }),
     transact: (request) => ask({ ...request, tag: session.nextTag(), ...withoutSession }),
+    fetchHealth: async () => (await ask({ kind: 'health', tag: session.nextTag() })).health,
+    fetchUsage: (request) => ask({ ...request, tag: session.nextTag() }),
+    fetchRevision: async () => (await ask({ kind: 'rev', tag: session.nextTag() })).revision,
     walk: async (glob, after, limit) => {
       const files: Pick<NativeFile, 'path' | 'revision'>[] = [];
       for (let rev: number | null = null; ; ) {

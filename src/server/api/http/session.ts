@@ -25,6 +25,8 @@ type ReplyKinds = {
   readonly keys: 'keys';
   readonly keepAlive: 'leases';
   readonly lease: 'leaseFiles';
+  readonly health: 'health';
+  readonly usage: 'usage';
 };
 
 type OfKind<Kind> = Extract<NativeRequest, { readonly kind: Kind }>;

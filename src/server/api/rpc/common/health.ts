@@ -67,6 +67,7 @@ export function getNodeHealth(
     memory: status.memory,
     disk: status.disk,
     etcdHistoryCutoffMs: status.etcdHistoryCutoffMs,
+    historyCapacity: status.historyCapacity,
     etcd: etcd && {
       revision: etcd.revision,
       compactRevision: etcd.compactRevision,

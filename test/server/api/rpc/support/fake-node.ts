@@ -318,6 +318,7 @@ export class FakeNode implements NodeHandle {
       replica: null,
       keysAtRisk: null,
       lostValues: { count: 0, names: [] },
+      historyCapacity: { bytes: 1024 * 1024, changes: null },
       hasBackup: false,
       disk: null,
       memory: { usedBytes: 2048, quotaBytes: 1024 * 1024, limitedBy: this.id },

@@ -1,0 +1,32 @@
+// A path such as `/tenants/${id}` selects far too much if the variable is empty, but the trailing slash
+// may also be deliberate. Such a deletion therefore runs only if `doozer undo` can reverse it.
+import { formatShellCommand } from '../../base/index.ts';
+import type { NodeHealth } from '../../protocol/native/index.ts';
+
+/** A number of files, and at least the size of their events in the history. */
+export type ChangeSize = { readonly files: number; readonly bytes: number };
+
+/** Returns the reason for which a change could not be undone, or `null` if it could. */
+export async function findUndoObstacle(
+  { backup, historyCapacity = null }: NodeHealth,
+  measure: () => Promise<ChangeSize>,
+): Promise<string | null> {
+  if (backup?.state === 'copying' || backup?.state === 'standby') return null;
+  const noBackup = `there is no ${backup === null ? '' : 'working '}backup`;
+  if (historyCapacity === null)
+    return `the node is too old to report what its history holds, and ${noBackup}`;
+  const { bytes, files } = await measure();
+  const { bytes: bytesMax, changes: filesMax } = historyCapacity;
+  if (filesMax !== null && files >= filesMax)
+    return `it changes ${files} files, the history holds ${filesMax} revisions, and ${noBackup}`;
+  if (bytes > bytesMax)
+    return `it needs ${bytes} bytes of history, the node retains ${bytesMax}, and ${noBackup}`;
+  return null;
+}
+
+/** Part of every warning about such a deletion. */
+export const leasedFilesCaveat = 'an undo does not restore files with a lease';
+
+/** Returns the command that restores the files that were at `path` at `revision`. */
+export const formatUndoCommand = (path: string, revision: number): string =>
+  formatShellCommand(['doozer', 'undo', path, '--to', `doozer:${revision}`, '--deleted']);
