@@ -1,17 +1,56 @@
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { vi } from 'vitest';
 import { installRelease, releases } from '../../firedrills/support/released.ts';
 import { connect } from '../../src/client/connect/index.ts';
+import { until } from '../support/until.ts';
 
 export const top = fileURLToPath(new URL('../../', import.meta.url));
 
-/** Retries `check` until it no longer throws. */
-export const eventually = (check) => vi.waitFor(check, { timeout: 45_000, interval: 100 });
+/** Retries `check` until it no longer throws, and returns its result. */
+export async function eventually(check) {
+  let [result, lastError] = [];
+  const passes = async () => {
+    try {
+      result = await check();
+      return true;
+    } catch (error) {
+      lastError = error;
+      return false;
+    }
+  };
+  await until(passes, 'a check to pass', 100).catch(() => Promise.reject(lastError));
+  return result;
+}
+
+/** Installs a release once for all tests. At a fixed path, it can also reuse its code cache. */
+function installShared(release) {
+  const project = join(top, 'dist', 'released', release.commit);
+  if (!existsSync(project)) {
+    mkdirSync(dirname(project), { recursive: true });
+    const partial = mkdtempSync(`${project}-`);
+    installRelease(top, partial, release);
+    try {
+      renameSync(partial, project);
+    } catch (error) {
+      // Another test file may have been faster.
+      rmSync(partial, { recursive: true });
+      if (!existsSync(project)) throw error;
+    }
+  }
+  return join(project, 'node_modules', 'doozer');
+}
 
 /** A temporary directory and the processes and clients that a test starts in it. */
 export class Sandbox {
@@ -38,12 +77,10 @@ export class Sandbox {
   install(version) {
     if (!this.#packages.has(version)) {
       const release = releases.find((release) => release.version === version);
-      const project = this.path(version);
-      if (version === 'current') {
-        mkdirSync(join(project, 'node_modules'), { recursive: true });
-        symlinkSync(top, join(project, 'node_modules/doozer'));
-      }
-      this.#packages.set(version, release ? installRelease(top, project, release) : top);
+      const installed = version === 'current' ? top : installShared(release);
+      mkdirSync(this.path(version, 'node_modules'), { recursive: true });
+      symlinkSync(installed, this.path(version, 'node_modules/doozer'));
+      this.#packages.set(version, installed);
     }
     return this.#packages.get(version);
   }
