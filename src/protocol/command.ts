@@ -172,12 +172,14 @@ const bootstrapFields = fields({
   files: list(record({ path, body: longBody }), undefined, 'u16'),
 });
 
+const [bootstrapKind, raiseVersionKind] = [4, 13];
+
 const commands = byKind({
   ...writes,
   nop: kind(3, {}),
   /** Includes only the limits that exist in its behaviour version. */
   found: {
-    number: 4,
+    number: bootstrapKind,
     write(to: Writer, command: BootstrapCommand): void {
       bootstrapFields.write(to, { ...command, ...command.limits });
       if (command.behaviourVersion < sessionsVersion) return;
@@ -208,7 +210,7 @@ const commands = byKind({
   grant: kind(10, { lengthMs: whole, window: u32 }),
   revoke: kind(11, { lease: leaseId }),
   expire: kind(12, { term, leases: list(leaseId) }),
-  raiseVersion: kind(13, { behaviourVersion: u32 }),
+  raiseVersion: kind(raiseVersionKind, { behaviourVersion: u32 }),
   takeKeys: kind(14, {
     space: text,
     form: orNull(enumOf(keyForms)),
@@ -282,6 +284,16 @@ export function decodeEnvelope(bytes: Uint8Array): CommandEnvelope {
   }
   const command = { kind: 'unreadable' } as const;
   return { origin, session: noSession, seq: 0, ackedBelow: 0, by: null, wallSeconds: 0, command };
+}
+
+/** Decodes a command only if it sets the behaviour version. For any other, it reads a single byte. */
+export function decodeVersionCommand(
+  bytes: Uint8Array,
+): Extract<Command, { kind: 'found' | 'raiseVersion' }> | null {
+  const number = (bytes[1] ?? 0) & ~(sessionFlag | authorFlag);
+  if (number !== bootstrapKind && number !== raiseVersionKind) return null;
+  const { command } = decodeEnvelope(bytes);
+  return command.kind === 'found' || command.kind === 'raiseVersion' ? command : null;
 }
 
 /** Decodes only the origin of a command. Returns `nilOrigin` if it is malformed. */

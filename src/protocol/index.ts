@@ -53,6 +53,7 @@ export {
   entryHeaderBytes,
   putEntryHeader,
 } from './entry.ts';
+export { checkEntryVersion, findRaisedVersion, findUnsupportedVersion } from './entry-version.ts';
 export { decodeMembership, encodeMembership } from './membership.ts';
 export type { PeerFrame } from './peer/frame.ts';
 export {

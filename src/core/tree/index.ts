@@ -89,6 +89,7 @@ export {
   peekNextKey,
   remainingKeys,
 } from './keys.ts';
+export { describeLaterVersion, LaterReleaseError } from './later-release.ts';
 export type { Lease, Session } from './lease.ts';
 export { isSingleFileLease, leaseKey, mayUseLease } from './lease.ts';
 export type { LeasePool } from './lease-counts.ts';

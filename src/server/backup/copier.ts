@@ -8,15 +8,16 @@ import {
   logIndex,
   sameLineage,
 } from '../../base/index.ts';
+import { newestVersion } from '../../core/tree/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
 import { type BackupProgress, decodeEntry } from '../../protocol/index.ts';
 import { UploadBacklog } from './backlog.ts';
 import { type BackupStore, readEpochState } from './catalogue.ts';
-import { noHash } from './entries.ts';
+import { type EntryIdentity, identifyEntry, noHash } from './entries.ts';
 import { describeSuccessor, enterEpoch, findSuccessor, type SettledEpochs } from './epochs.ts';
 import { checkNoFork, forkError } from './fork.ts';
-import { storeSnapshot } from './full-copy.ts';
+import { storeFullCopy, storeSnapshot } from './full-copy.ts';
 import { hasOnlyCheckpoints, storeIncrement } from './increment.ts';
 import { checkStore } from './marker.ts';
 import { fullCopyEndName } from './names.ts';
@@ -25,6 +26,9 @@ import { PeerCopiers } from './peer-copiers.ts';
 import { findLatestIncrement, readStoredEnd, type StoredLogEnd } from './stored-end.ts';
 import { TakeoverWatch } from './takeover-watch.ts';
 import type { CopyReport, NodeLog } from './types.ts';
+import { findBootstrapState } from './versions/bootstrap-state.ts';
+import { VersionFences } from './versions/fences.ts';
+import { readStoredVersions } from './versions/stored-version.ts';
 
 export type CopierDeps = BackupStore & {
   readonly node: NodeLog;
@@ -70,6 +74,8 @@ export class Copier {
   #settledEpochs: SettledEpochs = { throughEpoch: 0 };
   /** The end of the stored log, or `null` if it must be read from the store. */
   #storedLogEnd: StoredLogEnd | null = null;
+  /** Replaced whenever that end is read, because earlier fences may not be in the store. */
+  #fences = new VersionFences();
   #isActiveCopier = false;
   /** The first index of the latest known increment. Listings start there. */
   #listingStartIndex = 0;
@@ -468,6 +474,12 @@ export class Copier {
     await this.#registerEpochAndCheckStore(nodeState);
     const end = await readStoredEnd(this.#deps, nodeState.lineage, nodeState.committed.index);
     await this.#checkNoFork(nodeState, end);
+    const { digests, lineage } = nodeState;
+    this.#fences = new VersionFences(
+      digests.some(({ version }) => version === newestVersion)
+        ? digests
+        : await readStoredVersions(this.#deps, lineage, end.lastEntry.index),
+    );
     this.#setStoredEnd(end, nodeState.committed.index);
     return end;
   }
@@ -485,18 +497,35 @@ export class Copier {
   }
 
   async #upload(end: StoredLogEnd, response: NodeResponse): Promise<void> {
+    if (end.lastEntry.index === 0 && (await this.#storeBootstrapState(response))) return;
     const clocks = this.#node.trimAndGetClockPairsFrom(
       decodeEntry(response.entries[0] as Uint8Array).time,
     );
-    const digests = response.digests.filter((digest) => digest.index > this.#uploadedDigestIndex);
+    const agreed = response.digests.filter((digest) => digest.index > this.#uploadedDigestIndex);
+    const digests = this.#fences.addTo(agreed, response.entries);
     this.#backlog.recordCommitted(response.committed.index);
     this.#setStoredEnd(await storeIncrement(this.#deps, end, { ...response, digests }, clocks));
     this.#uploadedAtMs = this.#deps.clock.now();
     this.#listingStartIndex = end.lastEntry.index + 1;
     this.#uploadedDigestIndex = Math.max(
       this.#uploadedDigestIndex,
-      ...digests.map((digest) => digest.index),
+      ...agreed.map((digest) => digest.index),
     );
+  }
+
+  /** Starts the backup with a full copy, if the cluster's behaviour version needs that. */
+  async #storeBootstrapState({ entries, lineage }: NodeResponse): Promise<boolean> {
+    const state = findBootstrapState(entries);
+    if (state === null) return false;
+    const lastEntry = identifyEntry(entries[state.appliedIndex - 1] as Uint8Array);
+    const wallMs = this.#node.wallMsAt(state.clusterTime) ?? this.#deps.wallMs();
+    const origin = { wallMs, entryHash: lastEntry.hash, isRestored: false };
+    this.#setFullCopyAsEnd(
+      await storeFullCopy(this.#deps, lineage, state, origin),
+      lastEntry,
+      wallMs,
+    );
+    return true;
   }
 
   /**
@@ -514,12 +543,15 @@ export class Copier {
       { after, index },
       'the log after the last upload was compacted; stored a full copy instead',
     );
-    const lastEntry = { index, term, hash: noHash };
+    this.#setFullCopyAsEnd(stored.name, { index, term, hash: noHash }, stored.wallMs);
+  }
+
+  #setFullCopyAsEnd(name: string, lastEntry: EntryIdentity, wallMs: number): void {
     this.#setStoredEnd({
       lastEntry,
       secondToLastEntry: lastEntry,
-      lastEntryWallMs: stored.wallMs,
-      objectName: fullCopyEndName(stored.name),
+      lastEntryWallMs: wallMs,
+      objectName: fullCopyEndName(name),
     });
   }
 

@@ -1,6 +1,11 @@
 // Reads from a backup store which unique keys and etcd revisions a cluster has issued.
 import { type Lineage, sameLineage } from '../../base/index.ts';
-import { extractKeySpaces, type KeySpaceState, type TreeState } from '../../core/tree/index.ts';
+import {
+  extractKeySpaces,
+  type KeySpaceState,
+  LaterReleaseError,
+  type TreeState,
+} from '../../core/tree/index.ts';
 import { unlessArchived } from './archived.ts';
 import { type BackupStore, listFullCopies, type StoredEpoch } from './catalogue.ts';
 import { readExtent } from './clusters.ts';
@@ -13,14 +18,17 @@ import { isStoredEnd } from './stored-end.ts';
 export type EpochEnds = {
   /**
    * The unique keys of each epoch. `null` if they cannot be determined, because the store cannot
-   * prevent two nodes from starting the same epoch or because part of it is damaged.
+   * prevent two nodes from starting the same epoch or because part of it is unreadable.
    */
   readonly keySpaces: readonly KeySpaceState[] | null;
   /** The highest etcd revision, or 0 if no readable epoch had the etcd API. */
   readonly etcdRevision: number;
   /** The history limit that the cluster had at that revision. */
   readonly etcdHistoryBytesMax: number;
-  /** False if the end of an epoch is damaged or archived, so `etcdRevision` may be too low. */
+  /**
+   * False if the end of an epoch is damaged, archived or from a later release, so `etcdRevision`
+   * may be too low.
+   */
   readonly isComplete: boolean;
 };
 
@@ -34,11 +42,11 @@ export async function readEpochEnds(
   const keys: KeySpaceState[] = [];
   let [etcdRevision, etcdHistoryBytesMax] = [0, 0];
   let isLatestArchived = false;
-  let isDamaged = false;
+  let isUnreadable = false;
   for (const epoch of epochs) {
     const end = await readEpochEnd(deps, epoch, known);
     if (end === null) continue;
-    isDamaged ||= end === 'damaged';
+    isUnreadable ||= end === 'unreadable';
     // Only the latest epoch must be readable. An epoch that follows an archived one either started
     // beyond that one's keys or started with key issuing suspended.
     isLatestArchived = end === 'archived';
@@ -47,7 +55,7 @@ export async function readEpochEnds(
     if (end.etcd === null || end.etcd.revision < etcdRevision) continue;
     [etcdRevision, etcdHistoryBytesMax] = [end.etcd.revision, end.etcd.historyBytesMax];
   }
-  const isComplete = !isDamaged && !isLatestArchived;
+  const isComplete = !isUnreadable && !isLatestArchived;
   return {
     keySpaces: holdsClaims && isComplete ? keys : null,
     etcdRevision,
@@ -61,7 +69,7 @@ async function readEpochEnd(
   deps: RestoreDeps,
   epoch: StoredEpoch,
   known: TreeState | null,
-): Promise<TreeState | 'archived' | 'damaged' | null> {
+): Promise<TreeState | 'archived' | 'unreadable' | null> {
   const { lineage } = epoch.claim;
   try {
     if (epoch.state !== 'begun' || (await readExtent(deps, epoch)) === null) return null;
@@ -71,7 +79,7 @@ async function readEpochEnd(
     await latest.values.close();
     return latest.state;
   } catch (error) {
-    if (isCorrupt(error)) return 'damaged';
+    if (isCorrupt(error) || error instanceof LaterReleaseError) return 'unreadable';
     throw error;
   }
 }

@@ -6,6 +6,7 @@ import {
   diskValuesVersion,
   encodeSnapshot,
   formatStateDigest,
+  LaterReleaseError,
   type TreeState,
 } from '../../core/tree/index.ts';
 import type { SnapshotSource } from '../../io/interfaces/index.ts';
@@ -169,7 +170,7 @@ export async function readFullCopy(backupStore: BackupStore, full: string): Prom
 
 /**
  * Reads a full copy's state. @throws ERR_BACKUP_CORRUPT if it does not match the recorded digest
- * and index.
+ * and index; LaterReleaseError
  */
 export async function readFullState(
   backupStore: BackupStore & ProgressListener,
@@ -197,6 +198,7 @@ export async function readFullState(
   const state = await values
     .decodeSnapshot(readChunks(), estimatedBytes)
     .catch((error: unknown) => {
+      if (error instanceof LaterReleaseError) throw error;
       const isInvalid = error instanceof ClusterError && error.code === 'ERR_DISK_CORRUPT';
       throw isInvalid ? corruptObjectError(full, error.message) : error;
     });

@@ -1,6 +1,7 @@
 // One maintenance run on a backup store: prunes old objects, merges increments, and verifies the
 // backup with a test restore.
 import { ClusterError, type Lineage, limits, sameLineage } from '../../base/index.ts';
+import { LaterReleaseError } from '../../core/tree/index.ts';
 import type { Clock, Logger, StoredObject } from '../../io/interfaces/index.ts';
 import type { StoredFullCopy, StoredIncrement } from './catalogue.ts';
 import {
@@ -311,6 +312,8 @@ async function isReadable(backupStore: BackupStore, { prefix }: StoredFullCopy):
     return true;
   } catch (error) {
     if (isCorrupt(error)) return false;
+    // An earlier epoch may have run a later release, which can still read this copy.
+    if (error instanceof LaterReleaseError) return true;
     throw error;
   } finally {
     await values.close();

@@ -6,9 +6,20 @@ import {
   noTerm,
   type Revision,
 } from '../../base/index.ts';
-import { emptyTree, formatStateDigest, type TreeState } from '../../core/tree/index.ts';
+import {
+  describeLaterVersion,
+  emptyTree,
+  formatStateDigest,
+  LaterReleaseError,
+  type TreeState,
+} from '../../core/tree/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import { decodeEntry, decodeIncrement, type Increment } from '../../protocol/index.ts';
+import {
+  decodeEntry,
+  decodeIncrement,
+  findUnsupportedVersion,
+  type Increment,
+} from '../../protocol/index.ts';
 import {
   type BackupStore,
   listFullCopies,
@@ -67,6 +78,7 @@ const prefetchCount = 4;
  *
  * @throws ERR_BACKUP_CORRUPT for the first damage that cannot be worked around, with the last
  * revision before it; ERR_BAD_ARGUMENT if the backup does not go back far enough;
+ * LaterReleaseError if the state has a behaviour version that this release lacks;
  * ERR_STORE_UNREACHABLE, ERR_STORE_REFUSED.
  */
 export async function restore(
@@ -132,14 +144,27 @@ async function findStart(
   target: RestoreTarget,
   damage: string[],
 ): Promise<ReplayStart> {
+  let tooNew: LaterReleaseError | null = null;
   for (const full of fulls.toReversed()) {
     if (target.kind === 'time' && full.wallMs > target.wallMs) continue;
-    const start = await loadStart(deps, full, target, damage);
-    if (start !== null) return start;
+    try {
+      const start = await loadStart(deps, full, target, damage);
+      if (start !== null) return start;
+    } catch (error) {
+      if (!(error instanceof LaterReleaseError)) throw error;
+      tooNew = laterReleaseError(
+        target,
+        `a later release wrote the full copy from ${formatWallTime(full.wallMs)}`,
+        'states from before its `doozer finish-upgrade` can be restored with --at',
+      );
+      // A revision may precede this copy, and the replay fails unless it reaches that revision.
+      if (!('revision' in target)) throw tooNew;
+    }
   }
   const [first] = fulls;
   const hasLogFromStart =
     first === undefined ? logs.length > 0 : logs.some((log) => log.firstIndex === 1);
+  if (!hasLogFromStart && tooNew !== null) throw tooNew;
   if (!hasLogFromStart && first !== undefined && damage.length > 0) {
     const { epoch } = lineage;
     const at = formatWallTime(first.wallMs - 1);
@@ -198,10 +223,17 @@ function tooEarlyError(
   return new ClusterError('ERR_BAD_ARGUMENT', `Cannot restore ${what}: ${from}`);
 }
 
-const formatTarget = (target: RestoreTarget): string =>
-  'revision' in target
-    ? `${target.kind === 'etcdRevision' ? 'etcd ' : ''}revision ${target.revision}`
-    : 'that time';
+const laterReleaseError = (target: RestoreTarget, reason: string, hint: string) =>
+  new LaterReleaseError(
+    'ERR_STORE_REFUSED',
+    `Cannot restore ${formatTarget(target)}: ${reason}; use the release that wrote the backup, or a later one; ${hint}`,
+  );
+
+function formatTarget(target: RestoreTarget): string {
+  if (target.kind === 'newest') return 'the latest state';
+  if (target.kind === 'time') return 'that time';
+  return `${target.kind === 'etcdRevision' ? 'etcd ' : ''}revision ${target.revision}`;
+}
 
 /** The latest time that a `Date` can hold. */
 const wallMsMax = 8.64e15;
@@ -313,7 +345,12 @@ class LogReplay {
     ) {
       const increment = await this.#tryReadNextIncrement();
       if (increment === null) return;
-      await this.#applyIncrement(increment, { kind: 'newest' });
+      try {
+        await this.#applyIncrement(increment, { kind: 'newest' });
+      } catch (error) {
+        if (error instanceof LaterReleaseError) return;
+        throw error;
+      }
     }
   }
 
@@ -401,7 +438,7 @@ class LogReplay {
   }
 
   #recoveryHint(): string {
-    if (this.#lastAppliedEntry.index === 0) return 'nothing is stored before it';
+    if (this.#state.revision === 0) return 'nothing is stored before it';
     const { revision } = this.#state;
     const at = formatWallTime(this.#lastAppliedWallMs);
     return `everything before it can be restored with --at ${revision} (revision ${revision}, from ${at})`;
@@ -490,6 +527,12 @@ class LogReplay {
         this.#lastAppliedWallMs = wallMs;
       }
       if (hasReachedRevision(this.#state, target)) return this.#captureCurrentState();
+      const laterVersion = findUnsupportedVersion(entry);
+      if (laterVersion !== null) {
+        if (this.#candidateAtTargetTime !== null) return this.#candidateAtTargetTime;
+        const reason = `entry ${entry.index} starts ${describeLaterVersion(laterVersion)}`;
+        throw laterReleaseError(target, reason, this.#recoveryHint());
+      }
       this.#state = await this.#deps.values.apply(this.#state, entry);
       this.#lastAppliedEntry = { index: entry.index, term: entry.term, hash: noHash };
       this.#checkDigest(entry.index);

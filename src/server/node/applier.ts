@@ -19,7 +19,7 @@ import {
   type View,
 } from '../../core/tree/index.ts';
 import { History, type PinStep, type SavedHistory, WatchHub } from '../../core/watch/index.ts';
-import { toChange } from '../../protocol/index.ts';
+import { checkEntryVersion, toChange } from '../../protocol/index.ts';
 import type { Values } from '../values/index.ts';
 import type { CommonDeps } from './common.ts';
 import { type EntryResult, EntryRunner } from './entry-runner.ts';
@@ -168,6 +168,7 @@ export class Applier {
     let count = 0;
     while (this.applicableEntryCount > 0) {
       const entry = must(this.#peek(0), 'the queue must have an entry while its count is positive');
+      checkEntryVersion(entry);
       const { pausedChange } = this.#runner;
       const change = pausedChange ?? toChange(entry);
       const isPrepared =

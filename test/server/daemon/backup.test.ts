@@ -101,7 +101,9 @@ test('a maintenance process verifies the backup and stores a full copy', async (
     await until(async () => found('/log/').length > before, 'the write is copied');
   }
   const then = Date.now() / 1000 - 2 * 86_400;
-  for (const name of found('/log/')) utimesSync(join(folder, name), then, then);
+  for (const name of [...found('/log/'), ...found('/full/')])
+    utimesSync(join(folder, name), then, then);
+  const fullCopyCount = found('/end').length;
 
   const orders = {
     backup,
@@ -123,7 +125,7 @@ test('a maintenance process verifies the backup and stores a full copy', async (
     trouble: null,
   });
   expect(found('-final')).toHaveLength(1);
-  expect(found('/end')).toHaveLength(1);
+  expect(found('/end')).toHaveLength(fullCopyCount + 1);
 });
 
 test('doozerd restore -replace replaces a cluster and can be repeated after an interruption', async () => {

@@ -2,7 +2,10 @@
 import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { clusterId, must, utf8 } from '../../../src/base/index.ts';
-import { isUnrecoverableError, openWal } from '../../../src/server/wal/index.ts';
+import { newestVersion } from '../../../src/core/tree/index.ts';
+import { encodeEnvelope } from '../../../src/protocol/index.ts';
+import { checkDataDir, isUnrecoverableError, openWal } from '../../../src/server/wal/index.ts';
+import { envelopeOf } from '../../support/envelope.ts';
 import type { MemoryDisk } from '../../support/memory-disk.ts';
 import {
   createMemoryWal,
@@ -158,6 +161,26 @@ const cases: readonly Case[] = [
     lost: false,
   },
 ];
+
+test('a log that starts a later behaviour version is unusable, although its identity file is older', async () => {
+  const { disk, wal } = await createMemoryWal();
+  const raise = { kind: 'raiseVersion', behaviourVersion: newestVersion + 1 };
+  const entries = [{ ...entry(1, 1, ''), bytes: encodeEnvelope(envelopeOf(raise, 1)) }];
+  await wal.log.save(persist({ hardState: makeHardState(1), entries }));
+  await wal.stop();
+  const found = `entry 1 starts behaviour version ${newestVersion + 1}`;
+  expect(await checkDataDir(disk)).toMatchObject({
+    verdict: 'unusable',
+    problems: [
+      { found: expect.stringContaining(found), means: expect.stringMatching(/^run the release/) },
+    ],
+  });
+  const reopened = await openWal({ disk, logger: recordingLogger(), options: small });
+  const error = await reopened.recover().catch((thrown) => thrown);
+  await reopened.stop();
+  expect(error.message).toContain(found);
+  expect(isUnrecoverableError(error)).toBe(false);
+});
 
 test.each(cases)(
   '$name: reports the location, the cause and advice',

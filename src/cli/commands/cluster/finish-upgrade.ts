@@ -19,7 +19,7 @@ const refusal = (reasons: readonly string[], advice: string): ClusterError =>
     `Cannot finish the upgrade: ${reasons.join(', ')}; ${advice}`,
   );
 
-/** A node of an older release knows no later behaviour version, so it would report success. */
+/** A node of an older release would report success, but only raise the cluster to its own version. */
 async function checkRelease(client: Client): Promise<void> {
   const { members, nodeId, address, version } = await client.admin.health();
   const nodes = [{ id: nodeId, address, version }];
@@ -82,8 +82,8 @@ With --json: {"finished": true}.`,
       throw refusal([...listOlderMembers(found), ...replicas], replicaAdvice);
     }
     try {
-      await client.admin.finishUpgrade();
       await checkRelease(client);
+      await client.admin.finishUpgrade();
     } catch (error) {
       const isRefusal = error instanceof ClusterError && error.code === 'ERR_MEMBERSHIP_REFUSED';
       if (!isRefusal || replicas.length === 0) throw error;

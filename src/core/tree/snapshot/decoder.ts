@@ -19,6 +19,7 @@ import {
 import { decodePathBytes, isInEtcd, parsePath, rootPath } from '../../paths/index.ts';
 import { AuthorReader } from '../authors.ts';
 import { type EtcdHeader, EtcdIndexReader, readEtcdHeader } from '../etcd/snapshot.ts';
+import { describeLaterVersion, LaterReleaseError } from '../later-release.ts';
 import { defaultTreeLimits, type TreeState } from '../state.ts';
 import { readFileRecord } from '../storage/file-record.ts';
 import { fileLargePartBytes, isLargeValue, largePartBytes } from '../storage/large-values.ts';
@@ -34,6 +35,7 @@ import {
   type Event,
   etcdVersion,
   laterLimits,
+  newestVersion,
   sessionsVersion,
   type TreeLimits,
 } from '../types.ts';
@@ -237,6 +239,8 @@ class TreeSnapshotDecoder {
   }
 
   #acceptFormat(format: number): void {
+    if (format > Math.max(newestSnapshotFormat, localSnapshotFormat))
+      throw laterReleaseError(`the unknown format ${format}`);
     // A copy is made of what another node sent, which must not refer to this node's values.
     this.#isLocalFormat =
       format === localSnapshotFormat && this.#diskValues !== null && this.#localCopyWriter === null;
@@ -411,8 +415,16 @@ function copyRecord(
   writer.endRecord(start, flags);
 }
 
+const laterReleaseError = (what: string): LaterReleaseError =>
+  new LaterReleaseError(
+    'ERR_DISK_CORRUPT',
+    `Cannot read the snapshot: it has ${what}; run the release that wrote it, or a later one`,
+  );
+
 function readHeader(reader: ByteReader): SnapshotHeader {
   const behaviourVersion = reader.varint();
+  if (behaviourVersion > newestVersion)
+    throw laterReleaseError(describeLaterVersion(behaviourVersion));
   const appliedIndex = logIndex(reader.varint());
   const appliedTerm = term(reader.varint());
   const time = clusterTime(reader.varint());

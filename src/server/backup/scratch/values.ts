@@ -14,7 +14,7 @@ import {
   walkValuesRead,
 } from '../../../core/tree/index.ts';
 import type { SnapshotSource } from '../../../io/interfaces/index.ts';
-import { toChange } from '../../../protocol/index.ts';
+import { checkEntryVersion, toChange } from '../../../protocol/index.ts';
 import {
   batchByBytes,
   IncomingSnapshot,
@@ -165,12 +165,17 @@ export class ScratchValues {
   }
 }
 
-/** Applies an entry outside a running node, after loading the values that it reads. */
+/**
+ * Applies an entry outside a running node, after loading the values that it reads.
+ *
+ * @throws LaterReleaseError
+ */
 export async function applyWithValues(
   values: Values,
   state: TreeState,
   entry: Entry,
 ): Promise<ApplyResult> {
+  checkEntryVersion(entry);
   const change = toChange(entry);
   const { body } = change;
   const files =

@@ -3,13 +3,14 @@
 import { bootNumber, type Membership, term } from '../../../base/index.ts';
 import type { Entry, Position, SnapshotMeta } from '../../../core/raft/index.ts';
 import type { Disk } from '../../../io/interfaces/index.ts';
+import { findUnsupportedVersion } from '../../../protocol/index.ts';
 import { dataDirNames } from '../format/layout.ts';
 import { findMostUpToDate, isAtLeastAsUpToDate } from '../format/position.ts';
 import type { SavedState } from '../hard-state.ts';
 import type { Identity } from '../identity.ts';
 import { listSegments, type Segment, type SegmentGap } from '../segments.ts';
 import { listSnapshots, type SnapshotList, type StoredSnapshot } from '../snapshot-list.ts';
-import { CorruptError, dataLostError } from './corrupt.ts';
+import { CorruptError, dataLostError, unknownContentsError } from './corrupt.ts';
 import {
   checkOwner,
   chooseSnapshot,
@@ -55,6 +56,7 @@ export async function examineDataDir(
   const readable = entriesAfter(snapshot, scannedLog, damaged.at(-1)?.error.damage ?? null);
   const entries = readable.filter(({ index }) => index <= (scannedLog.truncatedTo?.index ?? index));
   checkTerm(scannedLog, state);
+  checkVersions(entries);
   const end = entries.at(-1) ?? snapshot;
   const evidence = findMostUpToDate([
     state.suspect,
@@ -63,6 +65,16 @@ export async function examineDataDir(
   ]);
   const suspect = evidence === null || isAtLeastAsUpToDate(end, evidence) ? null : evidence;
   return { segmentFiles, snapshots, scannedLog, snapshot, unrelatedSnapshots, entries, suspect };
+}
+
+/** The identity file records a new behaviour version only after its entry has been applied. */
+function checkVersions(entries: readonly Entry[]): void {
+  for (const entry of entries) {
+    const version = findUnsupportedVersion(entry);
+    if (version === null) continue;
+    const reason = `entry ${entry.index} starts behaviour version ${version}`;
+    throw unknownContentsError(dataDirNames.log, reason);
+  }
 }
 
 /**
