@@ -2,6 +2,30 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { codeCacheEnv } from './tools/files.mjs';
 
+/** Tests whose point is their size. `npm run test:nightly` runs only these. */
+const nightlyTests = 'test/**/*.nightly.test.ts';
+/** These measure the heap, so each needs a process without the remains of other tests. */
+const heapTests = 'test/**/estimates.test.ts';
+
+const createProject = (name: string, test: object) => ({
+  extends: true as const,
+  test: { name, ...test },
+});
+
+// Test files share their worker's modules, which cuts 40 small files from 4.7 s to 0.5 s. Tests must
+// undo any changes to their process.
+const projects =
+  process.env['TEST_TIER'] === 'nightly'
+    ? [createProject('nightly', { include: [nightlyTests], isolate: false })]
+    : [
+        createProject('shared', {
+          include: ['test/**/*.test.ts'],
+          exclude: ['**/node_modules/**', nightlyTests, heapTests],
+          isolate: false,
+        }),
+        createProject('heap', { include: [heapTests], isolate: true }),
+      ];
+
 export default defineConfig({
   // Tests load the build from dist, because transforming the source again takes seconds per file
   // and runs slower.
@@ -14,23 +38,18 @@ export default defineConfig({
     ],
   },
   test: {
+    projects,
     server: { deps: { external: [/\/dist\/(src|firedrills)\//] } },
-    include: ['test/**/*.test.ts'],
     env: codeCacheEnv,
     globalSetup: ['test/support/build.ts'],
     setupFiles: ['test/support/seed.ts'],
-    // Test files share their worker's modules, which cuts 40 small files from 4.7 s to 0.5 s. This
-    // is safe because src/ has no module-level state except the library's warnings. Tests must undo
-    // any changes to their process.
-    isolate: false,
     pool: 'forks',
     // One extra worker, because tests with real nodes spend much of their time waiting.
     maxWorkers: availableParallelism() + 1,
     // The timeouts only catch hangs. They are generous because a busy machine can be slow.
     testTimeout: 60_000,
     hookTimeout: 60_000,
-    // V8 may free the remains of earlier tests while `expectEstimate` measures the heap.
-    retry: { count: 2, condition: /^less memory than expected/ },
+    expect: { poll: { timeout: 45_000 } },
     allowOnly: false,
   },
 });

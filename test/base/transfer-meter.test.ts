@@ -1,8 +1,9 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import { limits, observeProgress, TransferMeter } from '../../src/base/index.ts';
+import { eventually } from '../support/until.ts';
 
 /** Counts the reports for chunks of `bytes` that arrive every `everyMs`. */
 function reports(count, bytes, everyMs, endsMessage = false) {
@@ -62,15 +63,15 @@ test('both ends of a WebSocket see the progress of a message, and pings are not 
     onPendingBytes: (bytes) => (pending = bytes),
   });
   sender.ping();
-  await vi.waitFor(() => expect(pending).toBe(0));
+  await eventually(() => expect(pending).toBe(0));
 
   allowed = 5000;
   sender.send(new Uint8Array(12_000));
-  await vi.waitFor(() => expect(pending).toBe(5000));
+  await eventually(() => expect(pending).toBe(5000));
   allowed = 5000;
   forward();
-  await vi.waitFor(() => expect([...seen]).toEqual(['receiver inbound', 'sender outbound']));
+  await eventually(() => expect([...seen]).toEqual(['receiver inbound', 'sender outbound']));
   allowed = Infinity;
   forward();
-  await vi.waitFor(() => expect(pending).toBe(0));
+  await eventually(() => expect(pending).toBe(0));
 });

@@ -1,7 +1,8 @@
 // The Locks, Leases and Cluster pages of the web view, in a real browser.
 import type { Page } from 'playwright-core';
-import { beforeAll, describe, expect, test, vi } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { accessFile } from '../server/api/rpc/support/accounts.ts';
+import { eventually } from '../support/until.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
 import { expectAccessible, secrets, TestConsole } from './support/console.ts';
 import { expectToFit, row, waitForRows } from './support/reports.ts';
@@ -53,7 +54,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await click(page, /^Release \/lock\/deploy/);
     await click(page, 'Release');
     await page.waitForSelector('text=This lock is free');
-    await vi.waitFor(() => expect(second.isLost).toBe(true), 30_000);
+    await eventually(() => expect(second.isLost).toBe(true));
   });
 
   test('finds a lease by its file and revokes it, and reports a lost response as unknown', async () => {

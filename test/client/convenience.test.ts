@@ -2,6 +2,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { ClusterError } from '../../src/base/index.ts';
 import { del, put } from '../../src/client/index.ts';
+import { until } from '../support/until.ts';
 import { codeOf, opened, outcomeOf, World } from './world.ts';
 
 describe('a write', () => {
@@ -137,7 +138,7 @@ describe('a client', () => {
     const following = (async () => {
       for await (const files of client.follow('/*')) sizes.push(files.size);
     })();
-    await vi.waitUntil(() => sizes.length === 1);
+    await until(() => sizes.length === 1);
     await client.close();
     await following;
     expect(sizes).toEqual([1]);

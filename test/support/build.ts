@@ -7,4 +7,6 @@ import { spawnSync } from 'node:child_process';
 export const setup = () => {
   if (process.env['BUILT'] !== undefined) return;
   spawnSync(process.execPath, ['tools/build.mjs'], { stdio: 'inherit' });
+  // Each project of the configuration runs this set-up.
+  process.env['BUILT'] = '1';
 };

@@ -37,5 +37,5 @@ export async function expectEstimate(estimate: EstimateCase): Promise<void> {
   const estimated = Math.round((getEstimatedBytes() - estimatedBefore) / count);
   const message = `each is estimated at ${estimated} bytes and takes ${real}`;
   expect(estimated, message).toBeGreaterThanOrEqual(real);
-  expect(estimated, `less memory than expected: ${message}`).toBeLessThanOrEqual(slack * real);
+  expect(estimated, message).toBeLessThanOrEqual(slack * real);
 }

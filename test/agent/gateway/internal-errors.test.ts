@@ -11,6 +11,7 @@ import { InternalErrors } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/io/system/index.ts';
 import { silentLogger as logger } from '../../server/api/rpc/support/silent.ts';
 import { encodeQuery, readMessage } from '../../support/dns.ts';
+import { eventually } from '../../support/until.ts';
 import { instance, sendRequest, startProxy } from './proxy/support/proxied.ts';
 import { createTable } from './support/tables.ts';
 
@@ -38,7 +39,7 @@ test('the proxy responds with 500 after an exception, and says whether the servi
   });
   expect((await sendRequest(port, 'web.localhost')).body).toBe('ok');
   expect(errors.counts).toEqual([['proxy', 2]]);
-  await vi.waitFor(() => expect(proxy.stats().open).toBe(0), 10_000);
+  await eventually(() => expect(proxy.stats().open).toBe(0));
 });
 
 test('the DNS server responds with SERVFAIL after an exception', async () => {

@@ -1,10 +1,11 @@
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { SingletonLock, type SingletonLockOptions } from '../../../src/agent/registration/index.ts';
 import type { ClusterError } from '../../../src/base/index.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { connected, serve } from '../../client/fake-server.ts';
+import { until } from '../../support/until.ts';
 
 const lock = '/run/shop/lock';
 
@@ -52,11 +53,11 @@ it('stays on standby while the cluster temporarily rejects it', async () => {
   const held = await (await connected({ addresses: [address] })).lock(lock);
   const turn = start().waitForTenure(new AbortController().signal);
   turn.catch((error: ClusterError) => lines.push(`gone: ${error.message}`));
-  await vi.waitUntil(() => node.count('create') === 2, 20_000);
+  await until(() => node.count('create') === 2);
   aMinuteLater();
   cluster.secret = 'another';
   node.cut();
-  await vi.waitUntil(() => lines.some((line) => line.includes('permission denied')), 20_000);
+  await until(() => lines.some((line) => line.includes('permission denied')));
   cluster.secret = '';
   // All leases have expired meanwhile.
   for (const { path } of [...cluster.events]) cluster.delete(path);
@@ -71,11 +72,11 @@ it('logs why the service could not be registered, and still releases the lock to
   const one = start();
   const turn = await one.waitForTenure(new AbortController().signal);
   one.reportHealth('failing');
-  await vi.waitUntil(() => lines.length > 0, 20_000);
+  await until(() => lines.length > 0);
   const other = (await connected({ addresses: [address] })).lock(lock);
-  await vi.waitUntil(() => node.count('create') === 2, 20_000);
+  await until(() => node.count('create') === 2);
   one.offerHandover();
-  await vi.waitUntil(() => turn?.stopSignal.aborted, 20_000);
+  await until(() => turn?.stopSignal.aborted);
   void one.waitForTenure(new AbortController().signal);
   await other;
   expect(lines).toEqual([expect.stringContaining('shop is not registered')]);

@@ -3,10 +3,11 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { top } from '../../../tools/files.mjs';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { serve } from '../../client/fake-server.ts';
+import { eventually } from '../../support/until.ts';
 import { startProgram } from '../program.ts';
 
 function setUp() {
@@ -118,7 +119,7 @@ test('doozer get loads neither TLS nor any package', async () => {
 test('a node saves its code when it has started', async () => {
   const { directory, env } = setUp();
   startProgram(['doozerd', '-l', '127.0.0.1:0', '-w', 'false', '-data', 'none'], { env });
-  await vi.waitFor(() => {
+  await eventually(() => {
     const [name] = fs.readdirSync(directory);
     expect(fs.readFileSync(join(directory, name)).includes('"node started"')).toBe(true);
   }, 30_000);

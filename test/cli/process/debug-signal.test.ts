@@ -1,14 +1,14 @@
 // SIGUSR1 neither opens Node's debugger nor ends one of our processes.
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { serve } from '../../client/fake-server.ts';
+import { eventually } from '../../support/until.ts';
 import { startProgram } from '../program.ts';
 
 // If a debugger opens by mistake, it listens on a free port instead of the default one.
 const NODE_OPTIONS = '--debug-port=0';
-const until = (check: () => void) => vi.waitFor(check, 20_000);
 
 test('doozerd ignores SIGUSR1', { timeout: 30_000 }, async () => {
   const { child, said } = startProgram(
@@ -17,12 +17,12 @@ test('doozerd ignores SIGUSR1', { timeout: 30_000 }, async () => {
       env: { NODE_OPTIONS },
     },
   );
-  await until(() => expect(said.errors).toContain('"role":"leader"'));
+  await eventually(() => expect(said.errors).toContain('"role":"leader"'));
   child.kill('SIGUSR1');
   // Each round trip through the event loop gives the first signal time to act.
   for (const level of ['debug', 'info']) {
     child.kill('SIGUSR2');
-    await until(() => expect(said.errors).toContain(`"now":"${level}"`));
+    await eventually(() => expect(said.errors).toContain(`"now":"${level}"`));
   }
   expect(said.errors).not.toMatch(/debugger|inspector/i);
 });
@@ -42,7 +42,7 @@ test.runIf(process.platform === 'linux')(
         /SigIgn:\s*(\w+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? [];
       return (BigInt(`0x${mask}`) & (1n << 9n)) !== 0n;
     };
-    await until(() => {
+    await eventually(() => {
       const children = spawnSync('ps', ['-o', 'pid=', '--ppid', `${child.pid}`]).stdout.toString();
       // The guard shell ignores SIGUSR1, while the user's program keeps the default action.
       expect(children.trim().split(/\s+/).map(ignoresUsr1).sort()).toEqual([false, true]);

@@ -1,6 +1,7 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { noBytes, sameBytes, utf8 } from '../../../src/base/index.ts';
 import { connect } from '../../../src/client/connect/index.ts';
+import { eventually } from '../../support/until.ts';
 import { FakeCluster } from '../fake-cluster.ts';
 import { connected, serve, silentPort } from '../fake-server.ts';
 import { codeOf } from '../world.ts';
@@ -86,7 +87,7 @@ describe('connect()', () => {
     const abort = new AbortController();
     const bootUri = `doozer:?ca=${boot.address}`;
     const opening = codeOf(connect({ uri: 'doozer:?cn=prod', bootUri, signal: abort.signal }));
-    await vi.waitFor(() => expect(boot.node.count('walk')).toBe(1));
+    await eventually(() => expect(boot.node.count('walk')).toBe(1));
     abort.abort();
     expect(await opening).toBe('ERR_CANCELLED');
   });

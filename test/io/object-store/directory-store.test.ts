@@ -18,6 +18,7 @@ import { utf8 } from '../../../src/base/index.ts';
 import { DirectoryStore, toDirectoryError } from '../../../src/io/object-store/directory-store.ts';
 import { openStore } from '../../../src/io/object-store/index.ts';
 import { describeStore, listNames } from '../../contracts/store.contract.ts';
+import { eventually } from '../../support/until.ts';
 
 let scratch: string;
 let created = 0;
@@ -127,7 +128,7 @@ describe('the directory store', () => {
     const store = new DirectoryStore(directory, boundMs);
     const slow = Promise.all(['a', 'b'].map((name) => store.read(name)));
     // Each read makes two calls, and the second blocks.
-    await vi.waitFor(() => expect(boundMs).toHaveBeenCalledTimes(4));
+    await eventually(() => expect(boundMs).toHaveBeenCalledTimes(4));
     const queued = store.create('c', utf8('x'));
     await vi.advanceTimersByTimeAsync(1000);
     // A reader that opens its pipe late needs another writer.

@@ -7,6 +7,7 @@ import { obstacleNames } from '../../../src/core/health/index.ts';
 import { type Command, newestVersion } from '../../../src/core/tree/index.ts';
 import type { Node, NodeStatus } from '../../../src/server/node/index.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { eventually } from '../../support/until.ts';
 import { ProbedNode } from './probed-node.ts';
 
 /** What the probes report for each kind of obstacle. `fails` stands for 503 with the state's name. */
@@ -105,7 +106,7 @@ test.each(states.map((state) => ({ voters: 'ABC', verdict: 'degraded', ...state 
     void watch.ended.then((error) => {
       stream = error?.message === 'etcdserver: no leader' ? 'ended' : `${error?.message}`;
     });
-    await vi.waitFor(async () => {
+    await eventually(async () => {
       await cluster.run(limits.tickMs);
       expect(watch.responses).toMatchObject([{ created: true }]);
     });

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { get, put, when } from '../../../src/client/connect/index.ts';
-import { until } from '../../support/until.ts';
+import { eventually, until } from '../../support/until.ts';
 import {
   blockingReads,
   readMetric,
@@ -150,7 +150,7 @@ test('a replica with a damaged value loads its data again', async () => {
   await awaitSnapshot(replica);
   damage(nodes.data('r'), sampleValue(20));
   await until(() => existsSync(join(nodes.data('r'), 'aside')), 'the data is set aside');
-  await vi.waitFor(async () => expectData(await only(replica)), { timeout: 20_000 });
+  await eventually(async () => expectData(await only(replica)));
 });
 
 test('on a single node, a damaged value fails only its own requests until it is written again', async () => {

@@ -1,6 +1,7 @@
 import { startCluster } from 'doozer/node';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { nodeId } from '../../../src/base/index.ts';
+import { until } from '../../support/until.ts';
 
 test('an in-memory cluster starts with all its voters and survives the loss of its leader', async () => {
   await using cluster = await startCluster(3, { secret: 'of the nodes' });
@@ -25,7 +26,7 @@ test('a removed node rejoins with a new id and does not bootstrap a cluster', as
   const client = await cluster.connect();
   const id = node?.id ?? '';
   await client.admin.changeMembership({ kind: 'remove', id: nodeId(id) }, null);
-  await vi.waitUntil(() => node?.id !== id, { timeout: 45_000 });
+  await until(() => node?.id !== id);
   const { membership } = await client.members();
   expect([...membership.addresses.keys()].sort()).toEqual(cluster.nodes.map((n) => n.id).sort());
   await client.close();

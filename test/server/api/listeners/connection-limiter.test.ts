@@ -5,6 +5,7 @@ import { limits } from '../../../../src/base/index.ts';
 import { Alarms } from '../../../../src/core/health/index.ts';
 import { encodeDoozerRequest } from '../../../../src/protocol/legacy/index.ts';
 import { ConnectionLimiter } from '../../../../src/server/api/listeners/index.ts';
+import { eventually } from '../../../support/until.ts';
 import { request } from '../rpc/support/doozer.ts';
 import { realClock, ServedNode } from './support/served.ts';
 
@@ -140,7 +141,7 @@ test('closes an idle connection above the limit after a timeout', async () => {
   first.write(self);
   await first.got(1);
   const second = await served.dial('127.0.0.2');
-  await vi.waitFor(() => expect(served.listener.connectionCount).toBe(2));
+  await eventually(() => expect(served.listener.connectionCount).toBe(2));
   later();
   await second.until(() => second.closed);
   expect(first.closed).toBe(false);

@@ -5,6 +5,7 @@ import { authorsVersion } from '../../../../src/core/tree/index.ts';
 import { Preconditions } from '../../../../src/server/api/http/preconditions.ts';
 import { FilterList } from '../../../../src/server/api/web/filter-list.ts';
 import { ServiceCache } from '../../../../src/server/api/web/reports/service-cache.ts';
+import { eventually } from '../../../support/until.ts';
 import { sendRequest } from '../http/support/request.ts';
 import { ServedNode } from './support/served.ts';
 import { openWeb, StreamClient } from './support/web.ts';
@@ -86,7 +87,7 @@ test.each([
 test('an exception closes an event stream without failing the write that it was sending', async () => {
   const { served, at } = await openWeb({ shouldRethrow: false });
   const stream = new StreamClient(`${at}/$events/`);
-  await vi.waitFor(() => expect(served.node.watches.size).toBe(1), 10_000);
+  await eventually(() => expect(served.node.watches.size).toBe(1));
   vi.spyOn(served.node, 'isServing').mockImplementationOnce(boom);
   expect(served.node.set('/a', 'x')).toBe(1);
   await stream.until(() => stream.closed);

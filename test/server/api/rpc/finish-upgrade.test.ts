@@ -1,5 +1,6 @@
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { performClusterChange } from '../../../../src/server/api/rpc/common/cluster-changes.ts';
+import { eventually } from '../../../support/until.ts';
 import { fakeId, otherId } from './support/fake-node.ts';
 import { get, NativeConversation, request, set } from './support/native.ts';
 
@@ -11,7 +12,7 @@ function connectAtVersion(behaviourVersion: number, secrets = {}): NativeConvers
 
 async function finish(conversation: NativeConversation): Promise<string | undefined> {
   conversation.ask(request('finishUpgrade'));
-  await vi.waitFor(() => expect(conversation.replies).not.toEqual([]));
+  await eventually(() => expect(conversation.replies).not.toEqual([]));
   const { detail } = conversation;
   const [answer] = conversation.takeReplies();
   return `${answer} ${detail}`.trim();

@@ -1,7 +1,8 @@
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import type { Report } from '../../../../../src/server/api/web/reports/types.ts';
 import type { DaemonOptions } from '../../../../../src/server/daemon/index.ts';
+import { eventually } from '../../../../support/until.ts';
 import { TestNodes } from '../../../daemon/support/test-nodes.ts';
 import { accessFile } from '../../rpc/support/accounts.ts';
 
@@ -10,7 +11,6 @@ afterEach(() => nodes.end());
 
 const operator = 'the-operator-secret';
 const lengthMs = 600_000;
-const timeoutMs = 30_000;
 
 const toHeaders = (secret: string) => (secret === '' ? {} : { authorization: `Bearer ${secret}` });
 
@@ -63,7 +63,7 @@ test('recognises each kind of lock, and ignores files that only resemble one', a
   // The key with the higher name is older, so it holds the lock.
   for (const id of [255, 16]) {
     const grant = () => etcd('lease/grant', { ID: id, TTL: 600 });
-    await vi.waitFor(async () => expect((await grant()).status).toBe(200), timeoutMs);
+    await eventually(async () => expect((await grant()).status).toBe(200));
     await etcd('kv/put', { key: btoa(`/mutex/${id.toString(16)}`), lease: id });
   }
   await etcd('kv/put', { key: btoa('/plain/key'), lease: 16 });
