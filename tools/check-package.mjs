@@ -34,8 +34,6 @@ try {
   const archive = pack(folder);
   const failed = await runAll([
     { name: 'publint', command: `publint run "${archive}" --strict` },
-    // Also check that the simulator's mutants still apply, since that needs the build too.
-    { name: 'mutants', command: 'node tools/sim-mutants.mjs --check --later --dist dist' },
     { name: 'attw', command: `attw "${archive}" --no-emoji --no-color` },
   ]);
   process.exitCode = failed.length + lines.length > 0 ? 1 : 0;

@@ -16,6 +16,7 @@ const usage = `usage: npm run sim:mutants -- [options] [ID ...]
   --workers N    number of processes (default: one per core)
   --list         describe each mutant and its source, without running it
   --check        only check that each mutant still applies to the build
+  --allow-survivors  exit with 0 even if some mutants are not caught
   --later        include mutants that the simulator cannot catch yet
   --json FILE    also write the results as JSON
   --dist FOLDER  use another build`;
@@ -28,6 +29,7 @@ const { values: options, positionals } = parseArgs({
     workers: { type: 'string' },
     list: { type: 'boolean', default: false },
     check: { type: 'boolean', default: false },
+    'allow-survivors': { type: 'boolean', default: false },
     later: { type: 'boolean', default: false },
     json: { type: 'string' },
     dist: { type: 'string' },
@@ -172,4 +174,4 @@ console.log(
   `\n${taken.length} of ${table.length} caught; seeds: median ${median}, max ${taken.at(-1) ?? 0}`,
 );
 if (options.json !== undefined) writeFileSync(options.json, `${JSON.stringify(table, null, 1)}\n`);
-process.exitCode = taken.length === table.length ? 0 : 1;
+process.exitCode = taken.length === table.length || options['allow-survivors'] ? 0 : 1;

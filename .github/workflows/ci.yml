@@ -16,6 +16,10 @@ jobs:
   ci:
     runs-on: ubuntu-latest
     timeout-minutes: 50
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [checks, tests, node, faults]
     # .ci/run installs Debian packages. The drills create network namespaces and mounts, which needs
     # privileges, and the supervisor's tests need an init process that reaps orphans.
     container:
@@ -30,4 +34,4 @@ jobs:
           init-shell: none
       - name: Trust the checkout, which another user owns
         run: git config --global --add safe.directory '*'
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}

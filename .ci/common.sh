@@ -1,0 +1,92 @@
+# Shared by .ci/run and .ci/nightly. Each defines a function `part_NAME` for every name in `parts`,
+# and calls `run_parts "$@"`. A failure does not stop the run, whose last line is "N passed, N failed".
+export CI=1 NO_COLOR=1
+
+passed=0
+failures=()
+scratch=$(mktemp -d "${TMPDIR:-/tmp}/doozer-ci.XXXXXX")
+trap 'rm -rf "$scratch"' EXIT
+export DOOZER_CODE_CACHE=$scratch/code-cache
+
+step() {
+  local name=$1 began=$SECONDS
+  shift
+  printf '\n=== %s\n+ %s\n' "$name" "$*"
+  if "$@"; then
+    passed=$((passed + 1))
+    printf -- '--- ok: %s (%d s)\n' "$name" "$((SECONDS - began))"
+  else
+    failures+=("$name")
+    printf -- '--- FAILED: %s (%d s)\n' "$name" "$((SECONDS - began))"
+  fi
+}
+
+# Runs the named parts, or all of them.
+run_parts() {
+  local part
+  [ "$#" -gt 0 ] || set -- "${parts[@]}"
+  for part in "$@"; do
+    if ! declare -F "part_$part" >/dev/null; then
+      printf 'unknown part "%s"; the parts are: %s\n' "$part" "${parts[*]}" >&2
+      exit 2
+    fi
+  done
+  printf 'node %s, npm %s, %s CPUs\n' "$(node --version)" "$(npm --version)" "$(nproc)"
+  tree_state >"$scratch/before"
+  step 'install and build' node tools/build.mjs
+  for part in "$@"; do "part_$part"; done
+  step 'working tree is unchanged' check_tree_unchanged
+
+  printf '\n'
+  if [ "${#failures[@]}" -gt 0 ]; then printf 'failed: %s\n' "${failures[@]}"; fi
+  printf '%d passed, %d failed\n' "$passed" "${#failures[@]}"
+  [ "${#failures[@]}" -eq 0 ]
+}
+
+# Prints the state of the working tree, which CI must not change.
+tree_state() {
+  git status --porcelain=v1 --untracked-files=all
+  git diff
+}
+
+check_tree_unchanged() {
+  tree_state | diff -u "$scratch/before" -
+}
+
+# Installs Debian packages. Some of them would start a service, unless policy-rc.d forbids it.
+install_debian() (
+  [ "$(dpkg-query -W -f '${db:Status-Status}\n' "$@" 2>&1 | sort -u)" != installed ] || exit 0
+  export DEBIAN_FRONTEND=noninteractive
+  policy=/usr/sbin/policy-rc.d
+  if [ ! -e "$policy" ]; then
+    trap 'rm -f "$policy"' EXIT
+    printf '#!/bin/sh\nexit 101\n' >"$policy" && chmod +x "$policy" || exit 1
+  fi
+  apt-get update -qq && apt-get install -y -qq --no-install-recommends "$@" >/dev/null
+)
+
+# usage: install_conda NAME PACKAGE...; the programs are then in $scratch/NAME/bin.
+install_conda() {
+  local directory=$scratch/$1
+  shift
+  [ -d "$directory/bin" ] || micromamba create -y -q -p "$directory" -c conda-forge "$@"
+}
+
+# The real programs that the tests compare with or run against.
+install_test_programs() {
+  install_debian chromium prometheus nghttp2-client haproxy etcd-server etcd-client \
+    python3-etcd3 python3-etcd3gw iproute2 && install_conda minio minio-server || return 1
+  PATH=$PATH:$scratch/minio/bin
+}
+
+# usage: on_node MAJOR COMMAND...
+on_node() {
+  local name=node-$1
+  install_conda "$name" "nodejs=$1" || return 1
+  shift
+  PATH=$scratch/$name/bin:$PATH node --version && PATH=$scratch/$name/bin:$PATH "$@"
+}
+
+image_node_version() {
+  sed -n 's|^FROM .*/node:\([0-9]*\)-.*|\1|p' docs/operations/deploy/Containerfile | tail -1
+}

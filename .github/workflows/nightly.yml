@@ -1,0 +1,33 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [tests, nodes, install, drills, simulator, mutants, etcd]
+    # .ci/nightly installs Debian packages. The drills create network namespaces and mounts, which needs
+    # privileges, and the supervisor's tests need an init process that reaps orphans.
+    container:
+      image: node:20-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Trust the checkout, which another user owns
+        run: git config --global --add safe.directory '*'
+      - run: .ci/nightly ${{ matrix.part }}
