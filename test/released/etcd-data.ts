@@ -33,7 +33,8 @@ export class EtcdReader {
         const { token } = await reader.call('auth/authenticate', { name, password });
         reader.#headers = { authorization: token };
       }
-      await reader.call('lease/leases', {});
+      // Other users may not list all leases.
+      if (name === 'root') await reader.call('lease/leases', {});
     });
     return reader;
   }
@@ -49,7 +50,7 @@ export class EtcdReader {
     expect(kvs).toEqual(expected.kvs);
 
     const leases = [];
-    for (const { ID } of (await this.call('lease/leases', {})).leases) {
+    for (const { ID } of (await this.call('lease/leases', {})).leases ?? []) {
       const { grantedTTL } = await this.call('lease/timetolive', { ID });
       leases.push(`${BigInt(ID).toString(16).padStart(16, '0')} ${grantedTTL}`);
     }
@@ -65,6 +66,8 @@ export class EtcdReader {
     const first = Number(expected[0].kv.mod_revision);
     expect(await this.#readEvents(first, revision)).toEqual(expected);
 
+    // This cluster has never compacted its history.
+    if (name === 'users') return;
     const compacted = ['successor', 'imported'].includes(name) ? first - 1 : first;
     await this.call('kv/range', { ...allKeys, count_only: true, revision: compacted });
     await expect(this.call('kv/range', { ...allKeys, revision: compacted - 1 })).rejects.toThrow(

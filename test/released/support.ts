@@ -63,13 +63,15 @@ export class Sandbox {
 
   path = (...names) => join(this.folder, ...names);
   read = (name) => readFileSync(this.path(name), 'utf8');
-  lines = (name) => this.read(name).trimEnd().split('\n');
+  lines = (name) => this.read(name).trimEnd().split('\n').filter(Boolean);
 
-  /** Unpacks the data that a release stored. */
-  unpack(version) {
+  /** Unpacks the data that a release stored: all of an archive, or what matches `patterns`. */
+  unpack(version, name = 'folders.tgz', patterns = []) {
     const { commit } = releases.find((release) => release.version === version);
-    const archive = join(top, 'test/released', commit, 'folders.tgz');
-    execFileSync('tar', ['-xzf', archive, '-C', this.folder]);
+    const archive = join(top, 'test/released', commit, name);
+    // Only GNU tar needs this flag.
+    const flags = process.platform === 'linux' ? ['--wildcards'] : [];
+    execFileSync('tar', ['-xzf', archive, '-C', this.folder, ...flags, ...patterns]);
     return this;
   }
 

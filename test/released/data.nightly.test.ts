@@ -1,0 +1,3 @@
+import { describeSamples } from './sample-runner.ts';
+
+describeSamples('nightly');

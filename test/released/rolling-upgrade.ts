@@ -1,0 +1,119 @@
+// A rolling upgrade from each release, as docs/operations/upgrade.md describes it. firedrills/upgrade adds a checked load.
+import { setTimeout as delay } from 'node:timers/promises';
+import { describe, it } from 'vitest';
+import { freePorts } from '../../firedrills/support/processes.ts';
+import { releasedLibrary } from '../../firedrills/support/released.ts';
+import { newestVersion } from '../../src/core/tree/index.ts';
+import { eventually, Sandbox } from './support.ts';
+
+/** Uses the released library until `stop`: holds a lock, increments a counter and watches it. */
+async function startProgram({ connect }, addresses) {
+  const client = await connect({ addresses });
+  const lock = await client.lock('/lock', { lengthMs: 30_000 });
+  const from = (await client.rev()) + 1;
+  const [written, watched] = [[], []];
+  let isStopping = false;
+  const write = async () => {
+    while (!isStopping) {
+      written.push((await client.count('/counter', 1)).value);
+      await delay(20);
+    }
+    await client.delete('/counter', -1);
+  };
+  const watch = async () => {
+    for await (const { kind, body } of client.watch('/counter', { from })) {
+      if (kind === 'delete') return;
+      watched.push(Number(Buffer.from(body)));
+    }
+  };
+  const running = Promise.all([write(), watch()]);
+  running.catch(() => {});
+  const stop = async () => {
+    isStopping = true;
+    await running;
+    return { written, watched, isLockLost: lock.isLost };
+  };
+  return { written, stop, close: () => client.close() };
+}
+
+export const describeUpgrades = (releases) =>
+  describe.concurrent.each(releases)('a cluster of $version', ({ version, behaviourVersion }) => {
+    it('is upgraded node by node without a failed request', async ({ expect, onTestFinished }) => {
+      const sandbox = new Sandbox();
+      onTestFinished(() => sandbox.remove());
+      const [outsider, ...addresses] = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
+      const line = (i) => `doozerd -l ${addresses[i]} -w false -data data-${i}`;
+      const doozer = (words) => sandbox.run('current', `doozer -a ${addresses.join(',')} ${words}`);
+      const healthy = (versions) =>
+        eventually(async () => {
+          const { code, out } = await doozer('-json status');
+          const { members, upgradeWaits } = JSON.parse(out);
+          const voters = addresses.map((address) => members.find((it) => it.address === address));
+          expect(voters).toMatchObject(
+            versions.map((version) => ({ part: expect.stringMatching(/voter|leader/), version })),
+          );
+          expect(code, out).toBe(0);
+          return upgradeWaits;
+        });
+
+      const nodes = [sandbox.start(version, line(0))];
+      const client = await sandbox.client(addresses[0]);
+      for (const i of [1, 2]) {
+        nodes.push(sandbox.start(version, `${line(i)} -a ${addresses[0]}`));
+        await client.set(`/ctl/cal/${i}`, '', 0);
+      }
+      const running = [version, version, version];
+      await Promise.all(addresses.map((address) => sandbox.client(address)));
+      await healthy(running);
+      const program = await startProgram(
+        await releasedLibrary(sandbox.install(version)),
+        addresses,
+      );
+      onTestFinished(program.close);
+      const progress = async () => {
+        // Write more than 64 entries, the interval at which the nodes compare the digests of their
+        // states.
+        await Promise.all(Array.from({ length: 70 }, (_, i) => client.set(`/files/${i}`, 'x')));
+        const count = program.written.length;
+        await eventually(() => expect(program.written.length).toBeGreaterThan(count));
+      };
+
+      const hasNewRules = behaviourVersion < newestVersion;
+      // The leader is upgraded last, and one node is rolled back in between.
+      const current = (await sandbox.run('current', 'doozer -v')).out.match(/\d\S+/)[0];
+      for (const step of ['1 current', '2 current', `1 ${version}`, '1 current', '0 current']) {
+        const [i, to] = step.split(' ');
+        if (i === '0' && hasNewRules) {
+          const early = await sandbox.run('current', `doozer -a ${addresses[0]} finish-upgrade`);
+          expect(early.code).toBe(2);
+        }
+        await nodes[i].stop();
+        nodes[i] = sandbox.start(to, line(i));
+        running[i] = to === 'current' ? current : to;
+        await sandbox.client(addresses[i]);
+        await progress();
+        await healthy(running);
+      }
+
+      await eventually(async () => expect(await healthy(running)).toBe(hasNewRules));
+      expect(await doozer('finish-upgrade')).toMatchObject({ code: 0 });
+      await progress();
+      expect(await healthy(running)).toBe(false);
+      const { written, watched, isLockLost } = await program.stop();
+      expect(written).toEqual(written.map((_, i) => i + 1));
+      expect(watched).toEqual(written);
+      expect(isLockLost).toBe(false);
+      if (!hasNewRules) return;
+
+      // The old release can now neither join nor open a data directory.
+      const joining = `doozerd -l ${outsider} -w false -data none -a ${addresses[0]}`;
+      const joiner = sandbox.start(version, joining);
+      await eventually(() =>
+        expect(joiner.output).toMatch(/release does not support this cluster's behaviour version/),
+      );
+      await nodes[2].stop();
+      const reopened = sandbox.start(version, line(2));
+      await reopened.exited;
+      expect(reopened.output).toMatch(/format version \d+, .*run the release that wrote it/);
+    }, 300_000);
+  });

@@ -1,0 +1,78 @@
+// Opens samples with the current build, and compares them with their `expected-*` files.
+import { createHash } from 'node:crypto';
+import { basename, dirname } from 'node:path';
+import { expect } from 'vitest';
+import { freePorts } from '../../firedrills/support/processes.ts';
+import { EtcdReader } from './etcd-data.ts';
+import { Sandbox } from './support.ts';
+
+export const sha256 = (bytes) => createHash('sha256').update(bytes).digest('hex');
+
+/** Excludes the files that nodes rewrite when they start, and the file of a session that expires. */
+export const isStable = (path) => !/^\/(ctl\/(node|cal|seen|ns)|session)\//.test(path);
+
+/** A restore also starts a new epoch and rewrites the key spaces. */
+export const survivesRestore = (path) => isStable(path) && !/^\/ctl\/(keys\/|epoch )/.test(path);
+
+export const formatWriter = (by) => (by ? `${by.name}|${by.address}|${by.time}` : '-');
+
+export class SampleSandbox extends Sandbox {
+  /** The address of the etcd API of each node, by the node's port. */
+  etcdAddresses = new Map();
+
+  constructor(version) {
+    super();
+    this.version = version;
+    this.hasEtcd = !['0.1.0', '0.2.0'].includes(version);
+  }
+
+  openEtcd(port, ...credentials) {
+    const address = this.etcdAddresses.get(port) ?? `127.0.0.1:${port + 100}`;
+    return EtcdReader.open(this, address, ...credentials);
+  }
+
+  /** Starts a current node and returns a client of it. */
+  async open(cluster, port, folder, flags = '') {
+    let line = `doozerd -c ${cluster} -l 127.0.0.1:${port} -w false -data ${folder}${flags}`;
+    if (this.hasEtcd && folder !== 'lone') {
+      this.etcdAddresses.set(port, `127.0.0.1:${(await freePorts(1))[0]}`);
+      line += ` --etcd ${this.etcdAddresses.get(port)}`;
+    }
+    this.start('current', line);
+    return this.client(`127.0.0.1:${port}`);
+  }
+
+  /** Restores a backup, and starts a node on the result. */
+  async restore(cluster, store, flags = '') {
+    const [port] = await freePorts(1);
+    const line = `doozerd restore restored -from ${store} -c ${cluster} -l 127.0.0.1:${port}`;
+    const { code, err } = await this.run('current', line + flags);
+    expect(code, err).toBe(0);
+    return { port, client: await this.open(cluster, port, 'restored') };
+  }
+
+  /** Compares every file and its metadata with `expected-NAME-files.txt`. */
+  async expectFiles(client, name, isCompared = isStable) {
+    const found = (await client.walk('/**').toArray()).map(
+      ({ path, revision, created, lease, by, body }) =>
+        [path, revision, created, lease, formatWriter(by), sha256(body).slice(0, 16)].join(' '),
+    );
+    const expected = this.lines(`expected-${name}-files.txt`);
+    expect(found.filter(isCompared)).toEqual(expected.filter(isCompared));
+  }
+
+  /** Resumes each stored lock of the cluster at `port`, and verifies that its waiter comes next. */
+  async expectHeldLocks(client, port) {
+    const held = this.lines('held-locks.jsonl').map((line) => JSON.parse(line));
+    const own = held.filter(({ cluster }) => cluster === port);
+    expect(own).not.toEqual([]);
+    for (const { path, token, lease } of own) {
+      const lock = await client.resumeLock({ path, token, lease: lease.id });
+      const [holder, waiter] = await client.list(dirname(path)).toArray();
+      expect([lock.token, holder]).toEqual([token, basename(path)]);
+      await lock.release();
+      expect(await client.list(dirname(path)).toArray()).toEqual([waiter]);
+      expect(await client.tryLock(dirname(path))).toBeNull();
+    }
+  }
+}

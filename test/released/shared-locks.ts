@@ -1,0 +1,45 @@
+// The locks of this release and of each earlier one exclude each other, on the nodes of both.
+import { describe, it } from 'vitest';
+import { freePorts } from '../../firedrills/support/processes.ts';
+import { releasedLibrary } from '../../firedrills/support/released.ts';
+import { Sandbox } from './support.ts';
+
+export const describeSharedLocks = (releases) =>
+  describe.concurrent.each(releases)('a lock shared with a client of $version', ({ version }) => {
+    it.for([version, 'current'])(
+      'has one holder at a time, in arrival order, on a node of %s',
+      { timeout: 120_000 },
+      async (nodeVersion, { expect, onTestFinished }) => {
+        const sandbox = new Sandbox();
+        onTestFinished(() => sandbox.remove());
+        const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+        sandbox.start(nodeVersion, `doozerd -l ${address} -w false -data data`);
+        await sandbox.client(address);
+        // This client connects to a node that is ready, and so learns its behaviour version.
+        const current = await sandbox.client(address);
+        const { connect } = await releasedLibrary(sandbox.install(version));
+        const released = await connect({ addresses: [address] });
+        onTestFinished(() => released.close());
+
+        const tokens = [];
+        let holders = 0;
+        const contend = async (client, other) => {
+          for (let round = 0; round < 5; round++) {
+            const lock = await client.lock('/lock', { lengthMs: 30_000 });
+            expect(++holders).toBe(1);
+            tokens.push(lock.token);
+            expect(await other.tryLock('/lock')).toBe(null);
+            holders--;
+            await lock.release();
+          }
+        };
+        const pairs = [
+          [current, released],
+          [released, current],
+        ];
+        await Promise.all([...pairs, ...pairs].map(([client, other]) => contend(client, other)));
+        expect(tokens).toEqual(tokens.toSorted((a, b) => a - b));
+        expect([tokens.length, await current.stat('/lock')]).toEqual([20, null]);
+      },
+    );
+  });
