@@ -99,6 +99,8 @@ export const dataLimits = {
   /** The range of `--history` when it is a duration. */
   historySecondsMin: 15,
   historySecondsMax: 31_536_000,
+  /** A shorter history expires before an operator can undo a mistake. */
+  undoSecondsMin: 600,
   /**
    * How long events are retained after their revision becomes unreadable, and their size limit. A
    * watching client abandons a dead node after 3.5 s and must then find another; if its events are

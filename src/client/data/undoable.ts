@@ -11,10 +11,12 @@ export async function findUndoObstacle(
   { backup, historyCapacity = null }: NodeHealth,
   measure: () => Promise<ChangeSize>,
 ): Promise<string | null> {
-  if (backup?.state === 'copying' || backup?.state === 'standby') return null;
+  // A store that hangs leaves the state unchanged.
+  if (backup?.trouble === null && ['copying', 'standby'].includes(backup.state)) return null;
   const noBackup = `there is no ${backup === null ? '' : 'working '}backup`;
   if (historyCapacity === null)
     return `the node is too old to report what its history holds, and ${noBackup}`;
+  if (historyCapacity.changes === 0) return `the history expires too soon, and ${noBackup}`;
   const { bytes, files } = await measure();
   const { bytes: bytesMax, changes: filesMax } = historyCapacity;
   if (filesMax !== null && files >= filesMax)

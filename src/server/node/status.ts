@@ -1,5 +1,6 @@
 import { limits, logIndex } from '../../base/index.ts';
 import type { Components } from './components.ts';
+import type { NodeOptions } from './options.ts';
 import type { NodeStatus } from './types.ts';
 
 /** Builds the node's status. Call between loop iterations. */
@@ -59,8 +60,7 @@ export function createNodeStatus(
     etcdHistoryCutoffMs: components.historyCompactor.findCutoffMs(),
     historyCapacity: {
       bytes: Math.min(components.memory.historyEventBytes, limits.historyEventBytesMax),
-      // Events that outlive their revision by only seconds serve watches, but not an operator.
-      changes: options.eventSeconds > limits.historyEventSeconds ? null : options.historyRevisions,
+      changes: countUndoableChanges(options),
     },
     hasBackup: components.backupRelay.hasBackup,
     keysAtRisk: components.backupRelay.hasBackup ? components.keyGuard.keysAtRisk : null,
@@ -71,4 +71,10 @@ export function createNodeStatus(
     isDataDirectoryOutdated: rollbackDetector.isDataDirectoryOutdated,
     replica: null,
   };
+}
+
+/** Returns `null` if only their size limits the changes that an operator has time to undo. */
+function countUndoableChanges(options: NodeOptions): number | null {
+  if (options.eventSeconds >= limits.undoSecondsMin) return null;
+  return options.historySeconds === undefined ? options.historyRevisions : 0;
 }

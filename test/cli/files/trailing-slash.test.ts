@@ -66,11 +66,20 @@ describe.each([
   });
 });
 
+it('deletes nothing if the history lasts only seconds', async () => {
+  const history = { historySeconds: 15, eventSeconds: 15 };
+  const own = await nodes.client(await nodes.start('brief', { dataDirectory: null, ...history }));
+  await own.set('/apps/a', '');
+  await expect(own.deleteTree('/apps/')).rejects.toThrow('the history expires too soon');
+  expect(await own.walk('/apps/**').toArray()).toHaveLength(1);
+});
+
 it.each([
   [{ backup: null, historyCapacity: { bytes: 1000, changes: null } }, null],
   [{ backup: null, historyCapacity: { bytes: 999, changes: null } }, '1000 bytes of history'],
   [{ backup: null, historyCapacity: null }, 'too old'],
-  [{ backup: { state: 'copying' }, historyCapacity: null }, null],
+  [{ backup: { state: 'copying', trouble: null }, historyCapacity: null }, null],
+  [{ backup: { state: 'copying', trouble: 'late' }, historyCapacity: null }, 'no working backup'],
   [{ backup: { state: 'failing' }, historyCapacity: null }, 'no working backup'],
 ])('decides whether a node with %j can undo 1,000 bytes', async (health, obstacle) => {
   expect(await findUndoObstacle(health, async () => ({ files: 1, bytes: 1000 }))).toEqual(
