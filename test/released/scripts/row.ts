@@ -1,0 +1,42 @@
+import type * as library from '../../../src/client/connect/index.ts';
+
+export type Aspect = 'status' | 'output' | 'tree';
+
+/** Why this build may behave differently from a release. */
+export type Difference =
+  /** The release gave the wrong result that `corrects` describes, in exactly these aspects. */
+  | { readonly in: readonly Aspect[]; readonly corrects: string }
+  /** The release refused or failed, with a status other than 0, where this build works. */
+  | { readonly failed: string };
+
+export type Row = {
+  readonly name: string;
+  /** The first release that has everything that the row uses. */
+  readonly since: string;
+  /** Runs only nightly, because it starts servers of its own or waits for seconds. */
+  readonly isSlow?: true;
+  /** The files in the cluster at the start. */
+  readonly given?: Readonly<Record<string, string>>;
+  /** A script for `bash -e -o pipefail`. README.md lists its variables and functions. */
+  readonly sh?: string;
+  /** A program, whose result is printed as JSON. It runs in its own process, so it cannot use this file's variables. */
+  readonly program?: (client: library.Client, doozer: typeof library) => Promise<unknown>;
+  /** Matches the text that differs from run to run, in the output and the tree. It needs the flag `g`. */
+  readonly varies?: RegExp;
+  /** Compares only the keys and types of JSON output, for reports that consist of measurements. */
+  readonly comparesOnlyTypes?: true;
+  /** This build must print a match to standard error, which is otherwise not compared. */
+  readonly warns?: RegExp;
+  /** The allowed differences, by release. */
+  readonly differs?: Readonly<Record<string, Difference>>;
+  /** The client of this build refuses the row if the node is of one of these releases. */
+  readonly refusesNodes?: { readonly versions: readonly string[]; readonly because: string };
+};
+
+/** Leaves the backslashes of a script alone. */
+export const sh = String.raw;
+
+export const unknownHistory = {
+  versions: ['0.3.0', '0.4.0'],
+  because: 'the node does not report whether its history could undo the deletion',
+};

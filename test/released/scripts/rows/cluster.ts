@@ -1,0 +1,91 @@
+import { type Row, sh } from '../row.ts';
+
+const nodeIds = /\b[A-Z2-7]{16}\b/g;
+
+export const clusterRows: Row[] = [
+  {
+    name: 'the fields of the status',
+    since: '0.1.0',
+    sh: sh`doozer -json status || test $? = 1`,
+    comparesOnlyTypes: true,
+  },
+  {
+    name: 'find a node among the members, and read its log level',
+    since: '0.1.0',
+    sh: sh`
+      id=$(doozer self)
+      doozer members | grep "$id" | while read -r id address role slot; do echo "$address $role $slot"; done
+      doozer -json log-level`,
+    varies: nodeIds,
+  },
+  {
+    name: 'list the clients',
+    since: '0.2.0',
+    isSlow: true,
+    sh: sh`doozer -json clients | sed -n 1p`,
+    comparesOnlyTypes: true,
+  },
+  {
+    name: 'finish an upgrade that is already finished',
+    since: '0.2.0',
+    sh: sh`doozer -json finish-upgrade`,
+  },
+  {
+    name: 'add a voter, make it the leader, and remove the first node',
+    since: '0.1.0',
+    isSlow: true,
+    sh: sh`
+      start_node $PORT1 -data none
+      first=$node
+      start_node $PORT2 -data none -a "127.0.0.1:$PORT1"
+      export DOOZER_URI="doozer:?ca=127.0.0.1:$PORT2"
+      doozer -json promote "127.0.0.1:$PORT2"
+      doozer -json transfer "127.0.0.1:$PORT2"
+      doozer -json demote "127.0.0.1:$PORT1"
+      kill -STOP $first
+      doozer -json kick "127.0.0.1:$PORT1"`,
+    varies: nodeIds,
+  },
+  {
+    name: 'give a client a secret for one directory',
+    since: '0.2.0',
+    isSlow: true,
+    sh: sh`
+      export DOOZER_RWSECRET=operator-secret-for-this-test
+      start_node $PORT1 -data none
+      export DOOZER_URI="doozer:?ca=127.0.0.1:$PORT1&sk=$DOOZER_RWSECRET"
+      secret=$(doozer access -write '/config/**' add deploy)
+      for path in config/a private/a; do
+        curl -sS -o /dev/null -w '%{http_code}\n' -u "any:$secret" -X PUT -d x "http://127.0.0.1:$PORT1/v1/tree/$path"
+      done
+      doozer -json access remove deploy`,
+  },
+  {
+    name: 'back up a cluster, check its directory, and restore it',
+    since: '0.2.0',
+    isSlow: true,
+    sh: sh`
+      export DOOZER_URI="doozer:?ca=127.0.0.1:$PORT1"
+      mkdir store
+      doozer backup init "$HOME/store" >/dev/null
+      start_node $PORT1 -c shop -data data -backup "$HOME/store"
+      printf kept | doozer add /a >/dev/null
+      eventually doozer backup get "$HOME/store" /a
+      stop $node
+      doozerd check data >/dev/null
+      doozerd restore -c shop -from "$HOME/store" -l "127.0.0.1:$PORT1" restored >/dev/null
+      doozerd new-epoch -yes restored >/dev/null
+      start_node $PORT1 -c shop -data restored
+      doozer -json get /a`,
+  },
+  {
+    name: 'import a snapshot of etcd',
+    since: '0.3.0',
+    isSlow: true,
+    sh: sh`
+      tar -xzf "$RELEASED/3ff663f/folders.tgz" etcd-snapshot.db
+      start_node $PORT1 -data none --etcd "127.0.0.1:$PORT2"
+      doozer etcd import etcd-snapshot.db --json -a "127.0.0.1:$PORT1"
+      curl -fsS "http://127.0.0.1:$PORT2/v3/kv/range" -d '{"key":"AA==","range_end":"AA==","count_only":true}' | grep -o '"count":"[0-9]*"'`,
+  },
+];

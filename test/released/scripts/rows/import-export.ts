@@ -1,0 +1,118 @@
+import { type Row, sh, unknownHistory } from '../row.ts';
+
+const app = { '/app/db': 'postgres://db/x', '/app/web/PORT': '80', '/app/web/MOTD': 'good day' };
+/** About 40 KiB as a .env file. */
+const large = Object.fromEntries(
+  Array.from({ length: 40 }, (_, i) => [`/large/KEY_${i}`, 'x'.repeat(1000)]),
+);
+
+export const importRows: Row[] = [
+  {
+    name: 'export a directory in each format',
+    since: '0.3.0',
+    given: app,
+    sh: sh`
+      doozer export /app/ | tee app.json
+      doozer import /copy app.json
+      doozer export /app --format yaml | grep -v '^#'
+      eval "$(doozer export /app/web --format env)"
+      echo "$PORT $MOTD"`,
+  },
+  {
+    name: 'import a YAML file and prune the rest',
+    since: '0.3.0',
+    given: app,
+    sh: sh`
+      printf 'db: 007\nhosts: [a, b]\nweb:\n  PORT: 80\n' >app.yaml
+      doozer import /app app.yaml --prune --dry-run
+      doozer import /app app.yaml --prune --json`,
+  },
+  {
+    name: 'import --prune into a path with a trailing slash',
+    since: '0.3.0',
+    given: app,
+    sh: sh`echo '{"db": "new"}' | doozer import /app/ --prune`,
+    warns: /doozer undo/,
+    differs: { '0.4.0': { failed: 'refused a path with a trailing slash' } },
+    refusesNodes: unknownHistory,
+  },
+  {
+    name: 'import an empty list over records with numeric ids',
+    since: '0.3.0',
+    given: { '/customers/1001/name': 'Ada' },
+    sh: sh`printf 'customers: []\nregion: eu\n' | doozer import / --format yaml`,
+    warns: /warning.*customers/,
+    differs: {
+      '0.4.0': { in: ['output', 'tree'], corrects: 'the records were deleted without --prune' },
+    },
+  },
+  {
+    name: 'import a shorter list',
+    since: '0.3.0',
+    given: { '/app/hosts/0': 'a', '/app/hosts/1': 'b', '/app/hosts/2': 'c' },
+    sh: sh`echo '{"hosts": ["x"]}' | doozer import /app`,
+    differs: {
+      '0.3.0': { in: ['output', 'tree'], corrects: 'the list kept the end of the previous one' },
+    },
+  },
+  {
+    name: 'kv export, then import into the same directory',
+    since: '0.3.0',
+    given: app,
+    sh: sh`
+      doozer kv export app >app.json
+      doozer kv delete -recurse app/ >/dev/null
+      doozer import /app app.json`,
+    differs: { '0.4.0': { in: ['output', 'tree'], corrects: 'the files went to /app/app' } },
+  },
+  {
+    name: 'kv export, then kv import',
+    since: '0.3.0',
+    given: app,
+    sh: sh`
+      doozer kv export app >app.json
+      doozer kv put app/db changed >/dev/null
+      doozer kv import @app.json
+      doozer kv get app/db`,
+    differs: {
+      '0.3.0': { in: ['output', 'tree'], corrects: 'the files went to / instead of /app' },
+    },
+  },
+  {
+    name: 'a while read loop over a .env export above 32 KiB',
+    since: '0.3.0',
+    given: large,
+    sh: sh`
+      doozer export /large --format env >.env
+      while IFS='=' read -r name value; do export "$name=$value"; done <.env
+      while read -r line; do export "$line"; done <.env
+      env | grep -c '^KEY_'`,
+    differs: { '0.4.0': { failed: 'wrote marker lines, which are not assignments' } },
+  },
+  {
+    name: 'import a .env export above 32 KiB',
+    since: '0.3.0',
+    given: large,
+    sh: sh`doozer export /large --format env | doozer import /copy --format env`,
+  },
+  {
+    name: 'a failed export does not prune its target',
+    since: '0.3.0',
+    given: app,
+    sh: sh`doozer export /missing --format env | doozer import /app --format env --prune || echo failed`,
+  },
+  {
+    name: 'import a .properties file that is written in .env syntax',
+    since: '0.3.0',
+    sh: sh`
+      printf '%s\n' 'NAME="my shop"' 'DIR=C:\temp' 'PORT=80' >app.properties
+      doozer import /app app.properties`,
+    warns: /warning.*--format env/,
+    differs: {
+      '0.3.0': {
+        in: ['tree'],
+        corrects: 'a .properties file was read as .env, which gives other values than Java reads',
+      },
+    },
+  },
+];

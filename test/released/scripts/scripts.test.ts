@@ -1,0 +1,43 @@
+// Scripts and programs behave as they did on the latest release. README.md describes the table.
+import { describe, expect, it } from 'vitest';
+import { doozerdCommands } from '../../../src/cli/doozerd/commands.ts';
+import { allSubcommands } from '../../../src/cli/subcommands.ts';
+import { findReleases, rows, testAgainst } from './table.ts';
+
+describe('the table', () => {
+  it('has a row for every command', () => {
+    const scripts = rows.map((row) => row.sh).join('\n');
+    // Release 0.1.0 needs its options before the command.
+    const calls = scripts.matchAll(/\b(doozerd?)(?: -json| -\w+ \S+)* ([a-z][\w-]*)/g);
+    const used = new Set(Array.from(calls, ([, program, name]) => `${program} ${name}`));
+    const commands = [
+      ...allSubcommands.map(({ name }) => `doozer ${name}`),
+      ...doozerdCommands.map(({ name }) => `doozerd ${name}`),
+    ];
+    expect(commands.filter((name) => !used.has(name))).toEqual([]);
+  });
+
+  it('allows differences only from the releases that run the row', () => {
+    const isStray = (row) =>
+      Object.keys(row.differs ?? {}).some((version) => !findReleases(row).includes(version));
+    expect(rows.filter(isStray).map(({ name }) => name)).toEqual([]);
+  });
+
+  it('has a release for each row that this build must match exactly', () => {
+    const lacksOracle = (row) =>
+      row.since !== 'next' && findReleases(row).every((version) => row.differs?.[version]);
+    expect(rows.filter(lacksOracle).map(({ name }) => name)).toEqual([]);
+  });
+});
+
+/** Returns the latest release that this build must match exactly, and the later ones, from which it differs. */
+function pickLatest(row) {
+  const all = findReleases(row);
+  return all.slice(all.findLastIndex((version) => !row.differs?.[version]));
+}
+
+describe('as on the latest release', () =>
+  testAgainst(
+    rows.filter(({ isSlow }) => !isSlow),
+    pickLatest,
+  ));

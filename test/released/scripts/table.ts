@@ -1,0 +1,95 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { releases } from '../../../firedrills/support/released.ts';
+import { checkAgainst, checkOutcome, findDifferences, formatOutcomes } from './compare.ts';
+import type { Row } from './row.ts';
+import { clusterRows } from './rows/cluster.ts';
+import { coordinationRows } from './rows/coordination.ts';
+import { fileRows } from './rows/files.ts';
+import { httpRows } from './rows/http.ts';
+import { importRows } from './rows/import-export.ts';
+import { libraryRows } from './rows/library.ts';
+import { serviceRows } from './rows/services.ts';
+import { Stage, scriptTimeoutMs } from './stage.ts';
+
+export const rows: readonly Row[] = [
+  ...fileRows,
+  ...importRows,
+  ...coordinationRows,
+  ...serviceRows,
+  ...clusterRows,
+  ...httpRows,
+  ...libraryRows,
+];
+
+export const versions = releases.map(({ version }) => version);
+
+/** Returns the releases that have everything that `row` uses. */
+export const findReleases = (row: Row): string[] =>
+  versions.includes(row.since) ? versions.slice(versions.indexOf(row.since)) : [];
+
+/** Another release can take the place of this build, to see what the table reports about it. */
+const build = process.env.SCRIPTS_BUILD ?? 'current';
+const timeoutMs = scriptTimeoutMs + 60_000;
+
+/** Starts a node for each `[client, node]`, and returns a function that runs a row on some of them. */
+function useStages(pairs: Record<string, string[]>) {
+  const stages = new Map(Object.keys(pairs).map((name) => [name, new Stage()]));
+  beforeAll(async () => {
+    await Promise.all([...stages].map(([name, stage]) => stage.start(...pairs[name])));
+  });
+  afterAll(() => Promise.all([...stages.values()].map((stage) => stage.stop())));
+  return async (row: Row, names = [...stages.keys()]) =>
+    Object.fromEntries(
+      await Promise.all(names.map(async (name) => [name, await stages.get(name).run(row)])),
+    );
+}
+
+/** Declares a test for each of `selected`, which compares this build with the releases that `pick` returns. */
+export function testAgainst(selected: readonly Row[], pick: (row: Row) => string[]): void {
+  const run = useStages({
+    build: [build],
+    ...Object.fromEntries(selected.flatMap(pick).map((version) => [version, [version]])),
+  });
+  for (const row of selected) {
+    const oracles = pick(row);
+    it(row.name, { timeout: timeoutMs }, async () => {
+      const outcomes = await run(row, ['build', ...oracles]);
+      const problems = [
+        ...checkOutcome(row, outcomes.build),
+        ...oracles.flatMap((name) => checkAgainst(row, name, outcomes[name], outcomes.build)),
+      ];
+      expect(problems, `${problems.join('\n')}\n${formatOutcomes(outcomes)}\n`).toEqual([]);
+    });
+  }
+}
+
+/**
+ * Declares a test for each row, which also runs the client of `version` with a node of this build, and the reverse.
+ * Each must behave like the release or like this build, because an allowed difference may come from either side.
+ */
+export function testMixed(version: string): void {
+  const run = useStages({
+    build: [build],
+    release: [version],
+    'old client': [version, build],
+    'old node': [build, version],
+  });
+  for (const row of rows.filter((row) => findReleases(row).includes(version))) {
+    it(row.name, { timeout: timeoutMs }, async () => {
+      const outcomes = await run(row);
+      const problems = [
+        ...checkOutcome(row, outcomes.build),
+        ...checkAgainst(row, version, outcomes.release, outcomes.build),
+      ];
+      const oracles = row.differs?.[version] ? ['release', 'build'] : ['release'];
+      const refusesNode = row.refusesNodes?.versions.includes(version);
+      if (refusesNode && outcomes['old node'].status === 0)
+        problems.push(`this build is said to refuse a node of ${version}, but works`);
+      for (const name of refusesNode ? ['old client'] : ['old client', 'old node']) {
+        const differs = (oracle) => findDifferences(row, outcomes[oracle], outcomes[name]).length;
+        if (oracles.every(differs)) problems.push(`the result differs with an ${name}`);
+      }
+      expect(problems, `${problems.join('\n')}\n${formatOutcomes(outcomes)}\n`).toEqual([]);
+    });
+  }
+}
