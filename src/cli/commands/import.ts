@@ -79,7 +79,7 @@ export const importTree: Subcommand = {
   summary: 'write the keys of a JSON, YAML, .env or properties file to a directory',
   help: `Reads the local <file>, or standard input, and writes each of its values to a file below the directory <path>. Objects
 become directories, and so do lists, with the names 0, 1 and so on. A list replaces a directory that has only such
-names, without a gap. In a .env file, DB__HOST stands for DB/HOST.
+names, without a gap, if 0 is the oldest. In a .env file, DB__HOST stands for DB/HOST.
 The output of "consul kv export" and "etcdctl get -w json" is recognised. A Consul export of <path> itself returns to
 its own paths.
 Values stay text as they are written: 007, 1e3, no and null are not reinterpreted. See "doozer help export" for binary values.
@@ -118,7 +118,7 @@ another client writes an affected file meanwhile.`,
     const { changes, mergedLists } = await planImport(client, path, contents, { isDryRun, prunes });
     if (mergedLists.length > 0) {
       printNotice(
-        `doozer: warning: the input has a list for ${formatNames(mergedLists)}, where the existing names are not 0, 1, 2 and so on; only --prune deletes the other files there`,
+        `doozer: warning: the input has a list for ${formatNames(mergedLists)}, where the existing names are not 0, 1, 2 and so on, starting with the oldest; only --prune deletes the other files there`,
       );
     }
     const steps = changes.map(toStep);
@@ -131,7 +131,7 @@ another client writes an affected file meanwhile.`,
     ];
     const kept = contents.files.size - addedPaths.length;
     const summary = `${addedPaths.length} added, ${overwrittenPaths.length} changed, ${deletedPaths.length} deleted, ${kept - overwrittenPaths.length} unchanged`;
-    const suspicion = findSuspicion(contents, path, kept === 0 && deletedPaths.length > 0);
+    const suspicion = findSuspicion(contents, path, kept === 0 ? deletedPaths : []);
     if (suspicion !== null) {
       const lost = overwrittenPaths.length + deletedPaths.length;
       if (lost > 0 && !isDryRun && !isFlagOn(flags, 'yes')) {
@@ -213,15 +213,20 @@ function parseDocumentNumber(text: string | null): number | null {
   );
 }
 
-/** A key such as "message" is suspicious only if the input `replacesAll` files of the directory. */
+/** `replacedPaths` are the files that an import deletes if it keeps none of the directory. */
 function findSuspicion(
-  contents: DocumentContents,
+  { files, likelyMistake, nestedDirectories }: DocumentContents,
   path: string,
-  replacesAll: boolean,
+  replacedPaths: readonly string[],
 ): string | null {
-  if (contents.likelyMistake !== null || !replacesAll) return contents.likelyMistake;
-  const names = Array.from(contents.files.keys(), (one) => one.slice(directoryPrefix(path).length));
-  return isErrorResponse(names)
+  if (likelyMistake !== null || replacedPaths.length === 0) return likelyMistake;
+  const toName = (one: string): string => one.slice(directoryPrefix(path).length);
+  for (const directory of nestedDirectories) {
+    const moved = replacedPaths.find((one) => files.has(`${directory}/${toName(one)}`));
+    if (moved !== undefined)
+      return `has full keys, so it replaces ${moved} with ${directory}/${toName(moved)}`;
+  }
+  return isErrorResponse(Array.from(files.keys(), toName))
     ? `looks like an error message, and has none of the keys in ${path}`
     : null;
 }

@@ -55,10 +55,8 @@ export async function planImport(
   const deletions = new Map<string, ImportChange>();
   const lists = new StoredLists(listPaths);
   const surplusByList = new Map<string, ImportChange[]>();
-  for await (const { body: stored, lease, path, revision: existingRevision } of walkPrefixResuming(
-    client,
-    directoryPrefix(directory),
-  )) {
+  for await (const file of walkPrefixResuming(client, directoryPrefix(directory))) {
+    const { body: stored, created, lease, path, revision: existingRevision } = file;
     const body = files.get(path) ?? null;
     const change = {
       path,
@@ -67,7 +65,7 @@ export async function planImport(
       previousBody: isDryRun ? stored : null,
       previousBytes: stored.length,
     };
-    const list = lease === 0 && !prunes ? lists.add(path) : null;
+    const list = lease === 0 && !prunes ? lists.add(path, created) : null;
     if (body === null) {
       others.add(path);
       if (lease === 0 && prunes) deletions.set(path, change);
@@ -80,7 +78,8 @@ export async function planImport(
   }
   const mergedLists: string[] = [];
   for (const [list, surplus] of surplusByList) {
-    if (!lists.isUnbrokenRun(list)) mergedLists.push(list);
+    const paths = surplus.map(({ path }) => path);
+    if (!lists.isEarlierList(list, paths)) mergedLists.push(list);
     else for (const change of surplus) deletions.set(change.path, change);
   }
   const obstacles = findObstacles(others, new Set(writes.keys()));

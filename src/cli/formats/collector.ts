@@ -20,6 +20,8 @@ export type DocumentContents = {
   readonly files: ReadonlyMap<string, Uint8Array>;
   /** The paths of the lists, including empty ones. */
   readonly listPaths: ReadonlySet<string>;
+  /** The directories that may only repeat the prefix of a Consul export, such as `/copy/app`. */
+  readonly nestedDirectories: readonly string[];
   readonly warnings: readonly string[];
   /** Why the input looks like the result of a mistake, or `null`. Completes "the input ...". */
   readonly likelyMistake: string | null;
@@ -45,6 +47,7 @@ function describeInvalidKey(key: string): string {
 export class DocumentCollector implements DocumentContents {
   readonly files = new Map<string, Uint8Array>();
   readonly listPaths = new Set<string>();
+  nestedDirectories: readonly string[] = [];
   readonly warnings: string[] = [];
   likelyMistake: string | null = null;
   /** The reason for each key that is not a valid name, by offset, so that all are reported at once. */

@@ -79,6 +79,23 @@ it('restores a Consul export that is imported into its own directory', async () 
     );
 });
 
+it('does not prune a copy with relative keys in favour of the full keys of an export', async () => {
+  await output('kv put team/blue/db one');
+  await output('put /mirror/db old');
+  const exported = await output('kv export team/blue');
+  expect(await run('import /mirror --prune', exported)).toMatchObject({
+    status: 2,
+    errors: expect.stringContaining('replaces /mirror/db with /mirror/team/blue/db'),
+  });
+  expect(await read('/mirror')).toEqual({ db: 'old' });
+  expect((await run('import /mirror --prune --nest', exported)).errors).not.toContain('full keys');
+  expect(await run('import /mirror --prune', exported)).toMatchObject({
+    status: 0,
+    errors: expect.stringContaining('has full keys, so this writes /mirror/team/blue/db'),
+  });
+  expect(await read('/mirror')).toEqual({ 'team/blue/db': 'one' });
+});
+
 it.each([
   ['put foo bar', '"/foo"'],
   ['del /foo', 'doozer rm'],

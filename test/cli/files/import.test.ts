@@ -257,6 +257,27 @@ describe('doozer export and import', () => {
     expect(Object.keys(await read('/ids'))).toEqual(names.filter((one) => !deleted.includes(one)));
   });
 
+  it.each([
+    ['a: [x]', ['a/1', 'a/2']],
+    ['a: [{name: x}]', ['a/1/name', 'a/2/name']],
+    ['a: [x, y]', ['a/2', 'a/3']],
+  ])('keeps the ids when %s is imported repeatedly over %j', async (input, names) => {
+    await client().deleteTree('/ids');
+    const records = Object.fromEntries(names.map((name) => [name, 'record']));
+    await fill('/ids', records);
+    for (const repeated of [input, input, 'a: []'])
+      expect((await run('import /ids', repeated)).errors).toContain('has a list for /ids/a,');
+    expect(await read('/ids')).toMatchObject(records);
+  });
+
+  it('shortens a long list that was copied or has changed its keys', async () => {
+    const list = (length, key) => JSON.stringify({ a: Array(length).fill({ [key]: 'x' }) });
+    await run('import /long', list(12, 'old'));
+    await run('cp -r /long /longer');
+    for (const input of [list(11, 'new'), list(1, 'new')]) await run('import /longer', input);
+    expect(await read('/longer')).toEqual({ 'a/0/new': 'x' });
+  });
+
   it('warns if standard input may be a properties file', async () => {
     expect((await run('import /guess', 'a.b=See issue #5')).errors).toContain(
       '--format properties',
