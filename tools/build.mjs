@@ -1,7 +1,8 @@
 // Compiles the source and drills incrementally into dist/, and removes stale output. Also writes
-// the published bundles to dist/lib.
+// the published bundles to dist/lib, unless they are current or `--no-bundles` is given.
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { compiler, ensureInstalled } from './ensure.mjs';
 import { filesUnder, top } from './files.mjs';
@@ -52,21 +53,45 @@ for (const file of compiled.flatMap((folder) => filesUnder(`dist/${folder}`, '')
   if (!expectedFiles.has(file)) rmSync(join(top, file));
 }
 
-await writePackage();
+for (const file of dataFiles) writeIfChanged(`dist/${file}`, readFileSync(join(top, file)));
 
-/** Writes dist/lib. Unchanged files are left alone, because programs may be starting from them. */
+const stamp = join(top, 'dist', '.bundled');
+const isBundled = existsSync(stamp) && readFileSync(stamp, 'utf8') === hashBundleFiles();
+if (!isBundled && !process.argv.includes('--no-bundles')) {
+  await writePackage();
+  writeFileSync(stamp, hashBundleFiles());
+}
+
+/** Covers the sizes and modification times of the bundles and of everything that they are made from. */
+function hashBundleFiles() {
+  const hash = createHash('sha256');
+  for (const file of [
+    ...filesUnder('dist/src', ''),
+    ...filesUnder('dist/lib', ''),
+    ...filesUnder('tools', '.mjs').filter((name) => /^tools\/(build|bundle)/.test(name)),
+    'package.json',
+    'node_modules/.package-lock.json',
+  ]) {
+    const { mtimeMs, size } = statSync(join(top, file), { throwIfNoEntry: false }) ?? {};
+    hash.update(`${file} ${size} ${mtimeMs}\n`);
+  }
+  return hash.digest('hex');
+}
+
 async function writePackage() {
   // Imported here, because esbuild may only just have been installed.
   const { bundle } = await import('./bundle.mjs');
   const files = await bundle();
-  for (const file of dataFiles) files.set(`dist/${file}`, readFileSync(join(top, file)));
   const copy = (file, to) => files.set(`dist/lib/${to}`, readFileSync(join(top, file)));
   for (const file of filesUnder(web, ...webEndings)) copy(file, `ui${file.slice(web.length)}`);
-  for (const [file, bytes] of files) {
-    const path = join(top, file);
-    if (existsSync(path) && readFileSync(path).equals(bytes)) continue;
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, bytes);
-  }
+  for (const [file, bytes] of files) writeIfChanged(file, bytes);
   for (const file of filesUnder('dist/lib', '')) if (!files.has(file)) rmSync(join(top, file));
+}
+
+/** Unchanged files are left alone, because programs may be starting from them. */
+function writeIfChanged(file, bytes) {
+  const path = join(top, file);
+  if (existsSync(path) && readFileSync(path).equals(bytes)) return;
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, bytes);
 }

@@ -68,10 +68,10 @@ export async function ensureInstalled() {
   if (code !== 0) process.exit(code);
 }
 
-/** Installs if needed, then builds what changed. */
-export async function ensureBuilt() {
+/** Installs if needed, then builds what changed. `options` are those of build.mjs. */
+export async function ensureBuilt(...options) {
   await ensureInstalled();
   if (!existsSync(join(top, 'dist'))) console.log('building (node tools/build.mjs)');
-  const code = await runNode(join('tools', 'build.mjs'));
+  const code = await runNode(join('tools', 'build.mjs'), ...options);
   if (code !== 0) process.exit(code);
 }
