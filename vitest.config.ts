@@ -2,29 +2,53 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { codeCacheEnv } from './tools/files.mjs';
 
-/** Tests whose point is their size. `npm run test:nightly` runs only these. */
+const tier = process.env['TEST_TIER'];
+
+const inDirectories = (pattern: string) => `test/${pattern}/**/*.test.ts`;
+/** Tests whose point is their size. */
 const nightlyTests = 'test/**/*.nightly.test.ts';
 /** These measure the heap, so each needs a process without the remains of other tests. */
 const heapTests = 'test/**/estimates.test.ts';
+/** These start no processes or real clusters, and do not need the bundles. */
+const unitTests = [
+  inDirectories('{base,core}'),
+  'test/{client,protocol,protocol/etcd}/*.test.ts',
+  inDirectories('server/{autopilot,node,values,wal,api/rpc}'),
+];
+/** These run whole nodes on simulated time. */
+const simulatedTests = [inDirectories('{sim,server/backup,server/lifecycle}')];
 
-const createProject = (name: string, test: object) => ({
-  extends: true as const,
-  test: { name, ...test },
-});
+const cores = availableParallelism();
 
 // Test files share their worker's modules, which cuts 40 small files from 4.7 s to 0.5 s. Tests must
 // undo any changes to their process.
-const projects =
-  process.env['TEST_TIER'] === 'nightly'
-    ? [createProject('nightly', { include: [nightlyTests], isolate: false })]
-    : [
-        createProject('shared', {
-          include: ['test/**/*.test.ts'],
-          exclude: ['**/node_modules/**', nightlyTests, heapTests],
-          isolate: false,
-        }),
-        createProject('heap', { include: [heapTests], isolate: true }),
-      ];
+const createProject = (name: string, include: string[], others: string[], test: object) => ({
+  extends: true as const,
+  test: {
+    name,
+    include,
+    exclude: ['**/node_modules/**', ...others, ...(tier === 'nightly' ? [] : [nightlyTests])],
+    isolate: false,
+    ...test,
+  },
+});
+
+// Most tests are too short to repay the optimiser's work.
+const quickOptimiser = '--no-turbo-inlining';
+const logicTests = tier === 'unit' ? unitTests : [...unitTests, ...simulatedTests];
+const logic = createProject('logic', logicTests, [heapTests], {
+  execArgv: [quickOptimiser, '--min-semi-space-size=32', '--max-semi-space-size=64'],
+});
+// These have their own workers, because starting a process from a large heap is slow.
+const integration = createProject(
+  'integration',
+  ['test/**/*.test.ts'],
+  [...logicTests, heapTests],
+  {
+    execArgv: [quickOptimiser],
+  },
+);
+const heap = createProject('heap', [heapTests], [], { isolate: true });
 
 export default defineConfig({
   // Tests load the build from dist, because transforming the source again takes seconds per file
@@ -38,14 +62,16 @@ export default defineConfig({
     ],
   },
   test: {
-    projects,
+    // Projects run in the order of their names, so the short logic tests keep all workers busy at the end.
+    projects: tier === 'unit' ? [logic] : [heap, integration, logic],
     server: { deps: { external: [/\/dist\/(src|firedrills)\//] } },
-    env: codeCacheEnv,
+    // Tests trust only their own CAs, and loading others can triple the start-up time of Node.
+    env: { ...codeCacheEnv, NODE_EXTRA_CA_CERTS: '' },
     globalSetup: ['test/support/build.ts'],
-    setupFiles: ['test/support/seed.ts'],
+    setupFiles: ['test/support/setup.ts'],
     pool: 'forks',
-    // One extra worker, because tests with real nodes spend much of their time waiting.
-    maxWorkers: availableParallelism() + 1,
+    // Tests with real nodes spend much of their time waiting.
+    maxWorkers: tier === 'unit' ? cores : 2 * cores,
     // The timeouts only catch hangs. They are generous because a busy machine can be slow.
     testTimeout: 60_000,
     hookTimeout: 60_000,

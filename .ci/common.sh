@@ -74,7 +74,7 @@ install_conda() {
 
 # The real programs that the tests compare with or run against.
 install_test_programs() {
-  install_debian chromium prometheus nghttp2-client haproxy etcd-server etcd-client \
+  install_debian chromium-headless-shell prometheus nghttp2-client haproxy etcd-server etcd-client \
     python3-etcd3 python3-etcd3gw iproute2 && install_conda minio minio-server || return 1
   PATH=$PATH:$scratch/minio/bin
 }

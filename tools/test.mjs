@@ -1,9 +1,12 @@
 // `npm test`: installs if needed, builds, and runs the tests. Arguments go to vitest: `npm test --
-// test/core/tree`.
+// test/core/tree`. A first argument of `--unit` or `--nightly` selects that tier of vitest.config.ts.
 import { join } from 'node:path';
 import { ensureBuilt, runNode } from './ensure.mjs';
 
-await ensureBuilt();
+const args = process.argv.slice(2);
+if (['--unit', '--nightly'].includes(args[0])) process.env.TEST_TIER = args.shift().slice(2);
+
+await ensureBuilt(...(process.env.TEST_TIER === 'unit' ? ['--no-bundles'] : []));
 process.env.BUILT = '1';
 const vitest = join('node_modules', 'vitest', 'vitest.mjs');
-process.exitCode = await runNode(vitest, 'run', ...process.argv.slice(2));
+process.exitCode = await runNode(vitest, 'run', ...args);

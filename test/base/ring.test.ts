@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Ring } from '../../src/base/ring.ts';
+import { scale } from '../support/scale.ts';
 
 test('matches a reference model across chunk boundaries', () => {
   const steps = fc.array(fc.tuple(fc.nat({ max: 1500 }), fc.nat({ max: 1500 })), { maxLength: 12 });
@@ -24,7 +25,7 @@ test('matches a reference model across chunk boundaries', () => {
         }
       }
     }),
-    { numRuns: 50 },
+    { numRuns: scale(50) },
   );
 });
 

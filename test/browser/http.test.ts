@@ -1,4 +1,5 @@
 // The HTTP API from a page in a real browser. See "Browsers" in docs/guides/http.md.
+
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -6,7 +7,8 @@ import { fileURLToPath } from 'node:url';
 import type { Page } from 'playwright-core';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { startProxy } from '../server/api/http/support/proxy.ts';
-import { ServedNode, until } from '../server/api/listeners/support/served.ts';
+import { ServedNode } from '../server/api/listeners/support/served.ts';
+import { until } from '../support/until.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
 
 const chromium = new Chromium();

@@ -256,8 +256,11 @@ describe.runIf(hasBrowser)('in a browser', () => {
     const { served, at } = await openWeb({ secrets: { rw: 'w:1', ro: 'r' } });
     served.node.set('/hidden', 'x');
     const otherPage = await chromium.page();
-    // Headless Chromium cannot prompt for credentials, so the navigation fails.
-    await expect(otherPage.goto(`${at}/`)).rejects.toThrow('ERR_INVALID_AUTH_CREDENTIALS');
+    // Headless Chromium cannot prompt for credentials. Depending on its build, the navigation fails.
+    const outcome = await otherPage
+      .goto(`${at}/`)
+      .then((response) => `${response.status()}`, String);
+    expect(outcome).toMatch(/^401$|ERR_INVALID_AUTH_CREDENTIALS/);
     expect(await otherPage.locator(item('/hidden')).count()).toBe(0);
     const client = await chromium.page({ httpCredentials: { username: 'me', password: 'r' } });
     await client.goto(`${at}/`);

@@ -5,7 +5,7 @@ import { type AddressInfo, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { shownSpellings } from '../../src/cli/arguments/flags.ts';
 import { doozer } from '../../src/cli/doozer.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
@@ -103,10 +103,12 @@ describe('completion', () => {
 
   it('offers nothing, without a long wait, if the cluster does not respond', async () => {
     const { address, close } = await silentPort();
-    const startedAt = Date.now();
+    const timeout = vi.spyOn(AbortSignal, 'timeout');
+    onTestFinished(() => timeout.mockRestore());
     expect(await complete('doozer get /', `doozer:?ca=${address}`)).toEqual([]);
+    expect(timeout.mock.calls[0]).toEqual([1000]);
+    expect(timeout.mock.results[0].value.aborted).toBe(true);
     expect(await complete('doozer get /', 'nonsense')).toEqual([]);
-    expect(Date.now() - startedAt).toBeLessThan(4000);
     await close();
   });
 

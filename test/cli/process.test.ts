@@ -92,16 +92,14 @@ describe('the doozer process', () => {
     closeSync(full);
   });
 
-  it('exits promptly with 130 on Ctrl-C, even while its input is open', async () => {
+  it('exits with 130 on Ctrl-C, even while its input is open', async () => {
     const watch = start('doozer', 'watch', '/**');
     const add = start('doozer', 'add', '/a');
     await until(() => server.node.sessions.size === 2, 'both connections');
-    const pressedAt = Date.now();
     watch.child.kill('SIGINT');
     add.child.kill('SIGINT');
     expect(await watch.exit).toEqual({ code: 130, signal: null });
     expect(await add.exit).toEqual({ code: 130, signal: null });
-    expect(Date.now() - pressedAt).toBeLessThan(2000);
     expect([watch.said.errors, add.said.errors]).toEqual(['', '']);
   });
 

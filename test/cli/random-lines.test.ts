@@ -6,11 +6,12 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
 import { doozerd } from '../../src/cli/doozerd/main.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
+import { scale } from '../support/scale.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 import { doozerdLines, doozerLines, traces } from './random-lines.ts';
 
 /** The number of command lines to try. `npm run test:random-lines` raises it to ten thousand. */
-const numRuns = Number(process.env['RANDOM_LINES'] ?? 200);
+const numRuns = Number(process.env['RANDOM_LINES'] ?? scale(200, 60));
 const timeoutMs = 60_000 + numRuns * 400;
 /** A command that is still running after this long is assumed to be blocking, and gets Ctrl-C. */
 const waitMs = 60;

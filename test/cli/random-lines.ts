@@ -5,11 +5,12 @@ import { dataDirectoryCommands } from '../../src/cli/doozerd/doozerd-data-direct
 import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
 import type { Subcommand } from '../../src/cli/subcommand.ts';
 import { allSubcommands } from '../../src/cli/subcommands.ts';
+import { anyText } from '../support/any-text.ts';
 
 /** Arbitrary argument text, as a typo, a broken script or an attacker might produce. */
 const anything = fc.oneof(
   fc.string({ unit: 'grapheme', maxLength: 12 }),
-  fc.string({ unit: 'binary', maxLength: 12 }),
+  anyText(12),
   fc.constantFrom('', ' ', '-', '--', '---', '=', '-=', '--=x', '%', '*', '\n', '\t', '\u0000'),
   fc.constantFrom(
     'constructor',

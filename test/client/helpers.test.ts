@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodeName, encodeName } from '../../src/client/connect/index.ts';
 import { parsePath } from '../../src/core/paths/index.ts';
+import { anyText } from '../support/any-text.ts';
 import { collectWarnings } from './warnings.ts';
 import { begin, outcomeOf } from './world.ts';
 
@@ -64,7 +65,7 @@ it('treats undefined in place of the options as no options', async () => {
 });
 
 it('encodes any text as one name, reversibly', () => {
-  const texts = fc.oneof(fc.string(), fc.string({ unit: 'binary' }));
+  const texts = fc.oneof(fc.string(), anyText());
   fc.assert(
     fc.property(texts, (text) => {
       const name = encodeName(text);

@@ -1,8 +1,10 @@
 // A write takes effect once however often it is sent, or the caller learns that its outcome is
 // unknown.
+
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ClusterError } from '../../src/base/index.ts';
+import { scale } from '../support/scale.ts';
 import type { Fate } from './fake-node.ts';
 import { begin, codeOf, opened, outcomeOf, settle, World } from './world.ts';
 
@@ -333,6 +335,6 @@ describe('under random faults of requests and responses', () => {
         await client.close();
       },
     );
-    await fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: scale(300) });
   }, 120_000);
 });

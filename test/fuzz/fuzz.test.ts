@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { fuzz, targetNames, targetUrl } from '../../tools/fuzz/supervisor.mjs';
+import { scale } from '../support/scale.ts';
 
 const seed = Number(process.env['RANDOM_SEED'] ?? 1);
 /** The number of cases for each target, chosen to take about a second of CPU time. */
@@ -11,7 +12,7 @@ describe('the fuzz target', () => {
   test.each(targetNames)(
     '%s finds no bug, and its parsers accept some of the inputs',
     async (name) => {
-      const cases = casesOf[name] ?? 3000;
+      const cases = scale(casesOf[name] ?? 3000);
       const { counts, findings, inputs } = await fuzz({ name, url: targetUrl(name), seed, cases });
       expect(findings).toEqual([]);
       expect(inputs).toBe(cases);

@@ -2,7 +2,7 @@
 // type-checked. Also runs every example on the library's pages and in docs/guides/embedding.md.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import ts from 'typescript';
+import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it, test } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
@@ -27,9 +27,7 @@ const embedded = readExamples('docs/guides/embedding.md').map(({ code }, i) => (
 const source = (i: number): string => `examples/example-${i}.ts`;
 
 const javascriptOf = (code: string): string =>
-  ts.transpileModule(code, {
-    compilerOptions: { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2023 },
-  }).outputText;
+  transformSync(code, { loader: 'ts', target: 'es2023' }).code;
 
 const success = { code: 0, out: '', err: '' };
 

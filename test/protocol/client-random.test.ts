@@ -14,6 +14,7 @@ import {
   encodeReplies,
   encodeRequests,
 } from '../../src/protocol/native/index.ts';
+import { scale } from '../support/scale.ts';
 import { hexOf, packed } from './support.ts';
 
 const whole = fc.maxSafeNat();
@@ -125,7 +126,7 @@ describe('random native messages', () => {
         expect(decodeRequests(bytes)).toEqual(some);
         expect(hexOf(packed(unpack(bytes)))).toBe(hexOf(bytes));
       }),
-      { numRuns: 500 },
+      { numRuns: scale(500) },
     );
   });
 
@@ -136,7 +137,7 @@ describe('random native messages', () => {
         expect(decodeReplies(bytes)).toEqual(some);
         expect(hexOf(packed(unpack(bytes)))).toBe(hexOf(bytes));
       }),
-      { numRuns: 500 },
+      { numRuns: scale(500) },
     );
   });
 
@@ -160,7 +161,7 @@ describe('random native messages', () => {
           { kind: 'ping', tag: 6 },
         ]);
       }),
-      { numRuns: 500 },
+      { numRuns: scale(500) },
     );
   });
 });

@@ -9,6 +9,7 @@ import {
   encodeEnvelope,
   nilOrigin,
 } from '../../src/protocol/index.ts';
+import { scale } from '../support/scale.ts';
 import { cluster, envelopeOf, withByte } from './support.ts';
 
 const path = (text: string) => text as Path;
@@ -101,7 +102,7 @@ describe('commands', () => {
           expect(origin).toEqual(decodeOrigin(bytes));
         },
       ),
-      { numRuns: 2000 },
+      { numRuns: scale(2000) },
     );
   });
 

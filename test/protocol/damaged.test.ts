@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { scale } from '../support/scale.ts';
 import { codecs, goldenMessages } from './codecs.ts';
 import { captureError, withByte } from './support.ts';
 
@@ -29,6 +30,6 @@ test('a corrupted message either decodes or throws ERR_BAD_FRAME', () => {
         expect(failure).toMatch(/^(ERR_BAD_FRAME|nothing was thrown)/);
       },
     ),
-    { numRuns: 5000 },
+    { numRuns: scale(5000) },
   );
 });

@@ -10,6 +10,7 @@ import {
   encodeDoozerRequest,
   encodeDoozerResponse,
 } from '../../src/protocol/legacy/index.ts';
+import { scale } from '../support/scale.ts';
 import { fromHex, hexOf } from './support.ts';
 
 const int32 = fc.integer();
@@ -104,7 +105,7 @@ describe('the legacy wire format', () => {
         expect(lengthOf(frame)).toBe(frame.length - 4);
         expect(decodeDoozerRequest(body(frame))).toEqual(r);
       }),
-      { numRuns: 1000 },
+      { numRuns: scale(1000) },
     );
   });
 
@@ -116,7 +117,7 @@ describe('the legacy wire format', () => {
         expect(lengthOf(frame)).toBe(frame.length - 4);
         expect(decodeDoozerResponse(body(frame))).toEqual(r);
       }),
-      { numRuns: 1000 },
+      { numRuns: scale(1000) },
     );
   });
 
@@ -143,7 +144,7 @@ describe('the legacy wire format', () => {
         const bytes = new Uint8Array(numbers);
         expect(decodeDoozerRequest(bytes)).toEqual(readByReference(bytes));
       }),
-      { numRuns: 5000 },
+      { numRuns: scale(5000) },
     );
   });
 

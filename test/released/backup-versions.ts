@@ -1,8 +1,10 @@
 // Writes backups with several releases, and checks which releases can read them.
+
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { expect, onTestFinished } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
-import { eventually, Sandbox } from './support.ts';
+import { eventually } from '../support/until.ts';
+import { Sandbox } from './support.ts';
 
 /** How each release reports a backup that it cannot read. */
 const refusal = /state differs|makes another state|format \d/;

@@ -1,8 +1,10 @@
 // Compares the etcd data of a node with the `expected-NAME-etcd*` files, through the JSON gateway.
+
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { expect } from 'vitest';
-import { eventually, type Sandbox } from './support.ts';
+import { eventually } from '../support/until.ts';
+import type { Sandbox } from './support.ts';
 
 const allKeys = { key: btoa('\0'), range_end: btoa('\0') };
 

@@ -1,7 +1,9 @@
 // 0.2.0 accepted unencrypted objects in an encrypted store. They are now rejected until an operator encrypts them.
+
 import { rmSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { eventually, Sandbox } from './support.ts';
+import { eventually } from '../support/until.ts';
+import { Sandbox } from './support.ts';
 
 const key = '-backup-key store-encrypted.key';
 const rejection = /it is not encrypted, .* doozer backup encrypt/;

@@ -2,7 +2,7 @@
 // The commands are compared in scripts/.
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import ts from 'typescript';
+import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { releases } from '../../firedrills/support/released.ts';
@@ -13,17 +13,19 @@ const versions = releases.map(({ version }) => version);
 const sandbox = new Sandbox();
 
 beforeAll(() => {
-  const compilerOptions = { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2022 };
   for (const project of [...versions, 'current']) {
     sandbox.install(project);
     writeFileSync(sandbox.path(project, 'package.json'), '{ "type": "module" }');
   }
   for (const { commit, version } of releases) {
     const source = join(top, 'test/released', commit, 'program.ts');
-    const { outputText } = ts.transpileModule(readFileSync(source, 'utf8'), { compilerOptions });
+    const { code } = transformSync(readFileSync(source, 'utf8'), {
+      loader: 'ts',
+      target: 'es2022',
+    });
     for (const project of [version, 'current']) {
       copyFileSync(source, sandbox.path(project, `${version}.ts`));
-      writeFileSync(sandbox.path(project, `${version}.mjs`), outputText);
+      writeFileSync(sandbox.path(project, `${version}.mjs`), code);
     }
   }
 });

@@ -1,10 +1,12 @@
 // A rolling upgrade from each release, as docs/operations/upgrade.md describes it. firedrills/upgrade adds a checked load.
+
 import { setTimeout as delay } from 'node:timers/promises';
 import { describe, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { releasedLibrary } from '../../firedrills/support/released.ts';
 import { newestVersion } from '../../src/core/tree/index.ts';
-import { eventually, Sandbox } from './support.ts';
+import { eventually } from '../support/until.ts';
+import { Sandbox } from './support.ts';
 
 /** Uses the released library until `stop`: holds a lock, increments a counter and watches it. */
 async function startProgram({ connect }, addresses) {

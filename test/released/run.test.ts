@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { eventually, Sandbox } from './support.ts';
+import { eventually } from '../support/until.ts';
+import { Sandbox } from './support.ts';
 
 it('adopts a program that 0.2.0 started, and prints its output', async () => {
   const sandbox = new Sandbox();

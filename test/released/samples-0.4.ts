@@ -1,8 +1,9 @@
 // The checks of the formats that 0.4.0 introduced.
+
 import { expect } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
+import { eventually } from '../support/until.ts';
 import { formatWriter, isStable, sha256, survivesRestore } from './sample-support.ts';
-import { eventually } from './support.ts';
 
 export const checks = [];
 const sample = (title, needs, run) => checks.push({ title, since: '0.4.0', needs, run });

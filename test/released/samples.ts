@@ -1,4 +1,5 @@
 // The checks of the formats that releases up to 0.3.0 introduced.
+
 import { once } from 'node:events';
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { createServer, get } from 'node:http';
@@ -7,8 +8,8 @@ import { text } from 'node:stream/consumers';
 import { expect, onTestFinished } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { connect } from '../../src/client/connect/index.ts';
+import { eventually } from '../support/until.ts';
 import { isStable, sha256, survivesRestore } from './sample-support.ts';
-import { eventually } from './support.ts';
 
 export const checks = [];
 const sample = (title, options, run) => checks.push({ title, ...options, run });

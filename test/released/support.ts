@@ -14,25 +14,9 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { installRelease, releases } from '../../firedrills/support/released.ts';
 import { connect } from '../../src/client/connect/index.ts';
-import { until } from '../support/until.ts';
+import { eventually } from '../support/until.ts';
 
 export const top = fileURLToPath(new URL('../../', import.meta.url));
-
-/** Retries `check` until it no longer throws, and returns its result. */
-export async function eventually(check) {
-  let [result, lastError] = [];
-  const passes = async () => {
-    try {
-      result = await check();
-      return true;
-    } catch (error) {
-      lastError = error;
-      return false;
-    }
-  };
-  await until(passes, 'a check to pass', 100).catch(() => Promise.reject(lastError));
-  return result;
-}
 
 /** Installs a release once for all tests. At a fixed path, it can also reuse its code cache. */
 function installShared(release) {

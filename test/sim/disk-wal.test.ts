@@ -1,8 +1,9 @@
 import { describe, expect, test } from 'vitest';
+import { scale } from '../support/scale.ts';
 import { getLastPosition, WalModel } from './wal-model.ts';
 
 /** To run other seeds: `SIM_DISK_SEEDS=1000-3000 npx vitest run test/sim/disk-wal.test.ts`. */
-const [firstSeed = 1, lastSeed = 40] = (process.env['SIM_DISK_SEEDS'] ?? '')
+const [firstSeed = 1, lastSeed = scale(40, 10)] = (process.env['SIM_DISK_SEEDS'] ?? '')
   .split('-')
   .filter(Boolean)
   .map(Number);

@@ -1,5 +1,6 @@
 // Differential test: the reference model and the real tree must produce the same replies and events
 // for random commands.
+
 import { expect, test } from 'vitest';
 import {
   bootNumber,
@@ -32,6 +33,7 @@ import {
 import { matchesPartially } from '../../src/sim/checkers/matches-partially.ts';
 import { ReferenceModel } from '../../src/sim/checkers/naive/model.ts';
 import type { NaiveTree } from '../../src/sim/checkers/naive/tree.ts';
+import { scale } from '../support/scale.ts';
 import { id } from './checkers-support.ts';
 
 const paths = ['/a', '/b', '/a/b', '/n', '/n/m', '/q', '/ctl/err', '/c'].map((text) => path(text));
@@ -156,9 +158,9 @@ function compare(tree: NaiveTree, state: TreeState): void {
   }
 }
 
-test('the reference model matches the tree for 20,000 random commands', { timeout: 60_000 }, () => {
+test('the reference model matches the tree for random commands', { timeout: 60_000 }, () => {
   const seen = new Map<string, number>();
-  for (let seed = 1; seed <= 20; seed++) {
+  for (let seed = 1; seed <= scale(20); seed++) {
     const generator = new CommandGenerator(createPrng(seed));
     const model = new ReferenceModel();
     const states: TreeState[] = [];
@@ -208,6 +210,6 @@ test('the reference model matches the tree for 20,000 random commands', { timeou
     'new decided',
     'new keys',
   ]) {
-    expect(seen.get(key), key).toBeGreaterThan(20);
+    expect(seen.get(key), key).toBeGreaterThan(scale(20, 1));
   }
 });

@@ -1,5 +1,6 @@
 // Complete runs: the same seed gives the same run, and the first seeds pass. `npm run sim` runs
 // thousands more.
+
 import { describe, expect, test } from 'vitest';
 import {
   drawPlan,
@@ -9,6 +10,7 @@ import {
   shrink,
   toFullSubset,
 } from '../../src/sim/index.ts';
+import { scale } from '../support/scale.ts';
 
 /** Drives a run to its end, as `tools/sim/drive.mjs` does. */
 function runSeed(
@@ -39,7 +41,7 @@ describe('a run', () => {
     expect((await runSeed(4)).fingerprint).not.toBe(first.fingerprint);
   });
 
-  test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
+  test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10].slice(0, scale(10)))(
     'passes all checks with seed %i',
     { timeout: 60_000 },
     async (seed) => {

@@ -1,7 +1,9 @@
 // Clusters that lose all machines at once and are restored from backup. `npm run sim -- --backup`
 // runs hundreds more.
+
 import { expect, test } from 'vitest';
 import { drawPlan, Run, type RunOutcome } from '../../src/sim/index.ts';
+import { scale } from '../support/scale.ts';
 
 function runSeed(seed: number, lines: string[]): Promise<RunOutcome> {
   const run = new Run(drawPlan(seed, { backup: true }), { listener: (line) => lines.push(line) });
@@ -14,7 +16,7 @@ function runSeed(seed: number, lines: string[]): Promise<RunOutcome> {
   });
 }
 
-test.each([7, 12, 800_011])(
+test.each([800_011, 7, 12].slice(0, scale(3)))(
   'restores the cluster from its backup with seed %i',
   { timeout: 60_000 },
   async (seed) => {

@@ -128,6 +128,7 @@ export class Cluster {
   readonly #instances = new Map<string, TestNodeInstance>();
   /** The first digest seen at each applied index. */
   readonly #digests = new Map<number, string>();
+  readonly #comparedStates = new WeakSet<object>();
   #seed = 7;
 
   constructor(options: ClusterOptions = {}) {
@@ -275,7 +276,10 @@ export class Cluster {
           `C1: ${letter} reports a divergence, but no node is corrupted: ${JSON.stringify(digestComparison)}`,
         );
       }
-      const digest = formatStateDigest(this.node(letter).view());
+      const state = this.node(letter).view();
+      if (this.#comparedStates.has(state)) continue;
+      this.#comparedStates.add(state);
+      const digest = formatStateDigest(state);
       const known = this.#digests.get(appliedIndex) ?? digest;
       if (known !== digest) throw new Error(`T2: digests differ at index ${appliedIndex}`);
       this.#digests.set(appliedIndex, known);

@@ -23,7 +23,8 @@ export class FakeClock implements Clock {
     this.#pending.push(armed);
     return {
       cancel: () => {
-        this.#pending = this.#pending.filter((other) => other !== armed);
+        const at = this.#pending.lastIndexOf(armed);
+        if (at >= 0) this.#pending.splice(at, 1);
       },
     };
   };

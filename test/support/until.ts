@@ -2,6 +2,10 @@ const timeoutMs = 45_000;
 /** Taken before a test can install fake timers. */
 const setRealTimeout = setTimeout;
 
+/** Most conditions hold at once. The others are polled less and less often, to leave them the CPU. */
+const pause = (attempt: number, leastMs = 1) =>
+  new Promise((resolve) => setRealTimeout(resolve, Math.max(leastMs, Math.min(attempt, 50))));
+
 /**
  * Polls `condition` until it is true.
  *
@@ -10,26 +14,24 @@ const setRealTimeout = setTimeout;
 export async function until(
   condition: () => boolean | Promise<boolean>,
   what = String(condition),
-  everyMs = 5,
+  everyMs = 1,
 ): Promise<void> {
   const deadline = Date.now() + timeoutMs;
-  while (!(await condition())) {
+  for (let attempt = 0; !(await condition()); attempt++) {
     if (Date.now() > deadline) throw new Error(`Timed out waiting for: ${what}`);
-    await new Promise((resolve) => setRealTimeout(resolve, everyMs));
+    await pause(attempt, everyMs);
   }
 }
 
-/** Repeats `check` until it no longer throws. After 45 seconds, it throws the last error. */
-export async function eventually(check: () => unknown): Promise<void> {
-  let lastError: unknown;
-  const passes = async () => {
+/** Repeats `check` until it no longer throws, and returns its result. After 45 seconds, it throws the last error. */
+export async function eventually<T>(check: () => T | Promise<T>): Promise<T> {
+  const deadline = Date.now() + timeoutMs;
+  for (let attempt = 0; ; attempt++) {
     try {
-      await check();
-      return true;
+      return await check();
     } catch (error) {
-      lastError = error;
-      return false;
+      if (Date.now() > deadline) throw error;
     }
-  };
-  await until(passes, 'a check to pass', 20).catch(() => Promise.reject(lastError));
+    await pause(attempt);
+  }
 }

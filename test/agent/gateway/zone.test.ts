@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Zone } from '../../../src/agent/gateway/zone.ts';
 import { encodeQuery, formatAnswers, readMessage } from '../../support/dns.ts';
+import { scale } from '../../support/scale.ts';
 import { createTable } from './support/tables.ts';
 
 const files = {
@@ -241,7 +242,7 @@ test('handles a malformed query with a short response or none, and never throws'
       expect(answer.length).toBeLessThan(512);
       if (((answer[3] ?? 0) & 0x0f) === 1) expect(answer.length).toBeLessThanOrEqual(bytes.length);
     }),
-    { seed: 7, numRuns: 20_000 },
+    { seed: 7, numRuns: scale(20_000) },
   );
 });
 

@@ -34,4 +34,4 @@ export function createTestRun(name = 'web', env: Readonly<Record<string, string>
 export const isRunning = (pid: number): boolean => readProcess(pid) !== null;
 
 /** Polls slowly, because most conditions here read the whole process table. */
-export const until = (done: () => boolean, what: string): Promise<void> => poll(done, what, 60);
+export const until = (done: () => boolean, what: string): Promise<void> => poll(done, what, 100);

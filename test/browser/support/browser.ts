@@ -3,8 +3,9 @@ import axe from 'axe-core';
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect } from 'vitest';
 
-/** Defaults to Debian's `chromium` package. Set CHROMIUM to use another path. */
-const executablePath = process.env['CHROMIUM'] ?? '/usr/bin/chromium';
+/** Debian's packages of the same names. The headless shell needs much less CPU time. */
+const installed = ['/usr/bin/chromium-headless-shell', '/usr/bin/chromium'].find(existsSync);
+const executablePath = process.env['CHROMIUM'] ?? installed ?? '';
 
 export const hasBrowser = existsSync(executablePath);
 /** In CI, skipped tests would go unnoticed, so a missing browser is a failure. */

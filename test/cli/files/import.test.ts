@@ -10,6 +10,8 @@ import {
   readDocument,
 } from '../../../src/cli/formats/document.ts';
 import { envMarkers, yamlMarkers } from '../../../src/cli/formats/export-markers.ts';
+import { anyText } from '../../support/any-text.ts';
+import { scale } from '../../support/scale.ts';
 import { numbered, useRealNode } from '../real-node.ts';
 
 const { client, fill, read, run } = useRealNode();
@@ -152,7 +154,7 @@ it.each(formats)('reads back any value that it printed as %s', async (format) =>
     ' '.repeat(131),
     yamlMarkers.start,
   );
-  const text = fc.oneof(fc.string({ unit: piece }), fc.string({ unit: 'binary' }));
+  const text = fc.oneof(fc.string({ unit: piece }), anyText());
   const body = fc.oneof(
     text.map((one) => Buffer.from(one)),
     fc.uint8Array().map((one) => Buffer.from(one)),
@@ -179,7 +181,7 @@ it.each(formats)('reads back any value that it printed as %s', async (format) =>
       [...files].map(([path, bytes]) => ({ name: path.slice(1), body: Buffer.from(bytes) })),
     ).toEqual(entries);
   });
-  await fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: scale(300) });
 });
 
 describe('doozer export and import', () => {

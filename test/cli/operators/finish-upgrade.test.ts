@@ -1,9 +1,11 @@
 // `doozer status` and `doozer finish-upgrade` with a replica of a real release.
+
 import { expect, onTestFinished, test } from 'vitest';
 import { freePorts } from '../../../firedrills/support/processes.ts';
 import { releases } from '../../../firedrills/support/released.ts';
 import { newestVersion } from '../../../src/core/tree/index.ts';
-import { eventually, Sandbox } from '../../released/support.ts';
+import { Sandbox } from '../../released/support.ts';
+import { eventually } from '../../support/until.ts';
 
 const { version } = releases.findLast(({ behaviourVersion }) => behaviourVersion < newestVersion);
 

@@ -113,7 +113,11 @@ it("uses another member's history if the connected node has just joined", async 
 async function deleteManyKeys({ etcd }) {
   vi.spyOn(limits, 'entryEventsMax', 'get').mockReturnValue(limits.applySteps);
   const values = Array.from({ length: 2 * limits.applySteps }, (_, n) => `${n}`.padEnd(300));
-  for (const [n, value] of values.entries()) await etcd.put(`/my app/${n}`, value);
+  const puts = values.map((value, n) => ({
+    requestPut: { key: `/my app/${n}`, value: Buffer.from(value) },
+  }));
+  for (let i = 0; i < puts.length; i += 100)
+    await etcd.call('txn', { success: puts.slice(i, i + 100) });
   const { header } = await etcd.call('deleteRange', { key: '/my', rangeEnd: '/mz' });
   await etcd.put('/other', 'kept');
   return header.revision - 1;

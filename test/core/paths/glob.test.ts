@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { must } from '../../../src/base/index.ts';
 import { compileGlob, isBelow, parsePath, path } from '../../../src/core/paths/index.ts';
+import { scale } from '../../support/scale.ts';
 
 const glob = (text: string) => must(compileGlob(text), `"${text}" is a glob`);
 
@@ -104,7 +105,7 @@ describe('matches()', () => {
         if (compiled.matches(checked)) matched++;
         expect(compiled.matches(checked)).toBe(referenceMatch(compiled.text, checked));
       }),
-      { numRuns: 2000 },
+      { numRuns: scale(2000) },
     );
     expect(matched).toBeGreaterThan(50);
   });
@@ -118,7 +119,7 @@ describe('matches()', () => {
         expect(checked.startsWith(compiled.literalPrefix)).toBe(true);
         expect(isBelow(checked, compiled.baseDirectory)).toBe(true);
       }),
-      { numRuns: 400 },
+      { numRuns: scale(400) },
     );
   });
 
@@ -162,9 +163,9 @@ describe('matches()', () => {
         const start = text.slice(0, 1 + (cut % text.length));
         expect(glob(pattern).mayStartWith(start)).toBe(byTable(pattern, start).includes(true));
       }),
-      { numRuns: 500 },
+      { numRuns: scale(500) },
     );
-    expect(Math.min(...outcomes)).toBeGreaterThan(50);
+    expect(Math.min(...outcomes)).toBeGreaterThan(scale(50, 5));
   });
 
   test('matching a maximum-length glob and path costs far less than the product of their lengths', () => {

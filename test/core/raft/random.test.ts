@@ -1,6 +1,8 @@
 // Randomised runs of small clusters with lost, duplicated and delayed messages, crashes,
 // cluster-wide power failures, corrupted records and membership changes. Safety is checked
 // throughout, and the cluster must make progress once the faults stop.
+
+import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, test } from 'vitest';
 import type { LogIndex, Membership, NodeId, Term } from '../../../src/base/index.ts';
 import { clusterTime, createPrng, isMember, utf8 } from '../../../src/base/index.ts';
@@ -10,6 +12,7 @@ import type {
   Output,
   PersistRequest,
 } from '../../../src/core/raft/index.ts';
+import { scale } from '../../support/scale.ts';
 import {
   createMembership,
   createSnapshotMeta,
@@ -33,12 +36,9 @@ const coverage = {
   heldByNobody: 0,
 };
 
-/**
- * Skips the deep comparison for identical objects, which is the usual case. Packed entries are
- * copies.
- */
+/** Calls `expect` only to report a difference, because it is slow. */
 function expectSame(entry: Entry, known: Entry, what: string): void {
-  if (entry !== known) expect(entry, what).toEqual(known);
+  if (!isDeepStrictEqual(entry, known)) expect(entry, what).toEqual(known);
 }
 
 /** Checks the safety properties of a whole cluster from its outputs. */
@@ -427,7 +427,7 @@ function runSeed(seed: number, steps: number): void {
   run.checker.compareDisks(run.cluster.nodes.values());
 }
 
-const seeds = Number(process.env['RAFT_SEEDS'] ?? 60);
+const seeds = Number(process.env['RAFT_SEEDS'] ?? scale(60, 20));
 const first = Number(process.env['RAFT_SEED'] ?? 1);
 const steps = Number(process.env['RAFT_STEPS'] ?? 2000);
 

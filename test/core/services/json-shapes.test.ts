@@ -1,4 +1,5 @@
 // Feeds arbitrary JSON to every reader of every file format that is stored in the tree.
+
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatTable, parseTable } from '../../../src/agent/gateway/table-format.ts';
@@ -21,6 +22,7 @@ import { get, NativeConversation, request } from '../../server/api/rpc/support/n
 import { LiveViewFixture } from '../../server/api/web/support/page.ts';
 import { encodeQuery, readMessage } from '../../support/dns.ts';
 import { jsonLike, validInstance } from '../../support/json-shapes.ts';
+import { scale } from '../../support/scale.ts';
 
 const instances = jsonLike(validInstance);
 const weights = jsonLike(10);
@@ -59,7 +61,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
       expect(saved && parseTable(formatTable(saved))).toHaveProperty('services');
       expect(lines.join()).not.toContain('internal error');
     });
-    fc.assert(property, { numRuns: 500 });
+    fc.assert(property, { numRuns: scale(500) });
   });
 
   it('in instances does not break client.service()', async () => {
@@ -89,7 +91,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
       await gallery.pass(600);
       expect(getNodeHealth(gallery.node, null).members).toHaveLength(2);
     });
-    await fc.assert(property, { numRuns: 100 });
+    await fc.assert(property, { numRuns: scale(100) });
     expect([page.closedFor, page.all('refused')]).toEqual([null, []]);
   });
 
@@ -103,7 +105,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
       const isValid = typeof readAccess(utf8(body)) !== 'string';
       expect(talk.ask(get('/a'))).toMatch(isValid ? /value|DENIED/ : /DENIED/);
     });
-    fc.assert(property, { numRuns: 300 });
+    fc.assert(property, { numRuns: scale(300) });
   });
 
   it('in a /ctl/keys file that predates key spaces never makes apply throw', () => {
@@ -120,7 +122,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
     });
     const deep = `{"form":"uuid","sets":1,"x":${'['.repeat(50_000)}${']'.repeat(50_000)}}`;
     const negative = '{"form":"short","sets":1,"next":-1,"start":1,"skip":1}';
-    fc.assert(property, { numRuns: 300, examples: [[deep], [negative]] });
+    fc.assert(property, { numRuns: scale(300), examples: [[deep], [negative]] });
   });
 
   it('in a key space is serialised exactly like JSON.stringify', () => {

@@ -7,6 +7,7 @@ import {
   formatStateDigest,
 } from '../../../src/core/tree/index.ts';
 import { listSlots } from '../../../src/core/tree/slots.ts';
+import { scale } from '../../support/scale.ts';
 import { Driver, idOf, type MembershipNames } from './driver.ts';
 
 const letters = [...'ABCDE'];
@@ -98,10 +99,10 @@ test('arbitrary client writes to /ctl never trigger an assertion or corrupt the 
         expect(formatStateDigest(decoder.finish())).toBe(formatStateDigest(driver.state));
       },
     ),
-    { numRuns: 200 },
+    { numRuns: scale(200) },
   );
   // Check that the generator exercises the relevant cases.
-  expect(seen.refused).toBeGreaterThan(500);
-  expect(seen.changes).toBeGreaterThan(500);
+  expect(seen.refused).toBeGreaterThan(scale(500, 70));
+  expect(seen.changes).toBeGreaterThan(scale(500, 70));
   expect(seen.slots).toBeGreaterThan(100);
 });

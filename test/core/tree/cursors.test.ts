@@ -5,6 +5,7 @@ import { compileGlob, type Path, path } from '../../../src/core/paths/index.ts';
 import { CursorCache, children, fileAt, type View, walk } from '../../../src/core/tree/index.ts';
 import { PathMapBuilder } from '../../../src/core/tree/storage/path-map.ts';
 import type { File } from '../../../src/core/tree/types.ts';
+import { scale } from '../../support/scale.ts';
 import { childAt, matchAt } from '../../support/scan.ts';
 import { Driver } from './driver.ts';
 
@@ -73,7 +74,7 @@ describe('listing and walking by offset', () => {
           }
         },
       ),
-      { numRuns: 3000 },
+      { numRuns: scale(3000) },
     );
   });
 

@@ -10,6 +10,7 @@ import {
 import { checkTree, createSnapshotDecoder, encodeSnapshot } from '../../../src/core/tree/index.ts';
 import { shallowDepthMax } from '../../../src/core/tree/storage/directories.ts';
 import { findAncestorFile } from '../../../src/core/tree/storage/namespace.ts';
+import { scale } from '../../support/scale.ts';
 import { Driver } from './driver.ts';
 
 function reloaded(state) {
@@ -75,7 +76,7 @@ test('directory counts match the files at any depth, in old states and after a s
         ).toEqual([...paths].map((at) => [at, names.get(at)?.size, above(at)]));
       }
     }),
-    { numRuns: 100 },
+    { numRuns: scale(100) },
   );
 });
 

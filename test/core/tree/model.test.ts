@@ -10,6 +10,7 @@ import {
   stat,
   type TreeState,
 } from '../../../src/core/tree/index.ts';
+import { scale } from '../../support/scale.ts';
 import { Driver, pathsOf } from './driver.ts';
 
 /** A reference model of the tree: just a map of files, simple enough to be obviously correct. */
@@ -106,7 +107,7 @@ test('the tree matches a naive model, and old views do not change', () => {
       expect(new Map(seen(driver.state) as never)).toEqual(model.files);
       for (const [state, then] of old) expect(seen(state)).toEqual(then);
     }),
-    { numRuns: 150 },
+    { numRuns: scale(150) },
   );
   // Check that the generator produces every outcome, so that the test is not vacuous.
   for (const note of [null, 'not a directory', 'rev mismatch', 'is a directory']) {
@@ -155,7 +156,7 @@ test('the steps of deleteTree together delete what the model deletes at once', (
       totals.deleted += sum.count;
       totals.kept += sum.kept;
     }),
-    { numRuns: 300 },
+    { numRuns: scale(300) },
   );
   for (const total of Object.values(totals)) expect(total).toBeGreaterThan(20);
 });

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { AssertionError } from '../../../src/base/index.ts';
 import { comparePaths, type Path, path } from '../../../src/core/paths/index.ts';
 import { PathMap, PathMapBuilder } from '../../../src/core/tree/storage/path-map.ts';
+import { scale } from '../../support/scale.ts';
 
 const numbered = (i: number): Path => path(`/d${i % 7}/n-${i % 3}/${i}`);
 const inOrder = (count: number): Path[] =>
@@ -71,7 +72,7 @@ describe('a map built from sorted paths', () => {
           expect([...whole.entries()]).toEqual(paths.map((one, i) => [one, i]));
         },
       ),
-      { numRuns: 40 },
+      { numRuns: scale(40) },
     );
   });
 

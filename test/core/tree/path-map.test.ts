@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { comparePaths, type Path, path } from '../../../src/core/paths/index.ts';
 import { PathMap } from '../../../src/core/tree/storage/path-map.ts';
+import { scale } from '../../support/scale.ts';
 
 type Step = { readonly kind: 'with' | 'without'; readonly path: Path; readonly value: number };
 
@@ -46,7 +47,7 @@ describe('a persistent map', () => {
           expect(old.get(seek)).toBe(entries.find(([path]) => path === seek)?.[1]);
         }
       }),
-      { numRuns: 60 },
+      { numRuns: scale(60) },
     );
   });
 
@@ -64,12 +65,12 @@ describe('a persistent map', () => {
   });
 
   test('grows to thousands of entries and shrinks to none, in any order', () => {
-    const count = 5000;
+    const count = scale(5000, 2000);
     const order = (i: number, stride: number): Path => numbered((i * stride) % count);
     for (const [in_, out] of [
       [1, 1],
-      [1, 4999],
-      [4999, 7],
+      [1, count - 1],
+      [count - 1, 7],
       [37, 2503],
     ] as const) {
       let map = PathMap.empty<number>();
@@ -89,7 +90,7 @@ describe('a persistent map', () => {
   });
 
   test('keeps every version correct under interleaved reads and writes', () => {
-    const count = 1500;
+    const count = scale(1500, 600);
     const all: { map: PathMap<number>; model: Map<Path, number> }[] = [];
     let newest = { map: PathMap.empty<number>(), model: new Map<Path, number>() };
     const write = ({ map, model }: typeof newest, i: number): typeof newest => {

@@ -7,6 +7,7 @@ import {
   encodeSnapshot,
   listMatches,
 } from '../../../src/core/tree/index.ts';
+import { scale } from '../../support/scale.ts';
 import { Driver } from './driver.ts';
 
 const nameOf = (n: number) => [`/a/${n}`, `/a/d${n % 5}/${n}`, `/a-/${n}`, `/b/${n}`][n % 4];
@@ -61,7 +62,7 @@ test('reading files with their paths finds the same matches as a lookup per path
       const pending = [...during];
       expect(read(view, () => pending.splice(0, 1).forEach(run))).toEqual(expected);
     }),
-    { numRuns: 100 },
+    { numRuns: scale(100) },
   );
 });
 

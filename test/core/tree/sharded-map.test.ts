@@ -3,6 +3,7 @@ import { createPrng } from '../../../src/base/index.ts';
 import { type Path, path } from '../../../src/core/paths/index.ts';
 import { PathMap } from '../../../src/core/tree/storage/path-map.ts';
 import { ShardedMap, unshardedMax } from '../../../src/core/tree/storage/sharded-map.ts';
+import { scale } from '../../support/scale.ts';
 
 const numbered = (i: number): Path => path(`/services/${i}/address`);
 
@@ -18,7 +19,7 @@ describe('a sharded map', () => {
     const model = new Map(map);
     const { below } = createPrng(1);
     let each = numbered(0);
-    for (let step = 0; step < 20_000; step++) {
+    for (let step = 0; step < scale(20_000); step++) {
       // Often reuse the previous path.
       if (below(2) === 0)
         each = numbered(below(4) === 0 ? below(3000) : unshardedMax + below(4000));

@@ -25,6 +25,7 @@ import {
 } from '../../../src/core/tree/index.ts';
 import { PathMap } from '../../../src/core/tree/storage/path-map.ts';
 import { plainEvent, plainFile } from '../../support/plain.ts';
+import { scale } from '../../support/scale.ts';
 import { Driver, idOf } from './driver.ts';
 
 function encodeWhole(state: TreeState): Uint8Array {
@@ -186,7 +187,7 @@ describe('loading', () => {
           expect(encodeWhole(loaded)).toEqual(whole);
         },
       ),
-      { numRuns: 150 },
+      { numRuns: scale(150) },
     );
   });
 

@@ -1,4 +1,5 @@
 // Most revisions have no stored view, but must still read exactly as they were.
+
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
@@ -7,6 +8,7 @@ import { decodeUtf8, utf8 } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
 import { CursorCache, leaseKey, type Operation, type View } from '../../../src/core/tree/index.ts';
 import { History } from '../../../src/core/watch/index.ts';
+import { scale } from '../../support/scale.ts';
 import { childAt } from '../../support/scan.ts';
 import { Driver } from '../tree/driver.ts';
 
@@ -89,7 +91,7 @@ test('a past view matches the tree at its revision, regardless of later writes a
       }
       for (const [at, seen] of expected) expect(contents(history.viewAt(at) as View)).toEqual(seen);
     }),
-    { numRuns: 60 },
+    { numRuns: scale(60) },
   );
 });
 

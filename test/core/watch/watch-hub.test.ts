@@ -4,6 +4,7 @@ import { limits, must } from '../../../src/base/index.ts';
 import { compileGlob } from '../../../src/core/paths/index.ts';
 import type { ApplyResult, Event } from '../../../src/core/tree/index.ts';
 import { History, WatchHub } from '../../../src/core/watch/index.ts';
+import { scale } from '../../support/scale.ts';
 import { Driver } from '../tree/driver.ts';
 
 const glob = (text: string) => must(compileGlob(text), `"${text}" is a glob`);
@@ -221,9 +222,9 @@ test('every watch gets every matching event from its revision on, once, in order
         expect(hub.watcherCount).toBe(got.length);
       },
     ),
-    { numRuns: 200 },
+    { numRuns: scale(200) },
   );
-  expect(deliveries).toBeGreaterThan(3000);
+  expect(deliveries).toBeGreaterThan(scale(3000, 400));
 });
 
 describe('many watches', () => {
@@ -301,7 +302,7 @@ describe('many watches', () => {
           expect([...new Set(lists.map((got) => got.join()))]).toEqual([expected]);
         }
       }),
-      { numRuns: 40 },
+      { numRuns: scale(40) },
     );
     expect(delayed).toBeGreaterThan(0);
   });

@@ -1,6 +1,5 @@
-import { execFile } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import {
-  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -14,6 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { isNightly } from '../../support/scale.ts';
 
 /** The exit code and output of a command. */
 type CommandResult = { readonly code: number; readonly out: string; readonly err: string };
@@ -68,7 +68,8 @@ export class Project {
     const globals =
       environment === 'node' ? ['--types', 'node', '--lib', 'es2023'] : ['--lib', 'es2023,dom'];
     const options = ['--target', 'es2023', '--noEmit', '--skipDefaultLibCheck', ...globals];
-    const tsc = inTop('typescript', 'bin', 'tsc');
+    // test/released/programs.test.ts always uses both compilers.
+    const tsc = inTop(isNightly ? 'typescript' : 'typescript-7', 'bin', 'tsc');
     return this.run(tsc, ...names, ...strict, ...options, ...files);
   }
 
@@ -92,7 +93,9 @@ export class Project {
   }
 
   #copy(path: string): void {
-    cpSync(join(top, path), join(this.folder, path), { recursive: true });
+    const parent = dirname(join(this.folder, path));
+    mkdirSync(parent, { recursive: true });
+    execFileSync('cp', ['-R', join(top, path), parent]);
   }
 }
 

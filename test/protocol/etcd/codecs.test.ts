@@ -16,6 +16,7 @@ import {
   JsonSplitter,
   methods,
 } from '../../../src/protocol/etcd/index.ts';
+import { scale } from '../../support/scale.ts';
 import { anyMessage, types, viaLibrary } from './support.ts';
 
 const { put, range, txn, watch, leaseGrant, status } = methods;
@@ -37,7 +38,7 @@ test.each([...types])('$name matches the library in both encodings', (type) => {
       expect(fromJson(type, JSON.stringify(library.json))).toEqual(message);
       expect(fromJson(type, JSON.stringify(library.camelCaseJson))).toEqual(message);
     }),
-    { numRuns: /^(Range|Txn|Watch|KeyValue)/.test(type.name) ? 40 : 8 },
+    { numRuns: /^(Range|Txn|Watch|KeyValue)/.test(type.name) ? scale(40) : scale(8, 3) },
   );
 });
 
@@ -100,7 +101,7 @@ describe('protobuf', () => {
         const whole = encodeProtobuf(watch.response, message);
         expect(hex(Buffer.concat(encodeWatchParts(message)))).toBe(hex(whole));
       }),
-      { numRuns: 40 },
+      { numRuns: scale(40) },
     );
   });
 });

@@ -175,7 +175,10 @@ test('a clock that temporarily ran ahead does not affect times after its correct
   for (const areMerged of [false, true]) {
     if (areMerged) {
       upkeep();
-      await clock.advance(2 * hourMs);
+      for (let ms = 0; ms < 2 * hourMs; ms += 60_000) {
+        clock.jump(59_000);
+        await clock.advance(1000);
+      }
       for (const name of small) store.objects.delete(name);
     }
     for (const [wallMs, revision] of moments) {

@@ -3,6 +3,7 @@ import { nodeId } from '../../../src/base/index.ts';
 import { connect } from '../../../src/client/connect/index.ts';
 import { systemClock } from '../../../src/io/system/index.ts';
 import { attach } from '../../../src/server/lifecycle/attach.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
 import { lineLogger } from '../../support/line-logger.ts';
 
 const plan = {
@@ -12,9 +13,9 @@ const plan = {
   retryForMs: 300,
   isDataDirectoryOutdated: () => false,
 };
-const createDeps = (lines: string[]) =>
+const createDeps = (lines: string[], clock = systemClock()) =>
   ({
-    env: { clock: systemClock(), connect },
+    env: { clock, connect },
     options: { clusterName: 'test', secrets: { rw: '' } },
     address: '127.0.0.1:2',
     logger: lineLogger(lines),
@@ -32,13 +33,11 @@ describe('attach()', () => {
     expect(lines.length).toBeLessThanOrEqual(1);
   });
 
-  it('stops immediately when aborted', async () => {
+  it('stops when aborted, without waiting for a timer', async () => {
     const stop = new AbortController();
     const planWithoutTimeout = { ...plan, retryForMs: Number.POSITIVE_INFINITY };
-    const attached = attach(createDeps([]), planWithoutTimeout, stop.signal);
+    const attached = attach(createDeps([], new FakeClock()), planWithoutTimeout, stop.signal);
     stop.abort();
-    const startedAt = Date.now();
     await expect(attached).rejects.toThrow();
-    expect(Date.now() - startedAt).toBeLessThan(1000);
   });
 });

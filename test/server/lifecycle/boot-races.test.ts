@@ -1,11 +1,13 @@
 // Tests that only one node bootstraps, although any process may pause, crash or restart between any
 // two steps.
+
 import { expect, test } from 'vitest';
 import { ClusterError, createPrng, type NodeId, type Prng } from '../../../src/base/index.ts';
 import { discoverByBootCluster } from '../../../src/server/lifecycle/boot-cluster.ts';
 import { generateNodeId } from '../../../src/server/lifecycle/removal.ts';
 import { FakeBoot, FakeBootClient } from '../../support/fake-boot.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
+import { scale } from '../../support/scale.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
 
 /** A promise that never settles. A simulated process awaits it once it has crashed. */
@@ -190,7 +192,7 @@ test.each([
 ])(
   '%s: nodes that race through the boot cluster under random faults bootstrap exactly one cluster',
   async (_, keepsData) => {
-    for (let seed = 1; seed <= 150; seed++) {
+    for (let seed = 1; seed <= scale(150, 50); seed++) {
       const world = new Scenario(seed, keepsData);
       await runScenario(world);
       expect({ seed, violations: world.violations }).toEqual({ seed, violations: [] });

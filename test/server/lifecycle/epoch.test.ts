@@ -1,5 +1,6 @@
 // Cuts the power at every disk operation while a new epoch starts. The directory must be entirely
 // in the old epoch or the new one.
+
 import { expect, test } from 'vitest';
 import {
   clusterId,
@@ -31,6 +32,7 @@ import { loadState } from '../../../src/server/lifecycle/recovery.ts';
 import { openWal, walDefaults } from '../../../src/server/wal/index.ts';
 import { envelopeOf } from '../../support/envelope.ts';
 import { allLost, type MemoryDisk, memoryDisk, randomSurvival } from '../../support/memory-disk.ts';
+import { scale } from '../../support/scale.ts';
 import {
   identity,
   makeHardState,
@@ -142,7 +144,7 @@ test('a power cut at any operation leaves the old epoch or the new one, and the 
       allLost,
       randomSurvival(createPrng(cut)),
       randomSurvival(createPrng(1000 + cut)),
-    ]) {
+    ].slice(0, scale(3, 2))) {
       const disk = await createDataDirectory(two);
       let left = cut;
       disk.watch = () => {

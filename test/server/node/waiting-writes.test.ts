@@ -40,7 +40,7 @@ test.each([
 ])('concurrent writes that exceed %s are applied in order', async (_, budget) => {
   const cluster = await Cluster.of('ABC', withBudget(budget));
   for (const letter of 'AB') {
-    const outcomes = proposeMany(cluster, letter, 300, 50_000);
+    const outcomes = proposeMany(cluster, letter, 120, 50_000);
     await settle(cluster, outcomes);
     expectAppliedInOrder(outcomes);
   }

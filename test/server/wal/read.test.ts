@@ -1,4 +1,5 @@
 // Compares reads from the segment files with a plain list of the committed entries.
+
 import { beforeEach, describe, expect, test } from 'vitest';
 import {
   createPrng,
@@ -17,6 +18,7 @@ import {
 } from '../../../src/server/wal/format/segment-header.ts';
 import { checkDataDir, openWal, type Wal } from '../../../src/server/wal/index.ts';
 import { allLost, type MemoryDisk, memoryDisk, randomSurvival } from '../../support/memory-disk.ts';
+import { scale } from '../../support/scale.ts';
 import {
   at,
   entry,
@@ -370,7 +372,7 @@ async function readOnce(fixture: LogFixture, random: Prng): Promise<number> {
   return found.length;
 }
 
-test.each(Array.from({ length: 30 }, (_, i) => i + 1))(
+test.each(Array.from({ length: scale(30) }, (_, i) => i + 1))(
   'returns committed entries under random operations: seed %i',
   (seed) => runRandomOperations(createPrng(seed)),
 );

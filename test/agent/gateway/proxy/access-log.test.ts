@@ -14,7 +14,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { AccessLog } from '../../../../src/agent/gateway/proxy/access-log.ts';
 import { limits } from '../../../../src/base/index.ts';
 import { lineLogger } from '../../../support/line-logger.ts';
-import { instance, sendRequest, startProxy, until } from './support/proxied.ts';
+import { eventually } from '../../../support/until.ts';
+import { instance, sendRequest, startProxy } from './support/proxied.ts';
 
 function logPath(): string {
   const directory = mkdtempSync(join(tmpdir(), 'access-log-'));
@@ -31,7 +32,7 @@ it('writes one line of ASCII per request, and follows a rotation', async () => {
   directory.serve('web', [own]);
   const userAgent = '"\\\t\x9b31m';
   await sendRequest(port, 'web.localhost', { path: '/a?b', headers: { 'user-agent': userAgent } });
-  await until(() => expect(readFileSync(path, 'latin1')).toMatch(/^[ -~]+\n$/));
+  await eventually(() => expect(readFileSync(path, 'latin1')).toMatch(/^[ -~]+\n$/));
   expect(JSON.parse(readFileSync(path, 'utf8'))).toMatchObject({
     ...{ client: '127.0.0.1', method: 'GET', target: '/a?b', status: 200, bytes: 4, userAgent },
     ...{ service: 'web', instance: `127.0.0.1:${own}`, complete: true },
@@ -39,7 +40,7 @@ it('writes one line of ASCII per request, and follows a rotation', async () => {
   renameSync(path, `${path}.1`);
   accessLog.reopen();
   await sendRequest(port, 'nowhere');
-  await until(() => expect(JSON.parse(readFileSync(path, 'utf8')).status).toBe(404));
+  await eventually(() => expect(JSON.parse(readFileSync(path, 'utf8')).status).toBe(404));
 });
 
 it('drops and counts lines while the output is full, and still closes', async () => {

@@ -1,7 +1,8 @@
 import { Agent } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
-import { instance, sendRequest, startProxy, until } from './support/proxied.ts';
+import { eventually } from '../../../support/until.ts';
+import { instance, sendRequest, startProxy } from './support/proxied.ts';
 
 /** A backend that never closes an idle connection, and counts the open ones. */
 async function backend(handler: Parameters<typeof instance>[0]) {
@@ -31,7 +32,7 @@ it.each([1, 4])(
       }
     };
     await Promise.all(Array.from({ length: clients }, run));
-    await until(() => expect(counts.open).toBeLessThanOrEqual(clients));
+    await eventually(() => expect(counts.open).toBeLessThanOrEqual(clients));
     expect(counts.total).toBeLessThanOrEqual(clients);
     expect(counts.resets).toBe(0);
   },
@@ -45,9 +46,9 @@ it('closes the connections of a burst soon after it, but not one with a slow req
   );
   directory.serve('web', [own]);
   const responses = Array.from({ length: 10 }, () => sendRequest(port, 'web.localhost'));
-  await until(() => expect(pending).toHaveLength(10));
+  await eventually(() => expect(pending).toHaveLength(10));
   for (const finish of pending.splice(1)) finish();
-  await until(() => expect(counts.open).toBe(1));
+  await eventually(() => expect(counts.open).toBe(1));
   pending[0]();
   for (const { body } of await Promise.all(responses)) expect(body).toBe('done');
 });

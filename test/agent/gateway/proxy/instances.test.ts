@@ -5,6 +5,7 @@ import { Worker } from 'node:worker_threads';
 import { expect, it, onTestFinished } from 'vitest';
 import type { ProxyTimeouts } from '../../../../src/agent/gateway/proxy/times.ts';
 import { limits } from '../../../../src/base/index.ts';
+import { eventually } from '../../../support/until.ts';
 import {
   closedPort,
   instance,
@@ -12,7 +13,6 @@ import {
   sendRequest,
   startProxy,
   type TestRequest,
-  until,
 } from './support/proxied.ts';
 
 const ok = 'HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\ngood';
@@ -234,7 +234,7 @@ it('passes on the reset of a close-delimited response to an HTTP/1.0 client', as
     await once(client, 'data');
     client.resume();
     end(how);
-    await until(() => expect(events).toEqual(seen));
+    await eventually(() => expect(events).toEqual(seen));
   }
 });
 
@@ -252,7 +252,7 @@ it('does not delay other requests behind a slow one', async () => {
   const answers = Array.from({ length: 100 }, async () => {
     got.push((await sendRequest(port, 'web.localhost', { agent })).body);
   });
-  await until(() => expect(got).toHaveLength(99));
+  await eventually(() => expect(got).toHaveLength(99));
   finish();
   await Promise.all(answers);
   agent.destroy();
@@ -300,7 +300,7 @@ it('immediately ejects a recovered instance that refuses a connection again', as
   server.close();
   directory.serve('web', [own]);
   const answer = sendRequest(port, 'web.localhost', { method: 'POST' });
-  await until(() => expect(failures()).toBeGreaterThan(0));
+  await eventually(() => expect(failures()).toBeGreaterThan(0));
   server.listen(own, '127.0.0.1');
   expect((await answer).body).toBe('own');
   server.close();
@@ -344,7 +344,7 @@ it('does not reuse a connection after its address has moved to another service',
   const [before] = seen.keys();
   directory.serve('old', []);
   directory.serve('new', [own]);
-  await until(() => expect(before?.destroyed).toBe(true));
+  await eventually(() => expect(before?.destroyed).toBe(true));
   await sendRequest(port, 'new.localhost');
   expect([...seen.values()]).toEqual([['old.localhost'], ['new.localhost']]);
 });
@@ -357,7 +357,7 @@ it('keeps tracking a new instance when a request to the previous one finishes', 
   });
   directory.serve('web', [old]);
   const answer = sendRequest(port, 'web.localhost');
-  await until(() => expect(finish).not.toBeNull());
+  await eventually(() => expect(finish).not.toBeNull());
   directory.serve('web', []);
   let kept: Socket | null = null;
   const { port: fresh, server } = await instance(({ socket }, response) => {
@@ -371,7 +371,7 @@ it('keeps tracking a new instance when a request to the previous one finishes', 
   finish?.();
   expect((await answer).body).toBe('old');
   directory.serve('web', []);
-  await until(() => expect(kept?.destroyed).toBe(true));
+  await eventually(() => expect(kept?.destroyed).toBe(true));
 });
 
 it('lets a deregistered instance finish its requests', async () => {
@@ -384,7 +384,7 @@ it('lets a deregistered instance finish its requests', async () => {
   directory.serve('web', [leaving]);
   const answer = sendRequest(port, 'web.localhost');
   const initialFinish = finish;
-  await until(() => expect(finish).not.toBe(initialFinish));
+  await eventually(() => expect(finish).not.toBe(initialFinish));
   directory.serve('web', [await healthyInstance()]);
   expect((await sendRequest(port, 'web.localhost')).body).toBe('good');
   finish();
@@ -467,7 +467,7 @@ it('counts requests by service and outcome, and failures by instance', async () 
   await sendRequest(port, 'down.localhost');
   await sendRequest(port, 'made-up.localhost');
   await sendRequest(port, 'nowhere.example');
-  await until(() => expect(proxy.stats().open).toBe(0));
+  await eventually(() => expect(proxy.stats().open).toBe(0));
   const { failures, requests, waitingRequestCount } = proxy.stats();
   expect(requests).toEqual([
     ['web', '4xx', 2],

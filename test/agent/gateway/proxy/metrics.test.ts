@@ -2,14 +2,15 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { createRegistry, formatMetricRow } from '../../../../src/agent/gateway/metrics.ts';
 import { proxyMetrics } from '../../../../src/agent/gateway/proxy/metrics.ts';
-import { instance, sendRequest, startProxy, until } from './support/proxied.ts';
+import { eventually } from '../../../support/until.ts';
+import { instance, sendRequest, startProxy } from './support/proxied.ts';
 
 it('exports the metrics that docs/reference/metrics.md lists', async () => {
   const { directory, port, proxy } = await startProxy();
   const { port: own } = await instance((_, response) => response.writeHead(503).end());
   directory.serve('web', [own]);
   await sendRequest(port, 'web.localhost');
-  await until(() => expect(proxy.stats().open).toBe(0));
+  await eventually(() => expect(proxy.stats().open).toBe(0));
   const metrics = proxyMetrics(proxy);
   const rows = readFileSync('docs/reference/metrics.md', 'utf8').split('\n');
   expect(rows.filter((line) => line.startsWith('| `doozer_proxy_'))).toEqual(

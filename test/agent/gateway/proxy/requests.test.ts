@@ -2,7 +2,8 @@ import { Agent } from 'node:http';
 import { expect, it, vi } from 'vitest';
 import { trustedProxyTest } from '../../../../src/agent/gateway/proxy/trust.ts';
 import { limits } from '../../../../src/base/index.ts';
-import { instance, sendRaw, sendRequest, startProxy, until } from './support/proxied.ts';
+import { eventually } from '../../../support/until.ts';
+import { instance, sendRaw, sendRequest, startProxy } from './support/proxied.ts';
 
 /** Starts a proxy in front of one instance that echoes each request. */
 async function withEcho() {
@@ -139,7 +140,7 @@ it('keeps client connections open when a route changes', async () => {
   const opened = vi.spyOn(agent, 'createConnection');
   const initialFinish = finish;
   const answer = sendRequest(port, 'shop.example', { agent });
-  await until(() => expect(finish).not.toBe(initialFinish));
+  await eventually(() => expect(finish).not.toBe(initialFinish));
   directory.routes('shop.example', { '/': 'new' });
   finish();
   expect((await answer).body).toBe('old');
@@ -213,7 +214,7 @@ it('holds requests until the service table has been loaded', async () => {
   directory.isLoaded = false;
   const { port: own } = await instance((_, response) => response.end('known'));
   const answer = sendRequest(port, 'web.localhost');
-  await until(() => expect(proxy.stats().waitingRequestCount).toBe(1));
+  await eventually(() => expect(proxy.stats().waitingRequestCount).toBe(1));
   directory.isLoaded = true;
   directory.serve('web', [own]);
   expect((await answer).body).toBe('known');

@@ -1,7 +1,8 @@
 import { createHash, randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { expect, it } from 'vitest';
-import { instance, rawInstance, sendRequest, startProxy, until } from './support/proxied.ts';
+import { eventually } from '../../../support/until.ts';
+import { instance, rawInstance, sendRequest, startProxy } from './support/proxied.ts';
 
 const reply = (body: string) => `HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
 
@@ -47,7 +48,7 @@ it('closes an idle connection that receives a response', async () => {
   const { send, sockets } = await proxyFor((socket, path) => socket.write(reply(path)));
   await send({});
   sockets[0].write(reply('no'));
-  await until(() => expect(sockets[0].destroyed).toBe(true));
+  await eventually(() => expect(sockets[0].destroyed).toBe(true));
   expect((await send({ path: '/2' })).body).toBe('/2');
 });
 

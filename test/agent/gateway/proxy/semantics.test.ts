@@ -1,8 +1,10 @@
 // Rules of RFC 9110 and RFC 9112 for intermediaries.
+
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { rawInstance, sendRaw, sendRequest, startProxy, until } from './support/proxied.ts';
+import { eventually } from '../../../support/until.ts';
+import { rawInstance, sendRaw, sendRequest, startProxy } from './support/proxied.ts';
 
 /** Starts a proxy, and an instance that records its input and sends `answer` after the headers. */
 async function proxyFor(answer: string | null, deps = {}) {
@@ -44,17 +46,19 @@ it.each([
   const { port, upstream } = await proxyFor(`${switching}hello`);
   const more = `Connection: Upgrade\r\nUpgrade: tcp\r\nContent-Length: ${(first + rest).length}\r\n`;
   const client = openClient(port, head('POST / HTTP/1.1', more) + first);
-  await until(() => expect(upstream.text).toContain('Upgrade: tcp'));
+  await eventually(() => expect(upstream.text).toContain('Upgrade: tcp'));
   client.socket.write(`${rest}early `);
-  await until(() => expect(client.text).toBe(`${switching}hello`));
+  await eventually(() => expect(client.text).toBe(`${switching}hello`));
   client.socket.write('late');
-  await until(() => expect(upstream.text.split('\r\n\r\n')[1]).toBe(`${first}${rest}early late`));
+  await eventually(() =>
+    expect(upstream.text.split('\r\n\r\n')[1]).toBe(`${first}${rest}early late`),
+  );
 });
 
 it('forwards the head of a chunked request before its first chunk', async () => {
   const { port } = await proxyFor(ok);
   const client = openClient(port, head('POST / HTTP/1.1', 'Transfer-Encoding: chunked\r\n'));
-  await until(() => expect(client.text).toMatch(/ok$/));
+  await eventually(() => expect(client.text).toMatch(/ok$/));
 });
 
 it('keeps transfer codings, and responds 502 to a client that cannot receive them', async () => {
@@ -70,7 +74,7 @@ it('responds to a client that has closed its sending side', async () => {
   const { port, upstream } = await proxyFor(null, { times: { halfCloseMs: 600_000 } });
   const client = openClient(port, head('GET / HTTP/1.1'));
   await once(client.socket.end(), 'finish');
-  await until(() => expect(upstream.text).not.toBe(''));
+  await eventually(() => expect(upstream.text).not.toBe(''));
   upstream.socket.write(ok);
   await once(client.socket, 'close');
   expect(client.text).toMatch(/^HTTP\/1.1 200 .*ok$/s);
@@ -82,9 +86,9 @@ it.each([
 ])('cancels the request of a client that leaves %s', async (_, timeouts) => {
   const { port, upstream } = await proxyFor(null, { timeouts });
   const client = openClient(port, get);
-  await until(() => expect(upstream.text).not.toBe(''));
+  await eventually(() => expect(upstream.text).not.toBe(''));
   client.socket.destroy();
-  await until(() => expect(upstream.socket.destroyed).toBe(true));
+  await eventually(() => expect(upstream.socket.destroyed).toBe(true));
 });
 
 it('responds 502 to an unsolicited 101', async () => {
@@ -125,15 +129,15 @@ it('cancels the request of a client that leaves while it waits for an instance',
   const { directory, port, proxy } = await startProxy({ timeouts });
   directory.serve('web', []);
   const client = openClient(port, `${head('POST / HTTP/1.1', 'Content-Length: 1\r\n')}x`);
-  await until(() => expect(proxy.stats().waitingRequestCount).toBe(1));
+  await eventually(() => expect(proxy.stats().waitingRequestCount).toBe(1));
   client.socket.destroy();
-  await until(() => expect(proxy.stats()).toMatchObject({ open: 0, waitingRequestCount: 0 }));
+  await eventually(() => expect(proxy.stats()).toMatchObject({ open: 0, waitingRequestCount: 0 }));
 });
 
 it('does not forward the obsolete transfer coding "identity"', async () => {
   const { port, upstream } = await proxyFor(null);
   const received = sendRaw(port, get);
-  await until(() => expect(upstream.text).not.toBe(''));
+  await eventually(() => expect(upstream.text).not.toBe(''));
   upstream.socket.end('HTTP/1.1 200 OK\r\nTransfer-Encoding: identity\r\n\r\nok');
   expect(await received).toMatch(/\r\nTransfer-Encoding: chunked\r\n.*\r\nok\r\n/s);
 });

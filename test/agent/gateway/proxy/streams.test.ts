@@ -3,6 +3,7 @@ import { Agent, type IncomingMessage, request } from 'node:http';
 import { connect } from 'node:net';
 import { expect, it, vi } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
+import { eventually } from '../../../support/until.ts';
 import {
   closedPort,
   instance,
@@ -10,7 +11,6 @@ import {
   sendRaw,
   sendRequest,
   startProxy,
-  until,
 } from './support/proxied.ts';
 
 async function proxyFor(answer: Parameters<typeof instance>[0]) {
@@ -84,7 +84,7 @@ it('applies backpressure when the client does not read', async () => {
   const client = connect(port, host);
   client.write('GET /large HTTP/1.1\r\nHost: web.localhost\r\n\r\n');
   client.pause();
-  await until(() => expect(sent).toBeGreaterThan(0));
+  await eventually(() => expect(sent).toBeGreaterThan(0));
   expect(await settled(port, () => sent)).toBeLessThan(24 * 1024 * 1024);
   client.destroy();
 });
@@ -103,7 +103,7 @@ it('applies backpressure when the service does not read the body', async () => {
       if (!sent.write(chunk)) await once(sent, 'drain');
     }
   })().catch(() => {});
-  await until(() => expect(taken).toBeGreaterThan(0));
+  await eventually(() => expect(taken).toBeGreaterThan(0));
   expect(await settled(port, () => taken)).toBeLessThan(24 * 1024 * 1024);
   sent.destroy();
 });
@@ -128,7 +128,7 @@ it('forwards the rest of a request after an early response', async () => {
   const answer = await sendRequest(port, 'web.localhost', { method: 'POST', body, agent });
   expect(answer.body).toBe('early');
   resume();
-  await until(() => expect(taken).toBeGreaterThan(body.length));
+  await eventually(() => expect(taken).toBeGreaterThan(body.length));
   agent.destroy();
 });
 
@@ -151,7 +151,7 @@ it('closes stalled clients, but waits for a slow service', async () => {
   directory.serve('web', [own]);
   const initialFinish = finish;
   const answer = sendRequest(port, 'web.localhost');
-  await until(() => expect(finish).not.toBe(initialFinish));
+  await eventually(() => expect(finish).not.toBe(initialFinish));
   const part = 'POST / HTTP/1.1\r\nHost: web.localhost\r\nContent-Length: 3\r\n\r\na';
   // Both connections time out, although the service has had its request for longer.
   expect(await sendRaw(port, part)).toBe('');
@@ -286,7 +286,7 @@ it('proxies a WebSocket to a reachable instance', async () => {
     client.on('message', (data) => got.push(String(data)));
     await once(client, 'open');
     client.send('hello');
-    await until(() => expect(got).toEqual(['web.localhost', 'hello']));
+    await eventually(() => expect(got).toEqual(['web.localhost', 'hello']));
     if (i % 2 === 0) client.close(1000);
     else for (const socket of sockets.clients) socket.close(1000);
     expect((await once(client, 'close'))[0]).toBe(1000);
@@ -314,7 +314,7 @@ it('finishes open requests on stop, and refuses new ones', async () => {
   const agent = new Agent({ keepAlive: true });
   const answer = sendRequest(port, 'web.localhost', { agent });
   const initialFinish = finish;
-  await until(() => expect(finish).not.toBe(initialFinish));
+  await eventually(() => expect(finish).not.toBe(initialFinish));
   const stopped = proxy.stop();
   await expect(sendRequest(port, 'web.localhost')).rejects.toThrow('ECONNREFUSED');
   finish();

@@ -22,6 +22,7 @@ import {
   scanEtcdResults,
   type TreeState,
 } from '../../../../src/core/tree/index.ts';
+import { scale } from '../../../support/scale.ts';
 import { finish } from '../../../support/scan.ts';
 import { Model } from './model.ts';
 import { del, EtcdDriver, plainKv, put, range, txn } from './support.ts';
@@ -217,9 +218,9 @@ class Run {
 }
 
 it.each([
-  ['few keys and frequent compactions', 2, 2 ** 30, 20, 1200],
-  ['many keys and a long history', 4, 2 ** 30, 1000, 2500],
-  ['automatic compaction', 3, 30_000, 200, 1200],
+  ['few keys and frequent compactions', 2, 2 ** 30, 20, scale(1200, 800)],
+  ['many keys and a long history', 4, 2 ** 30, 1000, scale(2500, 800)],
+  ['automatic compaction', 3, 30_000, 200, scale(1200, 800)],
 ])('matches the reference model with %s', (_, keyLength, historyBytes, compactsOneIn, steps) => {
   const run = new Run(firstSeed + keyLength, keyLength, historyBytes, compactsOneIn);
   const held: EtcdState[] = [];

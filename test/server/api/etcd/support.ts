@@ -71,8 +71,15 @@ export class GrpcStream<Name extends MethodName> {
     let rest = Buffer.alloc(0);
     this.raw.on('response', onHeaders).on('trailers', onHeaders);
     this.raw.on('error', () => {});
+    const chunks: Buffer[] = [];
+    let chunkBytes = 0;
     this.raw.on('data', (chunk: Buffer) => {
-      rest = Buffer.concat([rest, chunk]);
+      chunks.push(chunk);
+      chunkBytes += chunk.length;
+      // Joining every chunk of a large message would take quadratic time.
+      if (rest.length >= 5 && rest.length + chunkBytes < 5 + rest.readUInt32BE(1)) return;
+      rest = Buffer.concat([rest, ...chunks.splice(0)]);
+      chunkBytes = 0;
       while (rest.length >= 5 && rest.length >= 5 + rest.readUInt32BE(1)) {
         const end = 5 + rest.readUInt32BE(1);
         this.responses.push(decodeProtobuf(method.response, rest.subarray(5, end)) as never);

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { realClock, ServedNode, until } from '../listeners/support/served.ts';
+import { until } from '../../../support/until.ts';
+import { realClock, ServedNode } from '../listeners/support/served.ts';
 import { basic } from '../listeners/support/web.ts';
 import { sendRequest } from './support/request.ts';
 

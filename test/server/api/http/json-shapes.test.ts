@@ -1,9 +1,11 @@
 // Arbitrary JSON in the body, the parameters and the headers of every HTTP route. An
 // exception fails the test even though the server contains it.
+
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { authorsVersion } from '../../../../src/core/tree/index.ts';
 import { jsonLike, validInstance } from '../../../support/json-shapes.ts';
+import { scale } from '../../../support/scale.ts';
 import { ServedNode } from '../listeners/support/served.ts';
 import { openWeb, StreamClient } from '../listeners/support/web.ts';
 import { sendRequest } from './support/request.ts';
@@ -52,7 +54,7 @@ test.each([
   const served = await open();
   const send = (body: string) =>
     expectHandled(served, what, { body, headers: { 'content-length': Buffer.byteLength(body) } });
-  await fc.assert(fc.asyncProperty(bodies, send), { numRuns });
+  await fc.assert(fc.asyncProperty(bodies, send), { numRuns: scale(numRuns) });
   expect(served.server.errors.counts).toEqual([]);
 });
 
@@ -80,7 +82,7 @@ test('every route handles any path, parameter or header', { timeout: 60_000 }, a
       headers: { [name]: decodeURIComponent(value).replace(/[^ -~]/g, '') },
     }),
   );
-  await fc.assert(property, { numRuns: 400 });
+  await fc.assert(property, { numRuns: scale(400) });
   expect(served.server.errors.counts).toEqual([]);
 });
 
@@ -113,6 +115,6 @@ test('the web view handles any path and any stream message', { timeout: 60_000 }
       expect(page.frames[0]).toMatchObject({ kind: 'welcome' });
     },
   );
-  await fc.assert(property, { numRuns: 10 });
+  await fc.assert(property, { numRuns: scale(10) });
   expect(served.server.errors.counts).toEqual([]);
 });

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Clock } from '../../../../src/io/interfaces/index.ts';
-import { realClock, ServedNode, until } from '../listeners/support/served.ts';
+import { until } from '../../../support/until.ts';
+import { realClock, ServedNode } from '../listeners/support/served.ts';
 import { startProxy } from './support/proxy.ts';
 import { ResponseStream, sendRequest } from './support/request.ts';
 

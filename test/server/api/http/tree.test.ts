@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { ClusterError, decodeUtf8, limits } from '../../../../src/base/index.ts';
-import { ServedNode, until } from '../listeners/support/served.ts';
+import { until } from '../../../support/until.ts';
+import { ServedNode } from '../listeners/support/served.ts';
 import { sendRaw, sendRequest } from './support/request.ts';
 
 const upgradeRequest = (protocol: string): string =>

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
-import { realClock, ServedNode, until } from '../listeners/support/served.ts';
+import { until } from '../../../support/until.ts';
+import { frozenClock, realClock, ServedNode } from '../listeners/support/served.ts';
 import { ResponseStream, sendRequest } from './support/request.ts';
 
 const id = (revision: number) => `CCCCDDDDEEEEFFFF-1-${revision}`;
@@ -187,7 +188,7 @@ test('keeps a slow reader, and disconnects a client that reads nothing for three
 });
 
 test('ends watches with the reason when the node stops or its state has diverged', async () => {
-  const served = await ServedNode.open();
+  const served = await ServedNode.open({ clock: frozenClock });
   const first = new ResponseStream(served, '/v1/watch');
   await until(() => served.node.watches.size === 1);
   served.node.diverge();
@@ -203,8 +204,6 @@ test('ends watches with the reason when the node stops or its state has diverged
   served.node.isDiverged = false;
   const second = new ResponseStream(served, '/v1/watch');
   await until(() => served.node.watches.size === 1);
-  const begun = performance.now();
   await served.listener.stop();
-  expect(performance.now() - begun).toBeLessThan(limits.drainMs / 2);
   expect(await second.has(1)).toMatchObject([{ event: 'end', code: 'ERR_STOPPED' }]);
 });

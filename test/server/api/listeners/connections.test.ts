@@ -1,11 +1,13 @@
 // Listing and closing a node's client connections as an operator.
+
 import { get } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../../../src/client/connect/index.ts';
 import { encodeDoozerRequest } from '../../../../src/protocol/legacy/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../src/protocol/native/index.ts';
+import { until } from '../../../support/until.ts';
 import { request } from '../rpc/support/doozer.ts';
-import { ServedNode, type ServedNodeOptions, until } from './support/served.ts';
+import { ServedNode, type ServedNodeOptions } from './support/served.ts';
 
 type ConnectionsRequest = Extract<NativeRequest, { readonly kind: 'connections' | 'disconnect' }>;
 const all: ConnectionsRequest = { kind: 'connections', tag: 1 };

@@ -1,4 +1,5 @@
 // Malformed, slow and greedy clients must not affect other clients or leak resources.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
@@ -7,8 +8,11 @@ import {
   emptyDoozerRequest,
   encodeDoozerRequest,
 } from '../../../../src/protocol/legacy/index.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { scale } from '../../../support/scale.ts';
+import { until } from '../../../support/until.ts';
 import { request } from '../rpc/support/doozer.ts';
-import { ServedNode, until } from './support/served.ts';
+import { realClock, ServedNode } from './support/served.ts';
 
 /** Checks that no connections or waits remain, and that a new client is served. */
 async function expectHealthy(served: ServedNode): Promise<void> {
@@ -73,7 +77,7 @@ describe('random requests', () => {
         expect(respondedTags().every((tag) => tag >= 0 && tag <= last)).toBe(true);
         client.socket.destroy();
       }),
-      { numRuns: 150, seed },
+      { numRuns: scale(150), seed },
     );
     await expectHealthy(served);
   });
@@ -101,7 +105,7 @@ describe('random requests', () => {
         client.socket.end();
         await client.until(() => client.closed);
       }),
-      { numRuns: 150, seed },
+      { numRuns: scale(150), seed },
     );
     await expectHealthy(served);
   });
@@ -132,19 +136,20 @@ describe('an incomplete frame', () => {
   });
 
   test('does not time out while frames keep completing, even if one is always incomplete', async () => {
-    const served = await ServedNode.open({ partialMessageTimeoutMs: 60 });
+    const fake = new FakeClock();
+    const clock = { ...realClock, now: fake.now, after: fake.after };
+    const served = await ServedNode.open({ partialMessageTimeoutMs: 60, clock });
     const client = await served.dial();
     const frame = encodeDoozerRequest(request('SELF', { tag: 1 }));
-    const startMs = performance.now();
     client.write(frame.subarray(0, 5));
-    for (let count = 1; performance.now() - startMs < 200; count++) {
+    for (let count = 1; count <= 10; count++) {
       client.write(Buffer.concat([frame.subarray(5), frame.subarray(0, 5)]));
       await client.got(count);
-      await new Promise((resolve) => setTimeout(resolve, 1));
+      fake.pass(40);
     }
-    expect(client.closed).toBe(false);
-    client.socket.destroy();
-    await expectHealthy(served);
+    expect(client.responses).toHaveLength(10);
+    fake.pass(200);
+    await client.until(({ closed }) => closed);
   });
 
   test('waits when incomplete frames exceed their memory, and is then served', async () => {

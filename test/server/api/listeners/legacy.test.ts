@@ -3,8 +3,9 @@ import { limits } from '../../../../src/base/index.ts';
 import { Alarms } from '../../../../src/core/health/index.ts';
 import { encodeDoozerRequest } from '../../../../src/protocol/legacy/index.ts';
 import { ConnectionLimiter } from '../../../../src/server/api/listeners/index.ts';
+import { until } from '../../../support/until.ts';
 import { type RequestFields, request } from '../rpc/support/doozer.ts';
-import { ServedNode, until } from './support/served.ts';
+import { ServedNode } from './support/served.ts';
 
 const frame = (verb: Parameters<typeof request>[0], req: RequestFields): Uint8Array =>
   encodeDoozerRequest(request(verb, req));

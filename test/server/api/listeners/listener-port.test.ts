@@ -8,9 +8,10 @@ import { ClusterError, limits } from '../../../../src/base/index.ts';
 import { formatHostPort, listenOn, parseHostPort } from '../../../../src/io/system/index.ts';
 import { encodeDoozerRequest } from '../../../../src/protocol/legacy/index.ts';
 import { ConnectionLimiter } from '../../../../src/server/api/listeners/index.ts';
+import { until } from '../../../support/until.ts';
 import { request } from '../rpc/support/doozer.ts';
 import { nextAccepted, upgradeTo } from './support/raw.ts';
-import { ServedNode, until } from './support/served.ts';
+import { frozenClock, ServedNode } from './support/served.ts';
 import { openWeb } from './support/web.ts';
 
 const self = encodeDoozerRequest(request('SELF', { tag: 1 }));
@@ -137,15 +138,13 @@ test('rejects WebSockets from browser pages on every path', async () => {
 });
 
 test('stop() does not wait for idle or keep-alive connections', async () => {
-  const served = await ServedNode.open();
+  const served = await ServedNode.open({ clock: frozenClock });
   const silent = await served.dial();
   const browser = await served.dial();
   browser.socket.removeAllListeners('data');
   browser.write(Buffer.from('GET /livez HTTP/1.1\r\nhost: x\r\n\r\n'));
   await new Promise((resolve) => browser.socket.once('data', resolve));
-  const begun = performance.now();
   await served.listener.stop();
-  expect(performance.now() - begun).toBeLessThan(limits.drainMs / 2);
   await silent.until(() => silent.closed);
   await browser.until(() => browser.closed);
 });

@@ -1,4 +1,5 @@
 // The /metrics endpoint, its table in the docs, and the dashboard and alerts that query it.
+
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -7,8 +8,9 @@ import { Histogram, secondsBounds } from '../../../../src/base/index.ts';
 import { Alarms } from '../../../../src/core/health/index.ts';
 import { encodeDoozerRequest } from '../../../../src/protocol/legacy/index.ts';
 import { metricRows } from '../../../../src/server/api/listeners/metrics.ts';
+import { until } from '../../../support/until.ts';
 import { request } from '../rpc/support/doozer.ts';
-import { ServedNode, type ServedNodeOptions, until } from './support/served.ts';
+import { ServedNode, type ServedNodeOptions } from './support/served.ts';
 
 const read = (path: string) =>
   readFileSync(new URL(`../../../../${path}`, import.meta.url), 'utf8');

@@ -13,8 +13,9 @@ import {
   type NativeRequest,
   type ServerHello,
 } from '../../../../src/protocol/native/index.ts';
+import { until } from '../../../support/until.ts';
 import { describe, request, set } from '../rpc/support/native.ts';
-import { ServedNode, until } from './support/served.ts';
+import { ServedNode } from './support/served.ts';
 
 /** A native client that records its replies. */
 class Client {

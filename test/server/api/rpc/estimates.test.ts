@@ -1,4 +1,5 @@
 // Compares the memory that the account counts for native and legacy clients with the real heap.
+
 import { once } from 'node:events';
 import { test } from 'vitest';
 import { WebSocket } from 'ws';
@@ -10,7 +11,8 @@ import {
 import { estimateReply } from '../../../../src/server/api/rpc/native/sizes.ts';
 import { Cluster } from '../../../support/cluster.ts';
 import { expectEstimate } from '../../../support/heap.ts';
-import { ServedNode, until } from '../listeners/support/served.ts';
+import { until } from '../../../support/until.ts';
+import { ServedNode } from '../listeners/support/served.ts';
 import { request as legacy } from './support/doozer.ts';
 import { NativeConversation, request, set } from './support/native.ts';
 import { createServer } from './support/piped-clients.ts';

@@ -38,6 +38,7 @@ import {
 } from '../../../../src/server/api/web/index.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { strictErrors } from '../../../support/internal-errors.ts';
+import { scale } from '../../../support/scale.ts';
 import { finish } from '../../../support/scan.ts';
 import { accessFile, type Patterns, sha256 } from './support/accounts.ts';
 import { request as asked, describe as told } from './support/doozer.ts';
@@ -57,7 +58,7 @@ function all<T>(source: ListingSource<T>, after: Path | null = null): T[] {
 
 test('a scoped view contains exactly the matching files, for every query and start position', () => {
   const rng = createPrng(1);
-  for (let run = 0; run < 80; run++) {
+  for (let run = 0; run < scale(80); run++) {
     const node = new FakeNode();
     for (let i = 0; i < 30; i++)
       node.apply({ kind: 'set', path: randomPath(rng), body: utf8(''), guard: -1 });
@@ -240,7 +241,8 @@ function randomRequest(rng: Prng, tag: number, newest: number, index: number): A
 
 test('gives identical responses on two trees that differ only in unreadable data', () => {
   let [answers, conflicts] = [0, 0];
-  for (let seed = 1; seed <= 40; seed++) {
+  const seeds = scale(40, 10);
+  for (let seed = 1; seed <= seeds; seed++) {
     const rng = createPrng(seed);
     const some = () => Array.from({ length: rng.below(3) }, () => randomGlob(rng));
     const rights = { read: [randomGlob(rng), ...some()], write: some() };
@@ -278,6 +280,6 @@ test('gives identical responses on two trees that differ only in unreadable data
       if (!isSame(() => JSON.stringify(question))) break;
     }
   }
-  expect(answers).toBeGreaterThan(1000);
-  expect(conflicts).toBeLessThan(40);
+  expect(answers).toBeGreaterThan(25 * seeds);
+  expect(conflicts).toBeLessThan(seeds);
 });

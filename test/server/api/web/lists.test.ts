@@ -1,8 +1,10 @@
 // A page's lists must converge to the contents of the tree after any sequence of changes.
+
 import { expect, test } from 'vitest';
 import { createPrng, limits } from '../../../../src/base/index.ts';
 import { compileGlob, path } from '../../../../src/core/paths/index.ts';
 import { children, stat, walk } from '../../../../src/core/tree/index.ts';
+import { scale } from '../../../support/scale.ts';
 import { type FakePage, LiveViewFixture } from './support/page.ts';
 import { namesShown, newModel, type PageModel } from './support/shown.ts';
 
@@ -115,7 +117,7 @@ test('a filter lists the matching files in all directories and tracks their chan
 });
 
 test('a page converges to the tree after random changes and read stalls', async () => {
-  for (let seed = 1; seed <= 6; seed++) {
+  for (let seed = 1; seed <= scale(6); seed++) {
     const random = createPrng(seed);
     const served = new LiveViewFixture();
     const page = served.page();

@@ -19,11 +19,7 @@ import { HttpProxy, type ProxyDeps } from '../../../../../src/agent/gateway/prox
 import { limits } from '../../../../../src/base/index.ts';
 import { systemClock } from '../../../../../src/io/system/index.ts';
 import { silentLogger } from '../../../../server/api/rpc/support/silent.ts';
-import { eventually } from '../../../../support/until.ts';
 import { FakeServiceDirectory } from './directory.ts';
-
-/** Waits until `check` passes, with a timeout that allows for a busy machine. */
-export const until = (check: () => void): Promise<void> => eventually(check);
 
 export type Proxied = {
   readonly proxy: HttpProxy;

@@ -1,15 +1,17 @@
 // Compares users and roles with those of the `etcd` on PATH. It takes the variables of differential.test.ts.
+
 import { inspect } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { createPrng } from '../../../../../src/base/index.ts';
 import { etcdVersion, startEtcd } from '../../../../support/etcd-process.ts';
+import { scale } from '../../../../support/scale.ts';
 import { startNode } from '../users/support.ts';
 import { type AuthRequest, createAuthRequests, hasAllChecks, users } from './auth-requests.ts';
 import { createGrpcDriver, createJsonDriver, type Driver } from './drivers.ts';
 import { normalise, normaliseError } from './normalise.ts';
 
 const seed = Number(process.env['RANDOM_SEED'] ?? 1);
-const operations = Number(process.env['ETCD_OPERATIONS'] ?? 500);
+const operations = Number(process.env['ETCD_OPERATIONS'] ?? scale(500, 200));
 
 /** Sends each request to both servers, as a user who is logged in at both. */
 class AuthRun {

@@ -1,8 +1,10 @@
 // Compares doozer with the `etcd` on PATH. For a long run, use for example
 // `ETCD_OPERATIONS=100000 RANDOM_SEED=2`. Comments that start with "Exception" list what may differ.
+
 import { expect, it, onTestFinished } from 'vitest';
 import { createPrng } from '../../../../../src/base/index.ts';
 import { etcdVersion, startEtcd } from '../../../../support/etcd-process.ts';
+import { scale } from '../../../../support/scale.ts';
 import { EtcdNode } from '../support.ts';
 import { createGrpcDriver, createJsonDriver, type Driver } from './drivers.ts';
 import { Requests } from './requests.ts';
@@ -10,7 +12,7 @@ import { DifferentialRun } from './run.ts';
 
 const seed = Number(process.env['RANDOM_SEED'] ?? 1);
 const isLongRun = process.env['ETCD_OPERATIONS'] !== undefined;
-const operations = Number(process.env['ETCD_OPERATIONS'] ?? 1000);
+const operations = Number(process.env['ETCD_OPERATIONS'] ?? scale(1000, 400));
 
 const transports: [string, (address: string) => Driver, number][] = [
   ['gRPC', createGrpcDriver, operations],

@@ -7,7 +7,7 @@ import {
 import { connect } from 'node:net';
 import { buffer, text } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
-import { until } from '../../listeners/support/served.ts';
+import { until } from '../../../../support/until.ts';
 
 export type TestResponse = {
   readonly status: number;

@@ -28,6 +28,9 @@ export const realClock: Clock = {
   },
 };
 
+/** Its timers fire, but a deadline never passes. */
+export const frozenClock: Clock = { ...realClock, now: () => 0 };
+
 export type ServedNodeOptions = Partial<
   Pick<
     ClientListenerDeps,
@@ -158,9 +161,4 @@ export class RawLegacyClient {
     await this.until((client) => client.responses.length >= count || client.closed);
     return this.answers;
   }
-}
-
-/** Polls `reached` on every event loop iteration until it is true. */
-export async function until(reached: () => boolean): Promise<void> {
-  while (!reached()) await new Promise((resolve) => setImmediate(resolve));
 }

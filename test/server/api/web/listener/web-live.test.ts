@@ -1,4 +1,5 @@
 // The web port as browsers and legacy dashboards see it, without running any page scripts.
+
 import { connect } from 'node:net';
 import { gunzipSync } from 'node:zlib';
 import { expect, test, vi } from 'vitest';
@@ -7,8 +8,9 @@ import { path } from '../../../../../src/core/paths/index.ts';
 import { Assets } from '../../../../../src/server/api/web/listener/assets.ts';
 import { TicketStore } from '../../../../../src/server/api/web/listener/ticket-store.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
+import { until } from '../../../../support/until.ts';
 import { nextAccepted, upgradeTo } from '../../listeners/support/raw.ts';
-import { ServedNode, until } from '../../listeners/support/served.ts';
+import { ServedNode } from '../../listeners/support/served.ts';
 import { basic, openWeb, StreamClient } from '../../listeners/support/web.ts';
 import { accessFile } from '../../rpc/support/accounts.ts';
 
