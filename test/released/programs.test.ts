@@ -1,11 +1,13 @@
 // Programs written for a release keep working: they compile, and its library works across releases.
 // The commands are compared in scripts/.
+
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { releases } from '../../firedrills/support/released.ts';
+import { isNightly } from '../support/scale.ts';
 import { Sandbox, top } from './support.ts';
 
 const success = { code: 0, out: '', err: '' };
@@ -43,10 +45,14 @@ describe('the sample programs compile', () => {
   const strictest = ['--exactOptionalPropertyTypes', '--noUncheckedIndexedAccess'];
   const programs = versions.map((version) => `current/${version}.ts`);
 
-  it.each(versions)('against the types of their own release: %s', async (version) => {
-    const files = [`${version}/${version}.ts`];
-    expect(await compile('typescript-7', files, ...strictest)).toEqual(success);
-  });
+  // Only a new sample can fail this.
+  it.each(isNightly ? versions : versions.slice(-1))(
+    'against the types of their own release: %s',
+    async (version) => {
+      const files = [`${version}/${version}.ts`];
+      expect(await compile('typescript-7', files, ...strictest)).toEqual(success);
+    },
+  );
 
   it.each(['typescript', 'typescript-7'])('against the current types: %s', async (compiler) => {
     expect(await compile(compiler, programs, ...strictest)).toEqual(success);

@@ -19,7 +19,7 @@ import { eventually } from '../support/until.ts';
 export const top = fileURLToPath(new URL('../../', import.meta.url));
 
 /** Installs a release once for all tests. At a fixed path, it can also reuse its code cache. */
-function installShared(release) {
+export function installShared(release) {
   const project = join(top, 'dist', 'released', release.commit);
   if (!existsSync(project)) {
     mkdirSync(dirname(project), { recursive: true });

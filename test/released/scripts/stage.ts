@@ -6,9 +6,10 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from '../../../firedrills/support/processes.ts';
-import { installRelease, releases } from '../../../firedrills/support/released.ts';
+import { releases } from '../../../firedrills/support/released.ts';
 import { connect } from '../../../src/client/connect/index.ts';
 import { until } from '../../support/until.ts';
+import { installShared } from '../support.ts';
 import type { Outcome } from './compare.ts';
 import type { Row } from './row.ts';
 
@@ -63,7 +64,7 @@ export class Stage {
     const address = `127.0.0.1:${(await freePorts(1))[0]}`;
     this.#env = {
       PATH: [bin, dirname(process.execPath), process.env.PATH].join(':'),
-      DOOZER_CODE_CACHE: join(this.#folder, 'code-cache'),
+      DOOZER_CODE_CACHE: process.env.DOOZER_CODE_CACHE,
       DOOZER_URI: `doozer:?ca=${address}`,
       URL: `http://${address}`,
       RELEASED: join(top, 'test/released'),
@@ -131,9 +132,9 @@ export class Stage {
 
   #install(version: string, project: string): string {
     const release = releases.find((release) => release.version === version);
-    if (release) return installRelease(top, project, release);
+    const installed = release ? installShared(release) : top;
     mkdirSync(join(project, 'node_modules'), { recursive: true });
-    symlinkSync(top, join(project, 'node_modules/doozer'));
-    return top;
+    symlinkSync(installed, join(project, 'node_modules/doozer'));
+    return installed;
   }
 }
