@@ -149,7 +149,9 @@ needsEtcd("encodes responses exactly as etcd's JSON gateway does", async () => {
   ];
   for (const [name, request] of requests) {
     const method = methods[name];
-    const json = await post(method.jsonPaths[0], encodeJson(method.request, request));
+    const text = await post(method.jsonPaths[0], encodeJson(method.request, request));
+    // Depending on the binary, Go's encoder adds a space after each comma.
+    const json = JSON.stringify(JSON.parse(text));
     expect(encodeJson(method.response, decodeJson(method.response, bytes(json)))).toBe(json);
     // The other two responses change with time.
     if (name === 'status' || name === 'leaseTimeToLive') continue;
