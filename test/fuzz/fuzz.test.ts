@@ -5,7 +5,7 @@ import { fuzz, targetNames, targetUrl } from '../../tools/fuzz/supervisor.mjs';
 import { scale } from '../support/scale.ts';
 
 const seed = Number(process.env['RANDOM_SEED'] ?? 1);
-/** The number of cases for each target, chosen to take about a second of CPU time. */
+/** The full number of cases for each target, chosen to take about a second of CPU time. */
 const casesOf = { native: 1500, commands: 1500, log: 150, snapshot: 400, backup: 300 };
 
 describe('the fuzz target', () => {
