@@ -118,7 +118,7 @@ another client writes an affected file meanwhile.`,
     const { changes, mergedLists } = await planImport(client, path, contents, { isDryRun, prunes });
     if (mergedLists.length > 0) {
       printNotice(
-        `doozer: warning: the input has a list for ${formatNames(mergedLists)}, where the existing names are not 0, 1, 2 and so on, starting with the oldest; only --prune deletes the other files there`,
+        `doozer: warning: the input has a list for ${formatNames(mergedLists)}, whose files may not be a list: their names are not 0 to n, or item 0 is newer than others; only --prune deletes the other files there`,
       );
     }
     const steps = changes.map(toStep);
@@ -131,7 +131,7 @@ another client writes an affected file meanwhile.`,
     ];
     const kept = contents.files.size - addedPaths.length;
     const summary = `${addedPaths.length} added, ${overwrittenPaths.length} changed, ${deletedPaths.length} deleted, ${kept - overwrittenPaths.length} unchanged`;
-    const suspicion = findSuspicion(contents, path, kept === 0 ? deletedPaths : []);
+    const suspicion = findSuspicion(contents, path, deletedPaths, kept === 0);
     if (suspicion !== null) {
       const lost = overwrittenPaths.length + deletedPaths.length;
       if (lost > 0 && !isDryRun && !isFlagOn(flags, 'yes')) {
@@ -213,20 +213,21 @@ function parseDocumentNumber(text: string | null): number | null {
   );
 }
 
-/** `replacedPaths` are the files that an import deletes if it keeps none of the directory. */
+/** A key such as "message" is suspicious only if the import `keepsNothing` of the directory. */
 function findSuspicion(
   { files, likelyMistake, nestedDirectories }: DocumentContents,
   path: string,
-  replacedPaths: readonly string[],
+  deletedPaths: readonly string[],
+  keepsNothing: boolean,
 ): string | null {
-  if (likelyMistake !== null || replacedPaths.length === 0) return likelyMistake;
+  if (likelyMistake !== null || deletedPaths.length === 0) return likelyMistake;
   const toName = (one: string): string => one.slice(directoryPrefix(path).length);
   for (const directory of nestedDirectories) {
-    const moved = replacedPaths.find((one) => files.has(`${directory}/${toName(one)}`));
+    const moved = deletedPaths.find((one) => files.has(`${directory}/${toName(one)}`));
     if (moved !== undefined)
-      return `has full keys, so it replaces ${moved} with ${directory}/${toName(moved)}`;
+      return `has full keys, so it replaces ${moved} with ${directory}/${toName(moved)} (an export with --format json has relative keys)`;
   }
-  return isErrorResponse(Array.from(files.keys(), toName))
+  return keepsNothing && isErrorResponse(Array.from(files.keys(), toName))
     ? `looks like an error message, and has none of the keys in ${path}`
     : null;
 }

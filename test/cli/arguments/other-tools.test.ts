@@ -88,6 +88,8 @@ it('does not prune a copy with relative keys in favour of the full keys of an ex
     errors: expect.stringContaining('replaces /mirror/db with /mirror/team/blue/db'),
   });
   expect(await read('/mirror')).toEqual({ db: 'old' });
+  await output('put /mirror/team/blue/db one');
+  expect(await run('import /mirror --prune', exported)).toMatchObject({ status: 2 });
   expect((await run('import /mirror --prune --nest', exported)).errors).not.toContain('full keys');
   expect(await run('import /mirror --prune', exported)).toMatchObject({
     status: 0,
