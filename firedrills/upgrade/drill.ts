@@ -45,7 +45,10 @@ async function upgradeFrom(
     },
     faults: async (campaign) => {
       const program = await startProgram(released, campaign.addresses);
-      const etcd = etcdctl === null ? null : await EtcdLoad.start(scratch, etcdctl, endpoints);
+      const etcd =
+        etcdctl === null
+          ? null
+          : await EtcdLoad.start(scratch, release.version, etcdctl, endpoints);
       await rollingUpgrade(campaign, released);
       await finish(campaign, release);
       if (etcd !== null) reporter.result(await etcd.finish());

@@ -13,14 +13,21 @@ const env = { ...process.env, ETCDCTL_API: '3' };
 /** Runs `etcdctl` as a writer, a watcher, the holder of a lock, and a waiter for that lock. */
 export class EtcdLoad {
   readonly #scratch: Scratch;
+  readonly #release: string;
   readonly #command: readonly [string, ...string[]];
   /** The revision of each acknowledged write, by its value. */
   readonly #acknowledged = new Map<string, number>();
   readonly #failures: string[] = [];
   #isStopping = false;
 
-  private constructor(scratch: Scratch, etcdctl: string, endpoints: readonly string[]) {
+  private constructor(
+    scratch: Scratch,
+    release: string,
+    etcdctl: string,
+    endpoints: readonly string[],
+  ) {
     this.#scratch = scratch;
+    this.#release = release;
     this.#command = [etcdctl, `--endpoints=${endpoints.join()}`, '--command-timeout=30s'];
     scratch.atEnd(async () => {
       this.#isStopping = true;
@@ -30,10 +37,11 @@ export class EtcdLoad {
   /** Starts the clients. `finish` stops them, verifies what they saw, and returns a summary. */
   static async start(
     scratch: Scratch,
+    release: string,
     etcdctl: string,
     endpoints: readonly string[],
   ): Promise<{ finish: () => Promise<string> }> {
-    const load = new EtcdLoad(scratch, etcdctl, endpoints);
+    const load = new EtcdLoad(scratch, release, etcdctl, endpoints);
     await until('the etcd API', 10_000, () => load.#run('get', key));
     const watcher = load.#spawn('watcher', 'watch', key, '--rev=1', '--write-out=json');
     const holder = load.#spawn('holder', 'lock', '--ttl=30', 'job');
@@ -105,7 +113,9 @@ export class EtcdLoad {
   }
 
   #spawn(name: string, ...args: string[]): Program {
-    return new Program(this.#scratch, `etcd-${name}`, [...this.#command, ...args], { env });
+    // Each release's round needs its own logs, because they are the programs' output.
+    const logName = `etcd-${name}-${this.#release}`;
+    return new Program(this.#scratch, logName, [...this.#command, ...args], { env });
   }
 }
 
