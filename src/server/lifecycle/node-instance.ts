@@ -61,6 +61,7 @@ export class NodeInstance {
   #storeUpdates: Promise<void> = Promise.resolve();
   #isConfirmingRemoval = false;
   #skipsHandOver = false;
+  #isClosed = false;
   #stopping: Promise<void> | null = null;
   /** Aborted when this instance ends for any reason. Cancels pending attach attempts. */
   readonly #lifetime = new AbortController();
@@ -150,7 +151,6 @@ export class NodeInstance {
       if (storedLineage !== null)
         this.#haltIfRejected(checkForSuccessor(deps, node, storedLineage));
       const { voters } = await this.#startAndListen();
-      void keepAddressCurrent(node, deps, () => signal.aborted);
       // The other nodes may be down, and the cluster may need this node to start, so do not wait.
       if (storedLineage !== null) {
         this.#haltIfRejected(checkSameCluster(deps, node, storedLineage, signal));
@@ -167,7 +167,6 @@ export class NodeInstance {
   startEmpty(plan: JoinPlan): Promise<BootstrapPermission | null> {
     return this.#runStartup(async () => {
       const { voters } = await this.#startAndListen();
-      void keepAddressCurrent(this.#node, this.#deps, () => this.#lifetime.signal.aborted);
       const permission = await this.#joiner.join(plan);
       if (permission === null) await this.#startMemberTasks(voters);
       return permission;
@@ -186,6 +185,7 @@ export class NodeInstance {
 
   /** Stops everything except the store. */
   async closeAllButStore(): Promise<void> {
+    this.#isClosed = true;
     this.#etcdEnabler?.stop();
     this.#retentionCompactor?.stop();
     this.#nodeFilePublisher.stop();
@@ -313,6 +313,8 @@ export class NodeInstance {
     const clusterId = this.#lineage?.clusterId ?? null;
     const cluster = { cluster: options.clusterName, clusterId };
     logger.info({ address, ...cluster, data, voters, learners }, 'listening');
+    const isOver = () => this.#isClosed || this.#lifetime.signal.aborted;
+    void keepAddressCurrent(this.#node, this.#deps, isOver);
     return membership;
   }
 
