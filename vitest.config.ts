@@ -1,14 +1,22 @@
+import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
-import { codeCacheEnv } from './tools/files.mjs';
+import { codeCacheEnv, filesUnder } from './tools/files.mjs';
 
 const tier = process.env['TEST_TIER'];
 
 const inDirectories = (pattern: string) => `test/${pattern}/**/*.test.ts`;
 /** Tests whose point is their size. */
 const nightlyTests = 'test/**/*.nightly.test.ts';
-/** These measure the heap, so each needs a process without the remains of other tests. */
-const heapTests = 'test/**/estimates.test.ts';
+/**
+ * Each of these needs a process without the remains of other tests, which would count in a measurement
+ * of the heap, or schedule their work on a fake clock.
+ */
+const isolatedTests = filesUnder('test', '.test.ts').filter(
+  (file) =>
+    file.endsWith('/estimates.test.ts') ||
+    readFileSync(`${import.meta.dirname}/${file}`, 'utf8').includes('useFakeTimers'),
+);
 /** These start no processes or real clusters, and do not need the bundles. */
 const unitTests = [
   inDirectories('{base,core}'),
@@ -36,19 +44,19 @@ const createProject = (name: string, include: string[], others: string[], test: 
 // Most tests are too short to repay the optimiser's work.
 const quickOptimiser = '--no-turbo-inlining';
 const logicTests = tier === 'unit' ? unitTests : [...unitTests, ...simulatedTests];
-const logic = createProject('logic', logicTests, [heapTests], {
+const logic = createProject('logic', logicTests, isolatedTests, {
   execArgv: [quickOptimiser, '--min-semi-space-size=32', '--max-semi-space-size=64'],
 });
 // These have their own workers, because starting a process from a large heap is slow.
 const integration = createProject(
   'integration',
   ['test/**/*.test.ts'],
-  [...logicTests, heapTests],
+  [...logicTests, ...isolatedTests],
   {
     execArgv: [quickOptimiser],
   },
 );
-const heap = createProject('heap', [heapTests], [], { isolate: true });
+const alone = createProject('alone', isolatedTests, [], { isolate: true });
 
 export default defineConfig({
   // Tests load the build from dist, because transforming the source again takes seconds per file
@@ -63,7 +71,7 @@ export default defineConfig({
   },
   test: {
     // Projects run in the order of their names, so the short logic tests keep all workers busy at the end.
-    projects: tier === 'unit' ? [logic] : [heap, integration, logic],
+    projects: tier === 'unit' ? [logic] : [alone, integration, logic],
     server: { deps: { external: [/\/dist\/(src|firedrills)\//] } },
     // Tests trust only their own CAs, and loading others can triple the start-up time of Node.
     env: { ...codeCacheEnv, NODE_EXTRA_CA_CERTS: '' },

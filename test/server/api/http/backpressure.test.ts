@@ -88,7 +88,9 @@ test('disconnects a client that stops in the middle of a body while memory is sh
   );
   sendWithoutReading(at('main'), formatRequest('PUT /v1/tree/a', value, '', mib));
   await poll(() => pools.input.isFull).toBe(true);
-  await new Promise<void>((resolve) => server.memory.open(null).input.wait(mib, resolve));
+  const other = server.memory.open(null);
+  onTestFinished(() => other.close());
+  await new Promise<void>((resolve) => other.input.wait(mib, resolve));
   expect(log.join()).toContain('in the middle of a request');
   expect(node.proposed).toEqual([]);
 });
