@@ -128,6 +128,11 @@ export const connectionsLimits = {
   oldSecretUsersMax: 100,
   /** The timeout for a TLS handshake, measured from the connection. */
   tlsHandshakeMs: 5000,
+  /**
+   * How long a connection waits for each check of whether its certificate is a member's. It then
+   * continues as a client's, so that an unresponsive member does not lock out other clients.
+   */
+  peerIdentificationMs: 500,
   /** How often certificate files are checked for changes and reloaded. */
   tlsReloadCheckMs: 2000,
   /** The size of a certificate or key file. A larger one is rejected. */

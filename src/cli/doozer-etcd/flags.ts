@@ -75,7 +75,7 @@ export const etcdFlags: readonly EtcdFlag[] = [
   ignored('max-learners', 'spares have a fixed limit, and never affect the quorum'),
   ignored(
     'peer-skip-client-san-verification?',
-    "a peer's certificate is checked against its advertised address, not the source address",
+    "a member's certificate is checked against its advertised address, not the source address",
   ),
   ignored(
     `initial-election-tick-advance? raft-read-timeout raft-write-timeout max-concurrent-streams

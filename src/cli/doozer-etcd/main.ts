@@ -1,3 +1,4 @@
+import { isLoopback } from '../../base/index.ts';
 import type { Daemon, DaemonOptions } from '../../server/daemon/index.ts';
 import { type Flag, isFlagOn, type ParsedFlags } from '../arguments/flags.ts';
 import { parseGnuFlags } from '../arguments/parse.ts';
@@ -69,6 +70,9 @@ export async function doozerEtcd(
     // etcd reads the cluster token only when it bootstraps.
     adoptsClusterName: true,
     etcdPeerUrls: [peer.url],
+    ignoresUserCertificates:
+      t.flagValue('trusted-ca-file') !== undefined && !t.isOn('client-cert-auth'),
+    servesOnlyLocalClients: !options.tls?.clientsCertified && hasOnlyLocalClientPorts(options),
     logFormat: logFormat === 'console' ? 'pretty' : 'json',
     ...(outputs.length > 0 && { writeLog: openLogOutputs(outputs) }),
     ...(initialEtcdData && { initialEtcdData }),
@@ -79,6 +83,12 @@ export async function doozerEtcd(
     const socket = terminal.env['NOTIFY_SOCKET'];
     if (socket) await notifyReady(socket, warn);
   });
+}
+
+function hasOnlyLocalClientPorts({ etcdListenUrls = [], listen, web }: DaemonOptions): boolean {
+  const addresses = etcdListenUrls.filter(({ isUnix }) => !isUnix).map(({ address }) => address);
+  if (web !== null) addresses.push(web === 'default' ? listen : web);
+  return addresses.every((address) => isLoopback(address.replace(/:\d+$/, '')));
 }
 
 function parseFlags(argv: readonly string[]): ParsedFlags {

@@ -9,11 +9,11 @@ export type { AdmissionCheck } from './admission.ts';
 export { Certificates } from './certificates.ts';
 export { createClientTlsLoader } from './client.ts';
 export { explainUnusableCertificate } from './material.ts';
+export { MemberCertificates } from './member-certificates.ts';
 export { connectionOptions, type TlsProtocol } from './options.ts';
 export {
   checkPeerCertificate,
   checkPeerName,
-  describeNodeCertificate,
   getVerifiedCommonName,
 } from './peers.ts';
 export { describeHandshakeError, describeSystemError, networkReasons } from './reasons.ts';

@@ -197,6 +197,10 @@ export function matchesHost(leaf: X509Certificate, host: string): boolean {
   return leaf.checkHost(host, { subject: 'never' }) !== undefined;
 }
 
+/** Node quotes and escapes a name that contains the separator. */
+export const listDnsNames = (altNames = ''): string[] =>
+  altNames.split(', ').flatMap((entry) => /^DNS:([^"]+)$/.exec(entry)?.[1]?.toLowerCase() ?? []);
+
 /** Returns a certificate's alternative names for use in messages. */
 export const formatAltNames = (leaf: X509Certificate): string =>
   leaf.subjectAltName ?? 'no name at all';

@@ -43,17 +43,3 @@ export function checkPeerName(socket: Duplex, address: string): string | null {
   if (leaf === undefined || matchesAddress(leaf, address)) return null;
   return `certificate: peer claims the address ${address}, but its certificate is for ${formatAltNames(leaf)}`;
 }
-
-/** Returns `null` unless the client's certificate would suit a peer. */
-export function describeNodeCertificate(
-  socket: Duplex,
-  checkAdmission: AdmissionCheck,
-): { foreignCommonName: string | null; isValidFor: (address: string) => boolean } | null {
-  if (!(socket instanceof TLSSocket) || checkPeerCertificate(socket, checkAdmission) !== null)
-    return null;
-  const [leaf, name] = [socket.getPeerX509Certificate(), getVerifiedCommonName(socket)];
-  return {
-    foreignCommonName: leaf?.subject === socket.getX509Certificate()?.subject ? null : name,
-    isValidFor: (address) => leaf !== undefined && matchesAddress(leaf, address),
-  };
-}

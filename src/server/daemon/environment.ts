@@ -18,6 +18,7 @@ import type { Environment, NodeClientOptions } from '../lifecycle/index.ts';
 import { PeerTransport } from '../peer/websocket/index.ts';
 import type { ProcessHost } from './host.ts';
 import type { ListenAddresses } from './loading-listener.ts';
+import { MemberMachines } from './member-machines.ts';
 import type { DaemonOptions } from './options.ts';
 import { timedLog } from './timed-log.ts';
 
@@ -37,10 +38,16 @@ export function createSystemEnvironment(
   limiter: ConnectionLimiter,
   tls: ListenerTls | null,
   browserRules: BrowserRules,
-  { etcdBcryptCost = limits.bcryptCost, etcdHosts = [], timing }: DaemonOptions,
+  {
+    etcdBcryptCost = limits.bcryptCost,
+    etcdHosts = [],
+    servesOnlyLocalClients,
+    timing,
+  }: DaemonOptions,
 ): SystemEnvironment {
   const clock = systemClock();
   const random = systemRandom();
+  const machines = servesOnlyLocalClients ? new MemberMachines(clock) : null;
   let transport: PeerTransport | null = null;
   let listener: ClientListener | null = null;
   const logWriteSeconds = host.logWriteTimes.secondsHistogram;
@@ -55,6 +62,7 @@ export function createSystemEnvironment(
     sha256: (text) => createHash('sha256').update(text).digest('hex'),
     passwordHasher: new BcryptThread(etcdBcryptCost),
     hasPeerCa: tls?.certificates.isMutual === true,
+    isMemberMachine: machines?.has,
     openDisk: (directory) => openDisk(resolve(directory)),
     createLinks: (identity) => {
       transport = new PeerTransport({
@@ -104,6 +112,7 @@ export function createSystemEnvironment(
           const { EtcdListener } = await import('../api/etcd/listener/index.ts');
           if (!isStopped) await main.start();
           if (isStopped) return;
+          machines?.start(() => server.node.status().raft.membership.addresses.values());
           etcd = new EtcdListener({
             ...shared,
             endpoints: listen.etcd,
@@ -114,6 +123,7 @@ export function createSystemEnvironment(
         },
         stop: async () => {
           isStopped = true;
+          machines?.stop();
           await Promise.all([main.stop(), etcd?.stop()]);
         },
       };

@@ -15,6 +15,8 @@ export type EtcdPortOptions = {
   readonly etcdMetricsUrls?: readonly EndpointUrl[] | undefined;
   /** Host names that JSON requests may use, in addition to `browsers.hosts`. */
   readonly etcdHosts?: readonly string[] | undefined;
+  /** If true, the main port serves clients without credentials only from the members' machines. */
+  readonly servesOnlyLocalClients?: boolean;
 };
 
 /** The validated configuration of a daemon. */

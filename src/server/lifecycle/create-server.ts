@@ -21,6 +21,8 @@ export const createServer = (
     etcdTokenTtlMs: options.etcdTokenTtlMs,
     passwordHasher: env.passwordHasher,
     hasPeerCa: env.hasPeerCa,
+    isMemberMachine: env.isMemberMachine,
+    ignoresUserCertificates: options.ignoresUserCertificates,
     seeds: options.seeds,
     auditedGlobs: options.audit,
     ...(options.serverLimits && { limits: options.serverLimits }),

@@ -84,6 +84,8 @@ export type InstanceOptions = ComponentOptions &
     readonly etcdRetention?: EtcdRetention;
     readonly etcdProgressMs?: number | undefined;
     readonly etcdTokenTtlMs?: number | undefined;
+    /** If true, a certificate does not log in as the etcd user with its common name. */
+    readonly ignoresUserCertificates?: boolean;
     readonly etcdBcryptCost?: number | undefined;
     /** The data with which the cluster starts if this node bootstraps it. */
     readonly initialEtcdData?: InitialEtcdData;
@@ -160,6 +162,8 @@ export type Environment = {
   readonly sha256?: (text: string) => string;
   readonly passwordHasher?: PasswordHasher;
   readonly hasPeerCa?: boolean;
+  /** See `NodeAdmissionDeps`. */
+  readonly isMemberMachine?: ((address: string) => boolean) | undefined;
   /**
    * If true, an exception thrown while serving a request is rethrown, so that it fails the
    * simulator run.

@@ -206,3 +206,17 @@ test('warns about a peer port that other machines can use without a certificate'
   expect((await run('--listen-peer-urls http://0.0.0.0:2380')).errors).toContain(warning);
   expect((await run('--listen-peer-urls http://localhost:2380')).errors).not.toContain(warning);
 });
+
+test.each([
+  ['', {}, true],
+  ['--listen-client-urls unix://a:1,http://[::1]:2379', {}, true],
+  ['--listen-client-urls http://127.0.0.1:2379,http://192.0.2.1:2379', {}, false],
+  ['--listen-client-http-urls http://0.0.0.0:2378', {}, false],
+  ['', { DOOZERD_WEB: '0.0.0.0:8000' }, false],
+  [peerTls, {}, false],
+])(
+  'closes an unverified peer port to remote clients if all client ports are local (%#)',
+  async (line, env, isClosed) => {
+    expect((await run(line, env)).options.servesOnlyLocalClients).toBe(isClosed);
+  },
+);

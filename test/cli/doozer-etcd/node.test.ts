@@ -1,74 +1,15 @@
-import { execFile, execFileSync, spawnSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { get as getPlain } from 'node:http';
-import { get as getSecure } from 'node:https';
 import { promisify } from 'node:util';
 import { afterEach, expect, test } from 'vitest';
 import { Authority, readCredentials } from '../../../firedrills/support/authority.ts';
-import { freePorts } from '../../../firedrills/support/processes.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
-import { doozerd } from '../../../src/cli/doozerd/main.ts';
 import { ensureSelfSigned } from '../../../src/server/daemon/self-signed.ts';
-import { GrpcClient } from '../../server/api/etcd/support.ts';
-import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { pemFile, pemFiles } from '../../support/certificates.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
+import { grpc, lacks, nodes, start, startPair, statusOf, stopAll } from './support.ts';
 
-const nodes = new TestNodes();
-const clients = [];
-afterEach(async () => {
-  for (const client of clients.splice(0)) client.close();
-  await nodes.end();
-});
-
-const lacks = (program: string) => spawnSync(program, ['version']).status !== 0;
-
-function grpc(daemon, tls?) {
-  clients.push(new GrpcClient(daemon.etcdAddress, tls));
-  return clients.at(-1);
-}
-
-async function start(name: string, flags: Record<string, string> = {}) {
-  const [port] = await freePorts(1);
-  const all = {
-    name,
-    'data-dir': nodes.data(name),
-    'log-level': 'error',
-    'listen-client-urls': 'http://127.0.0.1:0',
-    'listen-peer-urls': `http://127.0.0.1:${port}`,
-    ...flags,
-  };
-  const words = Object.entries(all).map(([flag, value]) => `--${flag}=${value}`);
-  const terminal = new FakeTerminal('', {});
-  let daemon = null;
-  const status = await doozerd(['as-etcd', ...words], terminal, async (options, afterStart) => {
-    daemon = await nodes.start(name, { ...options, wal: { valueCacheBytes: 10_000 } });
-    await afterStart(daemon);
-  });
-  if (status !== 0) throw new Error(terminal.errors);
-  return daemon;
-}
-
-async function startPair(scheme: string, flags = {}, prepare = async (_cluster, _urls) => {}) {
-  const urls = (await freePorts(2)).map((port) => `${scheme}://127.0.0.1:${port}`).sort();
-  const cluster = `a=${urls[0]},b=${urls[1]}`;
-  await prepare(cluster, urls);
-  const results = await Promise.allSettled(
-    ['a', 'b'].map((name, i) =>
-      start(name, { 'listen-peer-urls': urls[i], 'initial-cluster': cluster, ...flags }),
-    ),
-  );
-  return results.map(({ reason, value }) => value ?? reason);
-}
-
-const statusOf = (url: string, options = {}) =>
-  new Promise((resolve) => {
-    const get = url.startsWith('https') ? getSecure : getPlain;
-    get(url, { agent: false, ...options }, (response) => resolve(response.resume().statusCode)).on(
-      'error',
-      () => resolve('failed'),
-    );
-  });
+afterEach(stopAll);
 
 test('members with self-signed certificates list their names and URLs, and keep their cluster without the token', async () => {
   const [a, b] = await startPair('https', {

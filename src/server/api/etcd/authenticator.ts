@@ -83,11 +83,13 @@ export class CallAuthenticator {
       this.#hasLoggedCommonName = true;
       environment.logger.info(
         { commonName, from: address },
-        'no client has the common name of this certificate; see --common-name in "doozer help access"',
+        credentialVerifier.users.has(commonName)
+          ? 'a certificate logs in as its user only with --client-cert-auth'
+          : 'no client has the common name of this certificate; see --common-name in "doozer help access"',
       );
     }
     if (permissions !== null) return permissions;
-    return credentialVerifier.users.isEnabled
+    return credentialVerifier.users.acceptsCertificates
       ? new CallRejection(etcdErrors.permissionDenied)
       : anonymousPermissions;
   }

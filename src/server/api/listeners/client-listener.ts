@@ -1,7 +1,7 @@
 import type { Server as HttpServer } from 'node:http';
 import { Socket } from 'node:net';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
-import { describeNodeCertificate } from '../../../io/tls/index.ts';
+import { MemberCertificates } from '../../../io/tls/index.ts';
 import { type BrowserRules, HttpApi } from '../http/index.ts';
 import { drainAndClose, type NodeCertificate, type Server } from '../rpc/index.ts';
 import { authenticateMetricsRequest, extractSecret } from './authentication.ts';
@@ -46,11 +46,14 @@ export class ClientListener {
   readonly #http: HttpServer;
   readonly metrics: Metrics | null;
   readonly #port: ListenerPort;
+  readonly #memberCertificates: MemberCertificates | null;
   #stopPromise: Promise<void> | null = null;
 
   constructor(deps: ClientListenerDeps) {
     this.#deps = deps;
     const { server, clock, logger } = deps;
+    const certificates = deps.tls?.certificates;
+    this.#memberCertificates = certificates?.isMutual ? new MemberCertificates(certificates) : null;
     this.#clients = new ClientConnections(deps);
     this.#httpApi = new HttpApi({
       server,
@@ -138,28 +141,45 @@ export class ClientListener {
   }
 
   readonly #upgradePeer: UpgradeHandler = (request, socket, head) => {
-    if (socket instanceof Socket) this.#port.handOverPeerSocket(socket);
-    const { remoteAddress = '' } = request.socket;
-    const denial = this.#deps.server.nodeAdmission.checkPeer(
-      remoteAddress,
-      this.#getNodeCertificate(request.socket),
-    );
-    const refusal =
-      denial === null ? this.#deps.handlePeerUpgrade(request, socket, head) : `403 ${denial}`;
-    if (refusal !== null) rejectSocket(socket, refusal);
+    this.#identify(request.socket, 'peer', (certificate, isValidForSource) => {
+      if (socket instanceof Socket) this.#port.handOverPeerSocket(socket);
+      const { remoteAddress = '' } = request.socket;
+      const { nodeAdmission } = this.#deps.server;
+      const denial = nodeAdmission.checkPeer(remoteAddress, certificate, isValidForSource);
+      const refusal =
+        denial === null ? this.#deps.handlePeerUpgrade(request, socket, head) : `403 ${denial}`;
+      if (refusal !== null) rejectSocket(socket, refusal);
+    });
   };
 
   readonly #upgradeClient: UpgradeHandler = (request, socket, head) => {
-    const refusal = this.#port.admitClient(request.socket);
-    if (refusal !== null) rejectSocket(socket, `${refusal.status} ${refusal.reason}`);
-    else
-      this.#clients.handleUpgrade(request, socket, head, this.#getNodeCertificate(request.socket));
+    this.#identify(request.socket, 'client', (certificate) => {
+      const refusal = this.#port.admitClient(request.socket);
+      if (refusal !== null) rejectSocket(socket, `${refusal.status} ${refusal.reason}`);
+      else this.#clients.handleUpgrade(request, socket, head, certificate);
+    });
   };
 
-  #getNodeCertificate(socket: Socket): NodeCertificate | null {
-    const certificates = this.#deps.tls?.certificates;
-    return certificates?.isMutual
-      ? describeNodeCertificate(socket, certificates.checkAdmission)
-      : null;
+  /** Collects what `NodeAdmission` needs to know about a certificate. Skips `then` if the socket closes. */
+  #identify(
+    socket: Socket,
+    role: 'peer' | 'client',
+    then: (certificate: NodeCertificate | null, isValidForSource: boolean) => void,
+  ): void {
+    const { errors, nodeAdmission } = this.#deps.server;
+    const certificate = this.#memberCertificates?.describe(socket) ?? null;
+    if (certificate === null || !nodeAdmission.needsIdentification(certificate))
+      return then(certificate, false);
+    certificate
+      .findSubjectAmong(nodeAdmission.nodeAddresses)
+      .then(async () => {
+        const checksSource = role === 'peer' && nodeAdmission.needsIdentification(certificate);
+        const isValidForSource = checksSource && (await certificate.isValidForSource());
+        if (!socket.destroyed) then(certificate, isValidForSource);
+      })
+      .catch((error: unknown) => {
+        socket.destroy();
+        errors.report('connection', error, 'upgrade');
+      });
   }
 }

@@ -26,10 +26,9 @@ import {
 } from '../../../protocol/native/index.ts';
 import { type Cancel, type NodeHandle, Scheduler } from '../../node/index.ts';
 import { Authenticator, type AuthResult, type PendingAuth } from './auth/authenticator.ts';
-import { NodeAdmission, type NodeCertificate } from './auth/node-admission.ts';
+import { NodeAdmission, type NodeAdmissionDeps, type PossibleNode } from './auth/node-admission.ts';
 import { PermissionWatcher } from './auth/permission-watcher.ts';
 import type { ClientPermissions } from './auth/permissions.ts';
-import type { Secrets } from './auth/secrets.ts';
 import {
   ClientConnection,
   type ClientConnectionDeps,
@@ -48,20 +47,16 @@ import { estimates } from './memory/estimates.ts';
 import { getLeaderAddress, type NodeInfo } from './native/answers.ts';
 import { NativeSession, type NativeSink } from './native/session.ts';
 
-export type ServerDeps = {
-  readonly node: NodeHandle;
+export type ServerDeps = NodeAdmissionDeps & {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly secrets: Secrets;
   /**
    * Returns the SHA-256 hash of a string in hexadecimal. If absent, client accounts are disabled.
    */
   readonly sha256?: (text: string) => string;
   readonly passwordHasher?: PasswordHasher | undefined;
   readonly etcdTokenTtlMs?: number | undefined;
-  readonly hasPeerCa?: boolean | undefined;
-  readonly seeds?: readonly string[] | undefined;
   /** The information that `status` reports in addition to the node's own state. */
   readonly nodeInfo: NodeInfo;
   /** Changes to files that match these globs are audited, in addition to those below `/ctl`. */
@@ -250,7 +245,7 @@ export class Server {
   ): LegacySession {
     return new LegacySession({
       client: this.createClient(
-        this.#authenticator.anonymousPermissions,
+        this.nodeAdmission.getPermissions(address),
         onCapacity,
         address,
         '',
@@ -277,7 +272,7 @@ export class Server {
     onCapacity: () => void,
     address = '',
     memory?: ClientMemory,
-    certificate: NodeCertificate | null = null,
+    possibleNode: PossibleNode | null = null,
   ): HandshakeResult {
     const status = this.#deps.node.status();
     if (hello.version < nativeProtocol.oldest) {
@@ -315,7 +310,7 @@ export class Server {
     const permissions =
       result.kind === 'accepted' && hello.secret !== ''
         ? result.permissions
-        : this.nodeAdmission.getPermissions(address, hello.client, certificate);
+        : this.nodeAdmission.getPermissions(address, hello.client, possibleNode);
     const client = this.createClient(permissions, onCapacity, address, hello.client, memory);
     const { clock, nodeInfo, random } = this.#deps;
     const maySeeMembers = client.getRefusal('inspect') === null;

@@ -24,6 +24,7 @@ export type EtcdUsersDeps = PasswordsDeps & {
   readonly secrets: Secrets;
   /** How long a token may stay unused. By default it does not expire. */
   readonly etcdTokenTtlMs?: number | undefined;
+  readonly ignoresUserCertificates?: boolean | undefined;
   readonly wallMs?: (() => number) | undefined;
 };
 
@@ -56,12 +57,19 @@ export class EtcdUsers {
     return this.#auth.tokenKey !== null;
   }
 
+  /** True if the common name of a certificate is taken as a user's name. */
+  get acceptsCertificates(): boolean {
+    return this.isEnabled && !this.#deps.ignoresUserCertificates;
+  }
+
   has(name: string): boolean {
     return this.isEnabled && this.#auth.users.get(name) !== undefined;
   }
 
   findByCommonName(name: string): ClientPermissions | null {
-    return this.has(name) ? this.#getPermissions(name, 'certificate') : null;
+    return this.acceptsCertificates && this.has(name)
+      ? this.#getPermissions(name, 'certificate')
+      : null;
   }
 
   findByPassword(

@@ -1,5 +1,6 @@
 // Nodes without a secret reach each other as anonymous clients. This file tells them from other
-// clients once etcd's authentication is enabled (docs/reference/etcd-users.md).
+// clients once etcd's authentication is enabled (docs/reference/etcd-users.md), or if the node serves
+// only local clients (docs/reference/doozer-etcd.md).
 import { isLoopback, type NodeId, unmapIpv4Address } from '../../../../base/index.ts';
 import {
   clusterNameFile,
@@ -19,6 +20,7 @@ import { readSlots } from '../common/health.ts';
 import {
   AuthDependentPermissions,
   type ClientPermissions,
+  createDeniedPermissions,
   createPermissions,
 } from './permissions.ts';
 import { Scope } from './scope.ts';
@@ -26,15 +28,24 @@ import type { Secrets } from './secrets.ts';
 
 /** A certificate from the peers' CA that allows server authentication. */
 export type NodeCertificate = {
-  /** `null` if it has none, or the same subject as this node's certificate. */
-  readonly foreignCommonName: string | null;
+  readonly commonName: string | null;
+  /** True if it has the same subject as this node's certificate. */
+  readonly hasOwnSubject: boolean;
   readonly isValidFor: (address: string) => boolean;
+  /** Returns true if the node at `address` is known to present the same subject. */
+  readonly isSubjectAt: (address: string) => boolean;
 };
+
+/** A WebSocket client, which may be a node. Nodes use no other protocol. */
+export type PossibleNode = { readonly certificate: NodeCertificate | null };
 
 export type NodeAdmissionDeps = {
   readonly node: NodeHandle;
   readonly secrets: Secrets;
   readonly hasPeerCa?: boolean | undefined;
+  readonly ignoresUserCertificates?: boolean | undefined;
+  /** If set, clients without credentials are served only from the addresses that it accepts. */
+  readonly isMemberMachine?: ((address: string) => boolean) | undefined;
   /** The initial members, which join again after a restore. */
   readonly seeds?: readonly string[] | undefined;
 };
@@ -57,10 +68,13 @@ const candidateScope = new Scope(
 export class NodeAdmission {
   readonly #deps: NodeAdmissionDeps;
   readonly #anonymous: ClientPermissions;
+  readonly #remote: ClientPermissions;
 
   constructor(deps: NodeAdmissionDeps, anonymous: ClientPermissions) {
     this.#deps = deps;
     this.#anonymous = anonymous;
+    const needed = "a secret, or a client on a member's machine, because all client URLs are local";
+    this.#remote = createDeniedPermissions(deps.node, '', needed);
   }
 
   /** Returns why authentication would cut off some of the nodes, or `null`. */
@@ -72,21 +86,25 @@ export class NodeAdmission {
     return hasPeerCa || isAlone || this.#isOnOneMachine ? null : openPeerPortText;
   }
 
-  /** Returns the permissions of a native client without a secret. */
+  /** Returns the permissions of a client without a secret. */
   getPermissions(
     address: string,
-    program: string,
-    certificate: NodeCertificate | null,
+    program = '',
+    possibleNode: PossibleNode | null = null,
   ): ClientPermissions {
-    const { node, secrets } = this.#deps;
+    const { isMemberMachine, node, secrets } = this.#deps;
+    const certificate = possibleNode?.certificate ?? null;
     // The name proves nothing. It only gives other programs the usual denial.
-    const claimsToBeNode = program.startsWith('doozerd');
-    if (secrets.rw !== '' || (certificate === null && !claimsToBeNode)) return this.#anonymous;
+    const claimsToBeNode = possibleNode !== null && program.startsWith('doozerd');
+    if (secrets.rw !== '' || (certificate === null && !claimsToBeNode))
+      return isMemberMachine?.(address) === false ? this.#remote : this.#anonymous;
     return new AuthDependentPermissions(node, ({ tokenKey }) => {
       if (tokenKey === null || !this.#mayBeNode(address, certificate)) return this.#anonymous;
+      const addresses = [...this.#memberAddresses, ...this.#awaitedSeeds];
       if (
         certificate !== null &&
-        [...this.#memberAddresses, ...this.#awaitedSeeds].some(certificate.isValidFor)
+        this.#isIdentified(certificate) &&
+        addresses.some(certificate.isValidFor)
       )
         return createPermissions(node, operatorName, null);
       return claimsToBeNode
@@ -95,15 +113,38 @@ export class NodeAdmission {
     });
   }
 
-  /** Returns the reason to reject a peer link before its own handshake, or `null`. */
-  checkPeer(address: string, certificate: NodeCertificate | null): string | null {
-    const { node, secrets } = this.#deps;
-    if (secrets.rw !== '' || !isEtcdAuthEnabled(node.view())) return null;
+  /** Returns true if the access of this certificate depends on whether a member has its subject. */
+  needsIdentification(certificate: NodeCertificate): boolean {
+    return this.#isEnforced && this.#mayBeNode('', certificate) && !this.#isIdentified(certificate);
+  }
+
+  /** The addresses at which an operator has placed nodes. */
+  get nodeAddresses(): string[] {
+    const { entries } = readRoster(this.#deps.node.view());
+    const listed = entries.flatMap(({ peerUrls }) => listPeerAddresses(peerUrls));
+    return [...new Set([...this.#memberAddresses, ...this.#awaitedSeeds, ...listed])];
+  }
+
+  /**
+   * Returns the reason to reject a peer link before its own handshake, or `null`.
+   *
+   * @param isValidForSource True if the certificate names the peer's source address. As in etcd, that
+   * suffices, because this node may have missed the addition of the member that is now its leader.
+   */
+  checkPeer(
+    address: string,
+    certificate: NodeCertificate | null,
+    isValidForSource: boolean,
+  ): string | null {
+    const { node } = this.#deps;
+    if (!this.#isEnforced) return null;
     const hasPeers = [...node.status().raft.membership.addresses.keys()].some(
       (id) => id !== node.id,
     );
     if (!this.#mayBeNode(address, certificate))
       return `authentication is enabled, and this peer is not verified; ${remedy}`;
+    if (certificate !== null && !isValidForSource && !this.#isIdentified(certificate))
+      return `authentication is enabled, and this certificate is neither a member's nor valid for ${unmapIpv4Address(address)}; add that address to it, or ${remedy}`;
     // A node that was removed needs a link to find that out.
     return hasPeers || readRoster(node.view()).removedNodeIds.length > 0
       ? null
@@ -132,12 +173,30 @@ export class NodeAdmission {
   }
 
   #mayBeNode(address: string, certificate: NodeCertificate | null): boolean {
-    const { hasPeerCa, node } = this.#deps;
-    if (!hasPeerCa)
+    if (!this.#deps.hasPeerCa)
       return this.#isOnOneMachine && (address === '::1' || isLoopback(unmapIpv4Address(address)));
     // Many clusters have one CA for nodes and users.
-    const user = findUserAccess(getEtcdAuth(node.view()), certificate?.foreignCommonName ?? '');
-    return certificate !== null && user?.isRoot !== false;
+    return (
+      certificate !== null &&
+      (certificate.hasOwnSubject || this.#findUser(certificate)?.isRoot !== false)
+    );
+  }
+
+  /** Returns true if the certificate is known to belong to a member or an operator. */
+  #isIdentified(certificate: NodeCertificate): boolean {
+    return (
+      certificate.hasOwnSubject ||
+      (!this.#deps.ignoresUserCertificates && this.#findUser(certificate)?.isRoot === true) ||
+      this.nodeAddresses.some(certificate.isSubjectAt)
+    );
+  }
+
+  #findUser({ commonName }: NodeCertificate): ReturnType<typeof findUserAccess> {
+    return findUserAccess(getEtcdAuth(this.#deps.node.view()), commonName ?? '');
+  }
+
+  get #isEnforced(): boolean {
+    return this.#deps.secrets.rw === '' && isEtcdAuthEnabled(this.#deps.node.view());
   }
 
   get #memberAddresses(): string[] {

@@ -37,7 +37,9 @@ export type ServedNodeOptions = Partial<
     'browserRules' | 'handlePeerUpgrade' | 'places' | 'partialMessageTimeoutMs' | 'metricSources'
   >
 > &
-  Partial<Pick<ServerDeps, 'secrets' | 'limits' | 'shouldRethrow' | 'clientBudget'>> & {
+  Partial<
+    Pick<ServerDeps, 'secrets' | 'limits' | 'shouldRethrow' | 'clientBudget' | 'isMemberMachine'>
+  > & {
     readonly host?: Host;
     readonly clock?: Clock;
   };
@@ -57,6 +59,7 @@ export class ServedNode {
       logger: silentLogger,
       secrets: options.secrets ?? { rw: '', ro: '' },
       sha256,
+      isMemberMachine: options.isMemberMachine,
       shouldRethrow: options.shouldRethrow ?? true,
       nodeInfo: {
         address: () => this.listener.address(),
