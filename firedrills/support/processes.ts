@@ -167,12 +167,14 @@ const lowestPort = 10_000;
  * free.
  */
 const portsEach = 1000;
-const firstPort = lowestPort + portsEach * (process.pid % 22);
+const { VITEST_POOL_ID: testWorker } = process.env;
+const rangeNumber = testWorker === undefined ? process.pid : process.ppid + Number(testWorker);
+const firstPort = lowestPort + portsEach * (rangeNumber % 22);
 
-/** The ports already handed out, so that concurrent clusters in this process never share one. */
+/** The ports handed out most recently, so that concurrent clusters in this process never share one. */
 const allocated = new Set<number>();
 
-/** Returns ports on 127.0.0.1 that were just free. No port is returned twice. */
+/** Returns ports on 127.0.0.1 that were just free. No port is returned twice within 800. */
 export async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = [];
   for (let tries = 0; ports.length < count; tries++) {
@@ -180,6 +182,8 @@ export async function freePorts(count: number): Promise<number[]> {
     const port = randomInt(firstPort, firstPort + portsEach);
     if (allocated.has(port)) continue;
     allocated.add(port);
+    const [oldest = port] = allocated;
+    if (allocated.size > 0.8 * portsEach) allocated.delete(oldest);
     if (await isFree(port)) ports.push(port);
   }
   return ports;

@@ -31,6 +31,8 @@ export type Row = {
   readonly differs?: Readonly<Record<string, Difference>>;
   /** The client of this build refuses the row if the node is of one of these releases. */
   readonly refusesNodes?: { readonly versions: readonly string[]; readonly because: string };
+  /** The clients of these releases must refuse the row with a node of this build, so that pair does not run. */
+  readonly omitsClients?: Row['refusesNodes'];
 };
 
 /** Leaves the backslashes of a script alone. */

@@ -76,7 +76,8 @@ export function testMixed(version: string): void {
   });
   for (const row of rows.filter((row) => findReleases(row).includes(version))) {
     it(row.name, { timeout: timeoutMs }, async () => {
-      const outcomes = await run(row);
+      const oldClient = row.omitsClients?.versions.includes(version) ? [] : ['old client'];
+      const outcomes = await run(row, ['build', 'release', 'old node', ...oldClient]);
       const problems = [
         ...checkOutcome(row, outcomes.build),
         ...checkAgainst(row, version, outcomes.release, outcomes.build),
@@ -85,7 +86,7 @@ export function testMixed(version: string): void {
       const refusesNode = row.refusesNodes?.versions.includes(version);
       if (refusesNode && outcomes['old node'].status === 0)
         problems.push(`this build is said to refuse a node of ${version}, but works`);
-      for (const name of refusesNode ? ['old client'] : ['old client', 'old node']) {
+      for (const name of refusesNode ? oldClient : [...oldClient, 'old node']) {
         const differs = (oracle) => findDifferences(row, outcomes[oracle], outcomes[name]).length;
         if (oracles.every(differs)) problems.push(`the result differs with an ${name}`);
       }
