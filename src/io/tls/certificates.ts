@@ -1,7 +1,7 @@
 import { constants } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import { TLSSocket, type TlsOptions } from 'node:tls';
-import { ClusterError, limits } from '../../base/index.ts';
+import { ClusterError, limits, truncateForMessage } from '../../base/index.ts';
 import type { Alarms } from '../../core/health/index.ts';
 import type { Clock, Logger, Timer, TlsFiles } from '../interfaces/index.ts';
 import { type AdmissionCheck, type AdmissionRules, loadAdmissionCheck } from './admission.ts';
@@ -13,6 +13,7 @@ import {
   validateTlsMaterial,
 } from './material.ts';
 import { type DialSettings, serverOptions, type TlsProtocol, toPeerTlsTexts } from './options.ts';
+import { describeCertificateError } from './reasons.ts';
 
 export type CertificatesDeps = {
   readonly files: TlsFiles & { readonly certFile: string; readonly keyFile: string };
@@ -43,6 +44,8 @@ const expiryAlarm = 'certificate-ends';
 const expiredAlarm = 'certificate-expired';
 const rejectedAlarm = 'certificate-not-taken';
 const dayMs = 86_400_000;
+/** Rejected clients reconnect in a loop. */
+const rejectionLogIntervalMs = 5000;
 
 /**
  * A node's certificate, key, CA and revocation lists, reloaded while it runs. The files are polled,
@@ -68,6 +71,7 @@ export class Certificates {
   #unconfirmedBadSignature: string | null = null;
   #timer: Timer | null = null;
   #isStopped = false;
+  #nextRejectionLogAtMs = 0;
 
   /** @throws ERR_BAD_ARGUMENT naming the file, the problem and the remedy. */
   constructor(deps: CertificatesDeps) {
@@ -133,6 +137,21 @@ export class Certificates {
     const fields = { from: socket.remoteAddress ?? null, serial: certificate.serialNumber };
     this.#deps.logger.info(fields, `rejected a certificate that ${reason}`);
     return false;
+  }
+
+  /** Returns true, and logs why, if the client has presented a certificate that cannot be verified. */
+  reportIfUnverified(socket: TLSSocket): boolean {
+    const leaf = socket.authorized ? undefined : socket.getPeerX509Certificate();
+    if (leaf === undefined) return false;
+    const { clock, logger } = this.#deps;
+    const isDue = clock.now() >= this.#nextRejectionLogAtMs;
+    if (isDue) this.#nextRejectionLogAtMs = clock.now() + rejectionLogIntervalMs;
+    const { subject = '', validTo } = leaf;
+    logger[isDue ? 'error' : 'debug'](
+      { from: socket.remoteAddress ?? null, subject: truncateForMessage(subject), validTo },
+      `rejected a certificate that is ${describeCertificateError(String(socket.authorizationError))}`,
+    );
+    return true;
   }
 
   /** Returns the TLS settings for one connection to another node. */

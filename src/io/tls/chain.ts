@@ -57,3 +57,23 @@ export const withoutRenewed = (authorities: readonly X509Certificate[]): X509Cer
           other.publicKey.equals(old.publicKey),
       ),
   );
+
+/** OpenSSL's trust settings for serverAuth and clientAuth in DER, as `openssl x509 -addtrust` appends them. */
+const trustSettings = Buffer.from('3016301406082b0601050507030106082b06010505070302', 'hex');
+
+/**
+ * Returns PEM that marks as trusted each intermediate CA whose issuer is not in the list. Go trusts
+ * every certificate in a CA file, but OpenSSL otherwise needs a chain up to a self-signed one.
+ */
+export const formatTrustAnchors = (authorities: readonly X509Certificate[]): string =>
+  authorities
+    .filter((each) => each.ca && ![each, ...authorities].some((other) => each.checkIssued(other)))
+    .map(({ raw }) =>
+      Buffer.concat([raw, trustSettings])
+        .toString('base64')
+        .replace(/.{1,64}/g, '$&\n'),
+    )
+    .map(
+      (lines) => `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----\n`,
+    )
+    .join('');

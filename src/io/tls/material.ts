@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import { ClusterError, errorMessage } from '../../base/index.ts';
 import type { TlsFiles } from '../interfaces/index.ts';
-import { findTrustPath, getExpiryMs, withoutRenewed } from './chain.ts';
+import { findTrustPath, formatTrustAnchors, getExpiryMs, withoutRenewed } from './chain.ts';
 import { readTlsFiles, type TextFile, type TlsFileContents, tlsFileError } from './files.ts';
 
 /** PEM strings that have been validated individually and against each other. */
@@ -59,6 +59,7 @@ export function validateTlsMaterial(
 ): TlsMaterial {
   const { ca, cert, key } = texts;
   const authorities = ca === null ? [] : parseCertificates(ca);
+  const anchors = ca === null ? null : formatTrustAnchors(authorities) + ca.text;
   const authorityExpiries = ca === null ? [] : listExpiries(ca, withoutRenewed(authorities));
   const earliestCaExpiry = findEarliest(authorityExpiries);
   if (authorityExpiries.every(({ atMs }) => atMs <= nowMs))
@@ -69,7 +70,7 @@ export function validateTlsMaterial(
   }
   if (cert === null || key === null) {
     return {
-      ca: ca?.text ?? null,
+      ca: anchors,
       cert: null,
       key: null,
       leaf: null,
@@ -107,7 +108,7 @@ export function validateTlsMaterial(
   } catch (error) {
     throw tlsFileError(cert.path, `OpenSSL reports: ${errorMessage(error)}`, error);
   }
-  return { ca: ca?.text ?? null, cert: cert.text, key: key.text, leaf, expiry, earliestCaExpiry };
+  return { ca: anchors, cert: cert.text, key: key.text, leaf, expiry, earliestCaExpiry };
 }
 
 /** Returns why a node at `address` could not use these files at the given time, or `null`. */
@@ -194,7 +195,16 @@ export const matchesAddress = (leaf: X509Certificate, address: string): boolean 
 
 export function matchesHost(leaf: X509Certificate, host: string): boolean {
   if (isIP(host) !== 0) return leaf.checkIP(host) !== undefined;
-  return leaf.checkHost(host, { subject: 'never' }) !== undefined;
+  return (
+    leaf.checkHost(host, { subject: 'never' }) !== undefined ||
+    matchesShortWildcard(leaf.subjectAltName, host)
+  );
+}
+
+/** Go accepts a wildcard with only one further label, such as `*.etcd`, but OpenSSL and Node do not. */
+export function matchesShortWildcard(altNames: string | undefined, host: string): boolean {
+  const [, domain] = /^[\w-]+\.([a-z][\w-]*)$/.exec(host.toLowerCase()) ?? [];
+  return domain !== undefined && listDnsNames(altNames).includes(`*.${domain}`);
 }
 
 /** Node quotes and escapes a name that contains the separator. */

@@ -12,7 +12,7 @@ import {
 import { limits } from '../../base/index.ts';
 import type { TlsTexts } from '../interfaces/index.ts';
 import type { AdmissionCheck } from './admission.ts';
-import type { TlsMaterial } from './material.ts';
+import { matchesShortWildcard, type TlsMaterial } from './material.ts';
 
 export type TlsProtocol = Pick<TlsOptions, 'ciphers' | 'minVersion' | 'maxVersion'>;
 
@@ -81,14 +81,14 @@ export function connectionOptions(
     ...base,
     minVersion,
     ...credentials,
-    ...((host ?? checkAdmission) !== undefined && {
-      checkServerIdentity: (dialled: string, cert: PeerCertificate) => {
-        const refusal = checkAdmission?.(cert);
-        return refusal
-          ? new Error(`its certificate ${refusal}`)
-          : checkServerIdentity(host ?? dialled, cert);
-      },
-    }),
+    checkServerIdentity: (dialled: string, cert: PeerCertificate) => {
+      const refusal = checkAdmission?.(cert);
+      if (refusal) return new Error(`its certificate ${refusal}`);
+      const expected = host ?? dialled;
+      return matchesShortWildcard(cert.subjectaltname, expected)
+        ? undefined
+        : checkServerIdentity(expected, cert);
+    },
     ...(ca !== undefined && { ca: typeof ca === 'string' ? ca : [...ca] }),
     rejectUnauthorized: trustsAnyServer !== true,
   };

@@ -34,6 +34,8 @@ export type ListenerPortDeps = {
   readonly limiter: ConnectionLimiter;
   /** `null` for plain TCP. Otherwise the port accepts only TLS. */
   readonly tls: ListenerTls | null;
+  /** If true, a client whose required certificate cannot be verified gets no response. */
+  readonly closesUnverified?: boolean;
   /**
    * Returns a connection's usage if a protocol handler owns it. The callback is `null` on the web
    * view's port.
@@ -225,12 +227,14 @@ export class ListenerPort {
     for (const socket of this.#acceptedAtMsBySocket.keys()) socket.destroy();
   }
 
-  #createSecureServer({ certificates }: ListenerTls): TlsServer {
+  #createSecureServer({ certificates, clientsCertified }: ListenerTls): TlsServer {
     const alpn = this.#deps.binaryProtocol?.alpn;
     const options = { ...certificates.serverOptions(), ...(alpn && { ALPNProtocols: [...alpn] }) };
     const secure = createTlsServer(options, (socket) => {
       this.#handshakingSockets.delete(handshakeKey(socket));
-      this.#accept(socket);
+      const isUnverified = clientsCertified && certificates.reportIfUnverified(socket);
+      if (isUnverified && this.#deps.closesUnverified) socket.destroy();
+      else this.#accept(socket);
     });
     secure.on('tlsClientError', (error, socket) => {
       const from = socket.remoteAddress ?? null;

@@ -113,6 +113,8 @@ export class EtcdPort {
     httpServer.requestTimeout = 0;
     this.#port = new ListenerPort({
       ...{ clock, errors, httpServer, limiter, logger, tls },
+      // etcd's clients try another member after a failed connection, but not after a denied call.
+      closesUnverified: servesApi,
       binaryProtocol: servesApi
         ? {
             detect: detectHttp2,

@@ -163,9 +163,12 @@ test('with TLS, it negotiates both protocols, requires a certificate and reloads
   expect(await handshake('http/1.1')).toEqual(['http/1.1', 'doozer test node-b']);
 
   expect(await node.grpc(pemFiles('client', 'ca') as never).get('a')).toBeNull();
-  for (const files of [{}, pemFiles('client2')]) {
+  for (const [files, message] of [
+    [{}, 'requires a client certificate'],
+    [pemFiles('client2'), 'closed without a status'],
+  ]) {
     const client = node.grpc({ ...files, caFile: pemFile('ca') });
-    await expect(client.get('a')).rejects.toMatchObject({ code: 7 });
+    await expect(client.get('a')).rejects.toThrow(message);
   }
 });
 
