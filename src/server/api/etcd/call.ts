@@ -299,7 +299,7 @@ export class EtcdCall<Response> implements CallInput {
   }
 
   /** Calls `ready` once this node has every write that was acknowledged before now. */
-  afterReadBarrier(ready: () => void): void {
+  afterReadBarrier(ready: () => void, onFailed?: (error: ClusterError) => void): void {
     if (this.#isEnded) return;
     this.#pendingNodeRequestCount += 1;
     this.client.node.read({
@@ -307,7 +307,8 @@ export class EtcdCall<Response> implements CallInput {
         if (this.#completeNodeRequest()) this.runGuarded(ready);
       },
       onFailed: (error) => {
-        if (this.#completeNodeRequest()) this.runGuarded(() => this.fail(error));
+        if (this.#completeNodeRequest())
+          this.runGuarded(() => (onFailed ? onFailed(error) : this.fail(error)));
       },
     });
   }

@@ -52,7 +52,7 @@ export const snapshotService: ServiceFactory = (context) => {
     call.onEnd(() => {
       running -= 1;
     });
-    call.afterReadBarrier(() => {
+    const save = (): void => {
       // An import may have begun during the read barrier.
       const unavailable = context.getUnavailableError();
       if (unavailable !== null) return call.fail(unavailable);
@@ -62,6 +62,20 @@ export const snapshotService: ServiceFactory = (context) => {
         scanLayout(context.node.view(), context.etcdState(), call.client.operatorNode !== null),
         (layout) => stream(context, call, layout, revision),
       );
+    };
+    // After the loss of a quorum, this node may have the only copy of the data.
+    const saveWithoutLeader = (): void => {
+      context.server.environment.logger.error(
+        { revision: context.etcdState().revision },
+        "saving a snapshot of this node's state without a leader; other members may have later writes",
+      );
+      save();
+    };
+    call.afterReadBarrier(save, (error) => {
+      const isUnconfirmed = error.code === 'ERR_NO_LEADER' || error.code === 'ERR_TIMEOUT';
+      const { raft, replica } = context.node.status();
+      if (isUnconfirmed && replica === null && raft.leader === null) saveWithoutLeader();
+      else call.fail(error);
     });
   };
   return [unary(methods.snapshot, handle, { isLongLived: true })];

@@ -17,7 +17,7 @@ export type {
   ServerLimits,
 } from './common/client-connection.ts';
 export { readSlots } from './common/health.ts';
-export { getClusterMemory } from './common/obstacles.ts';
+export { findFullestQuota, getClusterMemory } from './common/obstacles.ts';
 export type { ClientPort, OpenConnection } from './common/open-connections.ts';
 export { submit } from './common/pending-requests.ts';
 export { type Connection, type ConnectionUsage, drainAndClose, type Wire } from './connections.ts';

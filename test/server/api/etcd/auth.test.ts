@@ -64,8 +64,12 @@ describe('authentication', () => {
       fake.call('range', { key }, { token: 'app.old' });
     expect(range(app.token).status).toBe('ok');
     const wrong = range(app.token.replace('app', 'root'));
-    for (let i = 0; i < limits.wrongSecretsPendingMax; i++) range(`root.${i}`);
-    expect([wrong.status, range('root.last').status]).toEqual(['open', 'too many requests']);
+    for (let i = 0; i < limits.wrongSecretsPendingMax; i++)
+      range(`root.${String(i).padStart(64, '0')}`);
+    expect([wrong.status, range(`root.${'f'.repeat(64)}`).status]).toEqual([
+      'open',
+      'too many requests',
+    ]);
     fake.clock.pass(limits.wrongSecretMsMax);
     expect(wrong).toMatchObject({ code: 16, status: 'invalid auth token' });
   });

@@ -9,7 +9,7 @@ import {
   methods,
   type StatusResponse,
 } from '../../../../protocol/etcd/index.ts';
-import { getClusterMemory } from '../../rpc/index.ts';
+import { findFullestQuota, getClusterMemory } from '../../rpc/index.ts';
 import type { ServiceContext } from '../context.ts';
 import { type ServiceFactory, unary } from '../handler.ts';
 
@@ -63,14 +63,15 @@ function listErrors(context: ServiceContext): string[] {
 function getStatus(context: ServiceContext): StatusResponse {
   const status = context.node.status();
   const { leader, term } = status.raft;
-  const usedBytes = treeUsage(context.node.view());
+  const quota = findFullestQuota(status);
+  const usedBytes = quota?.usedBytes ?? treeUsage(context.node.view());
   return {
     header: context.header(),
     version: etcdApiVersion,
     storageVersion: etcdApiVersion,
     dbSize: usedBytes,
     dbSizeInUse: usedBytes,
-    dbSizeQuota: (status.disk ?? status.memory)?.quotaBytes ?? 0,
+    dbSizeQuota: quota?.quotaBytes ?? 0,
     leader: leader === null ? 0n : context.getMemberId(leader),
     raftIndex: status.highestKnownCommit,
     raftTerm: term,

@@ -13,7 +13,7 @@ import {
   shareRendering,
   valueOrNone,
 } from '../../listeners/index.ts';
-import { getClusterMemory } from '../../rpc/index.ts';
+import { findFullestQuota } from '../../rpc/index.ts';
 import { type EtcdStats, MethodStats } from '../index.ts';
 import type { Probes } from './probes.ts';
 
@@ -61,7 +61,7 @@ const gauges: readonly MetricDefinition<Scrape>[] = [
   { name: 'etcd_server_proposals_pending', help: 'Client commands waiting for an outcome',
     read: ({ counts }) => counts.proposalsWaiting },
   { name: 'etcd_server_quota_backend_bytes', help: 'The memory quota or the disk quota, whichever is fuller',
-    read: (scrape) => valueOrNone(findFullestQuota(scrape)?.quotaBytes) },
+    read: (scrape) => valueOrNone(findFullestQuota(scrape.status)?.quotaBytes) },
   { name: 'etcd_mvcc_db_total_size_in_bytes', help: 'Size of the data, as counted against the fuller quota',
     read: readUsedBytes },
   { name: 'etcd_mvcc_db_total_size_in_use_in_bytes', help: 'Equal to the total size, because free space does not count',
@@ -121,16 +121,8 @@ const histograms: readonly MetricDefinition<Scrape, HistogramView>[] = [
 const formatId = (node: NodeHandle, id: NodeId): string =>
   getMemberId(readRoster(node.view()), id).toString(16);
 
-/** Alerts divide the size by the quota, and must fire before either quota rejects writes. */
-function findFullestQuota({ status }: Scrape): NodeStatus['memory'] {
-  const { disk } = status;
-  const memory = getClusterMemory(status);
-  if (disk === null || memory === null) return disk ?? memory;
-  return memory.usedBytes / memory.quotaBytes > disk.usedBytes / disk.quotaBytes ? memory : disk;
-}
-
 function readUsedBytes(scrape: Scrape): LabelledValues {
-  return valueOrNone(findFullestQuota(scrape)?.usedBytes);
+  return valueOrNone(findFullestQuota(scrape.status)?.usedBytes);
 }
 
 // biome-ignore format: the position is the code.

@@ -28,7 +28,13 @@ import {
   createPermissions,
 } from './permissions.ts';
 import { emptyScope, Scope } from './scope.ts';
-import { constantTimeEqual, parseTokenUser, type Secrets, signToken } from './secrets.ts';
+import {
+  constantTimeEqual,
+  hasSignature,
+  parseTokenUser,
+  type Secrets,
+  signToken,
+} from './secrets.ts';
 
 /** The result of authenticating a secret. */
 export type AuthResult =
@@ -223,6 +229,8 @@ export class Authenticator {
         ? { kind: 'rejected', delayMs: 0 }
         : { kind: 'accepted', permissions };
     }
+    // Nor is a token that etcd issued before a migration.
+    if (!hasSignature(token)) return { kind: 'rejected', delayMs: 0 };
     if (this.#isThrottled(address)) return { kind: 'throttled' };
     return this.#toResult(this.#findBySecretToken(token), address, program);
   }

@@ -5,6 +5,7 @@ import { isLoopback, type NodeId, unmapIpv4Address } from '../../../../base/inde
 import {
   clusterNameFile,
   compileGlob,
+  etcdSourceFile,
   nodesDirectory,
   rosterFile,
 } from '../../../../core/paths/index.ts';
@@ -60,7 +61,9 @@ export const joinRequirementText =
 /** The name of a client that may be a node. It can read what it needs to join, or to confirm its removal. */
 export const candidateName = 'node:candidate';
 const candidateScope = new Scope(
-  [clusterNameFile, rosterFile, `${nodesDirectory}/**`].flatMap((text) => compileGlob(text) ?? []),
+  [clusterNameFile, etcdSourceFile, rosterFile, `${nodesDirectory}/**`].flatMap(
+    (text) => compileGlob(text) ?? [],
+  ),
   [],
   candidateName,
 );

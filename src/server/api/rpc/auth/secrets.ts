@@ -55,3 +55,6 @@ export function parseTokenUser(token: string): string | null {
   const user = token.slice(0, Math.max(token.lastIndexOf('.'), 0));
   return isAccessName(user) ? user : null;
 }
+
+/** Returns true if the token has the form that `signToken` gives it. */
+export const hasSignature = (token: string): boolean => /\.[0-9a-f]{64}$/.test(token);

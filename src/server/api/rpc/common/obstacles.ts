@@ -14,6 +14,14 @@ export const isQuotaReached = ({
 export const getClusterMemory = ({ memory, replica }: NodeStatus): NodeStatus['memory'] =>
   replica === null ? memory : replica.clusterMemory;
 
+/** Alerts divide the size by the quota, and must fire before either quota rejects writes. */
+export function findFullestQuota(status: NodeStatus): NodeStatus['memory'] {
+  const { disk } = status;
+  const memory = getClusterMemory(status);
+  if (disk === null || memory === null) return disk ?? memory;
+  return memory.usedBytes / memory.quotaBytes > disk.usedBytes / disk.quotaBytes ? memory : disk;
+}
+
 /** Collects the facts about a node and returns the reasons why it cannot serve. */
 export function listObstacles(
   node: NodeHandle,
